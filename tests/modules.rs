@@ -13,7 +13,10 @@ const FILES_MAX: usize = 21;
 
 /// The parts of a folder, each importing only from those before it.
 const PARTS: [(&str, &str); 6] = [
-    ("base", "clock tasks pauses random host_port sockets blocking shrink time_zones metrics logging storage"),
+    (
+        "base",
+        "durations clock tasks pauses random host_port sockets blocking shrink time_zones metrics logging storage",
+    ),
     ("go", "text json url re2 yaml"),
     ("net", "settings trace tls http_client otlp web_file"),
     ("state", "alert_store outbox nflog silence replication"),
@@ -164,6 +167,22 @@ fn the_files_on_the_way_of_an_alert_import_in_one_direction() {
             }
         }
     }
+}
+
+#[test]
+fn no_two_types_of_the_core_have_one_name() {
+    let definition = regex::Regex::new(r"(?m)^(?:pub\S* )?(?:struct|enum|type|trait) (\w+)").unwrap();
+    let (source, mut places) = (Path::new(ROOT).join("src"), BTreeMap::<String, Vec<PathBuf>>::new());
+    let core =
+        ["alert", "state/alert_store", "state/nflog", "pipeline"].map(|folder| files(&source.join(folder))).concat();
+    for path in core.iter().filter(|path| !path.strip_prefix(&source).unwrap().to_string_lossy().contains("tests")) {
+        for found in definition.captures_iter(&product_code(&fs::read_to_string(path).unwrap())) {
+            places.entry(found[1].to_owned()).or_default().push(path.clone());
+        }
+    }
+    assert!(places.contains_key("Phase"));
+    places.retain(|_, paths| paths.len() > 1);
+    assert_eq!(places, BTreeMap::new());
 }
 
 #[test]

@@ -262,7 +262,7 @@ impl Entry {
 
     /// Whether only a disk knows it, and it is no event that lasts.
     #[must_use]
-    pub fn is_memory(&self, now: Time) -> bool {
+    pub fn may_be_stale(&self, now: Time) -> bool {
         self.source() == Source::Disk && {
             let alert = self.lock();
             !alert.is_event() || alert.resolved_at(now)

@@ -14,7 +14,7 @@ use crate::base::{
 pub enum Phase {
     Firing,
     /// Only a disk says that it fires. It may have ended while the node was down, so it causes no page.
-    Remembered,
+    Unconfirmed,
     /// It is over, but in its grace period: the node was down or paused, and the next post is about to come.
     Awaited,
     /// It has expired, but a post may have been missed. Its "resolved" waits.
@@ -72,7 +72,7 @@ impl Phase {
         let is_believed = || alert.outlasts_restart() && !is_in_grace();
         let has_passed = |end: &Time| *end <= now || (alert.explicit && !clock::is_after(*end, now, CLOCK_ERROR));
         match alert.ends_at.filter(has_passed) {
-            None if source == Source::Disk && (absence.may_be_copy || !is_believed()) => Phase::Remembered,
+            None if source == Source::Disk && (absence.may_be_copy || !is_believed()) => Phase::Unconfirmed,
             None => Phase::Firing,
             Some(_) if source == Source::Disk && absence.may_be_copy => Phase::Held,
             // Example: this clock is two hours ahead of the peer's, and the end is 1:56 ago. The peer has it as firing.
@@ -100,7 +100,7 @@ impl Phase {
     /// Whether its end has passed, in doubt or not.
     #[must_use]
     pub fn is_over(self) -> bool {
-        !matches!(self, Phase::Firing | Phase::Remembered)
+        !matches!(self, Phase::Firing | Phase::Unconfirmed)
     }
 
     /// Whether it may be notified as resolved.

@@ -22,10 +22,10 @@ use crate::{
 };
 
 /// Receiver data of a log entry: text, integer or float by key (`receiver_data`).
-pub type Memory = std::collections::BTreeMap<String, MemoryValue>;
+pub type ReceiverData = std::collections::BTreeMap<String, ReceiverValue>;
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum MemoryValue {
+pub enum ReceiverValue {
     Text(String),
     Int(i64),
     Double(f64),
@@ -79,7 +79,7 @@ pub struct Notification {
     /// `--web.external-url` without a trailing slash.
     pub external_url: Arc<str>,
     /// What this integration kept about the group after its last notification (Slack `threadTs` and the like).
-    pub memory: Memory,
+    pub receiver_data: ReceiverData,
     /// How many notifications of the group this integration has delivered before.
     pub log_count: u64,
     /// When the last of them was.
@@ -199,8 +199,8 @@ impl Notification {
 /// The result of a successful attempt.
 #[derive(Clone, Debug, Default)]
 pub struct Receipt {
-    /// Replaces the group's memory for this integration when given.
-    pub memory: Option<Memory>,
+    /// Replaces the group's receiver data for this integration when given.
+    pub receiver_data: Option<ReceiverData>,
 }
 
 /// Label `reason` of `alertmanager_notifications_failed_total`.

@@ -53,7 +53,7 @@ impl Trial<'_> {
             reason: if self.is_resolved { Reason::AllAlertsResolved } else { Reason::FirstNotification },
             now,
             external_url: self.external_url,
-            memory: Default::default(),
+            receiver_data: Default::default(),
             log_count: 0,
             logged_at: None,
             form: Default::default(),

@@ -49,7 +49,7 @@ pub struct IntegrationStatus {
     /// Names of the nodes by position; empty without a cluster.
     pub order: Vec<Arc<str>>,
     /// The peer that holds a claim.
-    pub holder: Option<(Arc<str>, claims::Phase)>,
+    pub holder: Option<(Arc<str>, claims::ClaimPhase)>,
     /// When the requested alert was last notified as firing, and as resolved.
     pub fired: Option<Time>,
     pub resolved: Option<Time>,

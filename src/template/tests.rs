@@ -50,7 +50,7 @@ fn notification() -> Notification {
         reason: Reason::NewAlertsAdded,
         now: time("2024-05-06T09:00:00Z"),
         external_url: "http://am".into(),
-        memory: Default::default(),
+        receiver_data: Default::default(),
         log_count: 0,
         logged_at: None,
         form: Default::default(),

@@ -570,7 +570,7 @@ pub fn notification() -> Notification {
         reason: Reason::NewAlertsAdded,
         now: time("2024-05-06T08:00:00Z"),
         external_url: Arc::from("http://am.example.org"),
-        memory: BTreeMap::new(),
+        receiver_data: BTreeMap::new(),
         log_count: 0,
         logged_at: None,
         form: Default::default(),

@@ -81,7 +81,7 @@ fn notification(reason: Reason, alerts: Vec<Alert>) -> Notification {
         reason,
         now: time(START),
         external_url: "http://am".into(),
-        memory: Default::default(),
+        receiver_data: Default::default(),
         log_count: 0,
         logged_at: None,
         form: Default::default(),

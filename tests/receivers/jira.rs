@@ -111,7 +111,7 @@ async fn a_search_that_lags_makes_no_second_issue() {
     .await;
     let notifier = build(&config(&vendor.address.to_string()));
     let receipt = notifier.notify(&firing()).await.unwrap();
-    let next = Notification { memory: receipt.memory.unwrap(), ..update() };
+    let next = Notification { receiver_data: receipt.receiver_data.unwrap(), ..update() };
     notifier.notify(&next).await.unwrap();
     let made = vendor.lines().iter().filter(|line| *line == "POST /rest/api/2/issue").count();
     assert_eq!((made, vendor.last().line().as_str()), (1, "PUT /rest/api/2/issue/OPS-7"));

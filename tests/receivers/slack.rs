@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use carillon::integrations::{FailureReason, MemoryValue, Progress};
+use carillon::integrations::{FailureReason, Progress, ReceiverValue};
 use serde_json::json;
 
 use crate::{
@@ -41,7 +41,7 @@ async fn each_notification_is_an_attachment() {
         (resolved(), "good", "[RESOLVED] High (api)"),
     ] {
         let receipt = notifier.notify(&notification).await.unwrap();
-        assert_eq!(receipt.memory, None);
+        assert_eq!(receipt.receiver_data, None);
         let link = "http://am/#/alerts?receiver=team";
         assert_eq!(
             vendor.last().body,
@@ -93,7 +93,7 @@ async fn an_app_posts_with_its_token() {
     let list =
         format!("slack_configs: [{{app_token: {SECRET}, app_url: 'http://{}/post', channel: C1}}]", vendor.address);
     let receipt = build(&list).notify(&firing()).await.unwrap();
-    assert_eq!(receipt.memory, None);
+    assert_eq!(receipt.receiver_data, None);
     assert_eq!(
         (vendor.last().line().as_str(), vendor.last().header("authorization")),
         ("POST /post", format!("Bearer {SECRET}").as_str())
@@ -104,13 +104,13 @@ async fn an_app_posts_with_its_token() {
 async fn a_message_that_may_be_updated_is_edited_until_the_end() {
     let vendor = Vendor::start(|_| posted("17.1")).await;
     let notifier = build(&updating(&vendor.address.to_string()));
-    let memory = notifier.notify(&firing()).await.unwrap().memory.unwrap();
-    assert_eq!(memory["threadTs"], MemoryValue::Text("17.1".to_owned()));
-    assert_eq!(memory["channelId"], MemoryValue::Text("C042".to_owned()));
+    let receiver_data = notifier.notify(&firing()).await.unwrap().receiver_data.unwrap();
+    assert_eq!(receiver_data["threadTs"], ReceiverValue::Text("17.1".to_owned()));
+    assert_eq!(receiver_data["channelId"], ReceiverValue::Text("C042".to_owned()));
     assert_eq!(vendor.last().json()["ts"], json!(null));
     for mut notification in [update(), resolved()] {
-        notification.memory = memory.clone();
-        assert_eq!(notifier.notify(&notification).await.unwrap().memory.as_ref(), Some(&memory));
+        notification.receiver_data = receiver_data.clone();
+        assert_eq!(notifier.notify(&notification).await.unwrap().receiver_data.as_ref(), Some(&receiver_data));
         let seen = vendor.last();
         assert_eq!((seen.line().as_str(), seen.header("host")), ("POST /api/chat.update", "slack.com"));
         assert_eq!((&seen.json()["ts"], &seen.json()["channel"]), (&json!("17.1"), &json!("C042")));
@@ -128,10 +128,10 @@ async fn a_message_that_is_gone_is_sent_anew() {
     let notifier = build(&updating(&vendor.address.to_string()));
     let mut notification = update();
     for (key, text) in [("threadTs", "17.1"), ("channelId", "C042")] {
-        notification.memory.insert(key.to_owned(), MemoryValue::Text(text.to_owned()));
+        notification.receiver_data.insert(key.to_owned(), ReceiverValue::Text(text.to_owned()));
     }
-    let memory = notifier.notify(&notification).await.unwrap().memory.unwrap();
-    assert_eq!(memory["threadTs"], MemoryValue::Text("18.1".to_owned()));
+    let receiver_data = notifier.notify(&notification).await.unwrap().receiver_data.unwrap();
+    assert_eq!(receiver_data["threadTs"], ReceiverValue::Text("18.1".to_owned()));
     assert_eq!(vendor.lines(), ["POST /api/chat.update", "POST /api/chat.postMessage"]);
     assert_eq!((&vendor.last().json()["ts"], &vendor.last().json()["channel"]), (&json!(null), &json!("#ops")));
 }
@@ -208,13 +208,13 @@ async fn updates_go_to_the_thread_of_the_first_message() {
             let bodies = vendor.seen().into_iter().map(|seen| (seen.json(), seen.uri));
             bodies.map(|(body, uri)| json!([uri, body["channel"], body["ts"], body["thread_ts"]])).collect()
         };
-        let memory = notifier.notify(&firing()).await.unwrap().memory.unwrap();
+        let receiver_data = notifier.notify(&firing()).await.unwrap().receiver_data.unwrap();
         assert_eq!(requests(), [json!(["/api/chat.postMessage", "ops", null, null])]);
         vendor.answer_with(|_| posted("99.9"));
         for mut notification in [update(), resolved()] {
             vendor.forget();
-            notification.memory = memory.clone();
-            assert_eq!(notifier.notify(&notification).await.unwrap().memory.as_ref(), Some(&memory));
+            notification.receiver_data = receiver_data.clone();
+            assert_eq!(notifier.notify(&notification).await.unwrap().receiver_data.as_ref(), Some(&receiver_data));
             assert_eq!(requests(), expected);
         }
     }

@@ -8,7 +8,7 @@ use carillon::{
         coordination::Coordinator,
         notify::{
             Peer,
-            peer::{End, Members, Neighbours, Order, Others, Outlook, Position, Question, Step},
+            peer::{AttemptEnd, Neighbours, Order, Others, Outlook, PeerNames, Position, Question, Step},
         },
     },
     state::nflog::LogKey,
@@ -105,7 +105,7 @@ impl Neighbours for Lacking {
         let is_silent = matches!(self.without, Without::Questions | Without::Failures);
         match step {
             Step::Begin { .. } => !self.without.asks() || self.whole.step(key, step) || self.without == Without::Claims,
-            Step::End(End::Failed(_)) if is_silent => self.whole.step(key, Step::End(End::SteppedBack)),
+            Step::End(AttemptEnd::Failed(_)) if is_silent => self.whole.step(key, Step::End(AttemptEnd::SteppedBack)),
             step => self.whole.step(key, step),
         }
     }
@@ -123,8 +123,8 @@ impl Neighbours for Lacking {
         self.whole.order(key, log_count)
     }
 
-    fn members(&self) -> Members {
+    fn members(&self) -> PeerNames {
         let members = self.whole.members();
-        if self.without == Without::Doubt { Members { unreachable: Vec::new(), ..members } } else { members }
+        if self.without == Without::Doubt { PeerNames { unreachable: Vec::new(), ..members } } else { members }
     }
 }

@@ -27,8 +27,8 @@ use self::{
     service::{Destination, Refusal, Remedy, Service},
 };
 use super::{
-    BuildContext, BuildError, FailureReason, Memory, MemoryValue, Notification, Notifier, NotifyError, NotifyFuture,
-    Receipt,
+    BuildContext, BuildError, FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Receipt, ReceiverData,
+    ReceiverValue,
     common::{http_status, sender::Sender},
     registry::default_template,
 };
@@ -38,7 +38,7 @@ use crate::{
     net::settings::{HttpConfig, SecretSource, client::http_config, http::Http},
 };
 
-/// Keys of the group's memory: its thread, and the room that has it.
+/// Keys of the group's receiver data: its thread, and the room that has it.
 const THREAD: &str = "thread";
 const ROOM: &str = "room";
 
@@ -150,9 +150,9 @@ impl Chat {
         };
         let remember = |thread| {
             let pairs = [(THREAD, thread), (ROOM, destination.room)];
-            Memory::from(pairs.map(|(key, value)| (key.to_owned(), MemoryValue::Text(value))))
+            ReceiverData::from(pairs.map(|(key, value)| (key.to_owned(), ReceiverValue::Text(value))))
         };
-        Ok(Receipt { memory: Some(thread.filter(|_| self.options.thread).map(remember).unwrap_or_default()) })
+        Ok(Receipt { receiver_data: Some(thread.filter(|_| self.options.thread).map(remember).unwrap_or_default()) })
     }
 
     fn compose(&self, notification: &Notification) -> Arc<Part> {
@@ -165,8 +165,8 @@ impl Chat {
         if room.is_empty() && !options.room_id.is_empty() {
             return Err(http_status::unsendable("room_id is empty after templating"));
         }
-        let remembered = |key: &str| match notification.memory.get(key) {
-            Some(MemoryValue::Text(text)) => Some(text),
+        let remembered = |key: &str| match notification.receiver_data.get(key) {
+            Some(ReceiverValue::Text(text)) => Some(text),
             _ => None,
         };
         Ok(Destination {

@@ -31,8 +31,8 @@ use crate::{
         },
     },
     integrations::{
-        BuildContext, BuildError, FailureReason, Form, GlobalKeys, Memory, MemoryValue, Notification, Notifier,
-        NotifyError, NotifyFuture, Progress, Receipt, Settings, Shared,
+        BuildContext, BuildError, FailureReason, Form, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture,
+        Progress, Receipt, ReceiverData, ReceiverValue, Settings, Shared,
         common::{
             address, http_status,
             inherit::inherit_url,
@@ -244,13 +244,13 @@ impl Jira {
             firing: notification.is_firing(),
         };
         let found = match self.search(&group).await.map_err(NotifyError::not_of_text)? {
-            None => self.remembered(&notification.memory).await,
+            None => self.remembered(&notification.receiver_data).await,
             found => found,
         };
         let Some(issue) = found else {
             let key = if group.firing { self.create(render, &group).await? } else { String::new() };
-            let memory = Memory::from([(ISSUE.to_owned(), MemoryValue::Text(key.clone()))]);
-            return Ok(Receipt { memory: (!key.is_empty()).then_some(memory) });
+            let receiver_data = ReceiverData::from([(ISSUE.to_owned(), ReceiverValue::Text(key.clone()))]);
+            return Ok(Receipt { receiver_data: (!key.is_empty()).then_some(receiver_data) });
         };
         // The issue has a text that was accepted, and a plainer form would overwrite it.
         self.update(render, &group, &issue, notification.form == Form::Configured).await?;
@@ -259,8 +259,8 @@ impl Jira {
     }
 
     /// The issue that was made for this group last, if it is still open.
-    async fn remembered(&self, memory: &Memory) -> Option<Issue> {
-        let Some(MemoryValue::Text(key)) = memory.get(ISSUE) else { return None };
+    async fn remembered(&self, receiver_data: &ReceiverData) -> Option<Issue> {
+        let Some(ReceiverValue::Text(key)) = receiver_data.get(ISSUE) else { return None };
         let url = address::join(&self.api_url, &format!("issue/{}", address::escape_segment(key)));
         let url = address::with_parameter(&url, "fields", "status");
         let what = "failed to look up the issue of the group";

@@ -17,8 +17,8 @@ use crate::{
         },
     },
     integrations::{
-        BuildContext, BuildError, GlobalKeys, Memory, MemoryValue, Notification, Notifier, NotifyError, NotifyFuture,
-        Receipt, Settings, Shared,
+        BuildContext, BuildError, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Receipt, ReceiverData,
+        ReceiverValue, Settings, Shared,
         common::{
             http_status,
             inherit::inherit_url,
@@ -45,7 +45,7 @@ const UPDATE_URL: &str = "https://slack.com/api/chat.update";
 const TITLE_RUNES_MAX: usize = 1024;
 /// Which parts of the attachment are marked up, unless configured.
 const MARKED_UP: [&str; 3] = ["fallback", "pretext", "text"];
-/// Keys of the log entry's memory.
+/// Keys of the log entry's receiver data.
 const THREAD: &str = "threadTs";
 const CHANNEL: &str = "channelId";
 /// Errors which say that the first message can no longer be edited or replied to.
@@ -320,9 +320,9 @@ impl Slack {
 
     async fn post_or_update(&self, render: &mut Render<'_>, notification: &Notification) -> Result<Receipt, Refusal> {
         let keeps_first = self.config.update_message || self.config.post_updates_to_thread;
-        if keeps_first && let Some(first) = FirstMessage::of(&notification.memory) {
+        if keeps_first && let Some(first) = FirstMessage::of(&notification.receiver_data) {
             match self.update(render, first).await {
-                Ok(()) => return Ok(Receipt { memory: Some(notification.memory.clone()) }),
+                Ok(()) => return Ok(Receipt { receiver_data: Some(notification.receiver_data.clone()) }),
                 Err(Refusal::Lost(error)) => {
                     tracing::warn!(integration = "slack", receiver = &*notification.receiver, err = %render.hide(error),
                         "The group's first message is gone, posting a new one");
@@ -334,10 +334,10 @@ impl Slack {
         if !keeps_first || reply.ts.is_empty() || reply.channel.is_empty() {
             return Ok(Receipt::default());
         }
-        let mut memory = notification.memory.clone();
-        memory.insert(THREAD.to_owned(), MemoryValue::Text(reply.ts));
-        memory.insert(CHANNEL.to_owned(), MemoryValue::Text(reply.channel));
-        Ok(Receipt { memory: Some(memory) })
+        let mut receiver_data = notification.receiver_data.clone();
+        receiver_data.insert(THREAD.to_owned(), ReceiverValue::Text(reply.ts));
+        receiver_data.insert(CHANNEL.to_owned(), ReceiverValue::Text(reply.channel));
+        Ok(Receipt { receiver_data: Some(receiver_data) })
     }
 
     /// The edit comes first: a retry can repeat it unnoticed, but not a reply.
@@ -485,9 +485,9 @@ impl Notifier for Slack {
 }
 
 impl<'a> FirstMessage<'a> {
-    fn of(memory: &'a Memory) -> Option<Self> {
-        let text = |key| match memory.get(key) {
-            Some(MemoryValue::Text(text)) if !text.is_empty() => Some(text.as_str()),
+    fn of(receiver_data: &'a ReceiverData) -> Option<Self> {
+        let text = |key| match receiver_data.get(key) {
+            Some(ReceiverValue::Text(text)) if !text.is_empty() => Some(text.as_str()),
             _ => None,
         };
         Some(FirstMessage { thread: text(THREAD)?, channel: text(CHANNEL)? })

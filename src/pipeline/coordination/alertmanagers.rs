@@ -8,7 +8,7 @@ use tokio::time::timeout;
 
 use super::{
     membership::Membership,
-    message::{Asks, Request, Response},
+    message::{Asks, PeerRequest, PeerResponse},
     records::Records,
 };
 use crate::{
@@ -81,8 +81,8 @@ impl Alertmanagers {
     pub async fn read(&self, reason: ReadReason, asks: Asks, roster: &Roster, records: &Records) {
         let read = async {
             if let Some(reader) = roster.ready.first().filter(|reader| **reader != roster.me) {
-                let request = Request::ReadAlertmanagers(reason, asks);
-                if let Some(Response::Read { silences, log }) =
+                let request = PeerRequest::ReadAlertmanagers(reason, asks);
+                if let Some(PeerResponse::Read { silences, log }) =
                     self.membership.ask(reader, &request, READER_LIMIT).await
                 {
                     silences.iter().for_each(|silence| _ = records.apply(Kind::Silence, &silence.0));

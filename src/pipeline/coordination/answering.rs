@@ -10,7 +10,7 @@ use super::{
     claims::ClaimDriver,
     decision_queries, expiring,
     membership::Membership,
-    message::{self, Answer, Answers, Ask, Asks, Request, Response},
+    message::{self, Answer, Answers, Ask, Asks, PeerRequest, PeerResponse},
     reachability,
     records::{Records, Room},
 };
@@ -43,36 +43,38 @@ fn key_of(ask: &Ask) -> LogKey {
 
 impl Handler for Answerer {
     fn call(&self, from: String, payload: Bytes) -> BoxFuture<'static, Option<Bytes>> {
-        let response = match message::decode::<Request>(&payload) {
-            Some(Request::Asks(asks)) => {
+        let response = match message::decode::<PeerRequest>(&payload) {
+            Some(PeerRequest::Asks(asks)) => {
                 let from = from.into();
                 let rivals = self.rivals(&from, &asks);
                 if !rivals.is_empty() {
                     return Box::pin(self.clone().answer_after(rivals, from, asks));
                 }
-                Some(Response::Answers(self.answer_all(&from, &asks)))
+                Some(PeerResponse::Answers(self.answer_all(&from, &asks)))
             }
-            Some(Request::Forwarded(asker, asks)) => Some(Response::Answers(self.answer_all(&asker.into(), &asks))),
-            Some(Request::Decisions(Blob(question))) => {
+            Some(PeerRequest::Forwarded(asker, asks)) => {
+                Some(PeerResponse::Answers(self.answer_all(&asker.into(), &asks)))
+            }
+            Some(PeerRequest::Decisions(Blob(question))) => {
                 return decision_queries::answer(self.decisions.clone(), Subject::Decisions, question);
             }
-            Some(Request::SilenceActivity(Blob(question))) => {
+            Some(PeerRequest::SilenceActivity(Blob(question))) => {
                 return decision_queries::answer(self.decisions.clone(), Subject::SilenceActivity, question);
             }
-            Some(Request::Reachability) => {
+            Some(PeerRequest::Reachability) => {
                 self.membership.view().map(|view| reachability::answer(&view, &self.records.replica.config_hash))
             }
-            Some(Request::Expiring(list)) => {
-                Some(Response::Expiring(expiring::answer(&self.records, &list, self.clock.now())))
+            Some(PeerRequest::Expiring(list)) => {
+                Some(PeerResponse::Expiring(expiring::answer(&self.records, &list, self.clock.now())))
             }
-            Some(Request::ReadAlertmanagers(reason, asks)) => {
+            Some(PeerRequest::ReadAlertmanagers(reason, asks)) => {
                 return Box::pin(self.clone().read_for_peer(reason, asks));
             }
-            Some(Request::Groups(hash)) if hash == self.records.replica.config_hash.content() => {
+            Some(PeerRequest::Groups(hash)) if hash == self.records.replica.config_hash.content() => {
                 let groups = self.records.intake.dispatcher.shared_groups();
-                groups.map(|groups| Response::Groups(self.clock.now().timestamp_millis(), groups))
+                groups.map(|groups| PeerResponse::Groups(self.clock.now().timestamp_millis(), groups))
             }
-            Some(Request::Groups(_)) | None => None,
+            Some(PeerRequest::Groups(_)) | None => None,
         };
         Box::pin(std::future::ready(response.map(|response| message::encode(&response))))
     }
@@ -103,14 +105,14 @@ impl Answerer {
     async fn answer_after(self, rivals: BTreeMap<Name, Vec<usize>>, from: Name, asks: Asks) -> Option<Bytes> {
         let forward = rivals.into_iter().map(|(rival, indexes)| self.forward(rival, indexes, &from, &asks));
         futures_util::future::join_all(forward).await;
-        Some(message::encode(&Response::Answers(self.answer_all(&from, &asks))))
+        Some(message::encode(&PeerResponse::Answers(self.answer_all(&from, &asks))))
     }
 
     async fn forward(&self, rival: Name, indexes: Vec<usize>, from: &Name, asks: &Asks) {
         let forwarded: Vec<Ask> = indexes.iter().filter_map(|index| asks.asks.get(*index)).cloned().collect();
         let keys: Vec<KeyId> = forwarded.iter().map(|ask| ask.claim.key).collect();
-        let request = Request::Forwarded(from.to_string(), Asks { silences: asks.silences, asks: forwarded });
-        if let Some(Response::Answers(answers)) = self.membership.ask(&rival, &request, FORWARD_LIMIT).await {
+        let request = PeerRequest::Forwarded(from.to_string(), Asks { silences: asks.silences, asks: forwarded });
+        if let Some(PeerResponse::Answers(answers)) = self.membership.ask(&rival, &request, FORWARD_LIMIT).await {
             for (key, answer) in keys.iter().zip(answers.answers) {
                 self.records.apply_answer(&answer);
                 self.claims.on_forwarded_answer(&rival, *key, &answer);
@@ -128,7 +130,7 @@ impl Answerer {
             let entry = self.records.log_entry(&key).filter(|entry| entry.content_hash() != ask.log)?;
             Records::share_entry(&key, &entry, &mut room)
         });
-        Some(message::encode(&Response::Read { silences: self.silences_for(&asks), log: log.collect() }))
+        Some(message::encode(&PeerResponse::Read { silences: self.silences_for(&asks), log: log.collect() }))
     }
 
     fn silences_for(&self, asks: &Asks) -> Vec<Blob> {

@@ -14,7 +14,7 @@ use super::{
     alertmanagers::Alertmanagers,
     claims::ClaimDriver,
     membership::Membership,
-    message::{self, Alerts, Answer, Ask, Asks, Request, Response},
+    message::{self, Answer, Ask, Asks, Marks, PeerRequest, PeerResponse},
     records::Records,
 };
 use crate::{
@@ -36,7 +36,7 @@ const BATCH_MAX: usize = 512;
 /// The questions that wait for the [`Asker`].
 #[derive(Default)]
 pub(super) struct Questions {
-    waiting: Mutex<Vec<Waiting>>,
+    waiting: Mutex<Vec<WaitingQuestion>>,
     queued: Notify,
 }
 
@@ -50,7 +50,7 @@ pub(super) struct Asker {
 }
 
 #[derive(Debug)]
-struct Waiting {
+struct WaitingQuestion {
     question: Question,
     answers: oneshot::Sender<Answered>,
 }
@@ -65,7 +65,7 @@ struct Asked {
 impl Questions {
     pub fn ask(&self, question: Question) -> BoxFuture<'_, Answered> {
         let (answers, answered) = oneshot::channel();
-        self.waiting.lock().push(Waiting { question, answers });
+        self.waiting.lock().push(WaitingQuestion { question, answers });
         self.queued.notify_one();
         // Fails only at shutdown.
         Box::pin(async move { answered.await.unwrap_or(Answered::Few) })
@@ -86,7 +86,7 @@ impl Asker {
     }
 
     /// Sends one message and merges the answers.
-    async fn ask_batch(self: Arc<Self>, batch: Vec<Waiting>) {
+    async fn ask_batch(self: Arc<Self>, batch: Vec<WaitingQuestion>) {
         let roster = self.membership.roster();
         let began = self.clock.monotonic();
         let reason = self.alertmanagers.read_reason(batch.iter().map(|one| &one.question.key), &roster);
@@ -95,7 +95,7 @@ impl Asker {
         let read = OptionFuture::from(
             reason.map(|reason| self.alertmanagers.read(reason, asks.clone(), &roster, &self.records)),
         );
-        let answers = cluster.call(peers, message::encode(&Request::Asks(asks)), QUESTION_LIMIT);
+        let answers = cluster.call(peers, message::encode(&PeerRequest::Asks(asks)), QUESTION_LIMIT);
         let (answered, _) = join(self.collect(answers, &asked, &roster), read).await;
         let now = self.clock.monotonic();
         let answered =
@@ -106,11 +106,16 @@ impl Asker {
         }
     }
 
-    fn prepare(&self, batch: Vec<Waiting>, roster: &Roster, now: Instant) -> (Vec<Asked>, Asks, BTreeSet<String>) {
+    fn prepare(
+        &self,
+        batch: Vec<WaitingQuestion>,
+        roster: &Roster,
+        now: Instant,
+    ) -> (Vec<Asked>, Asks, BTreeSet<String>) {
         let mut peers = BTreeSet::from_iter(self.membership.live_peers());
         peers.extend(self.membership.recently_lost(now));
         let (mut asked, mut asks) = (Vec::with_capacity(batch.len()), Vec::with_capacity(batch.len()));
-        for Waiting { question, answers } in batch {
+        for WaitingQuestion { question, answers } in batch {
             let (key, seen) = (KeyId::of(&question.key), question.seen.as_deref());
             let log_count = seen.map_or(0, |entry| entry.log_count);
             let (claim, holders) = self.claims.ask(key, log_count, question.limit, roster, now);
@@ -125,7 +130,7 @@ impl Asker {
                 route: question.route as u64,
                 group: question.group.0,
                 log: seen.map_or(0, crate::state::nflog::LogEntry::content_hash),
-                alerts: Alerts::of(&question.alerts),
+                alerts: Marks::of(&question.alerts),
             });
             asked.push(Asked { key, log_count, answers });
         }
@@ -136,7 +141,7 @@ impl Asker {
     async fn collect(&self, mut answers: cluster::Answers, asked: &[Asked], roster: &Roster) -> BTreeSet<String> {
         let mut answered = BTreeSet::new();
         while let Some((from, bytes)) = answers.next().await {
-            if let Some(Response::Answers(answers)) = message::decode::<Response>(&bytes) {
+            if let Some(PeerResponse::Answers(answers)) = message::decode::<PeerResponse>(&bytes) {
                 self.apply_answers(&from, answers, asked, roster);
                 answered.insert(from);
             }

@@ -20,7 +20,7 @@ use crate::{
     },
     cluster::Notice,
     pipeline::notify::peer::{
-        End, Order, Others, Outlook, Step,
+        AttemptEnd, Order, Others, Outlook, Step,
         claims::{Claim, Claims, KeyId, Name, Reply, Roster},
     },
     state::{
@@ -119,7 +119,7 @@ impl ClaimDriver {
         }
         let (is_allowed, claim) = self.protocol.lock().step(id, step, &roster, self.clock.monotonic());
         tracing::trace!(component = "cluster", me = %roster.me, at = %self.clock.now(), key = ?id, ?step, is_allowed, "claim");
-        if step == Step::End(End::Notified) {
+        if step == Step::End(AttemptEnd::Notified) {
             self.on_log_entry(key);
         }
         if let Some(claim) = claim {

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 
 use super::{
     membership::Membership,
-    message::{self, Request, Response},
+    message::{self, PeerRequest, PeerResponse},
 };
 use crate::{
     cluster::codec::Blob,
@@ -19,8 +19,8 @@ pub(super) fn ask_peers(membership: Arc<Membership>) -> AskPeers {
         let membership = Arc::clone(&membership);
         Box::pin(async move {
             let request = |name: &str| match subject {
-                Subject::Decisions => Request::Decisions(Blob(question(name))),
-                Subject::SilenceActivity => Request::SilenceActivity(Blob(question(name))),
+                Subject::Decisions => PeerRequest::Decisions(Blob(question(name))),
+                Subject::SilenceActivity => PeerRequest::SilenceActivity(Blob(question(name))),
             };
             let answers = membership.ask_all(request, limit).await.into_iter();
             answers.map(|(node, response)| (node, response.and_then(|response| about(subject, response)))).collect()
@@ -29,10 +29,10 @@ pub(super) fn ask_peers(membership: Arc<Membership>) -> AskPeers {
 }
 
 /// The payload, if the response matches the subject.
-fn about(subject: Subject, response: Response) -> Option<Bytes> {
+fn about(subject: Subject, response: PeerResponse) -> Option<Bytes> {
     match (subject, response) {
-        (Subject::Decisions, Response::Decisions(Blob(answer)))
-        | (Subject::SilenceActivity, Response::SilenceActivity(Blob(answer))) => Some(answer),
+        (Subject::Decisions, PeerResponse::Decisions(Blob(answer)))
+        | (Subject::SilenceActivity, PeerResponse::SilenceActivity(Blob(answer))) => Some(answer),
         _ => None,
     }
 }
@@ -41,8 +41,8 @@ pub(super) fn answer(reader: Reader, subject: Subject, question: Bytes) -> BoxFu
     Box::pin(async move {
         let answer = Blob(reader.answer(subject, question).await?);
         Some(message::encode(&match subject {
-            Subject::Decisions => Response::Decisions(answer),
-            Subject::SilenceActivity => Response::SilenceActivity(answer),
+            Subject::Decisions => PeerResponse::Decisions(answer),
+            Subject::SilenceActivity => PeerResponse::SilenceActivity(answer),
         }))
     })
 }

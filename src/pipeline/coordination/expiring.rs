@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use super::{
     membership::Membership,
-    message::{self, Request, Response},
+    message::{self, PeerRequest, PeerResponse},
     records::{Records, Room, mark_of},
 };
 use crate::{
@@ -67,10 +67,10 @@ async fn ask(membership: &Membership, records: &Records, ending: Vec<(u64, u64, 
     if peers.is_empty() {
         return;
     }
-    let payload = message::encode(&Request::Expiring(ending));
+    let payload = message::encode(&PeerRequest::Expiring(ending));
     let mut answers = cluster.call(peers, payload, ASK_LIMIT);
     while let Some((_, bytes)) = answers.next().await {
-        if let Some(Response::Expiring(alerts)) = message::decode(&bytes) {
+        if let Some(PeerResponse::Expiring(alerts)) = message::decode(&bytes) {
             for alert in alerts {
                 records.apply(Kind::Alert, &alert.0);
             }

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::{
-    message::{self, Request, Response},
+    message::{self, PeerRequest, PeerResponse},
     restart_state::SavedPeers,
 };
 use crate::{
@@ -158,7 +158,11 @@ impl Membership {
     }
 
     /// Sends each peer its own request. A peer that is down, too slow or too old for the request yields `None`.
-    pub async fn ask_all(&self, request: impl Fn(&str) -> Request, limit: Duration) -> Vec<(Name, Option<Response>)> {
+    pub async fn ask_all(
+        &self,
+        request: impl Fn(&str) -> PeerRequest,
+        limit: Duration,
+    ) -> Vec<(Name, Option<PeerResponse>)> {
         let Some(view) = self.view() else { return Vec::new() };
         let asked = view.members.iter().filter(|member| !member.is_self).map(|member| {
             let request = member.is_live().then(|| request(&member.name));
@@ -173,7 +177,7 @@ impl Membership {
         join_all(asked).await
     }
 
-    pub async fn ask(&self, peer: &str, request: &Request, limit: Duration) -> Option<Response> {
+    pub async fn ask(&self, peer: &str, request: &PeerRequest, limit: Duration) -> Option<PeerResponse> {
         let mut answers = self.cluster()?.call([peer.to_owned()], message::encode(request), limit);
         message::decode(&answers.next().await?.1)
     }

@@ -22,7 +22,7 @@ const LISTED_MAX: usize = 16;
 
 /// A question.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Request {
+pub(super) enum PeerRequest {
     Asks(Asks),
     /// Alerts that are about to expire: fingerprint, period, end in Unix milliseconds.
     Expiring(Vec<(u64, u64, i64)>),
@@ -61,19 +61,19 @@ pub(super) struct Ask {
     pub group: u64,
     /// A hash of the log entry; 0 if there is none.
     pub log: u64,
-    pub alerts: Alerts,
+    pub alerts: Marks,
 }
 
 /// The asker's state of the group's alerts.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) enum Alerts {
+pub(super) enum Marks {
     /// Fingerprint and number of the mark.
     Listed(Vec<(u64, u64)>),
     Digest(Digest),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Response {
+pub(super) enum PeerResponse {
     Answers(Answers),
     Expiring(Vec<Blob>),
     Decisions(Blob),
@@ -138,23 +138,23 @@ pub(super) fn decode<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Option<T> {
     codec::decode::<(u8, T)>(bytes).ok().map(|(_, message)| message)
 }
 
-impl Alerts {
+impl Marks {
     pub fn of(marks: &[Mark]) -> Self {
         if marks.len() <= LISTED_MAX {
-            Alerts::Listed(marks.iter().map(|mark| (mark.alert.0, number(mark))).collect())
+            Marks::Listed(marks.iter().map(|mark| (mark.alert.0, number(mark))).collect())
         } else {
-            Alerts::Digest(digest(marks))
+            Marks::Digest(digest(marks))
         }
     }
 
     /// Selects the local alerts that the asker lacks or has in an older state.
     pub fn lacking<'a>(&'a self, mine: &'a [Mark]) -> Box<dyn Fn(&Mark) -> bool + 'a> {
         match self {
-            Alerts::Listed(list) => Box::new(move |mark| match list.iter().find(|(alert, _)| *alert == mark.alert.0) {
+            Marks::Listed(list) => Box::new(move |mark| match list.iter().find(|(alert, _)| *alert == mark.alert.0) {
                 Some((_, theirs)) => is_better(number(mark), *theirs),
                 None => mark.state != Life::Expired,
             }),
-            Alerts::Digest(theirs) => {
+            Marks::Digest(theirs) => {
                 let differs = digest(mine).differs_from(theirs);
                 Box::new(move |mark| mark.state != Life::Expired && differs(mark.alert.0))
             }
@@ -195,7 +195,7 @@ mod tests {
     fn only_what_the_asker_lacks_or_has_wrong_is_sent() {
         let theirs = [(1, Life::Firing), (2, Life::Expired), (3, Life::Firing), (4, Life::Ended)];
         let mine = [(1, Life::Firing), (2, Life::Firing), (3, Life::Ended), (4, Life::Firing), (5, Life::Firing)];
-        let alerts = Alerts::of(&theirs.map(|(alert, state)| mark(alert, 1, state)));
+        let alerts = Marks::of(&theirs.map(|(alert, state)| mark(alert, 1, state)));
         let mine = mine.map(|(alert, state)| mark(alert, 1, state));
         let lacking = alerts.lacking(&mine);
         let sent: Vec<u64> = mine.iter().filter(|mark| lacking(mark)).map(|mark| mark.alert.0).collect();
@@ -208,8 +208,8 @@ mod tests {
         let theirs: Vec<Mark> = (0..1000).map(|alert| mark(alert, 1, Life::Firing)).collect();
         let mut mine = theirs.clone();
         mine[500].state = Life::Ended;
-        let alerts = Alerts::of(&theirs);
-        assert!(matches!(alerts, Alerts::Digest(_)));
+        let alerts = Marks::of(&theirs);
+        assert!(matches!(alerts, Marks::Digest(_)));
         let lacking = alerts.lacking(&mine);
         assert!(lacking(&mine[500]) && mine.iter().filter(|mark| lacking(mark)).count() < 50);
     }

@@ -11,12 +11,12 @@ use super::{
     claims::ClaimDriver,
     gate::Gate,
     membership::Membership,
-    message::{self, Request, Response},
+    message::{self, PeerRequest, PeerResponse},
 };
 use crate::{
     alert::Answered,
     base::{clock::Clock, durations::GROUPS_LIMIT},
-    pipeline::notify::peer::{Members, Neighbours, Order, Others, Outlook, PeerGroup, Position, Question, Step},
+    pipeline::notify::peer::{Neighbours, Order, Others, Outlook, PeerGroup, PeerNames, Position, Question, Step},
     state::{nflog::LogKey, replication::ConfigHashes},
 };
 
@@ -75,10 +75,10 @@ impl Neighbours for ClusterPeer {
     fn groups(&self) -> BoxFuture<'_, Vec<PeerGroup>> {
         Box::pin(async {
             let Some(cluster) = self.membership.cluster() else { return Vec::new() };
-            let request = message::encode(&Request::Groups(self.config_hash.content()));
+            let request = message::encode(&PeerRequest::Groups(self.config_hash.content()));
             let mut answers = cluster.call(self.membership.live_peers(), request, GROUPS_LIMIT);
             while let Some((_, bytes)) = answers.next().await {
-                if let Some(Response::Groups(at, groups)) = message::decode(&bytes)
+                if let Some(PeerResponse::Groups(at, groups)) = message::decode(&bytes)
                     && Duration::from_millis(at.abs_diff(self.clock.now().timestamp_millis())) <= GROUPS_LIMIT
                 {
                     return groups;
@@ -88,9 +88,9 @@ impl Neighbours for ClusterPeer {
         })
     }
 
-    fn members(&self) -> Members {
+    fn members(&self) -> PeerNames {
         let view = self.membership.view();
-        Members {
+        PeerNames {
             known: view.iter().flat_map(|view| &view.members).map(|member| member.name.as_str().into()).collect(),
             unreachable: self.membership.unreachable(self.clock.monotonic()),
         }

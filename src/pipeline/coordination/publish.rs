@@ -34,11 +34,11 @@ pub(super) struct Publisher {
     outbox: Outbox,
     replica: Arc<Replica>,
     membership: Arc<Membership>,
-    waiting: Mutex<Waiting>,
+    waiting: Mutex<Unpublished>,
 }
 
 #[derive(Debug, Default)]
-struct Waiting {
+struct Unpublished {
     order: VecDeque<(Instant, Arc<Entry>)>,
     /// Delayed alerts that still have to be sent.
     alerts: HashMap<Fingerprint, Summary>,

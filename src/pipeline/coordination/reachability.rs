@@ -7,7 +7,7 @@ use prost::Message as _;
 
 use super::{
     membership::Membership,
-    message::{Request, Response},
+    message::{PeerRequest, PeerResponse},
 };
 use crate::{
     cluster::{Member, MemberState, View, codec::Blob},
@@ -75,12 +75,12 @@ pub(super) async fn collect(membership: &Membership, own: &ConfigHashes) -> Vec<
     let Some((view, me)) = membership.cluster().map(|cluster| (cluster.view(), cluster.name().to_owned())) else {
         return Vec::new();
     };
-    let others = membership.ask_all(|_| Request::Reachability, ANSWER_LIMIT).await;
+    let others = membership.ask_all(|_| PeerRequest::Reachability, ANSWER_LIMIT).await;
     let mut all: Vec<Reachability> = others
         .into_iter()
         .map(|(node, response)| {
             let answer = match response {
-                Some(Response::Reachability(Blob(bytes))) => read(&bytes, &node, own),
+                Some(PeerResponse::Reachability(Blob(bytes))) => read(&bytes, &node, own),
                 _ => None,
             };
             let (sees, config_hash) = answer.unzip();
@@ -92,8 +92,8 @@ pub(super) async fn collect(membership: &Membership, own: &ConfigHashes) -> Vec<
     all
 }
 
-pub(super) fn answer(view: &View, own: &ConfigHashes) -> Response {
-    Response::Reachability(Blob(write(&seen_members(view), own)))
+pub(super) fn answer(view: &View, own: &ConfigHashes) -> PeerResponse {
+    PeerResponse::Reachability(Blob(write(&seen_members(view), own)))
 }
 
 fn seen_members(view: &View) -> Vec<SeenMember> {

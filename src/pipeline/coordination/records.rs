@@ -195,7 +195,7 @@ impl Records {
         let route = usize::try_from(ask.route).unwrap_or(usize::MAX);
         let members = self.intake.dispatcher.members_of(route, group, key);
         let mut entries = members.unwrap_or_default();
-        if let message::Alerts::Listed(list) = &ask.alerts {
+        if let message::Marks::Listed(list) = &ask.alerts {
             let known = entries.len();
             for (alert, _) in list {
                 let is_member = entries.iter().take(known).any(|entry| entry.fingerprint().0 == *alert);

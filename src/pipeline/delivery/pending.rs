@@ -25,7 +25,7 @@ use crate::{
             Peer,
             decide::{Wait, WaitReason},
             due::{Dedup, Standing},
-            owed::Answer,
+            owed::FailureKind,
         },
         parts::DispatcherParts,
         routing::plan::IntegrationInfo,
@@ -37,7 +37,7 @@ use crate::{
 /// A larger group is copied for each of several integrations only when there is room for its message.
 const PREPARED_ALERTS_MAX: usize = 1000;
 
-pub(crate) struct Ledger {
+pub(crate) struct Bookkeeper {
     clock: Clock,
     nflog: Arc<Nflog>,
     peer: Peer,
@@ -46,10 +46,10 @@ pub(crate) struct Ledger {
     observer: Arc<dyn Observer>,
 }
 
-impl Ledger {
+impl Bookkeeper {
     pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>, observer: Arc<dyn Observer>) -> Self {
         let (clock, nflog, peer) = (parts.clock.clone(), parts.nflog.clone(), parts.peer.clone());
-        Ledger { clock, nflog, peer, composer: Composer::new(parts), deliveries, observer }
+        Bookkeeper { clock, nflog, peer, composer: Composer::new(parts), deliveries, observer }
     }
 
     /// Notes the firings that are owed now, and starts or urges their delivery. Returns the attempt if it can start.
@@ -129,15 +129,15 @@ impl Ledger {
         let mut has_given_up = false;
         if let (Outcome::Failed(failure), Some(request)) = (outcome, &attempt.request) {
             let answer = match (failure.cut_off, failure.is_retried()) {
-                (Some(_), _) => Answer::None,
-                (None, true) => Answer::Error,
-                (None, false) => Answer::Refusal,
+                (Some(_), _) => FailureKind::None,
+                (None, true) => FailureKind::Error,
+                (None, false) => FailureKind::Refusal,
             };
             has_given_up = pending.owed.failed(&request.alerts, request.began, answer);
             pending.is_shortened &= failure.is_retried();
         } else if matches!(outcome, Outcome::Wait(Wait { reason: WaitReason::PeerRetries, .. })) {
             // The peer's failures stand for this node's, so both give a firing up at the same time.
-            has_given_up = pending.owed.failed(&[], self.clock.monotonic(), Answer::Error);
+            has_given_up = pending.owed.failed(&[], self.clock.monotonic(), FailureKind::Error);
         }
         // Example: a slow request with "firing" lasts from 0 to 70, and the flush at 60 finds the end. Alertmanager sends it at 70.
         let has_ends_left = matches!(outcome, Outcome::Notified { .. })

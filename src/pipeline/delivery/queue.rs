@@ -40,7 +40,7 @@ use crate::{
             Peer, Progress,
             floor::Floor,
             lanes::{Lane, Lanes},
-            peer::{End, Failing},
+            peer::{AttemptEnd, Failing},
             retry::{self, Failures},
         },
         parts::DispatcherParts,
@@ -60,12 +60,12 @@ pub(crate) struct Deliveries {
     peer: Peer,
     timers: Arc<Timers>,
     started: Instant,
-    table: Mutex<Table>,
+    jobs: Mutex<Jobs>,
     /// Signalled when the last slot is released.
     idle: Notify,
 }
 
-struct Table {
+struct Jobs {
     lanes: Lanes<LogKey>,
     by_key: HashMap<LogKey, Job>,
     refusals: Refusals,
@@ -119,7 +119,7 @@ impl Deliveries {
             peer: parts.peer.clone(),
             timers,
             started: parts.clock.monotonic(),
-            table: Mutex::new(Table {
+            jobs: Mutex::new(Jobs {
                 lanes: Lanes::new(parts.open_files_max),
                 by_key: HashMap::new(),
                 refusals: Refusals::default(),
@@ -139,21 +139,21 @@ impl Deliveries {
         is_over: bool,
         flush_span: &Span,
     ) -> Option<Attempt> {
-        let (mut table, now) = (self.table.lock(), self.clock.monotonic());
-        if let Some(job) = table.by_key.get_mut(&target.key) {
+        let (mut jobs, now) = (self.jobs.lock(), self.clock.monotonic());
+        if let Some(job) = jobs.by_key.get_mut(&target.key) {
             (job.group, job.is_over) = (target.group, is_over);
-            let fires_again = !is_over && table.lanes.stop_sharing(&target.integration.lane, &target.key);
+            let fires_again = !is_over && jobs.lanes.stop_sharing(&target.integration.lane, &target.key);
             let urged = last_call.or((has_news || fires_again).then(|| now + self.peer.position().wait));
             self.handle(
-                &mut table,
+                &mut jobs,
                 &target.key,
                 Event::Flushed { has_news, urged, group_interval: target.route.route.group_interval },
             );
             return None;
         }
         let floor = self.floor_from(now, &target.integration);
-        let has_slot = self.take_slot(&mut table, &target, floor);
-        let job = table.by_key.entry(target.key.clone()).or_insert(Job {
+        let has_slot = self.take_slot(&mut jobs, &target, floor);
+        let job = jobs.by_key.entry(target.key.clone()).or_insert(Job {
             delivery: Delivery::new(now, floor),
             episodes: Episodes::default(),
             group: target.group.clone(),
@@ -166,8 +166,8 @@ impl Deliveries {
     }
 
     /// Passes the event to the key's delivery, and does what that says.
-    fn handle(&self, table: &mut Table, key: &LogKey, event: Event<'_>) {
-        let Some(job) = table.by_key.get_mut(key) else { return };
+    fn handle(&self, jobs: &mut Jobs, key: &LogKey, event: Event<'_>) {
+        let Some(job) = jobs.by_key.get_mut(key) else { return };
         match job.delivery.on(event, self.clock.monotonic()) {
             Action::None => {}
             Action::SleepUntil(until) => self.timers.set(until, Timer::Resume(Box::new(key.clone()))),
@@ -178,16 +178,16 @@ impl Deliveries {
     /// Handles the [`Timer::Resume`] that was set for `at`.
     pub fn resume(&self, key: &LogKey, at: Instant) -> Option<Attempt> {
         let is_current = |job: &&Job| job.delivery.stage() == Stage::Asleep(at);
-        let group = self.table.lock().by_key.get(key).filter(is_current)?.group.clone();
+        let group = self.jobs.lock().by_key.get(key).filter(is_current)?.group.clone();
         let Some(target) = Target::find(group, key) else {
-            self.table.lock().remove(key);
-            self.peer.end(key, End::NotDue);
+            self.jobs.lock().remove(key);
+            self.peer.end(key, AttemptEnd::NotDue);
             return None;
         };
-        let mut table = self.table.lock();
-        let floor = table.by_key.get(key)?.delivery.floor();
-        let has_slot = self.take_slot(&mut table, &target, floor);
-        let job = table.by_key.get_mut(key)?;
+        let mut jobs = self.jobs.lock();
+        let floor = jobs.by_key.get(key)?.delivery.floor();
+        let has_slot = self.take_slot(&mut jobs, &target, floor);
+        let job = jobs.by_key.get_mut(key)?;
         job.delivery.on(Event::Resumed, self.clock.monotonic());
         has_slot.then(|| job.begin_attempt(target, self.clock.monotonic()))
     }
@@ -196,48 +196,48 @@ impl Deliveries {
     pub fn force(&self, key: &LogKey) -> Option<Attempt> {
         let now = self.clock.monotonic();
         let is_overdue = |job: &&Job| job.delivery.stage() == Stage::Queued && job.delivery.floor().at() <= now;
-        let group = self.table.lock().by_key.get(key).filter(is_overdue)?.group.clone();
+        let group = self.jobs.lock().by_key.get(key).filter(is_overdue)?.group.clone();
         let target = Target::find(group, key)?;
-        let mut table = self.table.lock();
-        if table.stopped || table.by_key.get(key)?.delivery.stage() != Stage::Queued {
+        let mut jobs = self.jobs.lock();
+        if jobs.stopped || jobs.by_key.get(key)?.delivery.stage() != Stage::Queued {
             return None;
         }
-        if !table.lanes.force(&target.integration.lane, key) {
+        if !jobs.lanes.force(&target.integration.lane, key) {
             self.timers.set(now + LANE_WAIT_MAX, Timer::Floor(Box::new(key.clone())));
             return None;
         }
-        self.count_running(&table);
-        Some(Attempt { is_forced: true, ..table.by_key.get_mut(key)?.begin_attempt(target, now) })
+        self.count_running(&jobs);
+        Some(Attempt { is_forced: true, ..jobs.by_key.get_mut(key)?.begin_attempt(target, now) })
     }
 
     /// The next queued delivery that the limits allow to start.
     pub fn next_queued(&self) -> Option<Attempt> {
         loop {
-            let mut table = self.table.lock();
-            if table.stopped {
+            let mut jobs = self.jobs.lock();
+            if jobs.stopped {
                 return None;
             }
-            let (lane, key) = table.lanes.start_next(self.clock.monotonic())?;
-            self.count_running(&table);
-            let group = table.by_key.get(&key).map(|job| job.group.clone());
-            // A group must not be locked under the table's lock.
-            drop(table);
+            let (lane, key) = jobs.lanes.start_next(self.clock.monotonic())?;
+            self.count_running(&jobs);
+            let group = jobs.by_key.get(&key).map(|job| job.group.clone());
+            // A group must not be locked under the lock of the jobs.
+            drop(jobs);
             let target = group.and_then(|group| Target::find(group, &key));
-            let mut table = self.table.lock();
-            if let (Some(target), Some(job)) = (target, table.by_key.get_mut(&key)) {
+            let mut jobs = self.jobs.lock();
+            if let (Some(target), Some(job)) = (target, jobs.by_key.get_mut(&key)) {
                 return Some(job.begin_attempt(target, self.clock.monotonic()));
             }
-            table.remove(&key);
-            self.peer.end(&key, End::NotDue);
-            drop(table);
+            jobs.remove(&key);
+            self.peer.end(&key, AttemptEnd::NotDue);
+            drop(jobs);
             self.release_slot(&lane);
         }
     }
 
     /// Registers a request. The returned signal asks to cancel it. `None` if there is no such delivery.
     pub fn begin_request(&self, target: &Target) -> Option<(Arc<Notify>, EpisodeChange)> {
-        let mut table = self.table.lock();
-        let job = table.by_key.get_mut(&target.key)?;
+        let mut jobs = self.jobs.lock();
+        let job = jobs.by_key.get_mut(&target.key)?;
         let now = self.clock.monotonic();
         job.delivery.on(Event::RequestBegins, now);
         Some((job.cancel.clone(), job.episodes.begin_request(target.route.route.group_interval, now)))
@@ -248,39 +248,39 @@ impl Deliveries {
     pub fn finish(&self, attempt: &Attempt, outcome: &Outcome, goes_on: bool) -> FollowUp {
         let (target @ Target { key, integration, .. }, now) = (&attempt.target, self.clock.monotonic());
         // The claim ends under the lock. Otherwise the key's next attempt could start first, and lose its claim.
-        let table = &mut *self.table.lock();
+        let jobs = &mut *self.jobs.lock();
         let mut follow_up = FollowUp::default();
-        if let Some(Job { delivery, episodes, .. }) = table.by_key.get_mut(key) {
+        if let Some(Job { delivery, episodes, .. }) = jobs.by_key.get_mut(key) {
             delivery.on(Event::AttemptEnded { floor: attempt.floor, delay: attempt.delay }, now);
             follow_up = episodes.end_attempt(outcome, delivery.failures().count());
         }
         let end = match outcome {
             Outcome::Notified { .. } => {
-                for failed in table.lanes.succeeded(&integration.lane, key) {
-                    self.handle(table, &failed, Event::ReceiverIsBack);
+                for failed in jobs.lanes.succeeded(&integration.lane, key) {
+                    self.handle(jobs, &failed, Event::ReceiverIsBack);
                 }
-                End::Notified
+                AttemptEnd::Notified
             }
-            Outcome::NotDue(_) => End::NotDue,
+            Outcome::NotDue(_) => AttemptEnd::NotDue,
             Outcome::Wait(wait) => {
-                self.handle(table, key, Event::Waits(wait.until));
-                End::SteppedBack
+                self.handle(jobs, key, Event::Waits(wait.until));
+                AttemptEnd::SteppedBack
             }
             Outcome::Failed(failure) => {
                 let is_takeover = attempt.request.as_ref().is_some_and(|request| request.is_takeover);
-                follow_up.failing = self.fail(table, target, failure, is_takeover);
-                follow_up.failing.map_or(End::NotDue, End::Failed)
+                follow_up.failing = self.fail(jobs, target, failure, is_takeover);
+                follow_up.failing.map_or(AttemptEnd::NotDue, AttemptEnd::Failed)
             }
-            Outcome::Abandoned => End::Failed(self.abandoned(key)),
+            Outcome::Abandoned => AttemptEnd::Failed(self.abandoned(key)),
         };
         self.peer.end(key, end);
-        match table.by_key.get_mut(key).filter(|job| !matches!(job.delivery.stage(), Stage::Asleep(_))) {
+        match jobs.by_key.get_mut(key).filter(|job| !matches!(job.delivery.stage(), Stage::Asleep(_))) {
             Some(job) if goes_on => {
                 job.delivery = Delivery::new(now, self.floor_from(now, integration));
                 job.episodes = Episodes::default();
-                self.handle(table, key, Event::Waits(now));
+                self.handle(jobs, key, Event::Waits(now));
             }
-            Some(_) => table.remove(key),
+            Some(_) => jobs.remove(key),
             None => {}
         }
         follow_up
@@ -288,26 +288,26 @@ impl Deliveries {
 
     /// Makes a delivery that sleeps, or is about to, decide again. Its back-off still applies.
     pub fn wake(&self, key: &LogKey) {
-        self.handle(&mut self.table.lock(), key, Event::Woken);
+        self.handle(&mut self.jobs.lock(), key, Event::Woken);
     }
 
     /// Retries at once what has failed, and cancels the requests of integrations that are changed or gone.
     pub fn reloaded(&self, epoch: &Epoch) {
-        let mut table = self.table.lock();
-        table.lanes.reset();
+        let mut jobs = self.jobs.lock();
+        jobs.lanes.reset();
         let settings: HashSet<_> = epoch.integrations().map(|one| (&one.lane, one.settings_hash)).collect();
         let has_changed = |old: &IntegrationInfo| !settings.contains(&(&old.lane, old.settings_hash));
-        let all: Vec<_> = table.by_key.iter().map(|(key, job)| (key.clone(), has_changed(&job.integration))).collect();
+        let all: Vec<_> = jobs.by_key.iter().map(|(key, job)| (key.clone(), has_changed(&job.integration))).collect();
         for (key, has_changed) in all {
-            self.handle(&mut table, &key, Event::Reloaded { has_changed });
+            self.handle(&mut jobs, &key, Event::Reloaded { has_changed });
         }
     }
 
     pub fn release_slot(&self, lane: &Lane) {
-        let mut table = self.table.lock();
-        table.lanes.leave(lane);
-        self.count_running(&table);
-        if table.lanes.running() == 0 {
+        let mut jobs = self.jobs.lock();
+        jobs.lanes.leave(lane);
+        self.count_running(&jobs);
+        if jobs.lanes.running() == 0 {
             self.idle.notify_waiters();
         }
     }
@@ -315,24 +315,24 @@ impl Deliveries {
     /// After a reload: moves deliveries of removed groups to the new group with the same key and receiver.
     pub fn move_to_successors(&self, groups: &Groups) {
         let mut stale: Vec<(LogKey, Arc<Group>)> =
-            self.table.lock().by_key.iter().map(|(key, job)| (key.clone(), job.group.clone())).collect();
+            self.jobs.lock().by_key.iter().map(|(key, job)| (key.clone(), job.group.clone())).collect();
         stale.retain(|(_, group)| group.lock().removed);
         if stale.is_empty() {
             return;
         }
         let name = |group: &Group| (group.key.clone(), group.lock().route.receiver.name.clone());
         let by_name: HashMap<_, _> = groups.all().into_iter().map(|group| (name(&group), group)).collect();
-        let mut table = self.table.lock();
+        let mut jobs = self.jobs.lock();
         for (key, _) in stale {
             let successor = by_name.get(&(key.group_key.clone(), key.receiver.clone()));
-            if let (Some(successor), Some(job)) = (successor, table.by_key.get_mut(&key)) {
+            if let (Some(successor), Some(job)) = (successor, jobs.by_key.get_mut(&key)) {
                 job.group = successor.clone();
             }
         }
     }
 
     pub fn status(&self, key: &LogKey) -> Option<DeliveryStatus> {
-        Some(self.table.lock().by_key.get(key)?.delivery.status(self.clock.now(), self.clock.monotonic()))
+        Some(self.jobs.lock().by_key.get(key)?.delivery.status(self.clock.now(), self.clock.monotonic()))
     }
 
     /// See [`crate::pipeline::dispatch::Dispatcher::failing_deliveries`].
@@ -341,21 +341,21 @@ impl Deliveries {
             (&key.receiver, &key.integration, key.index)
         }
         let (now, instant) = (self.clock.now(), self.clock.monotonic());
-        let mut table = self.table.lock();
-        table.refusals.prune(instant, |key| self.notified_at(key));
-        let all = || table.by_key.iter().map(|(key, job)| (key, &job.delivery));
+        let mut jobs = self.jobs.lock();
+        jobs.refusals.prune(instant, |key| self.notified_at(key));
+        let all = || jobs.by_key.iter().map(|(key, job)| (key, &job.delivery));
         let failed = all().filter(|(_, delivery)| delivery.failures().count() > 0);
         let failed: HashSet<_> = failed.map(|(key, _)| integration(key)).collect();
         let waiting = all().filter(|(key, delivery)| {
             delivery.failures().count() > 0 || (delivery.stage() == Stage::Queued && failed.contains(&integration(key)))
         });
         let waiting = waiting.map(|(key, delivery)| (key.clone(), delivery.status(now, instant)));
-        waiting.chain(table.refusals.statuses(now, instant)).collect()
+        waiting.chain(jobs.refusals.statuses(now, instant)).collect()
     }
 
     /// Frees the capacity that an alert storm has left behind.
     pub fn shrink(&self) {
-        let Table { lanes, by_key, refusals, .. } = &mut *self.table.lock();
+        let Jobs { lanes, by_key, refusals, .. } = &mut *self.jobs.lock();
         lanes.shrink();
         refusals.prune(self.clock.monotonic(), |key| self.notified_at(key));
         if by_key.capacity() > 4 * by_key.len().max(64) {
@@ -365,14 +365,14 @@ impl Deliveries {
 
     /// No attempt starts from now on.
     pub fn stop(&self) {
-        self.table.lock().stopped = true;
+        self.jobs.lock().stopped = true;
     }
 
     /// Returns when no attempt is running.
     pub async fn until_idle(&self) {
         loop {
             let idle = self.idle.notified();
-            if self.table.lock().lanes.running() == 0 {
+            if self.jobs.lock().lanes.running() == 0 {
                 return;
             }
             idle.await;
@@ -386,14 +386,14 @@ impl Deliveries {
     }
 
     /// Takes a slot in the lane, or queues the key and returns `false`.
-    fn take_slot(&self, table: &mut Table, target: &Target, floor: Floor) -> bool {
-        if table.stopped {
+    fn take_slot(&self, jobs: &mut Jobs, target: &Target, floor: Floor) -> bool {
+        if jobs.stopped {
             return false;
         }
         let now = self.clock.monotonic();
-        let has_slot = table.lanes.enter(&target.integration.lane, &target.key, now);
+        let has_slot = jobs.lanes.enter(&target.integration.lane, &target.key, now);
         if has_slot {
-            self.count_running(table);
+            self.count_running(jobs);
         } else {
             self.metrics.notifications_in_flight_limit_reached_total.inc();
             self.timers.set(now + LANE_WAIT_MAX, Timer::Lanes);
@@ -402,17 +402,17 @@ impl Deliveries {
         has_slot
     }
 
-    fn count_running(&self, table: &Table) {
-        self.metrics.notifications_in_flight.set(i64::try_from(table.lanes.running()).unwrap_or(i64::MAX));
+    fn count_running(&self, jobs: &Jobs) {
+        self.metrics.notifications_in_flight.set(i64::try_from(jobs.lanes.running()).unwrap_or(i64::MAX));
     }
 
     /// Schedules the retry, if there is one. Returns what the peers need to know.
-    fn fail(&self, table: &mut Table, target: &Target, failure: &Failure, is_takeover: bool) -> Option<Failing> {
+    fn fail(&self, jobs: &mut Jobs, target: &Target, failure: &Failure, is_takeover: bool) -> Option<Failing> {
         let (key, lane, interval) = (&target.key, &target.integration.lane, target.route.route.group_interval);
         let (now, log_count) = (self.clock.monotonic(), self.notifications_logged(key));
-        let Job { delivery, is_over, .. } = table.by_key.get_mut(key)?;
+        let Job { delivery, is_over, .. } = jobs.by_key.get_mut(key)?;
         if !failure.is_retried() {
-            if !table.refusals.add(key, failure.error.message.clone(), self.notified_at(key), interval, now) {
+            if !jobs.refusals.add(key, failure.error.message.clone(), self.notified_at(key), interval, now) {
                 self.metrics.limit_reached_total.with_label_values(&["refusals"]).inc();
             }
             // Each peer tries once; this node waits for the next flush.
@@ -432,15 +432,15 @@ impl Deliveries {
         let (failures, given_up) = (delivery.failures(), failure.cut_off == Some(CutOff::Outdated));
         let mut retry_at = failures.retry_at.unwrap_or(now);
         if *is_over && failures.count() >= FAILURES_UNTIL_SHARED {
-            retry_at = table.lanes.share_probe(lane, key, retry_at);
+            retry_at = jobs.lanes.share_probe(lane, key, retry_at);
         }
         // Nodes that all fail share one back-off, and take turns.
         let position = self.peer.position();
         let floor = Floor::new(retry_at + position.wait + longest * position.others.min(2), target.integration.timeout);
-        table.lanes.failed(lane, key);
-        self.handle(table, key, Event::Retries { failure, retry_at, floor });
+        jobs.lanes.failed(lane, key);
+        self.handle(jobs, key, Event::Retries { failure, retry_at, floor });
         let hand_over = failure.cut_off.is_some() || failure.error.progress == Progress::NotSent;
-        let limit = table.by_key.get(key)?.delivery.failures().attempt_limit;
+        let limit = jobs.by_key.get(key)?.delivery.failures().attempt_limit;
         Some(Failing { retry_at, hand_over, permanent: false, is_takeover, given_up, limit, log_count })
     }
 
@@ -468,7 +468,7 @@ impl Deliveries {
     }
 }
 
-impl Table {
+impl Jobs {
     fn remove(&mut self, key: &LogKey) {
         if let Some(job) = self.by_key.remove(key) {
             self.lanes.forget(&job.integration.lane, key);

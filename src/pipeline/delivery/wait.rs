@@ -19,7 +19,7 @@ use crate::{
             Peer,
             decide::{self, Decision, Situation, Task, Wait, WaitReason},
             migration::{self, Precedence},
-            peer::{End, Failing, Outlook, Question, Step},
+            peer::{AttemptEnd, Failing, Outlook, Question, Step},
         },
         parts::DispatcherParts,
         stages::{
@@ -86,7 +86,7 @@ impl Arbiter {
                 Ok(Verdict::Wait(wait)) if now < floor => {
                     return Verdict::Wait(Wait { until: wait.until.min(floor), ..wait });
                 }
-                Err(_) if now < floor => self.peer.end(&attempt.target.key, End::SteppedBack),
+                Err(_) if now < floor => self.peer.end(&attempt.target.key, AttemptEnd::SteppedBack),
                 Ok(Verdict::Wait(_)) | Err(_) => return self.force(attempt).await,
                 Ok(verdict) => return verdict,
             }
@@ -151,7 +151,7 @@ impl Arbiter {
                     if let Some(wait) = decide::after_lost_claim(rounds, situation.now) {
                         break wait;
                     }
-                    self.peer.end(key, End::SteppedBack);
+                    self.peer.end(key, AttemptEnd::SteppedBack);
                     asked = false;
                 }
                 Decision::Ask => {
@@ -287,7 +287,7 @@ impl Permit {
                 limit,
                 log_count,
             };
-            self.peer.end(&target.key, End::Failed(failing));
+            self.peer.end(&target.key, AttemptEnd::Failed(failing));
         }
     }
 

@@ -8,13 +8,13 @@ use crate::{
     alert::Absence,
     base::clock::Clock,
     pipeline::{
-        delivery::{attempt::Attempt, pending::Ledger},
+        delivery::{attempt::Attempt, pending::Bookkeeper},
         grouping::{
             follow::Follower,
             group::{Group, GroupState},
             groups::Groups,
             logs::{self, Candidate},
-            sweep::Sweeper,
+            sweep::GroupSweeper,
         },
         notify::due::Dedup,
         parts::DispatcherParts,
@@ -34,8 +34,8 @@ pub(super) struct Flusher {
     follower: Follower,
     composer: Composer,
     groups: Arc<Groups>,
-    ledger: Arc<Ledger>,
-    sweeper: Arc<Sweeper>,
+    bookkeeper: Arc<Bookkeeper>,
+    sweeper: Arc<GroupSweeper>,
     reporter: Arc<Reporter>,
 }
 
@@ -43,8 +43,8 @@ impl Flusher {
     pub fn new(
         parts: &DispatcherParts,
         groups: Arc<Groups>,
-        ledger: Arc<Ledger>,
-        sweeper: Arc<Sweeper>,
+        bookkeeper: Arc<Bookkeeper>,
+        sweeper: Arc<GroupSweeper>,
         reporter: Arc<Reporter>,
     ) -> Self {
         Flusher {
@@ -54,7 +54,7 @@ impl Flusher {
             follower: Follower::new(parts),
             composer: Composer::new(parts),
             groups,
-            ledger,
+            bookkeeper,
             sweeper,
             reporter,
         }
@@ -101,12 +101,14 @@ impl Flusher {
             let dedup = Dedup::new(one.entry.as_deref(), state.pending(&one.key).map(|pending| &pending.owed), now);
             self.composer.reason(state, found, &dedup, terms(one)).0.is_some()
         });
-        not_due.iter().for_each(|candidate| self.ledger.withdraw(group, state, candidate));
+        not_due.iter().for_each(|candidate| self.bookkeeper.withdraw(group, state, candidate));
         let not_due = not_due.iter().map(|candidate| (&candidate.integration, candidate.entry.as_deref()));
         let tick = state.flush().tick;
         let span = self.reporter.flush(group, state, found, tick, not_due);
-        let attempts =
-            due.into_iter().filter_map(|candidate| self.ledger.submit(group, state, found, candidate, &span)).collect();
+        let attempts = due
+            .into_iter()
+            .filter_map(|candidate| self.bookkeeper.submit(group, state, found, candidate, &span))
+            .collect();
 
         let has_ends = found.facts.iter().any(|fact| fact.phase.is_over());
         // If another node has made this flush already, what ended since then belongs to the next one.

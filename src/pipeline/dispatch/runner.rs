@@ -17,12 +17,12 @@ use crate::{
     pipeline::{
         delivery::{
             attempt::{Attempt, Outcome, Record},
-            pending::Ledger,
+            pending::Bookkeeper,
             queue::Deliveries,
         },
         grouping::{
             groups::Groups,
-            sweep::Sweeper,
+            sweep::GroupSweeper,
             timers::{Next, Timer, Timers},
         },
         parts::DispatcherParts,
@@ -44,8 +44,8 @@ pub(super) struct Runner {
     flusher: Flusher,
     deliveries: Arc<Deliveries>,
     courier: Courier,
-    ledger: Arc<Ledger>,
-    sweeper: Arc<Sweeper>,
+    bookkeeper: Arc<Bookkeeper>,
+    sweeper: Arc<GroupSweeper>,
     reporter: Arc<Reporter>,
     /// Set by each round of the timer task.
     has_moved: AtomicBool,
@@ -61,14 +61,14 @@ impl Runner {
         deliveries: Arc<Deliveries>,
         reporter: Arc<Reporter>,
     ) -> Self {
-        let ledger = Arc::new(Ledger::new(parts, deliveries.clone(), reporter.clone()));
-        let sweeper = Arc::new(Sweeper::new(parts, groups.clone(), reporter.clone()));
+        let bookkeeper = Arc::new(Bookkeeper::new(parts, deliveries.clone(), reporter.clone()));
+        let sweeper = Arc::new(GroupSweeper::new(parts, groups.clone(), reporter.clone()));
         Runner {
             clock: parts.clock.clone(),
             pauses: parts.alerts.pauses().clone(),
             timers,
-            flusher: Flusher::new(parts, groups, ledger.clone(), sweeper.clone(), reporter.clone()),
-            ledger,
+            flusher: Flusher::new(parts, groups, bookkeeper.clone(), sweeper.clone(), reporter.clone()),
+            bookkeeper,
             sweeper,
             courier: Courier::new(parts, deliveries.clone(), reporter.clone()),
             deliveries,
@@ -188,7 +188,7 @@ impl Runner {
     async fn attempt(&self, attempt: &mut Attempt) {
         let span = self.reporter.attempt_span(attempt);
         let outcome = span.enter(self.courier.run(attempt)).await;
-        let follow_up = self.ledger.conclude(attempt, &outcome);
+        let follow_up = self.bookkeeper.conclude(attempt, &outcome);
         let record = Record { attempt, outcome, follow_up };
         self.reporter.attempt(&record, &span);
         // After the report, because the shutdown only waits for slots.

@@ -35,7 +35,8 @@ impl Follower {
         let Some((tick, candidate)) = newest.filter(|(at, _)| state.schedule.differs_from(*at, interval)) else {
             return true;
         };
-        // Nobody may have made the flushes since a message from before this node's start, unless Alertmanagers have.
+        // Example: the last message is from 30, and the only node is down from 50 to 70. Nobody has made the flush at 60,
+        // so this node must not wait until 90. Alertmanagers that have been notifying the group have made it.
         let is_current = tick >= self.started_at || self.peer.outlook(&candidate.key, 0).follows_alertmanagers;
         if is_current && candidate.dedup(now).continues(facts) {
             return state.schedule.peer_sent(tick, interval, is_first);

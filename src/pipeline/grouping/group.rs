@@ -140,10 +140,10 @@ impl GroupState {
     pub fn marks(&self, logged: Option<&LogEntry>, now: Time) -> Vec<Mark> {
         let mark = |member: &Member| {
             let alert = member.entry.lock();
-            // Notified as firing after its end: a peer may have a later firing under the same number. Peers send their
-            // copy of an alert that has only expired.
+            // Peers send their copy of an alert that is marked as expired, so a doubtful one gets that mark.
+            // Example: this copy ended at 50, and the log has "firing" from 70. A peer may have a later firing with this number.
             let fired = || logged?.history(member.hash)?.fired.map(|fired| fired.sent);
-            // The same holds for a copy that fires, and that is from disk or that the log has ended.
+            // Example: this copy fires by a post from 40, and the log has an end at 50. A peer has the ended record.
             let missed_end = || Fact::of(&alert, member.hash, now).with_missed_end(logged?.history(member.hash)?, now);
             let is_doubtful = if alert.explicit {
                 fired() > alert.ends_at

@@ -89,7 +89,7 @@ impl Member {
     /// When its phase changes without a post, so that its group needs an extra flush.
     #[inline]
     pub fn waits_until(&self, phase: Phase) -> Option<Time> {
-        let changes = phase == Phase::Awaited || (phase == Phase::Remembered && self.entry.lock().outlasts_restart());
+        let changes = phase == Phase::Awaited || (phase == Phase::Unconfirmed && self.entry.lock().outlasts_restart());
         if changes { self.entry.grace_until() } else { None }
     }
 
@@ -133,12 +133,13 @@ impl Member {
     pub fn note_phase(&mut self, fact: &Fact, at: Time) {
         // After the clock was set back, a flush in the future would make this a new firing at every flush.
         self.seen_over = self.seen_over.min(Some(at));
-        // An idle alert keeps the first flush that saw its end. A peer may have got the next firing just before a later one.
+        // Example: the flush at 60 saw the end, and a peer gets the next firing at 119. If the flush at 120 noted the end
+        // again, that firing would seem to be the old one. So an idle alert keeps the first time.
         let is_seen = self.role == Role::Idle && self.seen_over >= Some(fact.ends_at.max(fact.accepted_at));
         self.role = match (fact.phase, self.role) {
             (Phase::Awaited | Phase::Held, _) | (Phase::Expired | Phase::Ended, Role::Idle) => Role::Idle,
             (Phase::Expired | Phase::Ended, _) => Role::Over,
-            (Phase::Firing | Phase::Remembered, _) => Role::Active,
+            (Phase::Firing | Phase::Unconfirmed, _) => Role::Active,
         };
         if !is_seen && (fact.phase.is_resolved() || (fact.phase.is_over() && !self.sender_may_have_restarted())) {
             self.seen_over = Some(at);
@@ -149,7 +150,7 @@ impl Member {
 #[derive(Debug, Default)]
 pub(crate) struct Members {
     list: Vec<Member>,
-    index: Option<Box<Index>>,
+    index: Option<Box<Places>>,
     /// Members were added since the last sort.
     unsorted: bool,
     /// Where [`Members::has_active`] last found one.
@@ -158,7 +159,7 @@ pub(crate) struct Members {
 
 /// Indices into the list.
 #[derive(Debug)]
-struct Index(FingerprintMap<usize>);
+struct Places(FingerprintMap<usize>);
 
 impl Members {
     pub fn len(&self) -> usize {
@@ -268,7 +269,7 @@ impl Members {
 
     fn reindex(&mut self) {
         let places = self.list.iter().enumerate().map(|(place, member)| (member.entry.fingerprint(), place));
-        self.index = Some(Box::new(Index(places.collect())));
+        self.index = Some(Box::new(Places(places.collect())));
     }
 }
 

@@ -192,7 +192,7 @@ impl Placer {
             let keeps_wait = state.members.iter().any(|member| member.is_stored && !member.may_leave());
             state.schedule.start_over(tick, keeps_wait, now);
         } else if fires && is_among_first && state.schedule.waits_beyond(tick) && (is_live || state.is_dormant()) {
-            // Alerts reach the nodes in any order, so the earliest flush that one of the first asks for counts.
+            // Example: a peer got alert a at 0, and this node gets b at 1 and a at 2. On both, `group_wait` counts from 0.
             state.schedule.move_to(tick);
         }
         // A stored alert does not wait a second time, for its `group_wait` or for a flush that fell into the restart. The rest

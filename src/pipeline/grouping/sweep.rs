@@ -23,7 +23,7 @@ use crate::{
     state::{alert_store::Alerts, nflog::Nflog},
 };
 
-pub(crate) struct Sweeper {
+pub(crate) struct GroupSweeper {
     clock: Clock,
     alerts: Arc<Alerts>,
     nflog: Arc<Nflog>,
@@ -31,9 +31,9 @@ pub(crate) struct Sweeper {
     observer: Arc<dyn Observer>,
 }
 
-impl Sweeper {
+impl GroupSweeper {
     pub fn new(parts: &DispatcherParts, groups: Arc<Groups>, observer: Arc<dyn Observer>) -> Self {
-        Sweeper {
+        GroupSweeper {
             clock: parts.clock.clone(),
             alerts: parts.alerts.clone(),
             nflog: parts.nflog.clone(),

@@ -10,13 +10,13 @@ use crate::{base::shrink::shrink, state::nflog::LogKey};
 
 #[derive(Default)]
 pub(crate) struct Timers {
-    state: Mutex<State>,
+    state: Mutex<Agenda>,
     /// Interrupts [`Timers::sleep`].
     changed: Notify,
 }
 
 #[derive(Default)]
-struct State {
+struct Agenda {
     queue: Queue<Timer>,
     stopped: bool,
 }
@@ -88,12 +88,12 @@ impl Timers {
 /// A min-heap by time; equal times keep their order of insertion.
 #[derive(Debug)]
 struct Queue<T> {
-    heap: BinaryHeap<Reverse<Slot<T>>>,
+    heap: BinaryHeap<Reverse<Timed<T>>>,
     arrivals: u64,
 }
 
 #[derive(Debug)]
-struct Slot<T> {
+struct Timed<T> {
     at: Instant,
     arrival: u64,
     what: T,
@@ -110,7 +110,7 @@ impl<T> Queue<T> {
     fn push(&mut self, at: Instant, what: T) -> bool {
         let first = self.next_at().is_none_or(|next| at < next);
         self.arrivals += 1;
-        self.heap.push(Reverse(Slot { at, arrival: self.arrivals, what }));
+        self.heap.push(Reverse(Timed { at, arrival: self.arrivals, what }));
         first
     }
 
@@ -128,21 +128,21 @@ impl<T> Queue<T> {
     }
 }
 
-impl<T> PartialEq for Slot<T> {
+impl<T> PartialEq for Timed<T> {
     fn eq(&self, other: &Self) -> bool {
         (self.at, self.arrival) == (other.at, other.arrival)
     }
 }
 
-impl<T> Eq for Slot<T> {}
+impl<T> Eq for Timed<T> {}
 
-impl<T> PartialOrd for Slot<T> {
+impl<T> PartialOrd for Timed<T> {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl<T> Ord for Slot<T> {
+impl<T> Ord for Timed<T> {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
         (self.at, self.arrival).cmp(&(other.at, other.arrival))
     }

@@ -213,9 +213,10 @@ impl Inhibitor {
                 passed += usize::from(!fires);
                 fires
             });
-            // A memory may be gone. It keeps back what only a disk knows too, and during its grace period what it kept back before.
+            // Example: a node restarts at 0 with source S on disk, which may have ended meanwhile. S inhibits what is
+            // only on disk too. Until its grace period ends at 120, it also inhibits what it did before, but nothing new.
             let reaches = |source: &Entry| {
-                !source.is_memory(lookup.now)
+                !source.may_be_stale(lookup.now)
                     || target.as_ref().is_some_and(|target| {
                         target.source() == Source::Disk || (target.was_restored() && source.is_in_grace(lookup.now))
                     })

@@ -115,16 +115,18 @@ impl<'a> Dedup<'a> {
     #[must_use]
     #[inline]
     pub fn standing(&self, fact: &Fact) -> (Standing, Fact) {
-        use Phase::{Awaited, Ended, Expired, Firing, Held, Remembered};
+        use Phase::{Awaited, Ended, Expired, Firing, Held, Unconfirmed};
         let history = self.history(fact.hash);
         let missed_end = history.and_then(|history| fact.with_missed_end(history, self.now));
         let fact = missed_end.unwrap_or(*fact);
         let told = history.map_or(Told::Nothing, |history| fact.told(history, |done| self.is_in_last(done)));
-        // As in Alertmanager, retries end at a flush that a time interval mutes. A firing that has only waited outlasts it.
+        // Example: quiet hours begin at 50, and the page from 30 is still owed at the flush at 60. If the receiver has
+        // failed, its retries end there, as in Alertmanager. If it has only waited for a peer, it is still sent.
         let owed = self.owed.filter(|owed| !owed.got_error() || fact.muting != Muting::Interval);
         let is_owed = || owed.is_some_and(|owed| owed.has(fact.hash, self.entry));
         let was_closed_after = |at: Time| history.and_then(|history| history.resolved).is_some_and(|end| end.done > at);
-        // A script may give each of its firings the same dates, so an owed firing goes by when its end was sent.
+        // Example: a script gives all its firings the same dates. "Resolved" was sent at 60, and the next firing comes at 70
+        // and is over at 95. By its dates the receiver has its end, but no "resolved" was sent after 70, so it stays owed.
         let is_closed = || {
             told == Told::Over && fact.phase.is_over() && (missed_end.is_some() || was_closed_after(fact.accepted_at))
         };
@@ -144,9 +146,9 @@ impl<'a> Dedup<'a> {
             (Muting::Acknowledged(_), Firing, Told::Firing | Told::Open) => Standing::QuietFiring,
             (Muting::Acknowledged(since), Firing, _) if was_closed_after(since) => Standing::NewFiring,
 
-            (_, Remembered, Told::Firing) => Standing::QuietFiring,
+            (_, Unconfirmed, Told::Firing) => Standing::QuietFiring,
             (_, Awaited, Told::Firing) => Standing::Awaited,
-            (_, Firing | Remembered | Awaited | Held, _) => Standing::LeftOut,
+            (_, Firing | Unconfirmed | Awaited | Held, _) => Standing::LeftOut,
         };
         (standing, fact)
     }
@@ -178,7 +180,8 @@ impl<'a> Dedup<'a> {
         let mut found = [false; Standing::LeftOut as usize + 1];
         for fact in facts {
             let standing = match self.standing(fact) {
-                // The end before this acknowledged firing was only logged.
+                // Example: an acknowledged alert ends at 60 and fires again at 70. Without `send_resolved` the receiver
+                // has heard of no end, so there is nothing to correct.
                 (Standing::NewFiring, Fact { muting: Muting::Acknowledged(_), .. }) if !terms.send_resolved => {
                     Standing::LeftOut
                 }

@@ -138,7 +138,7 @@ impl Fact {
             LastStatus::Fired(fired) => {
                 // Example: "firing" is sent at 30, the flush at 60 finds the alert resolved, and it fires again at 70.
                 let is_between = |end: Time| fired.sent < end && self.began_after(end);
-                // A post in the very instant of that flush overtakes its "resolved", so it counts as before the flush.
+                // Had it fired again at 60.1, the message of that flush would have had it as firing, and it is no other.
                 let is_another = self.seen_over.is_some_and(|at| is_between(at) && self.began_after(at + CLOCK_ERROR))
                     || history.known.is_some_and(|end| is_between(end.ends_at));
                 if is_in_last(fired.done) && !is_another { Told::Firing } else { Told::Open }

@@ -31,8 +31,8 @@ pub mod peer;
 pub mod retry;
 
 pub use crate::integrations::{
-    FailureReason, Faults, HandedOver, Memory, MemoryValue, Notification, Notifier, NotifyError, NotifyFuture,
-    Progress, Reason, Receipt,
+    FailureReason, Faults, HandedOver, Notification, Notifier, NotifyError, NotifyFuture, Progress, Reason, Receipt,
+    ReceiverData, ReceiverValue,
 };
 pub use integration::Integration;
 pub use peer::Peer;

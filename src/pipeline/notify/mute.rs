@@ -109,7 +109,7 @@ impl Intervals {
 }
 
 /// The stages at one moment, for the alerts of one group.
-pub struct Stages<'a> {
+pub struct MuteStages<'a> {
     pub inhibitor: &'a Inhibitor,
     pub silences: &'a Silences,
     /// What mutes the route, from [`Intervals::muting`].
@@ -117,7 +117,7 @@ pub struct Stages<'a> {
     pub now: Time,
 }
 
-impl Stages<'_> {
+impl MuteStages<'_> {
     /// The first stage that mutes the alert.
     #[must_use]
     pub fn mute(&self, fingerprint: Fingerprint, labels: &Labels) -> Option<Mute> {

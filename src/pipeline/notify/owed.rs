@@ -14,12 +14,12 @@ use crate::state::nflog::{AlertHash, LogEntry};
 pub struct Owed {
     /// Sorted by hash.
     firings: Vec<Firing>,
-    last_answer: Answer,
+    last_answer: FailureKind,
 }
 
 /// What the receiver answered to a request that has failed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Answer {
+pub enum FailureKind {
     /// The request was cut off, or this node has made none yet.
     #[default]
     None,
@@ -85,16 +85,16 @@ impl Owed {
     /// Whether this node's last request got an error. If not, its firings have only waited, behind a peer or a request that hangs.
     #[must_use]
     pub fn got_error(&self) -> bool {
-        self.last_answer != Answer::None
+        self.last_answer != FailureKind::None
     }
 
     /// A request with these alerts, which are sorted, has failed. Returns whether that ended the retries of any firing.
-    pub fn failed(&mut self, sent: &[AlertHash], began: Instant, answer: Answer) -> bool {
+    pub fn failed(&mut self, sent: &[AlertHash], began: Instant, answer: FailureKind) -> bool {
         self.last_answer = answer;
         let mut has_ended = false;
         for firing in &mut self.firings {
             // A firing that was muted meanwhile is in no request, and its retries end all the same.
-            let is_refused = answer == Answer::Refusal && sent.binary_search(&firing.alert).is_ok();
+            let is_refused = answer == FailureKind::Refusal && sent.binary_search(&firing.alert).is_ok();
             has_ended |= firing.until.take_if(|until| is_refused || **until <= began).is_some();
         }
         has_ended

@@ -62,18 +62,18 @@ pub(super) struct Heartbeat {
     /// Those of the alarm.
     labels: Labels,
     /// Several if they differ only in labels that the alarm replaces.
-    pub sources: Vec<Source>,
+    pub sources: Vec<Sighting>,
     pub alarm: Option<Alert>,
 }
 
 /// An expected alert at the time of the sweep.
-pub(super) struct Source {
+pub(super) struct Sighting {
     pub entry: Arc<Entry>,
     pub alert: Alert,
 }
 
 /// What to post for an alarm.
-pub(super) enum Action {
+pub(super) enum AlarmPost {
     Raise(Posted<'static>),
     Refresh(Posted<'static>),
     Resolve(Posted<'static>),
@@ -91,7 +91,7 @@ impl Heartbeat {
             let heartbeat = all.entry(labels.clone()).or_insert(Heartbeat { labels, sources: Vec::new(), alarm: None });
             let alert = entry.alert();
             if alert.name() != MISSING_ALERT {
-                heartbeat.sources.push(Source { entry, alert });
+                heartbeat.sources.push(Sighting { entry, alert });
             } else if alert.resolved_at(now) || is_raised_by_sweep(&alert) {
                 // It may have run out only because no sweep could refresh it.
                 let ends_at = if alert.explicit {
@@ -111,14 +111,14 @@ impl Heartbeat {
     }
 
     /// An alarm fires for `retention` at most.
-    pub fn action(&self, retention: TimeDelta, now: Time) -> Option<Action> {
+    pub fn action(&self, retention: TimeDelta, now: Time) -> Option<AlarmPost> {
         if let Some(alarm) = self.firing_alarm(now) {
             let post = |ends_at| self.post(&alarm.annotations, &alarm.generator_url, alarm.starts_at, ends_at);
             if self.is_back(alarm, now) || now - alarm.starts_at >= retention {
-                return Some(Action::Resolve(post(now.max(alarm.starts_at))));
+                return Some(AlarmPost::Resolve(post(now.max(alarm.starts_at))));
             }
             let is_due = end(alarm) - now <= ALARM_LIFE - ALARM_REFRESH;
-            return is_due.then(|| Action::Refresh(post(now + ALARM_LIFE)));
+            return is_due.then(|| AlarmPost::Refresh(post(now + ALARM_LIFE)));
         }
         let source = self.latest().filter(|_| !self.sources.iter().any(|source| source.entry.may_fire(now)))?;
         let resolved = self.alarm.as_ref().filter(|alarm| alarm.explicit);
@@ -127,14 +127,19 @@ impl Heartbeat {
         }
         // A start before the end of the last alarm would count as a late post of that one.
         let starts_at = end(&source.alert).max(resolved.map_or(Time::MIN_UTC, end)).min(now);
-        Some(Action::Raise(self.post(&source.annotations(), &source.alert.generator_url, starts_at, now + ALARM_LIFE)))
+        Some(AlarmPost::Raise(self.post(
+            &source.annotations(),
+            &source.alert.generator_url,
+            starts_at,
+            now + ALARM_LIFE,
+        )))
     }
 
     fn firing_alarm(&self, now: Time) -> Option<&Alert> {
         self.alarm.as_ref().filter(|alarm| !alarm.resolved_at(now))
     }
 
-    fn latest(&self) -> Option<&Source> {
+    fn latest(&self) -> Option<&Sighting> {
         self.sources.iter().max_by_key(|source| (end(&source.alert), source.entry.fingerprint()))
     }
 
@@ -164,7 +169,9 @@ impl Heartbeat {
     fn shown(&self, now: Time) -> Option<ExpectedAlert> {
         let state = match (self.firing_alarm(now), self.latest()) {
             (Some(alarm), _) if !self.is_back(alarm, now) => ExpectedState::Missing { since: alarm.starts_at },
-            (_, Some(Source { alert, entry })) if !entry.may_fire(now) => ExpectedState::Missing { since: end(alert) },
+            (_, Some(Sighting { alert, entry })) if !entry.may_fire(now) => {
+                ExpectedState::Missing { since: end(alert) }
+            }
             (_, source) => ExpectedState::Received { at: source?.last_post() },
         };
         let labels = self.labels.restricted(|name| !["alertname", EXPECTED_LABEL, "severity"].contains(&name));
@@ -172,7 +179,7 @@ impl Heartbeat {
     }
 }
 
-impl Source {
+impl Sighting {
     /// Whether it fires for longer than a grace period can last.
     pub fn outlasts_grace(&self, now: Time) -> bool {
         !self.alert.explicit && end(&self.alert) - now > GRACE_MAX

@@ -14,7 +14,7 @@ use arc_swap::ArcSwap;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
-use self::expected::{Action, Heartbeat};
+use self::expected::{AlarmPost, Heartbeat};
 use crate::{
     alert::{Change, Entry, FingerprintMap, Labels},
     base::{
@@ -49,12 +49,12 @@ pub struct SweeperParts {
 pub struct Sweeper {
     parts: SweeperParts,
     started: Instant,
-    state: Mutex<State>,
+    state: Mutex<BetweenSweeps>,
 }
 
 /// What is kept between sweeps. None of it has to survive a restart.
 #[derive(Default)]
-struct State {
+struct BetweenSweeps {
     config_hash: Option<u64>,
     expectations: Expectations,
     /// When to warn about each name; `None` once it was received or the warning is logged.
@@ -97,7 +97,7 @@ impl Sweeper {
     }
 
     /// The state, brought up to date with the configuration.
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, BetweenSweeps> {
         let mut state = crate::base::blocking::lock(&self.state);
         let loaded = self.parts.config.load();
         if state.config_hash.replace(loaded.hash) != Some(loaded.hash) {
@@ -121,8 +121,8 @@ impl Sweeper {
         let mut posts = Vec::new();
         for heartbeat in &heartbeats {
             match heartbeat.action(delta(*retention), now) {
-                Some(Action::Raise(_)) if self.is_too_early_for(heartbeat) => {}
-                Some(Action::Raise(post) | Action::Refresh(post) | Action::Resolve(post)) => posts.push(post),
+                Some(AlarmPost::Raise(_)) if self.is_too_early_for(heartbeat) => {}
+                Some(AlarmPost::Raise(post) | AlarmPost::Refresh(post) | AlarmPost::Resolve(post)) => posts.push(post),
                 None => state.release(heartbeat, now),
             }
         }
@@ -144,7 +144,7 @@ impl Sweeper {
     }
 }
 
-impl State {
+impl BetweenSweeps {
     fn expect(&mut self, expectations: Expectations, now: Instant) {
         let warn_at = |name: &str| self.warn_at.get(name).copied().unwrap_or(Some(now + NEVER_RECEIVED_AFTER));
         self.warn_at = expectations.names().map(|name| (name.to_owned(), warn_at(name))).collect();

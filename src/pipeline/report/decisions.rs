@@ -20,7 +20,7 @@ use crate::{
         notify::{
             Peer, Reason,
             decide::WaitReason,
-            mute::{Mute, Stages, Suppression},
+            mute::{Mute, MuteStages, Suppression},
             peer::claims,
         },
         parts::DispatcherParts,
@@ -270,7 +270,7 @@ impl DecisionWriter {
         let route = &state.route;
         let interval = route.intervals.muting(now);
         let stage = interval.as_ref().map(|(stage, _)| *stage);
-        let stages = Stages { inhibitor: &route.inhibitor, silences: &self.silences, interval: stage, now };
+        let stages = MuteStages { inhibitor: &route.inhibitor, silences: &self.silences, interval: stage, now };
         let names = interval.map(|(_, names)| names).unwrap_or_default();
         let mut last: Option<(Mute, Arc<Muted>)> = None;
         decision.alerts.reserve_exact(state.members.len().min(ALERTS_MAX));
@@ -331,9 +331,9 @@ impl DecisionWriter {
         let log_count = self.nflog.peek(key).map_or(0, |entry| entry.log_count);
         let (holder, phase) = self.peer.order(key, log_count).holder?;
         let phase = match phase {
-            claims::Phase::Sending => Phase::Sending,
-            claims::Phase::Failing => Phase::Failing,
-            claims::Phase::Asking | claims::Phase::None => Phase::Asking,
+            claims::ClaimPhase::Sending => Phase::Sending,
+            claims::ClaimPhase::Failing => Phase::Failing,
+            claims::ClaimPhase::Asking | claims::ClaimPhase::None => Phase::Asking,
         };
         Some(Claim { holder, phase })
     }

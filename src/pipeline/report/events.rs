@@ -15,7 +15,7 @@ use crate::{
         },
         notify::{
             Reason,
-            mute::{Mute, Stages},
+            mute::{Mute, MuteStages},
         },
         parts::DispatcherParts,
         routing::plan::RouteInfo,
@@ -56,7 +56,7 @@ impl EventWriter {
             return;
         }
         let inhibitor = &state.route.inhibitor;
-        let stages = Stages { inhibitor, silences: &self.silences, interval: None, now };
+        let stages = MuteStages { inhibitor, silences: &self.silences, interval: None, now };
         for entry in state.members.iter().filter(|member| member.muted).map(|member| &member.entry) {
             match stages.mute(entry.fingerprint(), entry.labels()) {
                 Some(Mute::Inhibited { source, rule }) => {

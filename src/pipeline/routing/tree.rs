@@ -34,12 +34,12 @@ struct Node {
     matchers: Matchers,
     continue_: bool,
     children: Vec<Node>,
-    by_value: Option<ByValue>,
+    by_value: Option<ChildrenByValue>,
 }
 
 /// Children that can only match one of a few values of one label, by value.
 #[derive(Debug)]
-struct ByValue {
+struct ChildrenByValue {
     label: Box<str>,
     /// Indices into `children`, ascending.
     places: HashMap<Box<str>, Vec<usize>>,
@@ -52,7 +52,7 @@ struct ByValue {
 pub struct Router {
     root: Node,
     routes: Vec<Arc<Route>>,
-    known: Mutex<Known>,
+    known: Mutex<PathCache>,
 }
 
 /// Where an alert goes.
@@ -65,7 +65,7 @@ pub struct Paths {
 }
 
 #[derive(Debug, Default)]
-struct Known {
+struct PathCache {
     by_alert: FingerprintMap<Arc<Paths>>,
     /// Each distinct result, by its routes.
     answers: HashMap<Box<[RouteIndex]>, Arc<Paths>>,
@@ -141,7 +141,7 @@ impl Router {
             known.by_alert.remove(fingerprint);
         }
         if known.by_alert.is_empty() {
-            *known = Known::default();
+            *known = PathCache::default();
         }
     }
 
@@ -150,7 +150,7 @@ impl Router {
         shrink!(self.lock().by_alert);
     }
 
-    fn lock(&self) -> MutexGuard<'_, Known> {
+    fn lock(&self) -> MutexGuard<'_, PathCache> {
         self.known.lock()
     }
 }
@@ -160,7 +160,7 @@ impl Node {
         let index = RouteIndex(u32::try_from(routes.len()).unwrap_or(u32::MAX));
         routes.push(route.clone());
         let children: Vec<Node> = route.routes.iter().map(|child| Node::new(child, routes)).collect();
-        let by_value = ByValue::new(&children);
+        let by_value = ChildrenByValue::new(&children);
         Node { index, matchers: route.matchers.clone(), continue_: route.continue_, children, by_value }
     }
 
@@ -193,7 +193,7 @@ impl Node {
     }
 }
 
-impl ByValue {
+impl ChildrenByValue {
     /// By the label that most children name with known values; `None` if that is not worth it.
     fn new(children: &[Node]) -> Option<Self> {
         if children.len() < INDEX_FROM {
@@ -213,7 +213,7 @@ impl ByValue {
             return None;
         }
         let label: Box<str> = label.into();
-        let mut index = ByValue { label, places: HashMap::new(), rest: Vec::new() };
+        let mut index = ChildrenByValue { label, places: HashMap::new(), rest: Vec::new() };
         for (place, child) in children.iter().enumerate() {
             index.add(place, child);
         }

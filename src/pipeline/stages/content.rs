@@ -15,7 +15,7 @@ use crate::{
     pipeline::{
         grouping::{group::GroupState, target::Target},
         notify::{
-            HandedOver, Memory, Notification, Reason,
+            HandedOver, Notification, Reason, ReceiverData,
             due::{Dedup, Fact, Standing, Terms, Told},
         },
         parts::DispatcherParts,
@@ -150,9 +150,9 @@ impl Composer {
         seen: Option<&LogEntry>,
         now: Time,
     ) -> Notification {
-        let memory = match reason {
-            None | Some(Reason::FirstNotification) => Memory::new(),
-            Some(_) => seen.map(|entry| entry.memory.clone()).unwrap_or_default(),
+        let receiver_data = match reason {
+            None | Some(Reason::FirstNotification) => ReceiverData::new(),
+            Some(_) => seen.map(|entry| entry.receiver_data.clone()).unwrap_or_default(),
         };
         Notification {
             group_key: target.group.key.clone(),
@@ -164,7 +164,7 @@ impl Composer {
             reason: reason.unwrap_or(Reason::None),
             now,
             external_url: self.external_url.clone(),
-            memory,
+            receiver_data,
             log_count: seen.map_or(0, |entry| entry.log_count),
             logged_at: seen.filter(|entry| entry.log_count > 0).map(|entry| entry.notified_at),
             form: Default::default(),
@@ -266,8 +266,22 @@ impl Content {
     }
 
     /// The record to write to the log after the delivery.
-    pub fn into_log_record(self, (sent, done): (Time, Time), memory: Option<Memory>, route: &RouteInfo) -> Delivered {
+    pub fn into_log_record(
+        self,
+        (sent, done): (Time, Time),
+        receiver_data: Option<ReceiverData>,
+        route: &RouteInfo,
+    ) -> Delivered {
         let Content { seen, due, firing, ends: resolved, .. } = self;
-        Delivered { seen, due, sent, done, firing, resolved, memory, repeat_interval: route.route.repeat_interval }
+        Delivered {
+            seen,
+            due,
+            sent,
+            done,
+            firing,
+            resolved,
+            receiver_data,
+            repeat_interval: route.route.repeat_interval,
+        }
     }
 }

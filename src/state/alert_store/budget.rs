@@ -103,13 +103,13 @@ struct Destination {
 }
 
 #[derive(Debug, Default)]
-struct Name {
+struct NameUsage {
     bytes: usize,
     /// The newest last. It goes first, since it is the least likely to have been notified.
     alerts: Vec<Fingerprint>,
 }
 
-impl Name {
+impl NameUsage {
     fn may_give_way(&self) -> bool {
         self.alerts.len() > 1 || self.bytes > SINGLE_BYTES_MAX
     }
@@ -129,7 +129,7 @@ pub(super) struct Budget {
     used: usize,
     /// What the dispatcher's groups take.
     pub groups: usize,
-    names: HashMap<NameId, Name>,
+    names: HashMap<NameId, NameUsage>,
     destinations: BTreeMap<u16, Destination>,
 }
 
@@ -251,7 +251,7 @@ impl Budget {
         shrink!(self.names);
     }
 
-    fn change(&mut self, id: NameId, change: impl FnOnce(&mut Name)) {
+    fn change(&mut self, id: NameId, change: impl FnOnce(&mut NameUsage)) {
         let name = self.names.entry(id).or_default();
         let destination = self.destinations.entry(id.destination).or_default();
         destination.names.remove(&(name.may_give_way(), name.bytes, id));

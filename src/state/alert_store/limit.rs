@@ -19,12 +19,12 @@ use crate::{
 pub(super) struct Limiter {
     /// 0: no limit, and nothing is counted.
     limit: usize,
-    names: HashMap<Box<str>, Name>,
+    names: HashMap<Box<str>, AlertsOfName>,
 }
 
 /// The alerts of one name.
 #[derive(Debug, Default)]
-struct Name {
+struct AlertsOfName {
     /// Sorted by the end at the last change. Refreshes, which only move an end later, do not update it.
     by_end: BTreeSet<(Time, Fingerprint)>,
     end_of: HashMap<Fingerprint, Time>,
@@ -45,7 +45,7 @@ impl Limiter {
         if self.limit == 0 {
             return true;
         }
-        let counted = |name: &Name| name.end_of.contains_key(&posted.fingerprint);
+        let counted = |name: &AlertsOfName| name.end_of.contains_key(&posted.fingerprint);
         let over = posted.ends_at <= now;
         if self.names.get(posted.name()).is_some_and(counted) || (over && entries.contains_key(&posted.fingerprint)) {
             return true;
@@ -85,12 +85,12 @@ impl Limiter {
         }
     }
 
-    fn name(&mut self, name: &str) -> &mut Name {
+    fn name(&mut self, name: &str) -> &mut AlertsOfName {
         self.names.entry(name.into()).or_default()
     }
 }
 
-impl Name {
+impl AlertsOfName {
     /// Makes room by dropping the alert that ended first. `false`: none has ended.
     fn evict_ended<S: BuildHasher>(&mut self, entries: &HashMap<Fingerprint, Arc<Entry>, S>, now: Time) -> bool {
         while let Some((end, fingerprint)) = self.by_end.first().copied() {

@@ -147,7 +147,7 @@ impl Alerts {
     }
 
     /// The same for a record that the peer has only from a disk.
-    pub fn insert_memory(&self, alert: &Alert, now: Time) -> Option<(Arc<Entry>, Change)> {
+    pub fn insert_stored(&self, alert: &Alert, now: Time) -> Option<(Arc<Entry>, Change)> {
         self.write().insert(alert, Source::Disk, now)
     }
 

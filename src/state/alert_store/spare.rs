@@ -20,7 +20,7 @@ type Entries = FingerprintMap<Arc<Entry>>;
 pub(super) struct Spare {
     searched_at: Time,
     by_name: BTreeMap<NameId, Vec<Fingerprint>>,
-    memories: Vec<Fingerprint>,
+    stale: Vec<Fingerprint>,
 }
 
 fn is_spare(entry: &Entry, now: Time) -> bool {
@@ -32,14 +32,14 @@ fn pop(list: &mut Vec<Fingerprint>, entries: &Entries, now: Time) -> Option<Fing
 }
 
 impl Spare {
-    /// One of this name, or else any memory. With `from_any_name`, it may be any of the name's destination; a storm does not
+    /// One of this name, or else any stale one. With `from_any_name`, it may be any of the name's destination; a storm does not
     /// get those, so that it costs no other alert its "resolved".
     pub fn take(&mut self, name: NameId, from_any_name: bool, entries: &Entries, now: Time) -> Option<Fingerprint> {
         if (now - self.searched_at).abs() >= SEARCH_INTERVAL {
             self.search(entries, now);
         }
         let own = self.by_name.get_mut(&name).and_then(|list| pop(list, entries, now));
-        let mut found = own.or_else(|| pop(&mut self.memories, entries, now));
+        let mut found = own.or_else(|| pop(&mut self.stale, entries, now));
         while found.is_none() && from_any_name {
             let (&other, list) = self.by_name.range_mut(name.neighbours()).next()?;
             found = pop(list, entries, now);
@@ -59,7 +59,7 @@ impl Spare {
         *self = Spare { searched_at: now, ..Spare::default() };
         for (alert, entry) in entries.iter().filter(|(_, entry)| is_spare(entry, now)) {
             self.by_name.entry(NameId::of(entry)).or_default().push(*alert);
-            self.memories.extend(entry.is_memory(now).then_some(*alert));
+            self.stale.extend(entry.may_be_stale(now).then_some(*alert));
         }
     }
 }

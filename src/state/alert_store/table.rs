@@ -136,7 +136,7 @@ impl Table {
         };
         let mut held = entry.lock();
         let merged = if source == Source::Peer { merge_from_peer(&held, alert, now)? } else { merge(&held, alert) };
-        // A peer vouches for a memory unless its own copy is older.
+        // A peer vouches for a stored alert unless its own copy is older.
         let is_vouched = entry.source() == Source::Disk
             && source == Source::Peer
             && !held.explicit

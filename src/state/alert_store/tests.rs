@@ -335,7 +335,7 @@ fn an_ended_alert_does_not_fire_again_for_a_clock_that_is_ahead() {
 
 #[test]
 fn only_an_event_or_a_distant_end_counts_from_disk() {
-    for (posts, end, expected) in [(1, 300, Phase::Firing), (2, 86_400, Phase::Firing), (2, 300, Phase::Remembered)] {
+    for (posts, end, expected) in [(1, 300, Phase::Firing), (2, 86_400, Phase::Firing), (2, 300, Phase::Unconfirmed)] {
         let (alerts, posted) = (store(0), Posted { generator_url: "".into(), ..post("a", 0, 0, end) });
         (0..posts).for_each(|number| _ = change(&alerts, &posted, number * 60));
         let alert = alerts.get(posted.fingerprint).unwrap().alert();

@@ -7,7 +7,7 @@ use super::{
     history::{Fired, History, LastStatus, Resolved},
     key::{AlertHash, Writer},
 };
-use crate::{base::clock::Time, integrations::Memory};
+use crate::{base::clock::Time, integrations::ReceiverData};
 
 /// The period assumed for entries of Alertmanager, which has no periods.
 pub const LOWEST_PERIOD: u64 = 1;
@@ -19,7 +19,7 @@ pub struct ListedBatch {
     pub expires_at: Time,
     pub firing: Vec<u64>,
     pub resolved: Vec<u64>,
-    pub memory: Memory,
+    pub receiver_data: ReceiverData,
 }
 
 impl LogEntry {
@@ -48,7 +48,7 @@ impl LogEntry {
                 }
             }
         }
-        LogEntry::new(0, at, batch.expires_at, (batch.memory.clone(), at), history)
+        LogEntry::new(0, at, batch.expires_at, (batch.receiver_data.clone(), at), history)
     }
 
     /// The firing (or unsure) and the resolved hashes: the two lists that Alertmanager reads.

@@ -41,7 +41,7 @@ impl LogEntry {
             }
         };
         let history = self.history.iter().map(|(hash, history)| (hash, back(history))).collect();
-        let memory = (self.memory.clone(), cap(self.memory_at));
-        LogEntry::of(self.log_count, cap(self.notified_at), self.expires_at, memory, history)
+        let receiver_data = (self.receiver_data.clone(), cap(self.receiver_data_at));
+        LogEntry::of(self.log_count, cap(self.notified_at), self.expires_at, receiver_data, history)
     }
 }

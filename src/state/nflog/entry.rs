@@ -16,7 +16,7 @@ use super::{
 use crate::{
     alert::firings::{self, Dated},
     base::clock::{Time, delta},
-    integrations::Memory,
+    integrations::ReceiverData,
 };
 
 /// The notification history of one key.
@@ -32,9 +32,9 @@ pub struct LogEntry {
     /// When the entry may be removed, unless a resolution is outstanding (see `Nflog::maintain`).
     pub expires_at: Time,
     /// What the integration keeps about the group (thread ids and the like).
-    pub memory: Memory,
-    /// `notified_at` of the notification that set `memory`.
-    pub memory_at: Time,
+    pub receiver_data: ReceiverData,
+    /// `notified_at` of the notification that set `receiver_data`.
+    pub receiver_data_at: Time,
     pub(super) history: Histories,
 }
 
@@ -45,20 +45,20 @@ impl LogEntry {
         log_count: u64,
         notified_at: Time,
         expires_at: Time,
-        memory: (Memory, Time),
+        receiver_data: (ReceiverData, Time),
         history: impl IntoIterator<Item = (AlertHash, History)>,
     ) -> Self {
-        LogEntry::of(log_count, notified_at, expires_at, memory, history.into_iter().collect())
+        LogEntry::of(log_count, notified_at, expires_at, receiver_data, history.into_iter().collect())
     }
 
     pub(super) fn of(
         log_count: u64,
         notified_at: Time,
         expires_at: Time,
-        (memory, memory_at): (Memory, Time),
+        (receiver_data, receiver_data_at): (ReceiverData, Time),
         history: Histories,
     ) -> Self {
-        LogEntry { log_count, notified_at, due_at: notified_at, expires_at, memory, memory_at, history }
+        LogEntry { log_count, notified_at, due_at: notified_at, expires_at, receiver_data, receiver_data_at, history }
     }
 
     /// The history of this alert, if it has one.
@@ -126,17 +126,21 @@ impl LogEntry {
         self.notified_at = self.notified_at.max(other.notified_at);
         self.due_at = self.due_at.max(other.due_at);
         self.expires_at = self.expires_at.max(other.expires_at);
-        if self.remembers_less_than(other) {
-            self.memory_at = other.memory_at;
-            self.memory.clone_from(&other.memory);
+        if self.has_older_data_than(other) {
+            self.receiver_data_at = other.receiver_data_at;
+            self.receiver_data.clone_from(&other.receiver_data);
         }
         self.history.join(&other.history);
     }
 
-    /// The newer memory wins; of two that are equally new the one of greater rank.
-    fn remembers_less_than(&self, other: &LogEntry) -> bool {
-        let by_content = || self.memory != other.memory && memory_rank(&self.memory) < memory_rank(&other.memory);
-        self.memory_at < other.memory_at || (self.memory_at == other.memory_at && by_content())
+    /// The newer receiver data wins; of two that are equally new the one of greater rank.
+    fn has_older_data_than(&self, other: &LogEntry) -> bool {
+        let by_content = || {
+            self.receiver_data != other.receiver_data
+                && data_rank(&self.receiver_data) < data_rank(&other.receiver_data)
+        };
+        self.receiver_data_at < other.receiver_data_at
+            || (self.receiver_data_at == other.receiver_data_at && by_content())
     }
 
     /// `current` with one more delivered notification.
@@ -150,8 +154,9 @@ impl LogEntry {
         let sent = clamp(earliest.map_or(delivered.sent, |earliest| earliest.max(delivered.sent)));
         let done = clamp(delivered.done.max(sent));
         let history: Histories = delivered.statuses(writer, sent, done).collect();
-        let memory = delivered.memory.clone().map(|memory| (memory, done));
-        let mut entry = LogEntry::of(1, done, done, memory.unwrap_or((Memory::new(), Time::MIN_UTC)), history);
+        let receiver_data = delivered.receiver_data.clone().map(|receiver_data| (receiver_data, done));
+        let mut entry =
+            LogEntry::of(1, done, done, receiver_data.unwrap_or((ReceiverData::new(), Time::MIN_UTC)), history);
         entry.due_at = clamp(delivered.due);
         if let Some(current) = current {
             entry.join(current);
@@ -167,7 +172,7 @@ impl LogEntry {
         let history =
             notes.iter().map(|(alert, end)| (*alert, History { known: Some(*end), ..History::default() })).collect();
         let never = Time::UNIX_EPOCH;
-        let mut entry = LogEntry::of(0, never, never, (Memory::new(), Time::MIN_UTC), history);
+        let mut entry = LogEntry::of(0, never, never, (ReceiverData::new(), Time::MIN_UTC), history);
         entry.expires_at = now.checked_add_signed(delta(retention)).unwrap_or(Time::MAX_UTC);
         if let Some(current) = current {
             entry.join(current);
@@ -184,12 +189,16 @@ impl LogEntry {
     /// A copy that shares no allocation with this one.
     pub(super) fn unshared(&self) -> LogEntry {
         let history = self.history.iter().map(|(alert, history)| (alert, history.clone())).collect();
-        LogEntry { history, memory: self.memory.clone(), ..*self }
+        LogEntry { history, receiver_data: self.receiver_data.clone(), ..*self }
     }
 
     /// Entries with at most `count` histories each, whose join is this one.
     pub(super) fn parts(&self, count: usize) -> impl Iterator<Item = LogEntry> {
-        self.history.chunks(count).map(|history| LogEntry { history, memory: self.memory.clone(), ..*self })
+        self.history.chunks(count).map(|history| LogEntry {
+            history,
+            receiver_data: self.receiver_data.clone(),
+            ..*self
+        })
     }
 
     /// A hash of the content, for comparing with peers.
@@ -198,7 +207,7 @@ impl LogEntry {
         let mut hash = Xxh64::new(0);
         let mut add = |number: u64| hash.update(&number.to_le_bytes());
         let nanos = |at: Time| clamp(at).timestamp_nanos_opt().unwrap_or(0).cast_unsigned();
-        for number in [self.log_count, nanos(self.notified_at), nanos(self.expires_at), nanos(self.memory_at)] {
+        for number in [self.log_count, nanos(self.notified_at), nanos(self.expires_at), nanos(self.receiver_data_at)] {
             add(number);
         }
         add(nanos(self.due_at));
@@ -228,8 +237,8 @@ impl LogEntry {
 }
 
 /// Equal content has equal rank; the order itself means nothing, it only has to be the same everywhere.
-fn memory_rank(memory: &Memory) -> Vec<u8> {
-    let mut rank = format!("{memory:?}").into_bytes();
+fn data_rank(receiver_data: &ReceiverData) -> Vec<u8> {
+    let mut rank = format!("{receiver_data:?}").into_bytes();
     rank.push(0);
     rank
 }
@@ -258,8 +267,8 @@ pub struct Delivered {
     pub firing: Vec<(AlertHash, u64)>,
     /// Every resolved alert. With `send_resolved: false` they are logged but not in the message.
     pub resolved: Vec<End>,
-    /// Replaces the memory when given.
-    pub memory: Option<Memory>,
+    /// Replaces the receiver data when given.
+    pub receiver_data: Option<ReceiverData>,
     pub repeat_interval: Duration,
 }
 

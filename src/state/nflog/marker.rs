@@ -3,7 +3,7 @@
 //! The store and the snapshot file both get a log entry that has expired already. Alertmanager collects it before it writes
 //! the file, and does not know the store. Earlier releases of Carillon collect it from both.
 
-use super::{LogEntry, LogKey, Memory, Nflog, wire};
+use super::{LogEntry, LogKey, Nflog, ReceiverData, wire};
 use crate::base::{
     clock::Time,
     storage::{Table, Value},
@@ -18,7 +18,7 @@ pub(super) fn is_marker(key: &LogKey) -> bool {
 
 pub(super) fn record(at: Time) -> (LogKey, LogEntry) {
     let key = LogKey { group_key: GROUP_KEY.into(), receiver: "marker".into(), integration: "none".into(), index: 0 };
-    (key, LogEntry::new(1, at, Time::UNIX_EPOCH + chrono::TimeDelta::days(1), (Memory::new(), at), []))
+    (key, LogEntry::new(1, at, Time::UNIX_EPOCH + chrono::TimeDelta::days(1), (ReceiverData::new(), at), []))
 }
 
 #[derive(Clone, Copy, Debug, Default)]

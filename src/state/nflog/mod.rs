@@ -27,7 +27,7 @@ use prost::Message;
 use wire::{MeshEntry, Read};
 use xxhash_rust::xxh64::xxh64;
 
-pub use crate::integrations::{Memory, MemoryValue};
+pub use crate::integrations::{ReceiverData, ReceiverValue};
 use crate::{
     base::{
         clock::{Clock, Time},
@@ -80,7 +80,7 @@ pub struct Logged {
 
 /// The log. Shared by reference; every method is short and never waits.
 pub struct Nflog {
-    entries: Entries,
+    entries: Shards,
     marker: Mutex<marker::Marker>,
     /// The last change of the newest entry that [`Nflog::shed`] has dropped. Peers do not bring such entries back.
     shed_until: Mutex<Option<Time>>,
@@ -104,7 +104,7 @@ impl Nflog {
         metrics: Arc<Metrics>,
     ) -> Result<Arc<Self>, LoadError> {
         let log = Arc::new(Nflog {
-            entries: Entries::default(),
+            entries: Shards::default(),
             marker: Mutex::default(),
             shed_until: Mutex::default(),
             config,
@@ -121,7 +121,7 @@ impl Nflog {
     }
 
     fn load_store(&self) -> Result<Stored, LoadError> {
-        let (mut names, mut stored) = (Names::default(), Stored::default());
+        let (mut names, mut stored) = (SharedNames::default(), Stored::default());
         self.store.load_each(Table::Log, &mut |_, bytes| {
             let message = MeshEntry::decode(bytes).map_err(|error| self.store.damaged(&error))?;
             let (key, read) = wire::read(message).map_err(|error| self.store.damaged(&error))?;
@@ -143,7 +143,7 @@ impl Nflog {
         let file = self.store.disk().read(SNAPSHOT);
         let Some(bytes) = file.map_err(|source| LoadError::Read { path: path.clone(), source })? else { return Ok(()) };
         let damaged = |source| LoadError::Snapshot { path: path.clone(), source };
-        let mut names = Names::default();
+        let mut names = SharedNames::default();
         let mut changes = Vec::new();
         self.marker.lock().is_missing = true;
         for message in snapshot::decode_new::<MeshEntry>(&bytes, stored).map_err(damaged)? {
@@ -485,11 +485,11 @@ impl Nflog {
 
 /// The entries, sharded because thousands of groups may be notified at once.
 #[derive(Default)]
-struct Entries([Mutex<Part>; 32]);
+struct Shards([Mutex<Part>; 32]);
 
 type Part = HashMap<LogKey, Arc<LogEntry>>;
 
-impl Entries {
+impl Shards {
     /// Locks the shard of this key.
     fn near(&self, key: &LogKey) -> MutexGuard<'_, Part> {
         let place = xxh64(key.group_key.as_bytes(), 0) as usize % self.0.len();
@@ -548,9 +548,9 @@ fn change(key: &LogKey, entry: &LogEntry) -> (Box<[u8]>, Value) {
 
 /// Receiver and integration names repeat in thousands of keys: one copy each.
 #[derive(Default)]
-struct Names(HashMap<Arc<str>, Arc<str>>);
+struct SharedNames(HashMap<Arc<str>, Arc<str>>);
 
-impl Names {
+impl SharedNames {
     fn share(&mut self, key: LogKey) -> LogKey {
         LogKey { receiver: self.one(key.receiver), integration: self.one(key.integration), ..key }
     }

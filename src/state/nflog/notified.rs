@@ -133,9 +133,9 @@ mod tests {
     fn alerts_notified_together_share_their_history() {
         let at = |seconds| Time::from_timestamp_nanos(seconds * 1_000_000_000);
         let delivered = |now: i64, firing: Vec<_>, resolved: Vec<_>| {
-            let (memory, repeat_interval) = (None, Duration::from_secs(3600));
+            let (receiver_data, repeat_interval) = (None, Duration::from_secs(3600));
             let (due, sent, done) = (at(now), at(now), at(now));
-            Delivered { seen: None, due, sent, done, firing, resolved, memory, repeat_interval }
+            Delivered { seen: None, due, sent, done, firing, resolved, receiver_data, repeat_interval }
         };
         let after = |before: Option<&LogEntry>, delivered| {
             LogEntry::after(before, &delivered, Writer(1), Duration::from_secs(1))

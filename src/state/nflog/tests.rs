@@ -40,11 +40,11 @@ prop_compose! {
     }
 }
 
-fn a_memory() -> impl Strategy<Value = Memory> {
+fn a_memory() -> impl Strategy<Value = ReceiverData> {
     let value = prop_oneof![
-        "[a-c]?".prop_map(MemoryValue::Text),
-        (0..2i64).prop_map(MemoryValue::Int),
-        (0..2u8).prop_map(|n| MemoryValue::Double(f64::from(n) / 2.0)),
+        "[a-c]?".prop_map(ReceiverValue::Text),
+        (0..2i64).prop_map(ReceiverValue::Int),
+        (0..2u8).prop_map(|n| ReceiverValue::Double(f64::from(n) / 2.0)),
     ];
     proptest::collection::btree_map("[ab]", value, 0..2)
 }
@@ -54,11 +54,11 @@ prop_compose! {
         log_count in 1..4u64,
         notified_at in a_time(),
         expires_at in a_time(),
-        memory in (a_memory(), a_time()),
+        receiver_data in (a_memory(), a_time()),
         history in proptest::collection::vec((0..4u64, a_history()), 0..5),
     ) -> LogEntry {
         let history = history.into_iter().map(|(hash, history)| (AlertHash(hash), history));
-        LogEntry::new(log_count, notified_at, expires_at, memory, history)
+        LogEntry::new(log_count, notified_at, expires_at, receiver_data, history)
     }
 }
 
@@ -95,7 +95,7 @@ proptest! {
         // Most alerts share their history with others; some have none.
         let entry = |statuses: &[usize]| {
             let history = statuses.iter().zip(0..).filter_map(|(status, hash)| Some((AlertHash(hash), notified.get(*status)?.clone())));
-            LogEntry::new(1, at(0), at(0), (Memory::new(), at(0)), history)
+            LogEntry::new(1, at(0), at(0), (ReceiverData::new(), at(0)), history)
         };
         let (mine, theirs) = (entry(&mine), entry(&theirs));
         let both = joined(&mine, &theirs);
@@ -154,7 +154,7 @@ fn delivered(done: Time, hash: u64, fires: bool) -> Delivered {
         done,
         firing: if fires { vec![(AlertHash(hash), 1)] } else { Vec::new() },
         resolved: if fires { Vec::new() } else { vec![end(hash, 1, done)] },
-        memory: None,
+        receiver_data: None,
         repeat_interval: HOUR,
     }
 }
@@ -201,7 +201,7 @@ fn a_late_answer_does_not_hide_newer_notifications() {
             1,
             at(0),
             at(0),
-            (Memory::new(), at(0)),
+            (ReceiverData::new(), at(0)),
             vec![(AlertHash(1), History { fired, resolved, known: None, missed: None })],
         )
     };
@@ -257,7 +257,7 @@ fn batch(timestamp: i64, firing: &[u64], resolved: &[u64]) -> ListedBatch {
         expires_at: at(timestamp + 100),
         firing: firing.to_vec(),
         resolved: resolved.to_vec(),
-        memory: Memory::new(),
+        receiver_data: ReceiverData::new(),
     }
 }
 
@@ -459,7 +459,7 @@ mod on_a_store {
 fn a_seen_end_is_noted_once_and_lies_after_the_firing_that_was_notified() {
     let alert = AlertHash(1);
     let history = |known| History { fired: Some(fired(10, 20, 1, None)), resolved: None, known, missed: None };
-    let entry = |known| LogEntry::new(1, at(20), at(1000), (Memory::new(), at(0)), [(alert, history(known))]);
+    let entry = |known| LogEntry::new(1, at(20), at(1000), (ReceiverData::new(), at(0)), [(alert, history(known))]);
     let end = |ends_at| End { alert, period: 1, explicit: true, ends_at: at(ends_at) };
     let noted = |known, ends_at| match entry(known).note_of(end(ends_at)) {
         Some((_, known)) => Some(known.ends_at),
@@ -474,7 +474,7 @@ fn a_seen_end_is_noted_once_and_lies_after_the_firing_that_was_notified() {
 fn an_end_that_is_older_than_the_firing_that_was_notified_is_not_taken_for_its_end() {
     let second = Fired { period: 2, ..fired(10, 20, 1, None) };
     let history = History { fired: Some(second), ..History::default() };
-    let entry = LogEntry::new(1, at(20), at(1000), (Memory::new(), at(0)), [(AlertHash(1), history)]);
+    let entry = LogEntry::new(1, at(20), at(1000), (ReceiverData::new(), at(0)), [(AlertHash(1), history)]);
     let note = |ends_at| entry.note_of(End { alert: AlertHash(1), period: 1, explicit: true, ends_at: at(ends_at) });
     assert_eq!(note(5), None);
     let later = Known { period: 1, explicit: true, ends_at: at(30) };
@@ -486,7 +486,7 @@ fn alertmanager_gets_complete_lists_but_no_history_of_old_resolutions() {
     let ended = |second| History { resolved: Some(resolved(second, second, 1, None)), ..History::default() };
     let open = History { fired: Some(fired(10, 20, 1, None)), ..History::default() };
     let histories = [ended(699), ended(700), open, History { missed: Some(at(30)), ..ended(20) }];
-    let whole = LogEntry::new(1, at(1000), at(2000), (Memory::new(), at(0)), (0..).map(AlertHash).zip(histories));
+    let whole = LogEntry::new(1, at(1000), at(2000), (ReceiverData::new(), at(0)), (0..).map(AlertHash).zip(histories));
     let record = Nflog::without_old_resolutions(&Nflog::encode(&key(), &whole)).unwrap();
     let message = MeshEntry::decode(&*record).unwrap();
     let (_, Read::Alertmanager(batch)) = wire::read(message.clone().unmarked()).unwrap() else { panic!("marked") };

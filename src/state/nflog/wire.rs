@@ -10,8 +10,8 @@ use chrono::TimeDelta;
 use prost_types::Timestamp;
 
 use super::{
-    AlertHash, Fired, History, Known, LastStatus, ListedBatch, LogEntry, LogKey, Memory, MemoryValue, Resolved, Writer,
-    entry::clamp,
+    AlertHash, Fired, History, Known, LastStatus, ListedBatch, LogEntry, LogKey, ReceiverData, ReceiverValue, Resolved,
+    Writer, entry::clamp,
 };
 use crate::base::{
     clock::Time,
@@ -58,7 +58,7 @@ struct EntryMessage {
     #[prost(message, repeated, tag = "1003")]
     history: Vec<HistoryMessage>,
     #[prost(message, optional, tag = "1004")]
-    memory_at: Option<Timestamp>,
+    receiver_data_at: Option<Timestamp>,
     #[prost(message, optional, tag = "1005")]
     due_at: Option<Timestamp>,
 }
@@ -182,11 +182,15 @@ pub fn message(key: &LogKey, entry: &LogEntry) -> MeshEntry {
             timestamp: Some(from_time(entry.notified_at)),
             firing_alerts,
             resolved_alerts,
-            receiver_data: entry.memory.iter().map(|(name, value)| (name.clone(), data_message(value))).collect(),
+            receiver_data: entry
+                .receiver_data
+                .iter()
+                .map(|(name, value)| (name.clone(), data_message(value)))
+                .collect(),
             log_count: entry.log_count,
             notified_at: Some(from_time(entry.notified_at)),
             history: entry.histories().map(|(hash, history)| history_message(hash, history)).collect(),
-            memory_at: Some(from_time(entry.memory_at)),
+            receiver_data_at: Some(from_time(entry.receiver_data_at)),
             due_at: Some(from_time(entry.due_at)),
         }),
         expires_at: Some(from_time(entry.expires_at)),
@@ -207,8 +211,8 @@ pub fn read(message: MeshEntry) -> Result<(LogKey, Read), SnapshotError> {
         index: receiver.idx,
     };
     let expires_at = to_time(message.expires_at.as_ref());
-    let memory: Memory =
-        entry.receiver_data.into_iter().filter_map(|(name, data)| Some((name, memory_value(data)?))).collect();
+    let receiver_data: ReceiverData =
+        entry.receiver_data.into_iter().filter_map(|(name, data)| Some((name, receiver_value(data)?))).collect();
     let Some(notified_at) = entry.notified_at else {
         return Ok((
             key,
@@ -217,36 +221,41 @@ pub fn read(message: MeshEntry) -> Result<(LogKey, Read), SnapshotError> {
                 expires_at,
                 firing: entry.firing_alerts,
                 resolved: entry.resolved_alerts,
-                memory,
+                receiver_data,
             }),
         ));
     };
-    let memory_at = entry.memory_at.as_ref().map_or(Time::MIN_UTC, |at| to_time(Some(at)));
+    let receiver_data_at = entry.receiver_data_at.as_ref().map_or(Time::MIN_UTC, |at| to_time(Some(at)));
     let history = entry.history.iter().map(read_history);
-    let mut ours =
-        LogEntry::new(entry.log_count, to_time(Some(&notified_at)), expires_at, (memory, memory_at), history);
+    let mut ours = LogEntry::new(
+        entry.log_count,
+        to_time(Some(&notified_at)),
+        expires_at,
+        (receiver_data, receiver_data_at),
+        history,
+    );
     if let Some(due_at) = &entry.due_at {
         ours.due_at = to_time(Some(due_at));
     }
     Ok((key, Read::Ours(ours)))
 }
 
-fn data_message(value: &MemoryValue) -> DataMessage {
+fn data_message(value: &ReceiverValue) -> DataMessage {
     let value = match value {
-        MemoryValue::Text(text) => DataValue::Text(text.clone()),
-        MemoryValue::Int(int) => DataValue::Int(*int),
-        MemoryValue::Double(double) => DataValue::Double(*double),
+        ReceiverValue::Text(text) => DataValue::Text(text.clone()),
+        ReceiverValue::Int(int) => DataValue::Int(*int),
+        ReceiverValue::Double(double) => DataValue::Double(*double),
     };
     DataMessage { value: Some(value) }
 }
 
-fn memory_value(data: DataMessage) -> Option<MemoryValue> {
+fn receiver_value(data: DataMessage) -> Option<ReceiverValue> {
     Some(match data.value? {
-        DataValue::Text(text) => MemoryValue::Text(text),
-        DataValue::Int(int) => MemoryValue::Int(int),
+        DataValue::Text(text) => ReceiverValue::Text(text),
+        DataValue::Int(int) => ReceiverValue::Int(int),
         // NaN is not equal to itself, so every merge would report a change.
         DataValue::Double(double) if double.is_nan() => return None,
-        DataValue::Double(double) => MemoryValue::Double(double),
+        DataValue::Double(double) => ReceiverValue::Double(double),
     })
 }
 

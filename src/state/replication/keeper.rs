@@ -323,7 +323,7 @@ mod tests {
             done: at(60),
             firing: Vec::new(),
             resolved: vec![end],
-            memory: None,
+            receiver_data: None,
             repeat_interval: RETENTION,
         };
         let key = LogKey { group_key: "g".into(), receiver: "r".into(), integration: "webhook".into(), index: 0 };

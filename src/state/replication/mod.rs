@@ -116,8 +116,8 @@ impl Replica {
                 if !is_same && own.is_none_or(|own| has_ended_before(&own.alert()) && !is_in_group(&own)) {
                     return Ok(Merged::Foreign);
                 }
-                let merged = if origin.is_memory {
-                    self.alerts.insert_memory(&alert, now)
+                let merged = if origin.is_stored {
+                    self.alerts.insert_stored(&alert, now)
                 } else {
                     self.alerts.insert(&alert, now)
                 };
@@ -135,7 +135,7 @@ impl Replica {
                 alert.annotations.iter().filter(|(_, value)| value.len() <= SHARED_VALUE_BYTES_MAX).collect();
         }
         let (text_hash, content_hash) = (self.config_hash.text(), self.config_hash.content());
-        encode_shared(&alert, Origin { text_hash, content_hash, is_memory: entry.source() == Source::Disk })
+        encode_shared(&alert, Origin { text_hash, content_hash, is_stored: entry.source() == Source::Disk })
     }
 
     /// The digest of unexpired silences, of unexpired log entries, or of firing and recently resolved alerts.

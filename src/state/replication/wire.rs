@@ -58,7 +58,7 @@ struct AlertMessage {
     #[prost(fixed64, tag = "17")]
     content_hash: u64,
     #[prost(bool, tag = "18")]
-    is_memory: bool,
+    is_stored: bool,
 }
 
 /// What a record says of the node that sends it. Older releases leave out some or all of it.
@@ -68,7 +68,7 @@ pub(super) struct Origin {
     pub text_hash: u64,
     pub content_hash: u64,
     /// It has the alert only from a disk, and cannot vouch for it.
-    pub is_memory: bool,
+    pub is_stored: bool,
 }
 
 impl AlertMessage {
@@ -94,7 +94,7 @@ impl AlertMessage {
             end_zone: alert.zones.end.0.into(),
             config_hash: 0,
             content_hash: 0,
-            is_memory: false,
+            is_stored: false,
         }
     }
 }
@@ -113,9 +113,9 @@ fn append(alert: &Alert, origin: Origin, out: &mut Vec<u8>) {
         /// Allocating a string for every name and value would double the cost of encoding.
         static REUSED: Cell<AlertMessage> = Cell::default();
     }
-    let Origin { text_hash: config_hash, content_hash, is_memory } = origin;
+    let Origin { text_hash: config_hash, content_hash, is_stored } = origin;
     let (message, start) =
-        (AlertMessage { config_hash, content_hash, is_memory, ..REUSED.take().refilled(alert) }, out.len());
+        (AlertMessage { config_hash, content_hash, is_stored, ..REUSED.take().refilled(alert) }, out.len());
     message.encode_raw(out);
     if out.len() - start <= REUSED_BYTES_MAX {
         REUSED.set(message);
@@ -173,7 +173,7 @@ pub(super) fn decode_shared(bytes: &[u8]) -> Result<(Alert, Origin), SnapshotErr
     alert.normalize_bounds();
     Ok((
         alert,
-        Origin { text_hash: message.config_hash, content_hash: message.content_hash, is_memory: message.is_memory },
+        Origin { text_hash: message.config_hash, content_hash: message.content_hash, is_stored: message.is_stored },
     ))
 }
 

@@ -18,15 +18,15 @@ use crate::{
 async fn matrix_replies_to_the_first_event_while_it_exists() {
     let mock = Mock::start(Matrix).await;
     let (notifier, relation) = (mock.notifier("thread: true"), || mock.vendor.last().json()["m.relates_to"].clone());
-    let mut memory = notifier.notify(&firing()).await.unwrap().memory.unwrap();
+    let mut receiver_data = notifier.notify(&firing()).await.unwrap().receiver_data.unwrap();
     assert!(relation().is_null());
     mock.vendor.answer_with(|_| Answer::status(200).json(json!({"event_id": "$later"})));
     for next in [update(), resolved()] {
-        memory = notifier.notify(&Notification { memory, ..next }).await.unwrap().memory.unwrap();
+        receiver_data = notifier.notify(&Notification { receiver_data, ..next }).await.unwrap().receiver_data.unwrap();
         assert!(relation()["rel_type"] == "m.thread" && relation()["event_id"] == "$event");
     }
 
-    let reply = Notification { memory, ..resolved() };
+    let reply = Notification { receiver_data, ..resolved() };
     for config in [mock.config(""), mock.config("thread: true").replace("!r:", "!other:")] {
         build(&config).notify(&reply).await.unwrap();
         assert!(relation().is_null());
@@ -43,9 +43,9 @@ async fn google_chat_has_one_thread_for_each_outage() {
     let mock = Mock::start(Google).await;
     let notifier = mock.notifier("thread: true");
     let key = || mock.vendor.last().json()["thread"]["threadKey"].as_str().unwrap().to_owned();
-    let memory = notifier.notify(&firing()).await.unwrap().memory.unwrap();
+    let receiver_data = notifier.notify(&firing()).await.unwrap().receiver_data.unwrap();
     let first = key();
-    notifier.notify(&Notification { memory, log_count: 1, ..resolved() }).await.unwrap();
+    notifier.notify(&Notification { receiver_data, log_count: 1, ..resolved() }).await.unwrap();
     assert_eq!(key(), first);
     assert_eq!(query(&mock.vendor.last())["messageReplyOption"], "REPLY_MESSAGE_FALLBACK_TO_NEW_THREAD");
     notifier.notify(&Notification { log_count: 2, ..firing() }).await.unwrap();

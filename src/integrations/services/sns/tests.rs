@@ -63,7 +63,7 @@ fn notification() -> Notification {
         reason: Reason::FirstNotification,
         now: "2024-05-06T09:00:00Z".parse().unwrap(),
         external_url: "http://am".into(),
-        memory: Default::default(),
+        receiver_data: Default::default(),
         log_count: 0,
         logged_at: None,
         form: Default::default(),

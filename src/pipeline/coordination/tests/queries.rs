@@ -3,7 +3,7 @@
 use super::{
     super::{
         Reachability, SeenMember,
-        message::{self, Request},
+        message::{self, PeerRequest},
     },
     *,
 };
@@ -72,10 +72,10 @@ fn a_release_that_does_not_know_a_question_has_no_answer_to_it() {
         Decisions(Blob),
     }
     let blob = || Blob(vec![1, 2].into());
-    for question in [Request::Reachability, Request::SilenceActivity(blob())] {
+    for question in [PeerRequest::Reachability, PeerRequest::SilenceActivity(blob())] {
         assert!(message::decode::<Earlier>(&message::encode(&question)).is_none());
     }
-    let known = message::decode::<Earlier>(&message::encode(&Request::Decisions(blob())));
+    let known = message::decode::<Earlier>(&message::encode(&PeerRequest::Decisions(blob())));
     assert!(matches!(known, Some(Earlier::Decisions(found)) if found == blob()));
     let indexes = [Earlier::Asks, Earlier::Expiring, Earlier::Forwarded].map(|kind| message::encode(&kind)[1]);
     assert_eq!(indexes, [0, 1, 2]);

@@ -4,7 +4,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::{
-    super::message::{self, ClaimUpdates, Request, Response},
+    super::message::{self, ClaimUpdates, PeerRequest, PeerResponse},
     *,
 };
 use crate::cluster::{
@@ -37,8 +37,8 @@ fn read_and_write(recording: &recorded::Recording) {
     let mut seen = Vec::new();
     for message in recording.traffic().iter().filter_map(recorded::Sent::message) {
         match message[0] {
-            CALL => seen.push(round_trip::<Request>(payload(&message))),
-            ANSWER => seen.extend(payload::<Option<Blob>>(&message).map(round_trip::<Response>)),
+            CALL => seen.push(round_trip::<PeerRequest>(payload(&message))),
+            ANSWER => seen.extend(payload::<Option<Blob>>(&message).map(round_trip::<PeerResponse>)),
             NOTICE => seen.push(round_trip::<ClaimUpdates>(payload(&message))),
             _ => {}
         }
@@ -93,7 +93,7 @@ async fn replay(recording: &recorded::Recording, config: &'static str) {
     let mut packet = [0; 1400];
     tokio::time::timeout(secs(1.0), udp.receive(&mut packet)).await.expect("an answer").unwrap();
     let Blob(answer) = payload::<Option<Blob>>(&packet[28..]).unwrap();
-    assert!(matches!(message::decode(&answer), Some(Response::Answers(answers)) if answers.answers[0].yes));
+    assert!(matches!(message::decode(&answer), Some(PeerResponse::Answers(answers)) if answers.answers[0].yes));
 
     let mut same_digests = None;
     for stream in streams.values_mut() {

@@ -108,7 +108,7 @@ async fn an_open_group_moves_to_the_ticks_at_which_another_node_notified_it() {
         sent: w.time(24.0),
         done: w.time(24.1),
         resolved: vec![],
-        memory: None,
+        receiver_data: None,
         repeat_interval: Duration::from_secs(100),
     };
     let _ = w.nflog.record(&key, &delivered);

@@ -10,7 +10,7 @@ use crate::{
     base::clock::Clock,
     pipeline::notify::{
         Peer,
-        peer::{Members, Neighbours, Order, Others, Outlook, Position, Question, Step},
+        peer::{Neighbours, Order, Others, Outlook, PeerNames, Position, Question, Step},
     },
     state::nflog::LogKey,
 };
@@ -82,7 +82,7 @@ impl Neighbours for Scripted {
         Order::default()
     }
 
-    fn members(&self) -> Members {
-        Members::default()
+    fn members(&self) -> PeerNames {
+        PeerNames::default()
     }
 }

@@ -510,7 +510,7 @@ async fn flush_after_another_node_has_notified(own_flush: f64, their_flush: f64)
         expires_at: entry.expires_at,
         firing,
         resolved,
-        memory: entry.memory.clone(),
+        receiver_data: entry.receiver_data.clone(),
     };
     w.nflog.merge(&Nflog::encode(&key, &LogEntry::from_alertmanager(&batch, None))).unwrap();
     w.fire(&["b"]);

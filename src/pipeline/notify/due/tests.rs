@@ -1,4 +1,4 @@
-use super::{super::owed::Answer, *};
+use super::{super::owed::FailureKind, *};
 use crate::state::nflog::{Delivered, Fired, Known, ListedBatch, Writer};
 
 const WAIT: Duration = Duration::from_secs(30);
@@ -45,7 +45,7 @@ fn written_by(node: &str, mut entry: Option<LogEntry>, log_count: &[(i64, &[Fact
             done: at(*seconds),
             firing: facts.iter().filter(|fact| !fact.phase.is_over()).map(|fact| (fact.hash, fact.period)).collect(),
             resolved: resolved.collect(),
-            memory: None,
+            receiver_data: None,
             repeat_interval: WAIT,
         };
         entry = Some(LogEntry::after(entry.as_ref(), &delivered, Writer::named(node), WAIT));
@@ -68,8 +68,13 @@ fn flush(tick: i64) -> Flush {
 #[test]
 fn entries_of_alertmanager_are_compared_by_time() {
     let listed = |second, firing, resolved| {
-        let batch =
-            ListedBatch { timestamp: at(second), expires_at: at(9000), firing, resolved, memory: Default::default() };
+        let batch = ListedBatch {
+            timestamp: at(second),
+            expires_at: at(9000),
+            firing,
+            resolved,
+            receiver_data: Default::default(),
+        };
         LogEntry::from_alertmanager(&batch, None)
     };
     let second_firing = Fact { period: 2, ..fact(1, None) };
@@ -329,7 +334,7 @@ fn firing_again_is_news_only_if_a_flush_has_seen_the_end() {
         done: at(91),
         firing: vec![(AlertHash(1), 2)],
         resolved: vec![],
-        memory: None,
+        receiver_data: None,
         repeat_interval: WAIT,
     };
     let notified = LogEntry::after(Some(&seen), &delivered, Writer::named("n"), WAIT);
@@ -338,7 +343,7 @@ fn firing_again_is_news_only_if_a_flush_has_seen_the_end() {
 
 #[test]
 fn what_only_the_disk_knows_is_news_when_a_sender_confirms_it() {
-    let doubtful = Fact { phase: Phase::Remembered, ..fact(1, None) };
+    let doubtful = Fact { phase: Phase::Unconfirmed, ..fact(1, None) };
     assert_eq!(standing_in(None, &doubtful), Standing::LeftOut);
     let open = history(&[(30, &[fact(1, None)])]);
     assert_eq!(standing_in(Some(&open), &doubtful), Standing::QuietFiring, "the receiver knows of it");
@@ -389,11 +394,11 @@ async fn an_owed_firing_lasts_until_it_is_delivered_or_fails_at_the_end_of_its_f
     let standing =
         |owed: &Owed, entry: Option<&LogEntry>, fact: Fact| Dedup::new(entry, Some(owed), at(50)).standing(&fact).0;
     assert!(owed.add([over.hash].into_iter(), None, began + WAIT));
-    owed.failed(&[over.hash], began, Answer::Error);
+    owed.failed(&[over.hash], began, FailureKind::Error);
     assert_eq!(standing(&owed, None, over), Standing::NewFiring);
     assert_eq!(standing(&owed, None, Fact { muting: Muting::Suppressed, ..over }), Standing::LeftOut);
     assert_eq!(standing(&owed, Some(&history(&[(35, &[fact(1, None)])])), over), Standing::End);
-    owed.failed(&[over.hash], began + WAIT, Answer::Error);
+    owed.failed(&[over.hash], began + WAIT, FailureKind::Error);
     assert_eq!(standing(&owed, None, over), Standing::UnknownEnd);
     assert_eq!(owed.take_given_up(None), [over.hash]);
 }
@@ -403,7 +408,7 @@ fn a_time_interval_ends_the_retries_of_a_failed_firing_but_not_its_wait() {
     let (muted, mut owed) = (Fact { muting: Muting::Interval, ..fact(1, None) }, Owed::default());
     let began = crate::base::clock::Clock::system().monotonic();
     owed.add([muted.hash].into_iter(), None, began + WAIT);
-    for (answer, expected) in [(Answer::None, Standing::NewFiring), (Answer::Error, Standing::LeftOut)] {
+    for (answer, expected) in [(FailureKind::None, Standing::NewFiring), (FailureKind::Error, Standing::LeftOut)] {
         owed.failed(&[muted.hash], began, answer);
         assert_eq!(Dedup::new(None, Some(&owed), at(50)).standing(&muted).0, expected);
     }
@@ -414,6 +419,6 @@ fn a_refusal_ends_the_retries_of_the_firings_in_its_request() {
     let (alerts, flushed, mut owed) =
         ([1, 2].map(AlertHash), crate::base::clock::Clock::system().monotonic(), Owed::default());
     owed.add(alerts.into_iter(), None, flushed + WAIT);
-    owed.failed(&alerts[..1], flushed, Answer::Refusal);
+    owed.failed(&alerts[..1], flushed, FailureKind::Refusal);
     assert_eq!(owed.take_given_up(None), alerts[..1]);
 }

@@ -29,7 +29,7 @@ impl KeyId {
 
 /// What a node is doing with a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Phase {
+pub enum ClaimPhase {
     None,
     Asking,
     Sending,
@@ -42,7 +42,7 @@ pub struct Claim {
     pub key: KeyId,
     /// Rises with each claim of the node, over restarts as well.
     pub seq: u64,
-    pub phase: Phase,
+    pub phase: ClaimPhase,
     /// The log entry's count of notifications when sending began.
     pub log_count: u64,
     /// Since the attempt began; 0 if it failed.

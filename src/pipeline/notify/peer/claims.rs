@@ -9,7 +9,7 @@ use std::{collections::HashMap, time::Duration};
 use tokio::time::Instant;
 
 use super::{
-    End, Failing, Others, Outlook, Step,
+    AttemptEnd, Failing, Others, Outlook, Step,
     claim::{millis, span},
     key_state::{Failed, KeyState, OwnClaim, PeerClaim, Rank, turn_of},
     orphaned_requests::Orphans,
@@ -24,7 +24,7 @@ use crate::{
     state::nflog::LogKey,
 };
 
-pub use super::claim::{Claim, KeyId, Name, Phase, RelayedClaim, Reply, Roster};
+pub use super::claim::{Claim, ClaimPhase, KeyId, Name, RelayedClaim, Reply, Roster};
 
 /// Refusals after which a peer tries, in case only this node's path to the receiver is broken.
 const REFUSALS_MAX: u32 = 3;
@@ -38,7 +38,7 @@ pub(super) const KEYS_MAX: usize = 200_000;
 pub struct Claims {
     keys: HashMap<KeyId, KeyState>,
     seq: u64,
-    /// The number of own claims in [`Phase::Sending`].
+    /// The number of own claims in [`ClaimPhase::Sending`].
     sending: usize,
     /// See [`Claims::take_ignored`].
     ignored: u64,
@@ -79,7 +79,7 @@ impl Claims {
         let state = self.keys.entry(key).or_default();
         // An earlier cancelled request is not part of this attempt.
         let failing = state.own.as_ref().and_then(|own| own.failing).map(|failed| Failed { given_up: false, ..failed });
-        let own = OwnClaim { phase: Phase::Asking, started: now, log_count, limit, yielded: false, failing };
+        let own = OwnClaim { phase: ClaimPhase::Asking, started: now, log_count, limit, yielded: false, failing };
         state.waiting = None;
         state.own = Some(own.clone());
         self.next_claim(key, &own, now)
@@ -97,10 +97,10 @@ impl Claims {
                 self.extend(key, limit);
                 None
             }
-            Step::End(End::Notified) => self.release(key, false, now),
-            Step::End(End::NotDue) => self.release(key, true, now),
-            Step::End(End::SteppedBack) => self.step_back(key, now),
-            Step::End(End::Failed(failing)) => Some(self.fail(key, failing, roster, now)),
+            Step::End(AttemptEnd::Notified) => self.release(key, false, now),
+            Step::End(AttemptEnd::NotDue) => self.release(key, true, now),
+            Step::End(AttemptEnd::SteppedBack) => self.step_back(key, now),
+            Step::End(AttemptEnd::Failed(failing)) => Some(self.fail(key, failing, roster, now)),
         };
         (true, claim)
     }
@@ -125,11 +125,11 @@ impl Claims {
     pub(super) fn begin(&mut self, key: KeyId, log_count: u64, roster: &Roster, now: Instant) -> bool {
         let Some(state) = self.keys.get_mut(&key) else { return false };
         let is_claimed = state.valid_until(log_count, roster, now).is_some();
-        let Some(own) = state.own.as_mut().filter(|own| own.phase == Phase::Asking) else { return false };
+        let Some(own) = state.own.as_mut().filter(|own| own.phase == ClaimPhase::Asking) else { return false };
         if own.yielded || is_claimed || log_count > own.log_count {
             return false;
         }
-        (own.phase, own.log_count, own.started) = (Phase::Sending, log_count, now);
+        (own.phase, own.log_count, own.started) = (ClaimPhase::Sending, log_count, now);
         self.sending += 1;
         true
     }
@@ -137,7 +137,7 @@ impl Claims {
     /// This node sends, whatever the peers have said. They learn it with the next renewal.
     pub(super) fn force(&mut self, key: KeyId, log_count: u64, limit: Duration, now: Instant) {
         let failing = self.take_own(key).and_then(|own| own.failing).map(|failed| Failed { given_up: false, ..failed });
-        let own = OwnClaim { phase: Phase::Sending, started: now, log_count, limit, yielded: false, failing };
+        let own = OwnClaim { phase: ClaimPhase::Sending, started: now, log_count, limit, yielded: false, failing };
         self.keys.entry(key).or_default().own = Some(own);
         self.sending += 1;
     }
@@ -145,7 +145,7 @@ impl Claims {
     /// Until when the valid claims of peers that are sending hold.
     #[must_use]
     pub(super) fn in_flight_until(&self, key: KeyId, log_count: u64, now: Instant) -> Option<Instant> {
-        let sending = self.keys.get(&key)?.others.iter().filter(|remote| remote.phase == Phase::Sending);
+        let sending = self.keys.get(&key)?.others.iter().filter(|remote| remote.phase == ClaimPhase::Sending);
         sending.filter_map(|remote| remote.valid_until(log_count, now)).max()
     }
 
@@ -166,7 +166,7 @@ impl Claims {
             .get(&key)?
             .others
             .iter()
-            .filter(|remote| remote.phase == Phase::Failing)
+            .filter(|remote| remote.phase == ClaimPhase::Failing)
             .map(|remote| remote.limit)
             .max()
     }
@@ -185,8 +185,8 @@ impl Claims {
         }
         let own = self.take_own(key)?;
         // Only the end of a question names its start, which tells earlier releases that no request followed it.
-        let started = if own.phase == Phase::Asking { own.started } else { now };
-        let released = OwnClaim { phase: Phase::None, failing: None, started, ..own };
+        let started = if own.phase == ClaimPhase::Asking { own.started } else { now };
+        let released = OwnClaim { phase: ClaimPhase::None, failing: None, started, ..own };
         (announce && own_is_announced(own.phase)).then(|| self.next_claim(key, &released, now))
     }
 
@@ -194,7 +194,7 @@ impl Claims {
     pub(super) fn step_back(&mut self, key: KeyId, now: Instant) -> Option<Claim> {
         let mut own = self.take_own(key)?;
         let was = own.phase;
-        own.phase = if own.failing.is_some() { Phase::Failing } else { Phase::None };
+        own.phase = if own.failing.is_some() { ClaimPhase::Failing } else { ClaimPhase::None };
         if own.failing.is_some() {
             self.keys.entry(key).or_default().own = Some(own.clone());
         }
@@ -227,7 +227,7 @@ impl Claims {
             since,
         };
         let own = OwnClaim {
-            phase: Phase::Failing,
+            phase: ClaimPhase::Failing,
             started,
             log_count: failing.log_count,
             limit: failing.limit,
@@ -240,7 +240,7 @@ impl Claims {
 
     fn take_own(&mut self, key: KeyId) -> Option<OwnClaim> {
         let own = self.keys.get_mut(&key)?.own.take()?;
-        if own.phase == Phase::Sending {
+        if own.phase == ClaimPhase::Sending {
             self.sending = self.sending.saturating_sub(1);
         }
         Some(own)
@@ -250,7 +250,7 @@ impl Claims {
         self.seq += 1;
         let failed = own.failing;
         // A failed request is no longer in flight, but a cancelled one may be.
-        let is_over = own.phase == Phase::Failing && failed.is_none_or(|failed| !failed.given_up);
+        let is_over = own.phase == ClaimPhase::Failing && failed.is_none_or(|failed| !failed.given_up);
         let began = if is_over { now } else { own.started };
         Claim {
             key,
@@ -275,8 +275,8 @@ impl Claims {
         };
         let theirs: Rank<'_> = (!claim.incumbent, claim.hand_overs, asker);
         let yes = match &mut state.own {
-            Some(own) if own.phase == Phase::Sending => now >= own.started + own.limit + CLAIM_OVERDUE,
-            Some(own) if own.phase == Phase::Asking && !own.yielded => {
+            Some(own) if own.phase == ClaimPhase::Sending => now >= own.started + own.limit + CLAIM_OVERDUE,
+            Some(own) if own.phase == ClaimPhase::Asking && !own.yielded => {
                 own.yielded = own.rank(&roster.me) > theirs;
                 own.yielded
             }
@@ -296,7 +296,7 @@ impl Claims {
                 others.push((remote.holder.to_string(), remote.claim(claim.key), millis(age)));
             }
         }
-        let own = state.own.clone().filter(|own| own.phase != Phase::None);
+        let own = state.own.clone().filter(|own| own.phase != ClaimPhase::None);
         let own = own.map(|own| self.next_claim(claim.key, &own, now));
         Reply { yes, own, others }
     }
@@ -308,7 +308,7 @@ impl Claims {
         let theirs: Rank<'_> = (!claim.incumbent, claim.hand_overs, asker);
         let Some(state) = self.keys.get(&claim.key) else { return Vec::new() };
         let is_rival = |remote: &&PeerClaim| {
-            remote.phase == Phase::Asking
+            remote.phase == ClaimPhase::Asking
                 && remote.agreed
                 && remote.holder != *asker
                 && remote.rank() > theirs
@@ -366,7 +366,7 @@ impl Claims {
             is_logged: false,
             concurrent_count: 0,
         };
-        if remote.phase == Phase::Failing && remote.started < remote.at {
+        if remote.phase == ClaimPhase::Failing && remote.started < remote.at {
             state.orphans.adopt(holder, remote.started, remote.limit, now);
         }
         match state.others.iter_mut().find(|other| other.holder == *holder) {
@@ -381,7 +381,7 @@ impl Claims {
                 let is_same = (before.hand_overs, before.incumbent) == (remote.hand_overs, remote.incumbent);
                 let has_passed = claim.retry_in == 0 && is_same;
                 let retry_at = if has_passed { before.retry_at.min(remote.retry_at) } else { remote.retry_at };
-                let agreed = before.agreed && remote.phase == Phase::Asking;
+                let agreed = before.agreed && remote.phase == ClaimPhase::Asking;
                 let is_same_attempt = remote.started < before.started + SAME_ATTEMPT;
                 let is_logged = before.is_logged && is_same_attempt;
                 let concurrent_count = if is_same_attempt { before.concurrent_count } else { 0 };
@@ -393,7 +393,7 @@ impl Claims {
                 state.others.push(remote);
             }
         }
-        let yields = matches!(claim.phase, Phase::None | Phase::Failing);
+        let yields = matches!(claim.phase, ClaimPhase::None | ClaimPhase::Failing);
         yields.then(|| state.waiting.take()).flatten()
     }
 
@@ -412,7 +412,7 @@ impl Claims {
     pub fn peer_lost(&mut self, holder: &Name, now: Instant) {
         for state in self.keys.values_mut() {
             let open = state.others.iter().find(|remote| remote.holder == *holder && remote.is_open());
-            if let Some(remote) = open.filter(|remote| remote.phase == Phase::Sending) {
+            if let Some(remote) = open.filter(|remote| remote.phase == ClaimPhase::Sending) {
                 state.orphans.adopt(holder, remote.started, remote.limit, now);
             }
         }
@@ -422,7 +422,7 @@ impl Claims {
     pub fn receive_relayed(&mut self, holder: &Name, me: &Name, claim: &Claim, age: Duration, now: Instant) {
         if Orphans::is_orphan(claim) {
             // Earlier releases also relay questions, which no request need have followed.
-            if claim.phase != Phase::Sending || self.is_full_for(claim.key) {
+            if claim.phase != ClaimPhase::Sending || self.is_full_for(claim.key) {
                 return;
             }
             let started = now.checked_sub(span(claim.age)).unwrap_or(now);
@@ -438,11 +438,11 @@ impl Claims {
         let Some(state) = self.keys.get_mut(&key) else { return };
         for remote in state.others.iter_mut().filter(|remote| remote.is_open()) {
             remote.is_logged |= wrote(&remote.holder, remote.started);
-            if remote.phase == Phase::Sending && !remote.is_logged {
+            if remote.phase == ClaimPhase::Sending && !remote.is_logged {
                 remote.concurrent_count = log_count;
             }
         }
-        if let Some(own) = state.own.as_mut().filter(|own| own.phase == Phase::Sending) {
+        if let Some(own) = state.own.as_mut().filter(|own| own.phase == ClaimPhase::Sending) {
             own.log_count = own.log_count.max(log_count);
         }
         state.orphans.release(wrote);
@@ -455,7 +455,7 @@ impl Claims {
         let overdue = state
             .others
             .iter()
-            .filter(|remote| remote.phase == Phase::Sending && !remote.is_logged && remote.overdue_at() <= now);
+            .filter(|remote| remote.phase == ClaimPhase::Sending && !remote.is_logged && remote.overdue_at() <= now);
         let renewed = overdue.map(|remote| (remote.at + CLAIM_AGE_MAX).min(remote.started + ATTEMPT_LIMIT));
         renewed.filter(|until| now < *until).chain(state.orphans.until(now)).max()
     }
@@ -479,7 +479,7 @@ impl Claims {
 
     /// For display: the peer whose claim is valid the longest, and its phase.
     #[must_use]
-    pub fn holder(&self, key: KeyId, log_count: u64, now: Instant) -> Option<(Name, Phase)> {
+    pub fn holder(&self, key: KeyId, log_count: u64, now: Instant) -> Option<(Name, ClaimPhase)> {
         let valid = |remote: &PeerClaim| {
             remote.valid_until(log_count, now).map(|until| (until, remote.holder.clone(), remote.phase))
         };
@@ -509,7 +509,7 @@ impl Claims {
             return Vec::new();
         }
         let sending = |(key, state): (&KeyId, &KeyState)| {
-            state.own.clone().filter(|own| own.phase == Phase::Sending).map(|own| (*key, own))
+            state.own.clone().filter(|own| own.phase == ClaimPhase::Sending).map(|own| (*key, own))
         };
         let own: Vec<_> = self.keys.iter().filter_map(sending).collect();
         own.into_iter().map(|(key, own)| self.next_claim(key, &own, now)).collect()
@@ -521,7 +521,8 @@ impl Claims {
             state.others.retain(|remote| remote.is_needed(now));
             // After a permanent refusal no delivery is left to release it.
             state.own.take_if(|own| {
-                own.phase == Phase::Failing && own.failing.is_some_and(|failed| failed.retry_at + FAILURE_KEPT <= now)
+                own.phase == ClaimPhase::Failing
+                    && own.failing.is_some_and(|failed| failed.retry_at + FAILURE_KEPT <= now)
             });
             state.refused_until = state.refused_until.filter(|until| *until > now);
             state.orphans.expire(now);
@@ -544,6 +545,6 @@ impl Claims {
 }
 
 /// Whether peers know of an own claim in this phase.
-fn own_is_announced(phase: Phase) -> bool {
-    matches!(phase, Phase::Asking | Phase::Sending)
+fn own_is_announced(phase: ClaimPhase) -> bool {
+    matches!(phase, ClaimPhase::Asking | ClaimPhase::Sending)
 }

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::{
     Failing,
-    claim::{Claim, KeyId, Name, Phase, Roster, millis},
+    claim::{Claim, ClaimPhase, KeyId, Name, Roster, millis},
     orphaned_requests::Orphans,
 };
 use crate::{
@@ -17,7 +17,7 @@ use crate::{
 /// This node's claim.
 #[derive(Clone, Debug)]
 pub struct OwnClaim {
-    pub phase: Phase,
+    pub phase: ClaimPhase,
     pub started: Instant,
     pub log_count: u64,
     pub limit: Duration,
@@ -47,7 +47,7 @@ pub struct Failed {
 pub struct PeerClaim {
     pub holder: Name,
     pub seq: u64,
-    pub phase: Phase,
+    pub phase: ClaimPhase,
     pub log_count: u64,
     pub at: Instant,
     pub started: Instant,
@@ -84,7 +84,7 @@ impl PeerClaim {
     }
 
     pub fn is_active(&self) -> bool {
-        matches!(self.phase, Phase::Asking | Phase::Sending)
+        matches!(self.phase, ClaimPhase::Asking | ClaimPhase::Sending)
     }
 
     /// Whether the log has advanced past the claim.
@@ -94,7 +94,7 @@ impl PeerClaim {
 
     /// It may have sent something that is not in the log.
     pub fn is_open(&self) -> bool {
-        !self.is_logged && (self.phase == Phase::Sending || (self.phase == Phase::Asking && self.agreed))
+        !self.is_logged && (self.phase == ClaimPhase::Sending || (self.phase == ClaimPhase::Asking && self.agreed))
     }
 
     pub fn overdue_at(&self) -> Instant {
@@ -140,21 +140,21 @@ pub fn rank_of(failing: Option<Failed>, me: &str) -> Rank<'_> {
 impl PeerClaim {
     pub fn is_needed(&self, now: Instant) -> bool {
         match self.phase {
-            Phase::None => now < self.at + CLAIM_AGE_MAX,
+            ClaimPhase::None => now < self.at + CLAIM_AGE_MAX,
             // Only so that a packet that was overtaken is not taken for a new claim.
-            Phase::Asking | Phase::Sending if self.is_logged => now < self.at + 2 * CLAIM_AGE_MAX,
-            Phase::Asking | Phase::Sending => now < self.at + ASK_UNREACHABLE_FOR,
-            Phase::Failing => now < self.retry_at + FAILURE_KEPT,
+            ClaimPhase::Asking | ClaimPhase::Sending if self.is_logged => now < self.at + 2 * CLAIM_AGE_MAX,
+            ClaimPhase::Asking | ClaimPhase::Sending => now < self.at + ASK_UNREACHABLE_FOR,
+            ClaimPhase::Failing => now < self.retry_at + FAILURE_KEPT,
         }
     }
 }
 
 impl KeyState {
     pub fn valid_until(&self, log_count: u64, roster: &Roster, now: Instant) -> Option<Instant> {
-        let asking = self.own.as_ref().filter(|own| own.phase == Phase::Asking && !own.yielded);
+        let asking = self.own.as_ref().filter(|own| own.phase == ClaimPhase::Asking && !own.yielded);
         let mine = asking.map(|own| own.rank(&roster.me));
         let comes_later =
-            |remote: &PeerClaim| remote.phase == Phase::Asking && mine.is_some_and(|mine| remote.rank() > mine);
+            |remote: &PeerClaim| remote.phase == ClaimPhase::Asking && mine.is_some_and(|mine| remote.rank() > mine);
         let valid = self.others.iter().filter(|remote| !comes_later(remote));
         let claim = valid.filter_map(|remote| remote.valid_until(log_count, now)).max();
         claim.max(self.refused_until.filter(|until| *until > now))
@@ -163,7 +163,9 @@ impl KeyState {
     /// Reachable peers that have failed to deliver the notification that is still due.
     pub fn failing(&self, log_count: u64, roster: &Roster) -> impl Iterator<Item = &PeerClaim> {
         self.others.iter().filter(move |remote| {
-            remote.phase == Phase::Failing && !remote.is_released(log_count) && roster.live.contains(&remote.holder)
+            remote.phase == ClaimPhase::Failing
+                && !remote.is_released(log_count)
+                && roster.live.contains(&remote.holder)
         })
     }
 

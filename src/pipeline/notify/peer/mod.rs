@@ -51,7 +51,7 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
     /// The nodes by position, and the peer with a valid claim.
     fn order(&self, key: &LogKey, log_count: u64) -> Order;
 
-    fn members(&self) -> Members;
+    fn members(&self) -> PeerNames;
 
     /// Asks for the groups of a peer that has this node's configuration. There are none if no such peer answers.
     fn groups(&self) -> BoxFuture<'_, Vec<PeerGroup>> {
@@ -123,19 +123,19 @@ pub enum Step {
     Force { log_count: u64, limit: Duration },
     /// Raises the total time limit of the request in flight, so that the peers keep waiting.
     Extend(Duration),
-    /// After [`End::Notified`] the log entry, which has to be there already, is what releases the claim.
-    End(End),
+    /// After [`AttemptEnd::Notified`] the log entry, which has to be there already, is what releases the claim.
+    End(AttemptEnd),
 }
 
 /// Empty without a cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Order {
     pub nodes: Vec<claims::Name>,
-    pub holder: Option<(claims::Name, claims::Phase)>,
+    pub holder: Option<(claims::Name, claims::ClaimPhase)>,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Members {
+pub struct PeerNames {
     pub known: Vec<claims::Name>,
     /// Peers that cannot be asked. They may still receive alerts that have expired here.
     pub unreachable: Vec<claims::Name>,
@@ -211,7 +211,7 @@ impl Life {
 
 /// How an attempt ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
+pub enum AttemptEnd {
     /// The notification is in the log.
     Notified,
     /// Nothing is due any more.
@@ -256,7 +256,7 @@ impl Peer {
     }
 
     /// Short for [`Step::End`].
-    pub fn end(&self, key: &LogKey, end: End) {
+    pub fn end(&self, key: &LogKey, end: AttemptEnd) {
         self.step(key, Step::End(end));
     }
 }
@@ -302,7 +302,7 @@ impl Neighbours for Alone {
         Order::default()
     }
 
-    fn members(&self) -> Members {
-        Members::default()
+    fn members(&self) -> PeerNames {
+        PeerNames::default()
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::claim::{Claim, KeyId, Name, Phase, millis};
+use super::claim::{Claim, ClaimPhase, KeyId, Name, millis};
 use crate::base::durations::ORPHAN_LIFE_MAX;
 
 /// The sequence number that marks an orphan between nodes. No real claim has it.
@@ -60,7 +60,7 @@ impl Orphans {
             let claim = Claim {
                 key,
                 seq: ORPHANED,
-                phase: Phase::Sending,
+                phase: ClaimPhase::Sending,
                 log_count: 0,
                 age: millis(now.saturating_duration_since(orphan.started)),
                 limit: millis(orphan.until.saturating_duration_since(orphan.started)),

@@ -154,7 +154,7 @@ fn a_sender_says_no_until_it_is_overdue() {
         let now = start + secs(at);
         let b = three.ask(1, now);
         let reply = three.answer(0, "b", &b, now);
-        assert_eq!((reply.yes, reply.own.map(|own| own.phase)), (yes, Some(Phase::Sending)), "{at}");
+        assert_eq!((reply.yes, reply.own.map(|own| own.phase)), (yes, Some(ClaimPhase::Sending)), "{at}");
     }
 }
 
@@ -264,7 +264,7 @@ fn an_unreachable_holder_is_asked_for_a_minute() {
 fn what_a_dead_node_sent_may_arrive_for_a_minute() {
     let (now, mut three) = (now(), Three::new());
     let a = three.ask(0, now);
-    three.0[1].1.receive(&"a".into(), &Claim { phase: Phase::Sending, ..a }, Duration::ZERO, now);
+    three.0[1].1.receive(&"a".into(), &Claim { phase: ClaimPhase::Sending, ..a }, Duration::ZERO, now);
     let at = now + secs(3.0);
     let until = |claims: &Claims| claims.orphaned_until(id(), at);
     let (roster, claims) = &mut three.0[1];

@@ -29,7 +29,7 @@ use crate::{
     cluster::{Absent, Program},
     pipeline::{
         dispatch::{Dispatcher, IntegrationStatus},
-        notify::peer::claims::Phase,
+        notify::peer::claims::ClaimPhase,
     },
     web::api::{Answer, ClusterStatus, MemberStatus, ReachabilityReport},
 };
@@ -165,10 +165,12 @@ fn order(integration: &IntegrationStatus, time: &LocalTime) -> Html {
     let mut out = String::from("<ol class=\"order\">");
     for (position, name) in integration.order.iter().enumerate() {
         let holds = integration.holder.as_ref().filter(|(holder, _)| holder == name).map(|(_, phase)| match phase {
-            Phase::Asking => format!("<span class=\"tag info\">{}asks the others</span>", Icon("wait", "")),
-            Phase::Sending => format!("<span class=\"tag info\">{}holds the claim, sending</span>", Icon("in", "")),
-            Phase::Failing => format!("<span class=\"tag crit\">{}failed, tries again</span>", Icon("fail", "")),
-            Phase::None => String::new(),
+            ClaimPhase::Asking => format!("<span class=\"tag info\">{}asks the others</span>", Icon("wait", "")),
+            ClaimPhase::Sending => {
+                format!("<span class=\"tag info\">{}holds the claim, sending</span>", Icon("in", ""))
+            }
+            ClaimPhase::Failing => format!("<span class=\"tag crit\">{}failed, tries again</span>", Icon("fail", "")),
+            ClaimPhase::None => String::new(),
         });
         out.push_str(&format!(
             "<li><b>{}</b><span><bdi>{}</bdi> {}</span></li>",

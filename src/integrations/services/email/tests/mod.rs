@@ -19,7 +19,7 @@ use crate::{
         random::Random,
     },
     integrations::{
-        HandedOver, Memory, Notification, Notifier as _, NotifyError, Reason, services::email::EmailConfig,
+        HandedOver, Notification, Notifier as _, NotifyError, Reason, ReceiverData, services::email::EmailConfig,
     },
     net::{
         http_client::{Dialer, TokenSource, tests::support::options},
@@ -80,7 +80,7 @@ fn notification(job: &str) -> Notification {
         reason: Reason::FirstNotification,
         now: moment(),
         external_url: "http://am.example.org".into(),
-        memory: Memory::new(),
+        receiver_data: ReceiverData::new(),
         log_count: 0,
         logged_at: None,
         form: Default::default(),
