@@ -65,7 +65,7 @@ tests:
           - exp_labels: {severity: critical, job: am, integration: email}
             exp_annotations:
               summary: Nothing is delivered by email
-              description: Every attempt of the last 15 minutes failed, on every node. People are not notified through this integration.
+              description: For 15 minutes, notifications have failed and no node has delivered them. The Status page names the receiver and the error.
               manual: docs/troubleshooting.md#no-page-came
       - eval_time: 45m
         alertname: CarillonNotificationsFail

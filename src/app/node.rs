@@ -223,6 +223,7 @@ fn refresh_before_scrapes(metrics: &Arc<Metrics>, state: &State, dispatcher: &Di
             metrics.silences.with_label_values(&[name]).set(i64::try_from(count).unwrap_or(i64::MAX));
         }
         dispatcher.count_alerts();
+        dispatcher.measure_failures();
         metrics.alerts_memory_bytes.set(i64::try_from(alerts.memory_used()).unwrap_or(i64::MAX));
         let dropped = metrics.limit_reached_total.with_label_values(&["log"]);
         dropped.inc_by(logging::dropped_lines().saturating_sub(dropped.get()));

@@ -148,6 +148,8 @@ metrics! { |options|
     /// Attempts that had to wait because too many were in flight.
     notifications_in_flight_limit_reached_total: IntCounter =
         counter("Attempts that waited because too many were under way.");
+    notification_failing_seconds: IntGaugeVec =
+        gauges(notification_labels(options), "For how long the oldest notification that fails has been due; 0 if none fails.");
     notifications_forced_total: IntCounter =
         counter("Notifications sent by the floor: an Alertmanager would have sent by then, and something still said wait.");
     foreign_alerts_total: IntCounter = counter("Alerts not taken from a peer because it has another configuration.");

@@ -344,10 +344,10 @@ impl Deliveries {
         let mut jobs = self.jobs.lock();
         jobs.refusals.prune(instant, |key| self.notified_at(key));
         let all = || jobs.by_key.iter().map(|(key, job)| (key, &job.delivery));
-        let failed = all().filter(|(_, delivery)| delivery.failures().count() > 0);
+        let failed = all().filter(|(_, delivery)| delivery.has_failed());
         let failed: HashSet<_> = failed.map(|(key, _)| integration(key)).collect();
         let waiting = all().filter(|(key, delivery)| {
-            delivery.failures().count() > 0 || (delivery.stage() == Stage::Queued && failed.contains(&integration(key)))
+            delivery.has_failed() || (delivery.stage() == Stage::Queued && failed.contains(&integration(key)))
         });
         let waiting = waiting.map(|(key, delivery)| (key.clone(), delivery.status(now, instant)));
         waiting.chain(jobs.refusals.statuses(now, instant)).collect()

@@ -125,6 +125,11 @@ impl Delivery {
         self.delay
     }
 
+    /// A reload resets the count of failures, but not this.
+    pub fn has_failed(&self) -> bool {
+        self.failures.last_text().is_some()
+    }
+
     /// The only way in which a delivery changes.
     pub fn on(&mut self, event: Event<'_>, now: Instant) -> Action {
         match event {

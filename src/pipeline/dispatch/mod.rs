@@ -340,6 +340,13 @@ impl Dispatcher {
         }
     }
 
+    /// To be called before a scrape, which does not wait for a reload.
+    pub fn measure_failures(&self) {
+        if let Some(epoch) = self.0.epoch.try_read() {
+            self.0.reporter.failing(&epoch, &self.0.deliveries.failing());
+        }
+    }
+
     /// Stops flushes and new attempts. Returns when the running attempts have ended; those still running after `grace`
     /// are abandoned and logged.
     pub async fn shutdown(&self, grace: Duration) {

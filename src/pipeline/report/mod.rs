@@ -10,7 +10,7 @@ mod log;
 mod spans;
 mod throttle;
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use self::{decisions::DecisionWriter, events::EventWriter, log::LogWriter};
 use crate::{
@@ -21,17 +21,20 @@ use crate::{
     },
     net::trace::{Span, Tracer},
     pipeline::{
-        delivery::attempt::{Attempt, HeldEnds, Record, Request, Response},
+        delivery::{
+            attempt::{Attempt, HeldEnds, Record, Request, Response},
+            state::DeliveryStatus,
+        },
         grouping::{
             group::{Group, GroupState},
             observer::Observer,
             target::Target,
         },
         parts::DispatcherParts,
-        routing::plan::{IntegrationInfo, RouteInfo},
+        routing::plan::{Epoch, IntegrationInfo, RouteInfo},
         stages::{content::Content, mute::Evaluation},
     },
-    state::nflog::{AlertHash, LogEntry},
+    state::nflog::{AlertHash, LogEntry, LogKey},
 };
 
 pub(crate) use self::spans::log_write_span;
@@ -129,6 +132,21 @@ impl Reporter {
         spans::attempt_ended(span, record);
         self.log.attempt(record);
         self.decisions.attempt(record);
+    }
+
+    /// Sets `alertmanager_notification_failing_seconds`. Unlike a rate of failures, it does not depend on how often attempts come.
+    pub fn failing(&self, epoch: &Epoch, failing: &[(LogKey, DeliveryStatus)]) {
+        let (metrics, now) = (&self.metrics, self.clock.now());
+        let configured =
+            epoch.integrations().map(|one| (metrics.integration_labels(one.lane.kind, &one.lane.receiver), 0));
+        let mut ages: BTreeMap<Vec<&str>, i64> = configured.collect();
+        for (key, status) in failing {
+            if let Some(age) = ages.get_mut(&metrics.integration_labels(&key.integration, &key.receiver)) {
+                *age = (now - status.since).num_seconds().max(*age);
+            }
+        }
+        metrics.notification_failing_seconds.reset();
+        ages.iter().for_each(|(labels, age)| metrics.notification_failing_seconds.with_label_values(labels).set(*age));
     }
 
     /// What the last attempt that held back expired alerts reported.

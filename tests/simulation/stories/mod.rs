@@ -22,5 +22,6 @@ mod pages;
 mod recurring;
 mod rehearsals;
 mod reloads;
+mod shipped_rules;
 mod silence_ends;
 mod site;

@@ -86,7 +86,8 @@ pub struct Sent {
 
 #[derive(Clone, Copy)]
 pub enum Failure {
-    Status500,
+    Status401 = 401,
+    Status500 = 500,
     Hang,
 }
 
@@ -101,10 +102,10 @@ impl Notifier for Receivers {
         let failure = self.failing.lock().get(&*n.receiver).copied();
         let result = match failure {
             Some(Failure::Hang) => return Box::pin(std::future::pending()),
-            Some(Failure::Status500) => Err(NotifyError {
-                message: "unexpected status code 500".to_owned(),
-                retry: true,
-                reason: FailureReason::ServerError,
+            Some(failure) => Err(NotifyError {
+                message: format!("unexpected status code {}", failure as u16),
+                retry: matches!(failure, Failure::Status500),
+                reason: FailureReason::from_status(failure as u16),
                 progress: Progress::Refused,
                 retry_after: None,
                 counts_at_once: false,
@@ -363,6 +364,11 @@ impl Site {
         })
     }
 
+    pub fn scrape(&self, node: usize) -> String {
+        let (life, program) = (self.nodes[node].life.as_ref().unwrap(), self.nodes[node].program().unwrap());
+        String::from_utf8(life.inside(|| program.api.metrics.scrape()).unwrap()).unwrap()
+    }
+
     /// The HTML of a web page.
     pub fn page(&mut self, node: usize, uri: &str) -> String {
         let request = http::Request::get(uri).body(Full::<Bytes>::default()).unwrap();
@@ -477,6 +483,10 @@ impl Site {
 
     pub fn fail(&self, receiver: &'static str, failure: Failure) {
         self.receivers.failing.lock().insert(receiver, failure);
+    }
+
+    pub fn recover(&self, receiver: &str) {
+        self.receivers.failing.lock().remove(receiver);
     }
 
     pub fn sent(&self, receiver: &str) -> Vec<Sent> {

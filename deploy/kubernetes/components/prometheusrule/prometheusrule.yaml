@@ -39,16 +39,18 @@ spec:
             description: "Over a tenth of the attempts to deliver by {{ $labels.integration }} fail. Undelivered notifications are retried while their alerts fire; the log says why it fails."
             manual: docs/troubleshooting.md#no-page-came
 
+        # The counters find many short alerts that all fail. The gauge finds one notification, however rarely it is tried.
         - alert: CarillonNothingDelivered
           expr: |
             sum by (job, integration) (increase(alertmanager_notification_requests_total[6m])) > 0
               and sum by (job, integration) (increase(alertmanager_notification_requests_failed_total[6m]))
                 >= sum by (job, integration) (increase(alertmanager_notification_requests_total[6m]))
+            or max by (job, integration) (max_over_time(alertmanager_notification_failing_seconds[2m])) > 60
           for: 15m
           labels: {severity: critical}
           annotations:
             summary: "Nothing is delivered by {{ $labels.integration }}"
-            description: "Every attempt of the last 15 minutes failed, on every node. People are not notified through this integration."
+            description: "For 15 minutes, notifications have failed and no node has delivered them. The Status page names the receiver and the error."
             manual: docs/troubleshooting.md#no-page-came
 
         # Every node counts the same firings.
