@@ -57,6 +57,14 @@ groups:
           description: Alerts fired and ended before a receiver accepted them, and they are not sent any more. The Report page and the log name them. Check whether they need attention, and mend the receiver.
           manual: docs/troubleshooting.md#no-page-came
 
+      - alert: CarillonNotificationsDegraded
+        expr: sum by (job, integration, reason) (increase(alertmanager_notifications_degraded_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.integration }} does not deliver as configured ({{ $labels.reason }})"
+          description: "recipient: a mail server rejects an address. template: a fallback text was sent. plainer: the service refuses the text. shortened: a mail was too large. The log has the details."
+          manual: docs/troubleshooting.md#no-page-came
+
       - alert: CarillonNotificationsWait
         expr: sum by (job, instance) (increase(alertmanager_notifications_in_flight_limit_reached_total[6m])) > 0
         for: 20m

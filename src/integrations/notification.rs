@@ -102,13 +102,41 @@ pub enum Form {
     Subject,
 }
 
-/// Why another text than the configured one was sent. Clones share the list.
+/// How a delivery was worse than configured: label `reason` of `alertmanager_notifications_degraded_total`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Degradation {
+    /// A mail server has rejected some of the recipients.
+    Recipient,
+    /// A fallback text has replaced a template that fails.
+    Template,
+    /// The service has taken only a plainer [`Form`].
+    Plainer,
+    /// A mail was too large, and names fewer alerts.
+    Shortened,
+}
+
+impl Degradation {
+    pub const ALL: [Self; 4] = [Self::Recipient, Self::Template, Self::Plainer, Self::Shortened];
+
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Recipient => "recipient",
+            Self::Template => "template",
+            Self::Plainer => "plainer",
+            Self::Shortened => "shortened",
+        }
+    }
+}
+
+/// Why the message was not sent as configured. Clones share the list.
 #[derive(Clone, Debug, Default)]
-pub struct Faults(Arc<Mutex<Vec<String>>>);
+pub struct Faults(Arc<Mutex<Vec<(Degradation, String)>>>);
 
 impl Faults {
     /// Records a fault; returns whether it is new.
-    pub fn note(&self, fault: String) -> bool {
+    pub fn note(&self, kind: Degradation, text: String) -> bool {
+        let fault = (kind, text);
         let mut faults = self.0.lock();
         let is_new = !faults.contains(&fault);
         if is_new {
@@ -117,11 +145,16 @@ impl Faults {
         is_new
     }
 
+    #[must_use]
+    pub fn has(&self, kind: Degradation) -> bool {
+        self.0.lock().iter().any(|(known, _)| *known == kind)
+    }
+
     /// All of them in one text; `None`: there is none.
     #[must_use]
     pub fn text(&self) -> Option<String> {
         let faults = self.0.lock();
-        (!faults.is_empty()).then(|| faults.join("; "))
+        (!faults.is_empty()).then(|| faults.iter().map(|(_, text)| text.as_str()).collect::<Vec<_>>().join("; "))
     }
 }
 

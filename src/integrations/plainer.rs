@@ -5,7 +5,7 @@
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
-use super::{Form, Notification, Notifier, NotifyError, NotifyFuture, Receipt};
+use super::{Degradation, Form, Notification, Notifier, NotifyError, NotifyFuture, Receipt};
 
 struct Plainer {
     notifier: Box<dyn Notifier>,
@@ -31,7 +31,9 @@ impl Plainer {
                 Err(error) => return Err(error),
                 Ok(receipt) => {
                     let integration = self.integration;
-                    notification.faults.note(format!("{integration} refuses the text: {refusal}"));
+                    notification
+                        .faults
+                        .note(Degradation::Plainer, format!("{integration} refuses the text: {refusal}"));
                     tracing::warn!(receiver = &*notification.receiver, integration, err = %refusal,
                         "Text refused, sent a plainer one");
                     return Ok(receipt);

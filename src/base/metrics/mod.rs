@@ -87,6 +87,7 @@ impl Metrics {
             return;
         }
         self.notifications_total.reset();
+        self.notifications_degraded_total.reset();
         self.notifications_failed_total.reset();
         self.notification_requests_total.reset();
         self.notification_requests_failed_total.reset();

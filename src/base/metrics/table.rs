@@ -150,6 +150,8 @@ metrics! { |options|
         counter("Attempts that waited because too many were under way.");
     notification_failing_seconds: IntGaugeVec =
         gauges(notification_labels(options), "For how long the oldest notification that fails has been due; 0 if none fails.");
+    notifications_degraded_total: IntCounterVec =
+        counters(failure_labels(options), "Notifications that were accepted, but not as configured.");
     notifications_forced_total: IntCounter =
         counter("Notifications sent by the floor: an Alertmanager would have sent by then, and something still said wait.");
     foreign_alerts_total: IntCounter = counter("Alerts not taken from a peer because it has another configuration.");

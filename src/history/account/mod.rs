@@ -76,7 +76,7 @@ pub struct Notified {
     pub is_firing: bool,
     /// The request, if its sender has a record.
     pub took: Option<Duration>,
-    /// Why a fallback text was sent.
+    /// Why it was not sent as configured.
     pub fault: Option<Box<str>>,
     pub silence_ended: Option<Arc<str>>,
 }

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use crate::{
     alert::Alert,
-    integrations::{Form, Notification},
+    integrations::{Degradation, Form, Notification},
     template::TemplateError,
 };
 
@@ -49,7 +49,10 @@ impl Fallback {
 
     /// Records the template error for the log and the decision log.
     pub fn note(self, notification: &Notification, integration: &str, field: &str, error: &TemplateError) {
-        if notification.faults.note(format!("the template of {integration} {field} fails: {error}")) {
+        if notification
+            .faults
+            .note(Degradation::Template, format!("the template of {integration} {field} fails: {error}"))
+        {
             tracing::warn!(component = "dispatcher", receiver = &*notification.receiver, integration, field, err = %error,
                 "Template failed, sending a fallback text");
         }

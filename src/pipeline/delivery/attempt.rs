@@ -87,7 +87,7 @@ pub(crate) enum Outcome {
     Notified {
         /// The log entry with this notification in it.
         entry: Arc<LogEntry>,
-        /// Template errors that did not prevent sending.
+        /// Why it was not sent as configured.
         faults: Option<String>,
     },
     NotDue(NotDue),

@@ -5,7 +5,10 @@ use std::{sync::Arc, time::Duration};
 use prometheus::{Histogram, IntCounter};
 
 use super::{FailureReason, Notifier};
-use crate::base::metrics::Metrics;
+use crate::{
+    base::metrics::Metrics,
+    integrations::{Degradation, Faults},
+};
 
 /// One integration of a receiver, as the application built it.
 #[derive(Clone)]
@@ -30,6 +33,7 @@ pub(crate) struct Counters {
     pub latency: Histogram,
     /// In the order of [`FailureReason::ALL`].
     failed: Vec<IntCounter>,
+    degraded: [(Degradation, IntCounter); Degradation::ALL.len()],
 }
 
 impl Counters {
@@ -40,13 +44,22 @@ impl Counters {
             labels.push(reason.as_str());
             metrics.notifications_failed_total.with_label_values(&labels)
         };
+        let degraded = |kind: Degradation| {
+            (kind, metrics.notifications_degraded_total.with_label_values(&[&labels[..], &[kind.as_str()]].concat()))
+        };
         Counters {
+            degraded: Degradation::ALL.map(degraded),
             notifications: metrics.notifications_total.with_label_values(&labels),
             requests: metrics.notification_requests_total.with_label_values(&labels),
             requests_failed: metrics.notification_requests_failed_total.with_label_values(&labels),
             latency: metrics.notification_latency_seconds.with_label_values(&labels),
             failed: FailureReason::ALL.into_iter().map(failed).collect(),
         }
+    }
+
+    /// A notification with these faults was accepted.
+    pub fn count_faults(&self, faults: &Faults) {
+        self.degraded.iter().filter(|(kind, _)| faults.has(*kind)).for_each(|(_, counter)| counter.inc());
     }
 
     /// One notification ended without success.

@@ -111,10 +111,15 @@ impl Reporter {
         let took = self.clock.monotonic().saturating_duration_since(request.began);
         spans::request_ended(&span, &response, took);
         counters.latency.observe(took.as_secs_f64());
-        match (&response, event) {
-            (Response::Accepted(_), Some(event)) => self.events.record(event),
-            (Response::Failed(_), _) => counters.requests_failed.inc(),
-            (Response::Accepted(_) | Response::Abandoned, _) => {}
+        match &response {
+            Response::Accepted(_) => {
+                counters.count_faults(&content.notification.faults);
+                if let Some(event) = event {
+                    self.events.record(event);
+                }
+            }
+            Response::Failed(_) => counters.requests_failed.inc(),
+            Response::Abandoned => {}
         }
         response
     }

@@ -9,19 +9,19 @@ use chrono::{DateTime, FixedOffset, Offset as _, Utc};
 use sha2::{Digest, Sha256};
 
 use super::{
+    EmailConfig,
     address::{Address, AddressError, parse_list},
     encode::{address_value, push_header, push_quoted_printable, push_text_header},
 };
 use crate::{
     base::{clock::Time, random::Random, time_zones},
     integrations::{
-        Form, Notification,
+        Degradation, Faults, Form, Notification,
         common::{
             fallback::Fallback,
             limit::largest,
             sender::{ALERTS_URL, FIELD_BYTES_MAX},
         },
-        services::email::EmailConfig,
     },
     template::{Data, Rendered, TemplateError, Templates, html_escaped},
 };
@@ -35,6 +35,8 @@ pub(super) struct Message {
     pub text: String,
     /// No part was cut off.
     pub is_whole: bool,
+    /// Those of its notification.
+    pub faults: Faults,
 }
 
 /// Why a mail cannot be written. Trying again would not help.
@@ -72,6 +74,7 @@ pub(super) fn compose(
     let fits = |count| listing(count).ok().filter(|message| message.is_whole && message.text.len() <= limit);
     let found = largest(alerts.saturating_sub(1), fits);
     let Some((message, listed)) = found else { return Ok(whole) };
+    message.faults.note(Degradation::Shortened, "the mail was too large, and names fewer alerts".to_owned());
     tracing::warn!(
         integration = "email",
         limit,
@@ -106,7 +109,7 @@ fn compose_of(
     let mut text = String::new();
     writer.headers(&mut text)?;
     writer.parts(&mut text);
-    Ok(Message { from, to, text, is_whole: writer.is_whole.get() })
+    Ok(Message { from, to, text, is_whole: writer.is_whole.get(), faults: inputs.notification.faults.clone() })
 }
 
 struct Writer<'a> {

@@ -20,13 +20,14 @@ use lettre::transport::smtp::{
 use tokio::{task::spawn_blocking, time::timeout};
 
 use super::{
+    EmailConfig,
     auth::{AuthError, Mechanism},
     message::Message,
     replies,
     wire::Line,
 };
 use crate::{
-    integrations::{FailureReason, HandedOver, NotifyError, Progress, services::email::EmailConfig},
+    integrations::{Degradation, FailureReason, HandedOver, NotifyError, Progress},
     net::{
         http_client::{self, Dialer, Step, TokenSource},
         tls::ServerName,
@@ -411,6 +412,7 @@ impl<'a> Session<'a> {
                 Err(failure) if matches!(failure.cause, Cause::Reply { code: 500.., .. }) && message.to.len() > 1 => {
                     tracing::warn!(integration = "email", to = %to.for_smtp(true), err = %failure,
                         "a recipient is refused: the mail goes to the others");
+                    message.faults.note(Degradation::Recipient, format!("{} is refused: {failure}", to.for_smtp(true)));
                     refused = Some(failure);
                 }
                 Err(failure) => return Err(failure),

@@ -11,6 +11,7 @@ use std::{
 
 use askama::Template;
 use http::StatusCode;
+use prometheus::core::Collector as _;
 
 use self::failing::plain_error;
 use super::{
@@ -31,6 +32,7 @@ use crate::{
         account::{Account, Target},
         decision_log::{Query, RECENT, Reader},
     },
+    integrations::Degradation,
     pipeline::{
         dispatch::Dispatcher,
         on_call::{ExpectedState, expected_alerts},
@@ -233,7 +235,30 @@ fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)>
         ),
     ];
     facts.extend(held);
+    facts.extend(degraded(metrics));
     facts
+}
+
+/// The deliveries that count as successes, although somebody got less than was configured.
+fn degraded(metrics: &Metrics) -> Option<(&'static str, Html)> {
+    let families = metrics.notifications_degraded_total.collect();
+    let describe = |kind: Degradation| {
+        let series = families.iter().flat_map(|family| family.get_metric());
+        let of_kind = series.filter(|one| {
+            one.get_label().iter().any(|label| (label.name(), label.value()) == ("reason", kind.as_str()))
+        });
+        let count: f64 = of_kind.map(|one| one.get_counter().get_value()).sum();
+        let words = match kind {
+            Degradation::Recipient => "with a rejected recipient",
+            Degradation::Template => "with a fallback text",
+            Degradation::Plainer => "in a plainer form",
+            Degradation::Shortened => "with fewer alerts",
+        };
+        (count > 0.0).then(|| format!("{count} {words}"))
+    };
+    let counts = Degradation::ALL.into_iter().filter_map(describe).collect::<Vec<_>>().join(", ");
+    let text = format!("{} {counts}. The log says why.", tag("warn", "warn", "not as configured"));
+    (!counts.is_empty()).then_some(("deliveries", Html(text)))
 }
 
 #[allow(clippy::cast_possible_truncation, reason = "seconds since 1970")]

@@ -127,7 +127,7 @@ fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: boo
             small.extend(attempt);
             small.extend([reason, totals(decision)]);
             let fault = error(decision);
-            small.extend(fault.map(|fault| format!("a fallback text was sent: {}", Shown(&cut(fault, 200)))));
+            small.extend(fault.map(|fault| format!("not sent as configured: {}", Shown(&cut(fault, 200)))));
             let icon = if fault.is_some() { Icon("ok", "warn") } else { Icon("ok", "good") };
             (icon, format!("<b>Delivered to {to}</b>{}", took.map(|took| format!(" in {took}")).unwrap_or_default()))
         }

@@ -184,7 +184,7 @@ fn line(cx: &Context<'_>, same: &[&Event<'_>]) -> Line {
                 }),
             );
             small.extend(
-                notified.fault.as_ref().map(|fault| format!("a fallback text was sent: {}", Shown(&cut(fault, 200)))),
+                notified.fault.as_ref().map(|fault| format!("not sent as configured: {}", Shown(&cut(fault, 200)))),
             );
             let how = if status == Status::Resolved { " as resolved" } else { "" };
             let icon = Icon("in", if notified.fault.is_some() { "warn" } else { "info" });
