@@ -25,7 +25,7 @@ use super::{
     address,
     fallback::Fallback,
     http_status,
-    limit::{Limit, largest},
+    limit::{Limit, largest_of_few},
     markup, payload,
     text::truncate_runes,
 };
@@ -395,7 +395,7 @@ impl Render<'_> {
                 self.listing(source, is_html, count, FIELD_BYTES_MAX).ok().filter(|listing| listing.is_whole)?;
             Some(finish(listing.text, count)).filter(|text| room.holds(text))
         };
-        let (text, listed) = largest(self.notification.alerts.len().saturating_sub(1), fits)?;
+        let (text, listed) = largest_of_few(self.notification.alerts.len().saturating_sub(1), fits)?;
         self.note_fewer(field, room, listed);
         Some(text)
     }

@@ -10,6 +10,7 @@ from harness import stamp
 
 from . import gen, host
 from .host import Load, Sink
+from .mail import mail
 from .ordinary import ordinary
 from .server import Server, cluster
 
@@ -645,6 +646,7 @@ ALL = {
     "silences": silences,
     "notify": notify,
     "flush": flush,
+    "mail": mail,
     "memory": memory,
     "startup": startup,
     "idle-cluster": idle_cluster,

@@ -19,7 +19,7 @@ use crate::{
         Degradation, Faults, Form, Notification,
         common::{
             fallback::Fallback,
-            limit::largest,
+            limit::most_within,
             sender::{ALERTS_URL, FIELD_BYTES_MAX},
         },
     },
@@ -69,11 +69,16 @@ pub(super) fn compose(
     let alerts = inputs.notification.alerts.len();
     let (data, part_bytes) = (inputs.notification.template_data(), bytes_max.unwrap_or(0).max(FIELD_BYTES_MAX));
     let listing = |count| compose_of(config, inputs, &data, count, part_bytes);
-    let whole = listing(alerts)?;
-    let Some(limit) = bytes_max.filter(|limit| !whole.is_whole || whole.text.len() > *limit) else { return Ok(whole) };
-    let fits = |count| listing(count).ok().filter(|message| message.is_whole && message.text.len() <= limit);
-    let found = largest(alerts.saturating_sub(1), fits);
-    let Some((message, listed)) = found else { return Ok(whole) };
+    let Some(limit) = bytes_max else { return listing(alerts) };
+    let sized = |count| {
+        let message = listing(count).ok().filter(|message| message.is_whole)?;
+        let size = message.text.len();
+        Some((message, size))
+    };
+    let Some((message, listed)) = most_within(alerts, limit, sized) else { return listing(alerts) };
+    if listed == alerts {
+        return Ok(message);
+    }
     message.faults.note(Degradation::Shortened, "the mail was too large, and names fewer alerts".to_owned());
     tracing::warn!(
         integration = "email",
