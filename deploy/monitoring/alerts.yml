@@ -90,6 +90,14 @@ groups:
           description: The memory for alerts is full, so some alerts are not notified. The Alerts page and the log name the alertname that takes the most. Mend its rule, or raise the memory limit or --alerts.max-memory.
           manual: docs/troubleshooting.md#alerts-are-refused
 
+      - alert: CarillonAlertsTurnedAway
+        expr: increase(alertmanager_alert_posts_forbidden_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} turns alerts away"
+          description: A sender gets 403, so nobody is notified of its alerts. Let it post directly, or give it a login from send_only_users.
+          manual: docs/troubleshooting.md#alerts-are-refused
+
       - alert: CarillonAlertMemoryNearlyFull
         expr: alertmanager_alerts_memory_bytes / (alertmanager_alerts_memory_limit_bytes > 0) > 0.8
         for: 15m

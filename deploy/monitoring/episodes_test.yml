@@ -40,6 +40,15 @@ tests:
       - {eval_time: 125m, expr: 'count(ALERTS{alertname="CarillonAlertsNeverDelivered", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
       - {eval_time: 240m, expr: 'count_over_time(ALERTS{alertname="CarillonAlertsNeverDelivered", alertstate="firing"}[21m])'}
 
+  - name: CarillonAlertsTurnedAway
+    input_series:
+      - {series: 'alertmanager_alert_posts_forbidden_total', values: 0x9 10 20x88 30+10x59 620x90}
+    promql_expr_test:
+      - {eval_time: 10m, expr: 'count(ALERTS{alertname="CarillonAlertsTurnedAway", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 99m, expr: 'count_over_time(ALERTS{alertname="CarillonAlertsTurnedAway", alertstate="firing"}[28m])'}
+      - {eval_time: 125m, expr: 'count(ALERTS{alertname="CarillonAlertsTurnedAway", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 240m, expr: 'count_over_time(ALERTS{alertname="CarillonAlertsTurnedAway", alertstate="firing"}[21m])'}
+
   - name: CarillonNotificationsDegraded
     input_series:
       - {series: 'alertmanager_notifications_degraded_total', values: 0x9 10 20x88 30+10x59 620x90}

@@ -18,6 +18,12 @@ const NAME_BYTES_MAX: usize = 320;
 const FORWARDING_HEADERS: [&str; 5] =
     ["forwarded", "x-forwarded-for", "x-forwarded-host", "x-forwarded-user", "x-real-ip"];
 
+/// Whether the pages and `doctor` warn that alerts are being turned away. Both times are seconds since 1970.
+#[must_use]
+pub fn turns_alerts_away(last_refusal: i64, now: i64) -> bool {
+    last_refusal > 0 && now - last_refusal < 10 * 60
+}
+
 /// What a request asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Need {
@@ -37,6 +43,8 @@ pub enum Role {
     SendOnly,
     /// No login has this role: a trusted proxy has passed the request on without naming its user.
     Unnamed,
+    /// The same where no rights are configured. It may be Prometheus or a reloader, and only a silence needs an author.
+    UnnamedSender,
 }
 
 /// The sender of a request. The default has no name and may do anything.
@@ -63,7 +71,8 @@ impl Visitor {
         let proxy = options.proxy.as_ref().filter(is_trusted);
         let proxied = proxy.map(|proxy| user_name(proxy, headers)).transpose()?.flatten();
         let is_unnamed = proxied.is_none() && proxy.is_some_and(|proxy| is_forwarded(proxy, headers));
-        let role = if is_unnamed && role == Role::Full { Role::Unnamed } else { role };
+        let unnamed = if options.rules.is_empty() { Role::UnnamedSender } else { Role::Unnamed };
+        let role = if is_unnamed && role == Role::Full { unnamed } else { role };
         let name = proxied.map(str::to_owned).or(login);
         let groups = proxy.filter(|_| proxied.is_some()).into_iter().flat_map(|proxy| groups(proxy, headers));
         let names: Vec<&str> = groups.chain(name.as_deref()).collect();
@@ -82,6 +91,10 @@ impl Visitor {
         let User { name, is_author: is_proxied, rights } = &self.user;
         match (self.role, need) {
             (Role::SendOnly, Need::PostAlerts) | (Role::Full | Role::ReadOnly | Role::Unnamed, Need::Read) => Ok(()),
+            (Role::UnnamedSender, Need::Silence) => {
+                Err("The proxy has named no user in --web.user-header, so this request may not change silences."
+                    .to_owned())
+            }
             (Role::Unnamed, _) => {
                 Err("The proxy has named no user in --web.user-header, so this request may only read.".to_owned())
             }
@@ -95,7 +108,7 @@ impl Visitor {
                     name.as_deref().unwrap_or_default()
                 ))
             }
-            (Role::Full, _) => Ok(()),
+            (Role::Full | Role::UnnamedSender, _) => Ok(()),
         }
     }
 }

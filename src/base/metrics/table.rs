@@ -154,6 +154,8 @@ metrics! { |options|
         counters(failure_labels(options), "Notifications that were accepted, but not as configured.");
     notifications_forced_total: IntCounter =
         counter("Notifications sent by the floor: an Alertmanager would have sent by then, and something still said wait.");
+    alert_posts_forbidden_total: IntCounter = counter("Posts of alerts that were turned away for lack of rights.");
+    alert_posts_forbidden_timestamp_seconds: IntGauge = gauge("When a post of alerts was last turned away, Unix time.");
     foreign_alerts_total: IntCounter = counter("Alerts not taken from a peer because it has another configuration.");
     /// Requests, bodies or connections refused at a limit; label `limit`.
     http_limit_reached_total: IntCounterVec =

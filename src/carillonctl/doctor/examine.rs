@@ -92,6 +92,12 @@ impl Found {
                     "Check whether the disk of --storage.path is full or read-only; the log has the reason.",
                 );
             }
+            if node.turns_alerts_away {
+                self.add(
+                    format!("alerts are being turned away by {}: their sender may not post", named(url, node)),
+                    "Let the sender post to the node directly, or give it a login from send_only_users.",
+                );
+            }
             if node.reload_failed {
                 self.add(
                     format!(

@@ -21,6 +21,7 @@ use super::{
     server::Server,
     terminal::Paint,
 };
+use crate::{base::clock::Clock, web::access};
 
 const CARILLON: &str = "carillon";
 const ALERTMANAGER: &str = "alertmanager";
@@ -48,6 +49,8 @@ pub(super) struct Node {
     pub store_degraded: bool,
     /// The last reload was refused.
     pub reload_failed: bool,
+    /// A recent post of alerts was refused for lack of rights.
+    pub turns_alerts_away: bool,
     /// With `--receiver`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub deliveries: Vec<Delivery>,
@@ -172,6 +175,10 @@ fn node(status: &super::model::Status, metrics: BTreeMap<String, String>) -> Nod
         revision: status.version.revision.clone(),
         config_hash: metrics.get("alertmanager_config_hash").map(String::as_str).map(whole),
         store_degraded: metrics.get("alertmanager_store_degraded").is_some_and(|value| value == "1"),
+        turns_alerts_away: metrics
+            .get("alertmanager_alert_posts_forbidden_timestamp_seconds")
+            .and_then(|at| at.parse().ok())
+            .is_some_and(|at| access::turns_alerts_away(at, Clock::system().now().timestamp())),
         reload_failed: metrics.get("alertmanager_config_last_reload_successful").is_some_and(|value| value == "0"),
         deliveries: Vec::new(),
         members,

@@ -29,7 +29,7 @@ use crate::{
     go::{re2::Anchored, text::format_go_duration},
     net::web_file::{Settings, WebFile, WebFileError},
     web::{
-        access::{Role, Visitor},
+        access::{Need, Role, Visitor},
         api::{self, Answer, Api, Body},
         ui::{OverTls, Ui},
     },
@@ -221,18 +221,34 @@ impl Service {
             Err(text) => return pages::error(StatusCode::BAD_REQUEST, &text),
         };
         let (method, path) = (request.method(), request.uri().path());
-        if let Err(text) = visitor.may(self.routes.need(method, path)) {
-            if visitor.role == Role::Unnamed && self.is_warning_due(("unnamed", false)) {
+        let need = self.routes.need(method, path);
+        if let Err(text) = visitor.may(need) {
+            let is_unnamed = matches!(visitor.role, Role::Unnamed | Role::UnnamedSender);
+            if need == Need::PostAlerts && path.trim_end_matches('/').ends_with("/alerts") {
+                self.note_turned_away(&text);
+            } else if is_unnamed && self.is_warning_due(("unnamed", false)) {
                 tracing::warn!(path, %method, "refused a change that a trusted proxy passed on without --web.user-header");
             }
             return match self.routes.target(method, path) {
                 // Clients of the API decode its errors as JSON.
-                Target::Api(_) if matches!(visitor.role, Role::Full | Role::Unnamed) => api::forbidden(&text),
+                Target::Api(_) if is_unnamed || visitor.role == Role::Full => api::forbidden(&text),
                 _ => pages::error(StatusCode::FORBIDDEN, &text),
             };
         }
         request.extensions_mut().insert(visitor);
         self.limited(request).await
+    }
+
+    /// The sender loses all its alerts, and only its own log would say so.
+    fn note_turned_away(&self, reason: &str) {
+        self.metrics.alert_posts_forbidden_total.inc();
+        self.metrics.alert_posts_forbidden_timestamp_seconds.set(self.clock.now().timestamp());
+        if self.is_warning_due(("turned away", true)) {
+            tracing::error!(
+                reason,
+                "alerts are being turned away: let their sender post directly, or with a login from send_only_users"
+            );
+        }
     }
 
     /// Applies the limits of concurrency and time.

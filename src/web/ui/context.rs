@@ -20,7 +20,10 @@ use crate::{
     config::Config,
     history::decision_log::Reader,
     state::{alert_store::Usage, silence::Silence},
-    web::api::{Answer, ClusterStatus, Handles},
+    web::{
+        access,
+        api::{Answer, ClusterStatus, Handles},
+    },
 };
 
 /// Read-only. A page that needs a store or the dispatcher gets it as an argument from the router.
@@ -73,6 +76,13 @@ impl<'a> Context<'a> {
         self.handles.metrics.store_degraded.get() != 0
     }
 
+    fn turns_alerts_away(&self) -> bool {
+        access::turns_alerts_away(
+            self.handles.metrics.alert_posts_forbidden_timestamp_seconds.get(),
+            self.request.time.now.timestamp(),
+        )
+    }
+
     pub fn layout(&self, tab: Tab, title: impl Into<String>) -> Layout {
         let Context { request, snapshot, .. } = *self;
         let cluster = self.cluster();
@@ -85,7 +95,11 @@ impl<'a> Context<'a> {
             failing: failing::badge(&snapshot.failing),
             firing: number(snapshot.firing()),
             silences: number(self.handles.silences.counts(snapshot.now).active),
-            health: Health::of(&cluster, self.store_is_degraded()),
+            health: if self.turns_alerts_away() {
+                Health::turning_alerts_away()
+            } else {
+                Health::of(&cluster, self.store_is_degraded())
+            },
             login: request.user.name.clone(),
             read_only: !request.may_write(),
             token: request.token.clone(),

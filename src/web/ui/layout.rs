@@ -62,6 +62,12 @@ pub struct Health {
 }
 
 impl Health {
+    pub fn turning_alerts_away() -> Self {
+        let (short, long) =
+            ("alerts are turned away".to_owned(), "their sender lacks the right; see the log".to_owned());
+        Health { is_bad: true, icon: "fail", tint: "warn", short, long }
+    }
+
     pub fn of(cluster: &ClusterStatus, store_is_degraded: bool) -> Self {
         let bad = |icon, short: String, long: String| Health { is_bad: true, icon, tint: "warn", short, long };
         if store_is_degraded {
