@@ -97,6 +97,8 @@ async fn every_route_has_a_verdict_for_every_role() {
         let segment =
             |part| if str::starts_with(part, [':', '{', '*']) { "00000000-0000-4000-8000-000000000000" } else { part };
         let path = label.split('/').map(segment).collect::<Vec<_>>().join("/");
+        let form = crate::web::ui::Endpoint::of(&path).and_then(|page| page.form_path()).filter(|_| method == "POST");
+        let path = form.map_or(path, |form| format!("/api/v2{form}"));
         if ask(&server, SRE, method, &path, &Value::Null).await.0 == 405 {
             continue;
         }

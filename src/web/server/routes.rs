@@ -90,7 +90,11 @@ impl Routes {
                 return Target::Moved(format!("{}/api/v2/", self.prefix));
             }
             if rest.starts_with('/') && is_clean(rest) {
-                return Target::Api(rest);
+                return match Endpoint::of_form(rest) {
+                    Some(form) if method == Method::OPTIONS => Target::Methods(names(form.methods())),
+                    Some(form) => Target::Ui(form),
+                    None => Target::Api(rest),
+                };
             }
         }
         if let Some(endpoint) = path.strip_prefix(self.prefix.as_str()).and_then(Endpoint::of) {

@@ -208,7 +208,7 @@ async fn a_request_times_out() {
 async fn a_form_that_does_not_arrive_times_out() {
     let (service, _reload) = service(&WebOptions::default());
     let never = futures_util::stream::pending::<Result<hyper::body::Frame<Bytes>, std::convert::Infallible>>();
-    let form = Request::post("/silences/new").header("content-type", "application/x-www-form-urlencoded");
+    let form = Request::post("/api/v2/silences/new").header("content-type", "application/x-www-form-urlencoded");
     let answer = service.answer(form.body(http_body_util::StreamBody::new(never)).unwrap()).await;
     assert_eq!(text(answer).await, (408, "The form did not arrive within 60 s.\n".into()));
 }

@@ -143,6 +143,18 @@ impl Ui {
             Endpoint::Stream => return self.listeners.listen(),
             _ => {}
         }
+        let root = match endpoint.form_path().map(|path| format!("api/v2{path}")) {
+            Some(path) if parts.uri.path().ends_with(&path) => paths::root_above(path.matches('/').count()),
+            // Pages of earlier releases post here.
+            Some(path) if parts.method == Method::POST => {
+                let query = parts.uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+                return response::redirect(
+                    StatusCode::TEMPORARY_REDIRECT,
+                    &format!("{}{path}{query}", endpoint.root()),
+                );
+            }
+            _ => endpoint.root(),
+        };
         let known = Secret::of(&parts.headers);
         let secret = known.unwrap_or_else(|| Secret::new(&self.random));
         let form = match self.forms.read(&parts.method, body).await {
@@ -152,14 +164,14 @@ impl Ui {
         let query = Pairs::parse(parts.uri.query().unwrap_or_default().as_bytes());
         let zone = zone(&form, &query, &parts.headers);
         let request = PageRequest {
-            base_url: base_url(&parts, endpoint, &self.origin),
+            base_url: base_url(&parts, root, &self.origin),
             back: Back::of(form.last("back").or_else(|| query.last("back")), &parts.headers, &self.origin),
             query,
             form,
             time: LocalTime::new(self.api.clock.now(), zone.as_deref()),
             user: User { is_author: true, ..visitor.user.clone() },
             author: cookie_text(&parts.headers, AUTHOR_COOKIE),
-            root: if endpoint == Endpoint::Preview { root_of_editor(&parts) } else { endpoint.root() },
+            root: if endpoint == Endpoint::Preview { root_of_editor(&parts) } else { root },
             token: secret.token(&self.random),
             hosts: request_hosts(&parts.headers)
                 .chain(self.origin.strip_prefix("http://"))
@@ -262,12 +274,12 @@ impl Ui {
 }
 
 /// See [`PageRequest::base_url`]. `origin` supplies what the request does not say.
-fn base_url(parts: &http::request::Parts, endpoint: Endpoint<'_>, origin: &str) -> String {
+fn base_url(parts: &http::request::Parts, root: &str, origin: &str) -> String {
     let (scheme, default_host) = origin.split_once("://").unwrap_or(("http", "localhost:9093"));
     let host = parts.headers.get(header::HOST).and_then(|host| host.to_str().ok());
     let host = host.or(parts.uri.authority().map(http::uri::Authority::as_str)).unwrap_or(default_host);
     let page = url::Url::parse(&format!("{}://{host}{}", parts.uri.scheme_str().unwrap_or(scheme), parts.uri.path()));
-    let root = page.and_then(|page| page.join(endpoint.root()));
+    let root = page.and_then(|page| page.join(root));
     root.map_or_else(|_| origin.to_owned(), |root| root.as_str().trim_end_matches('/').to_owned())
 }
 
@@ -280,7 +292,7 @@ fn zone(form: &Pairs, query: &Pairs, headers: &HeaderMap) -> Option<String> {
 /// The preview's links are relative to the editor, which passes its depth as `up`.
 fn root_of_editor(parts: &http::request::Parts) -> &'static str {
     let query = Pairs::parse(parts.uri.query().unwrap_or_default().as_bytes());
-    if query.text("up") == Some("2") { "../../" } else { "../" }
+    paths::root_above(query.text("up").and_then(|depth| depth.parse().ok()).unwrap_or(1))
 }
 
 /// A segment of a path.

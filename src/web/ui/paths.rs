@@ -77,6 +77,31 @@ impl<'p> Endpoint<'p> {
         })
     }
 
+    /// The form that posts to this path below `/api/v2`: the reverse of [`Endpoint::form_path`].
+    #[must_use]
+    pub fn of_form(path: &'p str) -> Option<Self> {
+        let endpoint = match path.strip_prefix("/silence/").and_then(|rest| rest.strip_suffix("/expire")) {
+            Some("selected") => Endpoint::ExpireSilences,
+            Some(id) if is_segment(id) => Endpoint::ExpireSilence(id),
+            _ => Self::of(path)?,
+        };
+        (endpoint.form_path()? == path).then_some(endpoint)
+    }
+
+    /// Where below `/api/v2` a form posts that changes silences, so that a proxy's rules for the API's paths hold for it.
+    #[must_use]
+    pub fn form_path(self) -> Option<String> {
+        match self {
+            Endpoint::NewSilence | Endpoint::RestoreSilences | Endpoint::Acknowledge => Some(self.label().to_owned()),
+            Endpoint::EditSilence(id) | Endpoint::ExtendSilence(id) | Endpoint::SkipSilence(id) => {
+                Some(self.label().replace(":id", id))
+            }
+            Endpoint::ExpireSilence(id) => Some(format!("/silence/{id}/expire")),
+            Endpoint::ExpireSilences => Some("/silence/selected/expire".to_owned()),
+            _ => None,
+        }
+    }
+
     fn named(path: &'p str) -> Option<Self> {
         if let Some(fingerprint) = path.strip_prefix("/why/") {
             return is_segment(fingerprint).then_some(Endpoint::WhyAlert(fingerprint));
@@ -177,6 +202,19 @@ impl<'p> Endpoint<'p> {
     }
 }
 
+/// The action of a form whose page has this relative address.
+pub fn form_action(address: &str) -> String {
+    let (path, query) = address.split_at(address.find('?').unwrap_or(address.len()));
+    let (root, page) = path.split_at(path.len() - path.trim_start_matches(['.', '/']).len());
+    let below_api = Endpoint::of(&format!("/{page}")).and_then(Endpoint::form_path);
+    below_api.map_or_else(|| address.to_owned(), |path| format!("{root}api/v2{path}{query}"))
+}
+
+/// The relative path to the start page from so many folders below it.
+pub fn root_above(depth: usize) -> &'static str {
+    &"../../../../"[..3 * depth.clamp(1, 4)]
+}
+
 fn is_segment(text: &str) -> bool {
     !text.is_empty() && !text.contains('/')
 }
@@ -184,6 +222,20 @@ fn is_segment(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_form_that_changes_silences_posts_below_the_api() {
+        for page in ["new", "expire", "restore", "acknowledge", "7/edit", "7/expire", "7/extend", "7/skip"] {
+            let action = form_action(&format!("../silences/{page}?id=1"));
+            let path = action.strip_prefix("../api/v2").and_then(|rest| rest.strip_suffix("?id=1")).unwrap();
+            assert!(path.starts_with(if page.ends_with("expire") { "/silence/" } else { "/silences/" }), "{action}");
+            assert_eq!(Endpoint::of_form(path), Endpoint::of(&format!("/silences/{page}")));
+        }
+        for path in ["/silences", "/silence/7", "/silences/7", "/silences/7/expire", "/status/test", "/alerts"] {
+            assert_eq!(Endpoint::of_form(path), None, "{path}");
+        }
+        assert_eq!(form_action("./status/test"), "./status/test");
+    }
 
     #[test]
     fn paths_map_to_endpoints() {

@@ -118,7 +118,11 @@ impl Browser {
     pub(super) async fn post_from(&self, path: &str, fields: &[(String, String)], origin: &str) -> Reply {
         let body: Vec<String> = fields.iter().map(|(name, value)| format!("{name}={}", escaped(value))).collect();
         let request = self.request("POST", path).header("origin", origin);
-        self.send(request.body(Full::from(body.join("&"))).unwrap()).await
+        let reply = self.send(request.body(Full::from(body.join("&"))).unwrap()).await;
+        match reply.location.as_ref().filter(|_| reply.status == 307) {
+            Some(to) => Box::pin(self.post_from(&resolved(path, to), fields, origin)).await,
+            None => reply,
+        }
     }
 
     pub(super) async fn post_alerts(&self, json: &str) {

@@ -234,7 +234,7 @@ async fn a_silence_is_made_changed_and_expired_with_plain_forms() {
     // Undone, and made again from the list of expired ones.
     let page_path = resolved(&expire, &done.location.unwrap());
     let page = browser.page(&page_path).await;
-    let (action, form) = fields(&page, "action=\"../silences/restore\"");
+    let (action, form) = fields(&page, "action=\"../api/v2/silences/restore\"");
     assert_eq!(browser.post(&resolved(&page_path, &action), &form).await.status, 303);
     assert_eq!(browser.silences(State::Active), ["alertname=\"DiskFull\",dc=\"a\""]);
     let again = browser.page(&format!("{}/edit", silence.split('?').next().unwrap())).await;
@@ -395,7 +395,7 @@ async fn pages_work_below_a_prefix_and_name_no_absolute_path() {
     set(&mut form, "comment", "x");
     let path = resolved("/am/x/silences/new", &action);
     let made = browser.post(path.strip_prefix("/am/x").unwrap(), &form).await;
-    let silence = resolved("/am/x/silences/new", &made.location.unwrap());
+    let silence = resolved(&path, &made.location.unwrap());
     let silence = silence.strip_prefix("/am/x").unwrap().to_owned();
     let id = silence.split('/').next_back().unwrap().split('?').next().unwrap();
     for path in [

@@ -12,7 +12,7 @@ def submit(name, headers):
     editor = server.get("/silences/new", filter=f"alertname={name}")
     fields = [(key, {"comment": name, "author": "me"}.get(key, value)) for key, value in Page(editor.text).fields]
     headers = {"Cookie": editor.header("Set-Cookie").split(";")[0], **headers}
-    answer = server.post("/silences/new", urllib.parse.urlencode(fields), "application/x-www-form-urlencoded", headers)
+    answer = server.post("/api/v2/silences/new", urllib.parse.urlencode(fields), "application/x-www-form-urlencoded", headers)
     return any(silence["comment"] == name for silence in server.silences()), answer.text
 
 

@@ -15,10 +15,10 @@ assert status == 200, made
 editor = server.get("/silences/new", headers=SECOND)
 token = re.search(r'name="token" value="(\w+)', editor.text)[1]
 form = {**SECOND, "Cookie": editor.header("Set-Cookie").split(";")[0], "Content-Type": "application/x-www-form-urlencoded"}
-ended = server.req("POST", f"/silences/{made['silenceID']}/expire", f"token={token}", form)
+ended = server.req("POST", f"/api/v2/silence/{made['silenceID']}/expire", f"token={token}", form)
 page = server.get("/" + ended.header("Location").lstrip("./"), headers=form).text
 was = re.search(r'name="was" value="([^"]+)', page)[1]
-server.call("POST", "/silences/restore", f"token={token}&was={was}", form)
+server.call("POST", "/api/v2/silences/restore", f"token={token}&was={was}", form)
 authors = [each["createdBy"] for each in server.call("GET", "/api/v2/silences")[1] if each["status"]["state"] == "active"]
 check(authors == ["first@example.org"], f"the author is as before: {authors}")
 done()

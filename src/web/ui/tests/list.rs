@@ -193,7 +193,7 @@ async fn a_new_server_shows_its_address() {
     assert!(page.contains("--alertmanager.url=https://am.example/path<"));
     let (parts, ()) = http::Request::get("/am/alerts").header("host", "localhost:8").body(()).unwrap().into_parts();
     assert_eq!(
-        crate::web::ui::base_url(&parts, crate::web::ui::Endpoint::Alerts, "http://pod:9093"),
+        crate::web::ui::base_url(&parts, crate::web::ui::Endpoint::Alerts.root(), "http://pod:9093"),
         "http://localhost:8/am"
     );
 }

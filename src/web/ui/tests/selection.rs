@@ -161,7 +161,7 @@ async fn a_group_silences_what_the_list_showed_unless_the_user_widens_it() {
         let all = [alert("ledger", "0"), alert("ledger", "new"), alert("db", "db")];
         assert_eq!(all.map(|pairs| is_silenced(&browser, &pairs)), [true, later, hidden], "{size} {scope}");
 
-        let (action, undo) = fields(&browser.page(&next).await, "silences/expire");
+        let (action, undo) = fields(&browser.page(&next).await, "silence/selected/expire");
         browser.post(&resolved(&next, &action), &undo).await;
         assert_eq!(browser.silences(State::Active), [""; 0], "{size} {scope}");
     }
