@@ -19,7 +19,7 @@ pub(crate) struct Settings {
     /// `None`: plain HTTP.
     pub tls: Option<TlsSettings>,
     pub http2: bool,
-    /// Added to each response that does not have the header already.
+    /// Added to each response.
     pub headers: Vec<(HeaderName, HeaderValue)>,
     /// Names and bcrypt hashes. Empty: no login is needed.
     pub users: BTreeMap<String, String>,

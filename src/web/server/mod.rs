@@ -10,6 +10,7 @@ mod auth;
 mod client_stream;
 mod cors;
 mod framing;
+mod headers;
 mod limits;
 mod listen;
 mod pages;

@@ -16,6 +16,7 @@ use super::{
     ReloadRequest, WebOptions,
     auth::{self, Passwords},
     cors::{self, Permission},
+    headers,
     limits::{GetLimit, GetPermit, RateLimit},
     pages,
     routes::{Page, Routes, Target},
@@ -197,9 +198,7 @@ impl Service {
             request.extensions_mut().insert(OverTls);
         }
         let mut answer = if admitted { self.authorized(request, (login, role)).await } else { unauthorized() };
-        for (name, value) in &settings.headers {
-            answer.headers_mut().entry(name).or_insert_with(|| value.clone());
-        }
+        headers::add_configured(answer.headers_mut(), &settings.headers);
         answer
     }
 

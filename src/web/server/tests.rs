@@ -534,3 +534,24 @@ async fn a_page_of_another_origin_cannot_reload() {
     tokio::spawn(async move { reload.recv().await.unwrap().send(Ok(())) });
     assert_eq!(service.answer(from_origin("POST", "/-/reload", "http://am.example")).await.status(), 200);
 }
+
+#[tokio::test]
+async fn the_web_file_decides_whether_pages_may_be_framed() {
+    for (header, options, frames) in [
+        ("X-Frame-Options: sameorigin", "sameorigin", ""),
+        ("Content-Security-Policy: frame-ancestors portal.example", "", "portal.example"),
+        ("Content-Security-Policy: img-src *", "DENY", "'none', img-src *"),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        let (service, _reload) =
+            service(&with_file(dir.path(), &format!("http_server_config:\n  headers:\n    {header}")));
+        let answer = service.answer(Request::get("/").body(http_body_util::Empty::<Bytes>::new()).unwrap()).await;
+        let all = |name| {
+            Vec::from_iter(answer.headers().get_all(name).iter().map(|value| value.to_str().unwrap())).join(", ")
+        };
+        let policy = all("content-security-policy");
+        assert!(policy.starts_with("default-src 'none'"), "{policy}");
+        assert_eq!(policy.split_once("frame-ancestors ").unwrap_or_default().1, frames);
+        assert_eq!(all("x-frame-options"), options);
+    }
+}
