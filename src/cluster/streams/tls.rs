@@ -55,8 +55,12 @@ struct Client {
     ca: Option<String>,
     cert: Option<String>,
     key: Option<String>,
+    /// Alertmanager has no secret manager that these could name, but takes them empty.
+    ca_ref: String,
+    cert_ref: String,
+    key_ref: String,
     server_name: Option<String>,
-    insecure_skip_verify: bool,
+    insecure_skip_verify: Option<bool>,
     min_version: Option<String>,
     max_version: Option<String>,
 }
@@ -80,7 +84,10 @@ impl ClusterTls {
         let server = file.tls_server_config.ok_or_else(|| missing("tls_server_config"))?;
         let client = file.tls_client_config.ok_or_else(|| missing("tls_client_config"))?;
         let of_client = |why: String| TlsFileError(format!("tls_client_config: {why}"));
-        let server_name = client.server_name.as_deref().filter(|name| !name.is_empty());
+        if [&client.ca_ref, &client.cert_ref, &client.key_ref].iter().any(|name| !name.is_empty()) {
+            return Err(of_client("ca_ref, cert_ref and key_ref need a secret manager; use files".to_owned()));
+        }
+        let server_name = client.server_name.as_deref().map(str::trim).filter(|name| !name.is_empty());
         let server_name =
             server_name.map(|name| ServerName::new(name).ok_or_else(|| format!("invalid server_name {name:?}")));
         let tls = ClusterTls(Arc::new(Setup {
@@ -111,29 +118,24 @@ impl ClusterTls {
 }
 
 impl Setup {
-    fn read(&self, path: &Path) -> Result<Vec<u8>, TlsFileError> {
-        let path = self.directory.join(path);
-        std::fs::read(&path).map_err(|error| TlsFileError(format!("{}: {error}", path.display())))
-    }
-
     fn server(&self) -> Result<tls::Server, TlsFileError> {
         self.server.build().map_err(|error| TlsFileError(format!("tls_server_config: {error}")))
     }
 
     fn client(&self) -> Result<tls::Client, TlsFileError> {
         let client = &self.client;
-        let trust = if client.insecure_skip_verify {
+        let trust = if client.insecure_skip_verify == Some(true) {
             Trust::Anyone
         } else {
-            Trust::Roots(match self.either(client.ca.as_ref(), client.ca_file.as_ref())? {
+            Trust::Roots(match self.either("ca", client.ca.as_ref(), client.ca_file.as_ref())? {
                 Some(ca) => {
                     Roots::from_pem(&ca).ok_or_else(|| TlsFileError("ca_file: no certificate in it".to_owned()))?
                 }
                 None => Roots::system(),
             })
         };
-        let chain = self.either(client.cert.as_ref(), client.cert_file.as_ref())?;
-        let key = self.either(client.key.as_ref(), client.key_file.as_ref())?;
+        let chain = self.either("cert", client.cert.as_ref(), client.cert_file.as_ref())?;
+        let key = self.either("key", client.key.as_ref(), client.key_file.as_ref())?;
         let identity = match (chain, key) {
             (Some(chain), Some(key)) => Some(
                 Identity::from_pem(&chain, &key)
@@ -149,11 +151,20 @@ impl Setup {
         Ok(tls::Client { trust, identity, versions: self.versions, alpn: alpn::NONE })
     }
 
-    fn either(&self, inline: Option<&String>, path: Option<&PathBuf>) -> Result<Option<Vec<u8>>, TlsFileError> {
-        match (inline, path) {
-            (Some(text), _) => Ok(Some(text.clone().into_bytes())),
-            (None, Some(path)) => self.read(path).map(Some),
-            (None, None) => Ok(None),
+    /// The setting `key`, or the file that `key_file` names. An empty value is none.
+    fn either(
+        &self,
+        key: &str,
+        inline: Option<&String>,
+        path: Option<&PathBuf>,
+    ) -> Result<Option<Vec<u8>>, TlsFileError> {
+        if let Some(text) = inline.filter(|text| !text.is_empty()) {
+            return Ok(Some(text.clone().into_bytes()));
         }
+        let Some(path) = path.filter(|path| !path.as_os_str().is_empty()).map(|path| self.directory.join(path)) else {
+            return Ok(None);
+        };
+        let failed = |error| TlsFileError(format!("tls_client_config: {key}_file: {}: {error}", path.display()));
+        std::fs::read(&path).map(Some).map_err(failed)
     }
 }

@@ -196,9 +196,17 @@ impl<'de> Deserializer<'de> for Node<'_> {
         visitor.visit_unit()
     }
 
+    /// As in Go, a number may be written as `1e+06`, and loses its fraction.
+    fn deserialize_i64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, SyntaxError> {
+        match self.scalar() {
+            Some((_, Scalar::Float(value))) if value.is_finite() => self.here(visitor.visit_i64(value as i64)),
+            _ => self.visit_unquoted(visitor),
+        }
+    }
+
     forward!(deserialize_str deserialize_identifier => deserialize_string);
     forward!(deserialize_bool deserialize_u32 deserialize_u64 => visit_unquoted);
-    serde::forward_to_deserialize_any!(i8 i16 i32 i64 u8 u16 f32 f64 char bytes byte_buf unit unit_struct newtype_struct tuple tuple_struct);
+    serde::forward_to_deserialize_any!(i8 i16 i32 u8 u16 f32 f64 char bytes byte_buf unit unit_struct newtype_struct tuple tuple_struct);
 }
 
 #[cfg(test)]

@@ -13,6 +13,8 @@ use serde::Deserialize;
 use super::WebFileError;
 use crate::{go::text::parse_go_duration, net::tls::Versions};
 
+const HASH_LENGTH: usize = 60;
+
 /// The whole file.
 #[derive(Debug, Default)]
 pub(crate) struct Settings {
@@ -121,7 +123,7 @@ struct HttpSection {
 #[serde(default, deny_unknown_fields)]
 struct RateSection {
     interval: Option<String>,
-    burst: Option<u32>,
+    burst: Option<i64>,
 }
 
 impl Settings {
@@ -211,7 +213,8 @@ fn check_headers(headers: BTreeMap<String, Option<String>>) -> Result<Vec<(Heade
         let Some((known, values)) = allowed.iter().find(|(known, _)| name.eq_ignore_ascii_case(known.as_str())) else {
             return Err(WebFileError::setting(format!("HTTP header {name:?} can not be configured")));
         };
-        let value = value.unwrap_or_default();
+        // Go writes the line breaks of a block or a folded text as spaces.
+        let value = value.unwrap_or_default().trim().replace(['\r', '\n'], " ");
         if value.is_empty() {
             continue;
         }
@@ -229,7 +232,8 @@ fn check_headers(headers: BTreeMap<String, Option<String>>) -> Result<Vec<(Heade
 
 fn check_users(users: BTreeMap<String, Option<String>>) -> Result<BTreeMap<String, String>, WebFileError> {
     let check = |(name, hash): (String, Option<String>)| {
-        let hash = hash.unwrap_or_default();
+        // Go ignores what follows a hash, such as the line break of a block.
+        let hash: String = hash.unwrap_or_default().chars().take(HASH_LENGTH).collect();
         match bcrypt::HashParts::from_str(&hash) {
             Ok(_) => Ok((name, hash)),
             Err(_) => {
@@ -244,14 +248,15 @@ impl RateSection {
     fn check(self) -> Result<Option<(Duration, u32)>, WebFileError> {
         let Some(text) = self.interval.filter(|text| !text.is_empty()) else { return Ok(None) };
         // A plain number is in nanoseconds, as in Go.
-        let interval = match text.parse::<u64>() {
-            Ok(nanos) => Ok(Duration::from_nanos(nanos)),
+        let interval = match crate::go::yaml::from_str::<i64>(&text) {
+            Ok(nanos) => Ok(Duration::from_nanos(nanos.max(0).cast_unsigned())),
             Err(_) => parse_go_duration(&text)
                 .map_err(|error| WebFileError::setting(format!("rate_limit.interval: {error}")))
                 // A negative interval means no limit, like zero.
                 .map(|interval| interval.to_std().unwrap_or_default()),
         }?;
-        Ok((!interval.is_zero()).then_some((interval, self.burst.unwrap_or(0))))
+        Ok((!interval.is_zero())
+            .then_some((interval, u32::try_from(self.burst.unwrap_or(0).max(0)).unwrap_or(u32::MAX))))
     }
 }
 
