@@ -123,6 +123,8 @@ pub struct Features {
     pub classic_mode: bool,
     pub utf8_strict_mode: bool,
     pub auto_gomemlimit: bool,
+    /// The number of threads follows the CPU limit in any case.
+    pub auto_gomaxprocs: bool,
     pub event_recorder: bool,
     /// Names as given, for the log.
     pub enabled: Vec<String>,
@@ -155,6 +157,7 @@ impl Features {
                 "classic-mode" => &mut features.classic_mode,
                 "utf8-strict-mode" => &mut features.utf8_strict_mode,
                 "auto-gomemlimit" => &mut features.auto_gomemlimit,
+                "auto-gomaxprocs" => &mut features.auto_gomaxprocs,
                 "event-recorder" => &mut features.event_recorder,
                 _ => return Err(CliError(format!("unknown option '{name}' for --enable-feature"))),
             };
@@ -603,6 +606,7 @@ mod tests {
     #[test]
     fn memory_limit_flags_are_checked() {
         assert!(run(&["--auto-gomemlimit", "--auto-gomemlimit.refresh-interval=1m"]).is_ok());
+        assert!(run(&["--enable-feature=auto-gomemlimit,auto-gomaxprocs"]).is_ok());
         assert!(run(&["--no-auto-gomemlimit", "--auto-gomemlimit.ratio=2"]).is_ok());
         for switch in ["--auto-gomemlimit", "--enable-feature=auto-gomemlimit"] {
             assert!(run(&[switch, "--auto-gomemlimit.ratio=2"]).unwrap_err().contains("less than or equal to 1"));
