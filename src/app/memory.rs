@@ -53,8 +53,10 @@ pub(super) fn available(root: &Path) -> Option<u64> {
     let machine = read(Path::new("proc/meminfo"));
     let kibibytes =
         machine.lines().find_map(|line| line.strip_prefix("MemTotal:")?.strip_suffix("kB")?.trim().parse::<u64>().ok());
-    let mut limits = Vec::from_iter(kibibytes.map(|count| count.saturating_mul(1024)));
-    for line in read(Path::new("proc/self/cgroup")).lines() {
+    // The file comes first, because LXC puts its limit there. A unit with `ProcSubset=pid` hides it.
+    let mut limits = Vec::from_iter(kibibytes.map(|count| count.saturating_mul(1024)).or_else(installed));
+    let groups = std::fs::read_to_string(root.join("proc/self/cgroup"));
+    for line in groups.as_deref().unwrap_or("0::/\n1:memory:/").lines() {
         let mut fields = line.splitn(3, ':').skip(1);
         let (Some(controllers), Some(group)) = (fields.next(), fields.next()) else { continue };
         let (mount, files): (_, &[&str]) = match controllers {
@@ -80,6 +82,17 @@ pub(super) fn available(root: &Path) -> Option<u64> {
         }
     }
     limits.into_iter().min()
+}
+
+#[cfg(target_os = "linux")]
+fn installed() -> Option<u64> {
+    let system = rustix::system::sysinfo();
+    u64::try_from(u128::from(system.totalram) * u128::from(system.mem_unit)).ok()
+}
+
+#[cfg(not(target_os = "linux"))]
+fn installed() -> Option<u64> {
+    None
 }
 
 /// Has the allocator return what was freed to the system; that takes two calls, a second apart. mimalloc does it for a

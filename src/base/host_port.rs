@@ -76,7 +76,7 @@ impl fmt::Display for HostPort {
 /// This machine's host name; `None` if the system does not provide one.
 #[must_use]
 pub fn hostname() -> Option<String> {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok()?;
+    let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
     Some(name.trim().to_owned()).filter(|name| !name.is_empty())
 }
 

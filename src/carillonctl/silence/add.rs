@@ -1,6 +1,6 @@
 //! `silence add`: creates a silence and prints its id.
 
-use std::{io::Write, os::unix::fs::MetadataExt as _};
+use std::io::Write;
 
 use serde_json::json;
 
@@ -46,7 +46,7 @@ pub async fn run(args: &SilenceAddArgs, context: &Context, out: &mut dyn Write) 
 /// The current user's name, from `/etc/passwd`, else from `$USER`.
 fn user() -> String {
     let listed = || {
-        let uid = std::fs::metadata("/proc/self").ok()?.uid().to_string();
+        let uid = rustix::process::geteuid().as_raw().to_string();
         let list = std::fs::read_to_string("/etc/passwd").ok()?;
         list.lines().find_map(|line| {
             let mut fields = line.split(':');
