@@ -17,7 +17,7 @@ use hyper::{
 };
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use tokio::{
-    io::{AsyncRead, AsyncWrite},
+    io::{AsyncRead, AsyncWrite, AsyncWriteExt as _},
     net::{TcpListener, TcpStream},
     sync::{OwnedSemaphorePermit, Semaphore, watch},
     task::JoinSet,
@@ -127,7 +127,8 @@ impl Server {
             Ok(config) => config,
             Err(error) => return tracing::error!(%from, err = %error, "Loading TLS configuration failed"),
         };
-        match tokio::time::timeout(HANDSHAKE_TIME, config.accept(stream)).await {
+        let handshake = async { config.accept(refuse_plain_http(stream).await?).await };
+        match tokio::time::timeout(HANDSHAKE_TIME, handshake).await {
             Ok(Ok(stream)) if stream.is_http2() => self.http2(stream, from, stop).await,
             Ok(Ok(stream)) => self.http1(stream, from, stop).await,
             Ok(Err(error)) => acceptor.refusals.log("web", from.ip(), &error),
@@ -220,6 +221,20 @@ impl Server {
             }))
         })
     }
+}
+
+/// Answers plain HTTP at the TLS port as Go does, so that its sender can log the reason. No TLS record begins with a letter.
+async fn refuse_plain_http(mut stream: TcpStream) -> io::Result<TcpStream> {
+    let mut first = [0];
+    stream.peek(&mut first).await?;
+    if !first[0].is_ascii_uppercase() {
+        return Ok(stream);
+    }
+    stream.write_all(b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n").await?;
+    stream.shutdown().await?;
+    // Closing with unread data would reset the connection, and the answer could be lost.
+    let _ = tokio::time::timeout(SKIP_TIME, tokio::io::copy(&mut stream, &mut tokio::io::sink())).await;
+    Err(io::Error::new(io::ErrorKind::InvalidData, "client sent an HTTP request to an HTTPS server"))
 }
 
 /// Reads the rest of a body that nobody wanted. Returns `false` if it is too long or too slow.
