@@ -22,8 +22,6 @@ pub(super) const FILE: &str = "carillon.node";
 pub enum SetupError {
     #[error("cannot read {path}: {source}")]
     Read { path: String, source: io::Error },
-    #[error("{path} is damaged; remove it to start under a new name")]
-    Damaged { path: String },
     #[error("--cluster.secret-file {}: {source}", path.display())]
     SecretFile { path: PathBuf, source: io::Error },
     #[error("--cluster.secret-file {}: {source}", path.display())]
@@ -45,10 +43,17 @@ impl Identity {
     pub fn of(options: &ClusterOptions, disk: &dyn SmallFiles, machine: &Machine) -> Result<Self, SetupError> {
         let path = || disk.path_of(FILE);
         let saved = disk.read(FILE).map_err(|source| SetupError::Read { path: path(), source })?;
-        let saved = match saved {
-            Some(bytes) => Some(Self::parse(&bytes).ok_or_else(|| SetupError::Damaged { path: path() })?),
-            None => None,
-        };
+        let saved = saved.and_then(|bytes| {
+            let identity = Self::parse(&bytes);
+            if identity.is_none() {
+                tracing::error!(
+                    component = "cluster",
+                    file = path(),
+                    "a file is damaged; this node joins as a new one"
+                );
+            }
+            identity
+        });
         let generation = saved.as_ref().map_or(0, |saved| saved.generation);
         let name = options.peer_name.clone().or_else(|| saved.as_ref().map(|saved| saved.name.clone()));
         let identity = Identity { name: name.unwrap_or_else(|| generated_name(machine)), generation };

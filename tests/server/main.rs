@@ -7,6 +7,7 @@ mod amtool;
 mod compatibility;
 mod config_files;
 mod ctl;
+mod damage;
 mod decisions;
 mod deploy;
 mod docs;

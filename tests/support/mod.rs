@@ -64,7 +64,11 @@ impl Server {
         let mut child = Command::new(env!("CARGO_BIN_EXE_carillon"))
             .arg(format!("--config.file={}", dir.join("alertmanager.yml").display()))
             .arg(format!("--storage.path={}", dir.join("data").display()))
-            .args(["--web.listen-address=127.0.0.1:0", "--cluster.listen-address=", "--log.format=json"])
+            .args(["--web.listen-address=127.0.0.1:0", "--log.format=json"])
+            .args(
+                (!args.iter().any(|arg| arg.starts_with("--cluster.listen-address")))
+                    .then_some("--cluster.listen-address="),
+            )
             .args(args)
             .envs(env.iter().copied())
             .stdin(Stdio::null())

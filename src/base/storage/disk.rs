@@ -325,7 +325,7 @@ impl Disk for Directory {
     }
 
     fn replace_database(&self, keep_old: bool) -> io::Result<Option<String>> {
-        let (path, aside) = (self.file(DATABASE), format!("{DATABASE}.damaged"));
+        let (path, aside) = (self.file(DATABASE), super::damage::aside(DATABASE, |name| self.file(name).exists()));
         let kept = if keep_old { optional(fs::rename(&path, self.file(&aside)))? } else { None };
         fs::rename(self.file(NEW_DATABASE), path)?;
         self.sync_names();

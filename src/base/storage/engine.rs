@@ -14,6 +14,7 @@ use redb::{
 
 use super::{
     DATABASE, Disk, JOURNAL, OpenError, Overlay, Source, Table, Take, Value,
+    damage::Reports,
     disk::FailedSync,
     journal::{self, Position},
     queue::Batch,
@@ -94,6 +95,7 @@ pub(super) struct Engine {
     /// Number of the last journal frame in `unapplied`.
     last_frame: u64,
     closed: bool,
+    reports: Arc<Reports>,
 }
 
 struct Damage {
@@ -141,7 +143,7 @@ fn classify(error: &DatabaseError) -> Failure {
 
 impl Engine {
     /// Opens the file. A returned reason means that it cannot be written for now.
-    pub fn open(disk: Arc<dyn Disk>) -> Result<(Self, Option<String>), OpenError> {
+    pub fn open(disk: Arc<dyn Disk>, reports: Arc<Reports>) -> Result<(Self, Option<String>), OpenError> {
         let path = disk.path_of(DATABASE);
         let mut engine = Engine {
             disk,
@@ -153,6 +155,7 @@ impl Engine {
             unapplied: BTreeMap::new(),
             last_frame: 0,
             closed: false,
+            reports,
         };
         let failure = match guarded(|| checked(engine.disk.open_database(&builder())?)) {
             Ok(database) => {
@@ -191,13 +194,13 @@ impl Engine {
     fn open_damaged(mut self, path: String, reason: String) -> Result<(Self, Option<String>), OpenError> {
         let file = self.disk.database_overlay().map_err(|source| OpenError::Read { path: path.clone(), source })?;
         let file = file.unwrap_or_else(|| Overlay::of_bytes(Vec::new()));
-        let Ok(mut copy) = guarded(|| Ok(builder().create_with_backend(file)?)) else {
-            return Err(OpenError::Damaged { path, reason });
-        };
-        // This fails, and after that redb does not write to the copy any more. Writing, even on close, could end the
-        // process.
-        let _ = guarded(|| Ok(copy.check_integrity()?));
-        self.copy = Some(copy);
+        self.copy = guarded(|| Ok(builder().create_with_backend(file)?)).ok();
+        if let Some(copy) = &mut self.copy {
+            // This fails, and after that redb does not write to the copy any more. Writing, even on close, could end the process.
+            let _ = guarded(|| Ok(copy.check_integrity()?));
+        }
+        let extent = if self.copy.is_some() { "some" } else { "all" };
+        self.reports.add(path, format!("{extent} of its silences, log entries and alerts ({reason})"));
         self.damage = Some(Damage::of(reason.clone()));
         self.read_journal()?;
         Ok((self, Some(reason)))
@@ -206,13 +209,18 @@ impl Engine {
     fn read_journal(&mut self) -> Result<(), OpenError> {
         let path = || self.disk.path_of(JOURNAL);
         let bytes = self.disk.journal_bytes().map_err(|source| OpenError::Read { path: path(), source })?;
-        let damaged =
-            |error: EngineError| OpenError::Damaged { path: self.disk.path_of(DATABASE), reason: error.to_string() };
         self.applied = match self.database.as_ref().or(self.copy.as_ref()) {
-            Some(database) => guarded(|| read_applied(database)).map_err(damaged)?,
+            Some(database) => guarded(|| read_applied(database))
+                .or_else(|error| self.lose("its place in the journal", &error).map(|()| 0))?,
             None => 0,
         };
-        let contents = journal::read(&bytes.unwrap_or_default(), self.applied);
+        let contents = journal::read(bytes.as_deref().unwrap_or_default(), self.applied);
+        if contents.lost > 0 {
+            self.reports
+                .add(path(), format!("{} of the last writes of silences, log entries or alerts", contents.lost));
+        } else if let Some(length) = bytes.map(|bytes| bytes.len()).filter(|length| *length < journal::JOURNAL_BYTES) {
+            self.reports.add(path(), format!("any writes after byte {length}, where it is cut off"));
+        }
         self.position = contents.position;
         self.last_frame = contents.position.number;
         self.unapplied = contents.changes.into_iter().map(|(table, key, value)| ((table, key), value)).collect();
@@ -221,7 +229,6 @@ impl Engine {
 
     /// Passes each record of a table to `take`, in the order of the keys.
     pub fn load(&self, table: Table, take: Take<'_>) -> Result<(), OpenError> {
-        let Some(database) = self.database.as_ref().or(self.copy.as_ref()) else { return Ok(()) };
         let newer = self.unapplied.iter().filter(|((of, _), _)| *of == table);
         let mut newer = newer.map(|((_, key), value)| (&**key, value)).peekable();
         let mut take_merged = |key: &[u8], stored: &[u8]| {
@@ -233,9 +240,21 @@ impl Engine {
             }
             take(key, stored)
         };
-        guarded(|| read_each(database, table, &mut take_merged))
-            .map_err(|error| OpenError::Damaged { path: self.disk.path_of(DATABASE), reason: error.to_string() })??;
+        if let Some(database) = self.database.as_ref().or(self.copy.as_ref()) {
+            guarded(|| read_each(database, table, &mut take_merged))
+                .unwrap_or_else(|error| self.lose(&format!("the rest of the table {table:?}"), &error))?;
+        }
         newer.try_for_each(|(key, value)| take_value(key, value, take))
+    }
+
+    /// A part of a damaged file is given up. In a file that has passed its check, the fault is the disk's.
+    fn lose(&self, part: &str, error: &EngineError) -> Result<(), OpenError> {
+        let path = self.disk.path_of(DATABASE);
+        if self.damage.is_none() {
+            return Err(OpenError::Unusable { path, reason: error.to_string() });
+        }
+        self.reports.add(path, format!("{part} ({error})"));
+        Ok(())
     }
 
     /// Compacts the file if it is more than [`FREE_FACTOR`] times its content. redb alone frees only the file's end.

@@ -6,12 +6,12 @@
 //! it syncs the file, so that the change survives a loss of power, and only then acknowledges it.
 //!
 //! The file has a fixed size and is reused from the front. A frame is valid if its checksum is right and its number
-//! follows the one before it. The database stores the number of the last frame that it contains; a start reads the
+//! is higher than the one before it. The database stores the number of the last frame that it contains; a start reads the
 //! frames after it. Writing begins at the front again once the database contains every frame, which a full file brings
 //! about.
 //!
-//! A frame that a crash cut off was never acknowledged, and ends the reading. Frames behind it may be intact, and would
-//! become valid again when a new frame of the same length fills the gap. Therefore opening the file overwrites them.
+//! A damaged frame costs only its own changes: the reading goes on at the next valid one. Opening the file overwrites
+//! what lies behind the last, so that none of it can become valid again.
 
 use std::{io, sync::Arc};
 
@@ -38,6 +38,8 @@ pub(super) struct Contents {
     /// In the order in which they were written.
     pub changes: Vec<Change>,
     pub position: Position,
+    /// How many frames that the database lacks could not be read.
+    pub lost: u64,
 }
 
 /// Where the next frame goes.
@@ -101,35 +103,57 @@ fn frame(number: u64, table: Table, changes: &Changes) -> Option<Vec<u8>> {
 
 /// Reads the valid frames from the front. Changes of frames up to number `applied` are left out.
 pub(super) fn read(bytes: &[u8], applied: u64) -> Contents {
-    let mut contents = Contents { changes: Vec::new(), position: Position { offset: 0, number: applied } };
-    let mut last = None;
-    while let Some((number, payload)) = bytes.get(contents.position.offset..).and_then(read_frame) {
-        let follows = last.is_none_or(|last: u64| number == last.wrapping_add(1));
-        if !follows {
-            break;
-        }
-        last = Some(number);
-        if number > applied {
-            let Some(changes) = read_changes(payload) else { break };
+    let mut contents = Contents { position: Position { offset: 0, number: applied }, ..Contents::default() };
+    let used = bytes.chunks(PAGE.len()).rposition(|page| page != PAGE).map_or(0, |last| (last + 1) * PAGE.len());
+    let mut at = 0;
+    while let Some(rest) = bytes.get(at..).filter(|_| at < used) {
+        let Position { offset, number: last } = contents.position;
+        // The skipped bytes have room for only so many frames.
+        let highest = if at == 0 { u64::MAX } else { last.saturating_add(((at - offset) / HEADER) as u64 + 1) };
+        let Some((number, payload)) = read_frame(rest, highest) else {
+            at += 1;
+            continue;
+        };
+        let end = at + HEADER + payload.len();
+        if number > last
+            && let Some(changes) = read_changes(payload)
+        {
             contents.changes.extend(changes);
-            contents.position.number = number;
+            contents.lost += if at == 0 { 0 } else { number - last - 1 };
+            contents.position = Position { offset: end, number };
+        } else if at == offset && contents.changes.is_empty() && number <= last {
+            contents.position.offset = end;
         }
-        contents.position.offset += HEADER + payload.len();
+        at = end;
     }
+    let Position { offset, number } = contents.position;
+    contents.lost += u64::from(was_frame(bytes.get(offset..).unwrap_or_default(), number.wrapping_add(1)));
     if contents.changes.is_empty() {
         contents.position.offset = 0; // All of it is in the database.
     }
     contents
 }
 
-fn read_frame(bytes: &[u8]) -> Option<(u64, &[u8])> {
+/// Whether these bytes began with the frame of this number: either the number or all the rest is intact.
+fn was_frame(bytes: &[u8], number: u64) -> bool {
+    bytes
+        .split_first_chunk::<8>()
+        .is_some_and(|(first, rest)| *first == number.to_le_bytes() || read_payload(rest, number).is_some())
+}
+
+fn read_frame(bytes: &[u8], highest: u64) -> Option<(u64, &[u8])> {
     let (number, rest) = bytes.split_first_chunk::<8>()?;
-    let (length, rest) = rest.split_first_chunk::<4>()?;
+    let number = Some(u64::from_le_bytes(*number)).filter(|number| (1..=highest).contains(number))?;
+    Some((number, read_payload(rest, number)?))
+}
+
+/// `bytes` follow the frame's number.
+fn read_payload(bytes: &[u8], number: u64) -> Option<&[u8]> {
+    let (length, rest) = bytes.split_first_chunk::<4>()?;
     let (checksum, rest) = rest.split_first_chunk::<8>()?;
-    let (number, length) = (u64::from_le_bytes(*number), u32::from_le_bytes(*length));
-    let payload = rest.get(..usize::try_from(length).ok()?)?;
-    let is_whole = xxh64(payload, number ^ u64::from(length).rotate_left(32)) == u64::from_le_bytes(*checksum);
-    (is_whole && number > 0).then_some((number, payload))
+    let length = u32::from_le_bytes(*length);
+    let payload = rest.get(..usize::try_from(length).ok().filter(|length| *length <= FRAME_BYTES_MAX)?)?;
+    (xxh64(payload, number ^ u64::from(length).rotate_left(32)) == u64::from_le_bytes(*checksum)).then_some(payload)
 }
 
 fn read_changes(mut payload: &[u8]) -> Option<Vec<Change>> {
@@ -320,7 +344,8 @@ mod tests {
         let mut bytes = file(&[(5, 10), (6, 10), (7, 10)]);
         let new = file(&[(8, 10)]);
         bytes[..new.len()].copy_from_slice(&new);
-        assert_eq!(keys(&read(&bytes, 7)), [10]);
+        assert_eq!((keys(&read(&bytes, 7)), read(&bytes, 7).lost), (vec![10], 0));
+        assert_eq!(keys(&read(&bytes, 0)), [10], "nor when the database is lost");
         let all_applied = read(&bytes, 8);
         assert_eq!((all_applied.changes.len(), all_applied.position), (0, Position { offset: 0, number: 8 }));
     }
@@ -383,7 +408,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_behind_one_that_a_crash_cut_off_never_becomes_valid_again() {
+    fn a_frame_behind_a_lost_one_is_kept_and_comes_before_later_ones() {
         let disk = MemoryDisk::new();
         let file = disk.open_journal().unwrap();
         // Frame 2 was lost.
@@ -395,18 +420,18 @@ mod tests {
         let mut journal = Journal::at(read_now().position);
         journal.open(&disk);
         journal.append(Table::Log, &changes(2));
-        assert_eq!(keys(&read_now()), [1, 2]);
+        assert_eq!(keys(&read_now()), [1, 3, 2]);
     }
 
     proptest! {
         #[test]
-        fn a_damaged_frame_ends_the_reading(at in 0..200usize, with in 1..=255u8) {
+        fn a_damaged_frame_is_reported_and_costs_no_other(at in 0..200usize, with in 1..=255u8) {
             let first = frame(1, Table::Log, &changes(7)).unwrap().len();
             let mut bytes = file(&[(1, 7), (2, 9)]);
             let at = at % bytes.len();
             bytes[at] ^= with;
-            let read = keys(&read(&bytes, 0));
-            prop_assert_eq!(read, if at < first { vec![] } else { vec![7] });
+            let read = read(&bytes, 0);
+            prop_assert_eq!((keys(&read), read.lost), (vec![if at < first { 9 } else { 7 }], 1));
         }
 
         #[test]

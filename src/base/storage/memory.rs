@@ -326,7 +326,7 @@ impl Disk for MemoryDisk {
         image.may_write()?;
         let old = std::mem::take(image.database()).bytes.filter(|_| keep_old);
         image.current = 1 - image.current;
-        let name = format!("{DATABASE}.damaged");
+        let name = super::damage::aside(DATABASE, |name| image.files.contains_key(name));
         Ok(old.map(|bytes| {
             image.files.insert(name.clone(), bytes);
             name

@@ -15,6 +15,7 @@
 //! know what the records mean.
 
 mod background;
+mod damage;
 mod disk;
 mod engine;
 mod journal;
@@ -44,6 +45,7 @@ pub use background::Background;
 pub use disk::{DATABASE, Directory, Disk, JOURNAL, SmallFiles};
 pub use memory::MemoryDisk;
 pub use overlay::Overlay;
+use snapshot::{Salvaged, SnapshotError, Stored};
 use tokio::sync::oneshot;
 pub use untouched::Untouched;
 use writer::Shared;
@@ -123,11 +125,6 @@ pub enum OpenError {
     Create { path: String, source: io::Error },
     #[error("{path} is in use by another process: two servers cannot share a storage path")]
     Locked { path: String },
-    #[error(
-        "{path} is damaged ({reason}): restore it from a backup, or move it away to start from the snapshot files \
-         \"silences\" and \"nflog\" beside it, which are as old as the last maintenance run"
-    )]
-    Damaged { path: String, reason: String },
     #[error("cannot open {path}: {reason}")]
     Unusable { path: String, reason: String },
     #[error("cannot read {path}: {source}")]
@@ -201,7 +198,7 @@ impl Store {
     /// called inside a tokio runtime. Blocks for some seconds while another process has the file.
     ///
     /// # Errors
-    /// When the directory cannot be created, another process has the file, or it is damaged. A file that can be read
+    /// When the directory cannot be created, or another process has the file. A file that is damaged, or can be read
     /// but not written (full or broken disk, read-only file system) is no error: the store starts degraded.
     pub fn open(path: &Path, metrics: Arc<Metrics>) -> Result<Store, OpenError> {
         Store::open_within(path, &metrics, LOCK_WAIT)
@@ -267,7 +264,7 @@ impl Store {
     /// All records of a table that are on disk, sorted by key.
     ///
     /// # Errors
-    /// When the file is damaged.
+    /// When the disk fails.
     pub fn load(&self, table: Table) -> Result<Records, OpenError> {
         let mut records = BTreeMap::new();
         self.load_each(table, &mut |key, value| {
@@ -280,7 +277,7 @@ impl Store {
     /// The same one by one, so that a table need not fit into memory. `take` must not wait for the disk.
     ///
     /// # Errors
-    /// When the file is damaged, or the first of `take`.
+    /// When the disk fails, or the first of `take`.
     pub fn load_each(&self, table: Table, take: Take<'_>) -> Result<(), OpenError> {
         self.0.shared.load(table, take)
     }
@@ -290,10 +287,44 @@ impl Store {
         self.0.shared.shrink();
     }
 
-    /// The error for a loaded record that cannot be decoded.
+    /// Logs that this file of the storage path is damaged, and what it has lost.
+    pub fn report_damage(&self, name: &str, loss: String) {
+        self.0.shared.reports.add(self.disk().path_of(name), loss);
+    }
+
+    /// The path of each file that was found damaged, with what it has lost.
     #[must_use]
-    pub fn damaged(&self, reason: &dyn fmt::Display) -> OpenError {
-        OpenError::Damaged { path: self.disk().path_of(DATABASE), reason: reason.to_string() }
+    pub fn damage(&self) -> Vec<(String, String)> {
+        self.0.shared.reports.all()
+    }
+
+    /// The readable records of a snapshot file that are not `stored`. A damaged file is reported, and copied, since the next
+    /// maintenance replaces it.
+    pub fn salvage<M: prost::Message + Default, T>(
+        &self,
+        name: &str,
+        bytes: &[u8],
+        stored: &Stored,
+        read: impl Fn(M) -> Result<T, SnapshotError>,
+    ) -> Salvaged<T> {
+        let (mut records, mut errors) = (Vec::new(), Vec::new());
+        for record in snapshot::records(bytes, stored) {
+            match record.and_then(&read) {
+                Ok(record) => records.push(record),
+                Err(error) => errors.push(error),
+            }
+        }
+        if let Some(first) = errors.first() {
+            let has_other =
+                |name: &str| self.disk().read(name).is_ok_and(|other| other.is_some_and(|other| other != bytes));
+            let copy = damage::aside(name, has_other);
+            let kept = match self.disk().replace(&copy, &mut |out| out.write_all(bytes)) {
+                Ok(_) => format!("it is kept as {copy}"),
+                Err(error) => format!("no copy can be kept: {error}"),
+            };
+            self.report_damage(name, format!("the records that cannot be read ({first}); {kept}"));
+        }
+        Salvaged { records, is_whole: errors.is_empty() }
     }
 
     /// Sets where the whole content of a table comes from if the file has to be rebuilt.

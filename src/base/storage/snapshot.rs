@@ -28,7 +28,7 @@ pub enum SnapshotError {
 /// # Errors
 /// When a record is cut off or cannot be decoded.
 pub fn decode<M: Message + Default>(bytes: &[u8]) -> Result<Vec<M>, SnapshotError> {
-    decode_new(bytes, &Stored::default())
+    records(bytes, &Stored::default()).collect()
 }
 
 /// The records that were loaded from the store. The snapshot file usually has the same.
@@ -41,22 +41,28 @@ impl Stored {
     }
 }
 
-/// Reads the records that are not `stored`.
-///
-/// # Errors
-/// As [`decode`].
-pub fn decode_new<M: Message + Default>(mut bytes: &[u8], stored: &Stored) -> Result<Vec<M>, SnapshotError> {
-    let mut records = Vec::new();
-    while !bytes.is_empty() {
-        let length = prost::encoding::decode_varint(&mut bytes).map_err(|_| SnapshotError::Truncated)?;
-        let length = usize::try_from(length).map_err(|_| SnapshotError::Truncated)?;
-        let Some((record, rest)) = bytes.split_at_checked(length) else { return Err(SnapshotError::Truncated) };
-        if !stored.0.contains(&xxh64(record, 0)) {
-            records.push(M::decode(record).map_err(|error| SnapshotError::Decode(error.to_string()))?);
-        }
+/// What could be read of a file.
+pub struct Salvaged<T> {
+    pub records: Vec<T>,
+    pub is_whole: bool,
+}
+
+/// The records that are not `stored`. One that is cut off is the last.
+pub(super) fn records<M: Message + Default>(
+    mut bytes: &[u8],
+    stored: &Stored,
+) -> impl Iterator<Item = Result<M, SnapshotError>> {
+    let framed = std::iter::from_fn(move || {
+        let mut rest = Some(std::mem::take(&mut bytes)).filter(|rest| !rest.is_empty())?;
+        let length = prost::encoding::decode_varint(&mut rest).ok().and_then(|length| usize::try_from(length).ok());
+        let Some((record, rest)) = length.and_then(|length| rest.split_at_checked(length)) else {
+            return Some(Err(SnapshotError::Truncated));
+        };
         bytes = rest;
-    }
-    Ok(records)
+        Some(Ok(record))
+    });
+    let new = framed.filter(|record| !record.as_ref().is_ok_and(|record| stored.0.contains(&xxh64(record, 0))));
+    new.map(|record| M::decode(record?).map_err(|error| SnapshotError::Decode(error.to_string())))
 }
 
 /// Writes one record, unless it is larger than [`RECORD_BYTES_MAX`]; `buffer` is scratch space.

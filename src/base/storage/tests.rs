@@ -276,27 +276,18 @@ async fn a_file_that_can_be_read_but_not_changed_is_rebuilt() {
 
 /// One wrong byte at a time, everywhere.
 #[tokio::test(start_paused = true)]
-async fn a_corrupt_file_is_noticed_at_the_start_and_rebuilt_or_refused() {
+async fn a_corrupt_file_is_noticed_at_the_start_and_rebuilt() {
     let whole = database().await;
-    let (mut sound, mut refused, mut rebuilt) = (None, 0, 0);
+    let (mut sound, mut rebuilt) = (None, 0);
     for at in (0..whole.len()).step_by(397) {
         let mut bytes = whole.clone();
         // The first round leaves the file intact, for comparison.
         bytes[at] ^= if at == 0 { 0 } else { 0x10 };
         let disk = MemoryDisk::new();
         disk.set_database(bytes);
-        let store = match open(&disk) {
-            Ok(store) => store,
-            Err(error) => {
-                assert!(error.to_string().contains("is damaged"), "byte {at}: {error}");
-                refused += 1;
-                continue;
-            }
-        };
-        let Ok(records) = store.load(Table::Alerts) else {
-            refused += 1;
-            continue;
-        };
+        let store = open(&disk).unwrap();
+        let records = store.load(Table::Alerts).unwrap();
+        assert_eq!(store.damage().is_empty(), !store.is_degraded(), "byte {at}");
         if !store.is_degraded() {
             assert_eq!(sound.get_or_insert_with(|| records.clone()), &records, "byte {at}");
             continue;
@@ -315,16 +306,24 @@ async fn a_corrupt_file_is_noticed_at_the_start_and_rebuilt_or_refused() {
         assert!(disk.read("carillon.redb.damaged").unwrap().is_some());
         rebuilt += 1;
     }
-    assert!(sound.is_some() && refused > 0 && rebuilt > 0, "{refused} {rebuilt}");
+    assert!(sound.is_some() && rebuilt > 0);
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_unreadable_file_stops_the_start_with_advice() {
-    for bytes in [vec![0xAA; 20_000], b"short".to_vec()] {
-        let disk = MemoryDisk::new();
-        disk.set_database(bytes);
-        let error = open(&disk).err().unwrap().to_string();
-        assert!(error.contains("carillon.redb is damaged") && error.contains("move it away"), "{error}");
+async fn each_unreadable_database_is_set_aside_and_the_journal_still_counts() {
+    let disk = MemoryDisk::new();
+    for (bytes, aside) in
+        [(vec![0xAA; 20_000], "carillon.redb.damaged"), (b"short".to_vec(), "carillon.redb.damaged.2")]
+    {
+        open(&disk).unwrap().put(Table::Log, key(1), vec![1]).await.unwrap();
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        disk.set_database(bytes.clone());
+        let store = open(&disk).unwrap();
+        assert_eq!(content(&store, Table::Log), one(1, &[1]));
+        assert!(store.damage()[0].1.starts_with("all of its"), "{:?}", store.damage());
+        Table::ALL.into_iter().for_each(|table| store.set_source(table, Box::new(Vec::new)));
+        store.close().await.unwrap();
+        assert_eq!(disk.read(aside).unwrap(), Some(bytes));
     }
 }
 

@@ -8,6 +8,7 @@ use tokio::sync::Notify;
 
 use super::{
     Changes, Disk, Durable, OpenError, Source, Table, Take, WriteError, WriterMode,
+    damage::Reports,
     engine::{Engine, EngineError, Sources},
     journal::{Journal, Unwritten},
     queue::{Batch, Queue, Waiter},
@@ -43,6 +44,7 @@ pub(super) struct Shared {
     engine: Mutex<Engine>,
     sources: Mutex<Sources>,
     disk: Arc<dyn Disk>,
+    pub reports: Arc<Reports>,
     metrics: Arc<Metrics>,
     mode: WriterMode,
     /// For the writer's thread, if there is one.
@@ -102,7 +104,8 @@ impl State {
 
 impl Shared {
     pub fn start(disk: Arc<dyn Disk>, metrics: Arc<Metrics>, mode: WriterMode) -> Result<Arc<Self>, OpenError> {
-        let (engine, failure) = Engine::open(Arc::clone(&disk))?;
+        let reports = Arc::<Reports>::default();
+        let (engine, failure) = Engine::open(Arc::clone(&disk), Arc::clone(&reports))?;
         let journal = Journal::at(engine.position());
         let shared = Arc::new(Shared {
             state: Mutex::default(),
@@ -113,6 +116,7 @@ impl Shared {
             engine: Mutex::new(engine),
             sources: Mutex::default(),
             disk,
+            reports,
             metrics,
             mode,
             // Without it the thread wakes the waiters itself, at a higher cost.

@@ -226,6 +226,9 @@ impl Report {
         }
         self.print(out)?;
         writeln!(out, "\nData in {}", options.storage_path.display())?;
+        for (file, loss) in node.opened.store.damage() {
+            self.add(Severity::Note, "damaged", format!("the server starts, but {file} loses {loss}"));
+        }
         self.data(&options.storage_path, &node.opened.state);
         self.print(out)?;
         if let (Some(cluster), Some(advertised)) = (&options.cluster, advertised) {
@@ -417,7 +420,7 @@ mod tests {
         assert!(text.contains("Alertmanagers cannot join") && !text.contains("this node joins"), "{text}");
         fs::write(path("data/silences"), "damaged").unwrap();
         let (text, good) = migrate(&flags);
-        assert!(!good && text.contains("BAD   silences: "), "{text}");
+        assert!(good && text.contains("damaged: ") && text.contains("silences loses"), "{text}");
     }
 
     #[test]

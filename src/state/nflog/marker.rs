@@ -16,6 +16,11 @@ pub(super) fn is_marker(key: &LogKey) -> bool {
     &*key.group_key == GROUP_KEY
 }
 
+/// A snapshot has no checksums, and one wrong byte must not look like a run of Alertmanager.
+pub(super) fn resembles_marker(key: &LogKey) -> bool {
+    is_marker(key) || (&*key.receiver, &*key.integration) == ("marker", "none")
+}
+
 pub(super) fn record(at: Time) -> (LogKey, LogEntry) {
     let key = LogKey { group_key: GROUP_KEY.into(), receiver: "marker".into(), integration: "none".into(), index: 0 };
     (key, LogEntry::new(1, at, Time::UNIX_EPOCH + chrono::TimeDelta::days(1), (ReceiverData::new(), at), []))

@@ -17,28 +17,27 @@ mod wire;
 use std::{cmp::Reverse, collections::HashMap, io, sync::Arc, time::Duration};
 
 use parking_lot::{Mutex, MutexGuard};
+use prost::Message;
+use wire::{MeshEntry, Read};
+use xxhash_rust::xxh64::xxh64;
+
+use super::outbox::{Kind, Outbox};
+use crate::base::{
+    clock::{Clock, Time},
+    metrics::Metrics,
+    storage::{
+        Changes, DATABASE, Durable, OpenError, Store, Table, Value,
+        snapshot::{self, SnapshotError, Stored},
+    },
+};
 
 pub use alertmanager::{LOWEST_PERIOD, ListedBatch};
 pub use entry::{Delivered, End, LogEntry};
 pub use history::{Fired, History, Known, LastStatus, Resolved};
 pub use key::{AlertHash, LogKey, Writer};
 pub use past::PAST_KEPT;
-use prost::Message;
-use wire::{MeshEntry, Read};
-use xxhash_rust::xxh64::xxh64;
 
 pub use crate::integrations::{ReceiverData, ReceiverValue};
-use crate::{
-    base::{
-        clock::{Clock, Time},
-        metrics::Metrics,
-        storage::{
-            Changes, Durable, OpenError, Store, Table, Value,
-            snapshot::{self, SnapshotError, Stored},
-        },
-    },
-    state::outbox::{Kind, Outbox},
-};
 
 /// The snapshot file that Alertmanager reads and writes.
 const SNAPSHOT: &str = "nflog";
@@ -65,8 +64,6 @@ pub enum LoadError {
     Store(#[from] OpenError),
     #[error("cannot read {path}: {source}")]
     Read { path: String, source: io::Error },
-    #[error("{path} is damaged: {source}; move it away to start without it")]
-    Snapshot { path: String, source: SnapshotError },
 }
 
 /// What all entries say about one alert.
@@ -95,7 +92,7 @@ impl Nflog {
     /// Loads the store, and joins the snapshot file with it: Alertmanager may have run since.
     ///
     /// # Errors
-    /// When either is damaged.
+    /// When the disk does not let either be read.
     pub fn open(
         config: NflogConfig,
         store: Store,
@@ -123,8 +120,9 @@ impl Nflog {
     fn load_store(&self) -> Result<Stored, LoadError> {
         let (mut names, mut stored) = (SharedNames::default(), Stored::default());
         self.store.load_each(Table::Log, &mut |_, bytes| {
-            let message = MeshEntry::decode(bytes).map_err(|error| self.store.damaged(&error))?;
-            let (key, read) = wire::read(message).map_err(|error| self.store.damaged(&error))?;
+            let message = MeshEntry::decode(bytes).map_err(|error| SnapshotError::Decode(error.to_string()));
+            let report = |error: &SnapshotError| self.store.report_damage(DATABASE, format!("a log entry ({error})"));
+            let Ok((key, read)) = message.and_then(wire::read).inspect_err(report) else { return Ok(()) };
             let entry = understand(read, None);
             if marker::is_marker(&key) {
                 self.marker.lock().at = Some(entry.notified_at);
@@ -141,14 +139,14 @@ impl Nflog {
     fn load_snapshot(&self, stored: &Stored) -> Result<(), LoadError> {
         let path = self.store.disk().path_of(SNAPSHOT);
         let file = self.store.disk().read(SNAPSHOT);
-        let Some(bytes) = file.map_err(|source| LoadError::Read { path: path.clone(), source })? else { return Ok(()) };
-        let damaged = |source| LoadError::Snapshot { path: path.clone(), source };
+        let Some(bytes) = file.map_err(|source| LoadError::Read { path, source })? else { return Ok(()) };
         let mut names = SharedNames::default();
         let mut changes = Vec::new();
-        self.marker.lock().is_missing = true;
-        for message in snapshot::decode_new::<MeshEntry>(&bytes, stored).map_err(damaged)? {
-            let (key, read) = wire::read(message).map_err(damaged)?;
-            if marker::is_marker(&key) {
+        let file = self.store.salvage(SNAPSHOT, &bytes, stored, wire::read);
+        // A damaged file may have lost its marker, which says nothing about who wrote it.
+        self.marker.lock().is_missing = file.is_whole;
+        for (key, read) in file.records {
+            if marker::resembles_marker(&key) {
                 self.marker.lock().is_missing = false;
                 continue;
             }

@@ -420,22 +420,20 @@ mod on_a_store {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_damaged_snapshot_ends_the_start() {
+    async fn a_damaged_snapshot_is_reported() {
         let disk = MemoryDisk::new();
         disk.set_file(SNAPSHOT, b"not protobuf".to_vec());
-        let error = open(&disk).err().unwrap().to_string();
-        assert!(error.contains("nflog is damaged: "), "{error}");
+        assert_eq!(open(&disk).unwrap().store.damage()[0].0, SNAPSHOT);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_damaged_record_ends_the_start_and_says_what_to_do() {
+    async fn a_damaged_record_is_reported() {
         let disk = MemoryDisk::new();
         let store = Store::on(Arc::new(disk.clone()), metrics(), WriterMode::Task).unwrap();
         store.put(Table::Log, *b"x", b"not protobuf".to_vec()).await.unwrap();
         store.close().await.unwrap();
         drop(store);
-        let error = open(&disk).err().unwrap().to_string();
-        assert!(error.contains("carillon.redb is damaged") && error.contains("move it away"), "{error}");
+        assert!(open(&disk).unwrap().store.damage()[0].1.starts_with("a log entry"));
     }
 
     #[tokio::test(start_paused = true)]

@@ -29,17 +29,11 @@ use std::{
 };
 
 use chrono::TimeDelta;
-pub use ended::END_KEPT_FOR;
-pub use label_names::{LABEL_NAMES, limits_label_names, matches};
-pub use ledger::Counts;
 use ledger::{Ledger, Work};
-pub use model::{Act, Draft, InvalidSilence, MatcherSets, MatcherText, Silence, SilenceId, State, Update};
 use parking_lot::{Mutex, MutexGuard};
-pub use renewal::{ACK_MAX, ACK_PREFIX};
-pub use rights::{Forbidden, Rights, User};
-pub use schedule::{Days, Schedule, ScheduleError, Window};
 use wire::MeshSilence;
 
+use super::outbox::{Kind, Outbox};
 use crate::{
     alert::{
         Fingerprint, Labels,
@@ -50,12 +44,19 @@ use crate::{
         metrics::Metrics,
         random::Random,
         storage::{
-            Changes, OpenError, Store, Table, Value, WriteError,
+            Changes, DATABASE, OpenError, Store, Table, Value, WriteError,
             snapshot::{self, SnapshotError, Stored},
         },
     },
-    state::outbox::{Kind, Outbox},
 };
+
+pub use ended::END_KEPT_FOR;
+pub use label_names::{LABEL_NAMES, limits_label_names, matches};
+pub use ledger::Counts;
+pub use model::{Act, Draft, InvalidSilence, MatcherSets, MatcherText, Silence, SilenceId, State, Update};
+pub use renewal::{ACK_MAX, ACK_PREFIX};
+pub use rights::{Forbidden, Rights, User};
+pub use schedule::{Days, Schedule, ScheduleError, Window};
 
 /// The snapshot file that Alertmanager reads and writes.
 const SNAPSHOT: &str = "silences";
@@ -84,8 +85,6 @@ pub enum LoadError {
     Store(#[from] OpenError),
     #[error("cannot read {path}: {source}")]
     Read { path: String, source: io::Error },
-    #[error("{path} is damaged: {source}; move it away to start without it")]
-    Snapshot { path: String, source: SnapshotError },
 }
 
 /// Why a silence was not created or edited. The API returns these messages (tests/alertmanager/api.md).
@@ -189,7 +188,7 @@ impl Silences {
     /// Loads the store, and merges the snapshot file into it: Alertmanager may have run since.
     ///
     /// # Errors
-    /// When either is damaged.
+    /// When the disk does not let either be read.
     pub fn open(config: SilencesConfig, around: Dependencies) -> Result<Arc<Self>, LoadError> {
         let Dependencies { store, outbox, clock, random, metrics } = around;
         let ledger = Ledger::default();
@@ -218,7 +217,8 @@ impl Silences {
         let mut stored = Stored::default();
         let (mut ledger, now) = self.ledger_at(self.clock.now());
         for (_, bytes) in self.store.load(Table::Silences)? {
-            let silence = wire::decode(&bytes).map_err(|error| self.store.damaged(&error))?;
+            let report = |error: &SnapshotError| self.store.report_damage(DATABASE, format!("a silence ({error})"));
+            let Ok(silence) = wire::decode(&bytes).inspect_err(report) else { continue };
             self.note_broken(&silence, "load_snapshot");
             self.hold(&silence);
             ledger.put(self.adopted(silence), now);
@@ -230,12 +230,10 @@ impl Silences {
     fn load_snapshot(&self, stored: &Stored) -> Result<(), LoadError> {
         let path = self.store.disk().path_of(SNAPSHOT);
         let file = self.store.disk().read(SNAPSHOT);
-        let Some(bytes) = file.map_err(|source| LoadError::Read { path: path.clone(), source })? else { return Ok(()) };
-        let damaged = |source| LoadError::Snapshot { path: path.clone(), source };
+        let Some(bytes) = file.map_err(|source| LoadError::Read { path, source })? else { return Ok(()) };
         let mut changes = Vec::new();
         let (mut ledger, now) = self.ledger_at(self.clock.now());
-        for message in snapshot::decode_new::<MeshSilence>(&bytes, stored).map_err(damaged)? {
-            let silence = wire::read(message).map_err(damaged)?;
+        for silence in self.store.salvage(SNAPSHOT, &bytes, stored, wire::read).records {
             if ledger.get(silence.id.as_str()).is_none_or(|mine| is_newer(&silence, mine)) {
                 self.note_broken(&silence, "load_snapshot");
                 changes.push(change(&silence));
@@ -257,7 +255,8 @@ impl Silences {
         let Some(listed) = file.and_then(|bytes| snapshot::decode::<MeshSilence>(&bytes).ok()) else {
             return Vec::new();
         };
-        let listed: HashSet<SilenceId> = listed.into_iter().filter_map(|one| Some(wire::read(one).ok()?.id)).collect();
+        let listed: Option<HashSet<SilenceId>> = listed.into_iter().map(|one| Some(wire::read(one).ok()?.id)).collect();
+        let Some(listed) = listed else { return Vec::new() };
         let is_gone = |silence: &Silence| silence.updated_at <= written_at && !listed.contains(&silence.id);
         // A record leaves the digest for the peers only by expiring.
         for silence in self.all().iter().filter(|silence| is_gone(silence)) {

@@ -307,25 +307,26 @@ async fn maintenance_removes_old_silences_and_writes_a_readable_snapshot() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_truncated_snapshot_prevents_the_start() {
+async fn a_truncated_snapshot_is_copied_and_keeps_its_whole_records() {
     let disk = MemoryDisk::new();
     let mut file = Vec::new();
     snapshot::encode(&wire::message(&silence("x", "a=b", 0, 1, 1)), &mut Vec::new(), &mut file).unwrap();
-    file.pop();
-    disk.set_file(SNAPSHOT, file);
-    let error = open_with(&disk, config()).err().unwrap().to_string();
-    assert_eq!(error, "silences is damaged: unexpected EOF; move it away to start without it");
+    file.extend_from_within(..9);
+    disk.set_file(SNAPSHOT, file.clone());
+    let silences = open_with(&disk, config()).unwrap();
+    assert_eq!(silences.all().len(), 1);
+    assert_eq!(silences.store.disk().read("silences.damaged").unwrap(), Some(file));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_damaged_record_prevents_the_start_and_the_error_says_what_to_do() {
+async fn a_damaged_record_is_reported() {
     let disk = MemoryDisk::new();
     let store = Store::on(Arc::new(disk.clone()), testing::metrics(), WriterMode::Task).unwrap();
     store.put(Table::Silences, *b"x", b"not protobuf".to_vec()).await.unwrap();
     store.close().await.unwrap();
     drop(store);
-    let error = open_with(&disk, config()).err().unwrap().to_string();
-    assert!(error.contains("carillon.redb is damaged") && error.contains("move it away"), "{error}");
+    let silences = open_with(&disk, config()).unwrap();
+    assert!(silences.store.damage()[0].1.starts_with("a silence"));
 }
 
 #[test]
