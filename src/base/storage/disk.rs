@@ -15,6 +15,7 @@ use redb::{Builder, Database, DatabaseError, StorageBackend, backends::FileBacke
 use super::{
     OpenError,
     journal::{JOURNAL_BYTES, PAGE},
+    lease::Lease,
     overlay::Overlay,
     write_buffer::WriteBuffer,
 };
@@ -25,6 +26,7 @@ pub const DATABASE: &str = "carillon.redb";
 /// The journal beside it.
 pub const JOURNAL: &str = "carillon.journal";
 
+const LEASE: &str = "carillon.lease";
 /// A new database is created under this name and renamed, so that a crash leaves no incomplete [`DATABASE`].
 const NEW_DATABASE: &str = "carillon.redb.new";
 
@@ -136,8 +138,11 @@ pub struct Directory {
     path: PathBuf,
     /// Keeps other processes out until the server stops. The database's own lock is held only while the database is
     /// open.
-    lock: Arc<Mutex<Option<File>>>,
+    lock: Arc<Mutex<Option<Exclusion>>>,
 }
+
+/// The locked directory, and a lease where it cannot be locked.
+type Exclusion = (File, Option<Lease>);
 
 impl Directory {
     /// Uses `path`, and creates it with its parents if missing. If the disk does not allow that for now, opening the
@@ -175,15 +180,18 @@ impl Directory {
         }
         fs::create_dir_all(&self.path)?;
         let directory = File::open(&self.path)?;
-        // Some file systems cannot lock a directory. There only the database's own lock protects the files.
-        if matches!(directory.try_lock(), Err(TryLockError::WouldBlock)) {
-            return Err(DatabaseError::DatabaseAlreadyOpen);
-        }
-        *lock = Some(directory);
+        let lease = match directory.try_lock() {
+            Ok(()) => None,
+            Err(TryLockError::WouldBlock) => return Err(DatabaseError::DatabaseAlreadyOpen),
+            Err(TryLockError::Error(_)) => {
+                Some(Lease::take(self.file(LEASE))?.ok_or(DatabaseError::DatabaseAlreadyOpen)?)
+            }
+        };
+        *lock = Some((directory, lease));
         Ok(())
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<File>> {
+    fn lock(&self) -> MutexGuard<'_, Option<Exclusion>> {
         self.lock.lock()
     }
 

@@ -19,6 +19,7 @@ mod damage;
 mod disk;
 mod engine;
 mod journal;
+mod lease;
 mod memory;
 mod overlay;
 mod queue;
@@ -50,7 +51,7 @@ use tokio::sync::oneshot;
 pub use untouched::Untouched;
 use writer::Shared;
 
-use crate::base::metrics::Metrics;
+use crate::base::{clock::Clock, metrics::Metrics};
 
 /// Silences and log entries are written at once, alerts a little later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -206,11 +207,12 @@ impl Store {
 
     fn open_within(path: &Path, metrics: &Arc<Metrics>, limit: Duration) -> Result<Store, OpenError> {
         let directory: Arc<dyn Disk> = Arc::new(Directory::create(path)?);
-        let mut waited = Duration::ZERO;
+        let (clock, mut has_waited) = (Clock::system(), false);
+        let until = clock.monotonic() + limit;
         loop {
             match Store::on(Arc::clone(&directory), Arc::clone(metrics), WriterMode::Thread) {
-                Err(OpenError::Locked { path }) if waited < limit => {
-                    if waited.is_zero() {
+                Err(OpenError::Locked { path }) if clock.monotonic() < until => {
+                    if !has_waited {
                         tracing::warn!(
                             path,
                             ?limit,
@@ -218,7 +220,7 @@ impl Store {
                         );
                     }
                     std::thread::sleep(LOCK_POLL);
-                    waited += LOCK_POLL;
+                    has_waited = true;
                 }
                 opened => return opened,
             }

@@ -1,0 +1,82 @@
+//! Keeps a second process out of a data directory that has no locks, such as NFS without its lock service.
+//!
+//! The owner rewrites a small file every second. A newcomer that sees it change knows that the owner lives. No clocks
+//! are compared, since the two may run on different machines.
+
+use std::{
+    fs::{self, File},
+    io::{self, ErrorKind, Write as _},
+    path::{Path, PathBuf},
+    sync::mpsc::{self, RecvTimeoutError, Sender},
+    thread::{self, JoinHandle},
+    time::Duration,
+};
+
+use crate::base::random::Random;
+
+const RENEWAL: Duration = Duration::from_secs(1);
+/// A file that has not changed for so many renewals was left by a crash.
+const MISSED_MAX: u32 = 4;
+/// The log is written by another thread.
+const LAST_WORDS: Duration = Duration::from_millis(50);
+
+#[derive(Debug)]
+pub(super) struct Lease {
+    stop: Sender<()>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Lease {
+    /// `None` if another process has it. After a crash this takes a few seconds.
+    pub fn take(path: PathBuf) -> io::Result<Option<Self>> {
+        if let Ok(seen) = fs::read(&path) {
+            for _ in 0..MISSED_MAX {
+                thread::sleep(RENEWAL);
+                if !fs::read(&path).is_ok_and(|now| now == seen) {
+                    return Ok(None);
+                }
+            }
+            fs::remove_file(&path)?;
+        }
+        let owner = format!("{:016x}", Random::system().next_u64());
+        match File::create_new(&path) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => return Ok(None),
+            file => file?.write_all(owner.as_bytes())?,
+        }
+        let (stop, stopped) = mpsc::channel();
+        let keep = move || {
+            for count in (0..u64::MAX).take_while(|_| stopped.recv_timeout(RENEWAL) == Err(RecvTimeoutError::Timeout)) {
+                renew(&path, &owner, count);
+            }
+            if !is_taken(&path, &owner) {
+                let _ = fs::remove_file(&path);
+            }
+        };
+        Ok(Some(Lease { stop, thread: Some(thread::Builder::new().name("lease".to_owned()).spawn(keep)?) }))
+    }
+}
+
+impl Drop for Lease {
+    fn drop(&mut self) {
+        let _ = self.stop.send(());
+        if let Some(thread) = self.thread.take() {
+            let _ = thread.join();
+        }
+    }
+}
+
+fn is_taken(path: &Path, owner: &str) -> bool {
+    fs::read(path).is_ok_and(|text| !text.is_empty() && !text.starts_with(owner.as_bytes()))
+}
+
+fn renew(path: &Path, owner: &str, count: u64) {
+    if is_taken(path, owner) {
+        tracing::error!(component = "store", file = %path.display(), "another process has taken the data directory over; exiting");
+        thread::sleep(LAST_WORDS);
+        // A clean stop would write to the other's files.
+        std::process::exit(1);
+    }
+    // NFS shows a change to others when the file is closed. The store reports a disk that fails.
+    let file = File::options().write(true).create(true).truncate(false).open(path);
+    let _ = file.and_then(|mut file| file.write_all(format!("{owner} {count}\n").as_bytes()));
+}
