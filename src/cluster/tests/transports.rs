@@ -109,7 +109,7 @@ fn a_simulated_stream_doubles_its_timeout_and_keeps_later_bytes_waiting() {
 #[ignore = "prints figures"]
 fn figures_with_and_without_udp() {
     const SEEDS: u64 = 12;
-    println!("of {} each:", SEEDS * u64::from(SECONDS_PER_SEED));
+    println!("of {} each:", crate::base::random::width(SEEDS) * u64::from(SECONDS_PER_SEED));
     for (loss, bursts) in [(0.05, false), (0.05, true), (0.2, false), (0.2, true)] {
         for udp in [true, false] {
             let case = Case { loss, bursts, udp };

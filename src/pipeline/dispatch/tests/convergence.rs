@@ -100,5 +100,5 @@ async fn in_the_end_every_receiver_has_the_current_state() {
 
 /// More of them with `CARILLON_SEEDS`.
 fn seeds() -> u64 {
-    crate::base::random::count_from("CARILLON_SEEDS", 12)
+    crate::base::random::count_from("CARILLON_SEEDS", crate::base::random::width(12))
 }
