@@ -87,6 +87,10 @@ impl CatchUp {
         }
         let Some(group) = self.groups.get((route.index, Fingerprint(theirs.id.1))) else { return };
         let (state, now, interval) = (&mut *group.lock(), self.clock.now(), route.route.group_interval);
+        self.placer.drop_past_ends(&group, state, |alert| ends.contains_key(&alert));
+        if state.removed {
+            return;
+        }
         for member in state.members.iter_mut() {
             if let Some(end) = ends.get(&member.entry.fingerprint()) {
                 member.adopt(*end, now);

@@ -16,7 +16,7 @@ use super::{
     schedule::{Arrival, Schedule},
 };
 use crate::{
-    alert::{Entry, Fingerprint, label_set},
+    alert::{Entry, Fingerprint, Source, label_set},
     base::{
         clock::{Clock, Time},
         durations::SAME_FLUSH,
@@ -117,6 +117,23 @@ impl Placer {
     pub fn place_as_peer(&self, epoch: &Epoch, route: &Arc<RouteInfo>, entry: &Arc<Entry>) {
         if epoch.router.paths_of(entry.fingerprint(), entry.labels()).routes.contains(&route.index) {
             self.join_route(epoch, route, entry, Trigger::Adopted);
+        }
+    }
+
+    /// Removes the ends that came from peers, unless the peer's group still has them or a receiver awaits them. Example: an alert
+    /// ends at 40, before any message, and leaves its group. A new node gets its record at 70, and no log entry says that it is past.
+    pub fn drop_past_ends(&self, group: &Arc<Group>, state: &mut GroupState, peer_has: impl Fn(Fingerprint) -> bool) {
+        let logs: Vec<Arc<LogEntry>> = self.logs(group, &state.route).flatten().collect();
+        state.members.retain(|Member { entry, hash, role, .. }| {
+            let is_end = *role == Role::Idle && entry.source() == Source::Peer && entry.lock().explicit;
+            let is_past = is_end && !peer_has(entry.fingerprint()) && !logs.iter().any(|log| log.has_as_firing(*hash));
+            if is_past {
+                self.groups.finished.insert(*hash, entry.fingerprint());
+            }
+            !is_past
+        });
+        if state.members.is_empty() {
+            self.groups.remove(group, state);
         }
     }
 
