@@ -204,7 +204,7 @@ impl Placer {
         let is_news = || !self.is_told(group, &route, &fact, now);
         if is_empty {
             state.schedule = self.first_schedule(group, &route, trigger, tick, now);
-        } else if is_dormant && (is_confirmed || is_news()) {
+        } else if is_dormant && (is_confirmed || was_muted || is_news()) {
             state.pending.iter_mut().for_each(|pending| pending.outlives_group = false);
             let keeps_wait = state.members.iter().any(|member| member.is_stored && !member.may_leave());
             state.schedule.start_over(tick, keeps_wait, now);
