@@ -219,7 +219,7 @@ impl Entry {
         self.source.store(source as u8, Ordering::Relaxed);
     }
 
-    /// Whether it fired before this node's start, and has not been over since.
+    /// Whether this is the firing from before this node's start, or the first news of its end.
     #[must_use]
     pub fn was_restored(&self) -> bool {
         self.was_restored.load(Ordering::Relaxed)

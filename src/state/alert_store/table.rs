@@ -144,8 +144,8 @@ impl Table {
         if merged == *held && !is_vouched {
             return None;
         }
-        if merged.explicit
-            || (source == Source::Peer && merged.resolved_at(now))
+        if held.explicit
+            || (source == Source::Peer && merged.has_expired(now))
             || (held.resolved_at(now) && !entry.is_in_grace(now))
         {
             entry.note_end();
@@ -299,7 +299,7 @@ fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, 
         }
         _ => {}
     }
-    if meaning == Meaning::Ends || (alert.resolved_at(now) && !entry.is_in_grace(now)) {
+    if alert.explicit || (alert.resolved_at(now) && !entry.is_in_grace(now)) {
         entry.note_end();
     }
     entry.set_source(Source::Sender);
