@@ -23,6 +23,7 @@ pub enum Difference {
     NoSecondPage,
     HeldEnds,
     OwnTimes,
+    LostLog,
 }
 
 /// Each switch with the subject of its row in docs/differences.md.
@@ -38,14 +39,15 @@ pub const ROWS: [(Difference, &str); 9] = [
     (Difference::Retry429, "status 429"),
 ];
 
-/// The same for the switches that calm random lives hardly meet. The last three are allowances of `mirror::between`.
-pub const RARE_ROWS: [(Difference, &str); 6] = [
+/// The same for the switches that calm random lives hardly meet. The last four are allowances of `mirror::between`.
+pub const RARE_ROWS: [(Difference, &str); 7] = [
     (Difference::NewAlertWhileMuted, "an alert joins a group during its retries, after a time interval has begun"),
     (Difference::EventsLast, "event after a restart"),
     (Difference::GraceInhibits, "inhibition after a restart"),
     (Difference::NoSecondPage, "notified alert is posted with a new start after a restart"),
     (Difference::HeldEnds, "alert expires, and a post may have been missed"),
     (Difference::OwnTimes, "flush times after all nodes were down"),
+    (Difference::LostLog, "an old end is repeated after all disks were lost"),
 ];
 
 /// The switches that are on.

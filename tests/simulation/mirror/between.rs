@@ -79,7 +79,12 @@ impl Judge<'_> {
         }
         let open = theirs.beside(self.ours).rfind(|last| last.at <= deadline).filter(|last| last.said.fires);
         if !theirs.said.fires {
-            let is_open = open.is_some_and(|last| last.said.firing <= theirs.said.firing);
+            // Without its log, a node cannot tell that a receiver still waits for an end.
+            let is_forgotten = |at: Ms| {
+                self.switches.has(Difference::LostLog)
+                    && self.has_step(at..deadline, |step| step == Step::Node(Fault::StartEmpty, None))
+            };
+            let is_open = open.is_some_and(|last| last.said.firing <= theirs.said.firing && !is_forgotten(last.at));
             return (is_open && !self.may_be_held(theirs, deadline))
                 .then_some("a \"resolved\" is later than in both models");
         }
@@ -122,15 +127,22 @@ impl Judge<'_> {
             .is_some_and(|start| (0..2).any(|index| self.fails(index, start..until)));
         let is_unknown_end = |(at, step): &(Ms, Step)| {
             let (Step::Resolve(alert) | Step::Flap(alert)) = step else { return false };
-            !self.life.has(Setting::Prometheus)
-                && self.models[0].views.get(at).is_some_and(|views| views[*alert].fires != Some(true))
+            self.models[0].views.get(at).is_some_and(|views| views[*alert].fires != Some(true))
         };
         let has_backlog = |(pause, _): &(Ms, Step)| {
             let during = steps().filter(|(at, _)| at > pause).take_while(|(_, step)| !matches!(step, Step::Node(..)));
             during.filter(|(_, step)| matches!(step, Step::Fire(_) | Step::FireOld(_) | Step::Flap(_))).count() > 1
         };
+        // Prometheus' first post has old and new alerts. In Alertmanager, the one that happens to stand first sets the timer.
+        let is_in_first_post = |(at, step): &(Ms, Step)| {
+            let follows = |fault| self.has_step(at.saturating_sub(BEAT)..*at, |step| step == Step::Node(fault, None));
+            self.life.has(Setting::Prometheus)
+                && ((follows(Fault::StartEmpty) && matches!(step, Step::Fire(_) | Step::Resolve(_)))
+                    || (follows(Fault::Start) && is_unknown_end(&(*at, *step))))
+        };
         has_failed
-            || since_start().any(is_unknown_end)
+            || steps().rev().take_while(|(_, step)| !step.stops_all()).any(is_in_first_post)
+            || (!self.life.has(Setting::Prometheus) && since_start().any(is_unknown_end))
             || since_start().filter(|(_, step)| *step == Step::Node(Fault::Pause, None)).any(has_backlog)
     }
 
@@ -156,7 +168,15 @@ impl Judge<'_> {
         // A post with the old start says that an expired alert has fired all along.
         let is_end = |step| [Step::Resolve, Step::Flap].iter().any(|kind| kind(last.said.alert.0) == step);
         let goes_on = self.life.has(Setting::FixedStart) && !self.has_step(last.at..until, is_end);
-        let is_unseen = !self.models.iter().all(saw_end);
+        // With flush times of its own, it sees only an end that lasts for a whole `group_interval`.
+        let over = self.models[0]
+            .views
+            .range(last.at..until)
+            .filter(|(_, views)| views[last.said.alert.0].fires != Some(true));
+        let is_between_flushes = self.switches.has(Difference::OwnTimes)
+            && self.may_have_own_times(until)
+            && over.count() as Ms * BEAT <= GROUP_INTERVAL;
+        let is_unseen = is_between_flushes || !self.models.iter().all(saw_end);
         (is_unseen
             && (self.switches.has(Difference::NoSecondPage)
                 || !self.has_return(last.first_in(self.ours).unwrap_or(0)..until)))
