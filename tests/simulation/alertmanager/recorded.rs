@@ -229,15 +229,17 @@ fn closest(life: &Arc<Life>, events: Events, tries: u64) -> Vec<String> {
     best.unwrap()
 }
 
-/// The seed of each life that differs, and its number of differences.
-fn differing(recording: &[u8], events: Events) -> Vec<(u64, usize)> {
+/// `known` has the seed of each life that differs, and its number of differences.
+fn check(recording: &[u8], events: Events, known: &[(u64, usize)]) {
+    let mut expected = Vec::new();
     let mut text = String::new();
     flate2::read::GzDecoder::new(recording).read_to_string(&mut text).unwrap();
     let (mut lives, mut requests, mut tried_once, mut differing) = (0, 0, 0, Vec::new());
-    for life in text.lines().map(|line| Arc::new(serde_json::from_str::<Life>(line).unwrap())) {
+    for life in crate::sample(text.lines()).map(|line| Arc::new(serde_json::from_str::<Life>(line).unwrap())) {
         let is_certain = events == Events::Apart && !life.has_back_offs();
         let lines = closest(&life, events, if is_certain { 1 } else { TRIES });
         lives += 1;
+        expected.extend(known.iter().copied().filter(|(seed, _)| *seed == life.seed));
         tried_once += usize::from(is_certain);
         requests += life.requests.iter().filter(|request| request.accepted).count();
         if !lines.is_empty() {
@@ -251,18 +253,18 @@ fn differing(recording: &[u8], events: Events) -> Vec<(u64, usize)> {
         }
     }
     println!("{lives} lives with {requests} requests; {tried_once} had only one try; {} differ", differing.len());
-    assert_eq!(lives, 100);
-    differing
+    assert_eq!(text.lines().count(), 100);
+    assert_eq!(differing, expected);
 }
 
 #[test]
 fn without_races_the_model_makes_the_requests_of_the_real_alertmanager() {
     let recording = include_bytes!("../../differential/alertmanager-0.33.1-apart.jsonl.gz");
-    assert_eq!(differing(recording, Events::Apart), []);
+    check(recording, Events::Apart, &[]);
 }
 
 #[test]
 fn with_races_the_model_differs_from_the_real_alertmanager_only_in_known_lives() {
     let recording = include_bytes!("../../differential/alertmanager-0.33.1.jsonl.gz");
-    assert_eq!(differing(recording, Events::Racing), KNOWN);
+    check(recording, Events::Racing, &KNOWN);
 }

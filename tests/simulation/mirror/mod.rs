@@ -101,8 +101,8 @@ pub fn run_short(depth: u64, shrinks: usize) {
 
 #[test]
 fn some_random_lives_and_the_shortest_equal_the_specification() {
-    run(0..if cfg!(debug_assertions) { 8 } else { 30 }, 0);
-    run_down(0..30, 0);
+    run(0..crate::width(if cfg!(debug_assertions) { 8 } else { 30 }), 0);
+    run_down(0..crate::width(30), 0);
     run_short(2, 0);
 }
 
@@ -110,7 +110,7 @@ fn some_random_lives_and_the_shortest_equal_the_specification() {
 #[test]
 fn lives_that_once_differed_equal_the_specification() {
     let lives = [10133, 10644, 20189, 20592, 20769, 21405, 21565, 31011].map(Life::calm);
-    assert_eq!(findings(0, &lives), Findings::new());
+    assert_eq!(findings(0, &Vec::from_iter(crate::sample(lives))), Findings::new());
 }
 
 /// A line of `found.jsonl`.
@@ -126,7 +126,7 @@ struct Found {
 fn shrunk_lives_meet_the_specification_and_need_their_switches() {
     let text =
         std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/simulation/mirror/found.jsonl")).unwrap();
-    for Found { about, needs, life } in text.lines().map(|line| serde_json::from_str(line).unwrap()) {
+    for Found { about, needs, life } in crate::sample(text.lines()).map(|line| serde_json::from_str(line).unwrap()) {
         let story = |switches| compare(&life, Player::Carillon, switches).map(|found| found.story);
         // That switch would excuse the lives about failing receivers.
         let switches = if needs.is_some() { Differences::ALL } else { Differences::ALL.without(Difference::OwnTimes) };
