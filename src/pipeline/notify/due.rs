@@ -126,9 +126,10 @@ impl<'a> Dedup<'a> {
         let is_owed = || owed.is_some_and(|owed| owed.has(fact.hash, self.entry));
         let was_closed_after = |at: Time| history.and_then(|history| history.resolved).is_some_and(|end| end.done > at);
         // Example: a script gives all its firings the same dates. "Resolved" was sent at 60, and the next firing comes at 70
-        // and is over at 95. By its dates the receiver has its end, but no "resolved" was sent after 70, so it stays owed.
+        // and is over at 95. By its dates the receiver has its end, but no "resolved" was sent after that, so it stays owed.
         let is_closed = || {
-            told == Told::Over && fact.phase.is_over() && (missed_end.is_some() || was_closed_after(fact.accepted_at))
+            let ended_at = fact.accepted_at.max(fact.ends_at.min(fact.updated_at));
+            told == Told::Over && fact.phase.is_over() && (missed_end.is_some() || was_closed_after(ended_at))
         };
         let standing = match (fact.muting, fact.phase, told) {
             (Muting::None | Muting::Interval, ..) if is_owed() && !is_closed() => Standing::NewFiring,
