@@ -175,6 +175,8 @@ impl Placer {
         let is_confirmed = was_stored && !is_stored;
         let is_live = is_confirmed || (fires && !is_stored);
         let is_dormant = is_live && state.is_dormant();
+        let is_posted = trigger == Trigger::Event && entry.source() == Source::Sender;
+        let mut end_opens = false;
         let mut fact = Fact::of(&alert, new.hash, now);
         if let Some(member) = state.members.get_mut(entry.fingerprint()) {
             (member.entry, member.routed, member.is_stored) = (new.entry, new.routed, is_stored);
@@ -185,6 +187,9 @@ impl Placer {
                 new.role = Role::Active;
             } else if !self.admits_end(group, &route, &mut new, trigger, now) {
                 return self.groups.finished.insert(new.hash, entry.fingerprint());
+            } else if is_posted && state.is_dormant() && state.members.iter().any(|member| member.is_stored) {
+                // An Alertmanager that has restarted begins the group with this end.
+                (new.role, end_opens) = (Role::Active, true);
             }
             state.members.push(new);
             if trigger == Trigger::Event {
@@ -199,12 +204,14 @@ impl Placer {
             first
         };
         let (tick, next) = (arrival.first_tick(route.route.group_wait, now), state.schedule.next());
-        let is_among_first =
-            matches!(trigger, Trigger::Reload { .. }) || (!is_confirmed && state.schedule.began_with(arrival));
+        // Of the alerts in one post, the first sets the timer.
+        let came_here_first = is_posted && alert.accepted_at == alert.updated_at;
+        let is_among_first = matches!(trigger, Trigger::Reload { .. })
+            || (!is_confirmed && !came_here_first && state.schedule.began_with(arrival));
         let is_news = || !self.is_told(group, &route, &fact, now);
         if is_empty {
             state.schedule = self.first_schedule(group, &route, trigger, tick, now);
-        } else if is_dormant && (is_confirmed || was_muted || is_news()) {
+        } else if end_opens || (is_dormant && (is_confirmed || was_muted || is_news())) {
             state.pending.iter_mut().for_each(|pending| pending.outlives_group = false);
             let keeps_wait = state.members.iter().any(|member| member.is_stored && !member.may_leave());
             state.schedule.start_over(tick, keeps_wait, now);
