@@ -133,15 +133,7 @@ impl Judge<'_> {
             let during = steps().filter(|(at, _)| at > pause).take_while(|(_, step)| !matches!(step, Step::Node(..)));
             during.filter(|(_, step)| matches!(step, Step::Fire(_) | Step::FireOld(_) | Step::Flap(_))).count() > 1
         };
-        // Prometheus' first post has old and new alerts. In Alertmanager, the one that happens to stand first sets the timer.
-        let is_in_first_post = |(at, step): &(Ms, Step)| {
-            let follows = |fault| self.has_step(at.saturating_sub(BEAT)..*at, |step| step == Step::Node(fault, None));
-            self.life.has(Setting::Prometheus)
-                && ((follows(Fault::StartEmpty) && matches!(step, Step::Fire(_) | Step::Resolve(_)))
-                    || (follows(Fault::Start) && is_unknown_end(&(*at, *step))))
-        };
         has_failed
-            || steps().rev().take_while(|(_, step)| !step.stops_all()).any(is_in_first_post)
             || (!self.life.has(Setting::Prometheus) && since_start().any(is_unknown_end))
             || since_start().filter(|(_, step)| *step == Step::Node(Fault::Pause, None)).any(has_backlog)
     }
