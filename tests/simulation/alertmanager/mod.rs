@@ -201,8 +201,8 @@ impl Alertmanager {
     }
 
     /// The next process starts on the same disk.
-    pub fn come_up(&self, are_from_scripts: bool) {
-        self.state.lock().alerts.restart(self.differences, are_from_scripts, self.now());
+    pub fn come_up(&self, are_from_scripts: bool, at: Wall) {
+        self.state.lock().alerts.restart(self.differences, are_from_scripts, at);
     }
 
     /// Whether the alert fires, if it is known; whether a silence or an inhibition mutes it; and its last flush.

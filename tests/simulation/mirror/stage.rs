@@ -271,7 +271,8 @@ impl<'a> Stage<'a> {
             (Player::Carillon, ..) => nodes.for_each(|node| self.hit(node, fault)),
             (Player::Restarted(_), None, Fault::Stop | Fault::Kill) => _ = self.in_model(Alertmanager::go_down),
             (Player::Restarted(_), None, Fault::Start) => {
-                _ = self.in_model(|model| model.come_up(!self.life.has_link()))
+                // The model's own clock may have run ahead, while a new process begins exactly now.
+                _ = self.in_model(|model| model.come_up(!self.life.has_link(), self.now.cast_signed()))
             }
             (Player::Restarted(_), None, _) | (_, None, Fault::StartEmpty) => self.hit(0, fault),
             _ => {}
