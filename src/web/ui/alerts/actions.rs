@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use askama::Template;
 
 use super::{
-    grouping::{ListGroup, Member},
+    grouping::{ListGroup, Member, ROWS_MAX},
     rows::RowWriter,
 };
 use crate::{
@@ -40,12 +40,17 @@ pub fn of_alert(writer: &RowWriter<'_>, member: Member<'_>) -> Option<Html> {
     render(writer, &[member], None, writer.request.to("silences/new").with("from", &member.id().to_string()))
 }
 
-/// `None` if the user may silence nothing of it.
-pub fn of_group(writer: &RowWriter<'_>, group: &ListGroup<'_>) -> Option<Html> {
+/// `None` if the user may silence nothing of it. With `has_rows`, the forms leave out alerts that join later.
+pub fn of_group(writer: &RowWriter<'_>, group: &ListGroup<'_>, has_rows: bool) -> Option<Html> {
     if let [only] = *group.members {
         return of_alert(writer, only);
     }
-    let to = |path| writer.query.fragment(writer.request, path).with("from", &format!("g-{}", group.id));
+    let only = (has_rows && group.members.len() <= ROWS_MAX)
+        .then(|| Vec::from_iter(group.members.iter().map(|member| member.id().to_string())).join("."));
+    let to = |path| {
+        let to = only.iter().fold(writer.query.fragment(writer.request, path), |to, ids| to.with("only", ids));
+        to.with("from", &format!("g-{}", group.id))
+    };
     render(writer, &group.members, Some(to("silences/acknowledge")), to("silences/new"))
 }
 

@@ -40,6 +40,11 @@ impl Member<'_> {
         self.state() == AlertState::Active
     }
 
+    /// It is critical, and nobody is on it.
+    pub fn is_urgent(&self) -> bool {
+        self.alert.severity.rank() == 0 && self.is_active()
+    }
+
     /// An alert that somebody works on still fires.
     pub fn is_firing(&self) -> bool {
         self.state() <= AlertState::Acknowledged

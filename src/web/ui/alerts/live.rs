@@ -1,7 +1,8 @@
 //! Updates for an open list of alerts: counts, the state of each group and alert on the page, and new ones.
 //!
 //! The script requests them on an event from [`super::stream`], or else polls, and sends the ids that it shows. The
-//! response is empty if nothing has changed.
+//! response is empty if nothing has changed. New alerts get no row before the reader asks, so the head of a group with rows
+//! describes only those rows, and its buttons cover only them.
 
 use std::collections::HashSet;
 
@@ -14,7 +15,8 @@ use super::{
     grouping::{self, GroupPage, ListGroup, Member},
     list_query::{ListQuery, View},
     overview::Overview,
-    rows::RowWriter,
+    rows::{Line, RowWriter, annotations, split_annotations},
+    title,
 };
 use crate::{
     alert::Fingerprint,
@@ -27,6 +29,7 @@ use crate::{
             layout::{Layout, Tab},
             request::PageRequest,
             response::{add_page_headers, html_answer, plain},
+            times::Moment,
         },
     },
 };
@@ -50,18 +53,29 @@ struct LiveGroup {
     id: String,
     /// False if the group still exists but has moved to another page.
     is_listed: bool,
-    mark: Html,
-    meta: Html,
-    actions: Html,
+    /// `None` if the browser shows none of its alerts.
+    head: Option<LiveHead>,
+    /// The head is about `alerts` alone.
+    is_of_rows: bool,
     /// Those that the browser shows, in this group or in another.
     alerts: Vec<LiveAlert>,
     /// The number of all its alerts.
     size: usize,
 }
 
+struct LiveHead {
+    line: Line,
+    since: Moment,
+    actions: Html,
+    why: String,
+}
+
 struct LiveAlert {
     id: String,
     is_listed: bool,
+    is_firing: bool,
+    text: Html,
+    annotations: Vec<(Html, Html)>,
     /// Why the alert is suppressed; in the table, also its delivery state.
     by: Html,
     actions: Html,
@@ -70,6 +84,8 @@ struct LiveAlert {
 /// The groups and alerts that the browser shows.
 struct Shown {
     groups: HashSet<Fingerprint>,
+    /// The groups whose rows are all in `alerts`.
+    with_rows: HashSet<Fingerprint>,
     alerts: HashSet<Fingerprint>,
 }
 
@@ -80,7 +96,7 @@ impl Shown {
             let ids = text.split('.').take(NAMED_MAX).filter_map(|id| u64::from_str_radix(id, 16).ok());
             ids.map(Fingerprint).collect()
         };
-        Shown { groups: ids("groups"), alerts: ids("alerts") }
+        Shown { groups: ids("groups"), with_rows: ids("rows"), alerts: ids("alerts") }
     }
 }
 
@@ -120,14 +136,23 @@ fn groups<'s>(writer: &RowWriter<'s>, shown: &Shown, matching: &[Member<'s>]) ->
 }
 
 fn group(writer: &RowWriter<'_>, shown: &Shown, group: &ListGroup<'_>, is_listed: bool) -> LiveGroup {
-    let on_page = group.members.iter().filter(|member| shown.alerts.contains(&member.id()));
+    let members = group.members.iter().copied().filter(|member| shown.alerts.contains(&member.id())).collect();
+    let mut rows = ListGroup { id: group.id, labels: group.labels.clone(), members };
+    rows.sort();
+    let is_of_rows = shown.with_rows.contains(&group.id);
+    let described = if is_of_rows { &rows } else { group };
+    let head = described.members.first().filter(|_| shown.groups.contains(&group.id)).map(|first| LiveHead {
+        line: writer.head(described, Line::of(*first)),
+        since: writer.request.time.short(title::since(*first, &described.members)),
+        actions: actions::of_group(writer, described, is_of_rows).unwrap_or_default(),
+        why: writer.why(first.alert),
+    });
     LiveGroup {
         id: group.id.to_string(),
         is_listed,
-        mark: group.members.first().map(|first| first.alert.severity.mark()).unwrap_or_default(),
-        meta: writer.meta(group),
-        actions: actions::of_group(writer, group).unwrap_or_default(),
-        alerts: on_page.map(|member| alert(writer, *member, true)).collect(),
+        head,
+        is_of_rows,
+        alerts: rows.members.iter().map(|member| alert(writer, *member, true)).collect(),
         size: group.members.len(),
     }
 }
@@ -145,8 +170,12 @@ fn table(writer: &RowWriter<'_>, shown: &Shown, matching: &[Member<'_>]) -> Vec<
 }
 
 fn alert(writer: &RowWriter<'_>, member: Member<'_>, is_listed: bool) -> LiveAlert {
+    let all = member.alert.entry.lock().annotations.clone();
     LiveAlert {
         id: member.id().to_string(),
+        is_firing: member.is_firing(),
+        text: Line::of(member).text,
+        annotations: if writer.query.view == View::Flat { Vec::new() } else { annotations(&split_annotations(&all).1) },
         is_listed,
         by: if writer.query.view == View::Flat {
             writer.status_cell(member)

@@ -1,6 +1,6 @@
 //! Builds the data of `group.html` and `row.html`.
 
-use std::fmt::Write as _;
+use std::{collections::BTreeSet, fmt::Write as _};
 
 use super::{
     actions, deliveries,
@@ -24,11 +24,10 @@ use crate::{
         context::Context,
         editor::lines::no_further_labels,
         html::{
-            Breakable, Html, Icon, LabelLink, Linked, Plain, Prose, Shown, count, cut, is_web_url, label, matcher,
-            matcher_text, number, shown_text,
+            Breakable, Html, Icon, LabelLink, Linked, Plain, Prose, Shown, count, cut, is_web_url, label, listing,
+            matcher, matcher_text, number, shown_text,
         },
         request::{PageRequest, escaped},
-        severities::Severity,
         snapshot::{AlertState, Group, ShownAlert, Snapshot},
         strip,
         times::{LocalTime, Moment},
@@ -71,6 +70,18 @@ pub struct Line {
     pub time: Html,
     /// Its notifications, or why there are none.
     pub status: Html,
+}
+
+impl Line {
+    /// The alert's mark and summary.
+    pub fn of(member: Member<'_>) -> Self {
+        Line {
+            is_critical: member.is_urgent(),
+            mark: member.alert.severity.mark(),
+            text: Html::of(Prose(&cut(&summary(&member.alert.entry.lock().annotations), SUMMARY_MAX))),
+            ..Line::default()
+        }
+    }
 }
 
 /// For `group.html`.
@@ -142,17 +153,14 @@ impl<'s> RowWriter<'s> {
             (address.done(), format!("and {} more, as a table", number(total - ROWS_MAX)))
         });
         let here = self.query.after.iter().fold(self.query.here(self.request), |to, key| to.with("after", &key.text()));
-        let (name, plain_name) = title::group_name(group);
-        let mut line = first
+        let line = first
             .map(|first| self.line(*first, &group.members, heads.of_head(group, LABELS_WIDTH)))
             .unwrap_or_default();
-        if let Some(first) = first.filter(|first| first.alert.name() != title::usual_name(group)) {
-            line.text = Html(format!("<bdi>{}</bdi>: {}", Breakable(first.alert.name()), line.text));
-        }
+        let line = self.head(group, line);
         GroupView {
             is_open: open,
-            line: Line { name: Some(name), status: self.meta(group), ..line },
-            plain_name,
+            plain_name: line.name.as_ref().map(Html::text).unwrap_or_default(),
+            line,
             only,
             rows,
             more,
@@ -160,12 +168,22 @@ impl<'s> RowWriter<'s> {
                 format!("{}#g-{id}", here.with("open", &id).done()),
                 format!("Show {}", count(total, "alert", "alerts")),
             ),
-            actions: actions::of_group(self, group),
+            actions: actions::of_group(self, group, open),
             why: first.map(|first| self.why(first.alert)),
             suppressed: first.filter(|_| !open).and_then(|first| self.reason(*first)),
             fragment: self.query.fragment(self.request, "ui/group").with("g", &id).done(),
             id,
         }
+    }
+
+    /// Completes the `line` of a group's first member. A closed group hides no name of an urgent alert.
+    pub fn head(&self, group: &ListGroup<'_>, line: Line) -> Line {
+        let urgent = group.members.iter().take(ROWS_MAX).filter(|member| member.is_urgent());
+        let mut names: BTreeSet<&str> = urgent.map(|member| member.alert.name()).collect();
+        names.remove(group.members.first().map_or("", |first| first.alert.name()));
+        let others = listing(names.iter().map(|name| format!("<bdi>{}</bdi>", Breakable(name))));
+        let text = if names.is_empty() { line.text } else { Html(format!("<b class=\"crit\">also {others}</b>")) };
+        Line { name: Some(title::group_name(group)), status: self.meta(group), text, ..line }
     }
 
     /// The line of `members`, without name and status. `first` is the most urgent of them.
@@ -175,28 +193,28 @@ impl<'s> RowWriter<'s> {
         members: &[Member<'_>],
         (pairs, more_labels): (Vec<(&str, &str)>, usize),
     ) -> Line {
-        let (time, alert) = (self.time(), first.alert);
-        let firings =
-            members.iter().take(ROWS_MAX).map(|each| (self.history.recent_firings(each.id()), each.alert.starts_at));
-        let since = members.iter().map(|each| each.alert.starts_at).min().unwrap_or(alert.starts_at);
+        let time = self.time();
+        let firings = members
+            .iter()
+            .take(ROWS_MAX)
+            .filter(|each| title::is_like(first, each))
+            .map(|each| (self.history.recent_firings(each.id()), each.alert.starts_at));
+        let since = title::since(first, members);
         let age = format!("<span class=\"since\">{} <span>{}</span></span>", time.short(since), time.ago(since));
         Line {
-            is_critical: first.is_active() && alert.severity == Severity::Critical,
-            mark: alert.severity.mark(),
-            text: Html::of(Prose(&cut(&summary(&alert.entry.lock().annotations), SUMMARY_MAX))),
             labels: pairs.into_iter().map(tinted_label).collect(),
             more_labels,
             time: Html(strip::of_row(time.now, firings).0 + &age),
-            ..Line::default()
+            ..Line::of(first)
         }
     }
 
-    fn why(&self, alert: &ShownAlert) -> String {
+    pub fn why(&self, alert: &ShownAlert) -> String {
         self.request.to(&format!("why/{}", alert.entry.fingerprint())).done()
     }
 
     /// The group's counts, and its receivers or why it is suppressed.
-    pub fn meta(&self, group: &ListGroup<'_>) -> Html {
+    fn meta(&self, group: &ListGroup<'_>) -> Html {
         let counts = Counts::of(&group.members);
         let mut out = String::from("<span class=\"cnt\">");
         // The mark and the reason say all of a group of one.
@@ -313,7 +331,7 @@ impl<'s> RowWriter<'s> {
         let name = title.name(alert.labels()).or((text.is_empty() && pairs.is_empty()).then(|| alert.name()));
         let plain_title = format!("{} {}", alert.name(), pairs.first().map_or("", |(_, value)| value));
         let reason = self.reason(member).filter(|_| state != AlertState::Active);
-        let (mut links, others) = split_annotations(&content.annotations, &text);
+        let (mut links, others) = split_annotations(&content.annotations);
         links.extend(is_web_url(&content.generator_url).then(|| ("Source", content.generator_url.to_string())));
         RowView {
             id: member.id().to_string(),
@@ -357,7 +375,8 @@ fn without_links(html: &Html) -> Html {
 }
 
 /// The annotations that become buttons, and the rest. The summary is repeated only if it has links.
-fn split_annotations(annotations: &Labels, summary: &str) -> (Vec<(&'static str, String)>, Labels) {
+pub fn split_annotations(annotations: &Labels) -> (Vec<(&'static str, String)>, Labels) {
+    let summary = cut(&summary(annotations), SUMMARY_MAX);
     let (mut links, mut others) = (Vec::new(), Vec::new());
     for (name, value) in annotations.iter() {
         let button = LINK_BUTTONS.into_iter().find(|(word, _)| name.to_ascii_lowercase().contains(word));

@@ -38,6 +38,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The shortest time between such checks. It grows with the number of alerts, which bounds the CPU time of checks.
 const EARLY_GAP_MIN: Duration = Duration::from_millis(500);
 const EARLY_GAP_PER_ALERT: Duration = Duration::from_micros(25);
+/// Among more alerts, some text changes all the time. Pages then get new texts when they ask by themselves.
+const TEXTS_WATCHED_MAX: usize = 2_000;
 /// Checks without a change before a keep-alive is sent.
 const IDLE_CHECKS_MAX: u32 = 5;
 
@@ -181,6 +183,9 @@ fn state_hash(snapshot: &Snapshot, dispatcher: &Dispatcher) -> u64 {
     let alerts = snapshot.alerts.iter().map(|alert| {
         let mut hasher = DefaultHasher::new();
         (alert.entry.fingerprint().0, alert.state().id(), &alert.silenced_by).hash(&mut hasher);
+        if snapshot.alerts.len() <= TEXTS_WATCHED_MAX {
+            alert.entry.lock().annotations.values_text().hash(&mut hasher);
+        }
         hasher.finish()
     });
     let groups = snapshot.groups.iter().map(|group| {

@@ -3,16 +3,14 @@
 //! The title is the alert name, even if the route does not group by it. If there are several names, each row begins
 //! with its own.
 
-use std::{
-    cmp::Reverse,
-    collections::{HashMap, HashSet},
-};
+use std::collections::{HashMap, HashSet};
 
 use super::grouping::{ListGroup, Member, ROWS_MAX};
 use crate::{
     alert::Labels,
+    base::clock::Time,
     config::InhibitRule,
-    web::ui::html::{Breakable, Html, cut, number, shown_text},
+    web::ui::html::{Breakable, Html, cut, number},
 };
 
 /// Labels in a closed row.
@@ -164,30 +162,29 @@ pub fn inhibition_source(labels: &Labels, rule: Option<&InhibitRule>) -> String 
     pairs.iter().fold(alertname, |text, (name, value)| format!("{text} {name}={}", cut(value, 60)))
 }
 
-/// The group's title, with and without tags.
-pub fn group_name(group: &ListGroup<'_>) -> (Html, String) {
-    let name = usual_name(group);
-    if name.is_empty() {
-        return (Html("<span class=\"dim\">no alertname</span>".to_owned()), "without alertname".to_owned());
-    }
-    let (html, text) = (format!("<bdi>{}</bdi>", Breakable(name)), shown_text(name));
+/// The name of the group's first member, which is its most severe one.
+pub fn group_name(group: &ListGroup<'_>) -> Html {
+    let name = match group.members.first().map_or("", |first| first.alert.name()) {
+        "" => "<span class=\"dim\">no alertname</span>".to_owned(),
+        name => format!("<bdi>{}</bdi>", Breakable(name)),
+    };
     match name_count(group) {
-        1 => (Html(html), text),
-        names => {
-            let more = format!("and {} more", number(names - 1));
-            (Html(format!("{html} <span class=\"dim\">{more}</span>")), format!("{text} {more}"))
-        }
+        0 | 1 => Html(name),
+        names => Html(format!("{name} <span class=\"dim\">and {} more</span>", number(names - 1))),
     }
 }
 
-/// The name that most of the group's firing alerts have; of several such, that of the most urgent alert.
-pub fn usual_name<'g>(group: &'g ListGroup<'_>) -> &'g str {
-    group.labels.get("alertname").unwrap_or_else(|| {
-        let mut counts = HashMap::new();
-        for (index, member) in group.members.iter().enumerate() {
-            counts.entry((member.is_firing(), member.alert.name())).or_insert((0, Reverse(index))).0 += 1;
-        }
-        counts.into_iter().max_by_key(|((is_firing, _), count)| (*is_firing, *count)).map_or("", |((_, name), _)| name)
+/// Whether the head of a group, which is named after `first`, stands for this member too.
+pub fn is_like(first: Member<'_>, member: &Member<'_>) -> bool {
+    member.alert.severity.rank() == first.alert.severity.rank()
+        && member.state() == first.state()
+        && member.alert.name() == first.alert.name()
+}
+
+/// The earliest start among the members that are like `first`.
+pub fn since(first: Member<'_>, members: &[Member<'_>]) -> Time {
+    members.iter().fold(first.alert.starts_at, |since, member| {
+        if member.alert.starts_at < since && is_like(first, member) { member.alert.starts_at } else { since }
     })
 }
 

@@ -60,6 +60,10 @@ function reconcile(key, shown, current, update) {
 }
 
 function updateRow(row, now) {
+  putContent($('.gx, .c-txt', row), $('.gx', now));
+  putContent($('.kv', row), $('.kv', now));
+  // The buttons of its group cover it again, so it must be in sight.
+  if (now.hasAttribute('data-fires')) row.closest('.folded')?.setAttribute('open', '');
   for (const actions of $$('.actions', row)) putContent(actions, $('.actions', now));
   const reason = $('.by', now);
   putContent($('.reason, .c-by', row), reason);
@@ -73,16 +77,34 @@ function trackedRows() {
   return groups.reduce((all, rows) => all.length + rows.length > 200 ? all : [...all, ...rows], $$('tr[data-a]'));
 }
 
+/** Whether `rows` has all rows of the group, and these stood for all of its alerts. */
+const hasAllRows = (group, rows) => rows.includes($('.a', group)) && !$('.more', group);
+
+/** Title, summary and buttons change together, and never stand for an alert that a group with rows does not show. */
+function updateHead(group, now) {
+  const head = $('.head', now), line = $('summary', group), ids = $$('.a', group).map(row => row.dataset.a);
+  markGone(group, !head);
+  if (!head) return;
+  putContent($('.meta', line), $('.meta', head));
+  const isOfRows = now.hasAttribute('data-of-rows') && $$('[data-a]', now).every(row => ids.includes(row.dataset.a));
+  if (ids.length && !isOfRows) return;
+  $('.since span', head).textContent = ageText($('.since time', head).dateTime);
+  for (const part of ['.mark', 'h2', '.gx', '.since']) putContent($(part, line), $(part, head));
+  putContent($('.g-acts .actions', group), $('.actions', head));
+  $('.g-acts > a', group).setAttribute('href', head.dataset.why);
+  $('.g-acts', group).ariaLabel = 'Group ' + $('h2', head).textContent;
+  group.toggleAttribute('data-crit', head.hasAttribute('data-crit'));
+}
+
 /** Returns a text for what is new and gone. */
 function updateInPlace(update, rows) {
   let alerts = reconcile('a', $$('tr[data-a]'), $$('#changes > [data-a]', update), updateRow);
   const groups = reconcile('g', $$('.g'), $$('#changes > [data-g]', update), (group, now) => {
-    for (const part of ['.mark', '.meta']) putContent($(part, group), $(part, now));
-    putContent($('.g-acts .actions', group), $('.actions', now));
+    updateHead(group, now);
     const shown = rows.filter(row => group.contains(row));
     reconcile('a', shown, $$('[data-a]', now), updateRow);
     // New alerts can be counted only in a group that shows all its rows.
-    if (shown.length && !$('.more', group)) alerts += now.dataset.size - shown.filter(row => !row.hasAttribute('data-gone')).length;
+    if (hasAllRows(group, rows)) alerts += now.dataset.size - shown.filter(row => !row.hasAttribute('data-gone')).length;
   });
   const gone = $$('[data-gone]:not(.one[data-gone] *)').length, added = (n, noun) => n && `${n} new ${noun}${n > 1 ? 's' : ''}`;
   return [added(groups, 'group'), added(alerts, 'alert'), gone && `${gone} gone`].filter(Boolean).join(', ');
@@ -156,6 +178,7 @@ function followServer() {
     const url = new URL(alertList.dataset.live, location.href), rows = isWall ? [] : trackedRows();
     url.searchParams.set('have', version);
     url.searchParams.set('groups', $$('.g').map(group => group.dataset.g).join('.'));
+    url.searchParams.set('rows', $$('.g').filter(group => hasAllRows(group, rows)).map(group => group.dataset.g).join('.'));
     url.searchParams.set('alerts', rows.map(row => row.dataset.a).join('.'));
     const update = await fragment(url);
     if (!update) return;
@@ -203,6 +226,7 @@ function followServer() {
   setInterval(() => {
     for (const time of $$('.since time')) time.nextElementSibling.textContent = ageText(time.dateTime);
   }, 5000);
+  addEventListener('rowsloaded', refresh);
   addEventListener('visibilitychange', listen);
   addEventListener('pagehide', () => { stream?.close(); stream = null; });
   addEventListener('pageshow', listen);

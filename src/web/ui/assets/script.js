@@ -150,6 +150,7 @@ async function loadRows(group) {
   try {
     placeholder.replaceWith(...(await fragment(group.dataset.fragment)).childNodes);
     delete group.dataset.fragment;
+    dispatchEvent(new Event('rowsloaded'));
     restore();
   } catch {
     placeholder.append(' not answered; try the link');

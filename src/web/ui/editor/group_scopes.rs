@@ -30,7 +30,7 @@ pub struct GroupScopes<'s> {
 }
 
 impl<'s> GroupScopes<'s> {
-    /// The URL has the list's query, and `from=g-ID`. `None` if there is no such group.
+    /// The URL has the list's query, `from=g-ID`, and perhaps the ids of the rows in `only`. `None` if there is no such group.
     pub fn of(cx: &Context<'s>) -> Option<Self> {
         let Context { request, snapshot, .. } = *cx;
         let from = request.query.text("from")?;
@@ -38,6 +38,10 @@ impl<'s> GroupScopes<'s> {
         let query = ListQuery::read(request, cx.mode);
         let groups = grouping::groups(&query, snapshot, &grouping::matching(&query.filter, snapshot));
         let mut group = groups.into_iter().find(|group| group.id.0 == id)?;
+        let only = request.query.text("only");
+        group.members.retain(|member| only.is_none_or(|ids| ids.contains(&member.id().to_string())));
+        group.members.first()?;
+        group.sort();
         let is_own = |member: &Member<'_>| request.user.rights.cover(member.alert.labels());
         if group.members.iter().any(is_own) {
             group.members.retain(is_own);
@@ -62,6 +66,7 @@ impl<'s> GroupScopes<'s> {
         let chosen = chosen.or((alerts.len() <= SELECTED_MAX).then_some(0));
 
         let editor = query.fragment(request, "silences/new").with("from", from).with("back", &request.back_field());
+        let editor = only.iter().fold(editor, |to, ids| to.with("only", ids));
         let scopes = choices.iter().enumerate().map(|(index, (id, text, n, _))| Scope {
             text: format!("{text} ({})", count(*n, "alert", "alerts")),
             href: editor.clone().with("scope", id).done(),
@@ -69,7 +74,7 @@ impl<'s> GroupScopes<'s> {
             is_chosen: Some(index) == chosen,
         });
         let scopes = scopes.collect();
-        let mut lead = format!("From the group <b>{}</b>.", title::group_name(&group).0);
+        let mut lead = format!("From the group <b>{}</b>.", title::group_name(&group));
         let Some((.., n, lines)) = chosen.and_then(|index| choices.into_iter().nth(index)) else {
             lead += &format!(
                 " It has more than {SELECTED_MAX} alerts, too many to silence one by one. \
