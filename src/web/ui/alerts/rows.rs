@@ -94,6 +94,8 @@ pub struct GroupView {
     /// The alert of a group of one. The head of the group is its row.
     pub only: Option<RowView>,
     pub rows: Vec<RowView>,
+    /// The suppressed rows of a group that also has others.
+    pub folded: Vec<RowView>,
     pub more: Option<(String, String)>,
     /// URL and text of the link that opens a closed group.
     pub closed: (String, String),
@@ -136,14 +138,21 @@ impl<'s> RowWriter<'s> {
     /// The members must be in order. `open`: with its rows. `heads` chooses among the labels of the page's groups.
     pub fn group(&self, group: &ListGroup<'_>, open: bool, heads: &Title<'_>) -> GroupView {
         let (id, first, total) = (group.id.to_string(), group.members.first(), group.members.len());
-        let mut rows = Vec::new();
+        let (mut rows, mut folded) = (Vec::new(), Vec::new());
         let only = first.filter(|_| total == 1).map(|only| self.row(only.alert, only.group, only.state(), heads));
         if open && only.is_none() {
             let is_pinned = |member: &&Member<'_>| member.is_just_acknowledged(self.query);
             let others = group.members.iter().filter(|member| !is_pinned(member));
             let (title, shown) =
                 (Title::of(group), group.members.iter().filter(is_pinned).chain(others).take(ROWS_MAX));
-            rows.extend(shown.map(|member| self.row(member.alert, member.group, member.state(), &title)));
+            // The page that confirms a new silence shows its rows.
+            let folds = first.is_some_and(Member::is_firing)
+                && self.query.filter.states.is_empty()
+                && self.query.created.is_none();
+            for member in shown {
+                let list = if folds && !member.is_firing() { &mut folded } else { &mut rows };
+                list.push(self.row(member.alert, member.group, member.state(), &title));
+            }
         }
         let more = (open && total > ROWS_MAX).then(|| {
             let mut address = self.query.here(self.request).with("view", "flat");
@@ -163,6 +172,7 @@ impl<'s> RowWriter<'s> {
             line,
             only,
             rows,
+            folded,
             more,
             closed: (
                 format!("{}#g-{id}", here.with("open", &id).done()),
@@ -415,10 +425,10 @@ pub fn silence_summary(silence: &Silence) -> Html {
 /// An alert's name and one identifying label.
 pub fn alert_summary(labels: &Labels) -> String {
     let name = labels.get("alertname").unwrap_or("an alert");
-    match title::identifying(labels).first() {
-        Some((label, value)) => format!("{} {label}={}", cut(name, 60), cut(value, 60)),
-        None => cut(name, 60),
-    }
+    let pairs = title::identifying(labels);
+    // A mount point says nothing without its host.
+    let shown = 1 + usize::from(pairs.first().is_some_and(|(label, _)| *label == "mountpoint"));
+    pairs.iter().take(shown).fold(cut(name, 60), |text, (label, value)| format!("{text} {label}={}", cut(value, 60)))
 }
 
 /// The annotation that best summarizes an alert.

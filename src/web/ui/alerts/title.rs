@@ -16,7 +16,9 @@ use crate::{
 /// Labels in a closed row.
 const ROW_LABELS: usize = 3;
 /// Labels that usually name the affected thing, best first.
-const IDENTIFYING: [&str; 12] = [
+const IDENTIFYING: [&str; 14] = [
+    "expected",
+    "horizontalpodautoscaler",
     "persistentvolumeclaim",
     "pod",
     "deployment",
@@ -128,7 +130,7 @@ impl<'s> Title<'s> {
         pairs.retain(|(name, _)| !self.hidden.contains(name));
         if pairs.iter().any(differs) {
             pairs.retain(differs);
-            pairs.sort_by_key(|pair| (TECHNICAL.contains(&pair.0), shared_by(*pair)));
+            pairs.sort_by_key(|pair| (is_technical(labels, *pair), shared_by(*pair)));
         } else if let Some(severity) = labels.get("severity").map(|value| ("severity", value)).filter(differs) {
             pairs.insert(0, severity);
         }
@@ -141,12 +143,25 @@ pub fn identifying(labels: &Labels) -> Vec<(&str, &str)> {
     let mut pairs: Vec<_> = labels.iter().filter(|(name, _)| !matches!(*name, "alertname" | "severity")).collect();
     // NodeDown is about its `node`, even if it also has the `pod` of an exporter.
     let alertname = labels.get("alertname").unwrap_or_default().to_ascii_lowercase();
-    pairs.sort_by_cached_key(|(name, _)| {
+    pairs.sort_by_cached_key(|(name, value)| {
         let rank = IDENTIFYING.iter().position(|other| other == name);
         let is_named = rank.is_some() && !matches!(*name, "container" | "service") && alertname.contains(name);
-        (TECHNICAL.contains(name), !is_named, rank.unwrap_or(IDENTIFYING.len()))
+        (!is_named && is_technical(labels, (name, value)), !is_named, rank.unwrap_or(IDENTIFYING.len()))
     });
     pairs
+}
+
+/// Whether the label means little, or names the exporter and not the affected thing.
+fn is_technical(labels: &Labels, (name, value): (&str, &str)) -> bool {
+    const OF_OBJECTS: &str = "kube-state-metrics";
+    let is_of_objects = || labels.get("job") == Some(OF_OBJECTS);
+    match name {
+        "instance" => is_of_objects(),
+        "pod" | "container" | "service" => {
+            value.contains(OF_OBJECTS) || (value.contains("exporter") && !is_of_objects())
+        }
+        _ => TECHNICAL.contains(&name),
+    }
 }
 
 /// Names an inhibiting alert by the labels that the rule compares: one that names the affected thing, or else several.
