@@ -27,7 +27,7 @@ use crate::{
 
 pub use self::{
     expected::{ExpectedAlert, ExpectedState, expected_alerts},
-    routes::{Expectations, MISSING_ALERT, RouteFault},
+    routes::{EXPECTED_LABEL, Expectations, MISSING_ALERT, RouteFault},
 };
 
 const INTERVAL: Duration = Duration::from_secs(15);

@@ -13,7 +13,7 @@ use crate::{
 /// The name of the alert that is raised when an expected alert stops.
 pub const MISSING_ALERT: &str = "ExpectedAlertMissing";
 /// Its label with the name of the expected alert.
-pub(super) const EXPECTED_LABEL: &str = "expected";
+pub const EXPECTED_LABEL: &str = "expected";
 const SEVERITY: &str = "critical";
 
 /// Why a route for `ExpectedAlertMissing` expects nothing.

@@ -5,16 +5,18 @@ use std::collections::BTreeMap;
 use super::grouping::Member;
 use crate::{
     base::clock::Time,
+    pipeline::on_call::{EXPECTED_LABEL, MISSING_ALERT},
     web::ui::{
         html::{Html, cut, number},
         times::span,
     },
 };
 
-/// The first of these that at least half of the alerts have decides.
+/// The first of these that at least half of the alerts have, with more than one value, decides.
 const LABELS: [&str; 4] = ["team", "service", "cluster", "namespace"];
 const TILES_MAX: usize = 12;
-const LINES_MAX: usize = 5;
+/// Urgent alerts get tiles and lines beyond the usual room, up to this many of each. The script shrinks them to fit.
+const URGENT_MAX: usize = 48;
 
 /// For `wall.html`.
 pub struct Tile {
@@ -40,18 +42,32 @@ pub fn tiles(members: &[Member<'_>], now: Time) -> (Vec<Tile>, usize) {
     firing.sort_by_key(|member| {
         (!member.is_active(), member.alert.severity.rank(), std::cmp::Reverse(member.since()), member.id())
     });
+    // Suppressed alerts count too, so that the end of a silence does not change the layout.
     let is_common = |name: &&str| {
-        firing.iter().filter(|member| member.alert.labels().get(name).is_some()).count() * 2 >= firing.len()
+        let values: Vec<&str> = members.iter().filter_map(|member| member.alert.labels().get(name)).collect();
+        values.len() * 2 >= members.len() && values.windows(2).any(|pair| pair[0] != pair[1])
     };
     let label = LABELS.into_iter().find(is_common).unwrap_or("severity");
     let mut parts = in_parts(&firing, |member| member.alert.labels().get(label).unwrap_or_default());
     // Tiles keep their places for as long as they are equally bad.
     parts.sort_by_key(|(value, members)| (!members[0].is_active(), members[0].alert.severity.rank(), *value));
+    let urgent =
+        |parts: &[(&str, Vec<&Member<'_>>)]| parts.iter().filter(|(_, members)| members[0].is_urgent()).count();
+    let shown = urgent(&parts).clamp(TILES_MAX, URGENT_MAX);
+    // Wide tiles have several columns.
+    let room = match parts.len() {
+        0..=1 => 36,
+        2..=3 => 12,
+        4..=6 => 5,
+        7..=TILES_MAX => 3,
+        _ => 1,
+    };
     let tile = |(value, members): &(&str, Vec<&Member<'_>>)| {
-        let names = in_parts(members, |member| member.alert.name());
+        let names = in_parts(members, |member| missing(member).unwrap_or(member.alert.name()));
+        let lines = urgent(&names).clamp(room, URGENT_MAX);
         let line = |(name, same): &(&str, Vec<&Member<'_>>)| Line {
             mark: same[0].alert.severity.mark(),
-            name: cut(name, 60),
+            name: cut(name, 60) + missing(same[0]).map_or("", |_| " is missing"),
             count: same.len(),
             remark: if same[0].is_active() { span(now - same[0].alert.starts_at) } else { "acknowledged".to_owned() },
         };
@@ -63,11 +79,16 @@ pub fn tiles(members: &[Member<'_>], now: Time) -> (Vec<Tile>, usize) {
             },
             title: if value.is_empty() { format!("no {label}") } else { cut(value, 40) },
             count: number(members.len()),
-            lines: names.iter().take(LINES_MAX).map(line).collect(),
-            more: names.len().saturating_sub(LINES_MAX),
+            lines: names.iter().take(lines).map(line).collect(),
+            more: names.len().saturating_sub(lines),
         }
     };
-    (parts.iter().take(TILES_MAX).map(tile).collect(), parts.len().saturating_sub(TILES_MAX))
+    (parts.iter().take(shown).map(tile).collect(), parts.len().saturating_sub(shown))
+}
+
+/// The expected alert whose absence this one reports.
+fn missing<'s>(member: &Member<'s>) -> Option<&'s str> {
+    (member.alert.name() == MISSING_ALERT).then(|| member.alert.labels().get(EXPECTED_LABEL))?
 }
 
 /// By `key`, in the order of their first members.

@@ -114,6 +114,7 @@ async function replaceList() {
   const results = $('#results', await fragment(location.href));
   if (!results) throw new Error('another page');
   putContent($('#results'), results);
+  fitTiles();
 }
 
 /** Names the critical alerts of `now` that `before` lacks. Both list only the newest, down to a cutoff. */

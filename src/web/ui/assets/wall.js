@@ -1,5 +1,5 @@
 
-// ---- Wall screen: a sound and a browser notification for new critical alerts. ----
+// ---- Wall screen: a sound and a browser notification for new critical alerts, and room for all of them. ----
 const alarm = $('#alarm');
 let audio;
 
@@ -40,7 +40,16 @@ async function startAudio() {
   await audio.resume();
 }
 
+/** Nobody scrolls a wall screen, so its tiles shrink until each critical alert is in sight. */
+function fitTiles() {
+  const tiles = $('.tiles'), isCut = () => $$('.tile.r0 .crit').some(mark => mark.getBoundingClientRect().bottom + scrollY > innerHeight - 40);
+  tiles.dataset.shrunk = 0;
+  while (innerWidth >= 1100 && tiles.dataset.shrunk < 4 && isCut()) tiles.dataset.shrunk++;
+}
+
 if (alarm) {
+  fitTiles();
+  addEventListener('resize', fitTiles);
   alarm.checked = store.get('carillonAlarm') === 'on';
   alarm.addEventListener('change', () => {
     store.set('carillonAlarm', alarm.checked ? 'on' : 'off');

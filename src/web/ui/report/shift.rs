@@ -8,6 +8,7 @@ use crate::{
         FLAPPING_FROM,
         report::{Report, Row, Terms},
     },
+    pipeline::on_call::EXPECTED_LABEL,
     state::silence::{Silence, State},
     web::ui::{
         alerts::{
@@ -20,6 +21,7 @@ use crate::{
     },
 };
 
+/// Critical alerts are listed beyond this.
 const LINES_MAX: usize = 10;
 
 pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, silences: &[Arc<Silence>]) -> String {
@@ -35,7 +37,7 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
     });
     let failing: Vec<String> = failing.collect::<BTreeMap<_, _>>().into_values().collect();
     if !failing.is_empty() {
-        section(&mut out, "Receivers that fail", failing);
+        section(&mut out, "Receivers that fail", failing, LINES_MAX);
     }
 
     let is_wanted = |alert: &&ShownAlert| {
@@ -48,11 +50,10 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
     alerts.sort_by_key(|alert| (alert.severity.rank(), alert.starts_at, alert.entry.fingerprint()));
     let (mut open, mut taken) = (BTreeMap::new(), BTreeMap::new());
     for &alert in &alerts {
+        let kind = (alert.severity.rank(), alert.name(), alert.labels().get(EXPECTED_LABEL));
         match snapshot.acknowledgement(alert) {
-            Some(silence) => taken.entry((silence.starts_at, &silence.id)).or_insert((alert, silence, 0)).2 += 1,
-            None if alert.state() == AlertState::Active => {
-                open.entry((alert.severity.rank(), alert.name())).or_insert((alert, 0)).1 += 1
-            }
+            Some(silence) => taken.entry((kind, &silence.created_by)).or_insert((alert, silence, 0)).2 += 1,
+            None if alert.state() == AlertState::Active => open.entry(kind).or_insert((alert, 0)).1 += 1,
             None => {}
         }
     }
@@ -63,15 +64,17 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
             if count > 1 { format!(" and {} more", count - 1) } else { String::new() }
         )
     };
+    let open_max = open.keys().filter(|(rank, ..)| *rank == 0).count().max(LINES_MAX);
+    let taken_max = taken.keys().filter(|((rank, ..), _)| *rank == 0).count().max(LINES_MAX);
     let open = open.into_values().map(|(alert, n)| {
         format!("{} ({}), since {}", named(alert, n), alert.severity.word(), terms.time(alert.starts_at))
     });
-    section(&mut out, "Firing, and nobody is on it", open.collect());
+    section(&mut out, "Firing, and nobody is on it", open.collect(), open_max);
     let taken = taken.into_values().map(|(alert, silence, n)| {
         let note = note_of(silence).map(|note| format!(" ({})", cut(note, 120))).unwrap_or_default();
         format!("{}: {} since {}{note}", named(alert, n), cut(&silence.created_by, 40), terms.time(silence.starts_at))
     });
-    section(&mut out, "Somebody is on it", taken.collect());
+    section(&mut out, "Somebody is on it", taken.collect(), taken_max);
 
     let mut changes = Vec::new();
     for silence in silences.iter().filter(|silence| silence.is_usable() && silence.acknowledgement().is_none()) {
@@ -88,7 +91,7 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
         }
     }
     changes.sort();
-    section(&mut out, "Silences in the next 12 hours", changes.into_iter().map(|(_, line)| line).collect());
+    section(&mut out, "Silences in the next 12 hours", changes.into_iter().map(|(_, line)| line).collect(), LINES_MAX);
 
     let line = |row: &Row| {
         let flapping = if row.most_firings >= FLAPPING_FROM {
@@ -99,7 +102,7 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
         format!("{}× {} to {}{flapping}", row.firing, cut(row.value.as_deref().unwrap_or_default(), 80), row.receiver)
     };
     let title = format!("{}, {} at night", count(total.firing, "notification", "notifications"), total.at_night);
-    section(&mut out, &title, report.subjects.iter().filter(|row| row.firing > 0).map(line).collect());
+    section(&mut out, &title, report.subjects.iter().filter(|row| row.firing > 0).map(line).collect(), LINES_MAX);
     out.trim_end().to_owned()
 }
 
@@ -116,10 +119,10 @@ fn concerns(cx: &Context<'_>, silence: &Silence, filter: &Filter, alerts: &[&Sho
     silence.matcher_sets.iter().any(|set| !set.iter().any(|own| filter.matchers().any(|wanted| excludes(own, wanted))))
 }
 
-fn section(out: &mut String, title: &str, lines: Vec<String>) {
+fn section(out: &mut String, title: &str, lines: Vec<String>, most: usize) {
     let _ = writeln!(out, "\n{title}:{}", if lines.is_empty() { " none" } else { "" });
-    lines.iter().take(LINES_MAX).for_each(|line| _ = writeln!(out, "- {}", shown_text(line)));
-    if lines.len() > LINES_MAX {
-        let _ = writeln!(out, "- and {} more", lines.len() - LINES_MAX);
+    lines.iter().take(most).for_each(|line| _ = writeln!(out, "- {}", shown_text(line)));
+    if lines.len() > most {
+        let _ = writeln!(out, "- and {} more", lines.len() - most);
     }
 }
