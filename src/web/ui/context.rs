@@ -7,7 +7,7 @@ use http::StatusCode;
 
 use super::{
     html::{self, number},
-    layout::{Health, Layout, Tab},
+    layout::{Health, Layout, Tab, reached},
     request::PageRequest,
     response::{ADD_SLASH, assets_version, render},
     silences::done::Done,
@@ -15,7 +15,7 @@ use super::{
     status::failing,
 };
 use crate::{
-    alert::{Labels, matcher::ParseMode},
+    alert::{Absence, Answered, Entry, Labels, Phase, matcher::ParseMode},
     base::clock::Time,
     config::Config,
     history::decision_log::Reader,
@@ -52,6 +52,18 @@ impl<'a> Context<'a> {
 
     pub fn cluster(&self) -> ClusterStatus {
         (self.handles.cluster)()
+    }
+
+    /// The alerts that have expired here and may still fire, because this node may have missed their posts.
+    pub fn held(&self) -> Vec<&'a Entry> {
+        if self.snapshot.expired.is_empty() {
+            return Vec::new();
+        }
+        let absence = Absence { answered: reached(&self.cluster()), ..self.handles.alerts.absence() };
+        let is_held = |entry: &&Entry| {
+            !Phase::of(&entry.lock(), entry.source(), entry.grace_until(), &absence, self.snapshot.now).is_resolved()
+        };
+        self.snapshot.expired.values().map(Arc::as_ref).filter(is_held).collect()
     }
 
     /// A silence in any state, as long as it is retained.
@@ -100,6 +112,7 @@ impl<'a> Context<'a> {
             } else {
                 Health::of(&cluster, self.store_is_degraded())
             },
+            is_cut_off: cluster.settled && reached(&cluster) == Answered::Few,
             login: request.user.name.clone(),
             read_only: !request.may_write(),
             token: request.token.clone(),

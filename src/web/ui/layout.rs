@@ -1,6 +1,6 @@
 //! The frame of every page: tabs, cluster health, login and time.
 
-use crate::{cluster::Absent, web::api::ClusterStatus};
+use crate::{alert::Answered, cluster::Absent, web::api::ClusterStatus};
 
 /// The tabs; [`Tab::None`] is a page beside them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +28,8 @@ pub struct Layout {
     /// Empty if all receivers work.
     pub failing: String,
     pub health: Health,
+    /// This node reaches at most half of its cluster.
+    pub is_cut_off: bool,
     pub login: Option<String>,
     pub read_only: bool,
     pub token: String,
@@ -90,6 +92,16 @@ impl Health {
             [name] => bad("half", format!("{} of {total} nodes", total - 1), format!("{name} is unreachable")),
             _ => bad("half", format!("{} of {total} nodes", total - gone.len()), "the others are unreachable".into()),
         }
+    }
+}
+
+/// How much of its cluster this node reaches.
+pub fn reached(cluster: &ClusterStatus) -> Answered {
+    let up = cluster.members.iter().filter(|member| member.state != "down").count();
+    match cluster.members.len() + cluster.absent.len() {
+        total if up == total => Answered::All,
+        total if 2 * up > total => Answered::Most,
+        _ => Answered::Few,
     }
 }
 

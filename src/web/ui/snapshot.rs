@@ -1,7 +1,11 @@
 //! A snapshot of all alerts with their states and groups. Taken for each request; with many alerts, cached for two
 //! seconds and shared between requests.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+    time::Duration,
+};
 
 use chrono::TimeDelta;
 use parking_lot::{Mutex, MutexGuard};
@@ -42,6 +46,8 @@ pub struct Snapshot {
     pub may_acknowledge: bool,
     pub alerts: Vec<ShownAlert>,
     pub groups: Vec<Group>,
+    /// Alerts that nobody has resolved, whose end has passed, and that are still in a group.
+    pub expired: BTreeMap<Fingerprint, Arc<Entry>>,
     by_fingerprint: FingerprintMap<usize>,
     /// The silences that match an alert.
     pub silences: HashMap<SilenceId, Arc<Silence>>,
@@ -194,6 +200,7 @@ impl Snapshot {
             may_acknowledge: sources.silences.may_acknowledge(),
             alerts: Vec::with_capacity(sources.alerts.len()),
             groups: Vec::new(),
+            expired: BTreeMap::new(),
             by_fingerprint: FingerprintMap::with_capacity_and_hasher(sources.alerts.len(), Default::default()),
             silences: HashMap::new(),
             silenced_counts: HashMap::new(),
@@ -221,6 +228,9 @@ impl Snapshot {
                     (if is_ahead { alert.accepted_at } else { alert.starts_at }, alert.ends_at, alert.updated_at)
                 };
                 if ends_at.is_some_and(|end| end < now) {
+                    if !entry.lock().explicit {
+                        snapshot.expired.insert(entry.fingerprint(), Arc::clone(&entry));
+                    }
                     info.entries.push(entry);
                     continue;
                 }

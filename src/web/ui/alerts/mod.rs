@@ -9,6 +9,7 @@ pub(super) mod empty_lists;
 pub(super) mod filter;
 pub(super) mod full;
 pub(super) mod grouping;
+pub(super) mod held;
 pub(super) mod list_query;
 pub(super) mod live;
 pub(super) mod overview;
@@ -135,9 +136,10 @@ pub fn page(
         View::Flat => table(&writer, &matching),
         _ => groups(&writer, &matching),
     };
-    if list.groups.is_empty() && !matching.iter().any(|member| member.is_wanted(&query.filter)) {
+    let is_sure = held::matching(cx, &query.filter).is_empty();
+    if is_sure && list.groups.is_empty() && !matching.iter().any(|member| member.is_wanted(&query.filter)) {
         notes.push(empty_lists::nothing(last_received_at, &writer, external_url.unwrap_or(&request.base_url)));
-    } else if snapshot.firing() == 0 && query.filter.is_empty() && query.view != View::Flat {
+    } else if is_sure && snapshot.firing() == 0 && query.filter.is_empty() && query.view != View::Flat {
         notes.push(empty_lists::all_suppressed(&writer, matching.len()));
     }
 

@@ -3,7 +3,7 @@
 
 use std::{cmp::Reverse, collections::HashMap};
 
-use super::{full, grouping::Member, list_query::ListQuery};
+use super::{full, grouping::Member, held, list_query::ListQuery};
 use crate::{
     alert::Column,
     web::ui::{
@@ -114,7 +114,9 @@ impl Overview {
             if query.filter.states.is_empty() { member.is_firing() } else { member.is_wanted(&query.filter) }
         };
         let counted: Vec<Member<'_>> = matching.iter().copied().filter(is_counted).collect();
+        let held = held::matching(cx, &query.filter);
         let title = match *query.filter.states {
+            [] if !held.is_empty() => format!("{} firing, {} in doubt", number(counted.len()), number(held.len())),
             [] => format!("{} firing", number(counted.len())),
             [state] => format!("{} {}", number(counted.len()), state.word()),
             _ => count(counted.len(), "alert", "alerts"),
@@ -130,7 +132,9 @@ impl Overview {
         let (critical, critical_cutoff) = newest_critical(&counted);
         Overview {
             failing: Html(
-                full::headline(cx.memory(), cx.snapshot.now).0 + &failing::headline(request, &cx.snapshot.failing).0,
+                full::headline(cx.memory(), cx.snapshot.now).0
+                    + &failing::headline(request, &cx.snapshot.failing).0
+                    + &held::headline(cx, &held),
             ),
             title,
             severities: severity_links(request, query, &counts),

@@ -13,6 +13,7 @@ use crate::{
     web::ui::{
         alerts::{
             filter::Filter,
+            held,
             rows::{alert_summary, note_of},
         },
         context::Context,
@@ -30,6 +31,10 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
         format!("Shift from {} to {} ({})\n", terms.time(report.from), terms.time(report.until), report.time_zone);
     report.gaps.iter().for_each(|gap| out += &format!("{}\n", shown_text(gap)));
 
+    let held = held::matching(cx, filter);
+    if !held.is_empty() {
+        let _ = writeln!(out, "{}", held::text(cx, &held).text());
+    }
     let failing = snapshot.groups.iter().filter(|group| filter.matches_group(group));
     let failing = failing.filter_map(|group| Some((&*group.info.receiver.name, group.failure.as_ref()?)));
     let failing = failing.map(|(name, failure)| {
