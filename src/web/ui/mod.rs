@@ -25,6 +25,7 @@ mod form_body;
 mod help;
 mod html;
 mod layout;
+mod link_filter;
 mod paths;
 mod report;
 mod request;

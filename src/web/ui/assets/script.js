@@ -23,8 +23,10 @@ function fromOldHash(hash) {
   const m = /^#\/(alerts|silences|status|settings)?(\/new|\/[\w-]+(?:\/edit)?)?\/?(?:\?(.*))?$/.exec(hash);
   if (!m) return hash.startsWith('#/') ? 'alerts' : null;
   const old = new URLSearchParams(m[3] || ''), now = new URLSearchParams(), page = m[1] || 'alerts', rest = page === 'silences' ? m[2] || '' : '';
-  const inner = (old.get('filter') || '').trim().replace(/^\{|\}$/g, '');
-  for (const f of inner.match(/(?:"(?:[^"\\]|\\.)*"|[^\s{}!=~,"']+)\s*(?:=~|!~|!=|=)\s*"(?:[^"\\]|\\.)*"/g) || []) now.append('filter', f);
+  const whole = (old.get('filter') || '').trim(), matcher = /(?:"(?:[^"\\]|\\.)*"|[^\s{}!=~,"']+)\s*(?:=~|!~|!=|=)\s*"(?:[^"\\]|\\.)*"/g;
+  // A filter with anything else in it goes to the server in one piece, which reads all of it or says why not.
+  const isPlain = /^(\{[\s,]*\}|[\s,]*)$/.test(whole.replace(matcher, ''));
+  for (const f of isPlain ? whole.match(matcher) ?? [] : [whole]) now.append('filter', f);
   if (page === 'alerts') {
     const on = (k, d) => old.has(k) ? old.get(k) !== 'false' : d;
     const state = [['active', true], ['silenced', false], ['inhibited', false], ['muted', false]].filter(([k, d]) => on(k, d)).map(([k]) => k);

@@ -126,7 +126,7 @@ impl Form {
 
     /// A new form for the alerts, the group or the filter in the URL.
     pub fn from_query(cx: &Context<'_>) -> Self {
-        let Context { request, snapshot, mode, .. } = *cx;
+        let Context { request, snapshot, .. } = *cx;
         let mut form = Form::new(request, Lines::default());
         if let Some(group) = GroupScopes::of(cx) {
             match group.lines.or_else(|| selection::exact_lines(snapshot, &group.alerts)) {
@@ -139,7 +139,7 @@ impl Form {
         let selected: Vec<&ShownAlert> = ids.iter().filter_map(|id| snapshot.find(*id)).collect();
         let source = match *selected {
             [] => {
-                (form.lines, form.lead) = Lines::from_query(&request.query, mode);
+                (form.lines, form.lead) = Lines::from_query(cx);
                 return form;
             }
             [alert] => format!("<b><bdi>{}</bdi></b>", Shown(&alert_summary(alert.labels()))),

@@ -1,11 +1,13 @@
 //! The matchers of the silence editor, one line with a checkbox each, and their defaults for a filter.
 
 use crate::{
-    alert::matcher::{MatchOp, Matcher, ParseMode, parse_matcher, parse_matchers, valid_label_name},
+    alert::matcher::{MatchOp, Matcher, ParseMode, valid_label_name},
     state::silence::{MatcherText, limits_label_names},
     web::ui::{
         alerts::filter::unfinished_pattern,
+        context::Context,
         html::{Html, Shown},
+        link_filter,
         request::Pairs,
     },
 };
@@ -148,43 +150,24 @@ impl Lines {
     }
 
     /// The default lines for the editor's URL, and a sentence that says where they come from.
-    pub fn from_query(query: &Pairs, mode: ParseMode) -> (Self, Html) {
+    pub fn from_query(cx: &Context<'_>) -> (Self, Html) {
+        let query = &cx.request.query;
         // The filter beside a group is that of its list, and matches far more.
         if query.has("from") || query.has("pick") {
             return (Self::blank(), Html("The alert is gone meanwhile. Enter the labels to silence.".to_owned()));
         }
-        let (lines, bad) = Self::of_filters(query, mode);
-        let lead = match (lines.0.is_empty(), bad.is_empty()) {
-            (_, false) => format!("Could not be read and was left out: <code>{}</code>.", Shown(&bad)),
-            (true, true) => "Enter the labels to silence.".to_owned(),
-            (false, true) => "From a filter. Every matcher is ticked.".to_owned(),
+        let (lines, lead) = match link_filter::matchers(cx, query) {
+            Ok(matchers) if matchers.is_empty() => (Self::blank(), "Enter the labels to silence.".to_owned()),
+            Ok(matchers) => (Self::of_matchers(&matchers), "From a filter. Every matcher is ticked.".to_owned()),
+            Err(bad) => (
+                Self::blank(),
+                format!(
+                    "<b class=\"crit\">This link is cut off or damaged, so nothing is filled in.</b> This part could not be read: <code>{}</code>.",
+                    Shown(bad)
+                ),
+            ),
         };
-        if lines.0.is_empty() {
-            return (Self::blank(), Html(lead));
-        }
         (lines, Html(lead))
-    }
-
-    /// Each `filter` is one matcher, or several in braces.
-    fn of_filters(query: &Pairs, mode: ParseMode) -> (Self, String) {
-        let (mut lines, mut bad) = (Vec::new(), String::new());
-        for text in query.all("filter").map(str::trim).filter(|text| !text.is_empty()) {
-            let parse = |mode| {
-                if text.starts_with('{') {
-                    parse_matchers(mode, text)
-                } else {
-                    parse_matcher(mode, text).map(|one| vec![one])
-                }
-            };
-            // Templates quote values with toJson or %q. The classic grammar would keep `\u0026` as six characters.
-            let read = if text.contains("\\u") { parse(ParseMode::Utf8).or_else(|_| parse(mode)) } else { parse(mode) };
-            match read {
-                Ok(matchers) => lines.extend(Self::of_matchers(&matchers).0),
-                Err(_) => text.clone_into(&mut bad),
-            }
-        }
-        lines.truncate(LINES_MAX);
-        (Lines(lines), bad)
     }
 }
 

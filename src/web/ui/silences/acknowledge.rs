@@ -14,17 +14,18 @@ use super::{
     saving,
 };
 use crate::{
-    alert::has_heartbeat_name,
+    alert::{Answered, has_heartbeat_name},
     pipeline::on_call::Expectations,
     state::silence::{Draft, Silences},
     web::{
         api::Answer,
         ui::{
-            alerts::title::Title,
+            alerts::{held, title::Title},
             context::Context,
             editor::{group_scopes::GroupScopes, lines::Lines, selection},
             html::{self, Html, Shown, count, cut, label, listing},
-            layout::{Layout, Tab},
+            layout::{Layout, Tab, reached},
+            link_filter,
             request::{PageRequest, Pairs},
             response::{render, see_other},
             snapshot::ShownAlert,
@@ -73,7 +74,8 @@ pub fn page(cx: &Context<'_>) -> Answer {
         return cx.not_found("This link is cut off or damaged. Look for the alerts on the Alerts page.");
     };
     if selected.is_empty() {
-        return cx.not_found("Nothing to acknowledge: these alerts no longer fire.");
+        return in_doubt(cx, &cx.request.query)
+            .unwrap_or_else(|| cx.not_found("Nothing to acknowledge: these alerts no longer fire."));
     }
     question(cx, &cx.request.query, &selected, is_uncertain)
 }
@@ -88,7 +90,8 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
     let mut selected = selected(cx, target).map(|linked| linked.alerts).unwrap_or_default();
     let Some(first) = selected.first() else {
         let text = "<b>Nothing to acknowledge:</b> the alert no longer fires.";
-        return saving::refused(cx, (StatusCode::CONFLICT, Html(text.to_owned())));
+        return in_doubt(cx, target)
+            .unwrap_or_else(|| saving::refused(cx, (StatusCode::CONFLICT, Html(text.to_owned()))));
     };
     let is_later = request.form.has("later");
     if let Some(existing) = snapshot.acknowledgement(first)
@@ -125,6 +128,20 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
     let mut answer = see_other(&done::address(request, Change::Created, &ids).done());
     saving::remember_author(request, author, &mut answer);
     answer
+}
+
+/// The answer for alerts that do not fire here, if this node cannot tell that they are over.
+fn in_doubt(cx: &Context<'_>, target: &Pairs) -> Option<Answer> {
+    let (matchers, mut held) = (link_filter::matchers(cx, target).ok()?, cx.held());
+    held.retain(|entry| matchers.iter().all(|matcher| matcher.matches(entry.labels())));
+    held.retain(|entry| !target.has("from") || target.all("from").any(|id| id == entry.fingerprint().to_string()));
+    let text = if held.is_empty() {
+        (reached(&cx.cluster()) == Answered::Few)
+            .then(|| Html("This node cannot tell whether these alerts fire.".to_owned()))?
+    } else {
+        held::text(cx, &held)
+    };
+    Some(saving::refused(cx, (StatusCode::CONFLICT, Html(format!("{text} Try again later, or on another node.")))))
 }
 
 fn question(cx: &Context<'_>, target: &Pairs, selected: &[&ShownAlert], is_uncertain: bool) -> Answer {

@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 
 use crate::web::ui::{
-    alerts::filter::Filter,
     context::Context,
+    link_filter,
     request::Pairs,
     snapshot::{AlertState, Group, ShownAlert},
 };
@@ -21,12 +21,8 @@ pub struct Linked<'s> {
 impl<'s> Linked<'s> {
     /// `None` if the link's filter cannot be read.
     pub fn of(cx: &Context<'s>, link: &Pairs) -> Option<Self> {
-        let texts = link.all("filter").filter(|text| *text != "{}");
-        let (snapshot, filter) = (cx.snapshot, Filter::parse(texts, None, std::iter::empty(), cx.mode));
-        if filter.matchers().count() < filter.items.len() {
-            return None;
-        }
-        let by = link.last("by").or(filter.items.is_empty().then_some(""));
+        let (snapshot, matchers) = (cx.snapshot, link_filter::matchers(cx, link).ok()?);
+        let by = link.last("by").or(matchers.is_empty().then_some(""));
         let is_named = |group: &&Group| {
             // A template gets the receiver's name escaped as a regular expression.
             link.text("receiver")
@@ -37,7 +33,8 @@ impl<'s> Linked<'s> {
                 })
         };
         let groups = |alert: &'s ShownAlert| snapshot.groups_of(alert).into_iter().filter(is_named);
-        let matching = snapshot.alerts.iter().filter(|alert| filter.matches(alert));
+        let matching =
+            snapshot.alerts.iter().filter(|alert| matchers.iter().all(|matcher| matcher.matches(alert.labels())));
         let (mut alerts, others): (Vec<_>, Vec<_>) = matching.partition(|alert| groups(alert).next().is_some());
         if alerts.is_empty() {
             // A reload may have moved them.
@@ -48,8 +45,8 @@ impl<'s> Linked<'s> {
             alerts.retain(is_notified);
         }
         let own = alerts.iter().filter(|alert| cx.request.user.rights.cover(alert.labels()));
-        let receivers: BTreeSet<Vec<_>> =
-            own.map(|alert| groups(alert).map(|group| &group.info.receiver.name).collect()).collect();
-        Some(Linked { alerts, is_uncertain: receivers.len() > 1 && !link.has("receiver") })
+        // Routes may share their receiver and `group_by`, and the link names no route.
+        let messages: BTreeSet<Vec<_>> = own.map(|alert| groups(alert).map(|group| group.id).collect()).collect();
+        Some(Linked { alerts, is_uncertain: messages.len() > 1 })
     }
 }
