@@ -4,6 +4,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
 
+mod changing;
 mod clicks;
 mod cross_origin;
 mod driver;

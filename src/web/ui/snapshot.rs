@@ -283,11 +283,11 @@ impl Snapshot {
         alert.silenced_by.iter().filter_map(|id| self.silences.get(id).map(Arc::as_ref))
     }
 
-    /// The alert's oldest acknowledgement.
+    /// The alert's newest acknowledgement, since one person can take over from another.
     pub fn acknowledgement<'s>(&'s self, alert: &'s ShownAlert) -> Option<&'s Silence> {
         self.silences_of(alert)
             .filter(|silence| silence.acknowledgement().is_some())
-            .min_by_key(|silence| silence.starts_at)
+            .max_by_key(|silence| silence.starts_at)
     }
 
     pub fn find(&self, fingerprint: Fingerprint) -> Option<&ShownAlert> {

@@ -13,7 +13,7 @@ use crate::{
     web::ui::{
         html::{Html, number},
         request::{Address, escaped},
-        silences::acknowledge::AT_ONCE_MAX,
+        silences::acknowledge::{AT_ONCE_MAX, is_taken},
     },
 };
 
@@ -102,7 +102,13 @@ fn for_silenced(writer: &RowWriter<'_>, members: &[Member<'_>]) -> Vec<Action> {
     let or_more = if covers_others && silences.len() > 1 { "+" } else { "" };
     let covers = (covered > 1).then(|| format!("{}{or_more} alerts", number(covered)));
     if is_acknowledged {
-        return vec![Action { text: "Hand back", url: expire, is_post: true, covers }];
+        let taken = || members.iter().filter(|member| is_taken(request, snapshot, member.alert));
+        let take = (members.len() <= AT_ONCE_MAX && taken().next().is_some()).then(|| {
+            let to = request.to("silences/acknowledge").with("take", "1");
+            let url = taken().fold(to, |to, member| to.with("from", &member.id().to_string())).done();
+            Action { text: "Take over", url, is_post: true, covers: None }
+        });
+        return [Action { text: "Hand back", url: expire, is_post: true, covers }].into_iter().chain(take).collect();
     }
     let only = silences.values().next().filter(|(silence, _)| silences.len() == 1 && silence.matchers().is_some());
     let extend = only.map(|(silence, _)| Action {

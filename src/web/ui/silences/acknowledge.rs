@@ -28,7 +28,7 @@ use crate::{
             link_filter,
             request::{PageRequest, Pairs},
             response::{render, see_other},
-            snapshot::ShownAlert,
+            snapshot::{ShownAlert, Snapshot},
         },
     },
 };
@@ -49,6 +49,8 @@ struct AcknowledgePage {
     unlisted: usize,
     may_acknowledge: bool,
     are_ticked: bool,
+    /// How many of the alerts somebody else is on.
+    taken: usize,
     /// The matchers of "and later ones like them", and how many other alerts they match now.
     later: Vec<Html>,
     others: usize,
@@ -93,15 +95,17 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
         return in_doubt(cx, target)
             .unwrap_or_else(|| saving::refused(cx, (StatusCode::CONFLICT, Html(text.to_owned()))));
     };
-    let is_later = request.form.has("later");
+    let (is_later, takes_over) = (request.form.has("later"), request.form.has("take") || request.query.has("take"));
+    let is_open =
+        |alert: &&ShownAlert| is_later || !alert.is_acknowledged || (takes_over && is_taken(request, snapshot, alert));
+    let first = *first;
     if let Some(existing) = snapshot.acknowledgement(first)
-        && !is_later
-        && selected.iter().all(|alert| alert.is_acknowledged)
+        && !selected.iter().any(is_open)
     {
         let ids = std::slice::from_ref(&existing.id);
-        return see_other(&done::address(request, Change::AlreadyAcknowledged, ids).done());
+        return see_other(&done::address_at_alert(request, Change::AlreadyAcknowledged, ids, first).done());
     }
-    selected.retain(|alert| is_later || !alert.is_acknowledged);
+    selected.retain(is_open);
     if let Err(error) = selection::check_rights(&request.user, &selected) {
         return saving::refused(cx, saving::refusal(&error.into()));
     }
@@ -125,9 +129,34 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
             }
         }
     }
-    let mut answer = see_other(&done::address(request, Change::Created, &ids).done());
+    if takes_over {
+        end_replaced(cx, silences, &selected).await;
+    }
+    let change = if takes_over { Change::TakenOver } else { Change::Created };
+    let mut answer = see_other(&done::address_at_alert(request, change, &ids, first).done());
     saving::remember_author(request, author, &mut answer);
     answer
+}
+
+/// Whether somebody other than the reader is on the alert.
+pub fn is_taken(request: &PageRequest, snapshot: &Snapshot, alert: &ShownAlert) -> bool {
+    snapshot.acknowledgement(alert).is_some_and(|silence| author(request) != Some(&*silence.created_by))
+}
+
+/// Ends the earlier acknowledgements that cover no other alerts than these.
+async fn end_replaced(cx: &Context<'_>, silences: &Silences, taken: &[&ShownAlert]) {
+    let mut counts = BTreeMap::new();
+    for old in
+        taken.iter().flat_map(|alert| cx.snapshot.silences_of(alert)).filter(|old| old.acknowledgement().is_some())
+    {
+        *counts.entry(&old.id).or_insert(0) += 1;
+    }
+    for (id, count) in counts {
+        if cx.snapshot.silenced_counts.get(id) == Some(&count) {
+            // One that this user may not end stays. The pages name the newest.
+            let _ = silences.expire(id.as_str(), &cx.request.user).await;
+        }
+    }
 }
 
 /// The answer for alerts that do not fire here, if this node cannot tell that they are over.
@@ -204,6 +233,7 @@ fn question(cx: &Context<'_>, target: &Pairs, selected: &[&ShownAlert], is_uncer
         unlisted: shown.len() - first().len(),
         may_acknowledge: !own.is_empty(),
         are_ticked: !is_uncertain,
+        taken: first().filter(|alert| is_taken(request, snapshot, alert)).count(),
         others: selection::matched(cx, later.chosen()).saturating_sub(shown.len()),
         later: later.chosen().map(|line| line.shown(&later)).collect(),
         is_later: target.has("later"),

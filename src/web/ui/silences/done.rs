@@ -28,12 +28,14 @@ pub enum Change {
     Skipped,
     Expired,
     Restored,
+    TakenOver,
     /// Nothing was created, because the alerts were acknowledged before.
     AlreadyAcknowledged,
 }
 
 /// The values of the parameter `done`.
-const CHANGES: [(Change, &str); 7] = [
+const CHANGES: [(Change, &str); 8] = [
+    (Change::TakenOver, "taken"),
     (Change::Created, "created"),
     (Change::Edited, "changed"),
     (Change::Extended, "extended"),
@@ -54,25 +56,32 @@ pub struct Done {
 
 /// The page that confirms a change: the one that the user came from, or else that of the silences.
 pub fn address(request: &PageRequest, change: Change, ids: &[SilenceId]) -> Address {
-    address_with(request, change, ids, ids.iter().map(|id| ("id", id.to_string())))
+    address_with(request, change, ids, None, ids.iter().map(|id| ("id", id.to_string())))
+}
+
+/// The same for an acknowledgement. Who came from a message goes on to the alert, where its runbook is.
+pub fn address_at_alert(request: &PageRequest, change: Change, ids: &[SilenceId], alert: &ShownAlert) -> Address {
+    address_with(request, change, ids, Some(alert), ids.iter().map(|id| ("id", id.to_string())))
 }
 
 /// The same for a change that Undo reverses with the times of `former`.
 pub fn undoable_address(request: &PageRequest, change: Change, former: &[Arc<Silence>]) -> Address {
     let ids: Vec<SilenceId> = former.iter().map(|old| old.id.clone()).collect();
-    address_with(request, change, &ids, former.iter().map(|old| ("was", undo::former_times(old))))
+    address_with(request, change, &ids, None, former.iter().map(|old| ("was", undo::former_times(old))))
 }
 
 fn address_with(
     request: &PageRequest,
     change: Change,
     ids: &[SilenceId],
+    alert: Option<&ShownAlert>,
     parameters: impl Iterator<Item = (&'static str, String)>,
 ) -> Address {
-    let to = match (&request.back, ids) {
-        (Some(back), _) => back.address(request.root),
-        (None, [id]) => request.to(&format!("silences/{}", escaped(id.as_str()))),
-        (None, _) => request.to("silences").with("sort", "new"),
+    let to = match (&request.back, alert, ids) {
+        (Some(back), ..) => back.address(request.root),
+        (None, Some(alert), _) => request.to(&format!("why/{}", alert.entry.fingerprint())),
+        (None, None, [id]) => request.to(&format!("silences/{}", escaped(id.as_str()))),
+        (None, None, _) => request.to("silences").with("sort", "new"),
     };
     let to = to.with("done", CHANGES.iter().find(|(known, _)| *known == change).map_or("", |(_, name)| name));
     if (1..=SILENCES_MAX).contains(&ids.len()) {
@@ -80,7 +89,9 @@ fn address_with(
     }
     let to = to.with("count", &ids.len().to_string());
     match ids {
-        [first, .., last] if change == Change::Created => to.with("id", first.as_str()).with("id", last.as_str()),
+        [first, .., last] if matches!(change, Change::Created | Change::TakenOver) => {
+            to.with("id", first.as_str()).with("id", last.as_str())
+        }
         _ => to,
     }
 }

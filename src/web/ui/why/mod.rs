@@ -19,7 +19,7 @@ use self::story::{Line, Picture};
 use super::{
     alerts::{
         list_query::ListQuery,
-        rows::{RowWriter, annotations, summary},
+        rows::{RowWriter, annotations, split_annotations, summary},
     },
     context::Context,
     distinct,
@@ -28,6 +28,7 @@ use super::{
     request::{PageRequest, escaped},
     response::{json, render},
     routes::missed_routes,
+    silences::acknowledge::is_taken,
     snapshot::{AlertState, Group, ShownAlert},
     status::failing::plain_error,
     times::{LocalTime, Moment, length},
@@ -67,6 +68,8 @@ struct WhyPage {
     state: Option<Html>,
     history: Option<Picture>,
     source: Option<String>,
+    /// Text and URL of the runbook and the dashboard.
+    links: Vec<(&'static str, String)>,
     steps: Vec<Step>,
     events: Vec<Line>,
     older: Option<String>,
@@ -189,6 +192,7 @@ pub async fn page(
         state: shown.map(|shown| state(time, shown)),
         history,
         source: explanation.alert.as_ref().map(|alert| alert.generator_url.to_string()).filter(|url| is_web_url(url)),
+        links: explanation.alert.as_ref().map(|alert| split_annotations(&alert.annotations).0).unwrap_or_default(),
         steps: explanation.steps(&labels, &route_paths(dispatcher, &cx.config.route, &labels)),
         events,
         older: older.map(|at| here().with("before", &at.timestamp_micros().to_string()).done()),
@@ -291,6 +295,9 @@ impl Explanation<'_> {
         }
         if !self.request.user.rights.cover(shown.labels()) {
             return actions;
+        }
+        if is_taken(self.request, self.cx.snapshot, shown) {
+            actions.push(post("Take over", "silences/acknowledge?take=1", "from", &self.fingerprint.to_string()));
         }
         let editor = link("Silence this alert", &format!("silences/new?from={}", self.fingerprint));
         let silences = shown.silenced_by.iter().filter_map(|id| self.cx.snapshot.silences.get(id));

@@ -1,0 +1,193 @@
+//! The list of alerts while they change, and how much of it fits on a screen.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use carillon::base::random::Random;
+use serde_json::{Value, json};
+
+use crate::{
+    DESKTOP, PHONE, alert,
+    driver::{Driver, Window},
+    support::{Server, dir_with, hook::Hook, wait_for},
+};
+
+const LIMIT: Duration = Duration::from_secs(20);
+
+fn config(hook: &Hook) -> String {
+    let receivers = ["pager", "second-on-call", "team-chat"]
+        .map(|name| format!("{{name: {name}, webhook_configs: [{{url: '{}'}}]}}", hook.url()));
+    format!(
+        "
+route:
+  receiver: team-chat
+  group_by: [namespace]
+  group_wait: 0s
+  group_interval: 1s
+  routes:
+  - {{matchers: [severity=critical], receiver: pager, continue: true}}
+  - {{matchers: [severity=critical], receiver: second-on-call, group_wait: 10m, continue: true}}
+  - {{receiver: team-chat}}
+inhibit_rules: [{{source_matchers: [severity=critical], target_matchers: [alertname=KubeHpaMaxedOut]}}]
+receivers: [{}]",
+        receivers.join(", ")
+    )
+}
+
+fn strings(list: &Value) -> BTreeSet<String> {
+    list.as_array().unwrap().iter().map(|text| text.as_str().unwrap().to_owned()).collect()
+}
+
+#[test]
+fn a_click_covers_the_visible_rows_whatever_has_changed() {
+    let Some(driver) = Driver::start() else { return };
+    let (hook, window) = (Hook::start(), driver.open(DESKTOP));
+    let dir = dir_with(&config(&hook));
+    let server = Server::start(dir.path(), &[]);
+    (0..12).for_each(|seed| change_and_click(&server, &window, seed));
+}
+
+fn change_and_click(server: &Server, window: &Window<'_>, seed: u64) {
+    println!("seed {seed}");
+    let (random, namespace) = (Random::seeded(seed), format!("n{seed}"));
+    let draw = || -> BTreeSet<u64> { (0..=random.next_u64() % 5).map(|_| random.next_u64() % 5).collect() };
+    let made = |n: &u64, summary: &str, fires: bool| {
+        let (name, severity) = (format!("Alert{n}"), if *n < 2 { "critical" } else { "warning" });
+        let mut one = alert(
+            &[("alertname", &name), ("namespace", &namespace), ("team", "a"), ("severity", severity)],
+            &[("summary", summary)],
+            5,
+        );
+        if !fires {
+            one["endsAt"] = chrono::Utc::now().to_rfc3339().into();
+        }
+        one
+    };
+    let (before, after) = (draw(), draw());
+    server.post_alerts(&before.iter().map(|n| made(n, "old text", true)).collect());
+    window.go(&format!("http://{}/alerts?filter=namespace%3D{namespace}", server.address));
+    window.run("document.cookie = 'carillon_author=on-call'", &[]);
+    server.post_alerts(&before.union(&after).map(|n| made(n, "new text", after.contains(n))).collect());
+    if before.is_disjoint(&after) {
+        window.see(".g[data-gone]");
+        return assert!(window.all(".actions .btn").iter().all(|button| !window.is_shown(button)));
+    }
+    window.see_text(".gx", "new text");
+    window.see_text("h1", &format!("{} firing", after.len()));
+    let title = window.text(&window.see(".g h2"));
+    assert!(before.intersection(&after).any(|n| title.starts_with(&format!("Alert{n}"))), "{title}");
+    let rows = strings(
+        &window.run("return [...document.querySelectorAll('.a:not([data-gone])')].map(row => row.dataset.a)", &[]),
+    );
+    assert_eq!(rows.len(), before.intersection(&after).count());
+    if seed.is_multiple_of(2) {
+        window.click_on(".g-acts button");
+    } else {
+        window.click_on(".g-acts .actions a");
+        window.type_into("#cm", "repair");
+        window.run("for (const box of document.querySelectorAll('[type=checkbox][required]')) box.checked = true", &[]);
+        window.click_on(".sendbar .btn.go");
+    }
+    window.see("#done");
+    let covered: Vec<Value> =
+        serde_json::from_str(&server.text(&format!("/api/v2/alerts?active=false&filter=namespace%3D{namespace}")))
+            .unwrap();
+    assert_eq!(strings(&covered.iter().map(|one| one["fingerprint"].clone()).collect()), rows);
+}
+
+/// Thirty alerts like those of kube-prometheus. The first of four namespaces is critical, and the second is inhibited.
+fn shift() -> Value {
+    let critical = [
+        "CheckoutErrorBudgetBurn",
+        "NodeFilesystemAlmostOutOfSpace",
+        "PostgresReplicationLag",
+        "KafkaUnderReplicatedPartitions",
+    ];
+    let sizes = [
+        ("shop", 6),
+        ("monitoring", 4),
+        ("postgres", 3),
+        ("kafka", 5),
+        ("batch", 6),
+        ("kube-system", 5),
+        ("ingress", 1),
+    ];
+    let mut all = Vec::new();
+    for (index, (namespace, size)) in sizes.into_iter().enumerate() {
+        for n in 0..size {
+            let (name, severity, minutes) = match (n, critical.get(index)) {
+                (0, Some(name)) => (*name, "critical", 2 + index as i64),
+                (1, _) => ("KubeHpaMaxedOut", "warning", 49),
+                (2, _) => ("KubeDeploymentReplicasMismatch", "warning", 11),
+                _ => ("KubePodCrashLooping", "warning", 1500),
+            };
+            let pod = format!("{namespace}-api-7d9f8b6c54-x7k{n}p");
+            let labels = [
+                ("alertname", name),
+                ("severity", severity),
+                ("namespace", namespace),
+                ("pod", &pod),
+                ("container", "api"),
+                ("cluster", "prod-eu1"),
+                ("job", "kube-state-metrics"),
+                ("instance", "10.42.3.17:8443"),
+            ];
+            let notes = [
+                ("summary", "The value has been above its limit for 15 minutes."),
+                ("runbook_url", "https://runbooks.example.org/a"),
+            ];
+            all.push(alert(&labels, &notes, minutes));
+        }
+    }
+    all.into()
+}
+
+/// How many of the elements are wholly on the first screen, and covered by nothing.
+fn in_sight(window: &Window<'_>, css: &str) -> Value {
+    let script = "return [...document.querySelectorAll(arguments[0])].filter(el => {
+        const box = el.getBoundingClientRect();
+        return el.contains(document.elementFromPoint(box.x + box.width / 2, box.bottom - 2));
+    }).length";
+    window.run(script, &[json!(css)])
+}
+
+#[test]
+fn what_matters_is_on_the_first_screen_of_desk_wall_and_phone() {
+    let Some(driver) = Driver::start() else { return };
+    let (hook, desk) = (Hook::start(), driver.open(DESKTOP));
+    let dir = dir_with(&config(&hook));
+    let server = Server::start(dir.path(), &[]);
+    server.post_alerts(&shift());
+    wait_for("all are notified", LIMIT, || (server.text("/alerts").matches("delivery ok").count() == 11).then_some(()));
+    let url = |path: &str| format!("http://{}{path}", server.address);
+    desk.go(&url("/alerts"));
+    desk.screenshot("shift");
+    assert_eq!(in_sight(&desk, ".a[data-crit]"), 4);
+    let head = desk.text(&desk.see(".g summary"));
+    assert!(head.contains("CheckoutErrorBudgetBurn") && head.contains("2 min"), "{head}");
+    assert_eq!(
+        desk.run(
+            "return [...document.querySelectorAll('.g > [open] > summary')].every(head => head.offsetHeight < 40)",
+            &[]
+        ),
+        true
+    );
+    desk.go(&url("/alerts?wall=1"));
+    desk.screenshot("shift-wall");
+    assert_eq!(in_sight(&desk, ".tile li:has(.crit)"), 4);
+
+    let phone = driver.open(PHONE);
+    for (author, button) in [("first", "Acknowledge"), ("second", "Take over")] {
+        phone.clear_cookies();
+        phone.go(&url("/help"));
+        phone.run(&format!("document.cookie = 'carillon_author={author}'"), &[]);
+        phone.go(&url("/silences/acknowledge?receiver=team-chat&by=namespace&filter=namespace%3Dshop"));
+        phone.screenshot(&format!("link-{author}"));
+        assert_eq!(in_sight(&phone, ".btn.go"), 1);
+        phone.click(&phone.see_text(".btn.go", button));
+        phone.see_text(".verdict", &format!("{author} is on it"));
+        phone.screenshot(&format!("linked-{author}"));
+        assert_eq!(in_sight(&phone, ".btn[href*=runbooks]"), 1);
+    }
+    let silences: Vec<Value> = serde_json::from_str(&server.text("/api/v2/silences")).unwrap();
+    assert!(silences.iter().all(|one| (one["status"]["state"] == "active") == (one["createdBy"] == "second")));
+}
