@@ -39,6 +39,14 @@ impl Silence {
         Schedule::parse(&self.comment).ok().flatten()
     }
 
+    /// The comment, without the schedule that a running window of a recurring silence still begins with.
+    #[must_use]
+    pub fn free_text(&self) -> &str {
+        let comment = self.comment.trim();
+        let length = Schedule::parse(&format!("{EVERY_PREFIX} {comment}")).ok().flatten().map(|(_, text)| text.len());
+        length.and_then(|length| comment.get(comment.len().checked_sub(length)?..)).unwrap_or(comment)
+    }
+
     pub(super) fn is_renewable(&self) -> bool {
         (self.acknowledgement().is_some() || self.comment.starts_with(EVERY_PREFIX)) && self.is_usable()
     }

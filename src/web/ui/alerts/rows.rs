@@ -407,13 +407,12 @@ pub fn note_of(silence: &Silence) -> Option<&str> {
 
 /// A silence's comment and author.
 pub fn silence_summary(silence: &Silence) -> Html {
-    let comment = silence.acknowledgement().unwrap_or(&silence.comment).trim();
-    if silence.acknowledgement().is_some() && note_of(silence).is_none() {
-        return Html(format!(
-            "<bdi>{}</bdi>",
-            Shown(&cut(if silence.created_by.is_empty() { "somebody" } else { &silence.created_by }, 40))
-        ));
+    if silence.acknowledgement().is_some() {
+        let name = if silence.created_by.is_empty() { "somebody" } else { &silence.created_by };
+        let note = note_of(silence).map(|note| format!(" (“{}”)", Shown(&cut(note, 60))));
+        return Html(format!("<bdi>{}</bdi>{}", Shown(&cut(name, 40)), note.unwrap_or_default()));
     }
+    let comment = silence.free_text();
     let what = if comment.is_empty() { "no comment".to_owned() } else { format!("“{}”", Shown(&cut(comment, 60))) };
     if silence.created_by.is_empty() {
         Html(what)

@@ -338,7 +338,7 @@ fn node(member: &MemberStatus, time: &LocalTime) -> NodeView {
     let position = match member.position {
         Some(0) => "first in the order".to_owned(),
         Some(n) => format!("number {} in the order", n + 1),
-        None => "out of the order".to_owned(),
+        None => "does not send now".to_owned(),
     };
     NodeView {
         name: Html(format!("<bdi>{}</bdi>", Shown(&member.name))),

@@ -182,13 +182,21 @@ fn figures(report: &Report, before: Option<&Report>, terms: &Terms) -> Vec<(Stri
         0 => format!("nothing was acknowledged{since}"),
         n => format!("median time to acknowledge, for {}{since}", count(n, "firing", "firings")),
     };
+    let noun = |n: usize, one: &str| format!("{one}{}", if n == 1 { "" } else { "s" });
     let mut figures = vec![
-        figure(|row| row.firing, format!("notifications, of {}", count(total.firings, "firing", "firings"))),
+        figure(
+            |row| row.firing,
+            format!("{}, of {}", noun(total.firing, "notification"), count(total.firings, "firing", "firings")),
+        ),
         figure(|row| row.at_night, format!("at night, {}", report.night.replace('-', " to "))),
-        figure(|row| row.repeats, "repeats".to_owned()),
+        figure(|row| row.repeats, noun(total.repeats, "repeat")),
         figure(
             |row| row.flapping,
-            format!("flapping alerts; {} over within 10 min", count(total.short_firings, "firing", "firings")),
+            format!(
+                "flapping {}; {} over within 10 min",
+                noun(total.flapping, "alert"),
+                count(total.short_firings, "firing", "firings")
+            ),
         ),
         (
             wait(total),
@@ -232,8 +240,14 @@ fn pages(cx: &Context<'_>, account: &Account, wanted: impl Fn(Time) -> bool) -> 
     let mut listed: HashMap<(&str, &str), &Notified> = HashMap::new();
     let mut pages = account.notifications.iter().rev().filter(|sent| wanted(sent.at)).filter_map(|sent| {
         let pasts = sent.firing.iter().filter_map(|alert| Some((*alert, account.alerts.get(alert)?)));
-        // The alert that joined last is the likely cause.
-        let (alert, past) = pasts.max_by_key(|(_, past)| past.firing_at(sent.at).map(|firing| firing.start))?;
+        // The likely cause is an alert whose silence has ended, or else the one that joined last.
+        let ended = sent.silence_ended.as_ref().and_then(|id| cx.silence(id));
+        let (alert, past) = pasts.max_by_key(|(_, past)| {
+            (
+                ended.as_ref().is_some_and(|silence| silence.matches(&past.labels)),
+                past.firing_at(sent.at).map(|firing| firing.start),
+            )
+        })?;
         let later = listed.insert((&sent.target.receiver, &sent.target.group_key), sent);
         if later.is_some_and(|later| {
             later.target.integration != sent.target.integration && later.at - sent.at < TimeDelta::seconds(10)

@@ -90,8 +90,11 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
         };
         if silence.state(now) != State::Expired && at - now <= super::SHIFT && concerns(cx, silence, filter, &alerts) {
             let matchers: Vec<String> = silence.matcher_sets.iter().flatten().map(ToString::to_string).collect();
-            let (matchers, comment, author) =
-                (cut(&matchers.join(" "), 120), cut(&silence.comment, 80), cut(&silence.created_by, 40));
+            let (matchers, comment, author) = (
+                cut(&matchers.join(" "), 120),
+                cut(silence.schedule().map_or(silence.free_text(), |(_, text)| text), 80),
+                cut(&silence.created_by, 40),
+            );
             changes.push((at, format!("{} {verb}: {matchers} ({author}: {comment})", terms.time(at))));
         }
     }

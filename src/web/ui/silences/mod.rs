@@ -151,7 +151,7 @@ impl SilenceView {
         let schedule = silence.schedule().filter(|_| state == State::Pending);
         // `timing` explains the first words of these comments.
         let note = silence.acknowledgement().filter(|_| is_acknowledged).or(schedule.map(|(_, text)| text));
-        let comment = note.unwrap_or(&silence.comment).trim();
+        let comment = note.unwrap_or_else(|| silence.free_text());
         SilenceView {
             id: silence.id.as_str().to_owned(),
             href: request.to(&path).done(),

@@ -198,12 +198,15 @@ fn deferred(request: &PageRequest, decision: &Decision, to: &str, small: &mut Ve
     }
 }
 
+pub fn are_acknowledgements(cx: &Context<'_>, ids: &[std::sync::Arc<str>]) -> bool {
+    ids.iter().all(|id| cx.silence(id).is_some_and(|it| it.acknowledgement().is_some()))
+}
+
 pub fn muted_by(cx: &Context<'_>, muted: &Muted) -> (&'static str, String) {
     match muted {
         Muted::Silences(ids) => {
             let links: Vec<String> = ids.iter().take(3).map(|id| silence(cx, id)).collect();
-            let is_acknowledged = ids.iter().all(|id| cx.silence(id).is_some_and(|it| it.acknowledgement().is_some()));
-            let word = if is_acknowledged { "acknowledged" } else { "silenced" };
+            let word = if are_acknowledgements(cx, ids) { "acknowledged" } else { "silenced" };
             (word, format!(": {word} by {}", links.join(", ")))
         }
         Muted::Inhibited { source, labels, rule } => {

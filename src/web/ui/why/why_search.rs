@@ -8,7 +8,10 @@ use std::{
 use askama::Template;
 use http::StatusCode;
 
-use super::story::{self, Line};
+use super::{
+    decision_text,
+    story::{self, Line},
+};
 use crate::{
     alert::{Fingerprint, Labels},
     base::clock::Time,
@@ -204,6 +207,9 @@ fn row(cx: &Context<'_>, finding: &Finding<'_>, listed: &[&Labels], account: &Ac
         (at, "ok", "good", if status == Status::Firing { "notified" } else { "notified as resolved" })
     });
     let muted = finding.muted.map(|(at, by)| match by {
+        Muted::Silences(ids) if decision_text::are_acknowledgements(cx, ids) => {
+            (at, "acknowledged", "suppressed", "acknowledged")
+        }
         Muted::Silences(_) => (at, "silenced", "suppressed", "silenced"),
         Muted::Inhibited { .. } => (at, "inhibited", "suppressed", "inhibited"),
         _ => (at, "muted", "suppressed", "muted by time"),
