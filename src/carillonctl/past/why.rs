@@ -79,13 +79,15 @@ pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Resu
             BTreeMap::from([(one.clone(), Labels::default())])
         }
         matchers => {
-            find(&server, period, &parse::matchers(context.mode, &parse::with_alertname(context.mode, matchers))?)
-                .await?
+            find(
+                &server,
+                period,
+                &query,
+                &parse::matchers(context.mode, &parse::with_alertname(context.mode, matchers))?,
+            )
+            .await?
         }
     };
-    if alerts.is_empty() {
-        return Err(CtlError::Text("no alert matches, now or in the decision log".to_owned()));
-    }
     if alerts.len() > EXPLAINED_MAX {
         alerts
             .iter()
@@ -110,10 +112,11 @@ pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Resu
     Ok(())
 }
 
-/// By fingerprint: the alerts that match now, or else those of the newest decisions.
+/// By fingerprint: the alerts that match now, or else those of the newest decisions, or else those that ended before any.
 async fn find(
     server: &Server,
     period: Option<Pair>,
+    page_query: &[Pair],
     matchers: &[crate::alert::matcher::Matcher],
 ) -> Result<BTreeMap<String, Labels>, CtlError> {
     #[derive(Deserialize)]
@@ -147,7 +150,7 @@ async fn find(
             .collect());
     }
     let query: Vec<Pair> =
-        texts.into_iter().map(|text| ("filter", text)).chain([("limit", "500".to_owned())]).chain(period).collect();
+        texts.iter().cloned().map(|text| ("filter", text)).chain([("limit", "500".to_owned())]).chain(period).collect();
     let page: Page =
         serde_json::from_str(&server.own("/api/v2/carillon/decisions", &query).await?).map_err(CtlError::NotJson)?;
     let listed = page
@@ -155,7 +158,28 @@ async fn find(
         .into_iter()
         .flat_map(|decision| decision.alerts)
         .map(|alert| (alert.fingerprint, parse::labels(&alert.labels)));
-    Ok(listed.filter(|(_, labels)| matchers.iter().all(|matcher| matcher.matches(labels))).collect())
+    let found: BTreeMap<_, _> =
+        listed.filter(|(_, labels)| matchers.iter().all(|matcher| matcher.matches(labels))).collect();
+    if !found.is_empty() {
+        return Ok(found);
+    }
+    let query: Vec<Pair> = texts.into_iter().map(|text| ("filter", text)).chain(page_query.to_vec()).collect();
+    unrecorded(server, &query).await
+}
+
+async fn unrecorded(server: &Server, query: &[Pair]) -> Result<BTreeMap<String, Labels>, CtlError> {
+    #[derive(Default, Deserialize)]
+    struct Found {
+        ended: BTreeMap<String, BTreeMap<String, String>>,
+        dropped: Vec<String>,
+    }
+    // An older server answers with a page.
+    let Found { ended, dropped } = serde_json::from_str(&server.own("/why", query).await?).unwrap_or_default();
+    if ended.is_empty() {
+        let text = "no alert matches, now or in the decision log".to_owned();
+        return Err(CtlError::Text(dropped.iter().fold(text, |text, line| text + "\n" + line)));
+    }
+    Ok(ended.into_iter().map(|(fingerprint, labels)| (fingerprint, parse::labels(&labels))).collect())
 }
 
 fn describe(answer: &Answer, form: Output) -> String {

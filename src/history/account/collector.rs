@@ -7,7 +7,7 @@ use std::{
 
 use chrono::TimeDelta;
 
-use super::{Account, Failure, Firing, Gap, Mute, NeverDelivered, Notified, Past, Target};
+use super::{Account, Failure, Firing, Gap, Mute, NeverDelivered, Notified, Past, Target, Unsent};
 use crate::{
     alert::Fingerprint,
     base::clock::Time,
@@ -92,7 +92,13 @@ impl Collector {
         let past = self.account.alerts.entry(alert.fingerprint).or_insert_with(|| {
             let labels = alert.labels.as_ref().unwrap_or(&decision.group.labels).clone();
             self.bytes += 2 * size_of::<Past>() + labels.size();
-            Past { labels, firings: Vec::with_capacity(1), mutes: Vec::new(), receivers: Vec::with_capacity(1) }
+            Past {
+                labels,
+                firings: Vec::with_capacity(1),
+                mutes: Vec::new(),
+                unsent: Vec::new(),
+                receivers: Vec::with_capacity(1),
+            }
         });
         match past.receivers.iter_mut().find(|(receiver, _)| *receiver == decision.receiver) {
             Some((_, last)) => *last = decision.last.max(*last),
@@ -107,6 +113,10 @@ impl Collector {
                 self.bytes += size_of::<Firing>();
                 past.firings.insert(index, firing);
             }
+        }
+        if self.query.fingerprint.is_some() && end.is_none() && alert.muted.is_none() && !alert.notified {
+            self.bytes += size_of::<Unsent>();
+            past.unsent.push(Unsent { at: decision.at, receiver: Arc::clone(&decision.receiver), why: decision.why });
         }
         let Some(by) = alert.muted.as_ref().filter(|_| end.is_none() && !alert.notified) else { return };
         let is_same = |mute: &&mut Mute| {
@@ -207,6 +217,7 @@ impl Collector {
             account.alerts.retain(|_, past| {
                 past.firings.retain(|firing| firing.seen >= from);
                 past.mutes.retain(|mute| mute.last >= from);
+                past.unsent.retain(|unsent| unsent.at >= from);
                 !past.firings.is_empty()
             });
             self.targets.retain(|target| Arc::strong_count(target) > 1);

@@ -114,6 +114,16 @@ pub struct Past {
     pub mutes: Vec<Mute>,
     /// Each with its last flush.
     pub receivers: Vec<(Arc<str>, Time)>,
+    /// Only in the account of one alert.
+    pub unsent: Vec<Unsent>,
+}
+
+/// A decision that found an alert firing and not muted, and that did not send it.
+#[derive(Debug)]
+pub struct Unsent {
+    pub at: Time,
+    pub receiver: Arc<str>,
+    pub why: Why,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,6 +8,7 @@
 
 mod absence;
 mod budget;
+mod dropped;
 mod limit;
 mod spare;
 mod table;
@@ -37,7 +38,10 @@ use crate::{
     },
 };
 
-pub use self::budget::Routing;
+pub use self::{
+    budget::Routing,
+    dropped::{DropCause, DroppedNames},
+};
 
 /// Until when a copy of this resolved alert may fire, on a node that is away or in a backup. So long its end has to be
 /// stored and shared.
@@ -205,6 +209,11 @@ impl Alerts {
         let largest = inner.budget.of_largest().and_then(|alert| inner.entries.get(&alert));
         let largest = largest.map(|entry| entry.name().to_owned());
         Usage { bytes: inner.budget.used(), limit: inner.budget.limit, full_at: inner.full_at, largest }
+    }
+
+    #[must_use]
+    pub fn dropped(&self) -> DroppedNames {
+        self.read().dropped.clone()
     }
 
     /// Whether room was short within the last hour.

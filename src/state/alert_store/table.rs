@@ -7,6 +7,7 @@ use chrono::TimeDelta;
 use super::{
     AlertsConfig, PutOutcome,
     budget::{self, Admission, Budget, NameId, Newcomer, Routing},
+    dropped::{DropCause, DroppedNames},
     limit::Limiter,
     spare::Spare,
     tombstones::Tombstones,
@@ -41,6 +42,7 @@ pub(super) struct Table {
     is_routed: bool,
     /// Alerts that have given way, and that the other parts of the node still hold.
     pub evicted: Vec<Arc<Entry>>,
+    pub dropped: DroppedNames,
     /// When an alert last found no room.
     pub full_at: Option<Time>,
     /// When one last found little. The peers of a full node get only what fits there.
@@ -60,6 +62,7 @@ impl Table {
             routing: Routing::new(|_| 0),
             is_routed: false,
             evicted: Vec::new(),
+            dropped: DroppedNames::default(),
             full_at: None,
             crowded_at: None,
         }
@@ -75,6 +78,7 @@ impl Table {
 
     pub fn put(&mut self, posted: &Posted<'_>, now: Time, outcome: &mut PutOutcome) {
         if !self.limiter.admits(posted, &self.entries, now) {
+            self.dropped.note(posted.name(), DropCause::NameLimit, now);
             outcome.limited.push(posted.name().into());
             return;
         }
@@ -88,7 +92,10 @@ impl Table {
             ) {
                 self.limiter.forget(posted.name(), posted.fingerprint);
                 // The end of an unknown alert changes nothing.
-                outcome.refused += usize::from(fires);
+                if fires {
+                    outcome.refused += 1;
+                    self.dropped.note(posted.name(), DropCause::MemoryLimit, now);
+                }
                 return;
             }
             let period = self.tombstones.period_for(posted.fingerprint, fires);
@@ -239,6 +246,8 @@ impl Table {
         self.budget.remove(NameId::of(&entry), fingerprint, entry.weight());
         if entry.resolved_at(now) {
             self.tombstones.insert(fingerprint, &entry.lock(), now + self.retention);
+        } else {
+            self.dropped.note(entry.name(), DropCause::MemoryLimit, now);
         }
         self.evicted.push(entry);
         self.full_at = Some(now);

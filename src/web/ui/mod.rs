@@ -257,7 +257,7 @@ impl Ui {
             (Endpoint::ExtendSilence(id), Some(true)) => reschedule::extend(cx, silences, &decoded(id)).await,
             (Endpoint::SkipSilence(id), Some(true)) => reschedule::skip(cx, silences, &decoded(id)).await,
             (Endpoint::SendTest, Some(true)) => send_test::submit(cx, tester).await,
-            (Endpoint::Why, None) => why_search::page(cx).await,
+            (Endpoint::Why, None) => why_search::page(cx, alerts).await,
             (Endpoint::WhyAlert(id), None) => why::page(cx, alerts, decisions, dispatcher, id, tester.is_some()).await,
             (Endpoint::Report, None) => report::page(cx, silences).await,
             (Endpoint::Cluster, None) => cluster::page(cx, dispatcher, &self.api.reachability_reports().await),

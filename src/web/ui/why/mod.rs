@@ -4,18 +4,26 @@
 //! log) is this node's.
 
 mod decision_text;
+mod dropped;
+mod fates;
+mod incidents;
+mod steps;
 pub(super) mod story;
 mod verdict;
 pub(super) mod why_search;
 
-use std::{fmt::Write as _, sync::Arc};
+use std::sync::Arc;
 
 use askama::Template;
 use http::StatusCode;
 use serde_json::json;
 use verdict::Verdict;
 
-use self::story::{Line, Picture};
+use self::{
+    fates::{Fate, Record},
+    steps::Step,
+    story::{Line, Picture},
+};
 use super::{
     alerts::{
         list_query::ListQuery,
@@ -23,23 +31,21 @@ use super::{
     },
     context::Context,
     distinct,
-    html::{self, Html, LabelLink, Plain, Prose, Shown, count, cut, is_web_url, matcher},
+    html::{self, Html, LabelLink, Prose, Shown, count, cut, is_web_url},
     layout::{Layout, Tab},
     request::{PageRequest, escaped},
     response::{json, render},
-    routes::missed_routes,
     silences::acknowledge::is_taken,
     snapshot::{AlertState, Group, ShownAlert},
-    status::failing::plain_error,
-    times::{LocalTime, Moment, length},
+    times::{LocalTime, Moment},
 };
 use crate::{
     alert::{Alert, Fingerprint, Labels, matcher::MatchOp},
-    base::clock::{Time, delta},
+    base::clock::Time,
     config::Route,
     go::text::{format_api_time, parse_time},
     history::{
-        account::Account,
+        account::{Account, Firing},
         decision_log::{Cursor, Page, Query, Reader},
     },
     pipeline::dispatch::{Dispatcher, IntegrationStatus},
@@ -91,20 +97,20 @@ struct Action {
     field: Option<(&'static str, String)>,
 }
 
-/// A stage of the pipeline. The one that stopped the alert is marked.
-struct Step {
-    class: &'static str,
-    icon: &'static str,
-    title: String,
-    texts: Vec<Html>,
-}
-
 /// Everything that is known about the alert.
 struct Explanation<'s> {
     cx: &'s Context<'s>,
     request: &'s PageRequest,
     writer: &'s RowWriter<'s>,
     fingerprint: Fingerprint,
+    labels: &'s Labels,
+    /// The routes at which it ends.
+    routes: &'s [Arc<Route>],
+    fates: &'s [Fate],
+    /// It has expired, and may still fire.
+    is_held: bool,
+    /// The limit that may have taken it from the store.
+    dropped: Vec<String>,
     alert: Option<Alert>,
     shown: Option<&'s ShownAlert>,
     /// Its groups, with the state of each integration.
@@ -146,24 +152,43 @@ pub async fn page(
         tokio::join!(decisions.everywhere(&log_query), Account::read(decisions, &whole, time.now));
     let remembered = account.alerts.get(&fingerprint).map(|past| past.labels.clone());
     let Some(labels) = alert.as_ref().map(|alert| alert.labels.clone()).or(remembered) else {
-        return cx.not_found("No alert of this fingerprint is known, and no decision about one is remembered.");
+        let text = "No alert of this fingerprint is known, and no decision about one is remembered.".to_owned();
+        return cx
+            .not_found(&dropped::texts(alerts, time, |_, _| true).iter().fold(text, |text, more| text + " " + more));
     };
     let query = ListQuery::read(request, cx.mode);
     let writer = RowWriter::new(cx, dispatcher, &query);
     let shown = snapshot.find(fingerprint);
     let groups = shown.map(|shown| snapshot.groups_of(shown)).unwrap_or_default().into_iter().take(GROUPS_MAX);
     let groups = groups.filter_map(|group| Some((group, statuses(dispatcher, group, shown?, snapshot.now)))).collect();
+    let is_held = cx.held().iter().any(|entry| entry.fingerprint() == fingerprint);
+    if let Some(alert) = &alert {
+        fates::add_present(&mut account, alert, alert.resolved_at(time.now) && !is_held);
+    }
+    let paths = route_paths(dispatcher, &cx.config.route, &labels);
+    let routes: Vec<_> = paths.iter().filter_map(|path| path.last().cloned()).collect();
+    let past = account.alerts.get(&fingerprint);
+    let fates = past.map(|past| Record { cx, account: &account, past, routes: &routes }.fates()).unwrap_or_default();
+    let vanished = past.and_then(|past| past.firings.last()).filter(|last| last.end.is_none() && alert.is_none());
+    let dropped = dropped::texts(alerts, time, |name, at| {
+        labels.get("alertname") == Some(name) && vanished.is_some_and(|last| last.seen <= at)
+    });
     let history =
         decisions.is_on().then(|| Picture::of(time, &account, fingerprint, shown.map(|shown| shown.starts_at)));
     account.until = before.unwrap_or(account.until);
     let (mut events, older) =
-        story::lines(cx, &account, fingerprint, None, since.map_or(EVENTS_MAX, |_| PERIOD_EVENTS_MAX));
+        story::lines(cx, &account, fingerprint, &fates, None, since.map_or(EVENTS_MAX, |_| PERIOD_EVENTS_MAX));
     events.retain(|line| Some(line.last.as_ref().unwrap_or(&line.at).at()) >= since);
     let older = older.filter(|at| Some(*at) >= since);
     let explanation = Explanation {
         cx,
         request,
         writer: &writer,
+        labels: &labels,
+        routes: &routes,
+        fates: &fates,
+        is_held,
+        dropped,
         fingerprint,
         alert,
         shown,
@@ -193,7 +218,7 @@ pub async fn page(
         history,
         source: explanation.alert.as_ref().map(|alert| alert.generator_url.to_string()).filter(|url| is_web_url(url)),
         links: explanation.alert.as_ref().map(|alert| split_annotations(&alert.annotations).0).unwrap_or_default(),
-        steps: explanation.steps(&labels, &route_paths(dispatcher, &cx.config.route, &labels)),
+        steps: explanation.steps(&labels, &paths),
         events,
         older: older.map(|at| here().with("before", &at.timestamp_micros().to_string()).done()),
         since: time.short(account.from),
@@ -206,7 +231,7 @@ pub async fn page(
         verdict,
     };
     if request.query.text("format") == Some("json") {
-        json(&page.as_text(&labels))
+        json(&page.as_text(&labels, &fates))
     } else {
         render(StatusCode::OK, &page)
     }
@@ -220,7 +245,7 @@ fn state(time: &LocalTime, shown: &ShownAlert) -> Html {
 
 impl WhyPage {
     /// For `carillonctl why`.
-    fn as_text(&self, labels: &Labels) -> serde_json::Value {
+    fn as_text(&self, labels: &Labels, fates: &[Fate]) -> serde_json::Value {
         let texts = |all: &[Html]| {
             all.iter().map(|html| Html(html.0.replace("</span><span>", " › ")).text()).collect::<Vec<_>>()
         };
@@ -230,8 +255,19 @@ impl WhyPage {
             json!({ "title": step.title, "texts": texts(&said) })
         };
         let event = |line: &Line| json!({ "at": line.at.text(), "timestamp": format_api_time(line.at.at()), "text": line.text.text(), "detail": line.small.text() });
+        let fate = |fate: &Fate| {
+            json!({
+                "startsAt": format_api_time(fate.firing.start),
+                "endsAt": fate.firing.end.map(format_api_time),
+                "receiver": &*fate.receiver,
+                "integration": fate.integration.to_string(),
+                "notifiedAt": fate.outcome.as_ref().ok().copied().map(format_api_time),
+                "reason": fate.outcome.as_ref().err().map(Html::text),
+            })
+        };
         json!({
             "labels": labels,
+            "firings": fates.iter().map(fate).collect::<Vec<_>>(),
             "state": self.state.as_ref().map(Html::text),
             "verdict": self.verdict.title.text(),
             "texts": texts(&self.verdict.texts),
@@ -278,6 +314,10 @@ fn path_to(root: &Arc<Route>, wanted: usize) -> Option<Vec<Arc<Route>>> {
 }
 
 impl Explanation<'_> {
+    fn last_firing(&self) -> Option<&Firing> {
+        self.account.alerts.get(&self.fingerprint)?.firings.last()
+    }
+
     fn actions(&self, may_test: bool) -> Vec<Action> {
         let Some(shown) = self.shown else { return Vec::new() };
         let link =
@@ -334,218 +374,4 @@ impl Explanation<'_> {
         actions.extend(pair);
         actions
     }
-
-    fn steps(&self, labels: &Labels, paths: &[Vec<Arc<Route>>]) -> Vec<Step> {
-        let mut steps = vec![self.received(), self.routed(labels, paths)];
-        let Some(shown) = self.shown else { return steps };
-        steps.push(self.grouped());
-        let state = shown.state();
-        steps.push(self.suppression(shown));
-        let is_suppressed = state != AlertState::Active;
-        if self.writer.nodes.len() > 1 {
-            steps.push(self.node_order(is_suppressed));
-        }
-        steps.push(self.outcome(is_suppressed));
-        steps
-    }
-
-    fn received(&self) -> Step {
-        let time = &self.request.time;
-        let texts = match &self.alert {
-            Some(alert) => {
-                let end = match alert.ends_at {
-                    Some(end) if end <= time.now => format!(
-                        "It ended {}{}.",
-                        time.clock(end),
-                        if alert.explicit { ", as its sender said" } else { ", since nobody refreshed it" }
-                    ),
-                    Some(end) => format!("If nobody refreshes it, it ends at {}.", time.clock(end)),
-                    None => String::new(),
-                };
-                vec![Html(format!(
-                    "First at {}, refreshed {} ago; fires since {}. {end}",
-                    time.clock(alert.accepted_at),
-                    time.ago(alert.updated_at),
-                    time.clock(if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at })
-                ))]
-            }
-            None => vec![Html("Long ago; the alert itself is forgotten.".to_owned())],
-        };
-        Step { class: "ok", icon: "in", title: "Received".to_owned(), texts }
-    }
-
-    fn routed(&self, labels: &Labels, paths: &[Vec<Arc<Route>>]) -> Step {
-        let mut texts = Vec::new();
-        for path in paths.iter().take(GROUPS_MAX) {
-            let mut out = String::from("<span class=\"path\">");
-            for (depth, route) in path.iter().enumerate() {
-                let matchers: Vec<String> = route.matchers.iter().map(|m| matcher(m).0).collect();
-                let words = if depth == 0 {
-                    "all".to_owned()
-                } else if matchers.is_empty() {
-                    "the rest".to_owned()
-                } else {
-                    matchers.join(" ")
-                };
-                let _ = write!(out, "<span>{words}</span>");
-            }
-            let receiver = path.last().map(|route| route.receiver.to_string()).unwrap_or_default();
-            let _ = write!(out, "</span> → <b><bdi>{}</bdi></b>", Shown(&receiver));
-            texts.push(Html(out));
-        }
-        texts.extend(missed_routes(labels, paths));
-        let pairs: Vec<String> = labels
-            .iter()
-            .map(|(name, value)| format!("{}={}", crate::go::text::quote(name), crate::go::text::quote(value)))
-            .collect();
-        let href = self.request.to("routes").with("labels", &pairs.join(" ")).done();
-        texts.push(Html(format!("<a href=\"{}\">Show in the tree</a>", Plain(&href))));
-        Step { class: "ok", icon: "route", title: "Routed".to_owned(), texts }
-    }
-
-    fn grouped(&self) -> Step {
-        let time = &self.request.time;
-        let texts = self.groups.iter().map(|(group, _)| {
-            let route = &group.info.route;
-            let by = if route.group_by_all {
-                "all labels".to_owned()
-            } else if route.group_by.is_empty() {
-                "nothing".to_owned()
-            } else {
-                route.group_by.join(", ")
-            };
-            Html(format!(
-                "For <bdi>{}</bdi>: {}, grouped by {}. Wait {}, then every {}; repeat after {}. Next check at {}.",
-                Shown(&group.info.receiver.name),
-                count(group.members.len(), "alert", "alerts"),
-                Shown(&by),
-                length(delta(route.group_wait)),
-                length(delta(route.group_interval)),
-                length(delta(route.repeat_interval)),
-                time.clock(group.info.next_flush)
-            ))
-        });
-        Step { class: "ok", icon: "group", title: "Grouped".to_owned(), texts: texts.collect() }
-    }
-
-    fn suppression(&self, shown: &ShownAlert) -> Step {
-        let state = shown.state();
-        let Some((group, _)) = self.groups.first() else {
-            return Step { class: "off", icon: "ok", title: "Not suppressed".to_owned(), texts: Vec::new() };
-        };
-        if state == AlertState::Active && self.groups.iter().any(|(group, _)| group.is_muted()) {
-            let texts = self.groups.iter().filter(|(group, _)| group.is_muted()).map(|(group, _)| {
-                let by = self.writer.suppressed_by(shown, group);
-                Html(format!("For <bdi>{}</bdi>: muted {by}.", Shown(&group.info.receiver.name)))
-            });
-            return Step { class: "stop", icon: "muted", title: "Partly muted".to_owned(), texts: texts.collect() };
-        }
-        if state == AlertState::Active {
-            let text = format!(
-                "No silence, no inhibiting alert, no muting interval applies now, {}.",
-                self.request.time.clock(self.request.time.now)
-            );
-            return Step { class: "ok", icon: "ok", title: "Not suppressed".to_owned(), texts: vec![Html(text)] };
-        }
-        let (named, by) = match self.cx.snapshot.acknowledgement(shown) {
-            Some(silence) => {
-                (AlertState::Acknowledged, Html(format!("by {}", decision_text::silence(self.cx, silence.id.as_str()))))
-            }
-            None => (state, self.writer.suppressed_by(shown, group)),
-        };
-        let mut texts = vec![Html(format!("{} {by}.", capital(named.word())))];
-        // An inhibition still applies after the silence ends.
-        if state == AlertState::Silenced && shown.inhibited_by.is_some() {
-            let only = ShownAlert { silenced_by: Vec::new(), ..shown.clone() };
-            texts.push(Html(format!("It is also inhibited {}.", self.writer.suppressed_by(&only, group))));
-        }
-        if group.info.muted_by.is_some() && state != AlertState::Muted {
-            texts.push(Html("Its route is muted by time as well.".to_owned()));
-        }
-        Step { class: "stop", icon: named.id(), title: capital(named.word()), texts }
-    }
-
-    fn node_order(&self, is_suppressed: bool) -> Step {
-        let order = self
-            .groups
-            .iter()
-            .flat_map(|(_, integrations)| integrations)
-            .map(|integration| &integration.order)
-            .find(|order| !order.is_empty());
-        let mut texts = match order {
-            _ if is_suppressed => vec![Html("Not reached.".to_owned())],
-            Some(order) => {
-                let names: Vec<String> = order.iter().map(|name| format!("<bdi>{}</bdi>", Shown(name))).collect();
-                vec![Html(format!("The order is {}.", names.join(", ")))]
-            }
-            None => vec![Html("There is no other node to ask.".to_owned())],
-        };
-        let holder = self
-            .groups
-            .iter()
-            .flat_map(|(_, integrations)| integrations)
-            .find_map(|integration| integration.holder.as_ref());
-        if let Some((name, _)) = holder.filter(|_| !is_suppressed) {
-            texts.push(Html(format!("<bdi>{}</bdi> is sending it.", Shown(name))));
-        }
-        Step {
-            class: if is_suppressed { "off" } else { "ok" },
-            icon: "nodes",
-            title: "Which node sends".to_owned(),
-            texts,
-        }
-    }
-
-    fn outcome(&self, is_suppressed: bool) -> Step {
-        let time = &self.request.time;
-        let mut texts = Vec::new();
-        let (mut notified, mut failed) = (false, false);
-        for (group, integrations) in &self.groups {
-            for integration in integrations {
-                let name = format!(
-                    "<bdi>{}</bdi> {}[{}]",
-                    Shown(&group.info.receiver.name),
-                    integration.kind,
-                    integration.index
-                );
-                notified |= integration.notified_firing().is_some();
-                if let Some(delivery) = integration.delivery.as_ref().filter(|delivery| delivery.failures > 0) {
-                    failed = true;
-                    texts.push(Html(format!(
-                        "{name}: {}, {}",
-                        count(delivery.failures as usize, "try failed", "tries failed"),
-                        Shown(&cut(&plain_error(delivery.error.as_deref().unwrap_or_default()), 200))
-                    )));
-                } else {
-                    let words = match (integration.fired, integration.resolved) {
-                        (Some(at), None) => format!("notified at {}", time.clock(at)),
-                        (Some(fired), Some(resolved)) if resolved > fired => {
-                            format!("notified as resolved at {}, before it fired again", time.clock(resolved))
-                        }
-                        (Some(at), Some(_)) => format!("notified at {}", time.clock(at)),
-                        (None, _) => "not notified".to_owned(),
-                    };
-                    texts.push(Html(format!("{name}: {words}")));
-                }
-            }
-        }
-        if texts.is_empty() {
-            texts.push(Html("Nobody, so far.".to_owned()));
-        }
-        let class = if failed {
-            "bad"
-        } else if notified {
-            "ok"
-        } else if is_suppressed {
-            "off"
-        } else {
-            ""
-        };
-        Step { class, icon: "bell", title: if notified { "Notified" } else { "Not notified" }.to_owned(), texts }
-    }
-}
-
-fn capital(word: &str) -> String {
-    let mut chars = word.chars();
-    chars.next().map(|first| first.to_uppercase().collect::<String>() + chars.as_str()).unwrap_or_default()
 }

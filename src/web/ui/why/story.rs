@@ -1,15 +1,18 @@
 //! The past of one alert in words: a line for each event, and its last 24 hours as a picture.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use chrono::TimeDelta;
 
-use super::decision_text::{muted_by, silence};
+use super::{
+    decision_text::{muted_by, silence},
+    fates::Fate,
+};
 use crate::{
     alert::Fingerprint,
     base::clock::Time,
     history::{
-        account::{Account, Event, FLAPPING_FROM, Failure, Gap, Notified, Target, What},
+        account::{Account, Event, FLAPPING_FROM, Failure, Firing, Gap, Notified, Target, What},
         decision_log::{RECENT, Status, Why},
     },
     state::silence::{Act, Silence},
@@ -59,6 +62,7 @@ pub fn lines(
     cx: &Context<'_>,
     account: &Account,
     alert: Fingerprint,
+    fates: &[Fate],
     receiver: Option<&str>,
     limit: usize,
 ) -> (Vec<Line>, Option<Time>) {
@@ -67,6 +71,7 @@ pub fn lines(
     events.retain(|event| {
         event.at <= account.until && receiver.zip(receiver_of(event)).is_none_or(|(wanted, its)| wanted == its)
     });
+    let is_cluster = cx.node_names().len() > 1;
     let mut folded: Vec<Vec<&Event<'_>>> = Vec::new();
     for event in events.iter().rev() {
         let is_close = |index: &usize| folded[*index].iter().all(|other| other.at - event.at < ONE_FLUSH);
@@ -77,12 +82,12 @@ pub fn lines(
         {
             Some(index) => folded[index].push(event),
             None if folded.len() == limit => {
-                return (folded.iter().map(|same| line(cx, same)).collect(), Some(event.at));
+                return (folded.iter().map(|same| line(cx, same, fates, is_cluster)).collect(), Some(event.at));
             }
             None => folded.push(vec![event]),
         }
     }
-    (folded.iter().map(|same| line(cx, same)).collect(), None)
+    (folded.iter().map(|same| line(cx, same, fates, is_cluster)).collect(), None)
 }
 
 fn receiver_of<'a>(event: &Event<'a>) -> Option<&'a str> {
@@ -99,7 +104,7 @@ fn receiver_of<'a>(event: &Event<'a>) -> Option<&'a str> {
 fn is_one(a: &Event<'_>, b: &Event<'_>) -> bool {
     match (&a.what, &b.what) {
         (What::Notified(a, status, None), What::Notified(b, other, None)) => {
-            (&a.target.receiver, status, &a.fault) == (&b.target.receiver, other, &b.fault)
+            (&a.target.receiver, status, &a.fault, &a.node) == (&b.target.receiver, other, &b.fault, &b.node)
                 && a.target.integration != b.target.integration
         }
         (What::Muted(a), What::Muted(b)) => a.by == b.by,
@@ -119,11 +124,12 @@ fn attempts(failure: &Failure) -> String {
     count(usize::try_from(failure.attempts).unwrap_or(usize::MAX), "failed attempt", "failed attempts")
 }
 
-fn line(cx: &Context<'_>, same: &[&Event<'_>]) -> Line {
+fn line(cx: &Context<'_>, same: &[&Event<'_>], fates: &[Fate], is_cluster: bool) -> Line {
     let (time, event) = (&cx.request.time, same[0]);
     let (mut last, mut small) = (None, Vec::new());
     let (icon, text) = match event.what {
         What::Fired(firing) => {
+            small.extend(reasons(fates, firing));
             (Icon("bell", "crit"), if firing.is_exact { "<b>Fired</b>" } else { "<b>Seen firing</b>" }.to_owned())
         }
         What::Resolved(firing) => {
@@ -178,6 +184,7 @@ fn line(cx: &Context<'_>, same: &[&Event<'_>]) -> Line {
                 _ => None,
             });
             small.extend(reason(cx, notified));
+            small.extend(is_cluster.then(|| format!("sent by <bdi>{}</bdi>", Shown(&notified.node))));
             small.extend(
                 retried.map(|run| {
                     format!("{} late, after {}: {}", span(notified.at - run.from), attempts(run), error(run))
@@ -200,6 +207,24 @@ fn line(cx: &Context<'_>, same: &[&Event<'_>]) -> Line {
     };
     let last = last.filter(|last| *last - event.at >= TimeDelta::seconds(1)).map(|last| time.clock(last));
     Line { at: time.clock(event.at), last, node: None, icon, text: Html(text), small: Html(small.join("; ")) }
+}
+
+/// Each reason for which integrations did not get this firing, with their names.
+pub fn reasons(fates: &[Fate], firing: &Firing) -> Vec<String> {
+    let mut by_reason: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for fate in fates.iter().filter(|fate| fate.firing == *firing) {
+        if let Err(reason) = &fate.outcome {
+            by_reason.entry(&reason.0).or_default().push(format!(
+                "<bdi>{}</bdi> {}",
+                Shown(&fate.receiver),
+                Shown(&fate.integration.to_string())
+            ));
+        }
+    }
+    by_reason
+        .into_iter()
+        .map(|(reason, names)| format!("No page to {} is recorded: {reason}", listing(names.into_iter())))
+        .collect()
 }
 
 fn reason(cx: &Context<'_>, notified: &Notified) -> Option<String> {

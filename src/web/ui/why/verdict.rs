@@ -34,18 +34,30 @@ impl Explanation<'_> {
             Some(shown) if shown.state() == AlertState::Active => self.active(shown),
             Some(shown) => self.suppressed(shown),
         };
+        verdict.texts.extend(self.left_by_edits().into_iter().chain(self.duplicates()));
         verdict.texts.retain(|text| !text.0.is_empty());
         verdict
     }
 
-    /// The time of the last firing notification, and all integrations that got one, as HTML.
-    fn notified(&self) -> Option<(Time, String)> {
-        let last = self.integrations().filter_map(|(_, integration)| integration.notified_firing()).max()?;
-        let names = self
-            .integrations()
-            .filter(|(_, integration)| integration.notified_firing().is_some())
-            .map(|(group, integration)| integration_name(group, integration));
-        Some((last, listing(names)))
+    /// When each integration first got this firing, as HTML: `at 02:40:02: pager; at 02:49:52: second`.
+    fn notified(&self) -> Option<String> {
+        let mut by_second: BTreeMap<i64, (Time, Vec<String>)> = BTreeMap::new();
+        for (group, integration) in self.integrations() {
+            let Some(last) = integration.notified_firing() else { continue };
+            let fate = self.fates.iter().rfind(|fate| {
+                Some(&fate.firing) == self.last_firing()
+                    && fate.receiver == group.info.receiver.name
+                    && (&*fate.integration.kind, fate.integration.index as usize)
+                        == (integration.kind, integration.index)
+            });
+            let at = *fate.and_then(|fate| fate.outcome.as_ref().ok()).unwrap_or(&last);
+            by_second.entry(at.timestamp()).or_insert((at, Vec::new())).1.push(integration_name(group, integration));
+        }
+        let parts: Vec<String> = by_second
+            .into_values()
+            .map(|(at, names)| format!("at {}: {}", self.request.time.clock(at), listing(names.into_iter())))
+            .collect();
+        (!parts.is_empty()).then(|| parts.join("; "))
     }
 
     fn integrations(&self) -> impl Iterator<Item = (&Group, &IntegrationStatus)> {
@@ -105,7 +117,7 @@ impl Explanation<'_> {
             None => (" w", Icon("bell", "warn")),
         };
         let title = [
-            self.notified().map(|(at, to)| format!("Notified at {}: {to}.", time.clock(at))),
+            self.notified().map(|times| format!("Notified {times}.")),
             failing.map(|to| format!("Not delivered to {to}.")),
             names(sending.iter().map(|(group, _)| *group)).map(|to| format!("Being sent to {to}.")),
             names(waiting.iter().map(|(group, _)| *group)).map(|to| format!("Not notified yet: {to}.")),
@@ -136,12 +148,7 @@ impl Explanation<'_> {
             _ => "No longer notified: muted by time",
         };
         let mut texts = Vec::new();
-        if let Some((at, to)) = &notified {
-            texts.push(Html(format!(
-                "Before that a notification was sent, at {} to {to}.",
-                self.request.time.clock(*at)
-            )));
-        }
+        texts.extend(notified.iter().map(|times| Html(format!("Before that it was notified {times}."))));
         if let Some(silence) = self.cx.snapshot.acknowledgement(shown) {
             let time = &self.request.time;
             let (since, until) = (time.short(silence.starts_at), time.short(forecast::latest_end(silence)));
@@ -198,15 +205,43 @@ impl Explanation<'_> {
             last.insert(story::target(target), (icon == "fail", tag));
         }
         let mut texts: Vec<_> = last.iter().map(|(target, (_, tag))| Html(format!("{target}: {tag}"))).collect();
-        if texts.is_empty() {
-            texts.push(Html("The record has no notification of it.".to_owned()));
+        let reasons = self.last_firing().map(|firing| story::reasons(self.fates, firing)).unwrap_or_default();
+        texts.splice(0..0, reasons.into_iter().map(|reason| Html(reason + ".")));
+        if self
+            .routes
+            .iter()
+            .filter_map(|route| self.cx.config.receiver(&route.receiver))
+            .all(|receiver| receiver.integrations.is_empty())
+        {
+            texts.push(Html("Its route ends at a receiver that notifies nobody.".to_owned()));
         }
-        if let Some(held) = self.held() {
+        if !self.dropped.is_empty() {
+            texts.splice(0..0, self.dropped.iter().map(|text| Html::of(Shown(text))));
+            return Verdict {
+                class: " c",
+                icon: Icon("fail", "crit"),
+                title: Html("It was dropped, and may still fire.".to_owned()),
+                texts,
+            };
+        }
+        let doubt = || Html("The “resolved” is held, because this node may have missed a post.".to_owned());
+        if let Some(held) = self.held().or(self.is_held.then(doubt)) {
             texts.insert(0, held);
             let title = Html("It has expired, and is not notified as resolved yet.".to_owned());
             return Verdict { class: " w", icon: Icon("wait", "warn"), title, texts };
         }
         let has_failed = last.values().any(|(has_failed, _)| *has_failed);
+        let unsent = self.unsent_ends();
+        let is_open = unsent.iter().any(|(_, is_due)| *is_due);
+        texts.splice(0..0, unsent.into_iter().map(|(text, _)| text));
+        if is_open && !has_failed {
+            return Verdict {
+                class: " w",
+                icon: Icon("wait", "warn"),
+                title: Html(title + " That is not notified yet."),
+                texts,
+            };
+        }
         let (class, icon) = if has_failed { (" c", Icon("fail", "crit")) } else { ("", Icon("ok", "good")) };
         Verdict { class, icon, title: Html(title), texts }
     }

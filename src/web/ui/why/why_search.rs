@@ -2,33 +2,34 @@
 
 use std::{
     cmp::Reverse,
-    collections::{HashMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet},
+    sync::Arc,
 };
 
 use askama::Template;
 use http::StatusCode;
 
 use super::{
-    decision_text,
+    decision_text, dropped,
     story::{self, Line},
 };
 use crate::{
-    alert::{Fingerprint, Labels},
+    alert::{Entry, Fingerprint, Labels},
     base::clock::Time,
     history::{
         account::Account,
         decision_log::{Muted, Outcome, Status},
     },
+    state::alert_store::Alerts,
     web::{
         api::Answer,
         ui::{
-            alerts::filter::Filter,
             context::Context,
             distinct,
             html::{self, Html, Icon, Shown, count, cut},
             layout::{Layout, Tab},
             request::PageRequest,
-            response::render,
+            response::{json, render},
             search::{Choice, Search},
             severities::Severity,
         },
@@ -98,11 +99,23 @@ impl Finding<'_> {
     }
 }
 
-pub async fn page(cx: &Context<'_>) -> Answer {
+pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
     let (request, search) = (cx.request, Search::read(cx, "why", "24h"));
     let field = |name: &str| request.query.text(name).unwrap_or_default();
     let only =
         field("outcome").parse::<Outcome>().ok().filter(|only| OUTCOMES.iter().any(|(outcome, _)| outcome == only));
+    let dropped = dropped::texts(alerts, &request.time, |name, at| {
+        let mut of_name = search.filter.matchers().filter(|matcher| matcher.name() == "alertname");
+        at >= search.since && of_name.all(|matcher| matcher.matches_value(name))
+    });
+    // `carillonctl why` asks for what neither the API's alerts nor the decision log have.
+    if field("format") == "json" {
+        let ended: BTreeMap<String, Labels> = ended(alerts, &search, request.time.now)
+            .map(|entry| (entry.fingerprint().to_string(), entry.labels().clone()))
+            .take(ROWS)
+            .collect();
+        return json(&serde_json::json!({ "ended": ended, "dropped": dropped }));
+    }
     let account = search.account(cx).await;
     let mut all = findings(&account);
     all.retain(|finding| only.is_none_or(|outcome| finding.has(outcome)));
@@ -130,14 +143,14 @@ pub async fn page(cx: &Context<'_>) -> Answer {
     let page = SearchPage {
         layout: cx.layout(Tab::Why, "Why"),
         choice: Choice { name: "outcome", title: "Outcome", options: std::iter::once(any).chain(options).collect() },
-        gaps: story::gaps(time, &account),
+        gaps: [dropped, story::gaps(time, &account)].concat(),
         period: Html(match search.query.until {
             Some(until) => format!("From {} to {}", time.short(account.from), time.short(until)),
             None => format!("Since {}", time.short(account.from)),
         }),
         totals: totals(&search, &all, only),
         rows: shown.iter().map(|finding| row(cx, finding, &listed, &account)).collect(),
-        firing: if is_plain_search { firing(cx, &search.filter, &all) } else { Vec::new() },
+        firing: if is_plain_search { unrecorded(cx, alerts, &search, &all) } else { Vec::new() },
         next: (end < all.len()).then(|| {
             (
                 search.without("why", &[]).with("skip", &end.to_string()).done(),
@@ -229,19 +242,27 @@ fn row(cx: &Context<'_>, finding: &Finding<'_>, listed: &[&Labels], account: &Ac
         alert: subject(cx.request, finding.fingerprint, finding.labels, listed),
         receiver: Html::of(Shown(finding.receiver)),
         outcomes: outcomes.into_iter().map(tag).collect(),
-        events: story::lines(cx, account, finding.fingerprint, Some(finding.receiver), EVENTS_MAX).0,
+        events: story::lines(cx, account, finding.fingerprint, &[], Some(finding.receiver), EVENTS_MAX).0,
     }
 }
 
 /// Alerts that still wait for their first flush, have no integration, or match by an annotation, which the log lacks.
-fn firing(cx: &Context<'_>, filter: &Filter, findings: &[Finding<'_>]) -> Vec<Subject> {
+fn unrecorded(cx: &Context<'_>, store: &Alerts, search: &Search<'_>, findings: &[Finding<'_>]) -> Vec<Subject> {
+    let filter = &search.filter;
     let mut seen: HashSet<Fingerprint> = findings.iter().map(|finding| finding.fingerprint).collect();
     let members =
         cx.snapshot.groups.iter().filter(|group| filter.matches_group(group)).flat_map(|group| &group.members);
     let matching = members.filter_map(|index| cx.snapshot.alerts.get(*index)).filter(|alert| filter.matches(alert));
-    let alerts: Vec<_> = matching.filter(|alert| seen.insert(alert.entry.fingerprint())).take(FIRING_MAX).collect();
+    let ended = ended(store, search, cx.snapshot.now).filter(|_| filter.receiver.is_none());
+    let all = matching.map(|alert| Arc::clone(&alert.entry)).chain(ended);
+    let alerts: Vec<_> = all.filter(|alert| seen.insert(alert.fingerprint())).take(FIRING_MAX).collect();
     let listed: Vec<&Labels> = alerts.iter().map(|alert| alert.labels()).collect();
-    alerts.iter().map(|alert| subject(cx.request, alert.entry.fingerprint(), alert.labels(), &listed)).collect()
+    alerts.iter().map(|alert| subject(cx.request, alert.fingerprint(), alert.labels(), &listed)).collect()
+}
+
+/// The matching alerts that are over and not yet collected.
+fn ended(store: &Alerts, search: &Search<'_>, now: Time) -> impl Iterator<Item = Arc<Entry>> {
+    store.snapshot().into_iter().filter(move |entry| entry.resolved_at(now) && search.query.matches(entry.labels()))
 }
 
 fn subject(request: &PageRequest, fingerprint: Fingerprint, labels: &Labels, listed: &[&Labels]) -> Subject {

@@ -1,0 +1,24 @@
+//! Names the limit that may have dropped an alert of which there is no other trace.
+
+use crate::{
+    base::clock::Time,
+    state::alert_store::{Alerts, DropCause},
+    web::ui::{html::shown_text, times::LocalTime},
+};
+
+/// A sentence for each alert name that is `wanted` with the time of its last drop.
+pub fn texts(alerts: &Alerts, time: &LocalTime, wanted: impl Fn(&str, Time) -> bool) -> Vec<String> {
+    let dropped = alerts.dropped().0.into_iter().filter(|(name, (at, _))| wanted(name, *at));
+    let text = |(name, (at, cause)): (Box<str>, _)| {
+        let flag = match cause {
+            DropCause::NameLimit => "--alerts.per-alertname-limit",
+            DropCause::MemoryLimit => "--alerts.max-memory",
+        };
+        format!(
+            "This node has dropped alerts named {}, last at {}, because the limit {flag} was reached. Nobody is notified of those.",
+            shown_text(&name),
+            time.clock(at).text()
+        )
+    };
+    dropped.map(text).collect()
+}
