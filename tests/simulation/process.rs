@@ -7,12 +7,22 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use bytes::Bytes;
 use carillon::{
     app::{self, Machine},
-    base::clock::{Clock, Time},
+    base::{
+        clock::{Clock, Time},
+        random::Random,
+    },
     config::server_flags::Options,
+    web::{
+        access::Visitor,
+        api::Api,
+        ui::{Endpoint, Ui, UiParts},
+    },
 };
 use chrono::TimeDelta;
+use http_body_util::{BodyExt as _, Full};
 use tokio::{runtime::Runtime, task::JoinHandle, time::Instant};
 
 use crate::{
@@ -45,6 +55,15 @@ pub fn wall(at: Ms) -> Time {
 
 pub fn address_of(index: usize) -> SocketAddr {
     SocketAddr::new(IpAddr::V4(Ipv4Addr::new(10, 0, 0, u8::try_from(index + 1).unwrap_or(u8::MAX))), 9094)
+}
+
+/// The body of one of Carillon's web pages.
+pub async fn page(api: Arc<Api>, uri: String) -> String {
+    let request = http::Request::get(uri).body(Full::<Bytes>::default()).unwrap();
+    let ui = Ui::new(UiParts { api, random: Random::seeded(1), external_url: String::new(), flags: Vec::new() });
+    let path = request.uri().path().to_owned();
+    let response = ui.handle(Endpoint::of(&path).unwrap(), request, Visitor::default()).await;
+    String::from_utf8(response.into_body().collect().await.unwrap().to_bytes().into()).unwrap()
 }
 
 pub struct Process {

@@ -48,6 +48,8 @@ pub enum Setting {
     InhibitorInGroup,
     /// The planted fault: see [`crate::twin::life::Life::has_planted_fault`].
     PlantedFault,
+    /// The nodes keep their decision logs.
+    Decisions,
 }
 
 /// Alerts are indices into [`ALERTS`]. Integration 0 is the pager, and 1 the chat.

@@ -8,6 +8,7 @@ mod draw;
 mod life;
 mod play;
 mod stage;
+mod why;
 
 use std::ops::Range;
 

@@ -124,6 +124,7 @@ impl<'a> Stage<'a> {
             let mut station = Station::new(&around.life, index);
             // A flush of a cluster lasts longer than that of one node, by the waits for the positions.
             station.peer_timeout = 2 * SECOND;
+            station.keeps_decisions = life.has(Setting::Decisions);
             station.start(&around, 0, &mut rng);
             station
         };
@@ -152,6 +153,19 @@ impl<'a> Stage<'a> {
     pub fn in_model<T>(&self, work: impl FnOnce(&Alertmanager) -> T) -> Option<T> {
         let process = self.stations[0].process.as_ref()?;
         process.alertmanager().map(|model| process.inside(|| work(model)))
+    }
+
+    /// The pages of the last node at this moment. One beat passes.
+    pub fn pages<const N: usize>(&mut self, uris: [String; N]) -> [String; N] {
+        let process = self.stations.last().and_then(|station| station.process.as_ref()).expect("it runs");
+        let answers = uris.map(|uri| {
+            let (api, (sender, answer)) =
+                (process.carillon().expect("it runs").api.clone(), std::sync::mpsc::channel());
+            process.spawn(async move { _ = sender.send(crate::process::page(api, uri).await) });
+            answer
+        });
+        self.wait(BEAT);
+        answers.map(|answer| answer.try_recv().expect("an answer"))
     }
 
     fn run(&mut self, time: Ms) {

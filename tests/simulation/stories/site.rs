@@ -11,16 +11,12 @@ use std::{
 use bytes::Bytes;
 use carillon::{
     alert::Alert,
-    base::{clock::Time, random::Random},
+    base::clock::Time,
     cluster::sim::SimNet,
     go::text::{format_api_time, parse_time},
     pipeline::{
         notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt},
         on_call::{self, ExpectedState},
-    },
-    web::{
-        access::Visitor,
-        ui::{Endpoint, Ui, UiParts},
     },
 };
 use chrono::TimeDelta;
@@ -371,15 +367,8 @@ impl Site {
 
     /// The HTML of a web page.
     pub fn page(&mut self, node: usize, uri: &str) -> String {
-        let request = http::Request::get(uri).body(Full::<Bytes>::default()).unwrap();
         let api = self.nodes[node].program().unwrap().api.clone();
-        self.wait_for(node, async move {
-            let ui =
-                Ui::new(UiParts { api, random: Random::seeded(1), external_url: String::new(), flags: Vec::new() });
-            let path = request.uri().path().to_owned();
-            let response = ui.handle(Endpoint::of(&path).unwrap(), request, Visitor::default()).await;
-            String::from_utf8(response.into_body().collect().await.unwrap().to_bytes().into()).unwrap()
-        })
+        self.wait_for(node, crate::process::page(api, uri.to_owned()))
     }
 
     fn wait_for<T: Send + 'static>(&mut self, node: usize, task: impl Future<Output = T> + Send + 'static) -> T {

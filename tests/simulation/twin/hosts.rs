@@ -57,6 +57,7 @@ pub struct Station {
     pub disk: MemoryDisk,
     pub clock_error: Correction,
     pub peer_timeout: Ms,
+    pub keeps_decisions: bool,
     file: Arc<Mutex<Arc<Config>>>,
     pub process: Option<Process>,
 }
@@ -71,6 +72,7 @@ impl Station {
             disk: MemoryDisk::new(),
             clock_error: Correction::default(),
             peer_timeout: 15 * SECOND,
+            keeps_decisions: false,
             file,
             process: None,
         }
@@ -107,8 +109,11 @@ impl Station {
     }
 
     fn flags(&self, life: &Life) -> String {
-        let mut flags =
-            format!("--alerts.gc-interval={}ms --decisions.max-age=0 --cluster.listen-address=", life.gc_interval);
+        let mut flags = format!(
+            "--alerts.gc-interval={}ms --decisions.max-age={}h --cluster.listen-address=",
+            life.gc_interval,
+            24 * u8::from(self.keeps_decisions)
+        );
         if let Some(peers) = &self.host.peers {
             flags += &format!("{} --cluster.advertise-address={}", self.address(), self.advertised());
             flags += &format!(" --cluster.peer-timeout={}ms", self.peer_timeout);
