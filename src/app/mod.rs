@@ -20,6 +20,7 @@ mod opened;
 mod receiver_test;
 pub mod rehearsal;
 mod reload;
+mod shadow;
 mod signals;
 mod state;
 mod supervisor;
@@ -48,6 +49,7 @@ use external_url::{ExternalUrlError, external_url};
 pub use machine::{Machine, Notifiers, PeerSource};
 pub use node::Node;
 pub use opened::Opened;
+use shadow::Shadow;
 use signals::{Signal, Signals};
 pub use state::State;
 use supervisor::Supervisor;
@@ -103,6 +105,8 @@ pub enum StartError {
     Died(#[from] tasks::Death),
     #[error("cluster: {0}")]
     Cluster(#[from] ClusterError),
+    #[error("--shadow.of: {0}")]
+    Shadow(String),
 }
 
 /// The text of `--version`.
@@ -127,17 +131,18 @@ pub fn version_text() -> String {
 ///
 /// # Errors
 /// Why it could not start, or which task has died.
-pub async fn run(options: Options, machine: Machine) -> Result<(), StartError> {
+pub async fn run(mut options: Options, machine: Machine) -> Result<(), StartError> {
     tracing::info!(version = BUILD.version, branch = BUILD.branch, revision = BUILD.revision, "Starting Alertmanager");
     for feature in &options.features.enabled {
         tracing::warn!(feature, "experimental feature enabled");
     }
     let mut signals = Signals::new()?;
     let supervisor = Supervisor::from_environment();
-    let machine = Machine { open_files_max: descriptors::raise(), ..machine };
+    let mut machine = Machine { open_files_max: descriptors::raise(), ..machine };
+    let shadow = Shadow::prepare(&mut options, &mut machine).await.map_err(StartError::Shadow)?;
     let Prepared { node, web, external_url, place } = prepare(options, machine, false).await?;
     let node = node.start().await?;
-    let handover = handover::start(&node, place);
+    let reader = shadow.map_or_else(|| handover::start(&node, place), |shadow| shadow.start(&node));
 
     let (api, env) = (Arc::clone(&node.api), &node.opened.env);
     let ui = Ui::new(UiParts {
@@ -161,7 +166,7 @@ pub async fn run(options: Options, machine: Machine) -> Result<(), StartError> {
 
     tracing::info!("Received SIGTERM, exiting gracefully...");
     supervisor.stopping();
-    drop(handover);
+    drop(reader);
     let _ = stop.send(true);
     if let Err(error) = server.await {
         tracing::error!(err = %error, "the web server did not end cleanly");

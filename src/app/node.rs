@@ -7,6 +7,7 @@ use super::{
     maintenance::Maintenance,
     receiver_test::Tester,
     reload::{Planner, ReloadError, Reloader},
+    shadow,
 };
 use crate::{
     base::{clock::Clock, logging, metrics::Metrics},
@@ -194,6 +195,7 @@ fn build_api(
             last_refusal_minute: Arc::default(),
         },
         dispatcher,
+        shadow: shadow::log(opened),
         body_bytes_max: opened.env.memory.body,
         decisions: Reader::new(opened.decisions.clone(), &opened.name, coordinator.map(Coordinator::ask_peers)),
         events: telemetry.events.clone(),
@@ -210,7 +212,9 @@ fn build_api(
     if let Some(coordinator) = coordinator {
         api.set_reachability_source(cluster_setup::reachability_source(coordinator));
     }
-    api.enable_receiver_tests(ReceiverTests { open: options.web.enable_receiver_test, run: tester.into_handle() });
+    if options.shadow.is_none() {
+        api.enable_receiver_tests(ReceiverTests { open: options.web.enable_receiver_test, run: tester.into_handle() });
+    }
     api
 }
 

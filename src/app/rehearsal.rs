@@ -284,7 +284,7 @@ async fn play(loaded: &Loaded, mode: ParseMode, script: &Script, outlet: &Outlet
 }
 
 /// Without the outputs that are no receivers.
-fn isolated(loaded: &Loaded) -> Loaded {
+pub(super) fn isolated(loaded: &Loaded) -> Loaded {
     let config = Config { tracing: None, event_recorder: None, ..(*loaded.config).clone() };
     Loaded { config: Arc::new(config), ..loaded.clone() }
 }

@@ -284,6 +284,13 @@ impl Found {
             }
         }
         if hashes.len() > 1 {
+            if [true, false]
+                .iter()
+                .all(|wanted| nodes.iter().any(|(_, node)| (node.program == ALERTMANAGER) == *wanted))
+            {
+                self.add("Carillon and Alertmanager share a cluster but not their file, which can swallow real pages".to_owned(),
+"Each node skips what another has notified, even if that went to a test URL. For a trial, stop the Carillon node and start it with --shadow.of instead.");
+            }
             let groups: Vec<String> = hashes.values().map(list).collect();
             self.add(
                 format!("the nodes have different configurations ({})", groups.join(" / ")),

@@ -4,11 +4,15 @@ use std::{io::Write, time::Duration};
 
 use super::{PeriodArgs, moment, zone};
 use crate::{
+    alert::label_set,
     carillonctl::{
         Context, args::Output, error::CtlError, parse, rehearsing::length, server::Pair, table::Table,
         terminal::wrapped,
     },
-    history::account::report::{Report, Row, Terms},
+    history::{
+        account::report::{Report, Row, Terms},
+        shadow::{Comparison, Tally},
+    },
 };
 
 /// Rows of the second table, without `-o extended`.
@@ -78,6 +82,34 @@ pub(super) fn print_period(report: &Report, terms: &Terms, out: &mut dyn Write) 
     Ok(report.gaps.iter().try_for_each(|gap| write!(out, "{}", wrapped(&format!("Incomplete: {gap}"), "    ")))?)
 }
 
+fn print_shadow(shadow: &Comparison, terms: &Terms, form: Output, out: &mut dyn Write) -> Result<(), CtlError> {
+    writeln!(out, "\nThis is a shadow of {}. It has sent nothing.\n{}", shadow.of, shadow.headline())?;
+    shadow.gaps.iter().try_for_each(|gap| write!(out, "{}", wrapped(gap, "    ")))?;
+    if shadow.compared && !shadow.receivers.is_empty() {
+        let mut table = Table::default();
+        table.open_row(&[&["Firings notified to"][..], &Tally::HEADS].concat());
+        for tally in &shadow.receivers {
+            let counts = tally.counts().map(|count| count.to_string());
+            table.open_row(&Vec::from_iter([&tally.receiver].into_iter().chain(&counts).map(String::as_str)));
+        }
+        writeln!(out, "\n{}", table.text())?;
+    }
+    let shown = if form == Output::Extended { usize::MAX } else { SUBJECTS_MAX };
+    for one in shadow.differences.iter().take(shown) {
+        writeln!(
+            out,
+            "{}\n    {}\n    carillonctl why {}",
+            label_set(&parse::labels(&one.labels)),
+            one.text(terms),
+            one.fingerprint
+        )?;
+    }
+    if shadow.differences.len() > shown {
+        writeln!(out, "-o extended has more differences.")?;
+    }
+    Ok(writeln!(out, "\nWhat Carillon would have sent:")?)
+}
+
 pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mut dyn Write) -> Result<(), CtlError> {
     if period.csv {
         return Ok(write!(out, "{}", report.csv())?);
@@ -87,6 +119,7 @@ pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mu
     }
     let terms = period.terms()?;
     print_period(report, &terms, out)?;
+    report.shadow.iter().try_for_each(|shadow| print_shadow(shadow, &terms, form, out))?;
     if report.heartbeats_left_out > 0 {
         writeln!(out, "Heartbeats are left out: {}. --heartbeats counts them.", report.heartbeats_left_out)?;
     }

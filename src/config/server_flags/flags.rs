@@ -170,6 +170,13 @@ pub(super) const FLAGS: &[Flag] = &[
     ),
     flag("cluster.label", Text, "", "Label of this cluster on each packet and stream; others are dropped."),
     flag(
+        "shadow.of",
+        Text,
+        "",
+        "URL of an Alertmanager. Read its alerts and silences, send nothing, and compare the notifications in the Report.",
+    ),
+    flag("shadow.http.config.file", Text, "", "How to connect to --shadow.of: a file in the form of http_config."),
+    flag(
         "enable-feature",
         Text,
         "",

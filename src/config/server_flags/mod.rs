@@ -7,12 +7,14 @@
 
 mod access;
 mod flags;
+mod shadow;
 
 use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 pub use access::{AccessOptions, SilenceRule, TrustedProxy};
 use clap::{Arg, ArgAction, ArgMatches, error::ErrorKind};
 use flags::{FLAGS, Flag, Kind};
+pub use shadow::ShadowOptions;
 
 use crate::{
     alert::matcher::ParseMode,
@@ -65,6 +67,7 @@ pub struct Options {
     pub web: WebOptions,
     /// `None` if `--cluster.listen-address` is empty. All other cluster flags have no effect then.
     pub cluster: Option<ClusterOptions>,
+    pub shadow: Option<ShadowOptions>,
     pub features: Features,
     /// All flags with their values, in the order of `--help`.
     pub flags: Vec<ShownFlag>,
@@ -329,12 +332,21 @@ impl Values<'_> {
             let value = value(flag);
             let default = if matches!(flag.kind, Kind::Bool(_)) { "false" } else { flag.default };
             let is_default = value == default;
-            // This is the only flag that can contain a password.
+            // Only these flags can contain a password.
             let masked = || crate::go::url::Url::parse(&value).map_or_else(|_| value.clone(), |url| url.masked());
-            let value = if flag.name == "web.external-url" && value.contains('@') { masked() } else { value };
+            let value = if matches!(flag.name, "web.external-url" | "shadow.of") && value.contains('@') {
+                masked()
+            } else {
+                value
+            };
             ShownFlag { name: flag.name, is_default, value }
         };
         FLAGS.iter().map(shown).collect()
+    }
+
+    fn cluster_label(&self) -> Result<String, CliError> {
+        let label = Some(self.text("cluster.label")).filter(|label| label.len() <= 255);
+        label.ok_or_else(|| CliError("--cluster.label must not be longer than 255 bytes".to_owned()))
     }
 
     fn bool(&self, name: &str) -> bool {
@@ -412,6 +424,7 @@ impl Options {
     fn from_matches(values: &Values<'_>) -> Result<Self, CliError> {
         let features = Features::parse(&values.text("enable-feature"))?;
         check_memory_limit(values, &features)?;
+        let shadow = ShadowOptions::from_matches(values)?;
         Ok(Options {
             config_file: values.text("config.file").into(),
             config_auto_reload: Some(values.positive("config.auto-reload-interval")?)
@@ -444,7 +457,8 @@ impl Options {
                 body_bytes_max: values.optional_bytes("web.max-request-size")?,
                 timeout: values.duration("web.timeout")?,
             },
-            cluster: ClusterOptions::from_matches(values)?,
+            cluster: ClusterOptions::from_matches(values)?.filter(|_| shadow.is_none()),
+            shadow,
             features,
             flags: values.shown(),
             log_level: match values.text("log.level").to_ascii_lowercase().as_str() {
@@ -488,10 +502,7 @@ impl ClusterOptions {
         let address = |name: &str, text: &str| {
             text.parse::<HostPort>().map_err(|error| CliError(format!("invalid value for --{name}: {error}")))
         };
-        let label = values.text("cluster.label");
-        if label.len() > 255 {
-            return Err(CliError("--cluster.label must not be longer than 255 bytes".to_owned()));
-        }
+        let label = values.cluster_label()?;
         let advertise_address = match values.optional("cluster.advertise-address") {
             None => None,
             Some(text) => {

@@ -15,7 +15,10 @@ use super::{Account, FLAPPING_FROM, Gap, Notified, Past};
 use crate::{
     alert::{Fingerprint, Labels},
     base::{clock::Time, time_zones::Tz},
-    history::decision_log::{Slot, Why},
+    history::{
+        decision_log::{Slot, Why},
+        shadow::Comparison,
+    },
     state::silence::Silence,
 };
 
@@ -56,6 +59,9 @@ pub struct Report {
     /// For each value of the label `by` and each receiver, the most firing first. A notification with two values counts
     /// for both, and one that went to several integrations once.
     pub subjects: Vec<Row>,
+    /// Only on a shadow.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shadow: Option<Comparison>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -285,6 +291,7 @@ impl Report {
             gaps: gaps.map(|gap| gap.text(&terms.time(account.from))).collect(),
             acknowledgements_from: Some(kept_from).filter(|kept_from| *kept_from > from.max(account.from)),
             heartbeats_left_out: 0,
+            shadow: None,
             total: row(total, ""),
             receivers: receivers.collect(),
             by: terms.by.clone(),

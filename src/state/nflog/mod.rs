@@ -39,6 +39,15 @@ pub use past::PAST_KEPT;
 
 pub use crate::integrations::{ReceiverData, ReceiverValue};
 
+/// The key of a peer's record, the time of its last notification, and the alerts that it has as firing.
+#[must_use]
+pub fn last_notification(record: &[u8]) -> Option<(LogKey, Time, Vec<u64>)> {
+    Some(match wire::read(MeshEntry::decode(record).ok()?).ok()? {
+        (key, wire::Read::Alertmanager(batch)) => (key, batch.timestamp, batch.firing),
+        (key, wire::Read::Ours(entry)) => (key, entry.notified_at, entry.listed().0),
+    })
+}
+
 /// The snapshot file that Alertmanager reads and writes.
 const SNAPSHOT: &str = "nflog";
 

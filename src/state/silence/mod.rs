@@ -37,7 +37,7 @@ use super::outbox::{Kind, Outbox};
 use crate::{
     alert::{
         Fingerprint, Labels,
-        matcher::{Matcher, ParseMode},
+        matcher::{Matcher, MatcherError, ParseMode},
     },
     base::{
         clock::{Clock, Time, delta},
@@ -435,10 +435,13 @@ impl Silences {
     /// # Errors
     /// When the bytes are not a valid silence.
     pub fn merge(&self, bytes: &[u8]) -> Result<bool, SnapshotError> {
-        let silence = wire::decode(bytes)?;
+        Ok(self.merge_record(wire::decode(bytes)?))
+    }
+
+    fn merge_record(&self, silence: Silence) -> bool {
         let (mut ledger, now) = self.ledger_at(self.clock.now());
         if !is_news(&silence, &ledger, now) {
-            return Ok(false);
+            return false;
         }
         self.note_broken(&silence, "index");
         self.metrics.silences_gossip_messages_propagated_total.inc();
@@ -446,7 +449,32 @@ impl Silences {
         let void = old.map(|old| renewal::void_successors(old, &silence, ledger.all(), self.config.retention, now));
         drop(self.commit(&mut ledger, vec![silence], now));
         self.commit_renewed(&mut ledger, void.unwrap_or_default(), now);
-        Ok(true)
+        true
+    }
+
+    /// Merges a silence as the API of another server lists it.
+    ///
+    /// # Errors
+    /// One of its matchers is invalid.
+    pub fn merge_listed(&self, listed: Draft, updated_at: Time) -> Result<(), MatcherError> {
+        let matchers = listed.matchers.into_iter().map(|text| Matcher::new(text.op, text.name, text.value));
+        let ends_at = listed.ends_at.unwrap_or_default();
+        let silence = Silence {
+            id: listed.id.unwrap_or_default().into(),
+            matcher_sets: Arc::from([matchers.collect::<Result<Box<[_]>, _>>()?]),
+            starts_at: listed.starts_at.unwrap_or_default(),
+            ends_at,
+            updated_at,
+            expires_at: model::end_of_life(ends_at, self.config.retention),
+            created_by: listed.created_by.into(),
+            comment: listed.comment.into(),
+            annotations: listed.annotations,
+            update: None,
+            foreign: None,
+            may_acknowledge: self.config.acknowledgements,
+        };
+        self.merge_record(silence);
+        Ok(())
     }
 
     /// The record of a silence, for peers.

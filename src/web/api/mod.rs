@@ -38,14 +38,6 @@ use http::{HeaderValue, Method, Request, header, request::Parts};
 use hyper::body::Body as HttpBody;
 use percent_encoding::percent_decode_str;
 
-pub use answer::{Answer, Body};
-pub use body::BODY_TIME;
-pub use reachability::{ReachabilityReport, ReachabilitySource, SeenPeer};
-pub use receiver_test::{
-    ReceiverTests, TEST_TIME_MAX, TestAttempt, TestError, TestOutcome, TestReceiver, TestReport, TestRequest, run_test,
-};
-pub use status::{ClusterSetup, ClusterStatus, MemberStatus, PeerName, PeerStatus};
-
 use self::{
     answer::Fault,
     body::{BodyBudget, ReadBody, media},
@@ -53,6 +45,7 @@ use self::{
     query::Query,
     status::StatusText,
 };
+use super::access::{Need, Visitor};
 use crate::{
     alert::matcher::ParseMode,
     base::{
@@ -60,12 +53,19 @@ use crate::{
         metrics::{BuildInfo, Metrics},
     },
     config::Loaded,
-    history::{decision_log::Reader, event_recorder::Events},
+    history::{decision_log::Reader, event_recorder::Events, shadow::ShadowLog},
     net::trace::{self, Tracer},
     pipeline::{dispatch::Dispatcher, intake::Intake},
     state::{alert_store::Alerts, silence::Silences},
-    web::access::{Need, Visitor},
 };
+
+pub use answer::{Answer, Body};
+pub use body::BODY_TIME;
+pub use reachability::{ReachabilityReport, ReachabilitySource, SeenPeer};
+pub use receiver_test::{
+    ReceiverTests, TEST_TIME_MAX, TestAttempt, TestError, TestOutcome, TestReceiver, TestReport, TestRequest, run_test,
+};
+pub use status::{ClusterSetup, ClusterStatus, MemberStatus, PeerName, PeerStatus};
 
 /// The modules that handlers use.
 #[derive(Clone)]
@@ -84,6 +84,8 @@ pub struct Handles {
     /// `--web.max-request-size`.
     pub body_bytes_max: usize,
     pub decisions: Reader,
+    /// With `--shadow.of`.
+    pub shadow: Option<Arc<ShadowLog>>,
     pub events: Events,
     pub tracer: Tracer,
     /// Called for each `GET /status`.

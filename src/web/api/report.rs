@@ -39,7 +39,8 @@ pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Resul
     let mut account = Account::read(&handles.decisions, &query, now).await;
     let heartbeats_left_out = if has_heartbeats { 0 } else { account.leave_out_heartbeats() };
     let report = Report::of(&account, since, &terms, &handles.silences.all(), handles.silences.kept_from(now));
-    let report = Report { heartbeats_left_out, ..report };
+    let shadow = handles.shadow.as_ref().map(|log| log.compare(&query, &terms, now));
+    let report = Report { heartbeats_left_out, shadow, ..report };
     if format == "json" {
         return Ok(json_body(StatusCode::OK, Body::whole(format!("{}\n", serde_json::json!(report)))));
     }

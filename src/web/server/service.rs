@@ -29,6 +29,7 @@ use crate::{
     config::server_flags::AccessOptions,
     go::{re2::Anchored, text::format_go_duration},
     net::web_file::{Settings, WebFile, WebFileError},
+    state::silence::Rights,
     web::{
         access::{Need, Role, Visitor},
         api::{self, Answer, Api, Body},
@@ -215,12 +216,18 @@ impl Service {
         B: HttpBody<Data = Bytes>,
     {
         let from = request.extensions().get::<Sender>().map(|sender| sender.0);
-        let visitor = match Visitor::of(&self.access, login, from, request.headers()) {
+        let mut visitor = match Visitor::of(&self.access, login, from, request.headers()) {
             Ok(visitor) => visitor,
             Err(text) => return pages::error(StatusCode::BAD_REQUEST, &text),
         };
         let (method, path) = (request.method(), request.uri().path());
         let need = self.routes.need(method, path);
+        if self.api.shadow.is_some() {
+            visitor.user.rights = if need == Need::Read { Rights::NONE } else { visitor.user.rights };
+            if need != Need::Read && !matches!(self.routes.target(method, path), Target::Page(Page::Reload, _)) {
+                return api::forbidden("This is a shadow, which only reads. Send this to its Alertmanager.");
+            }
+        }
         if let Err(text) = visitor.may(need) {
             let is_unnamed = matches!(visitor.role, Role::Unnamed | Role::UnnamedSender);
             if need == Need::PostAlerts && path.trim_end_matches('/').ends_with("/alerts") {

@@ -18,7 +18,7 @@ use crate::{
     alert::{Absence, Answered, Entry, Labels, Phase, matcher::ParseMode},
     base::clock::Time,
     config::Config,
-    history::decision_log::Reader,
+    history::{decision_log::Reader, shadow::ShadowLog},
     state::{alert_store::Usage, silence::Silence},
     web::{
         access,
@@ -44,6 +44,10 @@ impl<'a> Context<'a> {
 
     pub fn decisions(&self) -> &'a Reader {
         &self.handles.decisions
+    }
+
+    pub fn shadow(&self) -> Option<&'a ShadowLog> {
+        self.handles.shadow.as_deref()
     }
 
     pub fn memory(&self) -> Usage {
@@ -113,6 +117,7 @@ impl<'a> Context<'a> {
                 Health::of(&cluster, self.store_is_degraded())
             },
             is_cut_off: cluster.settled && reached(&cluster) == Answered::Few,
+            shadow: self.shadow().map(|log| (log.of.clone(), log.unreachable.lock().clone())),
             login: request.user.name.clone(),
             read_only: !request.may_write(),
             token: request.token.clone(),

@@ -30,6 +30,8 @@ pub struct Layout {
     pub health: Health,
     /// This node reaches at most half of its cluster.
     pub is_cut_off: bool,
+    /// On a shadow: its Alertmanager, and why that cannot be read now.
+    pub shadow: Option<(String, Option<String>)>,
     pub login: Option<String>,
     pub read_only: bool,
     pub token: String,

@@ -139,7 +139,7 @@ function showNews(critical = '', changes = '') {
 }
 
 async function applyUpdate(update, rows) {
-  for (const part of ['#cut-off', '#failing', '#sum', '#facets', '[data-firing]', '#health']) putContent($(part), $(part, update));
+  for (const part of ['#standing', '#failing', '#sum', '#facets', '[data-firing]', '#health']) putContent($(part), $(part, update));
   document.title = document.title.replace(/^.*? ·/, $('#sum h1').textContent + ' ·');
   const critical = newCriticalText($('#critical'), $('#critical', update));
   if (!isWall) return showNews(critical, updateInPlace(update, rows));

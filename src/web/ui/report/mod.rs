@@ -11,9 +11,10 @@ use http::StatusCode;
 
 use self::chart::Chart;
 use super::{
+    alerts::rows::alert_summary,
     context::Context,
     distinct,
-    html::{self, Html, Shown, count, cut, matcher_text, number},
+    html::{self, Html, Shown, count, cut, matcher_text, number, shown_text},
     layout::{Layout, Tab},
     response::{plain, render},
     search::{Choice, Search},
@@ -21,7 +22,7 @@ use super::{
     times::{Moment, span},
 };
 use crate::{
-    alert::matcher::MatchOp,
+    alert::{Labels, matcher::MatchOp},
     base::clock::Time,
     go::text::format_api_time,
     history::{
@@ -30,6 +31,7 @@ use crate::{
             report::{Report, Row, Terms},
         },
         decision_log::{Query, Why},
+        shadow::{Comparison, Difference, Tally},
     },
     state::silence::Silences,
     web::api::Answer,
@@ -55,6 +57,8 @@ struct ReportPage<'r> {
     /// URL and text of the link that counts heartbeats, or leaves them out.
     heartbeats: Option<(String, String)>,
     chart: Chart,
+    shadow: Option<Comparison>,
+    terms: &'r Terms,
     subjects: Vec<Subject<'r>>,
     pages_title: &'static str,
     pages: Vec<Page>,
@@ -147,6 +151,8 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         period: format!("{} to {}", terms.time(report.from), terms.time(report.until)),
         figures: figures(&report, before.as_ref(), &terms),
         heartbeats,
+        shadow: cx.shadow().map(|log| log.compare(&search.query, &terms, now)),
+        terms: &terms,
         chart: Chart::of(&account, &search, &request.time, &terms),
         subjects: subjects(&search, &report),
         pages_title: if is_short { "Notifications" } else { "At night" },
@@ -158,6 +164,10 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         search,
     };
     render(StatusCode::OK, &page)
+}
+
+fn name_of(difference: &Difference) -> String {
+    shown_text(&alert_summary(&Labels::from_pairs(&difference.labels)))
 }
 
 fn wait(row: &Row) -> String {

@@ -1,0 +1,49 @@
+//! The flags of a shadow.
+
+use std::path::PathBuf;
+
+use super::{CliError, Values};
+use crate::go::url::Url;
+
+#[derive(Clone, Debug)]
+pub struct ShadowOptions {
+    /// Without a trailing slash. It may have a password.
+    pub url: String,
+    pub shown_url: String,
+    pub http_config_file: Option<PathBuf>,
+    /// Alertmanager's `--cluster.label`.
+    pub label: String,
+}
+
+impl ShadowOptions {
+    pub(super) fn from_matches(values: &Values<'_>) -> Result<Option<Self>, CliError> {
+        let refuse = |text: &str| Err(CliError(text.to_owned()));
+        let http_config_file = values.optional("shadow.http.config.file").map(PathBuf::from);
+        // An empty value, as from an unset variable, must not start a node that notifies.
+        let Some(text) = values.0.get_one::<String>("shadow.of").map(|text| text.trim_end_matches('/')) else {
+            return if http_config_file.is_some() {
+                refuse("--shadow.http.config.file needs --shadow.of")
+            } else {
+                Ok(None)
+            };
+        };
+        let Some(url) = Url::parse_http(text).ok().filter(|_| !text.contains(['?', '#'])) else {
+            return refuse("--shadow.of must be a URL like http://alertmanager:9093");
+        };
+        let given = values.shown().into_iter().filter(|flag| !flag.is_default && !flag.value.is_empty());
+        let is_for_real = |name: &&str| {
+            (name.starts_with("cluster.") && *name != "cluster.label") || *name == "web.enable-receiver-test"
+        };
+        if let Some(name) = given.map(|flag| flag.name).find(is_for_real) {
+            return refuse(&format!(
+                "--{name} does not go with --shadow.of: a shadow joins no cluster and sends nothing"
+            ));
+        }
+        Ok(Some(ShadowOptions {
+            url: text.to_owned(),
+            shown_url: url.masked(),
+            http_config_file,
+            label: values.cluster_label()?,
+        }))
+    }
+}
