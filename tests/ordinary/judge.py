@@ -141,6 +141,13 @@ def judge(out):
                 print(f"  node {n}: CPU {sum(life['cpu'] for life in lives):.1f} s,"
                       f" peak RSS {max(life['rss'] for life in lives) / 2**20:.0f} MiB,"
                       f" written {sum(life['written'] for life in lives) / 2**20:.2f} MiB, log {dict(levels)}")
+    for note in notes("shadow"):
+        report, heard = note["report"], notes("message", "shadow") + notes("refused", "shadow")
+        print(f"\nshadow of am-3: {len(heard)} messages; members {note['members']}, positions {note['positions']}")
+        for line in report["receivers"] + report["differences"] + report["gaps"]:
+            print(" ", line)
+        wrong += bool(heard) + ((note["members"], note["positions"]) != ([3] * 3, [0, 1, 2])) + (not all(note["silences"]))
+        wrong += sum(row["onlyAlertmanager"] for row in report["receivers"]) + (not any(row["both"] for row in report["receivers"]))
     print("\nCarillon's rules:")
     for series in (series for note in notes("rules") for series in note["series"]):
         print(" ", *(series["metric"].get(label, "") for label in ("alertstate", "alertname", "job", "instance")),

@@ -61,6 +61,8 @@ class Hour:
             for node in self.sites[name]:
                 node.configure(configuration(f"{self.world.url}/hook/{name}", changed=False))
         self.nodes = [node for nodes in self.sites.values() for node in nodes]
+        self.shadow = Program(out / "shadow", 9500, carillon, "--shadow.of=http://127.0.0.1:9201")
+        self.shadow.configure(configuration(f"{self.world.url}/hook/shadow", changed=False))
         self.pair = [Program(out / f"prometheus.{n}", 9000 + n, peer / "prometheus", "--storage.tsdb.path=data")
                      for n in range(2)]
         jobs = {"world": [f"127.0.0.1:{self.world.port}"]} | {name: [n.address for n in nodes] for name, nodes in self.sites.items()}
@@ -97,6 +99,9 @@ class Hour:
     # The operations. Each is done to all four installations.
 
     def change_configuration(self, n):
+        if n == 1:
+            self.shadow.configure(configuration(f"{self.world.url}/hook/shadow", changed=True))
+            self.shadow.hup()
         for name, nodes in self.sites.items():
             for node in nodes[n:n + 1]:
                 node.configure(configuration(f"{self.world.url}/hook/{name}", changed=True))
@@ -145,6 +150,12 @@ class Hour:
                 self.note("trouble", site=name, text=f"the silence for {value} cannot be expired: {error}")
 
     def collect(self):
+        originals = self.sites["am-3"]
+        self.note("shadow", report=json.loads(self.shadow.get("/api/v2/carillon/report").text)["shadow"],
+                  members=[len(node.peers()) for node in originals],
+                  positions=sorted(node.metric("alertmanager_peer_position") for node in originals),
+                  silences=[{one["id"] for one in node.silences()} == {id for (site, _), id in self.silences.items() if site == "am-3"}
+                            for node in originals])
         for name, nodes in self.sites.items():
             for node in nodes:
                 (node.dir / "metrics").write_text(node.get("/metrics").text)
@@ -157,7 +168,7 @@ class Hour:
 
     def run(self):
         plan = [(0, self.write_rules, 0), (0, self.start_nodes), (19, self.kill_the_first), (34, self.start_nodes),
-                (LENGTH, self.collect)]
+                (0.08, self.shadow.start), (LENGTH, self.collect)]
         for n in range(3):
             plan += [(7 + n * 0.6, self.change_configuration, n), (12 + n * 0.6, self.restart, n)]
         for n in range(2):
@@ -176,7 +187,7 @@ class Hour:
                 except (OSError, ValueError, Fail, subprocess.SubprocessError) as error:  # the rest is still worth having
                     self.note("trouble", site="all", text=f"{operation.__name__}: {error!r}")
         finally:
-            for program in self.pair + self.nodes:
+            for program in [self.shadow] + self.pair + self.nodes:
                 program.stop()
             for name, nodes in self.sites.items():
                 self.note("used", site=name, nodes=[node.lives for node in nodes])
