@@ -6,6 +6,7 @@
 //! Common simple patterns are matched without compiling them ([`shape`]).
 
 mod ast;
+mod distinct;
 mod example;
 mod parse;
 mod shape;
@@ -18,8 +19,8 @@ use std::{
 use parking_lot::Mutex;
 use regex::{Regex, RegexBuilder};
 
-pub use self::example::examples;
 use self::shape::Shape;
+pub use self::{distinct::distinguishing, example::examples};
 use crate::base::blocking;
 
 /// A pattern that Go's RE2 refuses too, or that is too large to run.

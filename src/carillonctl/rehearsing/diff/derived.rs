@@ -11,6 +11,7 @@ use std::{
 };
 
 use super::{
+    expressions,
     hours::intervals_of,
     space::{Set, Space},
 };
@@ -35,6 +36,8 @@ pub struct Derived {
     pub pairs: BTreeSet<(Labels, Labels)>,
     /// A limit was reached, so a difference may be missing.
     pub is_cut_short: bool,
+    /// A sentence for each label whose expressions could not be compared.
+    pub incomparable: Vec<String>,
 }
 
 /// The alerts that a route notifies of.
@@ -54,13 +57,16 @@ struct Search<'c> {
 impl Derived {
     pub fn of(configs: [&Config; 2], delay_max: Duration) -> Self {
         let rules = || configs.into_iter().flat_map(|config| &config.inhibit_rules);
-        let of_routes =
-            configs.into_iter().flat_map(|config| all_routes(&config.route)).flat_map(|route| route.matchers.iter());
-        let of_rules = rules().flat_map(|rule| rule.source.iter().chain(rule.target.iter()));
-        let space = Space::of(of_routes.chain(of_rules), rules().flat_map(|rule| &rule.equal).map(String::as_str));
+        let matchers = configs.map(|config| {
+            let of_routes = all_routes(&config.route).into_iter().flat_map(|route| route.matchers.iter());
+            let of_rules = config.inhibit_rules.iter().flat_map(|rule| rule.source.iter().chain(rule.target.iter()));
+            Vec::from_iter(of_routes.chain(of_rules))
+        });
+        let (further, incomparable) = expressions::values(&matchers);
+        let space = Space::of(&matchers.concat(), &further, rules().flat_map(|rule| &rule.equal).map(String::as_str));
         let search = Search { space, gave_up: Cell::new(false) };
         let ways = configs.map(|config| search.ways(&config.route, &Rc::new(search.space.matching(&[])), &[]));
-        let mut derived = Derived::default();
+        let mut derived = Derived { incomparable, ..Derived::default() };
         for (own, other) in [(0, 1), (1, 0)] {
             for way in &ways[own] {
                 let mut found = search.examples(way);
@@ -183,6 +189,7 @@ impl Search<'_> {
             let matchers = rules.iter().flat_map(|rule| rule.source.iter().chain(rule.target.iter()));
             let mut values: BTreeSet<usize> = matchers.flat_map(|matcher| label.named_by(matcher)).collect();
             if !values.is_empty() || rules.iter().any(|rule| rule.equal.iter().any(|name| name == label.name)) {
+                values.extend(&label.further);
                 // The last values are those that no matcher names.
                 values.extend(space.matching(&[]).values(label).collect::<Vec<_>>().into_iter().rev().take(2));
             }

@@ -2,6 +2,7 @@
 
 mod compare;
 mod derived;
+mod expressions;
 mod hours;
 mod settings;
 mod space;
@@ -91,7 +92,7 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
         (None, Some(server)) => Some((format!("of {}", server.shown()), active(server).await?)),
         (None, None) => None,
     };
-    let (mut effects, mut sources, mut is_cut_short) = (Effects::default(), Vec::new(), false);
+    let (mut effects, mut sources, mut doubts) = (Effects::default(), Vec::new(), Vec::new());
     if let Some((origin, alerts)) = given {
         comparison.add_inhibition(&mut effects, &alerts, &[]);
         sources.push(Source { origin, alerts: alerts.into_iter().filter(|alert| !alert.is_empty()).collect() });
@@ -102,7 +103,12 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
             comparison.add_inhibition(&mut effects, slice::from_ref(&target), &[source]);
             derived.alerts.insert(target);
         }
-        is_cut_short = derived.is_cut_short;
+        doubts = derived.incomparable;
+        doubts.extend(
+            derived
+                .is_cut_short
+                .then(|| "the routes are too many to derive all alerts; give some with --alerts".to_owned()),
+        );
         sources.push(Source {
             origin: "derived from the routes and rules of both configurations".to_owned(),
             alerts: derived.alerts,
@@ -126,9 +132,7 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
         Output::Simple => write!(out, "{}{}", effects.folded(), summary(&effects, &settings, &sources))?,
         Output::Extended => write!(out, "{}{}", effects.listed(), summary(&effects, &settings, &sources))?,
     }
-    let doubt = alerts.is_empty().then_some("no alert was compared");
-    let doubt =
-        doubt.or(is_cut_short.then_some("the routes are too many to derive all alerts; give some with --alerts"));
+    let doubt = alerts.is_empty().then_some("no alert was compared").or(doubts.first().map(String::as_str));
     match (effects.failing().count(), doubt) {
         (count @ 1.., _) if args.exit_code => Err(CtlError::GoElsewhere(count)),
         (_, Some(doubt)) if args.exit_code => Err(CtlError::Text(doubt.to_owned())),

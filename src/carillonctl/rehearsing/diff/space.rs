@@ -21,6 +21,8 @@ pub struct Label<'c> {
     /// The first is the one that examples should have.
     values: Vec<String>,
     words: Range<usize>,
+    /// The indexes of the values that tell expressions apart.
+    pub further: Vec<usize>,
 }
 
 pub struct Space<'c> {
@@ -64,18 +66,33 @@ impl Label<'_> {
 }
 
 impl<'c> Space<'c> {
-    pub fn of(matchers: impl Iterator<Item = &'c Matcher>, other_names: impl Iterator<Item = &'c str>) -> Self {
+    /// `further` values are taken if no other value meets the same matchers.
+    pub fn of(
+        matchers: &[&'c Matcher],
+        further: &BTreeMap<&str, Vec<String>>,
+        other_names: impl Iterator<Item = &'c str>,
+    ) -> Self {
         let mut by_name: BTreeMap<&str, Vec<String>> =
             other_names.chain(["alertname"]).map(|name| (name, Vec::new())).collect();
-        matchers.for_each(|matcher| by_name.entry(matcher.name()).or_default().extend(named(matcher)));
+        matchers.iter().for_each(|matcher| by_name.entry(matcher.name()).or_default().extend(named(matcher)));
         let (mut labels, mut words) = (Vec::new(), Vec::new());
         for (name, mut values) in by_name {
             values.insert(0, if name == "alertname" { "Example" } else { "" }.to_owned());
-            values.extend(["other", "another", ""].map(str::to_owned));
+            let unnamed = ["other", "another", ""].map(str::to_owned);
+            if let Some(further) = further.get(name) {
+                let own = || matchers.iter().filter(|matcher| matcher.name() == name);
+                let met = |value: &String| Vec::from_iter(own().map(|matcher| matcher.matches_value(value)));
+                let mut known: HashSet<_> = values.iter().chain(&unnamed).map(met).collect();
+                values.extend(further.iter().filter(|value| known.insert(met(value))).cloned());
+            }
+            values.extend(unnamed);
             let (mut seen, start) = (HashSet::new(), words.len());
             values.retain(|value| seen.insert(value.clone()));
             words.extend(values.chunks(64).map(|some| u64::MAX >> (64 - some.len())));
-            labels.push(Label { name, values, words: start..words.len() });
+            let further = (0..values.len())
+                .filter(|at| further.get(name).is_some_and(|all| all.contains(&values[*at])))
+                .collect();
+            labels.push(Label { name, values, further, words: start..words.len() });
         }
         Space { labels, everything: Set(words) }
     }

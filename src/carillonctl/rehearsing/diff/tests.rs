@@ -109,3 +109,27 @@ fn one_change_for_many_receivers_takes_few_and_short_lines() {
         "{text}"
     );
 }
+
+fn with_routes(routes: &str) -> String {
+    let hooks = ["pager", "chat"]
+        .map(|name| format!("{{name: {name}, webhook_configs: [{{url: 'http://x/{}'}}]}}", name.len()));
+    format!("route: {{receiver: nobody, routes: [{routes}]}}\nreceivers: [{{name: nobody}}, {}]", hooks.join(", "))
+}
+
+#[test]
+fn a_changed_expression_fails_unless_it_matches_the_same() {
+    for (old, new, said) in [
+        ("db-[0-9]+", "db-[0-9]", Some("db-00")),
+        ("prod-.+", "prod-[a-z0-9]+", Some("prod--")),
+        ("(?i)critical", "critical", Some("criticaL")),
+        ("[a-z]{1,40}", "[a-z]{1,39}", Some("aaaaaaaa")),
+        ("[^ä]+", "[^äö]+", Some("ö")),
+        ("[ab]*a[ab]{20}", "[ab]*a[ab]{19}[ba]", Some("cannot compare")),
+        ("db-[0-9]+", "db-[0-9][0-9]*", None),
+    ] {
+        let [old, new] =
+            [old, new].map(|pattern| with_routes(&format!("{{matchers: ['a=~\"{pattern}\"'], receiver: pager}}")));
+        let (text, passes) = ctl("diff --exit-code DIR/old DIR/new", &[("old", &old), ("new", &new)]);
+        assert!(passes == said.is_none() && text.contains(said.unwrap_or_default()), "{new}\n{text}");
+    }
+}

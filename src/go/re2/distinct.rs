@@ -1,0 +1,60 @@
+//! Finds the texts that tell patterns apart, by a walk through their common automaton.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use regex_automata::{
+    Anchored, MatchKind,
+    hybrid::dfa::DFA,
+    nfa::thompson,
+    util::{start, syntax},
+};
+
+use super::{NEST_MAX, ast, parse};
+
+const STATES_MAX: usize = 20_000;
+const TEXTS_MAX: usize = 1_000;
+const BYTES_MAX: usize = 32 << 20;
+
+/// A shortest text for each combination of the patterns that some whole text matches. `None` if they are too large for that.
+#[must_use]
+pub fn distinguishing(patterns: &[&str]) -> Option<Vec<String>> {
+    let translate =
+        |pattern: &&str| Some(ast::print_without_captures(&parse::parse(&format!("^(?:{pattern})$")).ok()?));
+    // The last pattern stands for the texts that no other matches.
+    let sources: Vec<String> = patterns.iter().chain(&[".*"]).map(translate).collect::<Option<_>>()?;
+    let automaton = DFA::builder()
+        // A cache that is cleared would give the states new numbers.
+        .configure(
+            DFA::config().match_kind(MatchKind::All).cache_capacity(BYTES_MAX).minimum_cache_clear_count(Some(0)),
+        )
+        .syntax(syntax::Config::new().dot_matches_new_line(true).nest_limit(NEST_MAX))
+        .thompson(thompson::Config::new().nfa_size_limit(Some(BYTES_MAX)))
+        .build_many(&sources)
+        .ok()?;
+    let (mut cache, mut classes) = (automaton.create_cache(), BTreeSet::new());
+    let readable_first =
+        (b'a'..=b'z').chain(b'0'..=b'9').chain(*b"-_.").chain(b'A'..=b'Z').chain(b' '..=u8::MAX).chain(0..b' ');
+    let bytes: Vec<u8> = readable_first.filter(|byte| classes.insert(automaton.byte_classes().get(*byte))).collect();
+    let first = automaton.start_state(&mut cache, &start::Config::new().anchored(Anchored::Yes)).ok()?;
+    let (mut open, mut seen, mut texts) =
+        (VecDeque::from([(first, Vec::new())]), BTreeSet::from([first]), BTreeMap::new());
+    while let Some((state, text)) = open.pop_front() {
+        for byte in &bytes {
+            let next = automaton.next_state(&mut cache, state, *byte).ok()?;
+            if !next.is_dead() && seen.insert(next) {
+                open.push_back((next, [&text[..], &[*byte]].concat()));
+            }
+        }
+        let end = automaton.next_eoi_state(&mut cache, state).ok()?;
+        if end.is_match() {
+            let matching: BTreeSet<_> = (0..automaton.match_len(&cache, end))
+                .map(|index| automaton.match_pattern(&cache, end, index))
+                .collect();
+            texts.entry(matching).or_insert(String::from_utf8(text).ok()?);
+        }
+        if seen.len() > STATES_MAX || texts.len() > TEXTS_MAX {
+            return None;
+        }
+    }
+    Some(texts.into_values().collect())
+}
