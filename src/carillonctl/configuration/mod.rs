@@ -3,6 +3,7 @@
 pub(super) mod check_config;
 pub(super) mod config_show;
 pub(super) mod explain;
+pub(super) mod heartbeats;
 pub(super) mod lint;
 pub(super) mod loading;
 pub(super) mod migrate;

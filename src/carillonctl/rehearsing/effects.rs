@@ -8,13 +8,14 @@ use std::{
 use super::{length, name_of};
 use crate::{
     alert::{Labels, has_heartbeat_name, label_set},
-    carillonctl::{configuration::routes::targets, terminal::wrapped},
+    carillonctl::{
+        configuration::{heartbeats::is_heartbeat_route, routes::targets},
+        terminal::wrapped,
+    },
     config::{Config, Route},
     integrations::IntegrationConfig,
 };
 
-/// A route that repeats this often is taken for a heartbeat, whatever its names.
-const HEARTBEAT_MAX: Duration = Duration::from_secs(300);
 /// Receivers that one line names.
 const NAMED_MAX: usize = 4;
 
@@ -135,9 +136,10 @@ impl Effects {
         for (receiver, [old, new]) in by_receiver(configs, alert) {
             let period = |routes: &[&Route]| routes.iter().copied().map(repeat_period).min();
             let (Some(before), Some(after)) = (period(&old), period(&new)) else { continue };
-            let has_name = has_heartbeat_name(receiver) || alert.get("alertname").is_some_and(has_heartbeat_name);
+            let has_name = alert.get("alertname").is_some_and(has_heartbeat_name);
             if before != after {
-                let is_worse = after > before && (has_name || before <= HEARTBEAT_MAX);
+                let is_worse =
+                    after > before && (has_name || old.iter().any(|route| is_heartbeat_route(configs[0], route)));
                 let (weight, what) =
                     if is_worse { (Weight::Worse, "the heartbeat to ") } else { (Weight::Harmless, "the message to ") };
                 let every = format!(" is repeated every {}, not {}", length(after), length(before));

@@ -3,7 +3,9 @@
 pub(super) mod diff;
 pub(super) mod effects;
 pub(super) mod preview;
+pub(super) mod renames;
 mod rendered;
+pub(super) mod settings;
 pub(super) mod test;
 pub(super) mod unsendable;
 

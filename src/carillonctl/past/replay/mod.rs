@@ -34,7 +34,7 @@ use crate::{
         configuration::routes::targets,
         error::CtlError,
         parse,
-        rehearsing::{all_routes, effects::integrations, length, unsendable},
+        rehearsing::{all_routes, effects::integrations, length, renames::Renames, settings, unsendable},
         terminal::{Progress, wrapped},
     },
     config::{Loaded, Route},
@@ -93,9 +93,13 @@ struct Played<'l> {
 /// A flag or a file is wrong, or Prometheus does not answer; with `--exit-code` also if a receiver is worse off.
 pub async fn run(args: &ReplayArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let (terms, (from, until)) = (args.period.terms()?, period(&args.period, context.clock.now())?);
-    let files = args.files.iter().map(|path| context.load(path)).collect::<Result<Vec<_>, _>>()?;
+    let mut files = args.files.iter().map(|path| context.load(path)).collect::<Result<Vec<_>, _>>()?;
     if files.len() == 1 && args.exit_code || files.len() == 2 && args.period.csv {
         return Err(CtlError::Text("--exit-code needs two files, and --csv one".to_owned()));
+    }
+    if let ([old, new], [first, second]) = (files.as_mut_slice(), args.files.as_slice()) {
+        let values = [&*old, &*new].map(|loaded| settings::of_file(loaded, [first, second]));
+        *old = Renames::of([old, new], &values).apply(old);
     }
     let longest = |of: fn(&Route) -> Duration| {
         let routes = files.iter().flat_map(|file| all_routes(&file.config.route));

@@ -16,7 +16,9 @@ use crate::{
         configuration::routes::targets,
         rehearsing::{
             effects::{Effect, Effects, Weight, by_receiver, integrations, notifies},
-            length, with_label,
+            length,
+            renames::Renames,
+            with_label,
         },
     },
     config::{Config, Route},
@@ -30,6 +32,7 @@ pub struct Comparison<'c> {
     pub configs: [&'c Config; 2],
     pub now: Time,
     pub delay_max: Duration,
+    pub renames: &'c Renames,
 }
 
 impl<'c> Comparison<'c> {
@@ -43,6 +46,15 @@ impl<'c> Comparison<'c> {
                     let mut found = self.integrations(receiver, &routes);
                     if routes.iter().all(|side| !side.is_empty()) {
                         found.extend(self.timers(receiver, &routes));
+                        let renamed = self.renames.0.iter().filter(|(_, new)| ***new == *receiver);
+                        found.extend(renamed.map(|(old, _)| {
+                            Effect::new(
+                                Weight::Harmless,
+                                "",
+                                receiver,
+                                format!(" is the new name of {old}; the reload notifies it again"),
+                            )
+                        }));
                         found.extend(self.hours(receiver, &routes, &mut hours));
                     }
                     found
@@ -61,9 +73,11 @@ impl<'c> Comparison<'c> {
     fn add_silent_receivers(&self, effects: &mut Effects, alert: &Labels) {
         let routes = self.configs.map(|config| targets(&config.route, alert));
         for (side, words) in ["no longer routed to ", "now routed to "].into_iter().enumerate() {
-            let only_here = routes[side]
-                .iter()
-                .filter(|route| routes[1 - side].iter().all(|other| other.receiver != route.receiver));
+            let only_here = routes[side].iter().filter(|route| {
+                routes[1 - side]
+                    .iter()
+                    .all(|other| other.receiver != route.receiver && notifies(self.configs[1 - side], other))
+            });
             for route in only_here.filter(|route| !notifies(self.configs[side], route)) {
                 effects.add(alert, Effect::new(Weight::Rerouted, words, &route.receiver, " (no integration)"));
             }
@@ -230,8 +244,14 @@ type Members<'c, 'a> = HashMap<(usize, &'c str), BTreeMap<Vec<&'c str>, &'a Labe
 fn reload(receiver: &str, [old, new]: &Routes<'_>, alert: &Labels) -> Option<Effect> {
     let is_known =
         |route: &&Route| old.iter().any(|old| old.key == route.key && group(old, alert) == group(route, alert));
-    (!old.is_empty() && !new.iter().all(is_known))
-        .then(|| Effect::new(Weight::Harmless, "the reload notifies ", receiver, " again"))
+    (!old.is_empty() && !new.iter().all(is_known)).then(|| {
+        Effect::new(
+            Weight::Harmless,
+            "the reload notifies ",
+            receiver,
+            " again in a new group, and leaves the old incident open",
+        )
+    })
 }
 
 fn group<'a>(route: &Route, alert: &'a Labels) -> Vec<(&'a str, &'a str)> {

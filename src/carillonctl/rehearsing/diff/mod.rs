@@ -4,7 +4,6 @@ mod compare;
 mod derived;
 mod expressions;
 mod hours;
-mod settings;
 mod space;
 #[cfg(test)]
 mod tests;
@@ -24,7 +23,9 @@ use serde_json::{Value, json};
 use self::{compare::Comparison, derived::Derived};
 use super::{
     effects::{Effect, Effects, Weight, some_of},
-    length, unsendable,
+    length,
+    renames::Renames,
+    settings, unsendable,
 };
 use crate::{
     alert::Labels,
@@ -72,7 +73,7 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
     let needs_server =
         args.files.len() < 2 || (args.alerts.is_none() && context.is_given("alertmanager.url") && context.has_url());
     let server = if needs_server { Some(context.server().await?) } else { None };
-    let (values, old, new) = match (args.files.as_slice(), &server) {
+    let (mut values, as_written, new) = match (args.files.as_slice(), &server) {
         ([first, second], _) => {
             let (old, new) = (context.load(first)?, context.load(second)?);
             ([&old, &new].map(|loaded| settings::of_file(loaded, [first, second])), old, new)
@@ -85,8 +86,11 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
         }
         _ => return Err(CtlError::NoConfig),
     };
+    let renames = Renames::of([&as_written, &new], &values);
+    let old = renames.apply(&as_written);
+    values[0] = renames.apply_to_values(std::mem::take(&mut values[0]));
     let configs = [&*old.config, &*new.config];
-    let comparison = Comparison { configs, now: context.clock.now(), delay_max: args.delay_max };
+    let comparison = Comparison { configs, now: context.clock.now(), delay_max: args.delay_max, renames: &renames };
     let given = match (&args.alerts, &server) {
         (Some(file), _) => Some((format!("of {}", file.display()), of_alerts_file(file)?)),
         (None, Some(server)) => Some((format!("of {}", server.shown()), active(server).await?)),
@@ -120,7 +124,8 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
     let settings = settings::changed(&values);
     match context.globals.output {
         Output::Json => {
-            let changed: Vec<Value> = alerts.iter().filter_map(|alert| changed(configs, alert, &effects)).collect();
+            let changed: Vec<Value> =
+                alerts.iter().filter_map(|alert| changed([&as_written.config, &new.config], alert, &effects)).collect();
             let sources: Vec<Value> =
                 sources.iter().map(|it| json!({ "origin": it.origin, "alerts": it.alerts.len() })).collect();
             writeln!(

@@ -133,3 +133,20 @@ fn a_changed_expression_fails_unless_it_matches_the_same() {
         assert!(passes == said.is_none() && text.contains(said.unwrap_or_default()), "{new}\n{text}");
     }
 }
+
+#[test]
+fn new_names_and_rarer_reminders_pass_but_a_new_name_for_another_place_does_not() {
+    let old = with_routes(
+        "{matchers: [team=db], receiver: chat, repeat_interval: 5m}, {matchers: [alertname=Up], receiver: pager, repeat_interval: 1m, group_interval: 60s}",
+    );
+    for (new, wanted) in [
+        (old.replace("chat", "talk"), true),
+        (old.replace("nobody", "blackhole"), true),
+        (old.replace("5m", "4h"), true),
+        (old.replace("1m", "4h"), false),
+        (old.replace("chat", "talk").replace("x/4", "y/4"), false),
+    ] {
+        let (text, passes) = ctl("diff --exit-code DIR/old DIR/new", &[("old", &old), ("new", &new)]);
+        assert_eq!(passes, wanted, "{new}\n{text}");
+    }
+}

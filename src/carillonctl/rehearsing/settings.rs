@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// For each receiver and integration, the value of each key.
-type Values = BTreeMap<(String, String), BTreeMap<String, String>>;
+pub type Values = BTreeMap<(String, String), BTreeMap<String, String>>;
 
 /// For each receiver, the keys that differ in integrations that both configurations have.
 pub fn changed([old, new]: &[Values; 2]) -> BTreeMap<&str, BTreeSet<String>> {

@@ -1,0 +1,31 @@
+//! Recognises the route of a heartbeat, whose repeats somebody waits for.
+
+use std::time::Duration;
+
+use crate::{
+    config::{Config, Route},
+    go::yaml::emit,
+};
+
+/// In a name or an address, without punctuation. The last three are those of services that wait for heartbeats.
+const WORDS: [&str; 8] =
+    ["watchdog", "heartbeat", "deadman", "snitch", "alwaysfiring", "healthchecks", "hcping", "nosnch"];
+/// A webhook for a single alert name is taken for a heartbeat if it repeats this often, whatever its names.
+const REPEAT_MAX: Duration = Duration::from_secs(300);
+
+fn has_word(text: &str) -> bool {
+    let letters = text.to_ascii_lowercase().replace(['-', '_', ' ', '\''], "");
+    WORDS.iter().any(|word| letters.contains(word))
+}
+
+pub fn is_heartbeat_route(config: &Config, route: &Route) -> bool {
+    let integrations = || config.receiver(&route.receiver).into_iter().flat_map(|receiver| &receiver.integrations);
+    let wanted = || route.matchers.iter().filter(|matcher| matcher.op().is_equal());
+    let is_for_one_name = wanted().any(|matcher| matcher.name() == "alertname" && !matcher.op().is_regex());
+    has_word(&route.receiver)
+        || wanted().any(|matcher| has_word(matcher.name()) || has_word(matcher.value()))
+        || integrations().filter(|one| one.kind == "webhook").any(|webhook| {
+            (is_for_one_name && route.repeat_interval <= REPEAT_MAX)
+                || has_word(&emit::to_text(&webhook.settings.unmasked()))
+        })
+}
