@@ -19,12 +19,17 @@ use crate::{
 /// Receivers that one line names.
 const NAMED_MAX: usize = 4;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
 pub enum Weight {
+    /// The alert reached somebody, and now reaches nobody.
+    Nobody,
+    /// The alert reached a pager, and now reaches none.
+    Pager,
     /// The receiver loses the alert, or gets it later. Or it gets no "resolved", a slower heartbeat, or a broken message.
     Worse,
     /// The alert goes to other receivers, and nobody loses a notification.
     Rerouted,
+    #[value(skip)]
     Harmless,
 }
 
@@ -71,7 +76,7 @@ impl Effect {
 
     fn line_for(&self, receivers: &str) -> String {
         let mark = match self.weight {
-            Weight::Worse => '!',
+            Weight::Nobody | Weight::Pager | Weight::Worse => '!',
             Weight::Rerouted => '+',
             Weight::Harmless => '-',
         };
@@ -91,6 +96,11 @@ impl Effects {
     /// The alerts with an effect that is more than harmless.
     pub fn failing(&self) -> impl Iterator<Item = &Labels> {
         self.0.keys().filter(|alert| self.fails(alert))
+    }
+
+    /// How many alerts have an effect of one of these weights.
+    pub fn count(&self, weights: &[Weight]) -> usize {
+        self.0.values().filter(|effects| effects.iter().any(|effect| weights.contains(&effect.weight))).count()
     }
 
     pub fn fails(&self, alert: &Labels) -> bool {

@@ -102,7 +102,7 @@ macro_rules! structure {
 
             fn unmasked(&self) -> $crate::go::yaml::emit::Doc {
                 $crate::go::yaml::emit::Doc::Map(vec![
-                    $( (stringify!($field).into(), $crate::go::yaml::decode::Dump::unmasked(&self.$field)), )*
+                    $( ($crate::go::yaml::structure::structure!(@key $field $($key)?).into(), $crate::go::yaml::decode::Dump::unmasked(&self.$field)), )*
                     $( (stringify!($included).into(), $crate::go::yaml::decode::Dump::unmasked(&self.$included)), )?
                 ])
             }

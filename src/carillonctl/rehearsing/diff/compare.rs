@@ -7,7 +7,10 @@ use std::{
     time::Duration,
 };
 
-use super::hours::{Gap, Hours, intervals_of};
+use super::{
+    hours::{Gap, Hours, intervals_of},
+    pagers::Pagers,
+};
 use crate::{
     alert::Labels,
     app::rehearsal,
@@ -33,6 +36,7 @@ pub struct Comparison<'c> {
     pub now: Time,
     pub delay_max: Duration,
     pub renames: &'c Renames,
+    pub pagers: &'c Pagers,
 }
 
 impl<'c> Comparison<'c> {
@@ -40,9 +44,10 @@ impl<'c> Comparison<'c> {
         let mut hours = self.configs.map(|config| Hours::new(config, self.now));
         let (mut known, members) = (HashMap::new(), self.members(alerts));
         for alert in alerts {
+            let mut reached = [BTreeSet::new(), BTreeSet::new()];
             for (receiver, routes) in by_receiver(self.configs, alert) {
                 let ids = routes.each_ref().map(|routes| routes.iter().map(|route| &*route.id).collect::<Vec<_>>());
-                let found = known.entry(ids).or_insert_with(|| {
+                let (found, reaches) = known.entry(ids).or_insert_with(|| {
                     let mut found = self.integrations(receiver, &routes);
                     if routes.iter().all(|side| !side.is_empty()) {
                         found.extend(self.timers(receiver, &routes));
@@ -57,8 +62,15 @@ impl<'c> Comparison<'c> {
                         }));
                         found.extend(self.hours(receiver, &routes, &mut hours));
                     }
-                    found
+                    let reaches = [0, 1].map(|side| {
+                        !routes[side].is_empty()
+                            && hours[side]
+                                .open(&routes[side])
+                                .is_none_or(|open| open.iter().any(|route| route.contains(&true)))
+                    });
+                    (found, reaches)
                 });
+                reached.iter_mut().zip(*reaches).for_each(|(all, reaches)| all.extend(reaches.then_some(receiver)));
                 let own = self
                     .grouping(receiver, &routes, alert, &members)
                     .into_iter()
@@ -67,6 +79,18 @@ impl<'c> Comparison<'c> {
             }
             effects.add_ends_and_heartbeats(self.configs, alert);
             self.add_silent_receivers(effects, alert);
+            self.add_losses(effects, alert, &reached);
+        }
+    }
+
+    /// `reached` has the old and the new receivers that get the alert at some hour.
+    fn add_losses(&self, effects: &mut Effects, alert: &Labels, reached: &[BTreeSet<&str>; 2]) {
+        let pagers = |side: usize| reached[side].iter().filter(move |name| self.pagers.has(self.configs, side, name));
+        for receiver in reached[0].iter().filter(|_| reached[1].is_empty()) {
+            effects.add(alert, Effect::new(Weight::Nobody, "reaches nobody; it went to ", receiver, ""));
+        }
+        for pager in pagers(0).filter(|_| pagers(1).next().is_none()) {
+            effects.add(alert, Effect::new(Weight::Pager, "loses its pager: ", pager, ""));
         }
     }
 

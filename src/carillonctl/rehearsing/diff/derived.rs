@@ -13,6 +13,7 @@ use std::{
 use super::{
     expressions,
     hours::intervals_of,
+    pagers::Pagers,
     space::{Set, Space},
 };
 use crate::{
@@ -55,7 +56,7 @@ struct Search<'c> {
 }
 
 impl Derived {
-    pub fn of(configs: [&Config; 2], delay_max: Duration) -> Self {
+    pub fn of(configs: [&Config; 2], pagers: &Pagers, delay_max: Duration) -> Self {
         let rules = || configs.into_iter().flat_map(|config| &config.inhibit_rules);
         let matchers = configs.map(|config| {
             let of_routes = all_routes(&config.route).into_iter().flat_map(|route| route.matchers.iter());
@@ -75,6 +76,8 @@ impl Derived {
                 derived.alerts.extend(found.iter().map(|set| search.space.alert(set)).take(room));
             }
         }
+        derived.alerts.extend(search.losses(&ways, |side, route| notifies(configs[side], route)));
+        derived.alerts.extend(search.losses(&ways, |side, route| pagers.has(configs, side, &route.receiver)));
         let notified: Vec<&Way<'_>> = ways[0].iter().filter(|way| notifies(configs[0], way.route)).collect();
         for rule in rules().filter(|rule| !configs.iter().all(|config| has_rule(config, rule))) {
             let room = ALERTS_MAX.saturating_sub(derived.pairs.len());
@@ -173,6 +176,13 @@ impl Search<'_> {
             tried.insert(indexes).then(|| self.find(way, &way.matching, &equal))?
         });
         found.collect()
+    }
+
+    /// For each old way that `counts`, an alert that takes no such way in the new file.
+    fn losses(&self, ways: &[Vec<Way<'_>>; 2], counts: impl Fn(usize, &Route) -> bool) -> Vec<Labels> {
+        let [old, new] = [0, 1].map(|side| Vec::from_iter(ways[side].iter().filter(|way| counts(side, way.route))));
+        let lost = old.iter().filter_map(|way| self.find(way, &way.matching, &new));
+        lost.map(|set| self.space.alert(&set)).collect()
     }
 
     /// Targets of the rule that somebody is notified of, each with a source. Both vary in all that any of `rules` looks at.

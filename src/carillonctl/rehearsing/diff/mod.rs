@@ -4,6 +4,7 @@ mod compare;
 mod derived;
 mod expressions;
 mod hours;
+mod pagers;
 mod space;
 #[cfg(test)]
 mod tests;
@@ -20,7 +21,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use self::{compare::Comparison, derived::Derived};
+use self::{compare::Comparison, derived::Derived, pagers::Pagers};
 use super::{
     effects::{Effect, Effects, Weight, some_of},
     length,
@@ -39,6 +40,7 @@ use crate::{
         terminal::{self, wrapped},
     },
     config::{Config, Route},
+    go::re2::Anchored,
 };
 
 #[derive(Debug, clap::Args)]
@@ -52,6 +54,12 @@ pub struct DiffArgs {
     /// Fail if an alert goes to other receivers, if a receiver is worse off, or if nothing was compared.
     #[arg(long = "exit-code")]
     exit_code: bool,
+    /// Fail only for these changes, separated by commas, or if the files cannot be compared.
+    #[arg(long = "fail-on", value_name = "CHANGES", value_delimiter = ',')]
+    fail_on: Vec<Weight>,
+    /// The receivers that are pagers. By default those with a pager service, or with a word like pager or on-call in their name.
+    #[arg(long, value_name = "REGEX", value_parser = Anchored::new)]
+    pager: Option<Anchored>,
     /// By how much a notification may be later than today.
     #[arg(long = "max-delay", value_name = "DURATION", default_value = "10m", value_parser = duration)]
     delay_max: Duration,
@@ -90,7 +98,9 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
     let old = renames.apply(&as_written);
     values[0] = renames.apply_to_values(std::mem::take(&mut values[0]));
     let configs = [&*old.config, &*new.config];
-    let comparison = Comparison { configs, now: context.clock.now(), delay_max: args.delay_max, renames: &renames };
+    let pagers = &Pagers(args.pager.clone());
+    let comparison =
+        Comparison { configs, now: context.clock.now(), delay_max: args.delay_max, pagers, renames: &renames };
     let given = match (&args.alerts, &server) {
         (Some(file), _) => Some((format!("of {}", file.display()), of_alerts_file(file)?)),
         (None, Some(server)) => Some((format!("of {}", server.shown()), active(server).await?)),
@@ -102,7 +112,7 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
         sources.push(Source { origin, alerts: alerts.into_iter().filter(|alert| !alert.is_empty()).collect() });
     }
     if args.derived || args.alerts.is_none() {
-        let mut derived = Derived::of(configs, args.delay_max);
+        let mut derived = Derived::of(configs, pagers, args.delay_max);
         for (target, source) in derived.pairs {
             comparison.add_inhibition(&mut effects, slice::from_ref(&target), &[source]);
             derived.alerts.insert(target);
@@ -138,9 +148,11 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
         Output::Extended => write!(out, "{}{}", effects.listed(), summary(&effects, &settings, &sources))?,
     }
     let doubt = alerts.is_empty().then_some("no alert was compared").or(doubts.first().map(String::as_str));
+    let chosen = effects.count(&args.fail_on);
     match (effects.failing().count(), doubt) {
         (count @ 1.., _) if args.exit_code => Err(CtlError::GoElsewhere(count)),
-        (_, Some(doubt)) if args.exit_code => Err(CtlError::Text(doubt.to_owned())),
+        _ if chosen > 0 => Err(CtlError::Text(format!("{chosen} alert(s) have a change that --fail-on names"))),
+        (_, Some(doubt)) if args.exit_code || !args.fail_on.is_empty() => Err(CtlError::Text(doubt.to_owned())),
         _ => {
             doubt.into_iter().for_each(terminal::warn);
             Ok(())
@@ -190,7 +202,7 @@ fn changed(configs: [&Config; 2], alert: &Labels, effects: &Effects) -> Option<V
     let ([old, new], own) =
         (configs.map(|config| destinations(config, alert)), || effects.0.get(alert).into_iter().flatten());
     let (texts, worse) =
-        (own().map(Effect::text).collect::<BTreeSet<_>>(), own().any(|effect| effect.weight == Weight::Worse));
+        (own().map(Effect::text).collect::<BTreeSet<_>>(), own().any(|effect| effect.weight <= Weight::Worse));
     (old != new || !texts.is_empty()).then(|| {
         json!({ "labels": alert, "old": old, "new": new, "elsewhere": effects.fails(alert), "worse": worse, "effects": texts })
     })

@@ -150,3 +150,27 @@ fn new_names_and_rarer_reminders_pass_but_a_new_name_for_another_place_does_not(
         assert_eq!(passes, wanted, "{new}\n{text}");
     }
 }
+
+#[test]
+fn fail_on_passes_a_new_team_unless_it_takes_a_page() {
+    let (page, team, rest) = (
+        "{matchers: [severity=page], receiver: pager}",
+        "{matchers: [team=new], receiver: chat}",
+        "{matchers: [team=old], receiver: chat}",
+    );
+    let never = "\ntime_intervals: [{name: always, time_intervals: [{weekdays: ['sunday:saturday']}]}]";
+    let old = with_routes(&format!("{page}, {rest}"));
+    for (new, first, wanted) in [
+        (with_routes(&format!("{page}, {team}, {rest}")), "+ ", true),
+        (with_routes(&format!("{team}, {page}, {rest}")), "! loses its pager: pager", false),
+        (with_routes(page), "! reaches nobody; it went to chat", false),
+        (
+            old.replace("receiver: pager", "receiver: pager, mute_time_intervals: [always]") + never,
+            "! reaches nobody",
+            false,
+        ),
+    ] {
+        let (text, passes) = ctl("diff --fail-on=nobody,pager DIR/old DIR/new", &[("old", &old), ("new", &new)]);
+        assert!(passes == wanted && text.starts_with(first), "{new}\n{text}");
+    }
+}
