@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use super::explain::Note;
+use super::{explain::Note, heartbeats::is_heartbeat_route};
 use crate::{
     alert::{
         matcher::{Literals, MatchOp, Matcher},
@@ -55,7 +55,7 @@ pub struct Cluster {
 pub fn lint(config: &Config, places: &[Place], cluster: Cluster) -> Vec<Note> {
     // If a path occurs twice, the first line counts.
     let lines = places.iter().rev().map(|place| (&*place.path, place.line)).collect();
-    let mut lint = Lint { lines, notes: Vec::new() };
+    let mut lint = Lint { config, lines, notes: Vec::new() };
     lint.route(&config.route, None, "route", cluster);
     lint.receivers(config);
     lint.rules(config);
@@ -64,6 +64,7 @@ pub fn lint(config: &Config, places: &[Place], cluster: Cluster) -> Vec<Note> {
 }
 
 struct Lint<'a> {
+    config: &'a Config,
     lines: HashMap<&'a str, u32>,
     notes: Vec<Note>,
 }
@@ -115,7 +116,9 @@ impl Lint<'_> {
         }
         let text = format_prometheus_duration;
         let at = self.at(path, "repeat_interval");
-        if repeat < group {
+        if repeat < group && is_heartbeat_route(self.config, route) {
+            // This is the usual way to get a repeat at every flush.
+        } else if repeat < group {
             let what = format!("repeat_interval {} is below group_interval {}", text(repeat), text(group));
             self.add(
                 Kind::RepeatInterval,
@@ -151,13 +154,14 @@ impl Lint<'_> {
             ("active_time_intervals", &route.active_time_intervals, &parent.active_time_intervals),
         ] {
             let missing: Vec<&str> = above.iter().filter(|name| !own.contains(name)).map(String::as_str).collect();
-            if !missing.is_empty() {
+            // A route that has the key, even with an empty list, says what it means.
+            if !missing.is_empty() && !self.lines.contains_key(&*format!("{path}.{key}")) {
                 let what = format!("{key} of the parent are not inherited: {} not here", are(&missing));
                 self.add(
                     Kind::UninheritedInterval,
                     path,
                     what,
-                    "repeat them in this route if its alerts shall be muted too",
+                    "repeat them in this route if its alerts shall be muted too, or else give it an empty list",
                 );
             }
         }
@@ -380,6 +384,16 @@ mod tests {
             warnings(&route("  group_interval: 3s\n")),
             ["f:3: route.group_interval: group_interval 3s is below 4s, the turn of the last of 3 nodes (2 x 2s)"]
         );
+    }
+
+    #[test]
+    fn a_heartbeat_and_a_route_without_its_parents_quiet_hours_are_no_mistakes() {
+        let heartbeat = "{matchers: [alertname=Watchdog], group_interval: 1m, repeat_interval: 50s}";
+        let team = "{matchers: [a=b], mute_time_intervals: [n], routes: [{matchers: [c=d], mute_time_intervals: []}]}";
+        let text = format!(
+            "route: {{receiver: r, routes: [{heartbeat}, {team}]}}\ntime_intervals: [{{name: n, time_intervals: [{{weekdays: [sunday]}}]}}]\n{END}"
+        );
+        assert_eq!(warnings(&text), [""; 0]);
     }
 
     #[test]

@@ -79,20 +79,33 @@ fn samples<'a>(configs: [&Config; 2], alerts: &'a BTreeSet<Labels>) -> BTreeMap<
     samples
 }
 
-/// The notifications when all samples fire and then end, with nothing muted.
 fn sent(loaded: &Loaded, samples: &BTreeMap<Labels, &Labels>, context: &Context) -> Result<Vec<Sent>, CtlError> {
+    let annotations = Labels::from_pairs([("description", "A sample"), ("summary", "A sample")]);
+    let firing = |labels: &Labels| Firing {
+        labels: labels.clone(),
+        annotations: annotations.clone(),
+        from: context.clock.now(),
+        until: None,
+    };
+    first_messages(loaded, samples.keys().map(firing).collect(), context)
+}
+
+/// The notifications when all these alerts fire at once and then end, with nothing muted.
+pub(super) fn first_messages(
+    loaded: &Loaded,
+    mut firings: Vec<Firing>,
+    context: &Context,
+) -> Result<Vec<Sent>, CtlError> {
     fn hurried(route: &Route) -> Arc<Route> {
         let (routes, minute) = (route.routes.iter().map(|child| hurried(child)).collect(), Duration::from_secs(60));
         Arc::new(Route { group_wait: minute, group_interval: minute, routes, ..route.clone() })
     }
     let mut loaded = rehearsal::unmuted(loaded);
     Arc::make_mut(&mut loaded.config).route = hurried(&loaded.config.route);
-    let (start, annotations) =
-        (context.clock.now(), Labels::from_pairs([("description", "A sample"), ("summary", "A sample")]));
-    let until = Some(start + TimeDelta::seconds(90));
-    let firing =
-        |labels: &Labels| Firing { labels: labels.clone(), annotations: annotations.clone(), from: start, until };
-    let firings = samples.keys().map(firing).collect();
+    let start = context.clock.now();
+    for firing in &mut firings {
+        (firing.from, firing.until) = (start, Some(start + TimeDelta::seconds(90)));
+    }
     let (script, mut all) =
         (Script { start, end: start + TimeDelta::minutes(3), firings, ..Script::default() }, Vec::new());
     rehearsal::rehearse(&loaded, context.mode, &script, |event| {

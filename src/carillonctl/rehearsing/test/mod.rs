@@ -18,7 +18,7 @@ use self::{
     file::{Read, Test},
     timeline::{Got, Item, Line, Mark},
 };
-use super::{effects::some_of, length, name_of, offset, rendered::Renderer};
+use super::{effects::some_of, length, name_of, offset, rendered::Renderer, unsendable};
 use crate::{
     alert::{Labels, label_set},
     app::rehearsal::{self, Event, Firing, RehearsalError, Script, ScriptedSilence},
@@ -246,6 +246,11 @@ async fn judge(test: &Test, loaded: &Loaded, context: &Context) -> Result<Verdic
             lines.sort();
             text += &table(&lines);
         }
+    } else {
+        let first = unsendable::first_messages(loaded, script(test).firings, context);
+        let failed = |error: CtlError| vec![(String::new(), error.to_string())];
+        let mut got = Vec::from_iter(first.map_err(failed)?.into_iter().map(|sent| Got { sent, rendered: None }));
+        text += &render(test, &mut got, loaded, context).await.map_err(failed)?;
     }
     Ok(if text.is_empty() { Verdict::Passed } else { Verdict::Failed(text) })
 }

@@ -168,3 +168,14 @@ fn all_documents_run_and_json_has_their_lines() {
         "{text}"
     );
 }
+
+#[test]
+fn a_test_of_receivers_alone_fails_for_a_broken_template() {
+    let test = "config_file: c.yml\ntests: [{alerts: [{labels: {alertname: A}, expected_receivers: [r]}]}]";
+    for (name, wanted) in [("slack.default.title", true), ("gone", false)] {
+        let slack = format!("api_url: 'http://x/', text: '{{{{ template \"{name}\" . }}}}'");
+        let config = format!("route: {{receiver: r}}\nreceivers: [{{name: r, slack_configs: [{{{slack}}}]}}]");
+        let (text, passes) = ctl("test DIR/t.yml", &[("t.yml", test), ("c.yml", &config)]);
+        assert_eq!(passes, wanted, "{text}");
+    }
+}
