@@ -45,6 +45,9 @@ const RULE_KEYS: [&str; 7] = [
 ];
 const INTERVAL_KEYS: [&str; 6] = ["times", "weekdays", "days_of_month", "months", "years", "location"];
 
+const NARROWINGS: [(&str, &str); 6] =
+    [("a.*", "a.?"), (".+", "[a-z]+"), (".+", ".{1,2}"), ("x+", "x"), ("(?i)", ""), ("[a-c]", "[b-c]")];
+
 struct Maker {
     chance: Rng,
     /// A midnight within the time that `diff` looks at. The calendar keys of intervals are drawn around it.
@@ -115,6 +118,8 @@ impl Maker {
                     "=~\"a.*\"",
                     "=~\".+\"",
                     "!~\"b|c\"",
+                    "=~\"[a-c]x+\"",
+                    "=~\"(?i)a\"",
                 ]);
                 json!(format!("{}{test}", chance.pick(&NAMES)))
             }),
@@ -124,16 +129,20 @@ impl Maker {
     fn config(&mut self) -> Value {
         let mut route = self.block(&ROOT_KEYS[..5]);
         (route["receiver"], route["routes"]) = (json!("chat"), self.value("routes"));
-        let hook = |name| json!({"name": name, "webhook_configs": [{"url": "http://127.0.0.1:1/"}]});
+        let hook = |name| json!({"name": name, "webhook_configs": [{"url": format!("http://127.0.0.1:1/to-{name}")}]});
         let intervals =
             ["early", "late"].map(|name| json!({"name": name, "time_intervals": [self.block(&INTERVAL_KEYS)]}));
         let receivers = [hook("pager"), hook("chat"), hook("mail"), json!({"name": "nobody"})];
         json!({"route": route, "inhibit_rules": self.value("inhibit_rules"), "time_intervals": intervals, "receivers": receivers})
     }
 
-    /// Sets, removes or edits one key of one block.
+    /// Sets, removes or edits one key of one block, or narrows an expression.
     fn mutate(&mut self, config: &mut Value) {
         self.routes_left = 1;
+        if self.chance.chance(30) {
+            let (from, to) = self.chance.pick(&NARROWINGS);
+            return *config = config.to_string().replacen(from, to, 1).parse().unwrap();
+        }
         let (mut block, mut keys): (_, &[&str]) = match self.chance.below(10) {
             0 => (config, &["inhibit_rules"]),
             1 | 2 => (&mut config["inhibit_rules"][0], &RULE_KEYS),
@@ -159,7 +168,7 @@ impl Maker {
     fn reword(&mut self, key: &str, value: &mut Value) {
         match value {
             Value::String(text) if key.ends_with("matchers") && self.chance.chance(50) => {
-                *text = text.replace("!=a", "!~a").replace("=b", "=~b")
+                *text = text.replace("!=a", "!~a").replace("=b", "=~b").replace("x+", "xx*").replace("(?i)a", "[aA]")
             }
             Value::String(text) if text == "early" => *text = "renamed".to_owned(),
             Value::String(text) if text == "1m" => *text = "60s".to_owned(),
@@ -188,7 +197,7 @@ impl Maker {
         let hour = |count: u64| start + TimeDelta::hours(count.cast_signed());
         let firing = |index: usize| {
             let (instance, from) = (index.to_string(), chance.between(0, HOURS - 2));
-            let labels = NAMES.map(|name| (name, chance.pick(&["a", "a", "b", "c", "ax", "z", ""])));
+            let labels = NAMES.map(|name| (name, chance.pick(&["a", "a", "b", "c", "ax", "axx", "A", "z", ""])));
             let labels =
                 labels.into_iter().filter(|(_, value)| !value.is_empty()).chain([("instance", &*instance)]).collect();
             Firing {
@@ -287,10 +296,16 @@ fn diff_fails_for_every_harmful_edit_and_passes_every_rewording() {
             maker.mutate(&mut new);
         }
         maker.reword("", &mut same);
+        // A new name must neither fail by itself nor hide the other edit.
+        let name = maker.chance.pick(&["pager", "chat", "nobody", "unused"]);
+        let renamed = |config: &Value| -> Value {
+            config.to_string().replace(&format!("{name:?}"), "\"new-name\"").parse().unwrap()
+        };
+        let same = renamed(&same);
         wrong.extend((!passes(&old, &same)).then(|| format!("seed {seed}: a false alarm\n{old}\n{same}")));
         let (harm, example) =
             [4, 10, 40].map(|alerts| harm(&old, &new, &maker.life(alerts))).into_iter().max().unwrap();
-        let has_passed = passes(&old, &new);
+        let has_passed = passes(&old, &renamed(&new));
         wrong.extend(
             (has_passed && harm == Harm::LostOrLate).then(|| format!("seed {seed}: missed {example}\n{old}\n{new}")),
         );
