@@ -77,12 +77,14 @@ pub(super) fn continues(lower: &Alert, higher: &Alert) -> bool {
 
 /// Whether the `end` of the lower period ends the higher one. Example: this node has period 3 since 160, and a peer that
 /// missed two firings has ended its period 1 at 170. That end counts, unless the peer's clock is so far ahead that it takes
-/// each firing post for an end, or the same start was posted as firing since: a paused peer reads posts after their end.
+/// each firing post for an end. Nor does it count if the same start was posted as firing between that end and its arrival:
+/// a paused peer reads a post after its end.
 pub(super) fn ends_higher(lower: &Alert, end: Time, higher: &Alert) -> bool {
     let is_doubtful = |end| lower.fires_until() <= Some(end) && clock::is_after(lower.updated_at, end, CLOCK_WRONG);
     let goes_on = lower.newest_start() == higher.newest_start()
         && !higher.explicit
-        && clock::is_after(higher.updated_at, end, CLOCK_ERROR);
+        && clock::is_after(higher.updated_at, end, CLOCK_ERROR)
+        && clock::is_after(lower.updated_at, higher.updated_at, CLOCK_ERROR);
     lower.period < higher.period
         && lower.has_fired()
         && !goes_on
