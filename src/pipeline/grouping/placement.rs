@@ -187,8 +187,10 @@ impl Placer {
                 new.role = Role::Active;
             } else if !self.admits_end(group, &route, &mut new, trigger, now) {
                 return self.groups.finished.insert(new.hash, entry.fingerprint());
-            } else if is_posted && state.is_dormant() && state.members.iter().any(|member| member.is_stored) {
-                // An Alertmanager that has restarted begins the group with this end.
+            } else if is_posted
+                && (is_empty || (state.is_dormant() && state.members.iter().any(|member| member.is_stored)))
+            {
+                // An Alertmanager has no such group, or has lost it in a restart, and begins it with this end.
                 (new.role, end_opens) = (Role::Active, true);
             }
             state.members.push(new);
@@ -198,7 +200,7 @@ impl Placer {
         }
         let first = Arrival { starts_at: alert.starts_at, accepted_at: alert.accepted_at };
         // An Alertmanager that has restarted knows only the post that has come now.
-        let arrival = if is_confirmed {
+        let arrival = if is_confirmed || end_opens {
             Arrival { starts_at: alert.newest_start(), accepted_at: alert.updated_at }
         } else {
             first
