@@ -217,6 +217,10 @@ impl Placer {
             state.pending.iter_mut().for_each(|pending| pending.outlives_group = false);
             let keeps_wait = state.members.iter().any(|member| member.is_stored && !member.may_leave());
             state.schedule.start_over(tick, keeps_wait, now);
+            // A page for stored alerts that is under way does not wait for the new `group_wait`.
+            if (keeps_wait || is_confirmed) && state.pending.iter().any(|pending| pending.owed.is_under_way()) {
+                state.schedule.add_flush(now + SAME_FLUSH);
+            }
         } else if fires && is_among_first && state.schedule.waits_beyond(tick) && (is_live || state.is_dormant()) {
             // Example: a peer got alert a at 0, and this node gets b at 1 and a at 2. On both, `group_wait` counts from 0.
             state.schedule.move_to(tick);

@@ -88,6 +88,12 @@ impl Owed {
         self.last_answer != FailureKind::None
     }
 
+    /// Whether a firing is owed, and no request has got an error.
+    #[must_use]
+    pub fn is_under_way(&self) -> bool {
+        !self.firings.is_empty() && !self.got_error()
+    }
+
     /// A request with these alerts, which are sorted, has failed. Returns whether that ended the retries of any firing.
     pub fn failed(&mut self, sent: &[AlertHash], began: Instant, answer: FailureKind) -> bool {
         self.last_answer = answer;
