@@ -87,7 +87,7 @@ impl CatchUp {
         }
         let Some(group) = self.groups.get((route.index, Fingerprint(theirs.id.1))) else { return };
         let (state, now, interval) = (&mut *group.lock(), self.clock.now(), route.route.group_interval);
-        self.placer.drop_past_ends(&group, state, |alert| ends.contains_key(&alert));
+        self.placer.drop_past_ends(&group, state, theirs.times.flushed_at, |alert| ends.contains_key(&alert));
         if state.removed {
             return;
         }

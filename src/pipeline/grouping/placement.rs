@@ -122,10 +122,19 @@ impl Placer {
 
     /// Removes the ends that came from peers, unless the peer's group still has them or a receiver awaits them. Example: an alert
     /// ends at 40, before any message, and leaves its group. A new node gets its record at 70, and no log entry says that it is past.
-    pub fn drop_past_ends(&self, group: &Arc<Group>, state: &mut GroupState, peer_has: impl Fn(Fingerprint) -> bool) {
+    /// So do the ends from before the peer's last flush, which a paused node finds in its socket.
+    pub fn drop_past_ends(
+        &self,
+        group: &Arc<Group>,
+        state: &mut GroupState,
+        peer_flushed_at: Option<Time>,
+        peer_has: impl Fn(Fingerprint) -> bool,
+    ) {
         let logs: Vec<Arc<LogEntry>> = self.logs(group, &state.route).flatten().collect();
+        let flushed_at = peer_flushed_at.filter(|_| state.pending.is_empty());
         state.members.retain(|Member { entry, hash, role, .. }| {
-            let is_end = *role == Role::Idle && entry.source() == Source::Peer && entry.lock().explicit;
+            let end = Some(entry.lock()).filter(|alert| alert.explicit).and_then(|alert| alert.ends_at);
+            let is_end = end.is_some() && (end < flushed_at || (*role == Role::Idle && entry.source() == Source::Peer));
             let is_past = is_end && !peer_has(entry.fingerprint()) && !logs.iter().any(|log| log.has_as_firing(*hash));
             if is_past {
                 self.groups.finished.insert(*hash, entry.fingerprint());
