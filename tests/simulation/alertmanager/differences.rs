@@ -24,6 +24,7 @@ pub enum Difference {
     HeldEnds,
     OwnTimes,
     LostLog,
+    EachNodeTries,
 }
 
 /// Each switch with the subject of its row in docs/differences.md.
@@ -40,7 +41,8 @@ pub const ROWS: [(Difference, &str); 9] = [
 ];
 
 /// The same for the switches that calm random lives hardly meet. The last four are allowances of `mirror::between`.
-pub const RARE_ROWS: [(Difference, &str); 7] = [
+pub const RARE_ROWS: [(Difference, &str); 8] = [
+    (Difference::EachNodeTries, "a receiver refuses a message that was being retried"),
     (Difference::NewAlertWhileMuted, "an alert joins a group during its retries, after a time interval has begun"),
     (Difference::EventsLast, "event after a restart"),
     (Difference::GraceInhibits, "inhibition after a restart"),
@@ -52,18 +54,18 @@ pub const RARE_ROWS: [(Difference, &str); 7] = [
 
 /// The switches that are on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Differences(u16);
+pub struct Differences(u32);
 
 impl Differences {
     pub const NONE: Self = Differences(0);
-    pub const ALL: Self = Differences(u16::MAX);
+    pub const ALL: Self = Differences(u32::MAX);
 
     pub fn has(self, difference: Difference) -> bool {
-        self.0 & (1 << difference as u16) != 0
+        self.0 & (1 << difference as u32) != 0
     }
 
     pub fn without(self, difference: Difference) -> Self {
-        Differences(self.0 & !(1 << difference as u16))
+        Differences(self.0 & !(1 << difference as u32))
     }
 }
 
