@@ -34,19 +34,19 @@ struct Seen {
 }
 
 pub(super) struct Watch {
-    path: PathBuf,
+    paths: Vec<PathBuf>,
     interval: Duration,
     seen: Mutex<Seen>,
 }
 
 impl Watch {
-    pub fn new(path: PathBuf, interval: Duration) -> Self {
-        Watch { path, interval, seen: Mutex::default() }
+    pub fn new(path: PathBuf, extra_file: Option<PathBuf>, interval: Duration) -> Self {
+        Watch { paths: [path].into_iter().chain(extra_file).collect(), interval, seen: Mutex::default() }
     }
 
     /// Calls `load`. Each checksum is taken before the files are used, so that no change in between is missed.
     pub fn around(&self, load: impl FnOnce() -> Result<Loaded, ConfigError>) -> Result<Loaded, ConfigError> {
-        let file = checksum([&self.path]);
+        let file = checksum(&self.paths);
         let loaded = load();
         let globs: Arc<[PathBuf]> = loaded.iter().flat_map(|loaded| &loaded.config.templates).cloned().collect();
         let checksums = Checksums { file, templates: checksum(Templates::files(&globs)) };
@@ -75,8 +75,8 @@ impl Watch {
 
     /// On another thread, since a disk can hang.
     async fn read(&self, seen: &Seen) -> Checksums {
-        let (path, globs) = (self.path.clone(), Arc::clone(&seen.globs));
-        let read = move || Checksums { file: checksum([path]), templates: checksum(Templates::files(&globs)) };
+        let (paths, globs) = (self.paths.clone(), Arc::clone(&seen.globs));
+        let read = move || Checksums { file: checksum(paths), templates: checksum(Templates::files(&globs)) };
         tokio::task::spawn_blocking(read).await.unwrap_or(seen.checksums)
     }
 }
@@ -104,14 +104,14 @@ mod tests {
 
     fn watched() -> (tempfile::TempDir, Watch) {
         let dir = tempfile::tempdir().unwrap();
-        let watch = Watch::new(dir.path().join("alertmanager.yml"), INTERVAL);
-        fs::write(&watch.path, CONFIG).unwrap();
+        let watch = Watch::new(dir.path().join("alertmanager.yml"), None, INTERVAL);
+        fs::write(&watch.paths[0], CONFIG).unwrap();
         assert!(load(&watch));
         (dir, watch)
     }
 
     fn read(watch: &Watch) -> Result<Loaded, ConfigError> {
-        config::load(&watch.path, &LoadOptions::default())
+        config::load(&watch.paths[0], &LoadOptions::default())
     }
 
     fn load(watch: &Watch) -> bool {
@@ -125,7 +125,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_same_content_is_no_change() {
         let (dir, watch) = watched();
-        fs::write(&watch.path, CONFIG).unwrap();
+        fs::write(&watch.paths[0], CONFIG).unwrap();
         fs::write(dir.path().join("notes.txt"), "no template").unwrap();
         assert!(!notices(&watch).await);
     }
@@ -151,7 +151,7 @@ mod tests {
         }
         symlink("..1", at("..data")).unwrap();
         symlink("..data/alertmanager.yml", at("alertmanager.yml")).unwrap();
-        let watch = Watch::new(at("alertmanager.yml"), INTERVAL);
+        let watch = Watch::new(at("alertmanager.yml"), None, INTERVAL);
         assert!(load(&watch) && !notices(&watch).await);
         symlink("..2", at("..new")).unwrap();
         fs::rename(at("..new"), at("..data")).unwrap();
@@ -162,7 +162,7 @@ mod tests {
     async fn a_file_that_is_invalid_or_missing_is_noticed_once_and_so_is_its_repair() {
         let (_dir, watch) = watched();
         for text in [Some("route: ["), None, Some(CONFIG)] {
-            text.map_or_else(|| fs::remove_file(&watch.path), |text| fs::write(&watch.path, text)).unwrap();
+            text.map_or_else(|| fs::remove_file(&watch.paths[0]), |text| fs::write(&watch.paths[0], text)).unwrap();
             assert!(notices(&watch).await, "{text:?}");
             assert_eq!(load(&watch), text == Some(CONFIG));
             assert!(!notices(&watch).await, "{text:?}");
@@ -172,10 +172,10 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_file_that_is_still_being_written_waits_for_the_next_round() {
         let (_dir, watch) = watched();
-        fs::write(&watch.path, &CONFIG[..CONFIG.find("templates").unwrap()]).unwrap();
+        fs::write(&watch.paths[0], &CONFIG[..CONFIG.find("templates").unwrap()]).unwrap();
         let finish = async {
             sleep(INTERVAL + STEADY / 2).await;
-            fs::write(&watch.path, format!("{CONFIG}# whole")).unwrap();
+            fs::write(&watch.paths[0], format!("{CONFIG}# whole")).unwrap();
         };
         let (first_round, ()) = tokio::join!(timeout(2 * INTERVAL, watch.changed(|| false)), finish);
         assert!(first_round.is_err());
@@ -187,7 +187,7 @@ mod tests {
         let (_dir, watch) = watched();
         let overtaken = || {
             let loaded = read(&watch);
-            fs::write(&watch.path, format!("{CONFIG}# later")).unwrap();
+            fs::write(&watch.paths[0], format!("{CONFIG}# later")).unwrap();
             loaded
         };
         watch.around(overtaken).unwrap();

@@ -182,7 +182,7 @@ impl Handover {
 fn has_same_file(metrics: &str, own: &config::Loaded) -> Option<bool> {
     let value = metrics.lines().find_map(|line| line.strip_prefix("alertmanager_config_hash "))?;
     let hash = value.trim().parse::<f64>().ok().filter(|hash| *hash > 0.0)?;
-    own.expansion.is_empty().then(|| format!("{hash:.0}") == own.hash.to_string())
+    own.expansion.is_empty().then(|| format!("{hash:.0}") == own.main_hash.to_string())
 }
 
 #[cfg(test)]
@@ -197,7 +197,7 @@ mod tests {
         let environment: config::environment::Environment = |_| Some("team".to_owned());
         let options = config::LoadOptions { environment: Some(environment), ..config::LoadOptions::default() };
         let text = format!("route: {{receiver: '{receiver}'}}\nreceivers: [{{name: team}}]");
-        config::Loaded { hash, ..config::parse(&text, Path::new(""), &options).unwrap() }
+        config::Loaded { main_hash: hash, ..config::parse(&text, Path::new(""), &options).unwrap() }
     }
 
     #[test]

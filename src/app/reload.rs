@@ -87,9 +87,12 @@ impl Planner {
             path: options.config_file.clone(),
             options: LoadOptions {
                 mode: options.features.parse_mode(),
+                extra_file: options.config_extra_file.clone(),
                 environment: options.config_expand_env.then_some(config::environment::PROCESS),
             },
-            watch: options.config_auto_reload.map(|interval| Watch::new(options.config_file.clone(), interval)),
+            watch: options
+                .config_auto_reload
+                .map(|interval| Watch::new(options.config_file.clone(), options.config_extra_file.clone(), interval)),
             retention: options.retention,
             events: events.clone(),
             traces: Arc::clone(traces),

@@ -60,6 +60,9 @@ pub struct Globals {
     /// Replace $(NAME) in the values of configurations by that environment variable, as the server can.
     #[arg(long = "config.expand-env", global = true)]
     pub expand_env: bool,
+    /// The second file of a configuration, as the server takes it.
+    #[arg(long = "config.extra-file", value_name = "FILE", global = true)]
+    pub extra_file: Option<PathBuf>,
     /// Where the template files of a configuration are in this checkout. FROM is the server's directory that it replaces, by
     /// default that of each pattern. May be repeated.
     #[arg(long = "template.dir", value_name = "[FROM=]DIR", global = true)]

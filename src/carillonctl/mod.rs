@@ -72,11 +72,15 @@ impl Context {
     }
 
     fn load_options(&self) -> LoadOptions {
-        LoadOptions { mode: self.mode, environment: self.globals.expand_env.then_some(config::environment::PROCESS) }
+        LoadOptions {
+            mode: self.mode,
+            extra_file: self.globals.extra_file.clone(),
+            environment: self.globals.expand_env.then_some(config::environment::PROCESS),
+        }
     }
 
     fn load(&self, path: &Path) -> Result<Loaded, CtlError> {
-        configuration::loading::file(path, self)
+        configuration::loading::file(path, self.globals.extra_file.as_deref(), self)
     }
 
     /// Whether the flag is on the command line, and not only in a settings file.

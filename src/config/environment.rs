@@ -70,8 +70,8 @@ impl std::fmt::Debug for Expansion {
 impl Expansion {
     /// # Errors
     /// Variables are not set.
-    pub(super) fn apply(tree: &mut Tree, environment: Environment) -> Result<Self, ConfigError> {
-        let (mut expansion, mut faults) = (Expansion::default(), Vec::new());
+    pub(super) fn apply(&mut self, tree: &mut Tree, environment: Environment) -> Result<(), ConfigError> {
+        let mut faults = Vec::new();
         tree.replace_values(|text, line| {
             let expanded = VARIABLE.is_match(text).then(|| {
                 VARIABLE.replace_all(text, |found: &Captures<'_>| {
@@ -80,19 +80,19 @@ impl Expansion {
                         faults.push(Fault { line: Some(line), reason, ..Fault::default() });
                         String::new()
                     });
-                    expansion.variables.push((value.clone(), found[0].to_owned()));
+                    self.variables.push((value.clone(), found[0].to_owned()));
                     value
                 })
             })?;
-            expansion.scalars.push((expanded.to_string(), text.to_owned()));
+            self.scalars.push((expanded.to_string(), text.to_owned()));
             Some(expanded.into_owned())
         });
         if let Some(first) = faults.first() {
             return Err(ConfigError::Invalid { message: message(first), faults });
         }
-        expansion.variables.sort_by(|a, b| b.0.len().cmp(&a.0.len()).then_with(|| a.cmp(b)));
-        expansion.variables.dedup();
-        Ok(expansion)
+        self.variables.sort_by(|a, b| b.0.len().cmp(&a.0.len()).then_with(|| a.cmp(b)));
+        self.variables.dedup();
+        Ok(())
     }
 
     /// Whether nothing was replaced.

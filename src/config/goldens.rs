@@ -114,7 +114,7 @@ fn check(case: &Case, golden: &Doc) -> Result<(), String> {
         fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
         fs::write(path, here(content, dir)).expect("a file");
     }
-    let options = LoadOptions { mode: mode(&case.features), environment: None };
+    let options = LoadOptions { mode: mode(&case.features), ..LoadOptions::default() };
     let result = parse(&here(&case.config, dir), folder.path(), &options).map_err(|error| error.to_string());
     let result = result.and_then(|loaded| match Templates::load(&loaded.config.templates) {
         Ok(_) => Ok(loaded),

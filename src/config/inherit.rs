@@ -5,7 +5,7 @@ use std::{collections::HashSet, path::Path};
 
 use super::{
     references::each_route,
-    schema::top::{File, Global},
+    schema::top::{File, Global, Receiver},
 };
 use crate::{
     go::{
@@ -27,21 +27,30 @@ pub fn complete(file: &mut File, dir: &Path, known: &[Fault]) -> Vec<Fault> {
     }
     let http = global.http_config.get_or_insert_with(|| Box::new(Http::initial()));
     http.join_paths(dir);
-    let shared = Shared { http, dir };
-    for (index, receiver) in file.receivers.iter_mut().enumerate() {
-        for (entry, mut stop) in receiver.integrations.inherit(&mut global.integrations, &shared) {
-            let path = format!("receivers[{index}].{entry}");
-            if !is_faulty(&path) {
-                stop.reason = format!("{} (receiver {})", stop.reason, quote(&receiver.name));
-                faults.push(stop.into_fault(&path));
-            }
-        }
-    }
+    faults.extend(
+        complete_receivers(&mut file.receivers, global, dir)
+            .into_iter()
+            .filter(|(path, _)| !is_faulty(path))
+            .map(|(_, fault)| fault),
+    );
     for template in &mut file.templates {
         join(dir, template);
     }
     complete_event_recorder(file, dir);
-    complete_routed_receivers(file);
+    faults
+}
+
+/// Each fault comes with the path of its integration.
+pub fn complete_receivers(receivers: &mut [Receiver], global: &mut Global, dir: &Path) -> Vec<(String, Fault)> {
+    let (shared, mut faults) =
+        (Shared { http: global.http_config.get_or_insert_with(|| Box::new(Http::initial())), dir }, Vec::new());
+    for (index, receiver) in receivers.iter_mut().enumerate() {
+        for (entry, mut stop) in receiver.integrations.inherit(&mut global.integrations, &shared) {
+            let path = format!("receivers[{index}].{entry}");
+            stop.reason = format!("{} (receiver {})", stop.reason, quote(&receiver.name));
+            faults.push((path.clone(), stop.into_fault(&path)));
+        }
+    }
     faults
 }
 
@@ -57,7 +66,7 @@ fn complete_event_recorder(file: &mut File, dir: &Path) {
     }
 }
 
-fn complete_routed_receivers(file: &mut File) {
+pub fn complete_routed_receivers(file: &mut File) {
     let mut used = HashSet::new();
     each_route(file, |_, route| {
         used.insert(route.receiver.clone());

@@ -14,6 +14,7 @@ mod content;
 mod convert;
 mod deprecations;
 pub mod environment;
+mod extra;
 #[cfg(test)]
 pub(crate) mod goldens;
 mod inherit;
@@ -43,23 +44,25 @@ use crate::{
     net::settings::{HttpConfig, client::http_config, encoding, http::Http},
 };
 use environment::{Environment, Expansion};
+use extra::ExtraFile;
 use schema::top::File;
 
 pub use absent::absent_files;
 pub use deprecations::ending_services;
 pub use model::*;
-pub use way_back::refused_by_alertmanager;
 
 /// Routes may nest a few hundred deep, which must not depend on the caller's stack size.
 const STACK_BYTES: usize = 64 << 20;
 
 /// What the flags say about reading configuration.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct LoadOptions {
     /// How matchers and label names are read.
     pub mode: ParseMode,
     /// With `--config.expand-env`.
     pub environment: Option<Environment>,
+    /// `--config.extra-file`.
+    pub extra_file: Option<PathBuf>,
 }
 
 /// A configuration that was read and checked.
@@ -70,6 +73,10 @@ pub struct Loaded {
     pub original: Arc<str>,
     /// Hash of the file: `alertmanager_config_hash`.
     pub hash: u64,
+    /// The same without `--config.extra-file`, as an Alertmanager has it.
+    pub main_hash: u64,
+    /// Why Alertmanager would refuse the main file.
+    pub refused_by_alertmanager: Option<String>,
     /// Hash of what the file says, secrets included; never 0. Comments, spacing, quotes, the order of keys and values from
     /// the environment do not change it.
     pub content_hash: u64,
@@ -94,6 +101,9 @@ pub enum ConfigError {
     Read { path: PathBuf, source: std::io::Error },
     #[error("{}: not UTF-8 at byte {at}", path.display())]
     NoText { path: PathBuf, at: usize },
+    /// The faults of `--config.extra-file`, each with its place.
+    #[error("{0}")]
+    Extra(String),
 }
 
 impl From<Stop> for ConfigError {
@@ -119,14 +129,17 @@ pub fn load(path: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {
     let dir = path.parent().unwrap_or(Path::new(""));
     let mut loaded = parse(&text, dir, options)?;
     let places = places::places(&text);
-    let absent = absent_files(&places, dir);
-    let line = |(place, error): &(&places::Place, std::io::Error)| {
-        format!("line {}: {}: {}: {error}: what needs this file will fail", place.line, place.path, place.value)
-    };
-    loaded.absent_files = absent.iter().map(line).collect();
+    loaded.absent_files.extend(absent_file_lines(&places, dir));
     let unexpanded = environment::unexpanded(&places, options.environment.is_some());
     loaded.warnings.extend(unexpanded.map(|(place, what)| format!("line {}: {}: {what}", place.line, place.path)));
     Ok(loaded)
+}
+
+fn absent_file_lines(places: &[places::Place], dir: &Path) -> Vec<String> {
+    let line = |(place, error): (&places::Place, std::io::Error)| {
+        format!("line {}: {}: {}: {error}: what needs this file will fail", place.line, place.path, place.value)
+    };
+    absent_files(places, dir).into_iter().map(line).collect()
 }
 
 /// The text of a configuration file.
@@ -143,14 +156,22 @@ pub fn read(path: &Path) -> Result<String, ConfigError> {
 /// # Errors
 /// The text is refused.
 pub fn parse(text: &str, dir: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {
-    let context = Context { dir, option: &options.mode };
     let no_thread = |error| Err(Stop::because(format!("no thread to read the configuration: {error}")).into());
     let read = || {
         let mut tree = Tree::parse(text)?;
         let content_hash = content::hash(&tree);
-        let expansion = options.environment.map(|environment| Expansion::apply(&mut tree, environment));
-        let expansion = Arc::new(expansion.transpose()?.unwrap_or_default());
-        decode(text, &tree, content_hash, context, &expansion).map_err(|error| expansion.hide_from(error, text))
+        let mut expansion = Expansion::default();
+        options.environment.map(|environment| expansion.apply(&mut tree, environment)).transpose()?;
+        let extra = options
+            .extra_file
+            .as_deref()
+            .map(|path| ExtraFile::read(path, options.environment, &mut expansion))
+            .transpose()?;
+        let content_hash =
+            extra.as_ref().map_or(content_hash, |extra| (content_hash.rotate_left(1) ^ extra.content_hash).max(1));
+        let expansion = Arc::new(expansion);
+        decode(text, &tree, extra.as_ref(), content_hash, dir, options, &expansion)
+            .map_err(|error| expansion.hide_from(error, text))
     };
     with_deep_stack(read).unwrap_or_else(no_thread)
 }
@@ -204,33 +225,50 @@ fn refuse_faults(decoder: &mut Decoder<'_>, others: Vec<Fault>) -> Result<(), Co
 fn decode(
     text: &str,
     tree: &Tree,
+    extra: Option<&ExtraFile<'_>>,
     content_hash: u64,
-    context: Context<'_>,
+    dir: &Path,
+    options: &LoadOptions,
     expansion: &Arc<Expansion>,
 ) -> Result<Loaded, ConfigError> {
+    let context = Context { dir, option: &options.mode };
     let mut decoder = Decoder::new(tree, context);
     let root = tree.root().filter(|root| !decoder.is_null(*root));
     let root = root.ok_or_else(|| Stop::because("no route provided in config"))?;
     let mut file = File::default();
-    let mut others = Vec::new();
+    let (mut others, mut added) = (Vec::new(), Vec::new());
     match file.decode(&mut decoder, root) {
         Ok(_) => {
+            if let Some(extra) = extra {
+                added = extra.add_to(&mut file, context, expansion)?;
+            }
             others.extend(inherit::complete(&mut file, context.dir, &decoder.faults));
             others.extend(references::check(&file, &decoder.faults));
         }
         Err(stop) => decoder.fail(stop),
     }
     refuse_faults(&mut decoder, others)?;
+    let refused_by_alertmanager = way_back::refused_by_alertmanager(&file);
+    if let Some((extra, global)) = extra.zip(file.global.as_mut()) {
+        extra.refuse(
+            inherit::complete_receivers(&mut added, global, dir).into_iter().map(|(_, fault)| fault).collect(),
+            expansion,
+        )?;
+        decoder.warnings.extend(extra.add_receivers(&mut file, added, options.environment.is_some()));
+    }
+    inherit::complete_routed_receivers(&mut file);
     let config = convert::config(&file)?;
     let mut dump = file.dump();
     expansion.hide_in_file(&mut dump);
     Ok(Loaded {
         config: Arc::new(config),
         original: yaml::emit::to_text(&dump).into(),
-        hash: hash(text, expansion),
+        hash: hash(&[text, extra.map_or("", |extra| &extra.text)].concat(), expansion),
+        main_hash: hash(text, expansion),
+        refused_by_alertmanager,
         content_hash,
         warnings: decoder.warnings.iter().map(|warning| expansion.hide(warning)).collect(),
-        absent_files: Vec::new(),
+        absent_files: extra.map(|extra| extra.absent_files(dir)).unwrap_or_default(),
         expansion: Arc::clone(expansion),
     })
 }

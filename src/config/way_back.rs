@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use super::Config;
+use super::schema::top::File;
 use crate::integrations;
 
 /// One line that names these keys, if the configuration has any.
 #[must_use]
-pub fn refused_by_alertmanager(config: &Config) -> Option<String> {
-    let kinds = config.receivers.iter().flat_map(|receiver| &receiver.integrations).map(|integration| integration.kind);
+pub fn refused_by_alertmanager(file: &File) -> Option<String> {
+    let kinds =
+        file.receivers.iter().flat_map(|receiver| receiver.integrations.configs()).map(|integration| integration.kind);
     let unknown: BTreeSet<&str> = kinds.filter(|kind| !integrations::NAMES.contains(kind)).collect();
     let keys: Vec<String> = unknown.iter().map(|kind| format!("{kind}_configs")).collect();
     (!keys.is_empty()).then(|| format!("Alertmanager will not load this file: it does not know {}", keys.join(", ")))

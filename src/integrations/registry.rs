@@ -144,6 +144,10 @@ macro_rules! integrations {
                     failures
                 }
 
+                pub fn append(&mut self, other: Lists) {
+                    $(self.$name.extend(other.$name);)*
+                }
+
                 /// See [`Settings::complete_if_routed`].
                 pub fn complete_if_routed(&mut self) {
                     $(self.$name.iter_mut().flatten().for_each(|entry| entry.complete_if_routed());)*

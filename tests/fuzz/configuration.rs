@@ -197,7 +197,7 @@ impl Target for Configuration {
     }
 
     fn run(&mut self, case: &Case) -> bool {
-        let options = LoadOptions { mode: mode_of(case.kind), environment: None };
+        let options = LoadOptions { mode: mode_of(case.kind), ..LoadOptions::default() };
         match config::parse(&case.as_text(), Path::new("/etc/carillon"), &options) {
             Ok(loaded) => {
                 self.use_it(&loaded);

@@ -128,7 +128,14 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
     found.iter_mut().for_each(|note| note.what = loaded.expansion.hide(&note.what));
     let (mut notes, warnings): (Vec<_>, Vec<_>) =
         found.into_iter().partition(|note| note.kind == Some(Kind::AbsentFile));
-    notes.extend(config::refused_by_alertmanager(&loaded.config).map(|what| Note { what, ..Note::default() }));
+    notes.extend(
+        loaded
+            .absent_files
+            .iter()
+            .chain(&loaded.refused_by_alertmanager)
+            .cloned()
+            .map(|what| Note { what, ..Note::default() }),
+    );
     let (count, failure) = (warnings.len(), templates.as_ref().err().map(ToString::to_string));
     let result = format!("  SUCCESS\n{}\n", counts(&loaded, failure.as_deref()));
     let checked = Checked { valid: failure.is_none(), result, failure, warnings, notes, ..checked };
@@ -139,7 +146,7 @@ fn is_within(path: &str, key: &str) -> bool {
     key.is_empty() || path.strip_prefix(key).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
-/// Warnings about matchers that the two grammars read differently.
+/// Warnings about matchers that the two grammars read differently, and about `--config.extra-file`.
 fn grammar(loaded: &Loaded) -> impl Iterator<Item = Note> {
     loaded.warnings.iter().map(|warning| Note { kind: Some(Kind::Ambiguous), what: warning.clone(), ..Note::default() })
 }

@@ -22,13 +22,15 @@ use crate::{
 const STAND_INS: [&str; 5] = ["http://host/", "host:25", "1", "1s", "null"];
 
 /// Reads a file, and warns of what is not as on its server. Errors name the file.
-pub fn file(path: &Path, context: &Context) -> Result<Loaded, CtlError> {
+pub fn file(path: &Path, extra_file: Option<&Path>, context: &Context) -> Result<Loaded, CtlError> {
     let (text, name) = (config::read(path)?, path.display().to_string());
-    let parsed = config::parse(&text, path.parent().unwrap_or(Path::new("")), &context.load_options());
+    let options = LoadOptions { extra_file: extra_file.map(Path::to_owned), ..context.load_options() };
+    let parsed = config::parse(&text, path.parent().unwrap_or(Path::new("")), &options);
     let places = places(&text);
     let warn = |note: Note| terminal::warn(&note.text(&name));
     unread(&text, &places, context).into_iter().for_each(warn);
     let mut loaded = parsed.map_err(|error| CtlError::Text(format!("{name}: {error}")))?;
+    loaded.warnings.iter().filter(|_| extra_file.is_some()).for_each(|warning| terminal::warn(warning));
     find_templates(&mut loaded, &places, context).into_iter().for_each(warn);
     Ok(loaded)
 }
@@ -85,21 +87,22 @@ pub async fn running(server: &Server, context: &Context) -> Result<Loaded, CtlEr
         let is_listed = ids.iter().any(|id| **id == *route.id);
         Arc::new(if is_listed { Route { group_by: Vec::new(), group_by_all: false, ..route } } else { route })
     }
-    let (status, options) = (server.status().await?.value.config, context.load_options());
+    let (status, options) =
+        (server.status().await?.value.config, LoadOptions { extra_file: None, ..context.load_options() });
     let parsed = config::parse(&status.original, Path::new(""), &options);
     let mut loaded =
-        parsed.or_else(|_| with_stand_ins(&status.original, LoadOptions { environment: None, ..options }))?;
+        parsed.or_else(|_| with_stand_ins(&status.original, &LoadOptions { environment: None, ..options }))?;
     Arc::make_mut(&mut loaded.config).route = ungroup(&loaded.config.route, &status.ungrouped_routes);
     Ok(loaded)
 }
 
 /// A server writes each key on a line of its own.
-fn with_stand_ins(text: &str, options: LoadOptions) -> Result<Loaded, ConfigError> {
+fn with_stand_ins(text: &str, options: &LoadOptions) -> Result<Loaded, ConfigError> {
     let (mut lines, mut hidden): (Vec<String>, _) = (text.lines().map(str::to_owned).collect(), places(text));
     hidden.retain(|place| place.value.contains("$(") && !place.key.is_empty());
     let mut untried = HashMap::new();
     loop {
-        let (message, faults) = match config::parse(&lines.join("\n"), Path::new(""), &options) {
+        let (message, faults) = match config::parse(&lines.join("\n"), Path::new(""), options) {
             Err(ConfigError::Invalid { message, faults }) => (message, faults),
             other => return other.map(|loaded| Loaded { original: text.into(), ..loaded }),
         };
@@ -142,6 +145,6 @@ mod tests {
     fn a_status_with_variables_of_any_type_is_read() {
         let text = "global:\n  smtp_smarthost: $(A)\nroute:\n  receiver: r\nreceivers:\n- name: r\n  telegram_configs:\n  \
                     - api_url: $(B)\n    bot_token: <secret>\n    chat_id: $(C)\n";
-        assert_eq!(with_stand_ins(text, LoadOptions::default()).unwrap().config.receivers[0].integrations.len(), 1);
+        assert_eq!(with_stand_ins(text, &LoadOptions::default()).unwrap().config.receivers[0].integrations.len(), 1);
     }
 }

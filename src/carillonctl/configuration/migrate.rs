@@ -18,7 +18,7 @@ use crate::{
     },
     carillonctl::{Context, args::MigrateArgs, error::CtlError, terminal::Paint},
     config::{
-        self, Config, Loaded,
+        Loaded,
         server_flags::{self, ClusterOptions, Options, ShownFlag},
     },
     history::decision_log,
@@ -58,10 +58,11 @@ const FLAG_NOTES: [(&str, &str); 18] = [
 ];
 
 /// Flags that Alertmanager refuses.
-const OWN_FLAGS: [&str; 14] = [
+const OWN_FLAGS: [&str; 15] = [
     "config.auto-reload",
     "config.auto-reload-interval",
     "config.expand-env",
+    "config.extra-file",
     "silences.disable-acknowledgements",
     "alerts.max-memory",
     "decisions.max-size",
@@ -247,7 +248,7 @@ impl Report {
         for warning in loaded.warnings.iter().chain(&loaded.absent_files) {
             self.add(Severity::Note, "warning", warning.clone());
         }
-        self.sections(config, options);
+        self.sections(loaded, options);
         let has_cluster_tls = options.cluster.as_ref().is_some_and(|cluster| cluster.tls_config.is_some());
         if loaded.original.contains("tls_config") || options.web.config_file.is_some() || has_cluster_tls {
             self.add(Severity::Note, "TLS", TLS_PEERS);
@@ -255,8 +256,9 @@ impl Report {
         self.add(Severity::Note, "more", "carillonctl check-config looks for likely mistakes in this file");
     }
 
-    fn sections(&mut self, config: &Config, options: &Options) {
-        if let Some(text) = config::refused_by_alertmanager(config) {
+    fn sections(&mut self, loaded: &Loaded, options: &Options) {
+        let config = &loaded.config;
+        if let Some(text) = loaded.refused_by_alertmanager.clone() {
             self.add(Severity::Note, WAY_BACK, text);
         }
         if config.tracing.is_some() {

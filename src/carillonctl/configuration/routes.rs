@@ -180,7 +180,7 @@ mod tests {
     }
 
     fn root(text: &str, mode: ParseMode) -> Option<std::sync::Arc<Route>> {
-        config::parse(text, Path::new("/"), &config::LoadOptions { mode, environment: None })
+        config::parse(text, Path::new("/"), &config::LoadOptions { mode, ..Default::default() })
             .ok()
             .map(|loaded| loaded.config.route.clone())
     }

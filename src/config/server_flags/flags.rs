@@ -32,6 +32,12 @@ const NO_COLLECTOR: &str = "Accepted for compatibility; without effect, since th
 pub(super) const FLAGS: &[Flag] = &[
     flag("config.file", Text, "alertmanager.yml", "Configuration file."),
     flag(
+        "config.extra-file",
+        Text,
+        "",
+        "A second file for the keys that only Carillon has. Its integrations are added to the receivers of the same name.",
+    ),
+    flag(
         "config.auto-reload",
         Bool("no-config.auto-reload"),
         "",

@@ -42,6 +42,7 @@ pub struct CliError(pub String);
 #[derive(Clone, Debug)]
 pub struct Options {
     pub config_file: PathBuf,
+    pub config_extra_file: Option<PathBuf>,
     /// The time between checks for a changed configuration; `None`: there are none.
     pub config_auto_reload: Option<Duration>,
     pub config_expand_env: bool,
@@ -427,6 +428,7 @@ impl Options {
         let shadow = ShadowOptions::from_matches(values)?;
         Ok(Options {
             config_file: values.text("config.file").into(),
+            config_extra_file: values.optional("config.extra-file").map(PathBuf::from),
             config_auto_reload: Some(values.positive("config.auto-reload-interval")?)
                 .filter(|_| values.bool("config.auto-reload")),
             config_expand_env: values.bool("config.expand-env"),

@@ -63,6 +63,9 @@ pub struct DiffArgs {
     /// By how much a notification may be later than today.
     #[arg(long = "max-delay", value_name = "DURATION", default_value = "10m", value_parser = duration)]
     delay_max: Duration,
+    /// The second file of the old configuration, if that is not --config.extra-file too.
+    #[arg(long = "old-extra-file", value_name = "FILE", value_parser = existing_file)]
+    old_extra_file: Option<PathBuf>,
     /// The old and the new file, or the new one.
     #[arg(value_name = "FILE", value_parser = existing_file, required = true, num_args = 1..=2)]
     files: Vec<PathBuf>,
@@ -83,8 +86,12 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
     let server = if needs_server { Some(context.server().await?) } else { None };
     let (mut values, as_written, new) = match (args.files.as_slice(), &server) {
         ([first, second], _) => {
-            let (old, new) = (context.load(first)?, context.load(second)?);
+            let old_extra = args.old_extra_file.as_deref().or(context.globals.extra_file.as_deref());
+            let (old, new) = (loading::file(first, old_extra, context)?, context.load(second)?);
             ([&old, &new].map(|loaded| settings::of_file(loaded, [first, second])), old, new)
+        }
+        ([_], _) if args.old_extra_file.is_some() => {
+            return Err(CtlError::Text("--old-extra-file needs two files".to_owned()));
         }
         ([new], Some(server)) => {
             let (mut old, new) = (loading::running(server, context).await?, context.load(new)?);

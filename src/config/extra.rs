@@ -1,0 +1,196 @@
+//! `--config.extra-file`: the keys that a tool which reads the main file would refuse (docs/configure.md).
+
+use std::path::Path;
+
+use super::{
+    ConfigError, absent_file_lines, content,
+    environment::{self, Environment, Expansion},
+    places::{Place, line_of, places},
+    read, refuse_faults,
+    schema::top::{File, Global, Receiver},
+};
+use crate::go::{
+    text::quote,
+    yaml::{
+        Fault, Kind, NodeId, Tree,
+        decode::{Context, Decode as _, Decoder, Dump as _, Structure as _},
+    },
+};
+
+const KEYS: [&str; 4] = ["global", "receivers", "templates", "event_recorder"];
+const GLOBAL_KEY: &str = "smtp_auth_oauth2";
+
+pub(super) struct ExtraFile<'p> {
+    path: &'p Path,
+    pub text: String,
+    tree: Tree,
+    places: Vec<Place>,
+    pub content_hash: u64,
+}
+
+/// Puts the file's name, and each fault's line and key, into an error.
+fn named(path: &Path, places: &[Place], error: ConfigError) -> ConfigError {
+    let ConfigError::Invalid { faults, .. } = error else { return error };
+    let text = |fault: &Fault| {
+        let line =
+            fault.line.or_else(|| line_of(places, &fault.path)).map(|line| format!(":{line}")).unwrap_or_default();
+        let key = if fault.path.is_empty() { String::new() } else { format!("{}: ", fault.path) };
+        format!("{}{line}: {key}{}", path.display(), fault.reason)
+    };
+    ConfigError::Extra(Vec::from_iter(faults.iter().map(text)).join("; "))
+}
+
+impl<'p> ExtraFile<'p> {
+    /// Its variables are added to `expansion`, so that their values stay hidden too.
+    pub fn read(
+        path: &'p Path,
+        environment: Option<Environment>,
+        expansion: &mut Expansion,
+    ) -> Result<Self, ConfigError> {
+        let text = read(path)?;
+        let mut tree = Tree::parse(&text).map_err(|error| named(path, &[], error.into()))?;
+        let content_hash = content::hash(&tree);
+        if let Some(environment) = environment {
+            expansion.apply(&mut tree, environment).map_err(|error| named(path, &[], error))?;
+        }
+        Ok(ExtraFile { path, places: places(&text), text, tree, content_hash })
+    }
+
+    /// Fails if there are faults, whose paths are those of this file.
+    pub fn refuse(&self, faults: Vec<Fault>, expansion: &Expansion) -> Result<(), ConfigError> {
+        let refused = refuse_faults(&mut Decoder::new(&self.tree, Context::default()), faults);
+        refused.map_err(|error| named(self.path, &self.places, expansion.hide_from(error, &self.text)))
+    }
+
+    /// Adds all keys but the receivers to the main file. Those are returned, since they have to inherit first.
+    pub fn add_to(
+        &self,
+        main: &mut File,
+        context: Context<'_>,
+        expansion: &Expansion,
+    ) -> Result<Vec<Receiver>, ConfigError> {
+        let (mut decoder, mut own) = (Decoder::new(&self.tree, context), File::default());
+        let Some(root) = self.tree.root().filter(|root| !decoder.is_null(*root)) else { return Ok(Vec::new()) };
+        let decoded = own.decode(&mut decoder, root).and_then(|_| {
+            let node = self
+                .child(root, "global")
+                .and_then(|global| self.child(global, GLOBAL_KEY))
+                .filter(|_| decoder.faults.is_empty());
+            let global = main.global.get_or_insert_with(|| Box::new(Global::initial()));
+            node.map(|node| global.integrations.decode_field(GLOBAL_KEY, &mut decoder, node)).transpose()
+        });
+        if let Err(stop) = decoded {
+            decoder.fail(stop);
+        }
+        let fault =
+            |path: &str, reason: &str| Fault { path: path.to_owned(), reason: reason.to_owned(), ..Fault::default() };
+        let mut faults = decoder.faults;
+        if faults.is_empty() {
+            faults.extend(
+                self.places
+                    .iter()
+                    .filter(|place| is_misplaced(place))
+                    .map(|place| fault(&place.path, "this key belongs in the main file")),
+            );
+        }
+        if main.event_recorder.is_zero() {
+            main.event_recorder = own.event_recorder;
+        } else if !own.event_recorder.is_zero() {
+            faults.push(fault("event_recorder", "the main file has this key too"));
+        }
+        main.templates.append(&mut own.templates);
+        self.refuse(faults, expansion).map(|()| own.receivers)
+    }
+
+    fn child(&self, parent: NodeId, name: &str) -> Option<NodeId> {
+        let Kind::Map(entries) = self.tree.kind(parent) else { return None };
+        entries
+            .iter()
+            .find(|(key, _)| matches!(self.tree.kind(*key), Kind::Scalar { text, .. } if **text == *name))
+            .map(|(_, value)| *value)
+    }
+
+    /// Appends the integrations to the main file's receivers. A receiver that it lacks gets a warning and no error, so that
+    /// whoever writes the main file can still change it.
+    pub fn add_receivers(&self, main: &mut File, own: Vec<Receiver>, is_expanding: bool) -> Vec<String> {
+        let path = self.path.display();
+        let unexpanded = environment::unexpanded(&self.places, is_expanding);
+        let mut warnings =
+            Vec::from_iter(unexpanded.map(|(place, what)| format!("{path}:{}: {}: {what}", place.line, place.path)));
+        for receiver in own {
+            match main.receivers.iter_mut().find(|known| known.name == receiver.name) {
+                Some(known) => known.integrations.append(receiver.integrations),
+                None => warnings.push(format!(
+                    "{path}: the main file has no receiver {}, so these integrations get nothing",
+                    quote(&receiver.name)
+                )),
+            }
+        }
+        warnings
+    }
+
+    pub fn absent_files(&self, dir: &Path) -> Vec<String> {
+        absent_file_lines(&self.places, dir).iter().map(|line| format!("{}: {line}", self.path.display())).collect()
+    }
+}
+
+fn is_misplaced(place: &Place) -> bool {
+    match place.path.split_once('.') {
+        None => !place.key.is_empty() && !KEYS.contains(&&*place.key),
+        Some(("global", key)) => key == place.key && key != GLOBAL_KEY,
+        Some((parent, key)) => parent.starts_with("receivers[") && key == "labels",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use crate::config::{LoadOptions, Loaded, parse};
+
+    const MAIN: &str = "global: {smtp_from: a@example.org, smtp_smarthost: 'mail:25', smtp_auth_username: a}\n\
+                        route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: 'http://x/'}]}]";
+
+    fn load(extra: &str) -> Result<Loaded, String> {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("extra.yml");
+        std::fs::write(&path, extra).unwrap();
+        let options = LoadOptions {
+            extra_file: Some(path),
+            environment: Some(|_| Some("hidden".to_owned())),
+            ..LoadOptions::default()
+        };
+        parse(MAIN, Path::new("/"), &options).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn its_integrations_follow_those_of_the_main_file_and_are_masked() {
+        let extra = "\u{feff}global: {smtp_auth_oauth2: {client_id: id, client_secret: hidden, token_url: 'http://t/'}}\r\n\
+                     receivers:\r\n- name: r\r\n  webhook_configs: [{url: 'http://y/hidden'}]\r\n  email_configs: [{to: $(TO)}]\r\n- name: other\r\n";
+        let loaded = load(extra).unwrap();
+        let kinds = Vec::from_iter(loaded.config.receivers[0].integrations.iter().map(|one| (one.kind, one.index)));
+        assert_eq!(kinds, [("email", 0), ("webhook", 0), ("webhook", 1)]);
+        assert!(!loaded.original.contains("hidden") && loaded.original.contains(" auth_oauth2"), "{}", loaded.original);
+        assert!(loaded.warnings.len() == 1 && loaded.warnings[0].contains("no receiver \"other\""));
+        let [commented, changed] =
+            [format!("{extra}# note"), extra.replace("//y", "//z")].map(|text| load(&text).unwrap());
+        assert!(commented.content_hash == loaded.content_hash && changed.content_hash != loaded.content_hash);
+        assert_ne!(changed.hash, loaded.hash);
+        assert_eq!(load("# nothing yet\n").unwrap().config.receivers[0].integrations.len(), 1);
+    }
+
+    #[test]
+    fn an_error_names_the_file_the_line_and_the_key() {
+        for (extra, said) in [
+            ("\nroute: {receiver: r}", "extra.yml:2: route: this key belongs in the main file"),
+            ("global:\n  resolve_timeout: 1m", "extra.yml:2: global.resolve_timeout: this key belongs"),
+            ("receivers:\n- name: r\n  labels: {a: b}", "extra.yml:3: receivers[0].labels: this key belongs"),
+            ("receivers:\n- name: r\n  slack_configs: [{channel: a}]", "extra.yml:3: receivers[0].slack_configs[0]"),
+            ("receivers:\n- name: r\n  matrix_config: []", "extra.yml:3: receivers[0]"),
+            ("receivers: [", "extra.yml:"),
+        ] {
+            let error = load(extra).unwrap_err();
+            assert!(error.contains(said), "{error}");
+        }
+    }
+}
