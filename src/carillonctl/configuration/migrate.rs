@@ -58,7 +58,7 @@ const FLAG_NOTES: [(&str, &str); 18] = [
 ];
 
 /// Flags that Alertmanager refuses.
-const OWN_FLAGS: [&str; 15] = [
+const OWN_FLAGS: [&str; 17] = [
     "config.auto-reload",
     "config.auto-reload-interval",
     "config.expand-env",
@@ -74,6 +74,8 @@ const OWN_FLAGS: [&str; 15] = [
     "web.groups-header",
     "web.may-silence",
     "cluster.secret-file",
+    "shadow.of",
+    "shadow.http.config.file",
 ];
 
 const TLS_PEERS: &str = "servers and clients are not contacted. A few that Alertmanager accepts are refused, such as those with RSA \
