@@ -6,9 +6,8 @@ import os
 import subprocess
 import time
 
-from lib import BIN, ROOT, Hook, Server, alert, check, ctl, done, wait_for
-
 from harness import free_port, silence
+from lib import BIN, ROOT, Hook, Server, alert, check, ctl, done, wait_for
 
 ALERTMANAGER = os.path.join(os.environ.get("CARILLON_PEER_DIR", "/opt/alertmanager"), "alertmanager")
 ROUTE = "{matchers: [team=db], receiver: pager, continue: true}, "
