@@ -168,7 +168,9 @@ impl Service {
     {
         match &self.guard {
             Some(guard) => Box::pin(self.guarded(guard, request)).await,
-            None if self.access.proxy.is_some() => Box::pin(self.authorized(request, (None, Role::Full))).await,
+            None if self.access.proxy.is_some() || self.api.shadow.is_some() => {
+                Box::pin(self.authorized(request, (None, Role::Full))).await
+            }
             None => self.limited(request).await,
         }
     }
