@@ -48,8 +48,8 @@ pub fn of_group(writer: &RowWriter<'_>, group: &ListGroup<'_>, has_rows: bool) -
     let only = (has_rows && group.members.len() <= ROWS_MAX)
         .then(|| Vec::from_iter(group.members.iter().map(|member| member.id().to_string())).join("."));
     let to = |path| {
-        let to = only.iter().fold(writer.query.fragment(writer.request, path), |to, ids| to.with("only", ids));
-        to.with("from", &format!("g-{}", group.id))
+        let to = writer.query.fragment(writer.request, path).with("from", &format!("g-{}", group.id));
+        only.iter().fold(to, |to, ids| to.with("only", ids))
     };
     render(writer, &group.members, Some(to("silences/acknowledge")), to("silences/new"))
 }

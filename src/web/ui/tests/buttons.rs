@@ -147,7 +147,7 @@ async fn an_alert_that_fires_after_the_page_was_loaded_is_not_acknowledged_and_t
         crate::web::ui::testing::post_many(&browser.api, "A", seen + 1).await;
         set(&mut form, "author", "mira");
         if seen > 10 {
-            assert!(press(&browser, &path, &[MIRA]).await.text.contains("Acknowledge 12 alerts?"));
+            assert!(press(&browser, &path, &[MIRA]).await.text.contains("Acknowledge 11 alerts?"));
             browser.post(&resolved(&path, &action), &form).await;
         } else {
             press(&browser, &path, &[MIRA]).await;

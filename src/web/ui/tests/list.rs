@@ -150,7 +150,10 @@ async fn acknowledged_groups_count_as_firing_and_keep_their_place() {
         "{reasons:?}"
     );
     assert!(!reasons[0].contains('·') && reasons[2].starts_with("silenced by"), "{reasons:?}");
-    assert_eq!(texts(&page, "actions", "</span>"), [&["Hand back"; 4][..], &["Extend 2 hEnd silence"; 2]].concat());
+    assert_eq!(
+        texts(&page, "actions", "</span>"),
+        [&["Hand backTake over"; 4][..], &["Extend 2 hEnd silence"; 2]].concat()
+    );
     assert!(browser.page("/alerts?state=acknowledged").await.contains("<h1>2 acknowledged</h1>"));
 }
 
