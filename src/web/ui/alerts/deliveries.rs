@@ -93,6 +93,7 @@ fn push(out: &mut String, writer: &RowWriter<'_>, delivery: &Delivery, part: Opt
     let time = &writer.request.time;
     let text = match writer.query.view {
         View::Flat => format!("<span class=\"state\">{state}</span>"),
+        View::Groups | View::Custom if class == " ok" => format!("<span>{state}</span>{}", when(time, delivery)),
         View::Groups | View::Custom => format!("{state}{}", when(time, delivery)),
         View::Routes => format!("{state}{}{}", when(time, delivery), details(time, delivery)),
     };

@@ -145,10 +145,14 @@ impl<'s> RowWriter<'s> {
             let others = group.members.iter().filter(|member| !is_pinned(member));
             let (title, shown) =
                 (Title::of(group), group.members.iter().filter(is_pinned).chain(others).take(ROWS_MAX));
+            // Folding a single silenced row would save no line, and hide its buttons.
+            let is_lone_silence =
+                group.members.iter().filter(|member| !member.is_firing()).map(Member::state).eq([AlertState::Silenced]);
             // The page that confirms a new silence shows its rows.
             let folds = first.is_some_and(Member::is_firing)
                 && self.query.filter.states.is_empty()
-                && self.query.created.is_none();
+                && self.query.created.is_none()
+                && !is_lone_silence;
             for member in shown {
                 let list = if folds && !member.is_firing() { &mut folded } else { &mut rows };
                 list.push(self.row(member.alert, member.group, member.state(), &title));
