@@ -98,9 +98,10 @@ impl<'c> Comparison<'c> {
         let routes = self.configs.map(|config| targets(&config.route, alert));
         for (side, words) in ["no longer routed to ", "now routed to "].into_iter().enumerate() {
             let only_here = routes[side].iter().filter(|route| {
-                routes[1 - side]
-                    .iter()
-                    .all(|other| other.receiver != route.receiver && notifies(self.configs[1 - side], other))
+                let is_in_both = self.configs[1 - side].receiver(&route.receiver).is_some();
+                routes[1 - side].iter().all(|other| {
+                    other.receiver != route.receiver && (is_in_both || notifies(self.configs[1 - side], other))
+                })
             });
             for route in only_here.filter(|route| !notifies(self.configs[side], route)) {
                 effects.add(alert, Effect::new(Weight::Rerouted, words, &route.receiver, " (no integration)"));
