@@ -38,10 +38,22 @@ fn fire(server: &Server) -> String {
 
 /// Waits until the page's text, without tags, contains `text`. Returns the HTML.
 fn see(server: &Server, path: &str, text: &str) -> String {
-    let without_tags = |html: &str| html.split('<').filter_map(|part| part.rsplit('>').next()).collect::<String>();
     wait_for(&format!("{text:?} on {path}"), LIMIT, || {
         Some(server.text(path)).filter(|html| without_tags(html).contains(text))
     })
+}
+
+fn without_tags(html: &str) -> String {
+    html.split('<').filter_map(|part| part.rsplit('>').next()).collect()
+}
+
+/// The verdict gives one time for both, or one for each.
+fn see_both_notified(server: &Server, path: &str) {
+    wait_for("both receivers in the verdict", LIMIT, || {
+        let page = without_tags(&server.text(path));
+        let sentence = page.split_once("Notified at ")?.1.split_once('.')?.0;
+        (sentence.contains("pager (webhook[0])") && sentence.contains("mail (webhook[0])")).then_some(())
+    });
 }
 
 /// Checks the time that follows `html`.
@@ -88,7 +100,7 @@ fn an_undelivered_alert_stays_in_the_headline_after_a_restart() {
     see(&server, &why, "waits for the alert to be posted again. The next try is at");
     mail.answer(200);
     fire(&server);
-    see(&server, &why, "pager (webhook[0]), mail (webhook[0]).");
+    see_both_notified(&server, &why);
     assert!(!server.text("/alerts").contains("Not delivered"));
 }
 
@@ -98,7 +110,7 @@ fn an_alert_that_fires_again_is_not_shown_as_notified() {
     let dir = dir_with(&config(&pager, &mail));
     let server = Server::start(dir.path(), &[]);
     let why = format!("/why/{}", fire(&server));
-    see(&server, &why, "pager (webhook[0]), mail (webhook[0]).");
+    see_both_notified(&server, &why);
     server.post_alerts(&json!([{"labels": {"alertname": "DiskFull"}, "endsAt": Utc::now().to_rfc3339()}]));
     mail.wait("the resolution", |received| (received.len() == 2).then_some(()));
     mail.answer(500);
@@ -112,7 +124,7 @@ fn the_end_of_a_silence_notifies_as_predicted() {
     let dir = dir_with(&config(&pager, &mail));
     let server = Server::start(dir.path(), &[]);
     let alert = fire(&server);
-    see(&server, &format!("/why/{alert}"), "pager (webhook[0]), mail (webhook[0]).");
+    see_both_notified(&server, &format!("/why/{alert}"));
     let page = see(&server, &format!("/why/{alert}"), "pager (already notified)");
     assert_in_four_hours(&page, "gets a repeat at ");
     // Only a silence of at least `group_interval` causes a notification at its end.
