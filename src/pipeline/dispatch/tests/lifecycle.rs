@@ -56,16 +56,31 @@ async fn an_alert_that_comes_soon_after_a_restart_waits_as_ever() {
 
 #[tokio::test(start_paused = true)]
 async fn old_resolved_alerts_from_peers_do_not_cut_short_the_wait_of_others() {
-    for order in [["old", "b"], ["b", "old"]] {
+    // An end that a sender posts first begins the group, as in Alertmanager.
+    for (order, is_from_peer, at) in
+        [(["old", "b"], true, 10), (["b", "old"], true, 10), (["b", "old"], false, 10), (["old", "b"], false, 8)]
+    {
         let w = World::new(Setup { start_delay: 8.0, ..Setup::new(4.0, 10.0, 3600.0) });
         w.at(6.0).await;
         for name in order {
             let (starts, ends) = if name == "old" { (0.0, Some(w.time(0.5))) } else { (6.0, None) };
-            w.put(&[w.posted(&[("alertname", name)], Some(w.time(starts)), ends)]);
+            let (post, now) = ([w.posted(&[("alertname", name)], Some(w.time(starts)), ends)], w.clock.now());
+            if is_from_peer && name == "old" {
+                let peer = World::new(Setup::new(4.0, 10.0, 3600.0));
+                let _ = peer.alerts.put(&post, now);
+                let record = peer.alerts.snapshot()[0].lock().clone();
+                w.put_from_peer(&record);
+            } else {
+                w.put(&post);
+            }
         }
         w.at(15.0).await;
         assert_eq!(w.hook(0).accepted().len(), 1);
-        assert!(w.hook(0).accepted()[0].starts_with("10.0 first notification: b"), "{:?}", w.hook(0).accepted());
+        assert!(
+            w.hook(0).accepted()[0].starts_with(&format!("{at}.0 first notification: b")),
+            "{:?}",
+            w.hook(0).accepted()
+        );
     }
 }
 
@@ -312,7 +327,7 @@ async fn the_same_holds_if_it_seems_to_have_expired_and_the_group_was_notified_b
 #[tokio::test(start_paused = true)]
 async fn an_end_from_before_the_restart_that_is_posted_first_holds_up_nothing() {
     // Until when the disk says that it fires, and since when its sender says so.
-    for (until, since, sent) in [(60.0, 0.5, "52.0"), (60.0, 1.0, "52.0"), (51.0, 52.0, "52.4")] {
+    for (until, since) in [(60.0, 0.5), (60.0, 1.0), (51.0, 52.0)] {
         let w = World::new(Setup::new(0.4, 60.0, 36000.0));
         let post = |w: &World, name: &str, starts: f64, ends: f64| {
             w.put(&[w.posted(&[("alertname", name)], Some(w.time(starts)), Some(w.time(ends)))]);
@@ -325,7 +340,7 @@ async fn an_end_from_before_the_restart_that_is_posted_first_holds_up_nothing() 
         post(&w, "old", 1.0, 9.0);
         post_rule(&w, "b", since, 70.0);
         w.at(54.0).await;
-        assert_eq!(w.hook(0).accepted(), [format!("{sent} first notification: b / old")], "since {since}");
+        assert_eq!(w.hook(0).accepted(), ["52.0 first notification: b / old"], "since {since}");
     }
 }
 

@@ -443,6 +443,11 @@ impl World {
         self.node.api.intake.accept(posts, self.clock.now());
     }
 
+    pub fn put_from_peer(&self, record: &crate::alert::Alert) {
+        let (now, origin) = (self.clock.now(), crate::pipeline::intake::Origin::Peer);
+        self.node.api.intake.changed(&[self.alerts.insert(record, now).unwrap()], origin, now);
+    }
+
     pub fn metric(&self, line_start: &str) -> u64 {
         let text = String::from_utf8(self.metrics.scrape().unwrap()).unwrap();
         let line = text.lines().find(|line| line.starts_with(&format!("alertmanager_{line_start} ")));
