@@ -73,12 +73,12 @@ fn change_and_click(server: &Server, window: &Window<'_>, seed: u64) {
     }
     window.see_text(".gx", "new text");
     window.see_text("h1", &format!("{} firing", after.len()));
+    let rows = wait_for("the ended alerts are struck out", LIMIT, || {
+        let script = "return [...document.querySelectorAll('.a:not([data-gone])')].map(row => row.dataset.a)";
+        Some(strings(&window.run(script, &[]))).filter(|rows| rows.len() == before.intersection(&after).count())
+    });
     let title = window.text(&window.see(".g h2"));
     assert!(before.intersection(&after).any(|n| title.starts_with(&format!("Alert{n}"))), "{title}");
-    let rows = strings(
-        &window.run("return [...document.querySelectorAll('.a:not([data-gone])')].map(row => row.dataset.a)", &[]),
-    );
-    assert_eq!(rows.len(), before.intersection(&after).count());
     if seed.is_multiple_of(2) {
         window.click_on(".g-acts button");
     } else {
