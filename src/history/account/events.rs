@@ -44,9 +44,15 @@ impl Account {
         let is_last = |firing: &Firing| past.firings.last() == Some(firing);
         let end = |firing: &Firing| firing.end.unwrap_or(if is_last(firing) { self.until } else { firing.seen });
         for silence in silences.iter().filter(|silence| silence.starts_at < silence.ends_at) {
-            let covered = |firing: &&Firing| firing.start < silence.ends_at && silence.starts_at <= end(firing);
+            // The log has ends in whole seconds. Within the last second, only a flush shows that the silence came first.
+            let is_this = |id: &Arc<str>| silence.id.as_str() == &**id;
+            let has_muted =
+                past.mutes.iter().any(|mute| matches!(&*mute.by, Muted::Silences(ids) if ids.iter().any(is_this)));
+            let from =
+                if has_muted { chrono::SubsecRound::trunc_subsecs(silence.starts_at, 0) } else { silence.starts_at };
+            let covered = |firing: &&Firing| firing.start < silence.ends_at && from <= end(firing);
             let Some(first) = past.firings.iter().find(covered) else { continue };
-            add(silence.starts_at.max(first.start), What::Silenced(silence));
+            add(silence.starts_at.min(end(first)).max(first.start), What::Silenced(silence));
             if past.firings.iter().filter(covered).any(|firing| silence.ends_at <= end(firing)) {
                 add(silence.ends_at, What::SilenceEnded(silence));
             }
