@@ -5,7 +5,7 @@
 name: carillon
 
 x-node: &node
-  image: carillon:v0.35.1
+  image: carillon:v0.35.1-carillon.0.4.0
   build:
     context: ../..
     dockerfile: deploy/docker/Dockerfile

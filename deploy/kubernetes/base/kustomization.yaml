@@ -12,10 +12,10 @@ resources:
   - service-headless.yaml
   - statefulset.yaml
 images:
-  # Yours: deploy/docker/Dockerfile builds it. The tag is the Alertmanager version it stands in for.
+  # Yours: deploy/docker/Dockerfile builds it. Each release has its own tag, so that applying it replaces the pods.
   - name: carillon
     newName: registry.example.org/carillon
-    newTag: v0.35.1
+    newTag: v0.35.1-carillon.0.4.0
 configMapGenerator:
   - name: carillon-config
     files:

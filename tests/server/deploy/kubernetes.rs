@@ -289,12 +289,31 @@ fn the_values_for_helm_have_the_image_room_for_the_decision_log_and_a_label() {
     assert_eq!(options(&flags).cluster.unwrap().label, "team/release");
 }
 
+const TAG: &str = concat!("v0.35.1-carillon.", env!("CARGO_PKG_VERSION"));
+
+#[test]
+fn manifests_and_pages_name_the_image_of_this_release() {
+    let tag = regex::Regex::new(r"(?:carillon:|[tT]ag(?:: |=))(v[\w.-]+)").unwrap();
+    for file in [
+        "kubernetes/base/kustomization.yaml",
+        "docker/Dockerfile",
+        "docker/README.md",
+        "docker/compose.yml",
+        "../docs/kubernetes.md",
+    ] {
+        let text = std::fs::read_to_string(deploy(file)).unwrap();
+        let mut tags: Vec<_> = tag.captures_iter(&text).map(|found| found[1].to_owned()).collect();
+        tags.dedup();
+        assert_eq!(tags, [TAG], "{file}");
+    }
+}
+
 /// The kinds that `kubectl kustomize` makes of a directory.
 fn kinds(folder: &Path) -> Option<Vec<String>> {
     let mut command = tool("kubectl")?;
     command.arg("kustomize").arg(folder);
     let text = output(command);
-    assert!(text.contains("image: registry.example.org/carillon:v0.35.1"));
+    assert!(text.contains(&format!("image: registry.example.org/carillon:{TAG}\n")));
     Some(text.lines().filter_map(|line| line.strip_prefix("kind: ")).map(str::to_owned).collect())
 }
 
