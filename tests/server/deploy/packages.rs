@@ -112,3 +112,30 @@ fn the_unwinder_support_for_musl_compiles_without_warnings() {
     gcc.args(["-fsyntax-only", "-Wall", "-Werror"]).arg(deploy("packages/musl/find_object.c"));
     output(gcc);
 }
+
+#[test]
+fn the_archive_has_the_programs_where_ansible_and_puppet_look_for_them() {
+    let (Some(_), Some(_)) = (tool("readelf"), tool("python3")) else { return };
+    let dir = tempfile::tempdir().unwrap();
+    // A static build takes too long here, so scripts call the programs of this one.
+    for name in ["carillon", "carillonctl"] {
+        fs::write(dir.path().join(name), format!("#!/bin/sh\nexec '{}/{name}' \"$@\"\n", binaries())).unwrap();
+        fs::set_permissions(dir.path().join(name), fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    let mut build = Command::new(deploy("packages/build"));
+    build.args(["static", "--binaries", ".", "--out", "."]).current_dir(dir.path());
+    let printed = output(build);
+
+    let architecture = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
+    let puppet = format!("alertmanager-0.35.1-carillon.{}.linux-{architecture}", env!("CARGO_PKG_VERSION"));
+    for (strip, folder) in [("--strip-components=1", "."), ("--strip-components=0", &puppet)] {
+        let root = tempfile::tempdir().unwrap();
+        let mut unpack = Command::new("tar");
+        unpack.args([strip, "-xf", printed.lines().next().unwrap()]).current_dir(root.path());
+        output(unpack);
+        for (name, program) in [("alertmanager", "carillon"), ("amtool", "carillonctl")] {
+            let unpacked = fs::read(root.path().join(folder).join(name)).unwrap();
+            assert_eq!(unpacked, fs::read(dir.path().join(program)).unwrap(), "{folder}/{name}");
+        }
+    }
+}
