@@ -7,12 +7,28 @@ permissions:
 jobs:
   checks:
     uses: ./.github/workflows/checks.yml
+    with:
+      release: true
+  simulations:
+    uses: ./.github/workflows/simulations.yml
+  upgrade:
+    runs-on: ubuntu-latest
+    container:
+      image: rust:1.95-bookworm
+      options: --init
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/upgrade
   release:
-    needs: checks
+    needs: [checks, simulations, upgrade]
     runs-on: ubuntu-latest
     # The packages need the C library of the oldest Debian that they are for, and buildah needs to mount.
     container:
-      image: rust:1-bookworm
+      image: rust:1.95-bookworm
       options: --privileged
     timeout-minutes: 240
     permissions:
@@ -28,6 +44,8 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/setup-release
       - run: deploy/packages/release
+        env:
+          REPOSITORY_URL: ${{ github.server_url }}/${{ github.repository }}
       - run: .ci/publish
         env:
           GH_TOKEN: ${{ github.token }}

@@ -21,6 +21,7 @@ pub const FILES: &[&str] = &[
     "packages/libraries",
     "packages/musl/cc",
     "packages/musl/find_object.c",
+    "packages/notes",
     "packages/release",
 ];
 
@@ -137,5 +138,18 @@ fn the_archive_has_the_programs_where_ansible_and_puppet_look_for_them() {
             let unpacked = fs::read(root.path().join(folder).join(name)).unwrap();
             assert_eq!(unpacked, fs::read(dir.path().join(program)).unwrap(), "{folder}/{name}");
         }
+    }
+}
+
+#[test]
+fn the_links_of_the_release_notes_lead_to_files_of_the_tag() {
+    let Some(mut python) = tool("python3") else { return };
+    python.arg(deploy("packages/notes")).args([env!("CARGO_PKG_VERSION"), "https://example.org/carillon"]);
+    let notes = output(python);
+    assert!(notes.contains("](") && !notes.contains("\n## "), "{notes}");
+    for link in notes.split("](").skip(1) {
+        let path = link.strip_prefix(concat!("https://example.org/carillon/blob/v", env!("CARGO_PKG_VERSION"), "/"));
+        let file = path.and_then(|path| path.split([')', '#']).next());
+        assert!(file.is_some_and(|file| deploy("..").join(file).is_file()), "{link}");
     }
 }
