@@ -15,14 +15,17 @@ SUITE = pathlib.Path(__file__).parent
 def report(changes: dict[str, dict[str, int]]) -> subprocess.CompletedProcess[str]:
     """Judges the documented results, with other counts for some runs."""
     rows = re.findall(r"^\| `(.+?)` \| .+ \| (\d.*) \| (\d.*) \|$", (SUITE / "README.md").read_text(), re.MULTILINE)
+    # A scenario without a documented result has no faults, and its control has not run.
+    rows += [(name, "0") for name in {"steady", *BOUNDS} - {row[0] for row in rows}]
+    faults = {f"{scenario}.{program}": {kind: int(count) for count, kind in re.findall(r"(\d+) ([a-z ]+)", cell)}
+              for scenario, *cells in rows for program, cell in zip(("carillon", "alertmanager"), cells)}
     with tempfile.TemporaryDirectory() as out:
-        for scenario, *cells in rows:
-            for program, cell in zip(("carillon", "alertmanager"), cells):
-                folder = pathlib.Path(out, f"{scenario}.{program}")
-                faults = {kind: int(count) for count, kind in re.findall(r"(\d+) ([a-z ]+)", cell)}
-                folder.mkdir()
-                (folder / "result.json").write_text(json.dumps({"faults": faults | changes.get(folder.name, {})}))
-        return subprocess.run([sys.executable, SUITE / "run", "--report", "--out", out], capture_output=True, text=True, check=False)
+        for name in faults | changes:
+            folder = pathlib.Path(out, name)
+            folder.mkdir()
+            (folder / "result.json").write_text(json.dumps({"faults": faults.get(name, {}) | changes.get(name, {})}))
+        command = [sys.executable, SUITE / "run", "--report", "--out", out, *(row[0] for row in rows)]
+        return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
 class ExitStatus(unittest.TestCase):

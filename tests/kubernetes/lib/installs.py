@@ -15,6 +15,8 @@ from harness import Response, request
 from .namespace import DEPLOY, Namespace, Object, output, resource, until
 
 SECRET_FLAG = "--cluster.secret-file=/etc/alertmanager/secrets/carillon-cluster/secret"
+EXTRA_FILE = "/etc/alertmanager/secrets/carillon-extra/extra.yml"
+EXTRA_FLAG = f"--config.extra-file={EXTRA_FILE}"
 
 
 @dataclass(frozen=True)
@@ -169,13 +171,15 @@ class Operator(Install):
                  "cluster.reconnect-timeout=5m", f"web.config.file={etc}/web_config/web-config.yaml"]
         locked = {"allowPrivilegeEscalation": False, "readOnlyRootFilesystem": True, "capabilities": {"drop": ["ALL"]}}
         config, out = {"name": "config", "mountPath": f"{etc}/config"}, {"name": "out", "mountPath": f"{etc}/config_out"}
+        extra = {"name": "extra", "mountPath": f"{etc}/secrets/carillon-extra", "readOnly": True}
         unpack = f"zcat {packed} > {unpacked}.tmp && mv {unpacked}.tmp {unpacked}"
-        watch = (f"trap exit TERM; while sleep 2; do new=`md5sum {packed}`; [ \"$new\" = \"$old\" ] && continue; {unpack}; "
+        watch = (f"trap exit TERM; while sleep 2; do new=`md5sum {packed} {EXTRA_FILE} 2>&1`; "
+                 f"[ \"$new\" = \"$old\" ] && continue; {unpack}; "
                  "(printf 'POST /-/reload HTTP/1.0\\r\\n\\r\\n'; sleep 2) | nc 127.0.0.1 9093 | grep ' 200 ' && old=$new; done")
 
         def reloader(name: str, script: str) -> Object:
             return {"name": name, "image": "localhost/pause:1", "command": ["sh", "-c", script], "securityContext": locked,
-                    "volumeMounts": [{**config, "readOnly": True}, out]}
+                    "volumeMounts": [{**config, "readOnly": True}, out, extra]}
 
         def probe(path: str, **more: int) -> Object:
             return {"httpGet": {"path": path, "port": "web"}, "timeoutSeconds": 3, "failureThreshold": 10, **more}
@@ -188,7 +192,7 @@ class Operator(Install):
             "ports": [{"name": name, "containerPort": port, "protocol": protocol} for name, port, protocol in self.PORTS],
             "livenessProbe": probe("/-/healthy"), "readinessProbe": probe("/-/ready", initialDelaySeconds=3, periodSeconds=5),
             "resources": {"requests": {"memory": "200Mi"}}, "terminationMessagePolicy": "FallbackToLogsOnError",
-            "volumeMounts": [config, {**out, "readOnly": True}, {"name": "db", "mountPath": "/alertmanager"},
+            "volumeMounts": [config, {**out, "readOnly": True}, {"name": "db", "mountPath": "/alertmanager"}, extra,
                              {"name": "sealing", "mountPath": f"{etc}/secrets/carillon-cluster", "readOnly": True},
                              {"name": "web", "mountPath": f"{etc}/web_config/web-config.yaml", "subPath": "web-config.yaml",
                               "readOnly": True}]}
@@ -197,4 +201,5 @@ class Operator(Install):
                 "volumes": [{"name": "config", "secret": {"secretName": "generated"}},
                             {"name": "web", "secret": {"secretName": "web"}},
                             {"name": "sealing", "secret": {"secretName": "carillon-cluster", "optional": True}},
+                            {"name": "extra", "secret": {"secretName": "carillon-extra", "optional": True}},
                             {"name": "out", "emptyDir": {"medium": "Memory"}}, {"name": "db", "emptyDir": {}}]}

@@ -3,6 +3,7 @@ import concurrent.futures
 import contextlib
 import ipaddress
 import itertools
+import json
 import pathlib
 import random
 import secrets
@@ -13,9 +14,9 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 import yaml
-from harness import Metrics, alert, free_port, request
+from harness import HttpMock, Metrics, alert, free_port, request
 
-from .installs import SECRET_FLAG, Install
+from .installs import EXTRA_FLAG, SECRET_FLAG, Install
 from .judge import GROUP_WAIT
 from .namespace import (
     DEPLOY,
@@ -442,6 +443,36 @@ def operator_seal(run: Run) -> None:
         else:
             install.restart()
     run.wait(30)
+
+
+@scenario()
+def operator_extra_file(run: Run) -> None:
+    """operator: a second file adds a Google Chat to the receiver, and is edited; the control has only the main file"""
+    install, main = run.operator(), run.namespace.out / "main.yml"
+    main.write_text(json.dumps(install.config))
+    run.expect("amtool accepts the main file", "SUCCESS" in output(run.setting.amtool, "check-config", main))
+    if not run.program.knows(EXTRA_FLAG):
+        run.start(install)
+        return
+    rooms: list[str] = []
+    chat = HttpMock(lambda message: rooms.append(message.path.split("?")[0]) or {"body": "{}"}, host=HUB)
+
+    def set_room(room: str) -> None:
+        extra = {"receivers": [{"name": "hook", "googlechat_configs": [{"webhook_url": chat.url + room}]}]}
+        run.namespace.apply(resource("Secret", "carillon-extra", stringData={"extra.yml": json.dumps(extra)}))
+
+    def hashes() -> set[float]:
+        return {Metrics(install.call(pod, "/metrics").text).value("alertmanager_config_hash") for pod in install.pods()}
+
+    with contextlib.closing(chat):
+        set_room("/first")
+        install.additional_args = [EXTRA_FLAG]
+        run.start(install)
+        run.expect("the chat is notified", set(rooms) == {"/first"})
+        old = hashes()
+        set_room("/second")
+        until("all pods have reloaded", lambda: not hashes() & old, 180)
+        until("the new room is notified", lambda: rooms[-1] == "/second", 60)
 
 
 @scenario(Allowance("a pod without a CPU request gets about a hundredth of a busy machine", {"late": 5}), alone=True)
