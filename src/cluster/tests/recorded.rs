@@ -34,6 +34,11 @@ pub const THIRD: Recording = Recording {
     plain: include_str!("../../../tests/stored/traffic-f27c0ab/plain.txt"),
     sealed: include_str!("../../../tests/stored/traffic-f27c0ab/sealed.txt"),
 };
+/// Of 8547c87.
+pub const FOURTH: Recording = Recording {
+    plain: include_str!("../../../tests/stored/traffic-8547c87/plain.txt"),
+    sealed: include_str!("../../../tests/stored/traffic-8547c87/sealed.txt"),
+};
 
 /// A datagram, a preface or a frame.
 pub struct Sent {
@@ -81,12 +86,12 @@ impl Recording {
 
 #[test]
 fn released_messages_are_read_and_written_unchanged() {
-    [FIRST, SECOND, THIRD].iter().for_each(read_and_write);
+    [FIRST, SECOND, THIRD, FOURTH].iter().for_each(read_and_write);
 }
 
 #[test]
 fn released_sealed_datagrams_and_frames_are_opened() {
-    [FIRST, SECOND, THIRD].iter().for_each(open_sealed);
+    [FIRST, SECOND, THIRD, FOURTH].iter().for_each(open_sealed);
 }
 
 fn read_and_write(recording: &Recording) {
@@ -94,7 +99,11 @@ fn read_and_write(recording: &Recording) {
     for (bytes, message) in recording.messages() {
         // Hellos have had an addressee since f27c0ab.
         let appended: &[u8] =
-            if matches!(message, Message::Hello(_)) && recording.plain != THIRD.plain { &[0] } else { &[] };
+            if matches!(message, Message::Hello(_)) && [FIRST.plain, SECOND.plain].contains(&recording.plain) {
+                &[0]
+            } else {
+                &[]
+            };
         assert_eq!(message.encode(), [&bytes, appended].concat(), "{message:?}");
         kinds.insert(bytes[0]);
         match message {

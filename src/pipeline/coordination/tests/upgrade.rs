@@ -25,7 +25,7 @@ fn payload<T: DeserializeOwned>(message: &[u8]) -> T {
 
 #[test]
 fn released_questions_answers_and_claims_are_read_and_written_unchanged() {
-    [recorded::FIRST, recorded::SECOND, recorded::THIRD].iter().for_each(read_and_write);
+    [recorded::FIRST, recorded::SECOND, recorded::THIRD, recorded::FOURTH].iter().for_each(read_and_write);
 }
 
 fn read_and_write(recording: &recorded::Recording) {
@@ -62,6 +62,11 @@ async fn a_node_of_88cf9f5_joins_shares_its_state_and_is_not_repeated() {
 async fn a_node_of_f27c0ab_joins_shares_its_state_and_is_not_repeated() {
     // Its alerts name its configuration, and only a node with the same one takes them.
     replay(&recorded::THIRD, include_str!("../../../../tests/stored/traffic-f27c0ab/config.json")).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_of_8547c87_joins_shares_its_state_and_is_not_repeated() {
+    replay(&recorded::FOURTH, include_str!("../../../../tests/stored/traffic-8547c87/config.json")).await;
 }
 
 async fn replay(recording: &recorded::Recording, config: &'static str) {
