@@ -17,4 +17,12 @@ jobs:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/tools
       - run: .ci/setup
-      - run: .ci/reports
+      # With cgroup v2, the suite can limit memory only from a group that it has to itself.
+      - run: |
+          groups=/sys/fs/cgroup
+          mkdir "$groups/job" "$groups/reports"
+          members=$(cat "$groups/cgroup.procs")
+          for pid in $members; do echo "$pid" > "$groups/job/cgroup.procs" || true; done
+          echo +memory > "$groups/cgroup.subtree_control"
+          echo $$ > "$groups/reports/cgroup.procs"
+          exec .ci/reports
