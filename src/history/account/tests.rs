@@ -6,7 +6,8 @@ use super::{
     report::{Report, Terms},
     *,
 };
-use crate::history::decision_log::{Alert, Attempt, Claim, Decision, Group, Logged, Outcome, Phase, Status};
+use crate::history::decision_log::{Alert, Attempt, Claim, Decision, Group, Logged, Muted, Outcome, Phase, Status};
+use crate::state::silence::Silence;
 
 /// So many minutes after midnight.
 fn at(minute: i64) -> Time {
@@ -192,4 +193,25 @@ fn only_a_delivery_of_the_same_firing_makes_up_for_giving_up() {
     for (delivered, expected) in [(sent("b", 1, "A", 0, None), 0), (sent("b", 6, "A", 5, None), 1)] {
         assert_eq!(account(&[given_up("a", 6, 0, 4), delivered], &[]).never_delivered.len(), expected);
     }
+}
+
+#[test]
+fn a_silence_from_an_alerts_last_second_is_shown_only_if_it_muted_a_flush() {
+    let start = at(5) + TimeDelta::milliseconds(300);
+    let silences = [Arc::new(Silence::with_matchers("late", Vec::new(), start, at(60), start))];
+    let mut muted = Decision { outcome: Outcome::Muted, log: None, ..sent("a", 5, "A", 0, None) };
+    muted.alerts[0].notified = false;
+    muted.alerts[0].muted = Some(Muted::Silences(vec!["late".into()]).into());
+    let alert = muted.alerts[0].fingerprint;
+    let silenced_at = |flushes: &[Decision]| {
+        let account =
+            account(&[&[sent("a", 1, "A", 0, None)], flushes, &[sent("a", 61, "A", 0, Some(5))]].concat(), &[]);
+        account
+            .events(alert, &silences)
+            .iter()
+            .find(|event| matches!(event.what, What::Silenced(_)))
+            .map(|event| event.at)
+    };
+    assert_eq!(silenced_at(&[muted]), Some(at(5)));
+    assert_eq!(silenced_at(&[]), None);
 }
