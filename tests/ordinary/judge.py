@@ -128,9 +128,14 @@ def judge(out):
             rows = note["report"]["receivers"]
             got = Counter((m["body"]["receiver"], m["body"]["status"]) for m in messages if m["at"] < note["at"])
             said = Counter({(row["receiver"], s): row[s] for row in rows for s in ("firing", "resolved")})
-            wrong += said != got
+            # A kill loses the last second of the decision log. In a cluster the peers have noted those messages.
+            kills = [kill["at"] for kill in notes("killed", site) if site.endswith("-1")]
+            unwritten = Counter((m["body"]["receiver"], m["body"]["status"]) for m in messages
+                                if any(0 <= at - m["at"] <= 1 for at in kills))
+            wrong += bool(said - got or got - said - unwritten)
             print(f"  report: {said.total()} messages, {sum(row['failedAttempts'] for row in rows)} failed attempts;",
-                  "as the webhook counts" if said == got else f"TOO MANY {said - got}, TOO FEW {got - said}")
+                  "as the webhook counts" if said == got else f"TOO MANY {said - got}, TOO FEW {got - said}",
+                  f"({unwritten.total()} in the second before a kill)")
         for note in notes("used", site):
             for n, lives in enumerate(note["nodes"]):
                 levels = Counter(re.findall(r"level=(\w+)", (out / f"{site}.{n}/log").read_text()))

@@ -115,9 +115,10 @@ class Hour:
 
     def kill_the_first(self):
         """The node whose turn it is. A single node is started again at once, as by systemd."""
-        for nodes in self.sites.values():
+        for name, nodes in self.sites.items():
             node = min(nodes, key=lambda n: n.metric("alertmanager_peer_position"))
             node.stop(signal.SIGKILL)
+            self.note("killed", site=name)
             if len(nodes) == 1:
                 node.start()
 
