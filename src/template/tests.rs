@@ -499,3 +499,22 @@ fn a_syntax_error_does_not_quote_a_secret_url() {
         assert!(!error(action).contains(['z', '7']), "{}", error(action));
     }
 }
+
+#[test]
+fn the_manual_has_every_function_with_a_true_example() {
+    let page = include_str!("../../docs/templates.md");
+    let row = regex::Regex::new(r"(?m)^\| `(\w+)` \| .+ \| `(\{\{.+\}\})` \| `(.+)` \|$").unwrap();
+    for (_, [name, example, result]) in row.captures_iter(page).map(|found| found.extract()) {
+        assert!(super::functions::is_known(name) && example.contains(name), "{name}");
+        let source = ["{{ $start := (index .Alerts 0).StartsAt }}", &example.replace(r"\|", "|")].concat();
+        assert_eq!(text(&source).as_deref(), Ok(result), "{name}");
+    }
+    // The names exist only as patterns of a `match`, so they are taken from the source.
+    let source = concat!(include_str!("functions.rs"), include_str!("engine/builtins.rs"));
+    let names: Vec<_> = source.split('"').filter(|word| super::functions::is_known(word)).collect();
+    assert!(names.contains(&"toUpper") && names.contains(&"printf"));
+    for name in names {
+        let has_row = row.captures_iter(page).any(|found| &found[1] == name);
+        assert!(has_row || super::engine::builtins::is_builtin(name) && page.contains(&format!("`{name}`")), "{name}");
+    }
+}
