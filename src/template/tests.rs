@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use super::{Data, Templates, check_builtin_syntax};
 use crate::{
     alert::{Alert, Labels},
-    base::clock::Time,
+    base::clock::{Clock, Time},
     integrations::{Notification, Reason},
 };
 
@@ -500,14 +500,15 @@ fn a_syntax_error_does_not_quote_a_secret_url() {
     }
 }
 
-#[test]
-fn the_manual_has_every_function_with_a_true_example() {
+#[tokio::test(start_paused = true)]
+async fn the_manual_has_every_function_with_a_true_example() {
+    let templates = shipped().with_clock(Clock::simulated(notification().now));
     let page = include_str!("../../docs/templates.md");
     let row = regex::Regex::new(r"(?m)^\| `(\w+)` \| .+ \| `(\{\{.+\}\})` \| `(.+)` \|$").unwrap();
     for (_, [name, example, result]) in row.captures_iter(page).map(|found| found.extract()) {
         assert!(super::functions::is_known(name) && example.contains(name), "{name}");
         let source = ["{{ $start := (index .Alerts 0).StartsAt }}", &example.replace(r"\|", "|")].concat();
-        assert_eq!(text(&source).as_deref(), Ok(result), "{name}");
+        assert_eq!(templates.text(&source, &data()).unwrap(), result, "{name}");
     }
     // The names exist only as patterns of a `match`, so they are taken from the source.
     let source = concat!(include_str!("functions.rs"), include_str!("engine/builtins.rs"));

@@ -116,7 +116,9 @@ fn the_unwinder_support_for_musl_compiles_without_warnings() {
 
 #[test]
 fn the_archive_has_the_programs_where_ansible_and_puppet_look_for_them() {
-    let (Some(_), Some(_)) = (tool("readelf"), tool("python3")) else { return };
+    // The archive has musl's licence, which Debian installs with this compiler.
+    let musl = format!("{}-linux-musl-gcc", std::env::consts::ARCH);
+    let (Some(_), Some(_)) = (tool(&musl), tool("python3")) else { return };
     let dir = tempfile::tempdir().unwrap();
     // A static build takes too long here, so scripts call the programs of this one.
     for name in ["carillon", "carillonctl"] {
