@@ -139,7 +139,12 @@ impl Fact {
                 // Example: "firing" is sent at 30, the flush at 60 finds the alert resolved, and it fires again at 70.
                 let is_between = |end: Time| fired.sent < end && self.began_after(end);
                 // Had it fired again at 60.1, the message of that flush would have had it as firing, and it is no other.
-                let is_another = self.seen_over.is_some_and(|at| is_between(at) && self.began_after(at + CLOCK_ERROR))
+                // That still holds when the second server of a Prometheus pair gives it a start at 120.
+                let overtook = |at: Time| {
+                    !self.began_after(at + CLOCK_ERROR)
+                        || (at < self.accepted_at && self.accepted_at <= at + CLOCK_ERROR)
+                };
+                let is_another = self.seen_over.is_some_and(|at| is_between(at) && !overtook(at))
                     || history.known.is_some_and(|end| is_between(end.ends_at));
                 if is_in_last(fired.done) && !is_another { Told::Firing } else { Told::Open }
             }

@@ -19,6 +19,7 @@ mod expected_alerts;
 mod karma;
 mod orphaned_requests;
 mod pages;
+mod prometheus_pairs;
 mod recurring;
 mod rehearsals;
 mod reloads;

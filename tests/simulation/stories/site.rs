@@ -264,12 +264,18 @@ impl Site {
         self.targets.push(node);
     }
 
-    /// Slows the network, and runs until the answers to the question of the flush at `second` are on their way.
-    pub fn until_asking_after(&mut self, second: u64) {
+    /// Slows the network, and runs until the question of the flush at `second` is on its way.
+    pub fn until_flushed_at(&mut self, second: u64) {
         let latency = Duration::from_millis(3 * STEP);
         self.around.net.set_latency(latency, latency);
         self.until(second);
-        (0..4).for_each(|_| self.step());
+        self.step();
+    }
+
+    /// Like [`Site::until_flushed_at`], but until the answers are on their way.
+    pub fn until_asking_after(&mut self, second: u64) {
+        self.until_flushed_at(second);
+        (0..3).for_each(|_| self.step());
     }
 
     pub fn kill_all(&mut self) {
@@ -405,7 +411,7 @@ impl Site {
         }
     }
 
-    fn post_alert(&mut self, alert: &str, start: u64, end: u64) {
+    pub fn post_alert(&mut self, alert: &str, start: u64, end: u64) {
         self.post_alerts(&json!([{
             "labels": labels(alert), "startsAt": time(start), "endsAt": time(end), "generatorURL": "http://prometheus/",
         }]));

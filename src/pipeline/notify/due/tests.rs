@@ -137,6 +137,15 @@ fn a_post_that_overtakes_the_resolved_of_a_flush_is_no_new_firing() {
 }
 
 #[test]
+fn a_later_start_from_a_prometheus_pair_does_not_make_an_overtaking_post_a_new_firing() {
+    let open = history(&[(30, &[fact(1, None)])]);
+    let restarted = Fact { period: 2, newest_start: at(390), seen_over: Some(at(330)), ..fact(1, None) };
+    let accepted = |accepted_at| standing_in(Some(&open), &Fact { accepted_at, ..restarted });
+    assert_eq!(accepted(at(330) + Duration::from_millis(5)), Standing::Firing);
+    assert_eq!([at(0), at(330), at(331)].map(accepted), [Standing::NewFiring; 3]);
+}
+
+#[test]
 fn a_repeat_is_due_at_a_flush_that_is_milliseconds_early() {
     let facts = [fact(1, None)];
     let early = Flush { tick: at(3630) - Duration::from_millis(3), since: None, shares_entry: false };
