@@ -311,7 +311,7 @@ impl Shared {
             tracing::error!(
                 file,
                 error = reason,
-                "cannot write the durable store; notifications continue, and changes stay in memory until it can be written: check free space and permissions"
+                "cannot write the durable store; notifications continue, and changes stay in memory until it can be written: unless the file is damaged, check free space and permissions"
             );
         }
         state.degraded = Some(reason.into());

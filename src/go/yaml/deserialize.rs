@@ -34,7 +34,13 @@ impl de::Error for SyntaxError {
 
     fn invalid_type(_: de::Unexpected<'_>, expected: &dyn de::Expected) -> Self {
         let expected = expected.to_string();
-        Self::custom(format!("expected {}", if expected.starts_with("struct") { "a map" } else { &expected }))
+        let plain = match expected.as_str() {
+            "i8" | "i16" | "i32" | "i64" | "u8" | "u16" | "u32" | "u64" | "usize" => "a whole number",
+            "f32" | "f64" => "a number",
+            name if name.starts_with("struct") => "a map",
+            other => other,
+        };
+        Self::custom(format!("expected {plain}"))
     }
 }
 
@@ -240,7 +246,7 @@ mod tests {
     #[test]
     fn an_error_has_its_line_and_no_value() {
         for (text, reason) in [
-            ("count: secret", "expected u32"),
+            ("count: secret", "expected a whole number"),
             ("of: 1", "unknown field `of`"),
             ("on: no", "duplicate key"),
             ("names: secret", "expected a list"),
