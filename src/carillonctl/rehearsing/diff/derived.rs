@@ -84,8 +84,6 @@ impl Derived {
             derived.pairs.extend(search.pairs(rule, &rules().collect::<Vec<_>>(), &notified).into_iter().take(room));
         }
         derived.is_cut_short = search.gave_up.get() || derived.alerts.len().max(derived.pairs.len()) >= ALERTS_MAX;
-        derived.alerts.retain(|alert| !alert.is_empty());
-        derived.pairs.retain(|(target, source)| !target.is_empty() && !source.is_empty());
         derived
     }
 }

@@ -131,11 +131,19 @@ impl<'c> Space<'c> {
         parts
     }
 
-    /// The labels of the set's first alert.
+    /// The labels of the set's first alert. No alert is without labels, so an empty one gets a label that no matcher names.
     pub fn alert(&self, set: &Set) -> Labels {
         let pairs =
             self.labels.iter().filter_map(|label| Some((label.name, &*label.values[set.values(label).next()?])));
-        pairs.filter(|(_, value)| !value.is_empty()).collect()
+        let labels: Labels = pairs.filter(|(_, value)| !value.is_empty()).collect();
+        if !labels.is_empty() {
+            return labels;
+        }
+        let mut unnamed = "example".to_owned();
+        while self.labels.iter().any(|label| label.name == unnamed) {
+            unnamed.push('_');
+        }
+        [(&*unnamed, "other")].into_iter().collect()
     }
 }
 

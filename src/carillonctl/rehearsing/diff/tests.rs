@@ -174,3 +174,18 @@ fn fail_on_passes_a_new_team_unless_it_takes_a_page() {
         assert!(passes == wanted && text.starts_with(first), "{new}\n{text}");
     }
 }
+
+#[test]
+fn a_route_or_rule_for_alerts_that_lack_labels_is_compared() {
+    for matchers in [r#"['alertname=""']"#, r#"['alertname!~".+"', 'example=""']"#] {
+        let old = with_routes(&format!("{{matchers: {matchers}, receiver: pager}}"));
+        let inhibited =
+            format!("{old}\ninhibit_rules: [{{source_matchers: [alertname=Down], target_matchers: {matchers}}}]");
+        for (new, said) in
+            [(old.replace("receiver: pager", "receiver: chat"), "loses its pager"), (inhibited, "inhibited")]
+        {
+            let (text, passes) = ctl("diff --exit-code DIR/old DIR/new", &[("old", &old), ("new", &new)]);
+            assert!(!passes && text.contains(said), "{new}\n{text}");
+        }
+    }
+}
