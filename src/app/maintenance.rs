@@ -111,10 +111,12 @@ impl Maintenance {
                     worker.collect_alerts();
                 }
                 used = [worker.alerts.memory_used(), used[0], used[1], used[2]];
-                if is_crowded || used.iter().any(|before| before.abs_diff(used[0]) > RELEASE_AFTER_BYTES) {
-                    memory::release();
+                let has_moved = used.iter().any(|before| before.abs_diff(used[0]) > RELEASE_AFTER_BYTES);
+                async move {
+                    if is_crowded || has_moved {
+                        memory::release().await;
+                    }
                 }
-                std::future::ready(())
             }));
         }
         let worker = Arc::clone(janitor);

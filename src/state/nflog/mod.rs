@@ -401,7 +401,7 @@ impl Nflog {
             bytes <= bytes_max
         });
         let dropped = past.split_off(fitting.count());
-        let is_most = dropped.len() > past.len();
+        let leaves_holes = dropped.len() > past.len() / 8;
         for (key, entry) in dropped {
             let mut entries = self.entries.near(&key);
             if entries.get(&key).is_some_and(|current| Arc::ptr_eq(current, &entry)) {
@@ -413,8 +413,9 @@ impl Nflog {
                 self.metrics.limit_reached_total.with_label_values(&["nflog"]).inc();
             }
         }
-        if is_most {
-            past.iter().for_each(|(key, _)| self.entries.reallocate(key));
+        if leaves_holes {
+            let mut names = SharedNames::default();
+            past.iter().for_each(|(key, _)| self.entries.reallocate(key, &mut names));
         }
         self.entries.shrink();
     }
@@ -509,10 +510,11 @@ impl Shards {
     }
 
     /// Replaces an entry by a copy. The few that a storm leaves lie all over its memory, and each pins a page there.
-    fn reallocate(&self, key: &LogKey) {
+    fn reallocate(&self, key: &LogKey, names: &mut SharedNames) {
         let mut entries = self.near(key);
         if let Some(entry) = entries.remove(key) {
-            entries.insert(LogKey { group_key: Arc::from(&*key.group_key), ..key.clone() }, Arc::new(entry.unshared()));
+            let key = names.share(LogKey { group_key: Arc::from(&*key.group_key), ..key.clone() });
+            entries.insert(key, Arc::new(entry.unshared()));
         }
     }
 
