@@ -1,7 +1,8 @@
 //! All randomness of a run comes from its seed. [`Rng`] draws faults and alerts. Hash tables of the standard library
 //! get a fixed seed.
 
-/// A stream of random numbers (SplitMix64). Streams of one seed are independent.
+/// A stream of random numbers (SplitMix64). Streams of one seed are independent. In stream 0, the next seed gives
+/// the same numbers one step later, so that stream is for random seeds only.
 #[derive(Clone, Debug)]
 pub struct Rng(u64);
 

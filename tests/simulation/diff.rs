@@ -287,7 +287,7 @@ fn diff_fails_for_every_harmful_edit_and_passes_every_rewording() {
     let start = Clock::system().now().duration_trunc(TimeDelta::days(1)).unwrap() + TimeDelta::days(2);
     let (first, mut counts, mut wrong) = (number("CARILLON_SEED", 0), BTreeMap::new(), Vec::new());
     for seed in first..first + number("CARILLON_SEEDS", 6) {
-        let mut maker = Maker { chance: Rng::new(seed, 0), start, routes_left: 3 };
+        let mut maker = Maker { chance: Rng::new(seed, 60), start, routes_left: 3 };
         let old = maker.config();
         assert!(load(&old).is_some(), "{old}");
         let (mut new, mut same) = (old.clone(), old.clone());
