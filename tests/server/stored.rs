@@ -4,6 +4,8 @@
 //! `format-2` also has the zones of its alerts' times; `format-3` is of a cluster's node, with its peer's address.
 //! In `format-4` the silence names who extended it. `format-1-88cf9f5` and those from `format-5` on also have their decision logs.
 //! In `format-6` the alerts are in the journal, and there are no notes.
+//!
+//! `shadow-1` is of another kind: the firings that a shadow recorded in `tests/ordinary`.
 
 use std::{fs, path::Path, sync::Arc};
 
@@ -108,4 +110,23 @@ fn recorded_decisions_are_counted() {
         let decisions = server.get(&format!("/api/v2/carillon/decisions?{period}&outcome=told"));
         assert_eq!(decisions.to_string().contains("endsAt"), recorded != "format-1-88cf9f5", "{decisions}");
     }
+}
+
+#[test]
+fn a_shadows_recorded_firings_are_compared() {
+    let [real, dir] = [(); 2].map(|()| crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}"));
+    copy("shadow-1", &dir.path().join("data"));
+    let watched = crate::support::Server::start(real.path(), &[]);
+    let flag = format!("--shadow.of=http://{}", watched.address);
+    let shadow = crate::support::Server::start(dir.path(), &[&flag, "--decisions.max-age=876000h"]);
+    let report = &shadow.get("/api/v2/carillon/report?since=2026-12-29T19:00:00Z&until=2026-12-29T21:00:00Z")["shadow"];
+    let sum = |column: &str| -> u64 {
+        report["receivers"].as_array().unwrap().iter().map(|row| row[column].as_u64().unwrap()).sum()
+    };
+    assert_eq!(
+        ["both", "short", "undecided", "onlyAlertmanager", "onlyCarillon"].map(sum),
+        [51, 7, 2, 0, 0],
+        "{report}"
+    );
+    assert!(!report["gaps"].to_string().contains("record cannot be read"), "{report}");
 }
