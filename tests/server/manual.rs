@@ -177,7 +177,8 @@ fn all_command_lines_are_valid() {
         for line in blocks(&page).join("\n").replace("\\\n", "").lines() {
             let Some((program @ ("carillon" | "carillonctl"), rest)) = line.trim().split_once(' ') else { continue };
             let rest = [" | ", " > ", " && "].iter().fold(rest, |rest, end| rest.split(end).next().unwrap());
-            let words = run(dir.path(), &format!("printf '%s\\n' {rest}"));
+            // The caller's environment must not fill in an example's variables.
+            let words = run(dir.path(), &format!("unset $(compgen -e -X PATH); printf '%s\\n' {rest}"));
             // The parser checks that a configuration file exists.
             let words = yaml_path.replace_all(&words, "config/minimal.yml");
             let args: Vec<String> = words.lines().map(str::to_owned).collect();
