@@ -9,6 +9,8 @@ COPY . .
 # For --version, both optional. The context has no .git: without a commit, a hash of the sources is shown.
 ARG CARILLON_COMMIT
 ARG SOURCE_DATE_EPOCH
+# Link-time optimisation saves a tenth of a small node's memory. `false` builds faster.
+ARG CARGO_PROFILE_RELEASE_LTO=fat
 RUN cargo build --locked --release --bin carillon --bin carillonctl \
     && mkdir -p /out/bin /out/lib /out/etc/ssl/certs /out/usr/share \
     && cp -r /usr/share/zoneinfo /out/usr/share/ \
