@@ -1,7 +1,7 @@
 """Faults that Carillon is known to have beyond what their scenario allows. They are printed, and fail a run only above their bound."""
 from collections.abc import Mapping
 
-# Runs do not repeat exactly. Each bound is the count in README.md and a quarter more, rounded up.
+# Runs do not repeat exactly. Each bound is a measured count and a quarter more, rounded up.
 BOUNDS = {
     "rotate": {"late expiry": 13},
     "delete-all-cached": {"duplicate": 7},
