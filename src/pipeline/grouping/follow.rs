@@ -36,8 +36,10 @@ impl Follower {
             return true;
         };
         // Example: the last message is from 30, and the only node is down from 50 to 70. Nobody has made the flush at 60,
-        // so this node must not wait until 90. Alertmanagers that have been notifying the group have made it.
-        let is_current = tick >= self.started_at || self.peer.outlook(&candidate.key, 0).follows_alertmanagers;
+        // so its first flush must not wait until 90. A peer that gave it the group's times has made that flush, and so have
+        // Alertmanagers that have been notifying the group.
+        let is_current =
+            !is_first || tick >= self.started_at || self.peer.outlook(&candidate.key, 0).follows_alertmanagers;
         if is_current && candidate.dedup(now).continues(facts) {
             return state.schedule.peer_sent(tick, interval, is_first);
         }

@@ -230,7 +230,9 @@ impl<'a> Dedup<'a> {
     #[must_use]
     pub fn made_at(&self, facts: &[Fact], terms: Terms, flush: Flush) -> Option<Time> {
         let (entry, interval) = (self.entry?, terms.group_interval);
-        let is_within = flush.tick < plus(entry.due_at, interval) && entry.due_at <= plus(flush.tick, interval);
+        // Example: a peer's message is of its flush at 30.002. This node's flush at 330.001 is the next one.
+        let is_before_next = flush.tick + tick_tolerance(interval) < plus(entry.due_at, interval);
+        let is_within = is_before_next && entry.due_at <= plus(flush.tick, interval);
         (is_within && flush.owns(entry.due_at) && self.continues(facts)).then_some(entry.due_at)
     }
 

@@ -384,6 +384,20 @@ fn a_flush_that_a_peer_has_made_sends_only_what_that_peer_lacked() {
 }
 
 #[test]
+fn a_flush_that_is_an_instant_before_the_next_one_of_a_peer_is_that_next_one() {
+    let (a, terms) = (fact(1, None), Terms { group_interval: Duration::from_secs(300), ..terms(true) });
+    let open = history(&[(30, &[a])]);
+    let b = Fact { accepted_at: at(100), ..fact(2, None) };
+    for facts in [&[a, b][..], &[fact(1, Some(100))]] {
+        let is_due = |early| {
+            let flush = Flush { tick: at(330) - TimeDelta::milliseconds(early), ..flush(330) };
+            dedup(Some(&open)).reason(facts, terms, flush, None).is_some()
+        };
+        assert_eq!([0, 1, 250, 1000].map(is_due), [true, true, true, false]);
+    }
+}
+
+#[test]
 fn a_firing_that_the_last_message_lacked_is_due() {
     let (a, b) = (fact(1, None), fact(2, None));
     let closed = history(&[(30, &[a, b]), (60, &[fact(2, Some(50))])]);
