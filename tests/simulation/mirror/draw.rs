@@ -38,6 +38,9 @@ impl Life {
         let (calm, mut rng) = (Life::calm(seed), Rng::new(seed, 42));
         let (mut life, percent) = (calm.with_other_sender(&mut rng), rng.pick(&[0, 25, 25, 50]));
         for step in calm.steps {
+            if life.nodes() > 1 && rng.chance(6) {
+                life = life.then(rng.chance(50).then_some(Step::Flush)).then(rolling_restart(&mut rng));
+            }
             if rng.chance(5) {
                 life = life.then([Step::Node(Fault::Stall, None), Step::Flap(rng.below(2))]);
             }
@@ -85,9 +88,17 @@ impl Life {
             vec![(Setting::FixedStart, 25), (Setting::FarEnds, 25)]
         };
         chances.extend(self.has(Setting::LoadBalancer).then_some((Setting::Sticky, 60)));
+        let posts_to_all = self.nodes() > 1 && !self.has(Setting::LoadBalancer);
+        chances.extend(posts_to_all.then_some((Setting::UnevenPosts, 70)));
         let more = chances.into_iter().filter(|(_, percent)| rng.chance(*percent)).map(|(setting, _)| setting);
         Life { settings: more.chain(self.settings.iter().copied()).collect(), steps: Vec::new() }
     }
+}
+
+/// All nodes restart, one after the other. That fits between two flushes.
+fn rolling_restart(rng: &mut Rng) -> Vec<Step> {
+    let (order, start) = (rng.pick(&[[0, 1, 2], [0, 2, 1], [2, 1, 0]]), next_fault(NodeState::Down, 30, rng));
+    order.into_iter().flat_map(|node| [Fault::Stop, start].map(|fault| Step::Node(fault, Some(node)))).collect()
 }
 
 fn next_fault(state: NodeState, empty_percent: u64, rng: &mut Rng) -> Fault {

@@ -29,6 +29,8 @@ pub enum Setting {
     LoadBalancer,
     /// The load balancer stays with one node for as long as that answers.
     Sticky,
+    /// A post reaches the nodes 20 ms apart, the last node first. So each has flush times of its own.
+    UnevenPosts,
     /// Alerts have a short life, and are posted again and again.
     Prometheus,
     /// It is a script that posts again and again: its alerts have no `generatorURL`.

@@ -169,9 +169,11 @@ impl<'a> Stage<'a> {
     }
 
     fn run(&mut self, time: Ms) {
-        self.send_posts();
+        let mut unposted = self.stations_in(NodeState::Up);
         let step = if self.stations.len() > 1 { 20 } else { BEAT / 2 };
         for _ in 0..time / step {
+            let later = if self.life.has(Setting::UnevenPosts) { unposted.len().saturating_sub(1) } else { 0 };
+            unposted.drain(later..).for_each(|node| self.send_posts(node));
             *self.around.destinations.now.lock() = self.now;
             self.now += step;
             for node in 0..self.stations.len() {
@@ -293,14 +295,12 @@ impl<'a> Stage<'a> {
         }
     }
 
-    /// Each node that runs gets the posts of one moment in one request, as from Prometheus.
-    fn send_posts(&mut self) {
-        for node in self.stations_in(NodeState::Up) {
-            let posts: Vec<_> = self.backlog.extract_if(.., |(to, ..)| *to == node).collect();
-            for request in posts.chunk_by(|(.., one), (.., next)| next.at == one.at) {
-                self.stations[node]
-                    .post(request.iter().map(|(_, alert, posting)| (&self.around.life.problems[*alert], *posting)));
-            }
+    /// The node gets the posts of one moment in one request, as from Prometheus.
+    fn send_posts(&mut self, node: usize) {
+        let posts: Vec<_> = self.backlog.extract_if(.., |(to, ..)| *to == node).collect();
+        for request in posts.chunk_by(|(.., one), (.., next)| next.at == one.at) {
+            self.stations[node]
+                .post(request.iter().map(|(_, alert, posting)| (&self.around.life.problems[*alert], *posting)));
         }
     }
 
