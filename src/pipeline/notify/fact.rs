@@ -140,10 +140,9 @@ impl Fact {
                 let is_between = |end: Time| fired.sent < end && self.began_after(end);
                 // Had it fired again at 60.1, the message of that flush would have had it as firing, and it is no other.
                 // That still holds when the second server of a Prometheus pair gives it a start at 120.
-                let overtook = |at: Time| {
-                    !self.began_after(at + CLOCK_ERROR)
-                        || (at < self.accepted_at && self.accepted_at <= at + CLOCK_ERROR)
-                };
+                // The acceptance is the earliest on any node, so it may be at 59.9 although this node read the post at 60.1.
+                let overtook =
+                    |at: Time| !self.began_after(at + CLOCK_ERROR) || (self.accepted_at - at).abs() <= CLOCK_ERROR;
                 let is_another = self.seen_over.is_some_and(|at| is_between(at) && !overtook(at))
                     || history.known.is_some_and(|end| is_between(end.ends_at));
                 if is_in_last(fired.done) && !is_another { Told::Firing } else { Told::Open }

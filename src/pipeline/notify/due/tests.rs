@@ -141,8 +141,20 @@ fn a_later_start_from_a_prometheus_pair_does_not_make_an_overtaking_post_a_new_f
     let open = history(&[(30, &[fact(1, None)])]);
     let restarted = Fact { period: 2, newest_start: at(390), seen_over: Some(at(330)), ..fact(1, None) };
     let accepted = |accepted_at| standing_in(Some(&open), &Fact { accepted_at, ..restarted });
-    assert_eq!(accepted(at(330) + Duration::from_millis(5)), Standing::Firing);
-    assert_eq!([at(0), at(330), at(331)].map(accepted), [Standing::NewFiring; 3]);
+    let instant = Duration::from_millis(5);
+    assert_eq!([at(330) - instant, at(330), at(330) + instant].map(accepted), [Standing::Firing; 3]);
+    assert_eq!([at(0), at(329), at(331)].map(accepted), [Standing::NewFiring; 3]);
+}
+
+#[test]
+fn an_end_that_was_flushed_at_its_acceptance_still_makes_the_next_start_a_new_firing() {
+    let ended = Fact { accepted_at: at(330), ..fact(1, Some(330)) };
+    let again = Fact { accepted_at: at(330), newest_start: at(390), seen_over: Some(at(330)), ..fact(1, None) };
+    let notified = history(&[(30, &[fact(1, None)]), (330, &[ended])]);
+    assert_eq!(standing_in(Some(&notified), &again), Standing::NewFiring);
+    let end = Known { period: 1, explicit: true, ends_at: at(330) };
+    let noted = LogEntry::noted(Some(&history(&[(30, &[fact(1, None)])])), &[(AlertHash(1), end)], at(330), WAIT);
+    assert_eq!(standing_in(Some(&noted), &again), Standing::NewFiring, "without `send_resolved`");
 }
 
 #[test]
