@@ -56,7 +56,8 @@ class Run:
         self.processes: list[subprocess.Popen] = []
         self._unanswered: set[str] = set()  # Posts that a frozen pod may still accept.
         self._ending = threading.Event()
-        self._hook = HttpMock(self._answer, host=HUB)
+        self._mocks: list[HttpMock] = []
+        self._hook = self.serve(self._answer)
 
     def config(self, path: str = "/") -> Object:
         return {"route": {"receiver": "hook", "group_by": ["alertname", "group"], "group_wait": f"{GROUP_WAIT}s",
@@ -100,6 +101,11 @@ class Run:
         with open(self.namespace.out / log, "a") as file:
             self.processes.append(subprocess.Popen(command, stdout=file, stderr=file))
         return self.processes[-1]
+
+    def serve(self, answer: Callable[[Request], Object]) -> HttpMock:
+        """A receiver that answers until the run ends."""
+        self._mocks.append(HttpMock(answer, host=HUB))
+        return self._mocks[-1]
 
     def together(self, what: str, action: Callable[[], object]) -> None:
         """Does something to the whole cluster, once for all runs of the batch."""
@@ -175,7 +181,7 @@ class Run:
         (self.namespace.out / "faults.json").write_text(json.dumps(faults, indent=1))
         alarms, pauses = map(self.prometheus.query, ('ALERTS{alertname=~"Carillon.*"}', "max_over_time(alertmanager_cluster_gaps_total[1h])"))
         return {"alerts": len(self.truth), "faults": {kind: len(found) for kind, found in faults.items() if found},
-                "alarms": sorted({row["metric"]["alertname"] for row in alarms}),
+                "alarms": sorted({"{alertname} ({alertstate})".format_map(row["metric"]) for row in alarms}),
                 "pauses": sum(int(float(row["value"][1])) for row in pauses)}
 
     def close(self) -> None:
@@ -185,4 +191,5 @@ class Run:
             process.wait()
         (self.namespace.out / "received.json").write_text(json.dumps(list(map(dataclasses.asdict, self.messages))))
         self.namespace.close()
-        self._hook.close()
+        for mock in self._mocks:
+            mock.close()

@@ -14,7 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 import yaml
-from harness import HttpMock, Metrics, alert, free_port, request
+from harness import Metrics, alert, free_port, request
 
 from .installs import EXTRA_FLAG, SECRET_FLAG, Install
 from .judge import GROUP_WAIT
@@ -455,24 +455,25 @@ def operator_extra_file(run: Run) -> None:
         run.start(install)
         return
     rooms: list[str] = []
-    chat = HttpMock(lambda message: rooms.append(message.path.split("?")[0]) or {"body": "{}"}, host=HUB)
+    created = {"body": json.dumps({"name": "spaces/a/messages/b"})}
+    chat = run.serve(lambda message: rooms.append(message.path.split("?")[0]) or created)
 
     def set_room(room: str) -> None:
         extra = {"receivers": [{"name": "hook", "googlechat_configs": [{"webhook_url": chat.url + room}]}]}
         run.namespace.apply(resource("Secret", "carillon-extra", stringData={"extra.yml": json.dumps(extra)}))
 
-    def hashes() -> set[float]:
-        return {Metrics(install.call(pod, "/metrics").text).value("alertmanager_config_hash") for pod in install.pods()}
+    def values(metric: str) -> set[float]:
+        return {Metrics(install.call(pod, "/metrics").text).value(f"alertmanager_{metric}") for pod in install.pods()}
 
-    with contextlib.closing(chat):
-        set_room("/first")
-        install.additional_args = [EXTRA_FLAG]
-        run.start(install)
-        run.expect("the chat is notified", set(rooms) == {"/first"})
-        old = hashes()
-        set_room("/second")
-        until("all pods have reloaded", lambda: not hashes() & old, 180)
-        until("the new room is notified", lambda: rooms[-1] == "/second", 60)
+    set_room("/first")
+    install.additional_args = [EXTRA_FLAG]
+    run.start(install)
+    run.expect("the chat is notified", set(rooms) == {"/first"})
+    run.expect("no request has failed", values("notification_requests_failed_total") == {0})
+    old = values("config_hash")
+    set_room("/second")
+    until("all pods have reloaded", lambda: not values("config_hash") & old, 180)
+    until("the new room is notified", lambda: rooms[-1] == "/second", 60)
 
 
 @scenario(Allowance("a pod without a CPU request gets about a hundredth of a busy machine", {"late": 5}), alone=True)
