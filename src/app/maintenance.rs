@@ -11,6 +11,7 @@ use super::{
 use crate::{
     alert::Entry,
     base::{
+        allocator,
         clock::Clock,
         storage::WriterMode,
         tasks::{Vital, lasting},
@@ -112,11 +113,10 @@ impl Maintenance {
                 }
                 used = [worker.alerts.memory_used(), used[0], used[1], used[2]];
                 let has_moved = used.iter().any(|before| before.abs_diff(used[0]) > RELEASE_AFTER_BYTES);
-                async move {
-                    if is_crowded || has_moved {
-                        memory::release().await;
-                    }
+                if is_crowded || has_moved {
+                    allocator::purge_all_workers();
                 }
+                std::future::ready(())
             }));
         }
         let worker = Arc::clone(janitor);

@@ -1,13 +1,6 @@
 //! How much memory this process may use, and how it is shared out.
 
-use std::{
-    path::Path,
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    },
-    time::Duration,
-};
+use std::path::Path;
 
 use crate::config::server_flags::Options;
 
@@ -19,8 +12,6 @@ const BODY_BYTES_MIN: usize = 32 << 20;
 const BODY_BYTES_MAX: usize = 256 << 20;
 /// Of the budget, for each attempt that may be in flight: a connection has buffers.
 const BUDGET_PER_ATTEMPT: usize = 64 << 10;
-/// mimalloc keeps a free page for a second.
-const PURGE_DELAY: Duration = Duration::from_millis(1500);
 
 /// Limits in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,30 +87,6 @@ fn installed() -> Option<u64> {
 #[cfg(not(target_os = "linux"))]
 fn installed() -> Option<u64> {
     None
-}
-
-/// Has the allocator return what was freed to the system. One round marks the free pages, and a later one returns them.
-pub(super) async fn release() {
-    collect();
-    tokio::time::sleep(PURGE_DELAY).await;
-    collect();
-}
-
-/// mimalloc collects for a thread only every 10,000 large allocations, which an idle one never makes, and its call for that
-/// is `unsafe`.
-fn collect() {
-    let (workers, arrived) = (tokio::runtime::Handle::current().metrics().num_workers(), Arc::new(AtomicUsize::new(0)));
-    for _ in 0..2 * workers {
-        let arrived = Arc::clone(&arrived);
-        tokio::spawn(async move {
-            arrived.fetch_add(1, Ordering::Relaxed);
-            (0..11_000).for_each(|_| drop(std::hint::black_box(Vec::<u8>::with_capacity(2048))));
-            // Each worker has to take one of these tasks, and on a busy machine the others are slow to wake.
-            for _ in (0..100).take_while(|_| arrived.load(Ordering::Relaxed) < workers) {
-                std::thread::sleep(Duration::from_millis(1));
-            }
-        });
-    }
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ use super::{
 };
 use crate::{
     base::{
+        allocator,
         clock::{Clock, Time},
         durations::{ATTEMPT_LIMIT_MAX, SLOW_REQUEST},
     },
@@ -32,6 +33,17 @@ const LARGE_BYTES: usize = 1 << 20;
 
 /// The room for messages has so many parts, whatever the budget is at the moment.
 const ROOM_PARTS: u32 = 1024;
+
+/// A large message's share of the room. The next message gets it only after the system has this one's memory back.
+pub(crate) struct Room<'a> {
+    _parts: SemaphorePermit<'a>,
+}
+
+impl Drop for Room<'_> {
+    fn drop(&mut self) {
+        allocator::purge();
+    }
+}
 
 pub(crate) struct Sender {
     clock: Clock,
@@ -65,7 +77,7 @@ impl Sender {
     }
 
     /// Waits only if a group that fills much of the budget goes to several integrations.
-    pub async fn room_for(&self, attempt: &mut Attempt) -> Option<SemaphorePermit<'_>> {
+    pub async fn room_for(&self, attempt: &mut Attempt) -> Option<Room<'_>> {
         if self.alerts.memory_used() < self.alerts.memory_max() / 8 {
             return None;
         }
@@ -76,7 +88,7 @@ impl Sender {
         let waits_since = self.clock.monotonic();
         let room = if bytes < LARGE_BYTES { None } else { self.room.acquire_many(units).await.ok() };
         attempt.prepared.take_if(|_| self.clock.monotonic() > waits_since + SLOW_REQUEST);
-        room
+        room.map(|parts| Room { _parts: parts })
     }
 
     /// Registers the request. The returned signal asks to cancel it. `None` means that its delivery has ended meanwhile.
