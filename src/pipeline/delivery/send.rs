@@ -35,11 +35,11 @@ const LARGE_BYTES: usize = 1 << 20;
 const ROOM_PARTS: u32 = 1024;
 
 /// A large message's share of the room. The next message gets it only after the system has this one's memory back.
-pub(crate) struct Room<'a> {
+pub(crate) struct RoomPermit<'a> {
     _parts: SemaphorePermit<'a>,
 }
 
-impl Drop for Room<'_> {
+impl Drop for RoomPermit<'_> {
     fn drop(&mut self) {
         allocator::purge();
     }
@@ -77,7 +77,7 @@ impl Sender {
     }
 
     /// Waits only if a group that fills much of the budget goes to several integrations.
-    pub async fn room_for(&self, attempt: &mut Attempt) -> Option<Room<'_>> {
+    pub async fn room_for(&self, attempt: &mut Attempt) -> Option<RoomPermit<'_>> {
         if self.alerts.memory_used() < self.alerts.memory_max() / 8 {
             return None;
         }
@@ -88,7 +88,7 @@ impl Sender {
         let waits_since = self.clock.monotonic();
         let room = if bytes < LARGE_BYTES { None } else { self.room.acquire_many(units).await.ok() };
         attempt.prepared.take_if(|_| self.clock.monotonic() > waits_since + SLOW_REQUEST);
-        room.map(|parts| Room { _parts: parts })
+        room.map(|parts| RoomPermit { _parts: parts })
     }
 
     /// Registers the request. The returned signal asks to cancel it. `None` means that its delivery has ended meanwhile.
