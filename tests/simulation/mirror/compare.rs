@@ -8,6 +8,7 @@ use super::{
     between::Judge,
     life::{ALERTS, Life, Step},
     play::{self, RETRIES, TAKEOVER, TURNS, Timeline},
+    slow,
     stage::Player,
 };
 use crate::{
@@ -48,8 +49,19 @@ impl Message {
 
 /// The messages are equal until all nodes go down, or an end may be held. From then on they lie between the models'.
 pub fn compare(life: &Life, player: Player, switches: Differences) -> Option<Mismatch> {
-    let (timeline, models) = play::lead(life, switches);
-    let ours = play::follow(life, &timeline, player);
+    let (timeline, mut models) = play::lead(life, switches);
+    let mut ours = play::follow(life, &timeline, player);
+
+    if player == Player::Carillon
+        && let Some(kind) = slow::broken_promise(life, &timeline, &models[0], &ours)
+    {
+        let story = story(life, &timeline, [("CARILLON", ours.iter().map(Message::of).collect())]);
+        return Some(Mismatch { kind: kind.to_owned(), story });
+    }
+    for list in models.iter_mut().map(|model| &mut model.deliveries).chain([&mut ours]) {
+        list.retain(|message| !life.is_slow(message.integration()));
+    }
+
     let down = timeline.steps.iter().find(|(_, step)| step.stops_all()).map(|(at, _)| *at);
     let equal_until = down.into_iter().chain(timeline.doubt.filter(|_| switches.has(Difference::HeldEnds))).min();
     // A retry is under way in both programs, or in neither.

@@ -1,7 +1,7 @@
 //! The lives of a seed.
 
 use super::life::{Fault, Life, NodeState, Setting, Step};
-use crate::chance::Rng;
+use crate::{chance::Rng, twin::destinations::Pace};
 
 impl Life {
     /// No node fails in it.
@@ -33,8 +33,35 @@ impl Life {
         life
     }
 
-    /// Nodes fail in it, but one always stays up.
+    /// Nodes fail in it, but one always stays up. Where no receiver answers with errors, one may be slow or hang.
     pub fn drawn(seed: u64) -> Self {
+        let life = Life::with_failing_nodes(seed);
+        let mut rng = Rng::new(seed, 44);
+
+        let has_errors = life.steps.iter().any(|step| matches!(step, Step::Answer(..)));
+        if has_errors || rng.chance(50) {
+            return life;
+        }
+        life.with_slow_receiver(&mut rng)
+    }
+
+    fn with_slow_receiver(self, rng: &mut Rng) -> Self {
+        let integrations = rng.pick(&[&[0][..], &[0], &[1], &[1], &[1], &[0, 1]]);
+        let paces =
+            [Pace::Hangs, Pace::Hangs, Pace::Hangs, Pace::Slow(12), Pace::Slow(47), Pace::Slow(143), Pace::Quick];
+
+        let mut life = Life { settings: self.settings, steps: Vec::new() };
+        for step in self.steps {
+            let percent = if life.has_slow_receiver() { 10 } else { 30 };
+            if rng.chance(percent) {
+                life = life.then([Step::Takes(rng.pick(integrations), rng.pick(&paces))]);
+            }
+            life = life.then([step]);
+        }
+        life
+    }
+
+    fn with_failing_nodes(seed: u64) -> Self {
         let (calm, mut rng) = (Life::calm(seed), Rng::new(seed, 42));
         let (mut life, percent) = (calm.with_other_sender(&mut rng), rng.pick(&[0, 25, 25, 50]));
         for step in calm.steps {

@@ -7,7 +7,10 @@ use serde::{Deserialize, Serialize};
 use crate::{
     routing::{Config, Inhibition, Matcher, Route, Webhook},
     scenario::{Ms, SECOND},
-    twin::life::{DAY, HOUR, MINUTE},
+    twin::{
+        destinations::Pace,
+        life::{DAY, HOUR, MINUTE},
+    },
 };
 
 /// A, B and C share a group, and D has another. While I fires, it inhibits A.
@@ -71,6 +74,8 @@ pub enum Step {
     ReloadRule,
     /// From now on the integration answers with this status.
     Answer(usize, u16),
+    /// From now on the integration takes so long.
+    Takes(usize, Pace),
     /// Time passes until a group has been flushed.
     Flush,
     /// Time passes until just before a flush.
@@ -136,6 +141,15 @@ impl Life {
         self.steps.iter().any(|step| step.stops_all())
     }
 
+    /// Whether the integration is slow or hangs at some time.
+    pub fn is_slow(&self, index: usize) -> bool {
+        self.steps.iter().any(|step| matches!(step, Step::Takes(other, _) if *other == index))
+    }
+
+    pub fn has_slow_receiver(&self) -> bool {
+        self.is_slow(0) || self.is_slow(1)
+    }
+
     /// The node's state after all steps.
     pub fn state_of(&self, node: usize) -> NodeState {
         let after = |step: &Step| match step {
@@ -165,6 +179,12 @@ impl Life {
             }
             // As in Alertmanager, an old end resolves a firing with a far end.
             RepeatEnd(alert) if fires(alert) && self.has(Setting::FarEnds) => false,
+            // A request may be in flight at any moment, also long after the receiver is back.
+            Step::Node(..) if self.has_slow_receiver() => false,
+            Step::Takes(index, _) => {
+                let before = self.steps.iter().rfind(|step| matches!(step, Step::Takes(other, _) if *other == index));
+                before.copied().unwrap_or(Step::Takes(index, Pace::Quick)) != step
+            }
             Step::Node(fault, None) => count(fault.states().0) == self.nodes(),
             // While a receiver is retried, a request may be in flight at any moment.
             Step::Node(fault, Some(node)) => {
@@ -286,6 +306,7 @@ impl Step {
             Step::Reload => "the same file is reloaded".to_owned(),
             Step::ReloadRule => "a reload removes or restores the inhibition rule".to_owned(),
             Step::Answer(index, status) => format!("integration {index} answers {status} from now on"),
+            Step::Takes(index, pace) => format!("integration {index} from now on: {pace:?}"),
             Step::Flush => "a flush is awaited".to_owned(),
             Step::Approach | Step::Wait => "time passes".to_owned(),
             Step::Flap(alert) => format!("{} is resolved and fires again", ALERTS[alert]),

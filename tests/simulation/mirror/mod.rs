@@ -7,6 +7,7 @@ mod compare;
 mod draw;
 mod life;
 mod play;
+mod slow;
 mod stage;
 mod why;
 

@@ -10,7 +10,10 @@ use crate::{
     alertmanager::{Alertmanager, Difference, Differences},
     process::Wall,
     scenario::{Ms, SECOND},
-    twin::{destinations::Delivery, life::MINUTE},
+    twin::{
+        destinations::{Delivery, Pace},
+        life::MINUTE,
+    },
 };
 
 /// Within this time after a flush, each node has had its turn.
@@ -29,6 +32,8 @@ pub struct Timeline {
     pub returns: Vec<Ms>,
     /// The first moment with an expired alert whose later posts may have gone to a node that does not answer.
     pub doubt: Option<Ms>,
+    /// The receivers and some node work at the end.
+    pub is_mended: bool,
     pub end: Ms,
 }
 
@@ -104,6 +109,7 @@ impl Lead<'_> {
             Step::Approach => self.wait(to_flush.unwrap_or(0).saturating_sub(self.time_for(step))),
             Step::Wait => self.wait(30 * SECOND),
             Step::Answer(index, status) if self.steady().around.destinations.status_of(index) == status => {}
+            Step::Takes(index, pace) if self.steady().around.destinations.pace_of(index) == pace => {}
             _ if !self.wait_for_gap(step) => return false,
             _ => {
                 let (now, needs) = (self.steady().now, self.time_for(step));
@@ -126,8 +132,13 @@ impl Lead<'_> {
     fn finish(&mut self) {
         let back = |fault: &Fault| self.steady().nodes.iter().all(|state| *state == fault.states().0);
         let back = [Fault::Start, Fault::Resume].into_iter().find(back).map(|fault| Step::Node(fault, None));
-        let mut ending = [Step::Answer(0, 200), Step::Answer(1, 200)].into_iter().chain(back).chain([Step::Flush; 2]);
-        if ending.all(|step| self.play(step)) && (self.life.goes_down() || self.timeline.doubt.is_some()) {
+        let mended = (0..2).flat_map(|index| [Step::Answer(index, 200), Step::Takes(index, Pace::Quick)]);
+        let mut ending = mended.chain(back).chain([Step::Flush; 2]);
+        self.timeline.is_mended = ending.all(|step| self.play(step));
+
+        // A request that hangs is cut off sooner than a hold ends.
+        let may_wait = self.life.goes_down() || self.timeline.doubt.is_some() || self.life.has_slow_receiver();
+        if self.timeline.is_mended && may_wait {
             self.wait(HOLD + 2 * GROUP_INTERVAL);
         }
         self.wait_for_gap(Step::Flush);

@@ -271,6 +271,7 @@ impl<'a> Stage<'a> {
                 up.into_iter().for_each(|node| self.stations[node].reload());
             }
             Step::Answer(index, status) => self.around.destinations.set_status(index, status),
+            Step::Takes(index, pace) => self.around.destinations.set_pace(index, pace),
             Step::Node(Fault::Stall, _) => self.midway = Some(step),
             Step::Node(fault, which) => self.fail(fault, which),
             Step::Flush | Step::Approach | Step::Wait => {}

@@ -11,7 +11,7 @@ use crate::{
     alertmanager::{Message, Refusal},
     receiver::duration,
     routing::Config,
-    scenario::Ms,
+    scenario::{Ms, SECOND},
 };
 
 /// How long a healthy receiver takes.
@@ -39,6 +39,13 @@ pub struct Delivery {
     pub alerts: Vec<Said>,
 }
 
+impl Delivery {
+    /// The index of its integration, in a receiver that has two.
+    pub fn integration(&self) -> usize {
+        usize::from(self.url.ends_with('1'))
+    }
+}
+
 pub struct Destinations {
     life: Arc<Life>,
     /// The true time.
@@ -46,6 +53,18 @@ pub struct Destinations {
     pub deliveries: Mutex<Vec<Delivery>>,
     /// What the integrations with an index answer, apart from the outages of the life.
     statuses: Mutex<BTreeMap<usize, u16>>,
+    /// How long they take to accept a message.
+    paces: Mutex<BTreeMap<usize, Pace>>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
+pub enum Pace {
+    #[default]
+    Quick,
+    /// The answer takes so many seconds.
+    Slow(u64),
+    /// The request is never read, and never answered.
+    Hangs,
 }
 
 /// One host's way to one integration.
@@ -64,6 +83,7 @@ impl Destinations {
             now: Mutex::default(),
             deliveries: Mutex::default(),
             statuses: Mutex::default(),
+            paces: Mutex::default(),
         })
     }
 
@@ -73,6 +93,14 @@ impl Destinations {
 
     pub fn set_status(&self, index: usize, status: u16) {
         self.statuses.lock().insert(index, status);
+    }
+
+    pub fn pace_of(&self, index: usize) -> Pace {
+        self.paces.lock().get(&index).copied().unwrap_or_default()
+    }
+
+    pub fn set_pace(&self, index: usize, pace: Pace) {
+        self.paces.lock().insert(index, pace);
     }
 
     fn alert(&self, name: &str, instance: &str) -> AlertId {
@@ -140,7 +168,11 @@ impl Client {
             _ => None,
         };
         let usual = match self.destinations.status_of(self.index) {
-            200 => Trouble::Slow(QUICK),
+            200 => match self.destinations.pace_of(self.index) {
+                Pace::Quick => Trouble::Slow(QUICK),
+                Pace::Slow(seconds) => Trouble::Slow(seconds * SECOND),
+                Pace::Hangs => Trouble::Swallows,
+            },
             status => Trouble::Status(status),
         };
         let (trouble, left) = life.events.iter().find_map(trouble_of).unwrap_or((usual, 0));

@@ -1,0 +1,70 @@
+//! What the manual promises to an integration that is slow or hangs. Its messages cannot equal the model's, because
+//! Carillon cuts a request off at other moments than Alertmanager does.
+
+use super::{
+    life::{ALERTS, Life, Setting, Step},
+    play::{Course, Timeline},
+    stage::BEAT,
+};
+use crate::{
+    scenario::Ms,
+    twin::{
+        destinations::{Delivery, Said},
+        life::MINUTE,
+    },
+};
+
+/// The sender surely learns of a message that is accepted within this time.
+const FIRST_LIMIT: Ms = MINUTE;
+
+/// The kind of the first promise that the messages break.
+pub fn broken_promise(life: &Life, timeline: &Timeline, model: &Course, ours: &[Delivery]) -> Option<&'static str> {
+    let mut slow = ours.iter().filter(|message| life.is_slow(message.integration()));
+    let falsehood =
+        slow.find_map(|message| message.alerts.iter().find_map(|said| untrue(timeline, model, *said, message.sent)));
+    if falsehood.is_some() || !timeline.is_mended {
+        return falsehood;
+    }
+
+    let mut integrations = (0..2).filter(|index| life.is_slow(*index));
+    integrations.find_map(|index| (0..ALERTS.len()).find_map(|alert| wrong_at_end(life, model, ours, index, alert)))
+}
+
+/// A message has the content of the moment at which its request began, and the firings that are still owed.
+fn untrue(timeline: &Timeline, model: &Course, said: Said, sent: Ms) -> Option<&'static str> {
+    let views = |from: Ms| model.views.range(from..=sent + BEAT).map(|(_, views)| views[said.alert.0]);
+
+    if said.fires && views(sent - BEAT).all(|view| view.is_muted) {
+        return Some("a slow receiver gets a muted alert");
+    }
+    if said.fires && !views(0).any(|view| view.fires == Some(true) && !view.is_muted) {
+        return Some("a slow receiver gets a firing that was never due");
+    }
+
+    // The model is looked at once in a beat, and a flap is shorter.
+    let is_flap = |(at, step): &(Ms, Step)| *step == Step::Flap(said.alert.0) && at.abs_diff(sent) <= BEAT;
+    if !said.fires && !timeline.steps.iter().any(is_flap) && views(sent - BEAT).all(|view| view.fires == Some(true)) {
+        return Some("a slow receiver gets \"resolved\" for what fires");
+    }
+    None
+}
+
+/// When the receiver works again, it ends up with the true state.
+fn wrong_at_end(life: &Life, model: &Course, ours: &[Delivery], index: usize, alert: usize) -> Option<&'static str> {
+    let view = model.views.last_key_value()?.1[alert];
+    if view.is_muted || life.team_of(ALERTS[alert]) == "nobody" {
+        return None;
+    }
+
+    let mut messages = ours.iter().rev().filter(|message| message.integration() == index);
+    let last = messages.find_map(|message| Some((message, message.alerts.iter().find(|said| said.alert.0 == alert)?)));
+    let is_open = last.is_some_and(|(_, said)| said.fires);
+    if view.fires == Some(true) {
+        return (!is_open).then_some("a slow receiver never gets a lasting firing");
+    }
+
+    // As in Alertmanager, a request that was cut off counts as not delivered, so no "resolved" follows it.
+    let was_answered = last.is_some_and(|(message, _)| message.at - message.sent < FIRST_LIMIT);
+    let takes_ends = index == 0 || life.has(Setting::ChatTakesEnds);
+    (is_open && was_answered && takes_ends).then_some("a slow receiver's incident is left open")
+}
