@@ -94,7 +94,6 @@ impl Data {
         if count >= list.items.len() {
             return self.clone();
         }
-        let fires = |value: &Value| matches!(value, Value::Alert(alert) if &*alert.status == "firing");
         let firing = list.items.iter().filter(|value| fires(value)).count();
         let (mut firing_left, mut others_left) = (count.min(firing), count.saturating_sub(firing));
         let kept = list.items.iter().filter(|value| {
@@ -104,6 +103,25 @@ impl Data {
             is_kept
         });
         Data { alerts: Value::flat_list(ListKind::Alerts, kept.cloned().collect()), ..self.clone() }
+    }
+
+    /// A copy whose firing alerts come before the others.
+    #[must_use]
+    pub fn with_firing_first(&self) -> Self {
+        self.reordered(|alerts| alerts.sort_by_key(|alert| !fires(alert)))
+    }
+
+    /// A copy whose last alert comes first.
+    #[must_use]
+    pub fn reversed(&self) -> Self {
+        self.reordered(<[Value]>::reverse)
+    }
+
+    fn reordered(&self, reorder: impl FnOnce(&mut [Value])) -> Self {
+        let Value::List(list) = &self.alerts else { return self.clone() };
+        let mut alerts = list.items.to_vec();
+        reorder(&mut alerts);
+        Data { alerts: Value::flat_list(ListKind::Alerts, alerts), ..self.clone() }
     }
 
     /// Reads the JSON form, as `template render` does. Missing fields are empty, and names may have any case.
@@ -194,6 +212,10 @@ impl AlertData {
             ("Fingerprint", Value::Text(Arc::clone(&self.fingerprint))),
         ]
     }
+}
+
+fn fires(value: &Value) -> bool {
+    matches!(value, Value::Alert(alert) if &*alert.status == "firing")
 }
 
 fn alert_list(alerts: impl IntoIterator<Item = AlertData>) -> Value {

@@ -1,6 +1,6 @@
 //! Renders a notification for a chat, and shortens it until it fits into a message.
 
-use std::{cell::OnceCell, sync::Arc};
+use std::sync::Arc;
 
 use xxhash_rust::xxh64::xxh64;
 
@@ -11,12 +11,13 @@ use crate::{
         Form, Notification,
         common::{
             fallback::{self, Fallback},
-            limit::{Limit, largest},
+            limit::largest,
             sender::{ALERTS_URL, FIELD_BYTES_MAX},
+            shorten::{Shortener, Syntax},
             text::{key_hash, truncate_bytes},
         },
     },
-    template::{Data, Markup, TemplateError, Templates},
+    template::{Data, Markup, Rendered, TemplateError, Templates},
 };
 
 /// With these two, title and mentions leave room for text in the smallest message (2,048 bytes).
@@ -61,7 +62,6 @@ pub(super) struct Composer<'a> {
     templates: &'a Templates,
     notification: &'a Notification,
     data: Data,
-    data_without_mentions: OnceCell<Data>,
 }
 
 impl Part {
@@ -107,7 +107,7 @@ impl<'a> Composer<'a> {
         notification: &'a Notification,
     ) -> Self {
         let data = notification.template_data();
-        Composer { service, options, templates, notification, data, data_without_mentions: OnceCell::new() }
+        Composer { service, options, templates, notification, data }
     }
 
     pub fn part(mut self) -> Arc<Part> {
@@ -155,15 +155,28 @@ impl<'a> Composer<'a> {
         ids
     }
 
-    /// The text for as many whole alerts as fit; if not even one does, its beginning.
     fn fitted_text(&self, part: &mut Part) -> String {
-        // A plainer form counts the alerts that it leaves out by itself.
-        let alerts = if self.notification.form == Form::Configured { self.notification.alerts.len() } else { 1 };
-        let max_alerts = usize::try_from(self.options.keys.max_alerts).ok().filter(|max| *max > 0);
-        let most = alerts.min(max_alerts.unwrap_or(alerts)).min(ALERTS_MAX);
         let frame = part.clone();
-        let fits = |text: &String| self.service.fits(&[Arc::new(Part { text: text.clone(), ..frame.clone() })]);
-        let listing = |count| Some(self.text(count) + &self.more(alerts - count)).filter(fits);
+        let fits = |text: &str| self.service.fits(&[Arc::new(Part { text: text.to_owned(), ..frame.clone() })]);
+
+        if let Some(plain) = Fallback::Alerts.in_form(self.notification) {
+            let text = self.service.markup().escape(&plain);
+            return if fits(&text) { text } else { self.truncated(&text, 0, &fits, part) };
+        }
+        if self.templates.is_default(&self.options.text) {
+            self.default_text(&fits, part)
+        } else {
+            self.own_text(&fits, part)
+        }
+    }
+
+    /// The shipped texts count nothing, so they can be rendered for as many whole alerts as fit.
+    fn default_text(&self, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> String {
+        let alerts = self.notification.alerts.len();
+        let most = self.alerts_wanted().min(ALERTS_MAX);
+        let text = |count| self.text_or_fallback(&self.data.with_first(count)).text;
+        let listing = |count| Some(text(count) + &self.more(alerts - count)).filter(|text| fits(text));
+
         if let Some(text) = listing(most) {
             return text;
         }
@@ -171,44 +184,75 @@ impl<'a> Composer<'a> {
             part.warnings.push(format!("Truncated text to {listed} of {alerts} alerts"));
             return text;
         }
-        part.warnings.push("Truncated text".to_owned());
-        let (markup, first) = (self.service.markup(), self.text(1));
-        let footer = match alerts {
-            0 | 1 => markup.line_break().to_owned() + &markup.link("Alerts", &self.alerts_url()),
-            _ => self.more(alerts - 1),
-        };
-        let beginning = |length| Some(cut(markup, &first, length) + &footer).filter(fits);
-        largest(first.len().min(TEXT_BYTES_MAX), beginning).map(|(text, _)| text).unwrap_or_default()
+        self.truncated(&text(1), alerts.saturating_sub(1), fits, part)
     }
 
-    /// The text for the first `count` alerts, firing ones first.
-    fn text(&self, count: usize) -> String {
-        let (markup, source) = (self.service.markup(), &self.options.text);
-        if let Some(plain) = Fallback::Alerts.in_form(self.notification) {
-            return markup.escape(&plain);
-        }
-        let rendered = if self.templates.is_default(source) {
-            self.templates.text_within(source, &self.data.with_first(count), FIELD_BYTES_MAX)
-        } else if markup == Markup::Matrix {
-            self.templates.html_within(source, &self.data.with_first(count), FIELD_BYTES_MAX)
-        } else {
-            let data = self.data_without_mentions.get_or_init(|| without_mentions(self.notification).template_data());
-            let mut data = data.with_first(count);
-            data.at_mobiles.clone_from(&self.data.at_mobiles);
-            self.templates.text_within(source, &data, FIELD_BYTES_MAX)
+    fn own_text(&self, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> String {
+        let markup = self.service.markup();
+        let wanted = self.alerts_wanted();
+        let mut data = match markup {
+            Markup::Matrix => self.data.with_first(wanted),
+            _ => without_mentions(self.notification).template_data().with_first(wanted),
         };
-        rendered
-            .map_or_else(|error| markup.escape(&self.fallback("text", &error)), |rendered| rendered.text)
-            .trim()
-            .to_owned()
+        data.at_mobiles.clone_from(&self.data.at_mobiles);
+
+        let all = self.text_or_fallback(&data);
+        let text = all.text.clone() + &self.more(self.notification.alerts.len() - wanted);
+        if all.is_whole && fits(&text) {
+            return text;
+        }
+
+        part.warnings.push("Truncated text".to_owned());
+        let shortener = Shortener {
+            notification: self.notification,
+            data: &data,
+            render: &|data, bytes| self.text(data, bytes).ok(),
+            fits,
+            bytes_max: TEXT_BYTES_MAX,
+            syntax: Syntax::Chat(markup),
+            alerts_url: &self.alerts_url(),
+        };
+        shortener.shorten(&all).unwrap_or_default()
+    }
+
+    /// All alerts, unless `max_alerts` asks for fewer.
+    fn alerts_wanted(&self) -> usize {
+        let alerts = self.notification.alerts.len();
+        match usize::try_from(self.options.keys.max_alerts) {
+            Ok(max) if max > 0 => alerts.min(max),
+            _ => alerts,
+        }
+    }
+
+    /// The beginning of `text`, and a link.
+    fn truncated(&self, text: &str, left_out: usize, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> String {
+        part.warnings.push("Truncated text".to_owned());
+        let syntax = Syntax::Chat(self.service.markup());
+        let footer = if left_out == 0 { syntax.note("Alerts", &self.alerts_url()) } else { self.more(left_out) };
+        let beginning = |bytes| Some(syntax.before(text, bytes) + &footer).filter(|text| fits(text));
+        largest(text.len().min(TEXT_BYTES_MAX), beginning).map(|(text, _)| text).unwrap_or_default()
+    }
+
+    fn text_or_fallback(&self, data: &Data) -> Rendered {
+        let fallback = |error| Rendered::whole(self.service.markup().escape(&self.fallback("text", &error)));
+        self.text(data, FIELD_BYTES_MAX).unwrap_or_else(fallback)
+    }
+
+    fn text(&self, data: &Data, bytes: usize) -> Result<Rendered, TemplateError> {
+        let source = &self.options.text;
+        let rendered = if self.service.markup() == Markup::Matrix && !self.templates.is_default(source) {
+            self.templates.html_within(source, data, bytes)?
+        } else {
+            self.templates.text_within(source, data, bytes)?
+        };
+        Ok(Rendered { text: rendered.text.trim().to_owned(), ..rendered })
     }
 
     fn more(&self, count: usize) -> String {
         if count == 0 {
             return String::new();
         }
-        let markup = self.service.markup();
-        markup.line_break().to_owned() + &markup.link(&format!("… and {count} more"), &self.alerts_url())
+        Syntax::Chat(self.service.markup()).note(&format!("… and {count} more"), &self.alerts_url())
     }
 
     fn alerts_url(&self) -> String {
@@ -265,17 +309,6 @@ fn one_line(text: &str) -> String {
     truncate_bytes(&text.split_whitespace().collect::<Vec<_>>().join(" "), TITLE_BYTES_MAX).0
 }
 
-/// The beginning of `text` and a `…`, without half a link, entity or escape.
-fn cut(markup: Markup, text: &str, length: usize) -> String {
-    if markup == Markup::Matrix {
-        return Limit::Html(length).cut(text);
-    }
-    let kept = text.get(..text.floor_char_boundary(length)).unwrap_or_default();
-    let last_word = kept.rsplit(|c: char| !c.is_ascii_graphic()).next().unwrap_or_default();
-    let is_markup = last_word.contains(['[', '<', '&', '\\', '*']) || last_word.contains("://");
-    format!("{}…", kept.strip_suffix(last_word).filter(|_| is_markup).unwrap_or(kept))
-}
-
 /// For users' own templates, which may not escape values.
 fn without_mentions(notification: &Notification) -> Notification {
     let disable =
@@ -294,17 +327,4 @@ fn without_mentions(notification: &Notification) -> Notification {
         alert.generator_url = disable(&alert.generator_url).into();
     }
     copy
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_cut_leaves_no_broken_markup() {
-        assert_eq!(cut(Markup::WeCom, "full · [Graph](http://p/graph)", 22), "full · …");
-        assert_eq!(cut(Markup::Feishu, "磁盘&#42;", 9), "磁盘…");
-        assert_eq!(cut(Markup::DingTalk, "磁盘🔥", 8), "磁盘…");
-        assert_eq!(cut(Markup::Matrix, "a<br><b>bcd</b>", 3), "a<br><b>b…</b>");
-    }
 }

@@ -38,6 +38,16 @@ impl Limit {
         limit
     }
 
+    /// No more of a text is worth trying.
+    #[must_use]
+    pub fn bytes_max(self) -> usize {
+        match self {
+            Limit::Runes(runes) => runes * 4,
+            Limit::Html(runes) => runes * 32,
+            Limit::Bytes(bytes) | Limit::JsonBytes(bytes) | Limit::StrictHtml { bytes, .. } => bytes,
+        }
+    }
+
     #[must_use]
     pub fn holds(self, text: &str) -> bool {
         if matches!(self, Limit::StrictHtml { bytes, .. } if text.len() > bytes) {
@@ -126,37 +136,6 @@ pub fn largest_of_few<T>(most: usize, fits: impl Fn(usize) -> Option<T>) -> Opti
     let mut counts =
         std::iter::successors(Some(16_usize), |count| count.checked_mul(4)).take_while(|count| *count < most);
     largest(counts.find(|count| fits(*count).is_none()).map_or(most, |count| count - 1), fits)
-}
-
-/// Below so many items, the exact search is cheap.
-const ESTIMATED_FROM: usize = 512;
-/// If so many estimates miss, the items are very unequal, and bisection takes over.
-const ESTIMATES_MAX: usize = 4;
-
-/// As [`largest`], for a text of megabytes, which is usually written only once: the count is estimated from a sample, and one that
-/// fills nine tenths of `limit` is good enough. `write` returns a value and its size, or `None` if it gave up beyond the limit.
-pub fn most_within<T>(most: usize, limit: usize, write: impl Fn(usize) -> Option<(T, usize)>) -> Option<(T, usize)> {
-    let (mut few, mut many, mut found) = (1, most, None);
-    let is_large = most >= ESTIMATED_FROM;
-    let (mut count, mut estimates) = if is_large { (most / 32, ESTIMATES_MAX) } else { (most, 0) };
-    while few <= many {
-        let (value, size) = write(count).unzip();
-        if size.is_some_and(|size| size <= limit) {
-            (found, few) = (value.zip(Some(count)), count + 1);
-            if is_large && size >= Some(limit / 10 * 9) {
-                break;
-            }
-        } else {
-            many = count - 1;
-        }
-        count = match size.filter(|_| estimates > 0).map(|size| count.saturating_mul(limit) / size.max(1)) {
-            Some(fitting) if fitting >= many => many,
-            Some(fitting) => (fitting - fitting / 50).max(few),
-            None => few.midpoint(many),
-        };
-        estimates = estimates.saturating_sub(1);
-    }
-    found
 }
 
 /// A tag, an entity, or a character.
@@ -280,25 +259,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_large_text_is_written_about_once_and_unequal_items_still_fill_the_limit() {
-        let search = |limit: usize, size: fn(usize) -> usize| {
-            let written = std::cell::Cell::new(0);
-            let write = |count| {
-                written.set(written.get() + size(count).min(limit));
-                (size(count) < 2 * limit).then(|| ((), size(count)))
-            };
-            let ((), count) = most_within(10_000, limit, write).unwrap();
-            assert!(size(count) <= limit && (count == 10_000 || size(count) >= limit / 10 * 9), "{count} for {limit}");
-            (count, written.get())
-        };
-        for limit in [1 << 20, 10 << 20, 25 << 20, 30 << 20] {
-            let (count, written) = search(limit, |count| 9000 + 2700 * count);
-            assert!(written <= 2 * limit && (count == 10_000) == (limit == 30 << 20), "{written} for {limit}");
-            search(limit, |count| count * count);
-            search(limit, |count| 3000 * count.min(300) + count);
-        }
-        assert_eq!(most_within(100, 57, |count| Some(((), count))), Some(((), 57)));
-        assert_eq!(most_within(10_000, 5, |_| Some(((), 6))), None);
+    fn the_search_for_a_small_count_finds_the_same() {
         for limit in [0, 1, 15, 16, 17, 700, 5000] {
             let fits = |count| (count <= limit).then_some(());
             assert_eq!(largest_of_few(1000, fits), largest(1000, fits));

@@ -10,4 +10,5 @@ pub mod markup;
 pub mod message;
 pub mod payload;
 pub mod sender;
+pub mod shorten;
 pub mod text;

@@ -25,8 +25,9 @@ use super::{
     address,
     fallback::Fallback,
     http_status,
-    limit::{Limit, largest_of_few},
+    limit::Limit,
     markup, payload,
+    shorten::{Shortener, Syntax, is_document},
     text::truncate_runes,
 };
 use crate::{
@@ -308,7 +309,7 @@ impl Render<'_> {
         let text = match self.plainer(field, source) {
             Some(text) => text,
             None if !is_html && !source.contains("{{") => source.to_owned(),
-            None => match self.listing(source, is_html, usize::MAX, bytes) {
+            None => match self.execute(source, is_html, self.data_for(source, is_html), bytes) {
                 Ok(rendered) => return Ok(rendered),
                 Err(error) => self.instead(field, &error)?,
             },
@@ -316,47 +317,29 @@ impl Render<'_> {
         Ok(Rendered::whole(if is_html { html_escaped(&text) } else { text }))
     }
 
-    /// The text for at most `count` alerts.
-    fn listing(&self, source: &str, is_html: bool, count: usize, bytes: usize) -> Result<Rendered, TemplateError> {
+    fn execute(&self, source: &str, is_html: bool, data: &Data, bytes: usize) -> Result<Rendered, TemplateError> {
         if is_html {
-            self.templates.html_within(source, &self.data().with_first(count), bytes)
+            self.templates.html_within(source, data, bytes)
         } else {
-            self.templates.text_within(source, &self.data_for(source).with_first(count), bytes)
+            self.templates.text_within(source, data, bytes)
         }
     }
 
-    /// The text if it fits; else the text for as many alerts as fit, followed by the number of the others.
+    /// The text, shortened if it does not fit. A chat's is taken for Markdown.
     ///
     /// # Errors
     /// As those of [`Render::text`].
     pub fn fitted(&self, field: &str, source: &str, room: Limit) -> Result<String, NotifyError> {
-        self.fit(field, source, false, room)
+        let syntax = if self.rules.escapes_markup { Syntax::Markdown } else { Syntax::Plain };
+        self.fitted_as(syntax, field, source, room)
     }
 
-    /// As [`Render::fitted`], with the values escaped for HTML.
+    /// As [`Render::fitted`], for another syntax. With [`Syntax::InlineHtml`] the values are escaped.
     ///
     /// # Errors
     /// As those of [`Render::text`].
-    pub fn fitted_html(&self, field: &str, source: &str, room: Limit) -> Result<String, NotifyError> {
-        self.fit(field, source, true, room)
-    }
-
-    /// The text for as many alerts as fit, with nothing appended: for JSON documents, which cannot be truncated.
-    ///
-    /// # Errors
-    /// As those of [`Render::text`], and if there is no room even for one alert.
-    pub fn fewer(&self, field: &str, source: &str, room: Limit) -> Result<String, NotifyError> {
-        let all = self.rendered(field, source, false, FIELD_BYTES_MAX)?;
-        if all.is_whole && room.holds(&all.text) {
-            return Ok(all.text);
-        }
-        self.most_alerts(field, source, false, room, |text, _| text).ok_or_else(|| {
-            let limit = room.limit();
-            http_status::unsendable(format!("{} {field} is longer than {limit} even with one alert", self.integration))
-        })
-    }
-
-    fn fit(&self, field: &str, source: &str, is_html: bool, room: Limit) -> Result<String, NotifyError> {
+    pub fn fitted_as(&self, syntax: Syntax, field: &str, source: &str, room: Limit) -> Result<String, NotifyError> {
+        let is_html = syntax == Syntax::InlineHtml;
         let all = self.rendered(field, source, is_html, FIELD_BYTES_MAX)?;
         if all.is_whole && room.holds(&all.text) {
             return Ok(all.text);
@@ -364,40 +347,31 @@ impl Render<'_> {
         if self.replaces_texts() {
             return Ok(room.cut(&all.text));
         }
-        let alerts = self.notification.alerts.len();
-        let alerts_url = if is_html { html_escaped(&self.alerts_url()) } else { self.alerts_url() };
-        let more = |count: usize| format!("\n… and {} more: {alerts_url}", alerts - count);
-        if let Some(text) =
-            self.most_alerts(field, source, is_html, room, |text, count| text.trim_end().to_owned() + &more(count))
-        {
+
+        let shortener = Shortener {
+            notification: self.notification,
+            data: self.data_for(source, is_html),
+            render: &|data, bytes| self.execute(source, is_html, data, bytes).ok(),
+            fits: &|text| room.holds(text),
+            bytes_max: room.bytes_max(),
+            syntax,
+            alerts_url: &self.alerts_url(),
+        };
+        let is_default = self.templates.is_default(source);
+        if is_default && let Some((text, listed)) = shortener.first_alerts(&all.text) {
+            self.note_fewer(field, room, listed);
             return Ok(text);
         }
-        tracing::warn!(integration = self.integration, field, limit = room.limit(), "Truncated {field}");
-        Ok(match self.listing(source, is_html, 1, FIELD_BYTES_MAX) {
-            Ok(first) if alerts > 1 && (first.text != all.text || !first.is_whole) && room.holds(&more(1)) => {
-                room.beside(&more(1)).cut(first.text.trim_end()) + &more(1)
-            }
-            _ => room.cut(&all.text),
-        })
-    }
 
-    /// The text for the largest number of alerts, short of all, that fits after `finish`.
-    fn most_alerts(
-        &self,
-        field: &str,
-        source: &str,
-        is_html: bool,
-        room: Limit,
-        finish: impl Fn(String, usize) -> String,
-    ) -> Option<String> {
-        let fits = |count| {
-            let listing =
-                self.listing(source, is_html, count, FIELD_BYTES_MAX).ok().filter(|listing| listing.is_whole)?;
-            Some(finish(listing.text, count)).filter(|text| room.holds(text))
+        tracing::warn!(integration = self.integration, field, limit = room.limit(), "Truncated {field}");
+        let shortened = if self.notification.alerts.len() == 1 && !is_document(&all.text) {
+            shortener.truncated(&all.text)
+        } else if is_default {
+            shortener.beginning(&all.text)
+        } else {
+            shortener.shorten(&all)
         };
-        let (text, listed) = largest_of_few(self.notification.alerts.len().saturating_sub(1), fits)?;
-        self.note_fewer(field, room, listed);
-        Some(text)
+        Ok(shortened.unwrap_or_else(|| room.cut(&all.text)))
     }
 
     fn note_fewer(&self, field: &str, room: Limit, listed: usize) {
@@ -528,8 +502,8 @@ impl Render<'_> {
     }
 
     /// Markup in labels is escaped only for default templates: users may rely on it in their own.
-    fn data_for(&self, source: &str) -> &Data {
-        if !self.rules.escapes_markup || !self.templates.is_default(source) {
+    fn data_for(&self, source: &str, is_html: bool) -> &Data {
+        if is_html || !self.rules.escapes_markup || !self.templates.is_default(source) {
             return self.data();
         }
         let escaped = || markup::escaped(self.notification).map(|notification| notification.template_data());

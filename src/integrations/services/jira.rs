@@ -39,6 +39,7 @@ use crate::{
             json::{self, push_embedded, push_payload, push_text},
             limit::Limit,
             sender::{LIBRARY_USER_AGENT, Render, Sender},
+            shorten::Syntax,
             text::key_hash,
         },
         registry::default_template,
@@ -418,8 +419,10 @@ impl Jira {
         let description = match self.is_version_3 {
             // It has to be a JSON document.
             true if render.replaces_texts() => return Ok(None),
-            true => render.fewer("description", template, Limit::Runes(DESCRIPTION_RUNES_MAX))?,
-            false => render.fitted("description", template, Limit::Runes(DESCRIPTION_RUNES_MAX))?,
+            true => render.fitted("description", template, Limit::Runes(DESCRIPTION_RUNES_MAX))?,
+            false => {
+                render.fitted_as(Syntax::JiraWiki, "description", template, Limit::Runes(DESCRIPTION_RUNES_MAX))?
+            }
         };
         if description.is_empty() {
             return Ok(None);

@@ -16,6 +16,7 @@ use crate::{
             http_status,
             limit::Limit,
             sender::{Render, Sender},
+            shorten::Syntax,
         },
         registry::default_template,
     },
@@ -161,7 +162,9 @@ impl Pushover {
 
     fn message(&self, render: &Render<'_>) -> Result<String, NotifyError> {
         let text = match self.config.html {
-            true => render.fitted_html("message", &self.config.message, Limit::Html(MESSAGE_RUNES_MAX))?,
+            true => {
+                render.fitted_as(Syntax::InlineHtml, "message", &self.config.message, Limit::Html(MESSAGE_RUNES_MAX))?
+            }
             false => render.fitted("message", &self.config.message, Limit::Runes(MESSAGE_RUNES_MAX))?,
         };
         match text.trim() {

@@ -22,6 +22,7 @@ use crate::{
             json,
             limit::{Limit, without_markup},
             sender::{LIBRARY_USER_AGENT, Render, Sender},
+            shorten::Syntax,
         },
         registry::default_template,
     },
@@ -160,9 +161,9 @@ impl Telegram {
 
     async fn post(&self, render: &mut Render<'_>, form: Form) -> Result<Receipt, NotifyError> {
         let (text, parse_mode) = match (form, self.config.parse_mode.as_str()) {
-            (Form::Configured, mode) => (self.text(render)?, mode.to_owned()),
-            (_, "HTML") => (without_markup(&self.text(render)?), String::new()),
-            _ => (self.text(render)?, String::new()),
+            (Form::Configured, mode) => (self.text(render, mode)?, mode.to_owned()),
+            (_, "HTML") => (without_markup(&self.text(render, "HTML")?), String::new()),
+            _ => (self.text(render, "")?, String::new()),
         };
         let token = render
             .plain_secret("bot_token_file", &self.config.bot_token.source(&self.config.bot_token_file))
@@ -191,11 +192,15 @@ impl Telegram {
         }
     }
 
-    fn text(&self, render: &Render<'_>) -> Result<String, NotifyError> {
-        match self.config.parse_mode.as_str() {
-            "HTML" => render.fitted_html("message", &self.config.message, HTML_LIMIT),
-            _ => render.fitted("message", &self.config.message, Limit::Runes(TEXT_RUNES_MAX)),
-        }
+    fn text(&self, render: &Render<'_>, parse_mode: &str) -> Result<String, NotifyError> {
+        let syntax = match parse_mode {
+            "HTML" => Syntax::InlineHtml,
+            "Markdown" => Syntax::TelegramMarkdown,
+            "MarkdownV2" => Syntax::TelegramMarkdownV2,
+            _ => Syntax::Plain,
+        };
+        let room = if syntax == Syntax::InlineHtml { HTML_LIMIT } else { Limit::Runes(TEXT_RUNES_MAX) };
+        render.fitted_as(syntax, "message", &self.config.message, room)
     }
 
     async fn chat(&self) -> Result<i64, NotifyError> {

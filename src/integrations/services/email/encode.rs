@@ -180,6 +180,18 @@ fn soft_break(out: &mut String, column: &mut usize, width: usize) {
     *column += width;
 }
 
+/// The bytes that [`push_quoted_printable`] writes.
+pub(super) fn quoted_printable_length(body: &str) -> usize {
+    let mut encoded = String::new();
+    let mut length = 0;
+    for line in body.split_inclusive('\n') {
+        encoded.clear();
+        push_quoted_printable(&mut encoded, line);
+        length += encoded.len();
+    }
+    length
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

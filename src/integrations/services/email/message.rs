@@ -3,7 +3,7 @@
 //! The format is Alertmanager's (tests/alertmanager/receivers.md), down to the two spaces before `boundary`, since mail
 //! filters may depend on it. Template and address errors are found here, before connecting.
 
-use std::{borrow::Cow, cell::Cell, fmt::Write};
+use std::{borrow::Cow, fmt::Write};
 
 use chrono::{DateTime, FixedOffset, Offset as _, Utc};
 use sha2::{Digest, Sha256};
@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 use super::{
     EmailConfig,
     address::{Address, AddressError, parse_list},
-    encode::{address_value, push_header, push_quoted_printable, push_text_header},
+    encode::{address_value, push_header, push_quoted_printable, push_text_header, quoted_printable_length},
 };
 use crate::{
     base::{clock::Time, random::Random, time_zones},
@@ -19,8 +19,8 @@ use crate::{
         Degradation, Faults, Form, Notification,
         common::{
             fallback::Fallback,
-            limit::most_within,
             sender::{ALERTS_URL, FIELD_BYTES_MAX},
+            shorten::{Shortener, Syntax},
         },
     },
     template::{Data, Rendered, TemplateError, Templates, html_escaped},
@@ -59,76 +59,47 @@ pub(super) struct Inputs<'a> {
     pub hostname: &'a str,
 }
 
-/// Writes the mail. If it exceeds `bytes_max`, its parts list as many alerts as fit. Without that limit, a large mail is only
+/// Writes the mail. If it exceeds `bytes_max`, its parts are shortened. Without that limit, a large mail is only
 /// begun: it is not worth its memory before the server has said what it takes.
 pub(super) fn compose(
     config: &EmailConfig,
     inputs: &Inputs<'_>,
     bytes_max: Option<usize>,
 ) -> Result<Message, MessageError> {
-    let alerts = inputs.notification.alerts.len();
-    let (data, part_bytes) = (inputs.notification.template_data(), bytes_max.unwrap_or(0).max(FIELD_BYTES_MAX));
-    let listing = |count| compose_of(config, inputs, &data, count, part_bytes);
-    let Some(limit) = bytes_max else { return listing(alerts) };
-    let sized = |count| {
-        let message = listing(count).ok().filter(|message| message.is_whole)?;
-        let size = message.text.len();
-        Some((message, size))
-    };
-    let Some((message, listed)) = most_within(alerts, limit, sized) else { return listing(alerts) };
-    if listed == alerts {
-        return Ok(message);
-    }
-    message.faults.note(Degradation::Shortened, "the mail was too large, and names fewer alerts".to_owned());
-    tracing::warn!(
-        integration = "email",
-        limit,
-        alerts,
-        listed,
-        "the mail was too large for the server or for the memory: it names fewer alerts"
-    );
-    Ok(message)
-}
-
-fn compose_of(
-    config: &EmailConfig,
-    inputs: &Inputs<'_>,
-    data: &Data,
-    alerts: usize,
-    part_bytes: usize,
-) -> Result<Message, MessageError> {
-    let left_out = inputs.notification.alerts.len() - alerts;
-    let writer = Writer {
-        config,
-        inputs,
-        data: data.clone(),
-        shown: data.with_first(alerts),
-        left_out,
-        part_bytes,
-        is_whole: Cell::new(true),
-    };
+    let part_bytes = bytes_max.unwrap_or(0).max(FIELD_BYTES_MAX);
+    let writer = Writer { config, inputs, data: inputs.notification.template_data(), part_bytes };
     let from = writer.addresses("from", &config.from)?;
     let to = writer.addresses("to", &config.to)?;
     let [from] = <[Address; 1]>::try_from(from).map_err(|list| MessageError::Senders(list.len()))?;
 
     let mut text = String::new();
     writer.headers(&mut text)?;
-    writer.parts(&mut text);
-    Ok(Message { from, to, text, is_whole: writer.is_whole.get(), faults: inputs.notification.faults.clone() })
+    let mut parts = writer.parts();
+    if let Some(limit) = bytes_max {
+        writer.fit(&mut parts, limit.saturating_sub(text.len() + FRAME_BYTES));
+    }
+    push_parts(&mut text, &parts, &boundary(inputs.random));
+
+    let is_whole = parts.iter().all(|part| part.body.is_whole);
+    Ok(Message { from, to, text, is_whole, faults: inputs.notification.faults.clone() })
 }
 
 struct Writer<'a> {
     config: &'a EmailConfig,
     inputs: &'a Inputs<'a>,
     data: Data,
-    /// For the parts: with fewer alerts where there is no room for all.
-    shown: Data,
-    left_out: usize,
     /// Rendering of a part stops here.
     part_bytes: usize,
-    is_whole: Cell<bool>,
 }
 
+/// The plain text or the HTML of a mail.
+struct Part {
+    is_html: bool,
+    body: Rendered,
+}
+
+/// Room for the boundaries and headers of two parts, and for [`end_document`].
+const FRAME_BYTES: usize = 560;
 /// Headers that hold addresses: of these only the names may be encoded.
 const ADDRESS_HEADERS: [&str; 6] = ["From", "To", "Cc", "Bcc", "Reply-To", "Sender"];
 
@@ -139,17 +110,12 @@ impl Writer<'_> {
     }
 
     /// The text, or the fallback if its template fails.
-    fn text_or(&self, fallback: Fallback, field: &str, template: &str, data: &Data) -> String {
-        let text = fallback.in_form(self.inputs.notification).map_or_else(
-            || self.inputs.templates.text_within(template, data, self.part_bytes).map(|text| self.taken(text)),
-            Ok,
-        );
-        text.unwrap_or_else(|error| self.instead(fallback, field, &error))
-    }
-
-    fn taken(&self, rendered: Rendered) -> String {
-        self.is_whole.set(self.is_whole.get() && rendered.is_whole);
-        rendered.text
+    fn text_or(&self, fallback: Fallback, field: &str, template: &str) -> Rendered {
+        if let Some(plain) = fallback.in_form(self.inputs.notification) {
+            return Rendered::whole(plain);
+        }
+        let text = self.inputs.templates.text_within(template, &self.data, self.part_bytes);
+        text.unwrap_or_else(|error| Rendered::whole(self.instead(fallback, field, &error)))
     }
 
     fn instead(&self, fallback: Fallback, field: &str, error: &TemplateError) -> String {
@@ -175,7 +141,7 @@ impl Writer<'_> {
                 continue;
             }
             let fallback = if name == "Subject" { Fallback::Subject } else { Fallback::Nothing };
-            let value = self.text_or(fallback, &format!("{name:?} header"), template, &self.data);
+            let value = self.text_or(fallback, &format!("{name:?} header"), template).text;
             push_text_header(out, name, &one_line(&value));
         }
         if !configured("Message-Id") {
@@ -213,42 +179,77 @@ impl Writer<'_> {
         self.inputs.now.with_timezone(&zone.unwrap_or(Utc.fix()))
     }
 
-    /// The rest of the headers and the body: always multipart, the text first.
-    fn parts(&self, out: &mut String) {
-        let boundary = boundary(self.inputs.random);
-        let content_type = format!("multipart/alternative;  boundary={boundary}");
-        push_header(out, "Content-Type", &content_type);
-        push_header(out, "MIME-Version", "1.0");
-        out.push_str("\r\n");
-
-        let mut opening = format!("--{boundary}\r\n");
+    /// The plain text comes first.
+    fn parts(&self) -> Vec<Part> {
+        let mut parts = Vec::new();
         let is_plain = self.inputs.notification.form != Form::Configured;
         if is_plain || !self.config.text.is_empty() {
-            let mut body = self.text_or(Fallback::Alerts, "text", &self.config.text, &self.shown);
-            if self.left_out > 0 {
-                body = format!("{}\n… and {} more: {}", body.trim_end(), self.left_out, self.alerts_url());
-            }
-            push_part(out, &opening, "text/plain", &body);
-            opening = format!("\r\n--{boundary}\r\n");
+            parts.push(Part { is_html: false, body: self.text_or(Fallback::Alerts, "text", &self.config.text) });
         }
+
         if !is_plain && !self.config.html.is_empty() {
-            let html = self
-                .inputs
-                .templates
-                .html_within(&self.config.html, &self.shown, self.part_bytes)
-                .map(|html| self.taken(html));
-            let mut body = html.unwrap_or_else(|error| {
-                html_escaped(&self.instead(Fallback::Alerts, "html", &error)).replace('\n', "<br>\n")
+            let html = self.inputs.templates.html_within(&self.config.html, &self.data, self.part_bytes);
+            let body = html.unwrap_or_else(|error| {
+                let fallback = self.instead(Fallback::Alerts, "html", &error);
+                Rendered::whole(html_escaped(&fallback).replace('\n', "<br>\n"))
             });
-            if self.left_out > 0 {
-                let at = html_escaped(&self.alerts_url());
-                let more = format!("<p>… and {} more: <a href=\"{at}\">{at}</a></p>", self.left_out);
-                body.insert_str(body.rfind("</body>").unwrap_or(body.len()), &more);
-            }
-            push_part(out, &opening, "text/html", &body);
+            parts.push(Part { is_html: true, body });
         }
-        // Writing to a String does not fail.
-        let _ = write!(out, "\r\n--{boundary}--");
+        parts
+    }
+
+    /// Each part gets half of the room, and what the other does not need.
+    fn fit(&self, parts: &mut [Part], room: usize) {
+        let sizes: Vec<usize> = parts.iter().map(|part| quoted_printable_length(&part.body.text)).collect();
+        let total: usize = sizes.iter().sum();
+
+        for (part, size) in parts.iter_mut().zip(sizes) {
+            let share = room - (total - size).min(room / 2);
+            if part.body.is_whole && size <= share {
+                continue;
+            }
+            let Some(text) = self.shortened(part, size, share) else { continue };
+            part.body = Rendered::whole(text);
+
+            let notification = self.inputs.notification;
+            if notification
+                .faults
+                .note(Degradation::Shortened, "the mail was too large, and names fewer alerts".to_owned())
+            {
+                tracing::warn!(
+                    integration = "email",
+                    limit = room,
+                    alerts = notification.alerts.len(),
+                    "the mail was too large for the server or for the memory: it names fewer alerts"
+                );
+            }
+        }
+    }
+
+    /// `size` and `room` are in encoded bytes.
+    fn shortened(&self, part: &Part, size: usize, room: usize) -> Option<String> {
+        let Inputs { templates, notification, .. } = *self.inputs;
+        let source = if part.is_html { &self.config.html } else { &self.config.text };
+        let render = |data: &Data, bytes| match part.is_html {
+            true => templates.html_within(source, data, bytes).ok(),
+            false => templates.text_within(source, data, bytes).ok(),
+        };
+        let shortener = Shortener {
+            notification,
+            data: &self.data,
+            render: &render,
+            fits: &|text| quoted_printable_length(text) <= room,
+            bytes_max: room.saturating_mul(part.body.text.len()) / size.max(1),
+            syntax: if part.is_html { Syntax::Html } else { Syntax::Plain },
+            alerts_url: &self.alerts_url(),
+        };
+
+        let is_own = notification.form == Form::Configured && !templates.is_default(source);
+        let mut text = if is_own { shortener.shorten(&part.body)? } else { shortener.beginning(&part.body.text)? };
+        if part.is_html {
+            end_document(&mut text, &part.body.text);
+        }
+        Some(text)
     }
 
     /// The page that has all alerts.
@@ -265,6 +266,33 @@ fn one_line(value: &str) -> Cow<'_, str> {
         ),
         false => Cow::Borrowed(value),
     }
+}
+
+/// Puts the last tags of `whole` behind the note of its shortened text.
+fn end_document(shortened: &mut String, whole: &str) {
+    for tag in ["</body>", "</html>"] {
+        if let Some(at) = shortened.rfind(tag) {
+            shortened.replace_range(at..at + tag.len(), "");
+        }
+        if whole.contains(tag) {
+            shortened.push_str(tag);
+        }
+    }
+}
+
+/// The rest of the headers and the body, which is always multipart.
+fn push_parts(out: &mut String, parts: &[Part], boundary: &str) {
+    push_header(out, "Content-Type", &format!("multipart/alternative;  boundary={boundary}"));
+    push_header(out, "MIME-Version", "1.0");
+    out.push_str("\r\n");
+
+    let mut opening = format!("--{boundary}\r\n");
+    for part in parts {
+        push_part(out, &opening, if part.is_html { "text/html" } else { "text/plain" }, &part.body.text);
+        opening = format!("\r\n--{boundary}\r\n");
+    }
+    // Writing to a String does not fail.
+    let _ = write!(out, "\r\n--{boundary}--");
 }
 
 fn push_part(out: &mut String, opening: &str, content_type: &str, body: &str) {

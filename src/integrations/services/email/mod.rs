@@ -30,7 +30,7 @@ use crate::{
         Progress, Receipt, Settings, Shared,
         common::{
             inherit::{inherit_secret, inherit_text},
-            sender::FIELD_BYTES_MAX,
+            shorten::affordable_bytes,
         },
         registry::default_template,
     },
@@ -258,10 +258,6 @@ struct Email {
 
 /// How often a mail that the server finds too large is written anew, with fewer alerts.
 const SHORTENED_MAX: usize = 4;
-/// While a mail is written, it takes about ten times its size.
-const BUDGET_PER_BYTE: usize = 32;
-/// Few mailboxes take more.
-const MAIL_BYTES_MAX: usize = 25 << 20;
 
 impl Email {
     /// `bytes_max`: the server's size limit, if known.
@@ -322,7 +318,7 @@ impl Notifier for Email {
             let mut message = self.compose(notification, None)?;
             if !message.is_whole {
                 let taken = if self.dry_run.is_some() { None } else { self.mailer().size_limit().await? };
-                let affordable = (notification.memory_budget / BUDGET_PER_BYTE).clamp(FIELD_BYTES_MAX, MAIL_BYTES_MAX);
+                let affordable = affordable_bytes(notification);
                 message = self.compose(notification, Some(taken.unwrap_or(usize::MAX).min(affordable)))?;
             }
             if let Some(dry_run) = &self.dry_run {

@@ -32,6 +32,7 @@ use crate::{
             http_status,
             limit::Limit,
             sender::{Render, Sender},
+            shorten::is_document,
             text::key_hash,
         },
         registry::default_template,
@@ -280,7 +281,7 @@ impl Sns {
         if message.len() > limit {
             let room = limit.saturating_sub(reserved);
             match notification.alerts.len() {
-                1 => message.truncate(message.floor_char_boundary(room)),
+                1 if !is_document(&message) => message.truncate(message.floor_char_boundary(room)),
                 _ => message = render.fitted("message", &config.message, Limit::Bytes(room))?,
             }
             attributes.insert("truncated".to_owned(), "true".to_owned());

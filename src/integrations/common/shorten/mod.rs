@@ -1,0 +1,169 @@
+//! Shortens a text that is too long for its service, without making it false.
+//!
+//! A template may count the alerts, or look for the worst one, so it is rendered with all of them. Only its result is cut.
+//! What stays is the beginning, what the template writes after its list, and a note with the total.
+
+mod document;
+mod ending;
+mod syntax;
+
+pub use document::is_document;
+pub use syntax::Syntax;
+
+use super::{
+    limit::{largest, largest_of_few},
+    sender::FIELD_BYTES_MAX,
+};
+use crate::{
+    base::blocking,
+    integrations::Notification,
+    template::{Data, Rendered},
+};
+
+/// While a text is rendered and encoded, it takes up to ten times its size.
+const BUDGET_PER_BYTE: usize = 32;
+/// Few mailboxes take more, and no other service does.
+const TEXT_BYTES_MAX: usize = 25 << 20;
+
+/// One template, and the room for its text.
+pub struct Shortener<'a> {
+    pub notification: &'a Notification,
+    pub data: &'a Data,
+    /// Renders the template, and stops after so many bytes. `None`: it fails.
+    pub render: &'a dyn Fn(&Data, usize) -> Option<Rendered>,
+    pub fits: &'a dyn Fn(&str) -> bool,
+    /// No longer text is tried.
+    pub bytes_max: usize,
+    pub syntax: Syntax,
+    pub alerts_url: &'a str,
+}
+
+/// The longest text that the memory budget allows.
+#[must_use]
+pub fn affordable_bytes(notification: &Notification) -> usize {
+    (notification.memory_budget / BUDGET_PER_BYTE).clamp(FIELD_BYTES_MAX, TEXT_BYTES_MAX)
+}
+
+impl Shortener<'_> {
+    /// Shortens `all`, the text for all alerts. `None`: there is no room even for the note.
+    #[must_use]
+    pub fn shorten(&self, all: &Rendered) -> Option<String> {
+        let bytes = affordable_bytes(self.notification);
+        let data = self.data.with_firing_first();
+        let has_resolved = self.firing() < self.notification.alerts.len();
+        let again = if has_resolved || !all.is_whole { (self.render)(&data, bytes) } else { None };
+        let all = again.as_ref().unwrap_or(all);
+
+        if !all.is_whole {
+            return self.document_of_fewer().or_else(|| self.beginning(&all.text));
+        }
+
+        // What does not change with the order of the alerts is not part of their list.
+        let reversed = (self.render)(&data.reversed(), bytes);
+        let reversed = reversed.map(|rendered| rendered.text).unwrap_or_default();
+        blocking::run_metered(all.text.len() as u64, || self.cut(&all.text, &reversed))
+    }
+
+    /// As many lines as fit, and the note. `None`: there is no room even for the note.
+    #[must_use]
+    pub fn beginning(&self, text: &str) -> Option<String> {
+        blocking::run_metered(text.len() as u64, || self.beginning_before(text, ""))
+    }
+
+    /// The text for as many whole alerts as fit, and their number. `None` unless `all` begins with that text, which it does
+    /// not if it counts the alerts.
+    #[must_use]
+    pub fn first_alerts(&self, all: &str) -> Option<(String, usize)> {
+        let alerts = self.notification.alerts.len();
+        largest_of_few(alerts.saturating_sub(1), |count| {
+            let listing = (self.render)(&self.data.with_first(count), FIELD_BYTES_MAX)?;
+            let text = listing.text.trim_end();
+            if !listing.is_whole || !all.starts_with(text) {
+                return None;
+            }
+            let note = self.syntax.note(&format!("… and {} more", alerts - count), self.alerts_url);
+            self.if_it_fits([text, &note].concat())
+        })
+    }
+
+    /// As much as fits, without a note. `None`: the first tag or link is too long by itself.
+    #[must_use]
+    pub fn truncated(&self, text: &str) -> Option<String> {
+        let attempt = |bytes| self.if_it_fits(self.syntax.before(text, bytes));
+        let (truncated, _) = largest(text.len().min(self.bytes_max), attempt)?;
+        (truncated != "…").then_some(truncated)
+    }
+
+    fn cut(&self, text: &str, reversed: &str) -> Option<String> {
+        if is_document(text) {
+            let document = self.pruned_document(text, reversed).or_else(|| self.document_of_fewer());
+            return document.or_else(|| self.beginning(text));
+        }
+
+        let is_short = |ending: &str| (self.fits)(&ending.repeat(3));
+        let Some(start) = ending::start(text, reversed, is_short) else {
+            return self.beginning(text);
+        };
+
+        let line_break = self.syntax.line_break();
+        let ending = format!("{line_break}…{line_break}{}", self.syntax.after(text, start).trim());
+        self.beginning_before(&text[..start], &ending).or_else(|| self.beginning(text))
+    }
+
+    fn beginning_before(&self, text: &str, ending: &str) -> Option<String> {
+        let note = self.syntax.note(&format!("… {}. See more", self.total()), self.alerts_url);
+        let attempt = |bytes| {
+            let beginning = self.syntax.lines_within(text, bytes);
+            self.if_it_fits([&beginning, ending, &note].concat())
+        };
+
+        // A search would write a mail of megabytes twenty times.
+        let most = text.len().min(self.bytes_max);
+        if most > FIELD_BYTES_MAX / 2 {
+            return shrinking(most - most / 50).find_map(attempt);
+        }
+        largest(most, attempt).map(|(text, _)| text)
+    }
+
+    fn pruned_document(&self, text: &str, reversed: &str) -> Option<String> {
+        let note = format!("Shortened: {}. See more: {}", self.total(), self.alerts_url);
+        shrinking(text.len().min(self.bytes_max)).find_map(|bytes| {
+            let pruned = document::pruned(text, reversed, bytes);
+            self.if_it_fits(document::with_note(&pruned, &note))
+        })
+    }
+
+    /// For JSON that cannot be pruned. Its counts are those of fewer alerts, and its note says so.
+    fn document_of_fewer(&self) -> Option<String> {
+        let attempt = |count| {
+            let rendered = (self.render)(&self.data.with_first(count), FIELD_BYTES_MAX)?;
+            if !rendered.is_whole || !is_document(&rendered.text) {
+                return None;
+            }
+            let note = format!("This message covers only {count} of {}. See more: {}", self.total(), self.alerts_url);
+            self.if_it_fits(document::with_note(&rendered.text, &note))
+        };
+        largest_of_few(self.notification.alerts.len().saturating_sub(1), attempt).map(|(text, _)| text)
+    }
+
+    fn if_it_fits(&self, text: String) -> Option<String> {
+        (self.fits)(&text).then_some(text)
+    }
+
+    fn total(&self) -> String {
+        match (self.notification.alerts.len(), self.firing()) {
+            (1, _) => "1 alert".to_owned(),
+            (alerts, firing) if firing == alerts => format!("{alerts} alerts in all"),
+            (alerts, firing) => format!("{alerts} alerts in all, {firing} firing"),
+        }
+    }
+
+    fn firing(&self) -> usize {
+        self.notification.alerts.iter().filter(|alert| !alert.resolved_at(self.notification.now)).count()
+    }
+}
+
+/// Ever smaller sizes, down to that of a short line.
+fn shrinking(bytes: usize) -> impl Iterator<Item = usize> {
+    std::iter::successors(Some(bytes), |bytes| Some(bytes - bytes / 8)).take_while(|bytes| *bytes >= 64)
+}
