@@ -193,6 +193,7 @@ class SmtpMock:
     users: {name: password}; without it everybody may log in
     strict: refuse long commands as Dovecot does, and long lines of a mail as Exim does
     echo: refuse XOAUTH2 by repeating it, as servers do that do not understand it
+    greeting: what the server says first, with its code
     extensions: more EHLO lines          fail: [{stage, code, text, times}]
     """
 
@@ -270,7 +271,7 @@ class _Session:
     def run(self):
         if refused := self.mock.failure("CONNECT"):
             return self.say(refused)
-        self.say("220 mail.test ESMTP")
+        self.say(self.mock.options.get("greeting", "220 mail.test ESMTP"))
         while True:
             verb, _, argument = self.read_text().partition(" ")
             verb = verb.upper()

@@ -31,6 +31,16 @@ class Story:
                 del self.starts[name, instance]
         return [node.post("/api/v2/alerts", batch).status for node in self.nodes]
 
+    def play(self, firings: dict[str, tuple[int, int]], until: int) -> None:
+        """Posts each instance every 4 s from its first second on, and resolves it at its last."""
+        for second in range(0, until + 1, 4):
+            self.at(second)
+            for instance, (start, end) in firings.items():
+                if start <= second < end:
+                    self.send(instance, life=60)
+                elif end <= second < end + 4:
+                    self.send(instance, life=0)
+
     def pages(self, instance: str, since: float = 0, path: str = "/") -> list[int]:
         """The seconds at which a message listed the instance as firing. Requests marked "refused" do not count."""
         return [
