@@ -38,8 +38,6 @@ pub struct Driver {
     child: Child,
     address: String,
     chromium: PathBuf,
-    /// Chromium without its user interface. It needs half the CPU time, but has no setting that turns scripts off.
-    shell: Option<PathBuf>,
 }
 
 /// The device that is emulated.
@@ -109,9 +107,7 @@ impl Driver {
             return None;
         };
         let (child, port) = wait_for("the driver finds a free port", LIMIT, || start_driver(&driver));
-        // Debian's launcher script stays the browser's parent, and the driver would end only the script.
-        let shell = found("../lib/chromium/chromium-headless-shell");
-        Some(Driver { child, address: format!("127.0.0.1:{port}"), chromium, shell })
+        Some(Driver { child, address: format!("127.0.0.1:{port}"), chromium })
     }
 
     fn call(&self, method: &str, path: &str, body: &Value) -> Result<Value, Value> {
@@ -124,7 +120,7 @@ impl Driver {
     pub fn open(&self, device: Device) -> Window<'_> {
         let height = device.height();
         let mut options = json!({
-            "binary": self.shell.as_ref().filter(|_| device.script).unwrap_or(&self.chromium),
+            "binary": self.chromium,
             "args": ["--headless=new", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", "--disable-dev-shm-usage",
                      "--lang=en", DISABLED_FEATURES, NO_OPTIMIZER, format!("--window-size={},{height}", device.width)],
             "prefs": {},
@@ -143,6 +139,8 @@ impl Driver {
         let process = made["capabilities"]["goog:processID"].as_u64();
         let window = Window { driver: self, session: made["sessionId"].as_str().unwrap().to_owned(), process, device };
         window.call("POST", "/timeouts", &json!({"script": 200_000, "pageLoad": 60_000}));
+        // The window's size includes the browser's own bars, whose height differs between builds.
+        window.set_viewport(device.width);
         window.set_colour_scheme("light");
         window
     }
@@ -197,11 +195,16 @@ impl Window<'_> {
         );
     }
 
-    /// Resizes the open page, which is much cheaper than loading it in another window.
-    pub fn set_width(&self, width: u32) {
-        let (height, mobile) = (self.device.height(), self.device.is_phone());
+    fn set_viewport(&self, width: u32) {
+        let height = self.device.height();
+        let mobile = self.device.is_phone();
         let metrics = json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": mobile});
         self.devtools("Emulation.setDeviceMetricsOverride", &metrics);
+    }
+
+    /// Resizes the open page, which is much cheaper than loading it in another window.
+    pub fn set_width(&self, width: u32) {
+        self.set_viewport(width);
         wait_for("the page is resized", LIMIT, || {
             (self.run("return document.documentElement.clientWidth", &[]) == width).then_some(())
         });
