@@ -1,4 +1,4 @@
-//! The functions that Alertmanager adds to Go's, and ours for chats.
+//! The functions that Alertmanager adds to Go's, and ours for chats. Other names are passed on to `sprig`.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -12,19 +12,24 @@ use super::{
         builtins,
         exec::Environment,
         floats, format,
-        limits::TEXT_BYTES_MAX,
+        limits::{PASSED_JSON_BYTES, TEXT_BYTES_MAX},
         numbers::parse_float,
         params::{Param, Signature},
         value::{IntType, List, ListKind, Map, Mark, Value},
     },
     gotime::{self, Moment, Zone},
-    json, layout,
+    json, layout, sprig,
 };
 use crate::go::{self, text::parse_go_duration};
 
-/// Whether `name` is one of Go's or Alertmanager's functions.
+/// Whether `name` is a function that templates can call.
 pub fn is_known(name: &str) -> bool {
     builtins::is_builtin(name) || signature(name).is_some()
+}
+
+/// Whether `name` is a function that Alertmanager lacks.
+pub fn is_own(name: &str) -> bool {
+    matches!(name, "chatEscape" | "chatLink") || sprig::signature(name).is_some()
 }
 
 pub fn signature(name: &str) -> Option<Signature> {
@@ -43,13 +48,13 @@ pub fn signature(name: &str) -> Option<Signature> {
         "list" | "dict" => (&[], Some(Any)),
         "append" => (&[AnyList], Some(Any)),
         "now" => (&[], None),
-        _ => return None,
+        _ => return sprig::signature(name),
     };
     Some(Signature { fixed, variadic })
 }
 
-/// Calls a function with arguments that fit its signature.
-pub fn call(name: &str, args: &[Value], environment: &mut Environment<'_>) -> Result<Value, String> {
+/// Calls a function with arguments that fit its signature. `is_printed`: its result goes straight to the output.
+pub fn call(name: &str, args: &[Value], is_printed: bool, environment: &mut Environment<'_>) -> Result<Value, String> {
     let text = |at: usize| args.get(at).and_then(Value::as_text).map_or("", |text| &**text);
     let moment = |at: usize| match args.get(at) {
         Some(Value::Time(moment)) => moment.clone(),
@@ -84,18 +89,27 @@ pub fn call(name: &str, args: &[Value], environment: &mut Environment<'_>) -> Re
         "toDate" => Value::Time(layout::parse(text(0), text(1)).unwrap_or_else(|_| Moment::utc(gotime::zero_time()))),
         "mustToDate" => Value::Time(layout::parse(text(0), text(1))?),
         "humanizeDuration" => Value::text(humanize_duration(args.first().unwrap_or(&Value::Nil))?),
-        "toJson" if environment.wanted_bytes < TEXT_BYTES_MAX => {
-            let (text, is_cut) = json::beginning(args.first().unwrap_or(&Value::Nil), environment.wanted_bytes)?;
-            environment.is_cut |= is_cut;
-            Value::text(text)
-        }
-        "toJson" => Value::text(json::to_json(args.first().unwrap_or(&Value::Nil), TEXT_BYTES_MAX)?),
+        "toJson" => Value::text(to_json(args.first().unwrap_or(&Value::Nil), is_printed, environment)?),
         "list" => Value::List(Arc::new(List::new(ListKind::Any, args.to_vec())?)),
         "append" => append(args)?,
         "dict" => dict(args)?,
         "routeLabels" => Value::text(environment.route_label(text(0))?),
-        _ => return Err(format!("function {name} is not known")),
+        _ => sprig::call(name, args, environment)?,
     })
+}
+
+/// Where only the beginning of a text is wanted, JSON that is too long is cut, and ends the rendering.
+fn to_json(value: &Value, is_printed: bool, environment: &mut Environment<'_>) -> Result<String, String> {
+    let wanted_bytes = environment.wanted_bytes;
+    if wanted_bytes >= TEXT_BYTES_MAX {
+        return json::to_json(value, TEXT_BYTES_MAX);
+    }
+
+    // What `trunc` or `contains` makes of a long text may well fit.
+    let room = if is_printed { wanted_bytes } else { wanted_bytes.max(PASSED_JSON_BYTES) };
+    let (text, is_cut) = json::beginning(value, room)?;
+    environment.is_cut |= is_cut;
+    Ok(text)
 }
 
 /// Joins the elements of any list, each printed as by `print`.

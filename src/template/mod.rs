@@ -4,7 +4,8 @@
 //! the position in the template. Everything a template can do is bounded (nesting, steps, sizes), so that a configured
 //! string can neither hang nor exhaust the process. This module knows nothing of receivers or of sending.
 //!
-//! `engine` is the language, `functions` has Alertmanager's additions, and `set` keeps the named templates.
+//! `engine` is the language, `functions` has Alertmanager's additions, `sprig` has those named after Sprig's, and `set`
+//! keeps the named templates.
 
 mod casing;
 mod chat;
@@ -17,10 +18,16 @@ pub(crate) mod gotime;
 mod json;
 pub(crate) mod layout;
 mod set;
+mod sprig;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::HashMap, path::PathBuf, sync::Arc};
+use std::{
+    cell::RefCell,
+    collections::{BTreeSet, HashMap},
+    path::PathBuf,
+    sync::Arc,
+};
 
 use parking_lot::Mutex;
 
@@ -217,8 +224,22 @@ impl Templates {
 /// (tests/alertmanager/receivers.md).
 ///
 /// # Errors
-/// The syntax error. It quotes nothing of `source`, which may be a secret, except names of Alertmanager's functions.
+/// The syntax error. It quotes nothing of `source`, which may be a secret, except names of known functions.
 pub fn check_builtin_syntax(source: &str) -> Result<(), TemplateError> {
     parse::parse("", source, &functions::is_known).map_err(TemplateError::without_source)?;
     parse::parse("", source, &builtins::is_builtin).map(drop)
+}
+
+/// The functions that `source` calls and Alertmanager lacks, in the order of their names.
+#[must_use]
+pub fn own_functions(source: &str) -> Vec<String> {
+    let called = RefCell::new(BTreeSet::new());
+    let record = |name: &str| {
+        called.borrow_mut().insert(name.to_owned());
+        true
+    };
+    // A syntax error is reported where the template is loaded or rendered.
+    let _ = parse::parse("", source, &record);
+
+    called.into_inner().into_iter().filter(|name| functions::is_own(name)).collect()
 }

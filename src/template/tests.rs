@@ -68,11 +68,11 @@ fn shipped() -> Templates {
     Templates::load(&[]).unwrap()
 }
 
-fn text(source: &str) -> Result<String, String> {
+pub(super) fn text(source: &str) -> Result<String, String> {
     shipped().text(source, &data()).map_err(|error| error.to_string())
 }
 
-fn html(source: &str) -> Result<String, String> {
+pub(super) fn html(source: &str) -> Result<String, String> {
     shipped().html(source, &data()).map_err(|error| error.to_string())
 }
 
@@ -511,11 +511,29 @@ async fn the_manual_has_every_function_with_a_true_example() {
         assert_eq!(templates.text(&source, &data()).unwrap(), result, "{name}");
     }
     // The names exist only as patterns of a `match`, so they are taken from the source.
-    let source = concat!(include_str!("functions.rs"), include_str!("engine/builtins.rs"));
+    let source =
+        concat!(include_str!("functions.rs"), include_str!("sprig/mod.rs"), include_str!("engine/builtins.rs"));
     let names: Vec<_> = source.split('"').filter(|word| super::functions::is_known(word)).collect();
     assert!(names.contains(&"toUpper") && names.contains(&"printf"));
     for name in names {
         let has_row = row.captures_iter(page).any(|found| &found[1] == name);
         assert!(has_row || super::engine::builtins::is_builtin(name) && page.contains(&format!("`{name}`")), "{name}");
     }
+}
+
+#[test]
+fn only_calls_count_as_uses_of_our_own_functions() {
+    let source = "first {{/* last */}}{{ .Labels.add | toUpper | trunc 3 }}{{ `div` }}\
+                  {{ define `uniq` }}{{ if false }}{{ chatEscape `text` (trunc 1 .) }}{{ end }}{{ end }}";
+    assert_eq!(super::own_functions(source), ["chatEscape", "trunc"]);
+}
+
+#[test]
+fn a_function_gets_more_json_than_the_text_has_room_for() {
+    let source = "{{ toJson .Alerts | trunc 2 }} {{ contains `resolved` (toJson .Alerts) }} end";
+    let rendered = shipped().text_within(source, &data(), 50).unwrap();
+    assert_eq!((rendered.text.as_str(), rendered.is_whole), ("[{ true end", true));
+
+    let printed = shipped().text_within("{{ toJson .Alerts }}", &data(), 50).unwrap();
+    assert!(printed.text.len() <= 50 && !printed.is_whole);
 }

@@ -338,7 +338,7 @@ impl<'t> Walker<'t> {
             Node::Text { text } => self.print_text(text),
             Node::Action(pipe) => {
                 let printed = pipe.declared.is_empty();
-                let value = self.pipeline(&dot, pipe, printed && self.records())?;
+                let value = self.pipeline(&dot, pipe, printed)?;
                 if printed { self.print(pipe, value) } else { Ok(()) }
             }
             Node::If(branch) => self.branch(branch, dot, false),

@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use super::{
-    ast::{Command, Node, Operand, OperandKind, Pipe, Pos},
+    ast::{Command, Node, Number, Operand, OperandKind, Pipe, Pos},
     builtins,
     exec::{Walked, Walker},
     members::{self, Member},
@@ -70,14 +70,13 @@ impl Arguments<'_, '_> {
 }
 
 impl<'t> Walker<'t> {
-    /// Evaluates a pipeline and sets its variables. With `raw`, a final `html` or `urlquery` only joins its
-    /// arguments, because the escaper applies it.
-    pub fn pipeline(&mut self, dot: &Value, pipe: &'t Pipe, raw: bool) -> Walked<Value> {
+    /// Evaluates a pipeline and sets its variables. `is_printed`: its value goes straight to the output.
+    pub fn pipeline(&mut self, dot: &Value, pipe: &'t Pipe, is_printed: bool) -> Walked<Value> {
         self.at = At::Pipe(pipe);
         let mut value: Option<Value> = None;
         for (i, command) in pipe.commands.iter().enumerate() {
-            let raw = raw && i + 1 == pipe.commands.len();
-            value = Some(match self.command(dot, command, value.as_ref(), raw)? {
+            let is_printed = is_printed && i + 1 == pipe.commands.len();
+            value = Some(match self.command(dot, command, value.as_ref(), is_printed)? {
                 Value::NilAny => Value::Nil,
                 value => value,
             });
@@ -111,7 +110,7 @@ impl<'t> Walker<'t> {
         }
     }
 
-    fn command(&mut self, dot: &Value, command: &'t Command, piped: Option<&Value>, raw: bool) -> Walked<Value> {
+    fn command(&mut self, dot: &Value, command: &'t Command, piped: Option<&Value>, is_printed: bool) -> Walked<Value> {
         let Some((first, given)) = command.args.split_first() else {
             return self.error("empty command");
         };
@@ -124,10 +123,11 @@ impl<'t> Walker<'t> {
             OperandKind::Chain(inner, names) => self.chain(dot, first, inner, names, arguments),
             OperandKind::Function(name) => {
                 self.at = At::Operand(first);
-                if raw && matches!(&**name, "html" | "urlquery") {
+                // In HTML these two only join their arguments, because the escaper applies them.
+                if is_printed && self.records() && matches!(&**name, "html" | "urlquery") {
                     return self.raw_escaper(dot, At::Command(command), arguments);
                 }
-                self.function(dot, name, At::Command(command), arguments)
+                self.function(dot, name, At::Command(command), arguments, is_printed)
             }
             OperandKind::Pipe(pipe) => {
                 self.refuse_arguments(first, arguments)?;
@@ -277,7 +277,14 @@ impl<'t> Walker<'t> {
         Ok(entry)
     }
 
-    fn function(&mut self, dot: &Value, name: &str, call: At<'t>, arguments: Arguments<'t, '_>) -> Walked<Value> {
+    fn function(
+        &mut self,
+        dot: &Value,
+        name: &str,
+        call: At<'t>,
+        arguments: Arguments<'t, '_>,
+        is_printed: bool,
+    ) -> Walked<Value> {
         let builtin = builtins::signature(name);
         let Some(signature) = builtin.or_else(|| functions::signature(name)) else {
             return self.error(format!("{} is not a defined function", super::ast::quoted(name)));
@@ -295,7 +302,7 @@ impl<'t> Walker<'t> {
         let result = if builtin.is_some() {
             builtins::call(name, &args)
         } else {
-            functions::call(name, &args, &mut self.environment)
+            functions::call(name, &args, is_printed, &mut self.environment)
         };
         self.finish_call(name, call, result)
     }
@@ -386,7 +393,7 @@ impl<'t> Walker<'t> {
             OperandKind::Field(names) => self.field_chain(dot, dot.clone(), operand, names, Arguments::NONE)?,
             OperandKind::Variable(names) => self.variable_chain(dot, operand, names, Arguments::NONE)?,
             OperandKind::Pipe(pipe) => self.pipeline(dot, pipe, false)?,
-            OperandKind::Function(name) => self.function(dot, name, At::Operand(operand), Arguments::NONE)?,
+            OperandKind::Function(name) => self.function(dot, name, At::Operand(operand), Arguments::NONE, false)?,
             OperandKind::Chain(inner, names) => self.chain(dot, operand, inner, names, Arguments::NONE)?,
             OperandKind::Bool(_) | OperandKind::Number(_) | OperandKind::Text { .. } => {
                 return self.constant_argument(param.unwrap_or(Param::Any), operand);
@@ -406,6 +413,8 @@ impl<'t> Walker<'t> {
                 Ok(Value::Int(number.int.unwrap_or(0), kind))
             }
             (Param::Int | Param::Duration, _) => self.error(format!("expected integer; found {operand}")),
+            (Param::Float, OperandKind::Number(Number { float: Some(float), .. })) => Ok(Value::Float(*float)),
+            (Param::Float, _) => self.error(format!("expected float; found {operand}")),
             (param, _) => self.error(format!("can't handle {operand} for arg of type {}", param.type_name())),
         }
     }

@@ -25,6 +25,10 @@ pub const QUICK_STEPS: u64 = 20_000;
 pub const BYTES_MAX: u64 = if cfg!(test) { 32 << 20 } else { 256 << 20 };
 /// The longest text a function may return, and the longest output.
 pub const TEXT_BYTES_MAX: usize = if cfg!(test) { 8 << 20 } else { 32 << 20 };
+/// The JSON that `toJson` may hand to a function or variable even if the rendered text has less room.
+pub const PASSED_JSON_BYTES: usize = 1 << 20;
+/// The pieces that one text may be split into. Each takes far more memory than its separator did.
+pub const PIECES_MAX: usize = 100_000;
 /// Nesting of lists and maps.
 pub const VALUE_DEPTH_MAX: u16 = 100;
 /// Depth of route labels that refer to each other.

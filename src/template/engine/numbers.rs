@@ -121,13 +121,14 @@ fn parts(literal: &str) -> Option<(bool, u32, String)> {
         (10, lower.as_str(), false)
     };
     let wrong = digits.ends_with('_') || digits.contains("__") || (digits.starts_with('_') && !prefixed);
-    if wrong || digits.is_empty() {
+    if wrong || digits.is_empty() || digits.contains(['+', '-']) {
         return None;
     }
     Some((negative, base, digits.replace('_', "")))
 }
 
-fn parse_int(literal: &str) -> Option<i64> {
+/// `strconv.ParseInt`, with the base that the prefix gives.
+pub fn parse_int(literal: &str) -> Option<i64> {
     let (negative, base, digits) = parts(literal)?;
     i64::from_str_radix(&format!("{}{digits}", if negative { "-" } else { "" }), base).ok()
 }

@@ -14,6 +14,7 @@ pub enum Param {
     Time,
     Duration,
     Int,
+    Float,
     Zone,
 }
 
@@ -53,6 +54,7 @@ impl Param {
             Param::Time => "time.Time",
             Param::Duration => "time.Duration",
             Param::Int => "int",
+            Param::Float => "float64",
             Param::Zone => "*time.Location",
         }
     }
@@ -67,6 +69,7 @@ impl Param {
         match (self, value) {
             (Param::Any, _)
             | (Param::Text, Value::Text(_))
+            | (Param::Float, Value::Float(_))
             | (Param::Time, Value::Time(_))
             | (Param::Zone, Value::Zone(_))
             | (Param::Duration, Value::Int(_, IntType::Duration))
