@@ -121,7 +121,7 @@ enum Type {
 const TYPES: [Type; 6] = [Type::Any, Type::Text, Type::Number, Type::List, Type::Map, Type::Time];
 
 /// Functions with their argument and result types.
-const FUNCTIONS: [(&str, &[Type], Type); 44] = {
+const FUNCTIONS: [(&str, &[Type], Type); 65] = {
     use Type::{Any, List, Map, Number, Text, Time};
     [
         ("len", &[Any], Number),
@@ -168,6 +168,27 @@ const FUNCTIONS: [(&str, &[Type], Type); 44] = {
         ("toJson", &[Any], Text),
         ("list", &[Any, Any], List),
         ("dict", &[Text, Any], Map),
+        ("default", &[Any, Any], Any),
+        ("contains", &[Text, Text], Any),
+        ("hasPrefix", &[Text, Text], Any),
+        ("hasSuffix", &[Text, Text], Any),
+        ("trimPrefix", &[Text, Text], Text),
+        ("trimSuffix", &[Text, Text], Text),
+        ("replace", &[Text, Text, Text], Text),
+        ("trunc", &[Number, Text], Text),
+        ("splitList", &[Text, Text], List),
+        ("first", &[List], Any),
+        ("last", &[List], Any),
+        ("uniq", &[List], List),
+        ("sortAlpha", &[Any], List),
+        ("int", &[Any], Number),
+        ("float64", &[Any], Number),
+        ("add", &[Number, Any], Number),
+        ("sub", &[Number, Number], Number),
+        ("mul", &[Number, Number], Number),
+        ("div", &[Number, Number], Number),
+        ("round", &[Any, Number], Number),
+        ("round", &[Number, Number, Number], Number),
     ]
 };
 
@@ -316,14 +337,12 @@ impl Grammar<'_> {
 
     /// A call whose last argument may come from the pipeline.
     fn function(&mut self, depth: usize, kind: Type, piped: bool) {
-        let (mut name, mut wants, _) = FUNCTIONS[self.rng.below(FUNCTIONS.len())];
-        for _ in 0..20 {
-            let (other, params, gives) = FUNCTIONS[self.rng.below(FUNCTIONS.len())];
-            if (kind == Type::Any || gives == kind) && (!piped || params.last() == Some(&Type::Any)) {
-                (name, wants) = (other, params);
-                break;
-            }
-        }
+        // The result always fits, because a `range` over a huge number only runs until the limit of steps.
+        let mut fitting = FUNCTIONS.to_vec();
+        fitting.retain(|(_, _, gives)| kind == Type::Any || *gives == kind);
+        fitting.retain(|(_, params, _)| !piped || params.last() == Some(&Type::Any));
+        let (name, wants, _) = fitting[self.rng.below(fitting.len())];
+
         self.out.push_str(if self.rng.one_in(200) { "nope" } else { name });
         let given = wants.len().saturating_sub(usize::from(piped));
         for want in &wants[..given] {
