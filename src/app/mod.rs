@@ -37,7 +37,10 @@ use crate::{
         tasks::{self, lasting},
     },
     cluster::ClusterError,
-    config::{ConfigError, server_flags::Options},
+    config::{
+        ConfigError,
+        server_flags::{Features, Options},
+    },
     state::{nflog, silence},
     web::{
         server::{self, ReloadFailed, ReloadRequest, Web},
@@ -134,7 +137,10 @@ pub fn version_text() -> String {
 pub async fn run(mut options: Options, machine: Machine) -> Result<(), StartError> {
     tracing::info!(version = BUILD.version, branch = BUILD.branch, revision = BUILD.revision, "Starting Alertmanager");
     for feature in &options.features.enabled {
-        tracing::warn!(feature, "experimental feature enabled");
+        match Features::why_without_effect(feature) {
+            Some(reason) => tracing::warn!(feature, reason, "feature is without effect"),
+            None => tracing::warn!(feature, "experimental feature enabled"),
+        }
     }
     let mut signals = Signals::new()?;
     let supervisor = Supervisor::from_environment();

@@ -127,8 +127,6 @@ pub struct Features {
     pub classic_mode: bool,
     pub utf8_strict_mode: bool,
     pub auto_gomemlimit: bool,
-    /// The number of threads follows the CPU limit in any case.
-    pub auto_gomaxprocs: bool,
     pub event_recorder: bool,
     /// Names as given, for the log.
     pub enabled: Vec<String>,
@@ -147,6 +145,17 @@ impl Features {
         }
     }
 
+    /// The reason, if this feature is only accepted so that Alertmanager's command line keeps working.
+    #[must_use]
+    pub fn why_without_effect(name: &str) -> Option<&'static str> {
+        match name {
+            "auto-gomemlimit" => Some("there is no garbage collector"),
+            "auto-gomaxprocs" => Some("the number of threads always follows the CPU limit"),
+            "muted-alerts-in-nflog" => Some("the notification log has no list of muted alerts"),
+            _ => None,
+        }
+    }
+
     /// Reads a list separated by commas.
     ///
     /// # Errors
@@ -154,6 +163,7 @@ impl Features {
     pub fn parse(list: &str) -> Result<Self, CliError> {
         let mut features = Features::default();
         for name in list.split(',').filter(|name| !name.is_empty()) {
+            features.enabled.push(name.to_owned());
             let flag = match name {
                 "alert-names-in-metrics" => &mut features.alert_names_in_metrics,
                 "receiver-name-in-metrics" => &mut features.receiver_name_in_metrics,
@@ -161,12 +171,11 @@ impl Features {
                 "classic-mode" => &mut features.classic_mode,
                 "utf8-strict-mode" => &mut features.utf8_strict_mode,
                 "auto-gomemlimit" => &mut features.auto_gomemlimit,
-                "auto-gomaxprocs" => &mut features.auto_gomaxprocs,
                 "event-recorder" => &mut features.event_recorder,
+                _ if Features::why_without_effect(name).is_some() => continue,
                 _ => return Err(CliError(format!("unknown option '{name}' for --enable-feature"))),
             };
             *flag = true;
-            features.enabled.push(name.to_owned());
         }
         if features.classic_mode && features.utf8_strict_mode {
             return Err(CliError("cannot have both classic and UTF-8 modes enabled".to_owned()));
@@ -619,7 +628,7 @@ mod tests {
     #[test]
     fn memory_limit_flags_are_checked() {
         assert!(run(&["--auto-gomemlimit", "--auto-gomemlimit.refresh-interval=1m"]).is_ok());
-        assert!(run(&["--enable-feature=auto-gomemlimit,auto-gomaxprocs"]).is_ok());
+        assert!(run(&["--enable-feature=auto-gomemlimit,auto-gomaxprocs,muted-alerts-in-nflog"]).is_ok());
         assert!(run(&["--no-auto-gomemlimit", "--auto-gomemlimit.ratio=2"]).is_ok());
         for switch in ["--auto-gomemlimit", "--enable-feature=auto-gomemlimit"] {
             assert!(run(&[switch, "--auto-gomemlimit.ratio=2"]).unwrap_err().contains("less than or equal to 1"));
