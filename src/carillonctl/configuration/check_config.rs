@@ -11,7 +11,7 @@ use std::{
 use super::{
     explain::{Note, explain},
     lint::{self, Cluster, Kind, unknown_ports},
-    loading, template_check,
+    loading, own_functions, template_check,
 };
 use crate::{
     carillonctl::{
@@ -136,6 +136,7 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
             .cloned()
             .map(|what| Note { what, ..Note::default() }),
     );
+    notes.extend(own_functions::notes(&loaded, &places));
     let (count, failure) = (warnings.len(), templates.as_ref().err().map(ToString::to_string));
     let result = format!("  SUCCESS\n{}\n", counts(&loaded, failure.as_deref()));
     let checked = Checked { valid: failure.is_none(), result, failure, warnings, notes, ..checked };

@@ -9,7 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::template_check;
+use super::{own_functions, template_check};
 use crate::{
     app::{self, Rehearsal, StartError, State},
     base::{
@@ -18,8 +18,9 @@ use crate::{
     },
     carillonctl::{Context, args::MigrateArgs, error::CtlError, terminal::Paint},
     config::{
-        Loaded,
-        server_flags::{self, ClusterOptions, Options, ShownFlag},
+        self, Loaded,
+        places::places,
+        server_flags::{self, ClusterOptions, Features, Options, ShownFlag},
     },
     history::decision_log,
     template::Templates,
@@ -208,12 +209,25 @@ impl Report {
         if flag.value.is_empty() {
             return self.add(Severity::Good, about, SAME);
         }
+        if flag.name == "enable-feature" {
+            return self.features(&flag.value);
+        }
         match FLAG_NOTES.iter().find(|(name, _)| *name == flag.name) {
             Some((_, text)) => {
                 let severity = if text.starts_with(SAME) { Severity::Good } else { Severity::Note };
                 self.add(severity, about, *text);
             }
             None => self.add(Severity::Good, about, SAME),
+        }
+    }
+
+    fn features(&mut self, list: &str) {
+        for name in list.split(',').filter(|name| !name.is_empty()) {
+            let about = format!("--enable-feature={name}");
+            match Features::why_without_effect(name) {
+                Some(reason) => self.add(Severity::Note, about, format!("without effect: {reason}")),
+                None => self.add(Severity::Good, about, SAME),
+            }
         }
     }
 
@@ -263,6 +277,11 @@ impl Report {
         if let Some(text) = loaded.refused_by_alertmanager.clone() {
             self.add(Severity::Note, WAY_BACK, text);
         }
+        let source = config::read(&options.config_file).unwrap_or_default();
+        for note in own_functions::notes(loaded, &places(&source)) {
+            self.add(Severity::Note, WAY_BACK, format!("{}: {}", note.path, note.what));
+        }
+
         if config.tracing.is_some() {
             self.add(Severity::Good, "tracing", "spans are exported; some have other names than Alertmanager's");
         }

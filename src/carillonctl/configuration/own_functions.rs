@@ -1,0 +1,55 @@
+//! Finds the templates that would fail after going back to Alertmanager, because they call functions that it lacks.
+
+use std::{fs, path::PathBuf};
+
+use super::explain::Note;
+use crate::{
+    config::{Loaded, places::Place},
+    template::{self, Templates},
+};
+
+/// One note for each such template file, and for each such value. `places` are those of the main file.
+pub fn notes(loaded: &Loaded, places: &[Place]) -> Vec<Note> {
+    let mut notes = Vec::new();
+    for (index, pattern) in loaded.config.templates.iter().enumerate() {
+        // The patterns of `--config.extra-file` have no place, and Alertmanager never reads them.
+        let path = format!("templates[{index}]");
+        if let Some(place) = places.iter().find(|place| place.path == path) {
+            notes.extend(of_files(pattern.clone(), place));
+        }
+    }
+    for note in &mut notes {
+        note.what = loaded.expansion.hide(&note.what);
+    }
+
+    for place in places {
+        // In a payload, keys are templates too.
+        for source in [&place.key, &place.value] {
+            notes.extend(note(place, source, "cannot render this template"));
+        }
+    }
+    notes
+}
+
+fn of_files(pattern: PathBuf, place: &Place) -> Vec<Note> {
+    let mut notes = Vec::new();
+    for file in Templates::files(&[pattern]) {
+        // Loading the templates reports a file that cannot be read.
+        let bytes = fs::read(&file).unwrap_or_default();
+        let outcome = format!("will not load {}", file.display());
+        notes.extend(note(place, &String::from_utf8_lossy(&bytes), &outcome));
+    }
+    notes
+}
+
+fn note(place: &Place, source: &str, outcome: &str) -> Option<Note> {
+    let names = template::own_functions(source);
+    let functions = match names.as_slice() {
+        [] => return None,
+        [name] => format!("function {name}"),
+        names => format!("functions {}", names.join(", ")),
+    };
+
+    let what = format!("Alertmanager {outcome}: it does not know the {functions}");
+    Some(Note { line: Some(place.line), path: place.path.clone(), what, ..Note::default() })
+}
