@@ -2,12 +2,12 @@
 
 use std::process::Command;
 
-use carillon::alert::Labels;
-use serde_json::json;
+use carillon::{alert::Labels, integrations::Notification};
+use serde_json::{Value, json};
 
 use super::mock::Chat::{DingTalk, Feishu, Google, Matrix, WeCom};
 use crate::{
-    fixture::{build, update},
+    fixture::{build, resolved, update},
     support::peer,
     vendor::{Answer, Seen, Vendor},
 };
@@ -19,7 +19,8 @@ const SUMMARY: &str = "disk: \"full\" #1";
 /// The integrations of the page's receiver `name`, with `address` as the host of all URLs.
 fn example(name: &str, address: &str) -> String {
     let (_, rest) = PAGE.split_once(&format!("\n- name: {name}\n")).unwrap();
-    let list = rest.lines().take_while(|line| line.starts_with(' ')).collect::<Vec<_>>().join("\n  ");
+    let list =
+        rest.lines().take_while(|line| line.is_empty() || line.starts_with(' ')).collect::<Vec<_>>().join("\n  ");
     regex::Regex::new(r"https?://[^/\s]+")
         .unwrap()
         .replace_all(list.trim_start(), format!("http://{address}"))
@@ -83,4 +84,85 @@ fn check_config_and_migrate_say_when_alertmanager_will_not_load_a_file() {
             assert_eq!(output.status.success(), !is_refused);
         }
     }
+}
+
+#[test]
+fn check_config_and_migrate_name_the_functions_that_alertmanager_lacks() {
+    let dir = tempfile::tempdir().unwrap();
+    let config = "route: {receiver: r}\ntemplates: ['*.tmpl']\nreceivers:\n- name: r\n  \
+                  webhook_configs: [{url: 'http://127.0.0.1:1/', payload: '{{ .Status | trunc 4 }}'}]\n";
+    std::fs::write(dir.path().join("am.yml"), config).unwrap();
+    std::fs::write(dir.path().join("own.tmpl"), "{{ define `unused` }}{{ default 1 . | add 1 }}{{ end }}").unwrap();
+    std::fs::write(dir.path().join("plain.tmpl"), "default {{ toUpper .Status }}").unwrap();
+
+    for args in [&["check-config", "--strict", "am.yml"][..], &["migrate", "--config.file=am.yml"]] {
+        let output = Command::new(env!("CARGO_BIN_EXE_carillonctl")).args(args).current_dir(&dir).output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+
+        assert!(output.status.success(), "{text}");
+        assert!(text.contains("own.tmpl: it does not know the functions add, default\n"), "{text}");
+        let inline = "[0].payload: Alertmanager cannot render this template: it does not know the function trunc\n";
+        assert!(text.contains(inline), "{text}");
+        assert!(!text.contains("plain.tmpl") && !text.contains("The way back is the same"), "{text}");
+    }
+}
+
+/// The message of the recipe for Slack's blocks, after a check against Slack's limits.
+async fn slack_message(notification: &Notification) -> Value {
+    let vendor = Vendor::start(|_| Answer::status(200)).await;
+    build(&example("slack-blocks", &vendor.address.to_string())).notify(notification).await.unwrap();
+    assert_eq!(notification.faults.text(), None);
+
+    let message = vendor.last().json();
+    let blocks = message["blocks"].as_array().unwrap_or_else(|| panic!("no blocks in {message}"));
+    assert!(blocks.len() <= 50);
+    for block in blocks {
+        let length = block["text"]["text"].as_str().unwrap().chars().count();
+        let length_max = if block["type"] == "header" { 150 } else { 3000 };
+        assert!((1..=length_max).contains(&length), "{block}");
+    }
+    // Slack does not document this limit, which slackapi/bolt-js #2509 found at about 13,000 characters.
+    assert!(message.to_string().len() < 12_000);
+
+    message
+}
+
+#[tokio::test(start_paused = true)]
+async fn slacks_blocks_show_the_text_of_alerts_as_text() {
+    for text in [SUMMARY, "", "<!channel> *a* :x: &", "\"}]\\\n- {{ .Status }}", "🔥\t\u{1b}\u{2028}"] {
+        let mut notification = update();
+        notification.group_labels = Labels::from_pairs([("alertname", "<!here> &")]);
+        notification.alerts[0].annotations = Labels::from_pairs([("summary", text)]);
+
+        let message = slack_message(&notification).await;
+
+        let plain = |text: &str| json!({"type": "plain_text", "text": text, "emoji": false});
+        assert_eq!(message["text"], "[FIRING] &lt;!here&gt; &amp;");
+        assert_eq!(message["blocks"][0], json!({"type": "header", "text": plain("[FIRING] <!here> &")}));
+        assert_eq!(message["blocks"][1], json!({"type": "section", "text": plain(&format!("firing a: {text}"))}));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn slacks_blocks_list_firing_alerts_first_and_count_the_whole_of_a_large_group() {
+    let long = "é🔥x".repeat(2000);
+    let mut notification = update();
+    let mut firing = notification.alerts[0].clone();
+    firing.annotations = Labels::from_pairs([("summary", long.as_str())]);
+    notification.group_labels = Labels::from_pairs([("alertname", long.as_str())]);
+    notification.alerts = [resolved().alerts, vec![firing; 5000]].concat();
+
+    let message = slack_message(&notification).await;
+
+    let text = |block: usize| message["blocks"][block]["text"]["text"].as_str().unwrap();
+    assert!((1..=10).all(|block| text(block).starts_with("firing a: é🔥x")));
+    assert!(text(11).ends_with("|5000 firing, 2 resolved>, 4992 not shown"), "{}", text(11));
+}
+
+#[tokio::test(start_paused = true)]
+async fn slacks_blocks_say_when_all_is_resolved() {
+    let message = slack_message(&resolved()).await;
+
+    assert_eq!(message["text"], "[RESOLVED] High");
+    assert!(message["blocks"][3]["text"]["text"].as_str().unwrap().ends_with("|0 firing, 2 resolved>"));
 }
