@@ -255,9 +255,7 @@ impl FreeMap {
             if !value.decode(decoder, *value_id)? {
                 continue;
             }
-            if self.seen.insert(format!("{key:?}")) {
-                self.entries.push((key, value));
-            } else {
+            if !self.seen.insert(format!("{key:?}")) {
                 let line = decoder.line(*value_id);
                 let shown = match &key {
                     Doc::Text(text) => quote(text),
@@ -265,6 +263,7 @@ impl FreeMap {
                 };
                 decoder.issue(line, format_args!("key {shown} already set in map"));
             }
+            self.entries.push((key, value));
         }
         Ok(())
     }

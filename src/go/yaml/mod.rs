@@ -37,7 +37,7 @@ pub enum Payload {
 }
 
 /// Reads one text as a free-form value, as Alertmanager reads a rendered payload string.
-/// `None` if it is no YAML. Map entries whose key is not a string are dropped.
+/// `None` if it is no YAML. Map entries whose key is not a string are dropped, and those of a repeated key are all kept.
 #[must_use]
 pub fn value(text: &str) -> Option<Payload> {
     document(text).map(|doc| payload(&doc))

@@ -4,6 +4,8 @@
 //! A rendered text is read as YAML, so that `{{ .Alerts | len }}` becomes a number and the output of `toJson` a
 //! structure. What such a text holds is final: it comes from alerts, and is never taken for a template again.
 
+use std::collections::HashSet;
+
 use crate::go::yaml::{self, Payload, emit::Doc};
 
 /// Renders every key and text of `value`. Entries whose key is not a string are dropped, as in Alertmanager.
@@ -37,7 +39,42 @@ fn read(text: String) -> Payload {
     }
     match yaml::value(&text) {
         None | Some(Payload::Text(_)) => Payload::Text(serde_json::from_str(&text).unwrap_or(text)),
+        Some(value) if has_unwritable_number(&value) || is_prose(&text, &value) => Payload::Text(text),
         Some(value) => value,
+    }
+}
+
+/// As [`render`], for the whole body of a request. A map stays one even if it repeats a key, since no receiver expects a text.
+///
+/// # Errors
+/// The first error of `render_text`.
+pub fn render_body<E>(value: &Doc, render_text: &mut impl FnMut(&str) -> Result<String, E>) -> Result<Payload, E> {
+    let Doc::Text(source) = value else { return render(value, render_text) };
+    let text = render_text(source)?;
+    match yaml::value(&text) {
+        Some(structure @ (Payload::Map(_) | Payload::List(_))) => Ok(structure),
+        _ => Ok(read(text)),
+    }
+}
+
+/// Lines such as `Host: a` for each alert are a map only by chance, which would keep one alert. Braces and merges are meant.
+fn is_prose(text: &str, value: &Payload) -> bool {
+    repeats_a_key(value) && !text.trim_start().starts_with('{') && !text.contains("<<:")
+}
+
+fn repeats_a_key(value: &Payload) -> bool {
+    let Payload::Map(entries) = value else { return false };
+    let mut keys = HashSet::new();
+    entries.iter().any(|(key, value)| !keys.insert(key) || repeats_a_key(value))
+}
+
+/// JSON lacks YAML's `.inf` and `.nan`.
+fn has_unwritable_number(value: &Payload) -> bool {
+    match value {
+        Payload::Float(number) => !number.is_finite(),
+        Payload::List(items) => items.iter().any(has_unwritable_number),
+        Payload::Map(entries) => entries.iter().any(|(_, value)| has_unwritable_number(value)),
+        _ => false,
     }
 }
 
@@ -98,6 +135,22 @@ mod tests {
         ] {
             assert_eq!(json_of_text(text), json, "{text}");
         }
+    }
+
+    #[test]
+    fn a_text_stays_one_if_its_value_would_lose_something() {
+        for text in ["Host: a\nHost: b", "Down:\n  host: a\n  host: b", ".nan", "limit: .inf"] {
+            assert_eq!(read(text.to_owned()), Payload::Text(text.to_owned()));
+        }
+    }
+
+    #[test]
+    fn a_map_that_is_meant_keeps_the_last_of_a_repeated_key() {
+        assert_eq!(json_of_text(r#"{"a": 1, "a": 2}"#), r#"{"a":2}"#);
+        assert_eq!(json_of_text("<<: {a: 1}\na: 2"), r#"{"a":2}"#);
+
+        let body = render_body(&Doc::from("a: 1\na: 2"), &mut |text: &str| Ok::<_, Infallible>(text.to_owned()));
+        assert!(matches!(body, Ok(Payload::Map(_))));
     }
 
     #[test]
