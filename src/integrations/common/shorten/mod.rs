@@ -51,7 +51,8 @@ impl Shortener<'_> {
         let bytes = affordable_bytes(self.notification);
         let data = self.data.with_firing_first();
         let has_resolved = self.firing() < self.notification.alerts.len();
-        let again = if has_resolved || !all.is_whole { (self.render)(&data, bytes) } else { None };
+        let can_afford_more = !all.is_whole && all.text.len() < bytes;
+        let again = if has_resolved || can_afford_more { (self.render)(&data, bytes) } else { None };
         let all = again.as_ref().unwrap_or(all);
 
         if !all.is_whole {
