@@ -13,6 +13,31 @@ const ALERTS_MAX: usize = 20;
 const REFUSED: &str = "The service refused the usual text.";
 /// Annotations that say in a sentence what is wrong.
 const SENTENCES: [&str; 3] = ["summary", "description", "message"];
+/// Fields that neither say what is wrong nor add somebody who is told. A service may refuse any of them, so the last form has none.
+const DISPENSABLE: [&str; 22] = [
+    "actions",
+    "author_icon",
+    "author_link",
+    "card",
+    "client_url",
+    "color",
+    "device",
+    "emoji",
+    "footer_icon",
+    "icon_emoji",
+    "icon_url",
+    "image src",
+    "image_url",
+    "link href",
+    "note",
+    "sound",
+    "thumb_url",
+    "title_link",
+    "type",
+    "url",
+    "url_title",
+    "username",
+];
 
 /// The kind of text that replaces a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,6 +48,8 @@ pub enum Fallback {
     Alerts,
     /// The field is left empty.
     Nothing,
+    /// As `Nothing`, and [`Form::Subject`] leaves the field empty too.
+    Dispensable,
 }
 
 impl Fallback {
@@ -32,6 +59,7 @@ impl Fallback {
         match field {
             "title" | "summary" | "subject" | "fallback" => Fallback::Subject,
             "text" | "message" | "html" | "state_message" | "description" => Fallback::Alerts,
+            _ if DISPENSABLE.contains(&field) => Fallback::Dispensable,
             _ => Fallback::Nothing,
         }
     }
@@ -40,7 +68,8 @@ impl Fallback {
     #[must_use]
     pub fn in_form(self, notification: &Notification) -> Option<String> {
         match (self, notification.form) {
-            (Fallback::Nothing, _) | (_, Form::Configured) => None,
+            (Fallback::Nothing, _) | (_, Form::Configured) | (Fallback::Dispensable, Form::Plain) => None,
+            (Fallback::Dispensable, Form::Subject) => Some(String::new()),
             (Fallback::Subject, _) => Some(subject(notification)),
             (Fallback::Alerts, Form::Plain) => Some(alerts(notification) + REFUSED),
             (Fallback::Alerts, Form::Subject) => Some(format!("{}\n{REFUSED}", subject(notification))),
@@ -64,7 +93,7 @@ impl Fallback {
         match self {
             Fallback::Subject => format!("{} (the template of {field} fails)", subject(notification)),
             Fallback::Alerts => format!("{}\nThe template of {field} fails: {error}", alerts(notification)),
-            Fallback::Nothing => String::new(),
+            Fallback::Nothing | Fallback::Dispensable => String::new(),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! What integrations share: inheritance from `global`, rendering, length limits, JSON, and HTTP requests.
 
 pub mod address;
+pub mod choice;
 pub mod fallback;
 pub mod http_status;
 pub mod inherit;

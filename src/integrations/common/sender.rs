@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 use url::form_urlencoded;
 
 use super::{
-    address,
+    address, choice,
     fallback::Fallback,
     http_status,
     limit::Limit,
@@ -37,7 +37,7 @@ use crate::{
         text::format_go_duration,
         yaml::{Payload, decode::Structure as _, emit::Doc},
     },
-    integrations::{BuildContext, BuildError, Form, Notification, NotifyError, Receipt},
+    integrations::{BuildContext, BuildError, Degradation, Form, Notification, NotifyError, Receipt},
     net::{
         http_client::{Client, DryRun, ErrorKind, Request, Response, read_secret, read_secret_now},
         settings::{HttpConfig, SecretSource, client::http_config, http::Http},
@@ -50,6 +50,8 @@ pub const LIBRARY_USER_AGENT: &str = concat!("Carillon/", env!("CARGO_PKG_VERSIO
 /// No service but a webhook takes a longer text, so rendering stops here.
 pub const FIELD_BYTES_MAX: usize = 1 << 20;
 
+/// So much of an invalid value is logged.
+const VALUE_RUNES_MAX: usize = 60;
 const HIDDEN: &str = "<redacted>";
 /// Shorter texts are no secrets, and hiding them would garble messages.
 const HIDDEN_BYTES_MIN: usize = 4;
@@ -364,7 +366,12 @@ impl Render<'_> {
         }
 
         tracing::warn!(integration = self.integration, field, limit = room.limit(), "Truncated {field}");
-        let shortened = if self.notification.alerts.len() == 1 && !is_document(&all.text) {
+        let is_one_alert = self.notification.alerts.len() == 1;
+        if is_one_alert && is_html {
+            return Ok(room.cut(&all.text));
+        }
+
+        let shortened = if is_one_alert && !is_document(&all.text) {
             shortener.truncated(&all.text)
         } else if is_default {
             shortener.beginning(&all.text)
@@ -391,6 +398,56 @@ impl Render<'_> {
         self.templates.text(ALERTS_URL, self.data()).unwrap_or_default()
     }
 
+    /// The most urgent of `values` that the text holds. They are given with the most urgent first.
+    ///
+    /// # Errors
+    /// As those of [`Render::text`].
+    pub fn choice(
+        &self,
+        field: &str,
+        source: &str,
+        values: &[&'static str],
+    ) -> Result<Option<&'static str>, NotifyError> {
+        let text = self.text(field, source)?;
+        let value = choice::first_held(&text, values);
+        if !text.trim().eq_ignore_ascii_case(value.unwrap_or_default()) {
+            self.note_invalid(field, &text);
+        }
+        Ok(value)
+    }
+
+    /// Counts the delivery as degraded, because a field is not sent with the value that its template gave.
+    pub fn note_invalid(&self, field: &str, value: &str) {
+        // A sample alert lacks the labels that make the value valid.
+        if self.is_offline {
+            return;
+        }
+        let (value, _) = truncate_runes(value, VALUE_RUNES_MAX);
+        self.note_fault(format!("{} does not take {value:?} as {field}", self.integration));
+    }
+
+    /// For a field in [`Sender::requiring`] that this message can do without: its error only degrades the delivery.
+    pub fn optional<T>(&self, field: Result<T, NotifyError>) -> Option<T> {
+        field.map_err(|error| self.note_fault(error.message)).ok()
+    }
+
+    fn note_fault(&self, fault: String) {
+        if self.notification.faults.note(Degradation::Template, fault.clone()) {
+            tracing::warn!(
+                receiver = self.receiver(),
+                integration = self.integration,
+                err = fault,
+                "Left out or replaced a field"
+            );
+        }
+    }
+
+    /// Whether the service has refused two forms, so that this one should have nothing that it does not need.
+    #[must_use]
+    pub fn is_last_form(&self) -> bool {
+        self.notification.form == Form::Subject
+    }
+
     /// At most `limit` code points of the text.
     ///
     /// # Errors
@@ -411,6 +468,14 @@ impl Render<'_> {
     /// A template fails.
     pub fn payload(&self, field: &str, value: &Doc) -> Result<Payload, NotifyError> {
         payload::render(value, &mut |source: &str| Ok(self.rendered(field, source, false, usize::MAX)?.text))
+    }
+
+    /// As [`Render::payload`], for the whole body of a request.
+    ///
+    /// # Errors
+    /// A template fails.
+    pub fn body(&self, field: &str, value: &Doc) -> Result<Payload, NotifyError> {
+        payload::render_body(value, &mut |source: &str| Ok(self.rendered(field, source, false, usize::MAX)?.text))
     }
 
     /// As [`Render::payload`]; `None` if one of its texts has more than [`FIELD_BYTES_MAX`].

@@ -105,8 +105,10 @@ impl Discord {
             embed.integer("color", if notification.is_firing() { RED } else { GREEN });
             embed.end();
             embeds.end();
-            root.text_unless_empty("username", &config.username);
-            root.text_unless_empty("avatar_url", &config.avatar_url);
+            if !render.is_last_form() {
+                root.text_unless_empty("username", &config.username);
+                root.text_unless_empty("avatar_url", &config.avatar_url);
+            }
             Ok(())
         })
     }

@@ -117,7 +117,9 @@ impl IncidentIo {
         let url = render.url("url_file", &self.url).await?;
         let mut metadata = Vec::new();
         for (name, source) in &self.config.metadata {
-            metadata.push((name.as_str(), render.text("metadata", source)?));
+            if let Some(value) = render.optional(render.text("metadata", source)) {
+                metadata.push((name.as_str(), value));
+            }
         }
         let mut request = Request::post_json(url, self.message(notification, &metadata));
         if let Some(authorization) = &self.authorization {

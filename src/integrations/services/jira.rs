@@ -18,7 +18,10 @@ use http::{
     HeaderMap, HeaderValue, Method,
     header::{ACCEPT_LANGUAGE, CONTENT_TYPE, USER_AGENT},
 };
-use serde::{Deserialize, de::DeserializeOwned};
+use serde::{
+    Deserialize,
+    de::{DeserializeOwned, IgnoredAny},
+};
 
 use crate::{
     go::{
@@ -57,6 +60,8 @@ use crate::{
 const SUMMARY_RUNES_MAX: usize = 255;
 const DESCRIPTION_RUNES_MAX: usize = 32767;
 const RETRY_CODES: &[u16] = &[429];
+/// The first three make an issue. A refused description is a matter for the plainer forms.
+const KEPT_FIELDS: [&str; 4] = ["project", "issuetype", "summary", "description"];
 const DONE: &str = "done";
 /// What is kept of a group: the key of its issue.
 const ISSUE: &str = "issueKey";
@@ -224,6 +229,16 @@ struct Transition {
     name: String,
 }
 
+/// The body of a 400.
+#[derive(Default, Deserialize)]
+struct ErrorReply {
+    /// By the name of the field.
+    errors: BTreeMap<String, IgnoredAny>,
+}
+
+/// The JSON of each field of an issue.
+type Fields<'a> = BTreeMap<&'a str, String>;
+
 /// The group as Jira sees it.
 struct Group {
     project: String,
@@ -313,8 +328,8 @@ impl Jira {
     /// Returns the key of the issue, if Jira says it.
     async fn create(&self, render: &Render<'_>, group: &Group) -> Result<String, NotifyError> {
         let url = address::join(&self.api_url, "issue");
-        let body = self.issue(render, group, |_| true)?;
-        let response = self.call("failed to create the issue", Method::POST, url, Some(body)).await?;
+        let fields = self.fields(render, group, |_| true)?;
+        let response = self.write("failed to create the issue", Method::POST, url, fields, render, group).await?;
         Ok(serde_json::from_slice::<Issue>(&response.body).unwrap_or_default().key)
     }
 
@@ -326,14 +341,44 @@ impl Jira {
         with_texts: bool,
     ) -> Result<(), NotifyError> {
         let written = |field: &JiraField| with_texts && field.0.enable_update.unwrap_or(true);
-        let body = self.issue(render, group, written)?;
+        let fields = self.fields(render, group, written)?;
         let what = format!("failed to update issue {}", issue.key);
-        let updated = self.call(&what, Method::PUT, self.issue_url(issue, ""), Some(body)).await.map(drop);
+        let updated = self.write(&what, Method::PUT, self.issue_url(issue, ""), fields, render, group).await.map(drop);
         if written(&self.config.summary) || written(&self.config.description) {
             updated
         } else {
             updated.map_err(NotifyError::not_of_text)
         }
+    }
+
+    /// Each project has its own priorities and fields. If Jira refuses some, the issue is written without them.
+    async fn write(
+        &self,
+        what: &str,
+        method: Method,
+        url: String,
+        mut fields: Fields<'_>,
+        render: &Render<'_>,
+        group: &Group,
+    ) -> Result<Response, NotifyError> {
+        let response = self.exchange(what, method.clone(), url.clone(), Some(issue_body(&fields))).await?;
+        if response.status != 400 {
+            return self.checked(what, response);
+        }
+
+        let reply: ErrorReply = serde_json::from_slice(&response.body).unwrap_or_default();
+        let optional = reply.errors.keys().map(String::as_str).filter(|name| !KEPT_FIELDS.contains(name));
+        let refused: Vec<_> = optional.filter_map(|name| fields.remove_entry(name)).collect();
+        if refused.is_empty() {
+            return self.checked(what, response);
+        }
+
+        for (name, value) in refused {
+            render.note_invalid(name, &value);
+        }
+        // Without its label the issue would not be found again.
+        fields.entry("labels").or_insert_with(|| format!("[{}]", text(&group.label)));
+        self.call(what, method, url, Some(issue_body(&fields))).await
     }
 
     async fn transition(&self, group: &Group, issue: &Issue) -> Result<(), NotifyError> {
@@ -361,20 +406,20 @@ impl Jira {
         self.call(&what, Method::POST, url, Some(body)).await.map(drop)
     }
 
-    /// The request body of an issue; configured `fields` override the generated ones.
-    fn issue(
+    /// Configured `fields` override the generated ones.
+    fn fields(
         &self,
         render: &Render<'_>,
         group: &Group,
         written: impl Fn(&JiraField) -> bool,
-    ) -> Result<String, NotifyError> {
+    ) -> Result<Fields<'_>, NotifyError> {
         let config = &self.config;
-        let mut fields: BTreeMap<&str, String> = BTreeMap::new();
+        let mut fields = Fields::new();
         fields.insert("project", named("key", &group.project));
         fields.insert("issuetype", named("name", &render.text("issue_type", &config.issue_type)?));
         fields.insert("labels", self.labels(render, group)?);
         let priority = render.text("priority", &config.priority)?;
-        if !priority.is_empty() {
+        if !priority.is_empty() && !render.is_last_form() {
             fields.insert("priority", named("name", &priority));
         }
         if written(&config.summary) {
@@ -389,15 +434,12 @@ impl Jira {
             fields.insert("description", description);
         }
         for (name, value) in &config.fields {
+            let Some(value) = render.optional(render.payload("fields", value)) else { continue };
             let mut out = String::new();
-            push_payload(&mut out, &render.payload("fields", value)?).map_err(http_status::unsendable)?;
+            push_payload(&mut out, &value).map_err(http_status::unsendable)?;
             fields.insert(name, out);
         }
-        Ok(json::body(1024, |out| {
-            let mut root = json::object(out);
-            let mut object = root.object("fields");
-            fields.iter().for_each(|(name, value)| object.key(name).push_str(value));
-        }))
+        Ok(fields)
     }
 
     fn labels(&self, render: &Render<'_>, group: &Group) -> Result<String, NotifyError> {
@@ -431,8 +473,10 @@ impl Jira {
             return Ok(Some(text(&description)));
         }
         let mut out = String::with_capacity(description.len());
-        let embedded = push_embedded(&mut out, &description);
-        embedded.map_err(|error| http_status::unsendable(format!("jira description is not valid JSON: {error}")))?;
+        if push_embedded(&mut out, &description).is_err() {
+            render.note_invalid("description", &description);
+            return Ok(Some(document_of(&description)));
+        }
         Ok(Some(out))
     }
 
@@ -448,6 +492,17 @@ impl Jira {
         url: String,
         body: Option<String>,
     ) -> Result<Response, NotifyError> {
+        let response = self.exchange(what, method, url, body).await?;
+        self.checked(what, response)
+    }
+
+    async fn exchange(
+        &self,
+        what: &str,
+        method: Method,
+        url: String,
+        body: Option<String>,
+    ) -> Result<Response, NotifyError> {
         let headers = HeaderMap::from_iter([
             (CONTENT_TYPE, HeaderValue::from_static("application/json")),
             (ACCEPT_LANGUAGE, HeaderValue::from_static("en")),
@@ -455,10 +510,12 @@ impl Jira {
         ]);
         let body = body.unwrap_or_default().into();
         let request = Request { method, url, headers, body, timeout: None, body_wanted: true };
-        let named = |error: NotifyError| NotifyError { message: format!("{what}: {}", error.message), ..error };
         let response = self.sender.exchange(request).await;
-        let response = response.map_err(|error| named(NotifyError { retry: false, ..error }))?;
-        http_status::check(&response, RETRY_CODES, self.sender.now()).map_err(named)?;
+        response.map_err(|error| prefixed(what, NotifyError { retry: false, ..error }))
+    }
+
+    fn checked(&self, what: &str, response: Response) -> Result<Response, NotifyError> {
+        http_status::check(&response, RETRY_CODES, self.sender.now()).map_err(|error| prefixed(what, error))?;
         Ok(response)
     }
 }
@@ -484,6 +541,24 @@ fn search_url(api_url: &str, api_type: &str) -> String {
     } else {
         address::join(api_url, "search")
     }
+}
+
+fn prefixed(what: &str, error: NotifyError) -> NotifyError {
+    NotifyError { message: format!("{what}: {}", error.message), ..error }
+}
+
+fn issue_body(fields: &Fields<'_>) -> String {
+    json::body(1024, |out| {
+        let mut root = json::object(out);
+        let mut object = root.object("fields");
+        fields.iter().for_each(|(name, value)| object.key(name).push_str(value));
+    })
+}
+
+/// A document of version 3 with one paragraph.
+fn document_of(text: &str) -> String {
+    let paragraph = serde_json::json!({"type": "paragraph", "content": [{"type": "text", "text": text}]});
+    serde_json::json!({"type": "doc", "version": 1, "content": [paragraph]}).to_string()
 }
 
 fn text(text: &str) -> String {

@@ -11,6 +11,7 @@ use crate::{
         BuildContext, BuildError, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Receipt, Settings,
         Shared,
         common::{
+            http_status,
             json::{self, Object},
             limit::Limit,
             sender::{Render, Sender},
@@ -24,6 +25,7 @@ use crate::{
 };
 
 const TEXT_RUNES_MAX: usize = 16383;
+const PRIORITIES: [&str; 3] = ["urgent", "important", "standard"];
 
 structure! {
     /// One entry of `mattermost_configs`.
@@ -153,9 +155,7 @@ impl Settings for MattermostConfig {
         if attachments.is_empty() {
             attachments.push(flat_attachment(self));
         }
-        let sender = Sender::new("mattermost", self.http_config.as_deref(), context)?
-            .escaping_markup()
-            .requiring(&["channel", "type"]);
+        let sender = Sender::new("mattermost", self.http_config.as_deref(), context)?.escaping_markup();
         Ok(Box::new(Mattermost {
             sender,
             config: self.clone(),
@@ -181,17 +181,31 @@ impl Mattermost {
 
     async fn post(&self, render: &mut Render<'_>) -> Result<Receipt, NotifyError> {
         let url = render.url("webhook_url_file", &self.url).await?;
-        self.sender.deliver(Request::post_json(url, self.message(render)?), &[]).await
+        let channel = render.text("channel", &self.config.channel)?;
+        let request = Request::post_json(url.clone(), self.message(render, &channel)?);
+        let response = self.sender.exchange(request).await?;
+
+        // The webhook has a channel of its own. A 400 may be about the text, so the plainer forms are tried first.
+        let is_from_alerts = !channel.is_empty() && channel != self.config.channel;
+        let may_be_channel = matches!(response.status, 403 | 404) || (response.status == 400 && render.is_last_form());
+        if is_from_alerts && may_be_channel {
+            let receipt = self.sender.deliver(Request::post_json(url, self.message(render, "")?), &[]).await?;
+            render.note_invalid("channel", &channel);
+            return Ok(receipt);
+        }
+
+        http_status::check(&response, &[], self.sender.now())?;
+        Ok(Receipt::default())
     }
 
-    fn message(&self, render: &Render<'_>) -> Result<String, NotifyError> {
+    fn message(&self, render: &Render<'_>, channel: &str) -> Result<String, NotifyError> {
         let config = &self.config;
         json::try_body(1024, |out| {
             let mut root = json::object(out);
             if config.attachments.iter().any(Option::is_some) {
                 root.text_unless_empty("text", &render.fitted("text", &config.text, Limit::Runes(TEXT_RUNES_MAX))?);
             }
-            root.text_unless_empty("channel", &render.text("channel", &config.channel)?);
+            root.text_unless_empty("channel", channel);
             root.text_unless_empty("username", &render.text("username", &config.username)?);
             root.text_unless_empty("icon_url", &render.text("icon_url", &config.icon_url)?);
             root.text_unless_empty("icon_emoji", &render.text("icon_emoji", &config.icon_emoji)?);
@@ -272,7 +286,7 @@ fn push_fields(
     fields: &[Option<MattermostField>],
     out: &mut Object<'_>,
 ) -> Result<(), NotifyError> {
-    if fields.iter().all(Option::is_none) {
+    if fields.iter().all(Option::is_none) || render.is_last_form() {
         return Ok(());
     }
     let mut list = out.array("fields");
@@ -289,13 +303,11 @@ fn push_fields(
 
 /// Only urgent messages may be persistent, and standard ones cannot request an acknowledgement.
 fn push_priority(render: &Render<'_>, priority: &MattermostPriority, root: &mut Object<'_>) -> Result<(), NotifyError> {
-    let rendered = render.text("priority", &priority.priority)?.to_lowercase();
-    let level = match rendered.as_str() {
-        "" => return Ok(()),
-        "urgent" => "urgent",
-        "important" => "important",
-        _ => "standard",
-    };
+    if render.is_last_form() || render.text("priority", &priority.priority)?.is_empty() {
+        return Ok(());
+    }
+
+    let level = render.choice("priority", &priority.priority, &PRIORITIES)?.unwrap_or("standard");
     let mut out = root.object("priority");
     out.text("priority", level);
     if priority.requested_ack && level != "standard" {

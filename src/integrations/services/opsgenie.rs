@@ -14,7 +14,7 @@ use crate::{
         BuildContext, BuildError, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt,
         Settings, Shared,
         common::{
-            address, http_status,
+            address, choice, http_status,
             inherit::{inherit_base, inherit_secret},
             json,
             limit::Limit,
@@ -36,7 +36,8 @@ use crate::{
 const MESSAGE_RUNES_MAX: usize = 130;
 const DESCRIPTION_RUNES_MAX: usize = 15_000;
 
-const RESPONDER_TYPES: [&str; 5] = ["team", "teams", "user", "escalation", "schedule"];
+const PRIORITIES: [&str; 5] = ["P1", "P2", "P3", "P4", "P5"];
+const RESPONDER_TYPES: [&str; 5] = ["teams", "team", "user", "escalation", "schedule"];
 
 structure! {
     /// One entry of `opsgenie_configs`.
@@ -225,7 +226,8 @@ impl OpsGenie {
             self.write_responders(render, &mut root)?;
             write_list(&mut root, "tags", &render.text("tags", &config.tags)?);
             root.text_unless_empty("note", &render.text("note", &config.note)?);
-            root.text_unless_empty("priority", &render.text("priority", &config.priority)?);
+            let priority = render.choice("priority", &config.priority, &PRIORITIES)?;
+            root.text_unless_empty("priority", priority.unwrap_or_default());
             root.text_unless_empty("entity", &render.text("entity", &config.entity)?);
             write_list(&mut root, "actions", &render.text("actions", &config.actions)?);
             Ok(())
@@ -289,23 +291,36 @@ fn after(before: Progress, error: NotifyError) -> NotifyError {
     }
 }
 
-/// Rendered; one whose four texts are empty is dropped, and `teams` stands for a comma list of names.
+/// Rendered; one without a name or a known type is dropped, and `teams` stands for a comma list of names.
 fn add_responders(
     render: &Render<'_>,
     configured: &OpsGenieResponder,
     out: &mut Vec<OpsGenieResponder>,
 ) -> Result<(), NotifyError> {
-    let responder = OpsGenieResponder {
+    let mut responder = OpsGenieResponder {
         id: render.text("responder id", &configured.id)?,
         name: render.text("responder name", &configured.name)?,
         username: render.text("responder username", &configured.username)?,
         kind: render.text("responder type", &configured.kind)?,
     };
-    let OpsGenieResponder { id, name, username, kind } = &responder;
-    if [id, name, username, kind].iter().all(|text| text.is_empty()) {
+    let OpsGenieResponder { ref id, ref name, ref username, ref mut kind } = responder;
+    if [id, name, username, &*kind].iter().all(|text| text.is_empty()) {
         return Ok(());
     }
-    if kind == "teams" {
+
+    let is_named = [id, name, username].iter().any(|text| !text.trim().is_empty());
+    if !is_named {
+        render.note_invalid("responder name", name);
+        return Ok(());
+    }
+    if !RESPONDER_TYPES.contains(&kind.to_lowercase().as_str()) {
+        render.note_invalid("responder type", kind);
+        // A template that ranges over the alerts repeats the type.
+        let Some(held) = choice::first_held(kind, &RESPONDER_TYPES) else { return Ok(()) };
+        *kind = held.to_owned();
+    }
+
+    if kind.eq_ignore_ascii_case("teams") {
         let team = |name: &str| OpsGenieResponder {
             id: String::new(),
             name: name.to_owned(),

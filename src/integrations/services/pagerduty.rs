@@ -235,8 +235,7 @@ impl PagerDuty {
             payload.text("summary", &event.summary);
             let source = render.text("source", &config.source)?;
             payload.text("source", if source.trim().is_empty() { NO_SOURCE } else { &source });
-            let severity = if config.severity.is_empty() { "error" } else { &config.severity };
-            payload.text("severity", &known_severity(&render.text("severity", severity)?));
+            payload.text("severity", self.severity(render)?);
             payload.text_unless_empty("class", &render.text("class", &config.class)?);
             payload.text_unless_empty("component", &render.text("component", &config.component)?);
             payload.text_unless_empty("group", &render.text("group", &config.group)?);
@@ -247,6 +246,15 @@ impl PagerDuty {
             self.write_images(render, &mut root)?;
             self.write_links(render, &mut root)
         })
+    }
+
+    /// The API also refuses an empty severity, which a common label gives for a group with several.
+    fn severity(&self, render: &Render<'_>) -> Result<&'static str, NotifyError> {
+        let source = &self.config.severity;
+        if !source.is_empty() && render.text("severity", source)?.trim().is_empty() {
+            render.note_invalid("severity", "");
+        }
+        Ok(render.choice("severity", source, &SEVERITIES)?.unwrap_or("error"))
     }
 
     /// Those whose source is empty are left out.
@@ -343,16 +351,6 @@ impl Event {
     fn write_details(&self, out: &mut String) -> Result<(), NotifyError> {
         json::push_payload(out, &self.details).map_err(http_status::unsendable)
     }
-}
-
-/// Replaces a severity that the API would reject, such as the empty one of a group with mixed severities.
-fn known_severity(rendered: &str) -> String {
-    let severity = rendered.trim().to_lowercase();
-    if SEVERITIES.contains(&severity.as_str()) {
-        return severity;
-    }
-    tracing::warn!(integration = "pagerduty", severity = rendered, "Unknown severity, using error");
-    "error".to_owned()
 }
 
 async fn key_of(render: &mut Render<'_>, what: &str, source: &SecretSource) -> Result<String, NotifyError> {

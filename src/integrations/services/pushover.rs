@@ -35,6 +35,7 @@ const TITLE_RUNES_MAX: usize = 250;
 const MESSAGE_RUNES_MAX: usize = 1024;
 const URL_RUNES_MAX: usize = 512;
 const URL_TITLE_RUNES_MAX: usize = 100;
+const PRIORITIES: [&str; 5] = ["2", "1", "0", "-1", "-2"];
 const URL_TOO_LONG: u16 = 414;
 /// The API refuses an empty message.
 const NO_MESSAGE: &str = "(no details)";
@@ -145,7 +146,9 @@ impl Pushover {
         if config.monospace {
             query.append_pair("monospace", "1");
         }
-        query.append_pair("priority", &render.text("priority", &config.priority)?);
+        if let Some(priority) = render.choice("priority", &config.priority, &PRIORITIES)? {
+            query.append_pair("priority", priority);
+        }
         query.append_pair("retry", &config.retry.0.whole_seconds().to_string());
         query.append_pair("sound", &render.text("sound", &config.sound)?);
         query.append_pair("title", &render.runes("title", &config.title, TITLE_RUNES_MAX)?);

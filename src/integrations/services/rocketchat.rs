@@ -211,7 +211,7 @@ impl RocketChat {
         {
             out.text_unless_empty(name, &render.text(name, source)?);
         }
-        if config.fields.iter().any(Option::is_some) {
+        if config.fields.iter().any(Option::is_some) && !render.is_last_form() {
             let mut fields = out.array("fields");
             for field in config.fields.iter().flatten() {
                 let mut out = fields.object();
@@ -220,7 +220,7 @@ impl RocketChat {
                 out.text_unless_empty("value", &render.text("field value", &field.value)?);
             }
         }
-        if config.actions.iter().any(Option::is_some) {
+        if config.actions.iter().any(Option::is_some) && !render.is_last_form() {
             let mut actions = out.array("actions");
             config.actions.iter().flatten().try_for_each(|action| push_action(render, action, actions.object()))?;
         }

@@ -58,6 +58,10 @@ const MESSAGE_LOST: [&str; 6] = [
     "channel_not_found",
 ];
 
+/// Errors of an incoming webhook which say that it cannot post to the channel that the message names.
+const BAD_CHANNEL: [&str; 4] =
+    ["channel_not_found", "user_not_found", "channel_is_archived", "posting_to_general_channel_denied"];
+
 /// The documented limit of a message's texts.
 const TEXT_RUNES_MAX: usize = 40_000;
 /// The limit for a second try when Slack still finds the message too long.
@@ -372,14 +376,37 @@ impl Slack {
             Target::Edit(_) => UPDATE_URL.to_owned(),
             Target::New | Target::Thread(_) => render.url("api_url", &self.url).await.map_err(Refusal::Final)?,
         };
+        // An incoming webhook has a channel of its own.
+        let is_webhook = matches!(target, Target::New) && !self.config.has_token() && !url.contains("chat.postMessage");
         let channel = match target {
-            Target::Edit(first) | Target::Thread(first) => first.channel.to_owned(),
-            Target::New => render.text("channel", &self.config.channel).map_err(Refusal::Final)?,
+            Target::Edit(first) | Target::Thread(first) => Ok(first.channel.to_owned()),
+            Target::New => render.text("channel", &self.config.channel),
         };
-        let body = self.message(render, &channel, target, Limit::Runes(runes_max)).map_err(Refusal::Final)?;
+        let channel =
+            if is_webhook { render.optional(channel).unwrap_or_default() } else { channel.map_err(Refusal::Final)? };
+
+        let room = Limit::Runes(runes_max);
+        let outcome = self.post_to(render, url.clone(), &channel, target, room).await;
+        let is_from_alerts = !channel.is_empty() && channel != self.config.channel;
+        if is_webhook && is_from_alerts && outcome.as_ref().is_err_and(Refusal::is_of_channel) {
+            render.note_invalid("channel", &channel);
+            return self.post_to(render, url, "", target, room).await;
+        }
+        outcome
+    }
+
+    async fn post_to(
+        &self,
+        render: &Render<'_>,
+        url: String,
+        channel: &str,
+        target: Target<'_>,
+        room: Limit,
+    ) -> Result<Reply, Refusal> {
+        let body = self.message(render, channel, target, room).map_err(Refusal::Final)?;
         let request = Request { body_wanted: true, ..Request::post_json(url, body) };
         let response = self.sender.exchange(request).await.map_err(Refusal::Final)?;
-        self.check_response(&response).map_err(|refusal| refusal.in_channel(&channel))
+        self.check_response(&response).map_err(|refusal| refusal.in_channel(channel))
     }
 
     fn message(
@@ -417,11 +444,11 @@ impl Slack {
         out.text("text", &render.fitted("text", &config.text, room)?);
         out.text("fallback", &render.text("fallback", &config.fallback)?);
         out.text("callback_id", &render.text("callback_id", &config.callback_id)?);
-        if config.fields.iter().any(Option::is_some) {
+        if config.fields.iter().any(Option::is_some) && !render.is_last_form() {
             let mut fields = out.array("fields");
             config.fields.iter().flatten().try_for_each(|field| self.field(render, field, &mut fields))?;
         }
-        if config.actions.iter().any(Option::is_some) {
+        if config.actions.iter().any(Option::is_some) && !render.is_last_form() {
             let mut actions = out.array("actions");
             config.actions.iter().flatten().try_for_each(|action| push_action(render, action, &mut actions))?;
         }
@@ -495,6 +522,11 @@ impl<'a> FirstMessage<'a> {
 }
 
 impl Refusal {
+    fn is_of_channel(&self) -> bool {
+        let (Refusal::Lost(error) | Refusal::Final(error)) = self;
+        BAD_CHANNEL.iter().any(|code| error.message.contains(code))
+    }
+
     fn in_channel(self, channel: &str) -> Self {
         let named = |error: NotifyError| NotifyError {
             message: format!("channel {}: {}", quote(channel), error.message),

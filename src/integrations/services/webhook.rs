@@ -107,7 +107,7 @@ impl Webhook {
         if self.config.payload == Doc::Null {
             return Ok(message::generic(notification, self.config.max_alerts, MESSAGE_VERSION));
         }
-        let rendered = render.payload("payload", &self.config.payload)?;
+        let rendered = render.body("payload", &self.config.payload)?;
         json::try_body(256, |out| json::push_payload(out, &rendered)).map_err(http_status::unsendable)
     }
 }

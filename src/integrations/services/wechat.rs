@@ -248,15 +248,29 @@ impl WeChat {
         json::try_body(content.len() + 256, |out| {
             let mut root = json::object(out);
             root.object("text").text("content", text);
-            root.text_unless_empty("touser", &render.text("to_user", &config.to_user)?);
-            root.text_unless_empty("toparty", &render.text("to_party", &config.to_party)?);
-            root.text_unless_empty("totag", &render.text("to_tag", &config.to_tag)?);
+            self.write_recipients(render, &mut root)?;
             root.text_unless_empty("agentid", &render.text("agent_id", &config.agent_id)?);
             root.text("safe", "0");
             root.text_unless_empty("msgtype", &config.message_type);
             root.object("markdown").text("content", markdown);
             Ok(())
         })
+    }
+
+    /// A template that fails costs the message only if the others name nobody.
+    fn write_recipients(&self, render: &Render<'_>, root: &mut json::Object<'_>) -> Result<(), NotifyError> {
+        let recipients = [
+            ("touser", render.text("to_user", &self.config.to_user)),
+            ("toparty", render.text("to_party", &self.config.to_party)),
+            ("totag", render.text("to_tag", &self.config.to_tag)),
+        ];
+        let names_somebody = recipients.iter().any(|(_, ids)| ids.as_ref().is_ok_and(|ids| !ids.is_empty()));
+
+        for (name, ids) in recipients {
+            let ids = if names_somebody { render.optional(ids).unwrap_or_default() } else { ids? };
+            root.text_unless_empty(name, &ids);
+        }
+        Ok(())
     }
 
     fn read(&self, response: &Response) -> Result<Reply, NotifyError> {

@@ -136,8 +136,7 @@ impl Writer<'_> {
         let headers = self.config.headers.iter().map(|(name, template)| (name.as_str(), template.as_str()));
         for (name, template) in headers.chain(self.config.default_headers()) {
             if ADDRESS_HEADERS.contains(&name) {
-                let value = self.text(&format!("{name:?} header"), template)?;
-                push_header(out, name, &address_value(&one_line(&value)));
+                self.address_header(out, name, template)?;
                 continue;
             }
             let fallback = if name == "Subject" { Fallback::Subject } else { Fallback::Nothing };
@@ -152,6 +151,22 @@ impl Writer<'_> {
             push_header(out, "In-Reply-To", &root);
         }
         push_header(out, "Date", &self.local_now().format("%a, %d %b %Y %H:%M:%S %z").to_string());
+        Ok(())
+    }
+
+    /// The envelope says who gets the mail, so a header whose template fails is left out. Only `From` has to be there.
+    fn address_header(&self, out: &mut String, name: &str, template: &str) -> Result<(), MessageError> {
+        let value = match self.inputs.templates.text(template, &self.data) {
+            Ok(value) => value,
+            Err(error) => {
+                Fallback::Nothing.note(self.inputs.notification, "email", &format!("{name:?} header"), &error);
+                match name {
+                    "From" => self.text("'from'", &self.config.from)?,
+                    _ => return Ok(()),
+                }
+            }
+        };
+        push_header(out, name, &address_value(&one_line(&value)));
         Ok(())
     }
 

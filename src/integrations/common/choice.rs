@@ -1,0 +1,26 @@
+//! Fields that have a fixed set of values, such as a priority.
+
+/// The first of `values` that the text holds, in any case. A template that ranges over the alerts writes one for each.
+#[must_use]
+pub fn first_held(text: &str, values: &[&'static str]) -> Option<&'static str> {
+    let text = text.to_ascii_lowercase();
+    let is_held = |value: &&str| {
+        let is_number = value.starts_with(|c: char| c.is_ascii_digit());
+        let is_negated = |at: usize| is_number && text[..at].ends_with('-');
+        text.match_indices(&value.to_ascii_lowercase()).any(|(at, _)| !is_negated(at))
+    };
+    values.iter().copied().find(is_held)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_most_urgent_value_wins_and_a_minus_belongs_to_its_number() {
+        assert_eq!(first_held("P3 p2P3", &["P1", "P2", "P3"]), Some("P2"));
+        for (text, held) in [("-2-2", Some("-2")), ("-2-1", Some("-1")), ("-12", Some("2")), ("high", None)] {
+            assert_eq!(first_held(text, &["2", "1", "0", "-1", "-2"]), held, "{text}");
+        }
+    }
+}
