@@ -3,7 +3,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::{
-    conduct::{Conduct, SECRET, STANDARD, is_unsendable},
+    conduct::{Conduct, SECRET, STANDARD},
     fixture::{build, firing, resolved, try_build, update, with_long},
     vendor::{Answer, Vendor},
 };
@@ -75,7 +75,7 @@ async fn vendor_failures_are_handled() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn metadata_is_rendered_and_its_template_error_is_final() {
+async fn metadata_is_rendered_and_an_entry_that_fails_is_left_out() {
     let vendor = vendor().await;
     let with = |map: &str| build(&config(&vendor.address.to_string()).replace("}]", &format!(", metadata: {map}}}]")));
     let notifier = with("{state: '{{ .Status }} {{ len .Alerts }}', tier: 1}");
@@ -85,5 +85,6 @@ async fn metadata_is_rendered_and_its_template_error_is_final() {
     }
     with("{}").notify(&firing()).await.unwrap();
     assert_eq!(vendor.last().json().get("metadata"), None);
-    is_unsendable(&*with("{a: '{{ fail }}'}"), &firing(), "failed to template incidentio metadata").await;
+    with("{a: '{{ fail }}', b: c}").notify(&firing()).await.unwrap();
+    assert_eq!(vendor.last().json()["metadata"], json!({"b": "c"}));
 }

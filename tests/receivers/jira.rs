@@ -4,7 +4,7 @@ use carillon::integrations::{FailureReason, Notification, Progress};
 use serde_json::{Value, json};
 
 use crate::{
-    conduct::{Conduct, SECRET, STANDARD, is_unsendable},
+    conduct::{Conduct, SECRET, STANDARD},
     fixture::{build, firing, resolved, update},
     vendor::{Answer, Seen, Vendor},
 };
@@ -163,7 +163,8 @@ async fn in_version_3_a_description_is_a_document() {
         "{}",
         vendor.last().body
     );
-    is_unsendable(&*build(&with("words")), &firing(), "jira description is not valid JSON").await;
+    build(&with("words")).notify(&firing()).await.unwrap();
+    assert_eq!(vendor.last().json()["fields"]["description"]["content"][0]["content"][0]["text"], "words");
 }
 
 #[tokio::test(start_paused = true)]

@@ -175,7 +175,7 @@ async fn the_configured_timeout_is_kept() {
 #[tokio::test(start_paused = true)]
 async fn what_cannot_be_rendered_or_read_is_not_sent() {
     for (more, says) in [
-        ("api_url: 'http://h/', channel: '{{ fail }}'", "failed to template slack channel"),
+        ("api_url: 'http://127.0.0.1:1/chat.postMessage', channel: '{{ fail }}'", "failed to template slack channel"),
         ("api_url_file: /no/url", "unable to read file /no/url"),
     ] {
         is_unsendable(&*build(&format!("slack_configs: [{{{more}}}]")), &firing(), says).await;

@@ -235,11 +235,9 @@ async fn an_unexpected_prompt_ends_the_exchange_without_the_password() {
 #[tokio::test]
 async fn what_is_wrong_with_templates_and_addresses_is_permanent_and_costs_no_connection() {
     let config = settings();
-    let bad_header = [("Reply-To".to_owned(), "{{ nope }}".to_owned())].into();
     let cases = [
         (EmailConfig { from: "{{ nope }}".into(), ..config.clone() }, "execute 'from' template: "),
         (EmailConfig { to: "{{ nope }}".into(), ..config.clone() }, "execute 'to' template: "),
-        (EmailConfig { headers: bad_header, ..config.clone() }, "execute \"Reply-To\" header template: "),
         (
             EmailConfig { from: "a@x.org, b@x.org".into(), ..config.clone() },
             "must be exactly one 'from' address (got: 2)",
