@@ -14,16 +14,16 @@ use crate::{
 };
 
 /// A running mock, and the messages that it accepted.
-struct Running {
+pub struct Running {
     service: &'static Service,
-    vendor: Vendor,
+    pub vendor: Vendor,
     notifier: Box<dyn Notifier>,
     taken: Arc<Mutex<Vec<String>>>,
 }
 
 impl Running {
     /// `first`: fixed responses to the first requests.
-    async fn new(service: &'static Service, more: &str, first: Vec<Answer>) -> Self {
+    pub async fn new(service: &'static Service, more: &str, first: Vec<Answer>) -> Self {
         let (taken, first) = (Arc::<Mutex<Vec<String>>>::default(), Mutex::new(first));
         let seen_by = Arc::clone(&taken);
         let judge = move |seen: &Seen| {
@@ -66,7 +66,7 @@ impl Running {
     }
 
     /// The only accepted message.
-    async fn notified(&self, notification: &Notification, case: &str) -> String {
+    pub async fn notified(&self, notification: &Notification, case: &str) -> String {
         let outcome = self.notify(notification).await;
         let taken = std::mem::take(&mut *self.taken.lock().unwrap());
         let name = self.service.name;
@@ -83,7 +83,7 @@ fn with_labels(labels: &[(&str, &str)]) -> Notification {
     notification
 }
 
-fn alert(labels: &[(&str, &str)]) -> Alert {
+pub fn alert(labels: &[(&str, &str)]) -> Alert {
     Alert { labels: Labels::from_pairs(labels.iter().copied()), ..firing().alerts[0].clone() }
 }
 

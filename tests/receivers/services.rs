@@ -356,6 +356,10 @@ pub const SERVICES: [Service; 23] = [
     chat!("googlechat", Google, None),
 ];
 
+pub fn named(name: &str) -> &'static Service {
+    SERVICES.iter().find(|service| service.name == name).unwrap()
+}
+
 fn form(text: &str) -> BTreeMap<String, String> {
     url::form_urlencoded::parse(text.as_bytes()).into_owned().collect()
 }
