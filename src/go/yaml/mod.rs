@@ -40,7 +40,22 @@ pub enum Payload {
 /// `None` if it is no YAML. Map entries whose key is not a string are dropped, and those of a repeated key are all kept.
 #[must_use]
 pub fn value(text: &str) -> Option<Payload> {
-    document(text).map(|doc| payload(&doc))
+    let doc = document(text).or_else(|| document(&escaped_json(text)?))?;
+    Some(payload(&doc))
+}
+
+/// JSON's strings may hold characters that YAML takes only as escapes. `None` if the text is no JSON.
+fn escaped_json(text: &str) -> Option<String> {
+    serde_json::from_str::<serde::de::IgnoredAny>(text).ok()?;
+
+    let mut escaped = String::with_capacity(text.len());
+    for c in text.chars() {
+        match c {
+            '\u{7f}'..='\u{9f}' | '\u{fffe}' | '\u{ffff}' => escaped += &format!("\\u{:04x}", u32::from(c)),
+            _ => escaped.push(c),
+        }
+    }
+    Some(escaped)
 }
 
 /// The documents of a text that are not empty, each with the number of lines before it. A line that begins with `---` or `...`

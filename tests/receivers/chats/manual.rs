@@ -129,7 +129,14 @@ async fn slack_message(notification: &Notification) -> Value {
 
 #[tokio::test(start_paused = true)]
 async fn slacks_blocks_show_the_text_of_alerts_as_text() {
-    for text in [SUMMARY, "", "<!channel> *a* :x: &", "\"}]\\\n- {{ .Status }}", "🔥\t\u{1b}\u{2028}"] {
+    for text in [
+        SUMMARY,
+        "",
+        "<!channel> *a* :x: &",
+        "\"}]\\\n- {{ .Status }}",
+        "🔥\t\u{1b}\u{2028}",
+        "a\u{7f}\u{85}\u{9b}\u{ffff}b",
+    ] {
         let mut notification = update();
         notification.group_labels = Labels::from_pairs([("alertname", "<!here> &")]);
         notification.alerts[0].annotations = Labels::from_pairs([("summary", text)]);
