@@ -1,5 +1,5 @@
 //! Normalises server replies to what lettre parses: ASCII lines with CRLF, a known code and a text. Servers omit the
-//! text (RFC 5321 4.2) or the CR, and use codes such as 571.
+//! text (RFC 5321 4.2) or the CR, use codes such as 571, and break the lines of a banner.
 
 use std::io;
 
@@ -18,6 +18,8 @@ pub(super) struct Replies {
     line: Vec<u8>,
     /// Whole lines that lettre has not read.
     ready: Vec<u8>,
+    /// The code of a reply whose last line is still to come.
+    open_code: Option<[u8; 3]>,
 }
 
 impl Replies {
@@ -28,7 +30,7 @@ impl Replies {
             match byte {
                 b'\n' => {
                     let line = std::mem::take(&mut self.line);
-                    self.ready.extend(readable(line.strip_suffix(b"\r").unwrap_or(&line)));
+                    self.add_line(line.strip_suffix(b"\r").unwrap_or(&line));
                 }
                 byte => self.line.push(if byte.is_ascii() { *byte } else { b'?' }),
             }
@@ -37,6 +39,22 @@ impl Replies {
             }
         }
         Ok(())
+    }
+
+    /// As in Go, a line inside a reply that lacks the reply's code is more of its text.
+    fn add_line(&mut self, line: &[u8]) {
+        if let Some(code) = self.open_code
+            && !matches!(line.strip_prefix(&code), Some([] | [b' ' | b'-', ..]))
+        {
+            self.ready.extend(readable(&[&code[..], b"-", line].concat()));
+            return;
+        }
+
+        self.open_code = match line {
+            [first, second, third, b'-', ..] => Some([*first, *second, *third]),
+            _ => None,
+        };
+        self.ready.extend(readable(line));
     }
 
     /// At most so many bytes of whole lines.
@@ -94,6 +112,15 @@ mod tests {
         assert_eq!(given(&["250-a\r\n250 b\r\n"]), "250-a\r\n250 b\r\n");
         assert_eq!(given(&["250-a\n25", "0\n"]), "250-a\r\n250 \r\n");
         assert_eq!(given(&["250 ré\r\nhalf a line"]), "250 r??\r\n");
+    }
+
+    #[test]
+    fn a_line_without_the_code_of_its_reply_is_text() {
+        for text in [" no spam", "", "100 mails a day", "2200"] {
+            let lines = given(&["220-a\r\n", text, "\r\n220 b\r\n250 c\r\n"]);
+            assert_eq!(lines, format!("220-a\r\n220-{text}\r\n220 b\r\n250 c\r\n"));
+        }
+        assert_eq!(given(&["SSH-2.0\r\n"]), "SSH-2.0\r\n", "another protocol is still refused");
     }
 
     #[test]
