@@ -79,6 +79,7 @@ impl Sender {
             builder.timer(TokioTimer::new());
             builder.keep_alive_interval(HTTP2_PING_AFTER).keep_alive_timeout(HTTP2_PONG_WITHIN);
             builder.keep_alive_while_idle(true);
+            builder.max_header_list_size(HEAD_BYTES_MAX as u32);
             let (sender, driver) = builder.handshake(TokioIo::new(connection.io)).await.map_err(connection_failure)?;
             tokio::spawn(async move { drop(driver.await) });
             return Ok(Sender::Http2(sender));

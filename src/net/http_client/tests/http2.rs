@@ -25,6 +25,7 @@ const GOAWAY: u8 = 7;
 #[derive(Clone, Copy, Debug)]
 enum Reply {
     Ok,
+    LargeHead,
     /// GOAWAY that names an earlier stream as the last.
     Retire,
     Refuse,
@@ -34,7 +35,8 @@ enum Reply {
 }
 
 fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
-    [&[0, 0, u8::try_from(payload.len()).unwrap(), kind, flags][..], &stream.to_be_bytes(), payload].concat()
+    let length = u32::try_from(payload.len()).unwrap().to_be_bytes();
+    [&length[1..], &[kind, flags], &stream.to_be_bytes(), payload].concat()
 }
 
 async fn serve(
@@ -54,6 +56,8 @@ async fn serve(
         let bytes = match reply {
             // END_STREAM and END_HEADERS; `:status: 200` is entry 8 of the static table.
             Reply::Ok => frame(HEADERS, 5, id, &[0x88]),
+            // Entry 16 is a header that counts as 60 bytes.
+            Reply::LargeHead => frame(HEADERS, 5, id, &[&[0x88][..], &[0x90; 500]].concat()),
             Reply::Retire => go_away(id.saturating_sub(2)),
             Reply::Refuse => frame(RST_STREAM, 0, id, &[0, 0, 0, 7]),
             Reply::AcceptAndClose => go_away(id),
@@ -102,4 +106,9 @@ async fn a_request_that_the_server_may_have_processed_is_not_sent_again() {
         let (result, seen) = outcome(replies).await;
         assert_eq!((result.unwrap_err().sent, seen), (true, 1), "{replies:?}");
     }
+}
+
+#[tokio::test]
+async fn a_head_of_30_kb_is_an_answer() {
+    assert_eq!(outcome(&[Reply::LargeHead]).await, (Ok(200), 1));
 }
