@@ -61,6 +61,10 @@ pub fn compare(life: &Life, player: Player, switches: Differences) -> Option<Mis
     for list in models.iter_mut().map(|model| &mut model.deliveries).chain([&mut ours]) {
         list.retain(|message| !life.is_slow(message.integration()));
     }
+    if life.has_slow_receiver() {
+        ours = slow::without_leftover_ends(&models[0], &ours);
+        models[0].deliveries = slow::without_leftover_ends(&models[0], &models[0].deliveries);
+    }
 
     let down = timeline.steps.iter().find(|(_, step)| step.stops_all()).map(|(at, _)| *at);
     let equal_until = down.into_iter().chain(timeline.doubt.filter(|_| switches.has(Difference::HeldEnds))).min();

@@ -30,6 +30,40 @@ pub fn broken_promise(life: &Life, timeline: &Timeline, model: &Course, ours: &[
     integrations.find_map(|index| (0..ALERTS.len()).find_map(|alert| wrong_at_end(life, model, ours, index, alert)))
 }
 
+/// Removes the ends that only a slow integration has kept in the group, and the messages that had no other news.
+///
+/// As in Alertmanager, an end that a flush has not sent stays until all integrations have succeeded, and is listed
+/// meanwhile. For how long depends on when the slow request is cut off.
+pub fn without_leftover_ends(model: &Course, messages: &[Delivery]) -> Vec<Delivery> {
+    let mut kept: Vec<Delivery> = Vec::new();
+    for message in messages {
+        let earlier = || kept.iter().rev().filter(|one| one.url == message.url && one.group_key == message.group_key);
+        let is_leftover = |said: &Said| {
+            let last = earlier().flat_map(|one| &one.alerts).find(|other| other.alert == said.alert);
+            let is_known = last.is_some_and(|last| last.fires || last == said);
+            !said.fires && !is_known && was_flushed_as_over(model, said.alert.0, message.sent)
+        };
+        let alerts: Vec<Said> = message.alerts.iter().copied().filter(|said| !is_leftover(said)).collect();
+
+        let is_in_last = |said: &Said| {
+            earlier()
+                .next()
+                .is_some_and(|last| last.alerts.iter().any(|other| other.alert == said.alert && other.fires))
+        };
+        let has_news = alerts.iter().any(|said| !said.fires || !is_in_last(said));
+        if has_news || alerts.len() == message.alerts.len() {
+            kept.push(Delivery { alerts, ..message.clone() });
+        }
+    }
+    kept
+}
+
+/// Whether a flush before that of the message has found the alert over, and it has not fired since.
+fn was_flushed_as_over(model: &Course, alert: usize, sent: Ms) -> bool {
+    let mut since_end = model.views.range(..=sent).rev().take_while(|(_, views)| views[alert].fires != Some(true));
+    since_end.any(|(at, views)| views[alert].is_flushed && at + BEAT <= sent)
+}
+
 /// A message has the content of the moment at which its request began, and the firings that are still owed.
 fn untrue(timeline: &Timeline, model: &Course, said: Said, sent: Ms) -> Option<&'static str> {
     let views = |from: Ms| model.views.range(from..=sent + BEAT).map(|(_, views)| views[said.alert.0]);
