@@ -64,7 +64,7 @@ pub(crate) struct Pending {
     pub is_shortened: bool,
     /// The last flush, by [`GroupState::flushes`], whose ends got an attempt of their own after a delivered message.
     pub followed_up: u64,
-    /// At the last flush, only the retries of firings that are over or stored were left. One Alertmanager has closed the group by then.
+    /// At the last flush, only firings that are over or stored were left. One Alertmanager has closed the group by then.
     pub outlives_group: bool,
 }
 
@@ -110,11 +110,19 @@ impl GroupState {
         self.schedule.last_flush(self.route.shares_name)
     }
 
-    /// Whether one Alertmanager would have no such group, so that the next alert gets `group_wait`.
+    /// Whether the group is over for some integration, so that the next alert gets `group_wait`. What another
+    /// integration has not delivered yet must not delay that page.
     pub fn is_dormant(&mut self) -> bool {
-        let only_retries = !self.pending.is_empty() && self.pending.iter().all(|pending| pending.outlives_group);
-        !self.members.has_active()
-            || (only_retries && self.members.iter().all(|member| member.is_stored || member.may_leave()))
+        if !self.members.has_active() {
+            return true;
+        }
+        if self.pending.is_empty() {
+            return false;
+        }
+
+        let still_open = self.pending.iter().filter(|pending| !pending.outlives_group).count();
+        still_open < self.route.integrations.len()
+            && self.members.iter().all(|member| member.is_stored || member.may_leave())
     }
 
     pub fn pending(&self, key: &LogKey) -> Option<&Pending> {
