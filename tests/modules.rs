@@ -32,7 +32,7 @@ const FILES: [(&str, &str); 5] = [
     ("routing", "tree plan"),
     ("grouping", "schedule members group timers finished groups target logs observer placement follow sweep"),
     ("stages", "mute content"),
-    ("delivery", "attempt state episodes refusals queue pending wait send"),
+    ("delivery", "attempt state episodes refusals queue pending permit wait send"),
     ("dispatch", "catch_up flush attempt runner"),
 ];
 

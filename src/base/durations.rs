@@ -123,9 +123,11 @@ pub const FLOOR_SLACK_STARVED: Duration = Duration::from_secs(1);
 
 /// An attempt waits at most so long for a slot in its lane, so that groups which hang delay no other.
 pub const LANE_WAIT_MAX: Duration = Duration::from_secs(2);
-/// The first limit for lookup, TCP, proxy and TLS together. Nothing has been sent when it expires, so a peer can take over
-/// at once.
+/// The first limit for lookup, TCP, proxy and TLS together. Nothing has been sent when it expires, so a retry is safe.
 pub const CONNECT_FIRST: Duration = Duration::from_secs(5);
+/// The same for a node that lends its turn to a peer meanwhile. If it gave up as early, nodes that all connect slowly
+/// would fail one after the other.
+pub const CONNECT_PATIENT: Duration = Duration::from_secs(30);
 /// A request is looked at so often, and content that has waited for so long is built again.
 pub const SLOW_REQUEST: Duration = Duration::from_secs(1);
 /// A first request is cut off after this time. It is long, because a slow receiver must get one copy.
@@ -190,7 +192,8 @@ const _: () = {
     assert!(ms(CLAIM_AGE_MAX) + ms(QUESTION_LIMIT) < ms(FLOOR_SLACK), "a dead node's claim ends before the floor");
     assert!(ms(QUESTION_LIMIT) <= ms(FLOOR_SLACK_STARVED));
     assert!(2 * ms(LANE_WAIT_MAX) < ms(FLOOR_SLACK), "a lane moves before the floor");
-    assert!(ms(CONNECT_FIRST) < ms(ATTEMPT_LIMIT) && ms(ATTEMPT_LIMIT) <= ms(ATTEMPT_LIMIT_MAX));
+    assert!(ms(CONNECT_FIRST) < ms(CONNECT_PATIENT));
+    assert!(ms(CONNECT_PATIENT) < ms(ATTEMPT_LIMIT) && ms(ATTEMPT_LIMIT) <= ms(ATTEMPT_LIMIT_MAX));
     assert!(ms(LONGEST_WAIT.start) < ms(EPISODE_MIN), "each flush gets a retry");
     assert!(ms(RETRY_AFTER_MAX) < ms(RETRIES_WITHIN) && ms(RETRIES_WITHIN) <= ms(FAILURE_KEPT));
 };

@@ -366,7 +366,7 @@ pub struct Attempt {
     pub error: Option<String>,
     /// The label `reason` of the metrics.
     pub kind: Option<Arc<str>>,
-    /// Whether the node with the next position may try at once.
+    /// Whether the next attempt is left to the node with the next position.
     pub handed_over: bool,
 }
 

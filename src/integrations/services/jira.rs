@@ -48,7 +48,7 @@ use crate::{
         registry::default_template,
     },
     net::{
-        http_client::{Request, Response},
+        http_client::{Preparation, Request, Response},
         settings::{
             http::Http,
             required,
@@ -259,7 +259,7 @@ impl Jira {
             label: format!("ALERT{{{}}}", key_hash(&notification.group_key)),
             firing: notification.is_firing(),
         };
-        let found = match self.search(&group).await.map_err(NotifyError::not_of_text)? {
+        let found = match Preparation::of(self.search(&group)).await.map_err(NotifyError::not_of_text)? {
             None => self.remembered(&notification.receiver_data).await,
             found => found,
         };

@@ -33,7 +33,7 @@ use crate::{
         registry::default_template,
     },
     net::{
-        http_client::{Request, Response},
+        http_client::{Preparation, Request, Response},
         settings::{
             http::Http,
             inline_or_file, required,
@@ -171,7 +171,7 @@ impl WeChat {
         let message = self.message(render)?;
         let corporation = render.text("corp_id", &self.config.corp_id)?;
         let secret = render.secret("api_secret", &self.config.api_secret.source(&self.config.api_secret_file)).await?;
-        let (token, is_new) = self.token(corporation, secret).await?;
+        let (token, is_new) = Preparation::of(self.token(corporation, secret)).await?;
         render.add_secrets([token.clone()]);
         let query = Serializer::new(String::new()).append_pair("access_token", &token).finish();
         let url = format!("{}message/send?{query}", self.api_url);

@@ -30,6 +30,7 @@ use super::{
     ClientOptions, Request, Response,
     auth::{Auth, CustomHeaders, is_sensitive},
     connect::{Connector, Dials},
+    connecting::Preparation,
     dial::Dialer,
     dry_run::{self, DryRun},
     error::{ErrorKind, Failure, HttpConfigError, HttpError, io_text},
@@ -249,6 +250,7 @@ impl Inner {
         let mut current_url = Cow::Borrowed(url);
         let mut hop = Hop { target, method: method.clone(), headers, body, trusted: true };
         let mut body_sent_to = None;
+        let mut visited = Vec::new();
         for _ in 0..REQUESTS_MAX {
             let (response, sent_secrets, lease) = self.send_hop(&hop, sent).await?;
             let lost = body_sent_to.as_ref().map(|body_sent_to: &Target| DroppedBody {
@@ -264,12 +266,8 @@ impl Inner {
             let Some(location) = location else { return Ok(unread) };
             current_url = resolve(&current_url, location)?.into();
             let next = Target::parse(&current_url)?;
-            // After a permanent redirect, or one that changes only host or scheme, the message is still undelivered.
-            let keeps_body = match status {
-                302 => next.path_and_query == hop.target.path_and_query,
-                303 => false,
-                _ => true,
-            };
+            visited.push(hop.target.clone());
+            let keeps_body = keeps_body(status, &visited, &next);
             let origin = origin.get_or_insert_with(|| hop.target.host.clone());
             if !keeps_body && !hop.body.is_empty() {
                 body_sent_to = Some(hop.target.clone());
@@ -286,6 +284,10 @@ impl Inner {
         hop: &Hop,
         sent: &AtomicBool,
     ) -> Result<(http::Response<Incoming>, Vec<HeaderValue>, Lease), Failure> {
+        // A GET carries no message, and may follow one that was delivered.
+        let prepare = || (hop.method != Method::GET).then(Preparation::begin);
+        let mut preparation = prepare();
+
         let transport = self.transport(&hop.target).await?;
         let mut headers = self.headers_for(hop).await?;
         let mut secrets: Vec<HeaderValue> = headers.values().filter(|value| value.is_sensitive()).cloned().collect();
@@ -299,6 +301,10 @@ impl Inner {
                 self.dial(&hop.target, &transport).await?
             };
             let request = hop.request(headers, lease.sender.is_http2(), transport.via)?;
+            if let Some(preparation) = preparation.take() {
+                preparation.finish().await;
+            }
+
             let sent_before = sent.swap(true, Ordering::Relaxed);
             let mut waiting = InFlight { pool: &self.pool, key: &lease.key, answered: false };
             let outcome = lease.sender.try_send(request).await;
@@ -309,6 +315,7 @@ impl Inner {
                     if response.status() == 401 && self.auth.rejected().await && hop.trusted && !is_renewed {
                         // Retry with a new token now rather than at the next flush.
                         is_renewed = true;
+                        preparation = prepare();
                         headers = self.headers_for(hop).await?;
                         secrets.extend(headers.values().filter(|value| value.is_sensitive()).cloned());
                         continue;
@@ -323,6 +330,7 @@ impl Inner {
             if unwritten.is_some() || is_turned_away || io_source(&error).is_some_and(is_handshake_refusal) {
                 sent.store(sent_before, Ordering::Relaxed);
             }
+            preparation = prepare();
             match unwritten {
                 // The pooled connection was already closed. Nothing was written, so a retry is safe.
                 Some(request) if lease.reused => headers = request.into_parts().0.headers,
@@ -509,12 +517,30 @@ impl Hop {
         if let Some(value) = proxied.and_then(|proxy| proxy.authorization.as_ref()) {
             headers.insert(PROXY_AUTHORIZATION, value.clone());
         }
+        // hyper leaves out a length of 0, and some gateways then answer 411.
+        if self.body.is_empty() && matches!(self.method, Method::POST | Method::PUT | Method::PATCH) {
+            headers.insert(CONTENT_LENGTH, HeaderValue::from_static("0"));
+        }
         let mut request = http::Request::new(Full::new(self.body.clone()));
         *request.method_mut() = self.method.clone();
         *request.uri_mut() = uri.build().map_err(unusable)?;
         *request.version_mut() = if http2 { Version::HTTP_2 } else { Version::HTTP_11 };
         *request.headers_mut() = headers;
         Ok(request)
+    }
+}
+
+/// Whether the message is still undelivered after a redirect from the last of `visited` to `next`. That holds after a
+/// permanent one, or one that changes only the server. A script that has taken the message may lead back to itself.
+fn keeps_body(status: u16, visited: &[Target], next: &Target) -> bool {
+    let has_same_path = |target: &Target| target.path_and_query == next.path_and_query;
+    let leads_back = visited.iter().any(|target| target.is_same_server(next) && has_same_path(target));
+
+    match status {
+        301 => !leads_back,
+        302 => !leads_back && visited.last().is_some_and(has_same_path),
+        303 => false,
+        _ => true,
     }
 }
 

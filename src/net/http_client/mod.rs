@@ -13,6 +13,7 @@ mod auth;
 mod channel;
 mod client;
 mod connect;
+mod connecting;
 mod dial;
 mod dry_run;
 mod error;
@@ -40,13 +41,14 @@ use crate::base::{clock::Clock, random::Random};
 
 pub use channel::Channel;
 pub use client::Client;
+pub(crate) use connecting::{Connecting, Hold, Preparation};
 pub(crate) use dial::Dialer;
 pub use dry_run::DryRun;
 pub use error::{ErrorKind, HttpConfigError, HttpError};
 pub(crate) use oauth2::TokenSource;
 pub use proxy::ProxyEnvironment;
 pub use secret::{SecretError, read_pem_file, read_secret, read_secret_now, read_text_file};
-pub(crate) use time_limits::{Connecting, Doubling, Step};
+pub(crate) use time_limits::{Doubling, Step};
 pub use tls::client_config;
 
 /// What all clients of a process share.

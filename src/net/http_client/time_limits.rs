@@ -3,7 +3,7 @@
 use std::{
     collections::HashMap,
     sync::{
-        Arc, Weak,
+        Arc,
         atomic::{AtomicU32, Ordering},
     },
     time::Duration,
@@ -15,7 +15,11 @@ use tokio::{
     time::{timeout, timeout_at},
 };
 
-use crate::base::{clock::Clock, durations::CONNECT_FIRST};
+use super::connecting;
+use crate::base::{
+    clock::Clock,
+    durations::{CONNECT_FIRST, CONNECT_PATIENT},
+};
 
 /// How long a late connection is watched, and how many of one client are.
 const WATCHED_FOR: Duration = Duration::from_mins(5);
@@ -27,28 +31,6 @@ const DOUBLINGS_MAX: u32 = 7;
 tokio::task_local! {
     /// The `timeout` of the request that this task makes. It also covers the request for a token on the way.
     static TIMEOUT: Option<Duration>;
-    static CONNECTING: Connecting;
-}
-
-/// Says whether a request waits for a connection, over which it has sent nothing yet.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Connecting(Arc<Mutex<Weak<()>>>);
-
-impl Connecting {
-    pub fn watch<F: Future>(&self, request: F) -> impl Future<Output = F::Output> {
-        CONNECTING.scope(self.clone(), request)
-    }
-
-    pub fn is_waiting(&self) -> bool {
-        self.0.lock().strong_count() > 0
-    }
-
-    /// The request waits until the result is dropped.
-    fn begin(&self) -> Arc<()> {
-        let wait = Arc::new(());
-        *self.0.lock() = Arc::downgrade(&wait);
-        wait
-    }
 }
 
 /// Runs a request, whose steps may then each take as long as `timeout`.
@@ -109,15 +91,28 @@ impl ConnectLimits {
         let connecting = connect(progress.clone());
         let mut connecting =
             Box::pin(async move { connecting.await.inspect(|_| limits.learn(key, limits.clock.monotonic() - began)) });
-        let _wait = CONNECTING.try_with(Connecting::begin);
+
         let mut limit = Duration::ZERO;
-        // An earlier connection may raise the limit while this one waits.
-        while limit < self.limit(to) {
-            limit = self.limit(to);
+        let mut was_in_handshake = false;
+        loop {
+            // Alertmanager gives a handshake 10 s, and its next connection may take a better path.
+            let is_in_handshake = matches!(*progress.lock(), Step::Handshake);
+            let is_stuck = was_in_handshake && is_in_handshake;
+            was_in_handshake = is_in_handshake;
+
+            // An earlier connection may raise the limit while this one waits.
+            if limit < self.limit(to) {
+                limit = self.limit(to);
+            } else if connecting::is_patient() && limit < CONNECT_PATIENT && !is_stuck {
+                limit += CONNECT_FIRST;
+            } else {
+                break;
+            }
             if let Ok(outcome) = timeout_at(began + limit, &mut connecting).await {
                 return Ok(outcome);
             }
         }
+
         let step = progress.lock().clone();
         if let Ok(permit) = self.watchers.clone().try_acquire_owned() {
             tokio::spawn(async move { drop((timeout(WATCHED_FOR, connecting).await, permit)) });
@@ -192,11 +187,17 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_request_waits_only_until_it_has_its_connection() {
-        let (limits, connecting) = (ConnectLimits::new(Clock::system()), Connecting::default());
-        let mut request = Box::pin(connecting.watch(connect(&limits, "slow", 3)));
-        assert!(timeout(Duration::from_secs(2), &mut request).await.is_err() && connecting.is_waiting());
-        assert!(request.as_mut().await.is_ok() && !connecting.is_waiting());
+    async fn a_patient_request_gets_a_slow_connection_at_the_first_attempt() {
+        let limits = ConnectLimits::new(Clock::system());
+        let patient = connecting::Connecting::new(true);
+        patient.watch(connect(&limits, "slow", 28)).await.unwrap();
+        assert!(patient.watch(connect(&limits, "dead", 9999)).await.unwrap_err().contains("within 30 s"));
+
+        let stuck = |progress: Progress| async move {
+            *progress.lock() = Step::Handshake;
+            std::future::pending::<Result<(), ()>>().await
+        };
+        assert!(patient.watch(limits.run("stuck", stuck)).await.unwrap_err().text.contains("within 10 s"));
     }
 
     #[tokio::test(start_paused = true)]

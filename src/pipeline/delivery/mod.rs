@@ -7,11 +7,13 @@
 //! | `queue` | says when a delivery gets its next attempt |
 //! | `pending` | notes in the group what is owed, when a delivery begins and when an attempt ends |
 //! | `wait` | the wait stage: asks the peers whether this node may send |
+//! | `permit` | keeps the claim true while the request runs, and lends the turn of one that still connects |
 //! | `send` | the send stage: calls the integration |
 
 pub(super) mod attempt;
 mod episodes;
 pub(super) mod pending;
+pub(super) mod permit;
 pub(super) mod queue;
 pub(super) mod refusals;
 pub(super) mod send;

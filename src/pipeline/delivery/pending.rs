@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use tokio::time::Instant;
+
 use super::{
     attempt::{Attempt, FollowUp, Outcome},
     queue::Deliveries,
@@ -71,14 +73,12 @@ impl Bookkeeper {
             + position.peer_timeout * position.others;
         let has_live =
             state.members.iter().zip(&found.facts).any(|(member, fact)| !member.is_stored && !fact.phase.is_over());
-        let is_for_stored = !has_live && state.members.iter().any(|member| member.is_stored);
         let pending = state.pending_mut(key);
         let has_news = pending.owed.add(new, entry.as_deref(), until);
         let last_call = pending.owed.first_deadline(entry.as_deref()).filter(|first| *first + interval / 2 < until);
-        let given_up = pending.owed.take_given_up(entry.as_deref());
-        pending.outlives_group = (pending.owed.got_error() || is_for_stored)
-            && !has_live
-            && !(integration.send_resolved && entry.as_deref().is_some_and(LogEntry::is_open));
+        let given_up = pending.owed.take_given_up(entry.as_deref(), self.clock.monotonic());
+        let awaits_end = integration.send_resolved && entry.as_deref().is_some_and(LogEntry::is_open);
+        pending.outlives_group = !has_live && !awaits_end;
         self.observer.never_delivered(group, state, integration, &given_up);
         let target = Target {
             group: group.clone(),
@@ -113,10 +113,25 @@ impl Bookkeeper {
         entry: Option<&LogEntry>,
     ) -> bool {
         let Some(place) = state.pending.iter().position(|pending| pending.key == *key) else { return false };
-        let given_up = state.pending.swap_remove(place).owed.take_given_up(entry);
-        state.pending.shrink_to_fit();
+        let pending = &mut state.pending[place];
+        let given_up = pending.owed.take_given_up(entry, self.clock.monotonic());
+
+        // A later flush reports what the peers have made of a firing that was refused here.
+        if pending.owed.keep_refused(entry) {
+            pending.outlives_group = true;
+        } else {
+            state.pending.swap_remove(place);
+            state.pending.shrink_to_fit();
+        }
         self.observer.never_delivered(group, state, integration, &given_up);
         true
+    }
+
+    /// By when each peer has had its turn at a message that is refused now, and the last one has its answer.
+    fn end_of_turns(&self) -> Instant {
+        let position = self.peer.position();
+        let turns = if position.others == 0 { 0 } else { position.others + 1 };
+        self.clock.monotonic() + position.peer_timeout * turns
     }
 
     /// Books the end of an attempt in its group and in its delivery. It holds the group's lock, so that no flush comes between.
@@ -131,7 +146,7 @@ impl Bookkeeper {
             let answer = match (failure.cut_off, failure.is_retried()) {
                 (Some(_), _) => FailureKind::None,
                 (None, true) => FailureKind::Error,
-                (None, false) => FailureKind::Refusal,
+                (None, false) => FailureKind::Refusal { peers_try_until: self.end_of_turns() },
             };
             has_given_up = pending.owed.failed(&request.alerts, request.began, answer);
             pending.is_shortened &= failure.is_retried();

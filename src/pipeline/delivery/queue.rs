@@ -40,7 +40,7 @@ use crate::{
             Peer, Progress,
             floor::Floor,
             lanes::{Lane, Lanes},
-            peer::{AttemptEnd, Failing},
+            peer::{AttemptEnd, Failing, HandOver},
             retry::{self, Failures},
         },
         parts::DispatcherParts,
@@ -415,11 +415,11 @@ impl Deliveries {
             if !jobs.refusals.add(key, failure.error.message.clone(), self.notified_at(key), interval, now) {
                 self.metrics.limit_reached_total.with_label_values(&["refusals"]).inc();
             }
-            // Each peer tries once; this node waits for the next flush.
-            let (retry_at, limit) = (now + interval / 2, delivery.failures().attempt_limit);
+            // This node waits for the next flush. The peers try one by one, and so outlast a short refusal.
+            let limit = delivery.failures().attempt_limit;
             return Some(Failing {
-                retry_at,
-                hand_over: true,
+                retry_at: now + self.peer.position().peer_timeout,
+                hand_over: HandOver::InTurn,
                 permanent: true,
                 is_takeover,
                 given_up: false,
@@ -439,7 +439,8 @@ impl Deliveries {
         let floor = Floor::new(retry_at + position.wait + longest * position.others.min(2), target.integration.timeout);
         jobs.lanes.failed(lane, key);
         self.handle(jobs, key, Event::Retries { failure, retry_at, floor });
-        let hand_over = failure.cut_off.is_some() || failure.error.progress == Progress::NotSent;
+        let may_be_own_path = failure.cut_off.is_some() || failure.error.progress == Progress::NotSent;
+        let hand_over = if may_be_own_path { HandOver::AtOnce } else { HandOver::AfterRetries };
         let limit = jobs.by_key.get(key)?.delivery.failures().attempt_limit;
         Some(Failing { retry_at, hand_over, permanent: false, is_takeover, given_up, limit, log_count })
     }
@@ -449,7 +450,7 @@ impl Deliveries {
         let (log_count, limit) = (self.notifications_logged(key), Failures::default().attempt_limit);
         Failing {
             retry_at: self.clock.monotonic(),
-            hand_over: true,
+            hand_over: HandOver::AtOnce,
             permanent: false,
             is_takeover: false,
             given_up: true,

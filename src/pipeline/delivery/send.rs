@@ -1,24 +1,23 @@
 //! The send stage: one request to one integration, within its limits of time and memory.
 
-use std::{pin::pin, sync::Arc};
+use std::sync::Arc;
 
 use tokio::{
     sync::{Notify, Semaphore, SemaphorePermit, watch},
-    time::{Instant, timeout_at},
+    time::Instant,
 };
 
 use super::{
     attempt::{Attempt, CutOff, Failure, Outcome, Request, Response},
+    permit::Permit,
     queue::Deliveries,
-    wait::Permit,
 };
 use crate::{
     base::{
         allocator,
         clock::{Clock, Time},
-        durations::{ATTEMPT_LIMIT_MAX, SLOW_REQUEST},
+        durations::SLOW_REQUEST,
     },
-    net::http_client::Connecting,
     pipeline::{
         grouping::target::Target,
         notify::{FailureReason, NotifyError, Progress, Receipt, retry},
@@ -105,46 +104,24 @@ impl Sender {
         &self,
         target: &Target,
         content: &Content,
-        mut permit: Permit,
+        permit: Permit,
         cancel: &Notify,
         began: Instant,
     ) -> Response {
-        let (notification, connecting) = (&content.notification, Connecting::default());
-        let mut answer = pin!(async {
-            tokio::select! {
-                biased;
-                answer = connecting.watch(target.integration.notifier.notify(notification)) => Some(answer),
-                () = cancel.notified() => None,
-                () = self.abandoned() => None,
-            }
-        });
-        let mut in_time = timeout_at(began + SLOW_REQUEST.min(permit.limit()), &mut answer).await;
-        // The peers may believe the request for less than its limit, so it is looked at every second.
-        while in_time.is_err() {
-            let now = self.clock.monotonic();
-            if !connecting.is_waiting() {
-                permit.connected(target, content);
-            } else if self.nflog.peek(&target.key).is_some_and(|entry| entry.log_count > content.log_count()) {
-                return Response::Failed(Failure::new(retry::overtaken(now - began), None));
-            } else {
-                permit.still_connecting(target, content, began, now);
-            }
-            if notification.handed_over.is_set() {
-                permit.extend(target, ATTEMPT_LIMIT_MAX);
-            }
-            if now >= began + permit.limit() {
-                break;
-            }
-            in_time = timeout_at((began + permit.limit()).min(now + SLOW_REQUEST), &mut answer).await;
-        }
-        match in_time.ok().flatten() {
-            Some(Ok(receipt)) => Response::Accepted(receipt),
-            Some(Err(error)) => Response::Failed(Failure::new(error, None)),
-            None if *self.abandon.borrow() => Response::Abandoned,
-            None => {
-                let waited = self.clock.monotonic().saturating_duration_since(began).min(permit.limit());
-                let cut_off = if waited < permit.limit() { CutOff::Outdated } else { CutOff::AtLimit };
-                Response::Failed(Failure::new(retry::cut_off(waited), Some(cut_off)))
+        let connecting = permit.connecting(target);
+        let request = connecting.watch(target.integration.notifier.notify(&content.notification));
+
+        tokio::select! {
+            biased;
+            answer = request => match answer {
+                Ok(receipt) => Response::Accepted(receipt),
+                Err(error) => Response::Failed(Failure::new(error, None)),
+            },
+            () = self.abandoned() => Response::Abandoned,
+            failure = permit.supervise(target, content, &connecting, began) => Response::Failed(failure),
+            () = cancel.notified() => {
+                let waited = self.clock.monotonic().saturating_duration_since(began);
+                Response::Failed(Failure::new(retry::cut_off(waited), Some(CutOff::Outdated)))
             }
         }
     }

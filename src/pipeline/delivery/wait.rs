@@ -3,14 +3,17 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout_at;
 
-use super::attempt::{Attempt, HeldEnds, NotDue};
+use super::{
+    attempt::{Attempt, HeldEnds, NotDue},
+    permit::{self, Permit},
+};
 use crate::{
     alert::{Absence, Answered},
     base::{
         clock::{Clock, Time, delta},
-        durations::{ATTEMPT_LIMIT, CLAIM_OVERDUE, CONNECT_FIRST, QUESTION_LIMIT, TIMEOUT_MARGIN},
+        durations::{ATTEMPT_LIMIT, CLAIM_OVERDUE, QUESTION_LIMIT, TIMEOUT_MARGIN},
     },
     net::trace::{self, Span},
     pipeline::{
@@ -18,8 +21,9 @@ use crate::{
         notify::{
             Peer,
             decide::{self, Decision, Situation, Task, Wait, WaitReason},
+            due::Dedup,
             migration::{self, Precedence},
-            peer::{AttemptEnd, Failing, Outlook, Question, Step},
+            peer::{AttemptEnd, Outlook, Step},
         },
         parts::DispatcherParts,
         stages::{
@@ -48,14 +52,6 @@ pub(crate) enum Verdict {
     Go(Content, Permit),
     NotDue(NotDue),
     Wait(Wait),
-}
-
-/// The right to send one request.
-pub(crate) struct Permit {
-    peer: Peer,
-    limit: Duration,
-    /// The peers were told that they may send, because the request has no connection yet.
-    is_lent: bool,
 }
 
 impl Arbiter {
@@ -122,7 +118,7 @@ impl Arbiter {
         let (log_count, limit) = (content.log_count(), self.believed(attempt, &content));
         self.peer.step(&attempt.target.key, Step::Force { log_count, limit });
         attempt.is_forced = true;
-        Verdict::Go(content, self.permit(attempt))
+        self.go(attempt, content)
     }
 
     /// Asks the peers, merges what they know, and claims the key if a notification is still due.
@@ -145,7 +141,7 @@ impl Arbiter {
                 Decision::Skip => return self.nothing_to_send(attempt, content),
                 Decision::Wait(wait) => break wait,
                 Decision::Send if self.peer.step(key, Step::Begin { log_count: content.log_count() }) => {
-                    return Verdict::Go(content, self.permit(attempt));
+                    return self.go(attempt, content);
                 }
                 Decision::Send => {
                     if let Some(wait) = decide::after_lost_claim(rounds, situation.now) {
@@ -164,7 +160,9 @@ impl Arbiter {
                     if self.peer.is_alone() {
                         continue;
                     }
-                    let answers = asking_span().enter(self.peer.ask(self.question(attempt, &content))).await;
+                    let limit = self.believed(attempt, &content);
+                    let question = permit::question(&attempt.target, &content, limit, self.clock.now());
+                    let answers = asking_span().enter(self.peer.ask(question)).await;
                     match self.content_now(attempt, answers) {
                         Some(merged) => content = merged,
                         None => return Verdict::NotDue(NotDue::default()),
@@ -220,33 +218,32 @@ impl Arbiter {
         Verdict::NotDue(NotDue { entry: content.seen, held_ends: held.filter(|held| !held.peers.is_empty()) })
     }
 
-    fn question(&self, attempt: &Attempt, content: &Content) -> Question {
-        let Target { group, route, key, .. } = &attempt.target;
-        Question {
-            key: key.clone(),
-            route: route.index.0 as usize,
-            group: group.fingerprint,
-            seen: content.seen.clone(),
-            alerts: group.lock().marks(content.seen.as_deref(), self.clock.now()),
-            limit: self.believed(attempt, content),
-        }
+    fn go(&self, attempt: &Attempt, content: Content) -> Verdict {
+        let permit = Permit {
+            clock: self.clock.clone(),
+            peer: self.peer.clone(),
+            nflog: self.nflog.clone(),
+            limit: self.limit(attempt),
+            believed: self.believed(attempt, &content),
+        };
+        Verdict::Go(content, permit)
     }
 
     /// After how long this node cuts its request off. The limit doubles with each such attempt, for a receiver that is merely
     /// slow; one that is known to be faster gets no longer than Alertmanager would give it.
-    fn permit(&self, attempt: &Attempt) -> Permit {
+    fn limit(&self, attempt: &Attempt) -> Duration {
         let Target { integration, route, key, .. } = &attempt.target;
         let doubled = attempt.limit.max(self.outlook(key).limit.unwrap_or_default());
         let plausible = integration.pace.lock().plausible();
         let limit =
             plausible.map_or(doubled, |time| doubled.min(time.max(ATTEMPT_LIMIT).max(route.route.group_interval)));
-        Permit { peer: self.peer.clone(), limit: limit.max(integration.timeout + TIMEOUT_MARGIN), is_lent: false }
+        limit.max(integration.timeout + TIMEOUT_MARGIN)
     }
 
     /// The limit of the claim, which peers believe for [`CLAIM_OVERDUE`] longer. They take a new firing over when the receiver has
     /// had the time that it may plausibly need, and at least the peer timeout; nothing else is worth a duplicate.
     fn believed(&self, attempt: &Attempt, content: &Content) -> Duration {
-        let (integration, limit) = (&attempt.target.integration, self.permit(attempt).limit);
+        let (integration, limit) = (&attempt.target.integration, self.limit(attempt));
         let plausible =
             integration.pace.lock().plausible().filter(|_| content.is_page() && !integration.notifier.is_paced());
         let least = self.peer.position().peer_timeout.max(integration.timeout);
@@ -256,52 +253,16 @@ impl Arbiter {
     /// The content of this moment; `None` if the group was removed.
     fn content_now(&self, attempt: &mut Attempt, answered: Answered) -> Option<Content> {
         let (target, absence) = (&attempt.target, Absence { answered, ..self.alerts.absence() });
-        let ends_wait_until = self.outlook(&target.key).ends_wait_until;
+        let outlook = self.outlook(&target.key);
         let state = &mut *target.group.lock();
         attempt.flush = Some(state.flushes);
         // A group that has started over sends nothing before its first flush.
         state.schedule.flushed_at().filter(|_| !state.removed)?;
-        let found = mute::evaluate(state, &self.composer.silences, &absence, self.clock.now());
-        Some(self.composer.content(target, state, &found, self.nflog.peek(&target.key), ends_wait_until))
-    }
-}
 
-impl Permit {
-    /// How long the request may take in all.
-    pub fn limit(&self) -> Duration {
-        self.limit
-    }
-
-    /// The request has sent nothing since `began`. It goes on trying, but after a few seconds the peers may try too.
-    pub fn still_connecting(&mut self, target: &Target, content: &Content, began: Instant, now: Instant) {
-        if now - began >= CONNECT_FIRST.min(self.peer.position().peer_timeout)
-            && !std::mem::replace(&mut self.is_lent, true)
-        {
-            let (is_takeover, limit, log_count) = (content.is_takeover, self.limit, content.log_count());
-            let failing = Failing {
-                retry_at: now,
-                hand_over: true,
-                permanent: false,
-                is_takeover,
-                given_up: false,
-                limit,
-                log_count,
-            };
-            self.peer.end(&target.key, AttemptEnd::Failed(failing));
-        }
-    }
-
-    /// The request is in flight, so the peers have to wait for it.
-    pub fn connected(&mut self, target: &Target, content: &Content) {
-        if std::mem::take(&mut self.is_lent) {
-            self.peer.step(&target.key, Step::Force { log_count: content.log_count(), limit: self.limit });
-        }
-    }
-
-    /// The receiver has the whole message: raises the limit, so that the peers wait longer too.
-    pub fn extend(&mut self, target: &Target, limit: Duration) {
-        self.limit = self.limit.max(limit);
-        self.peer.step(&target.key, Step::Extend(limit));
+        let mut found = mute::evaluate(state, &self.composer.silences, &absence, self.clock.now());
+        let seen = self.nflog.peek(&target.key);
+        found.keep_muted(state, &Dedup::new(seen.as_deref(), None, found.now));
+        Some(self.composer.content(target, state, &found, seen, outlook.ends_wait_until))
     }
 }
 

@@ -9,9 +9,10 @@ use crate::{
     pipeline::{
         delivery::{
             attempt::{Attempt, NotDue, Outcome},
+            permit::Permit,
             queue::Deliveries,
             send::{self, Sender},
-            wait::{Arbiter, Permit, Verdict},
+            wait::{Arbiter, Verdict},
         },
         notify::Receipt,
         parts::DispatcherParts,

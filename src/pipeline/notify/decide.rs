@@ -101,6 +101,10 @@ pub fn turns_begin(
     if begin > task.since {
         floor.not_before(begin + position.wait);
     }
+    // Example: only the last node got the post, and was refused. The first node's turn has to come after that one's.
+    if task.is_takeover && outlook.failures > 0 {
+        floor.not_before(task.since + position.wait + position.peer_timeout);
+    }
     begin
 }
 

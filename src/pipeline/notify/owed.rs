@@ -26,7 +26,7 @@ pub enum FailureKind {
     /// The request may be repeated.
     Error,
     /// The request was refused for good, perhaps for an alert in it.
-    Refusal,
+    Refusal { peers_try_until: Instant },
 }
 
 /// It is kept small, because a storm needs one for each alert and integration.
@@ -35,8 +35,15 @@ struct Firing {
     alert: AlertHash,
     /// The alert's last "firing" in the log at the flush, in nanoseconds. That changes when any node delivers it.
     logged: i64,
-    /// When the retries of its flush end; `None` once they have failed.
-    until: Option<Arc<Instant>>,
+    term: Arc<Term>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Term {
+    /// The retries of its flush end at this instant.
+    RetriedUntil(Instant),
+    /// This node has given it up. It counts as never delivered from this instant, when the peers have tried too.
+    LostFrom(Instant),
 }
 
 fn logged(entry: Option<&LogEntry>, alert: AlertHash) -> i64 {
@@ -44,6 +51,13 @@ fn logged(entry: Option<&LogEntry>, alert: AlertHash) -> i64 {
 }
 
 impl Firing {
+    fn retried_until(&self) -> Option<Instant> {
+        match *self.term {
+            Term::RetriedUntil(until) => Some(until),
+            Term::LostFrom(_) => None,
+        }
+    }
+
     fn is_undelivered(&self, entry: Option<&LogEntry>) -> bool {
         logged(entry, self.alert) <= self.logged
     }
@@ -53,13 +67,10 @@ impl Owed {
     /// Adds the firings that a flush has found due. Returns whether any of them is new here.
     pub fn add(&mut self, alerts: impl Iterator<Item = AlertHash>, entry: Option<&LogEntry>, until: Instant) -> bool {
         self.firings.retain(|firing| firing.is_undelivered(entry));
-        let (before, until) = (self.firings.len(), Arc::new(until));
-        self.firings.extend(alerts.map(|alert| Firing {
-            alert,
-            logged: logged(entry, alert),
-            until: Some(until.clone()),
-        }));
-        self.firings.sort_unstable_by_key(|firing| (firing.alert, std::cmp::Reverse(firing.until.as_deref().copied())));
+        let before = self.firings.len();
+        let term = Arc::new(Term::RetriedUntil(until));
+        self.firings.extend(alerts.map(|alert| Firing { alert, logged: logged(entry, alert), term: term.clone() }));
+        self.firings.sort_unstable_by_key(|firing| (firing.alert, std::cmp::Reverse(firing.retried_until())));
         self.firings.dedup_by_key(|firing| firing.alert);
         self.firings.shrink_to_fit();
         self.firings.len() > before
@@ -69,17 +80,13 @@ impl Owed {
     pub fn has(&self, alert: AlertHash, entry: Option<&LogEntry>) -> bool {
         let found =
             self.firings.binary_search_by_key(&alert, |firing| firing.alert).ok().and_then(|at| self.firings.get(at));
-        found.is_some_and(|firing| firing.until.is_some() && firing.is_undelivered(entry))
+        found.is_some_and(|firing| firing.retried_until().is_some() && firing.is_undelivered(entry))
     }
 
     /// When the retries of the oldest undelivered firing end.
     #[must_use]
     pub fn first_deadline(&self, entry: Option<&LogEntry>) -> Option<Instant> {
-        self.firings
-            .iter()
-            .filter(|firing| firing.is_undelivered(entry))
-            .filter_map(|firing| firing.until.as_deref().copied())
-            .min()
+        self.firings.iter().filter(|firing| firing.is_undelivered(entry)).filter_map(Firing::retried_until).min()
     }
 
     /// Whether this node's last request got an error. If not, its firings have only waited, behind a peer or a request that hangs.
@@ -97,18 +104,33 @@ impl Owed {
     /// A request with these alerts, which are sorted, has failed. Returns whether that ended the retries of any firing.
     pub fn failed(&mut self, sent: &[AlertHash], began: Instant, answer: FailureKind) -> bool {
         self.last_answer = answer;
+        let (refused, lost_from) = match answer {
+            FailureKind::Refusal { peers_try_until } => (sent, peers_try_until),
+            FailureKind::None | FailureKind::Error => (&[][..], began),
+        };
+        let given_up = Arc::new(Term::LostFrom(lost_from));
+
         let mut has_ended = false;
         for firing in &mut self.firings {
+            let Some(until) = firing.retried_until() else { continue };
             // A firing that was muted meanwhile is in no request, and its retries end all the same.
-            let is_refused = answer == FailureKind::Refusal && sent.binary_search(&firing.alert).is_ok();
-            has_ended |= firing.until.take_if(|until| is_refused || **until <= began).is_some();
+            if until <= began || refused.binary_search(&firing.alert).is_ok() {
+                firing.term = given_up.clone();
+                has_ended = true;
+            }
         }
         has_ended
     }
 
-    /// Removes the firings whose retries have failed, and returns those that no other node has delivered, sorted.
-    pub fn take_given_up(&mut self, entry: Option<&LogEntry>) -> Vec<AlertHash> {
-        let failed = self.firings.extract_if(.., |firing| firing.until.is_none());
+    /// Keeps only the undelivered firings that this node has given up. Returns whether there are any.
+    pub fn keep_refused(&mut self, entry: Option<&LogEntry>) -> bool {
+        self.firings.retain(|firing| firing.retried_until().is_none() && firing.is_undelivered(entry));
+        !self.firings.is_empty()
+    }
+
+    /// Removes the firings that all nodes have given up, and returns those that none has delivered, sorted.
+    pub fn take_given_up(&mut self, entry: Option<&LogEntry>, now: Instant) -> Vec<AlertHash> {
+        let failed = self.firings.extract_if(.., |firing| matches!(*firing.term, Term::LostFrom(at) if at <= now));
         failed.filter(|firing| firing.is_undelivered(entry)).map(|firing| firing.alert).collect()
     }
 }

@@ -21,6 +21,7 @@ use crate::{
             Peer, Reason,
             decide::WaitReason,
             mute::{Mute, MuteStages, Suppression},
+            peer::HandOver,
             peer::claims,
         },
         parts::DispatcherParts,
@@ -223,7 +224,8 @@ impl DecisionWriter {
                 (if log_only { Outcome::LoggedOnly } else { Outcome::Notified }, why_due)
             }
             attempt::Outcome::Failed(_) => {
-                until = record.follow_up.failing.map(|failing| moment.time_of(failing.retry_at));
+                let retried = record.follow_up.failing.filter(|failing| !failing.permanent);
+                until = retried.map(|failing| moment.time_of(failing.retry_at));
                 (Outcome::Failed, why_due)
             }
             attempt::Outcome::Abandoned => (Outcome::Stopped, Why::ProgramEnds),
@@ -383,7 +385,7 @@ fn describe_request(record: &Record<'_>, request: &Request, moment: Moment) -> A
         took: moment.since(request.began),
         error,
         kind,
-        handed_over: record.follow_up.failing.is_some_and(|failing| failing.hand_over),
+        handed_over: record.follow_up.failing.is_some_and(|failing| failing.hand_over != HandOver::AfterRetries),
     }
 }
 

@@ -8,7 +8,7 @@ use crate::{
     pipeline::{
         grouping::group::GroupState,
         notify::{
-            due::{Fact, Muting},
+            due::{Dedup, Fact, Muting, Told},
             mute::{self, Mute, Suppressed},
         },
     },
@@ -25,6 +25,18 @@ pub(crate) struct Evaluation {
     pub muted_by: Vec<Arc<str>>,
     /// When the first grace period ends that keeps an alert back: its own, or that of a source that inhibits it.
     pub grace_until: Option<Time>,
+}
+
+impl Evaluation {
+    /// Between flushes, what was found muted waits for the next flush. An alert that the receiver has as firing is
+    /// exempt: it pages nobody, and a message without it might close its incident.
+    pub fn keep_muted(&mut self, state: &GroupState, log: &Dedup<'_>) {
+        for (member, fact) in state.members.iter().zip(&mut self.facts) {
+            if member.muted && !fact.is_muted() && log.told(fact) != Told::Firing {
+                fact.muting = Muting::Suppressed;
+            }
+        }
+    }
 }
 
 /// Inhibit, mute, silence. As in Alertmanager, time intervals count as they were at the flush. One that has begun since

@@ -29,7 +29,7 @@ use super::{
 use crate::{
     integrations::{Degradation, FailureReason, HandedOver, NotifyError, Progress},
     net::{
-        http_client::{self, Dialer, Step, TokenSource},
+        http_client::{self, Dialer, Preparation, Step, TokenSource},
         tls::ServerName,
     },
 };
@@ -169,6 +169,7 @@ pub(super) struct Mailer<'a> {
 impl Mailer<'_> {
     /// Asks the server for the largest mail that it takes.
     pub(super) async fn size_limit(&self) -> Result<Option<usize>, Failure> {
+        let _preparation = Preparation::begin();
         let mut session = Session::open(self, &HandedOver::default()).await?;
         session.introduce().await?;
         let limit = session.server.bytes_max;
@@ -178,8 +179,9 @@ impl Mailer<'_> {
 
     /// Hands `message` to the configured server. `handed_over` is set when only the last reply is missing.
     pub(super) async fn deliver(&self, message: &Message, handed_over: &HandedOver) -> Result<(), Failure> {
+        let preparation = Preparation::begin();
         let mut session = Session::open(self, handed_over).await?;
-        let outcome = session.exchange(message).await;
+        let outcome = session.exchange(message, preparation).await;
         if outcome.as_ref().err().is_none_or(Failure::leaves_the_line_open) {
             session.say_goodbye();
         }
@@ -268,14 +270,14 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    async fn exchange(&mut self, message: &Message) -> Result<(), Failure> {
+    async fn exchange(&mut self, message: &Message, preparation: Preparation) -> Result<(), Failure> {
         self.introduce().await?;
         if let Some(bytes_max) = self.server.bytes_max.filter(|bytes_max| message.text.len() > *bytes_max) {
             return Err(Failure::permanent("send MAIL command", Cause::TooLarge(bytes_max)));
         }
         self.authenticate().await?;
         self.envelope(message).await?;
-        self.message(message).await
+        self.message(message, preparation).await
     }
 
     async fn greeting(&mut self) -> Result<(), Failure> {
@@ -421,10 +423,12 @@ impl<'a> Session<'a> {
         refused.filter(|_| taken == 0).map_or(Ok(()), Err)
     }
 
-    async fn message(&mut self, message: &Message) -> Result<(), Failure> {
+    async fn message(&mut self, message: &Message, preparation: Preparation) -> Result<(), Failure> {
         let reply = self.ask(Data).await;
         let reply = reply.and_then(|reply| if reply.has_code(354) { Ok(()) } else { Err(unexpected(&reply)) });
         reply.map_err(|cause| Failure::new("send DATA command", cause))?;
+        preparation.finish().await;
+
         self.line.sends_message();
         let reply = within(MESSAGE_MAX, async { Ok(self.connection.message(message.text.as_bytes()).await?) }).await;
         let outcome = positive(reply).map(drop);

@@ -38,7 +38,7 @@ use crate::{
         registry::default_template,
     },
     net::{
-        http_client::Response,
+        http_client::{Preparation, Response},
         settings::{HttpConfig, TextSource, TlsConfig, client::http_config, http::Http, required, values::SecretText},
     },
 };
@@ -192,7 +192,8 @@ impl Sns {
             profiles: &profiles,
             region: &region,
         };
-        let credentials = if is_offline { Credentials::stand_in() } else { self.cache.or_from(&provider).await? };
+        let credentials =
+            if is_offline { Credentials::stand_in() } else { Preparation::of(self.cache.or_from(&provider)).await? };
         render.add_secrets([credentials.secret_key.clone(), credentials.session_token.clone()]);
         let with = |subject: &str| {
             if subject.is_empty() { form.clone() } else { format!("{form}&{}", pair("Subject", subject)) }

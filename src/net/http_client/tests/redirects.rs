@@ -59,6 +59,30 @@ async fn a_message_that_a_redirect_loses_is_not_taken_for_delivered() {
 }
 
 #[tokio::test]
+async fn a_script_that_leads_back_to_itself_gets_the_message_once() {
+    for (status, location) in [(301, "/hook?a=1"), (302, "/hook?a=1"), (302, "#done"), (302, "?a=1"), (301, "/back")] {
+        let server = Server::start(move |seen| match (seen.method.as_str(), seen.uri.as_str()) {
+            (_, "/back") => Answer::status(301).header("location", "/hook?a=1"),
+            ("POST", _) => Answer::status(status).header("location", location),
+            _ => Answer::ok(),
+        })
+        .await;
+        let response = client(&plain()).send(post(server.url("/hook?a=1"))).await.unwrap();
+
+        let copies = server.seen().iter().filter(|seen| seen.uri != "/back" && !seen.body.is_empty()).count();
+        assert_eq!((response.status, response.lost_at, copies), (200, None, 1), "{status} {location}");
+    }
+}
+
+#[tokio::test]
+async fn an_empty_post_has_a_length_and_the_get_after_it_has_none() {
+    let server = redirecting(303).await;
+    client(&plain()).send(Request::post_json(server.url("/hook"), "")).await.unwrap();
+    assert_eq!(server.seen()[0].header("content-length"), Some("0"));
+    assert_eq!(server.last().header("content-length"), None);
+}
+
+#[tokio::test]
 async fn without_follow_redirects_the_redirect_is_the_answer() {
     let server = redirecting(302).await;
     let mut config = plain();

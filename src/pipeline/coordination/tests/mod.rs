@@ -3,6 +3,7 @@
 mod alertmanagers;
 mod faults;
 mod queries;
+mod turns;
 mod upgrade;
 
 use std::{
@@ -26,6 +27,7 @@ use crate::{
     cluster::sim::SimNet,
     config::server_flags::Options,
     history::decision_log::Reader,
+    net::http_client::Preparation,
     pipeline::notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt},
     state::{
         alert_store::Alerts,
@@ -47,6 +49,11 @@ enum Behaviour {
     Take,
     TakeAfter(f64),
     Refuse,
+    RefuseForGood,
+    /// The node with this index gets no connection, and learns that at once.
+    ClosedFor(usize),
+    /// Each node needs so many seconds before it can write.
+    ConnectAfter([f64; 3]),
 }
 
 /// The receiver that all nodes notify.
@@ -78,12 +85,21 @@ impl Notifier for PagerClient {
             if let Behaviour::TakeAfter(seconds) = behaviour {
                 tokio::time::sleep(secs(seconds)).await;
             }
-            if matches!(behaviour, Behaviour::Refuse) {
+            if let Behaviour::ConnectAfter(seconds) = behaviour {
+                let preparation = Preparation::begin();
+                tokio::time::sleep(secs(seconds[self.node])).await;
+                preparation.finish().await;
+                self.pager.received.lock().unwrap().push(line);
+                tokio::time::sleep(secs(0.3)).await;
+                return Ok(Receipt::default());
+            }
+            let is_closed = matches!(behaviour, Behaviour::ClosedFor(node) if node == self.node);
+            if is_closed || matches!(behaviour, Behaviour::Refuse | Behaviour::RefuseForGood) {
                 return Err(NotifyError {
                     message: "503".to_owned(),
-                    retry: true,
+                    retry: !matches!(behaviour, Behaviour::RefuseForGood),
                     reason: FailureReason::ServerError,
-                    progress: Progress::Refused,
+                    progress: if is_closed { Progress::NotSent } else { Progress::Refused },
                     retry_after: None,
                     counts_at_once: false,
                     may_be_content: false,

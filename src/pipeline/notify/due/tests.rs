@@ -435,7 +435,7 @@ async fn an_owed_firing_lasts_until_it_is_delivered_or_fails_at_the_end_of_its_f
     assert_eq!(standing(&owed, Some(&history(&[(35, &[fact(1, None)])])), over), Standing::End);
     owed.failed(&[over.hash], began + WAIT, FailureKind::Error);
     assert_eq!(standing(&owed, None, over), Standing::UnknownEnd);
-    assert_eq!(owed.take_given_up(None), [over.hash]);
+    assert_eq!(owed.take_given_up(None, began + WAIT), [over.hash]);
 }
 
 #[test]
@@ -454,6 +454,8 @@ fn a_refusal_ends_the_retries_of_the_firings_in_its_request() {
     let (alerts, flushed, mut owed) =
         ([1, 2].map(AlertHash), crate::base::clock::Clock::system().monotonic(), Owed::default());
     owed.add(alerts.into_iter(), None, flushed + WAIT);
-    owed.failed(&alerts[..1], flushed, FailureKind::Refusal);
-    assert_eq!(owed.take_given_up(None), alerts[..1]);
+    owed.failed(&alerts[..1], flushed, FailureKind::Refusal { peers_try_until: flushed + WAIT });
+    assert!(!owed.has(alerts[0], None) && owed.has(alerts[1], None));
+    assert_eq!(owed.take_given_up(None, flushed), [], "a peer may still deliver it");
+    assert_eq!(owed.take_given_up(None, flushed + WAIT), alerts[..1]);
 }

@@ -9,7 +9,7 @@ use std::{collections::HashMap, time::Duration};
 use tokio::time::Instant;
 
 use super::{
-    AttemptEnd, Failing, Others, Outlook, Step,
+    AttemptEnd, Failing, HandOver, Others, Outlook, Step,
     claim::{millis, span},
     key_state::{Failed, KeyState, OwnClaim, PeerClaim, Rank, turn_of},
     orphaned_requests::Orphans,
@@ -213,8 +213,11 @@ impl Claims {
         let state = self.keys.entry(key).or_default();
         let (refusals, since) = before.map_or((1, began), |failed| (failed.refusals.saturating_add(1), failed.since));
         let has_tried_enough = refusals >= REFUSALS_MAX || now >= since + roster.patience;
-        let hands_over = failing.hand_over || has_tried_enough || state.hand_overs(failing.log_count, roster) > 0;
-        let is_next_free = hands_over && state.has_untried(&failing, roster, now);
+        let hands_over = failing.hand_over != HandOver::AfterRetries
+            || has_tried_enough
+            || state.hand_overs(failing.log_count, roster) > 0;
+        let is_next_free =
+            hands_over && failing.hand_over != HandOver::InTurn && state.has_untried(failing.log_count, roster);
         let hand_overs = before.map_or(0, |failed| failed.hand_overs);
         let failed = Failed {
             retry_at: failing.retry_at,

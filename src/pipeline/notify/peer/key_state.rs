@@ -5,7 +5,6 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{
-    Failing,
     claim::{Claim, ClaimPhase, KeyId, Name, Roster, millis},
     orphaned_requests::Orphans,
 };
@@ -179,12 +178,10 @@ impl KeyState {
         self.failing(log_count, roster).map(|remote| remote.hand_overs).sum()
     }
 
-    /// Whether some ready peer has not tried yet. A permanent refusal counts only until the next flush.
-    pub fn has_untried(&self, failing: &Failing, roster: &Roster, now: Instant) -> bool {
-        let has_tried = |name: &Name| {
-            let mut remote = self.failing(failing.log_count, roster).filter(|remote| remote.holder == *name);
-            remote.any(|remote| remote.hand_overs > 0 && !(failing.permanent && remote.retry_at <= now))
-        };
+    /// Whether some ready peer has not tried yet.
+    pub fn has_untried(&self, log_count: u64, roster: &Roster) -> bool {
+        let has_tried =
+            |name: &Name| self.failing(log_count, roster).any(|remote| remote.holder == *name && remote.hand_overs > 0);
         roster.ready.iter().any(|name| *name != roster.me && !has_tried(name))
     }
 

@@ -225,8 +225,7 @@ pub enum AttemptEnd {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Failing {
     pub retry_at: Instant,
-    /// The next node may try at once: the request was not sent, was cut off, or was refused permanently.
-    pub hand_over: bool,
+    pub hand_over: HandOver,
     /// This node does not try again before the next flush.
     pub permanent: bool,
     /// This node did not get the post.
@@ -236,6 +235,17 @@ pub struct Failing {
     /// How long the next attempt may take.
     pub limit: Duration,
     pub log_count: u64,
+}
+
+/// When the next node may try.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HandOver {
+    /// This node retries a few times first: the receiver has answered with an error that may pass.
+    AfterRetries,
+    /// The request was not sent, or was cut off.
+    AtOnce,
+    /// At [`Failing::retry_at`], as the next Alertmanager would: the request is not retried, or still connects.
+    InTurn,
 }
 
 impl Peer {

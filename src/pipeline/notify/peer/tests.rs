@@ -1,6 +1,6 @@
 //! The rules of claims, one by one.
 
-use super::{claims::*, *};
+use super::{HandOver, claims::*, *};
 use crate::base::clock::Clock;
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -87,7 +87,7 @@ fn turns_after_a_failure_count_from_one_moment_however_often_it_is_announced() {
     let (now, mut three) = (now(), Three::new());
     let failing = |retry_at| Failing {
         retry_at,
-        hand_over: true,
+        hand_over: HandOver::AtOnce,
         permanent: false,
         is_takeover: false,
         given_up: false,
@@ -200,7 +200,7 @@ fn an_incumbent_retries_and_others_wait_for_its_retry() {
     three.ask(1, now);
     let failing = Failing {
         retry_at: now + secs(5.0),
-        hand_over: false,
+        hand_over: HandOver::AfterRetries,
         permanent: false,
         is_takeover: false,
         given_up: false,
@@ -234,7 +234,7 @@ fn what_is_handed_over_goes_to_the_next_at_once_and_takes_the_longer_limit_along
     assert!(three.others(1, now, now).claim_until.is_some());
     let failing = Failing {
         retry_at: now + secs(9.0),
-        hand_over: true,
+        hand_over: HandOver::AtOnce,
         permanent: false,
         is_takeover: false,
         given_up: false,
@@ -363,7 +363,7 @@ fn a_request_that_was_given_up_may_arrive_and_one_that_failed_does_not() {
         let at = now + secs(20.0);
         let failing = Failing {
             retry_at: at,
-            hand_over: true,
+            hand_over: HandOver::AtOnce,
             permanent: false,
             is_takeover: false,
             given_up,
@@ -424,7 +424,7 @@ fn a_node_that_waits_for_its_turn_is_woken_when_the_one_before_fails() {
     three.0[1].1.sweep(now + secs(1.0));
     let failing = Failing {
         retry_at: now + secs(9.0),
-        hand_over: true,
+        hand_over: HandOver::AtOnce,
         permanent: false,
         is_takeover: false,
         given_up: false,
@@ -442,7 +442,7 @@ fn refuse(three: &mut Three, place: usize, permanent: bool, now: Instant) -> Cla
     let failing = Failing {
         is_takeover: false,
         retry_at,
-        hand_over: permanent,
+        hand_over: if permanent { HandOver::InTurn } else { HandOver::AfterRetries },
         permanent,
         given_up: false,
         limit: MINUTE,
@@ -464,7 +464,7 @@ fn the_time_of_its_first_request_counts_towards_the_patience_with_a_refused_node
         let (failed_at, retry_at) = (now + secs(took), now + secs(took + 1.0));
         let failing = Failing {
             retry_at,
-            hand_over: false,
+            hand_over: HandOver::AfterRetries,
             permanent: false,
             is_takeover: false,
             given_up: false,
@@ -507,12 +507,13 @@ fn a_node_that_is_refused_for_longer_than_the_peer_timeout_lets_the_others_try()
 }
 
 #[test]
-fn what_is_refused_permanently_is_tried_by_each_node_once_a_flush() {
+fn what_is_refused_permanently_is_tried_by_each_node_in_turn() {
     let (first, mut three) = (now(), Three::new());
-    for flush in [first, first + secs(10.0)] {
+    for flush in [first, first + secs(20.0)] {
         for place in 0..3 {
-            assert_eq!(three.others(place, flush, flush).turn, flush, "node {place}");
-            refuse(&mut three, place, true, flush);
+            let turn = flush + secs(5.0 * place as f64);
+            assert_eq!(three.others(place, flush, turn).turn, turn, "node {place}");
+            refuse(&mut three, place, true, turn);
         }
         assert!(three.others(0, flush, flush).turn > flush);
     }
@@ -523,7 +524,7 @@ fn the_answer_of_a_failed_node_includes_its_failure() {
     let (now, mut three, log_count) = (now(), Three::new(), 7);
     let failing = Failing {
         retry_at: now,
-        hand_over: true,
+        hand_over: HandOver::AtOnce,
         permanent: false,
         is_takeover: false,
         given_up: false,
@@ -578,7 +579,7 @@ fn only_a_live_node_that_got_the_post_and_retries_keeps_its_message() {
         let (now, mut three) = (now(), Three::new());
         let failing = Failing {
             retry_at: now,
-            hand_over: true,
+            hand_over: HandOver::AtOnce,
             permanent,
             is_takeover,
             given_up: false,

@@ -140,7 +140,7 @@ fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: boo
             small.extend(took.map(|took| format!("after {took}")));
             small.extend(until("next try at").filter(|_| decision.count == 1));
             if decision.attempt.as_ref().is_some_and(|attempt| attempt.handed_over && several) {
-                small.push("the next node may try at once".to_owned());
+                small.push("the next node may try".to_owned());
             }
             (Icon("fail", "crit"), format!("<b>Not delivered to {to}</b>: {}", Shown(&cut(&plain_error(error), 200))))
         }

@@ -1,0 +1,105 @@
+//! Where haste does harm, the nodes take turns one peer timeout (15 s) apart. Elsewhere they hand over at once.
+
+use super::*;
+
+const ALL: [usize; 3] = [0, 1, 2];
+const NEVER: f64 = 1e6;
+const RARE_FLUSHES: &str = "
+route: {receiver: team, group_by: [alertname], group_wait: 10s, group_interval: 5m}
+receivers: [{name: team, webhook_configs: [{url: 'http://127.0.0.1/'}]}]
+";
+const FREQUENT_FLUSHES: &str = "
+route: {receiver: team, group_by: [alertname], group_wait: 10s, group_interval: 5s}
+receivers: [{name: team, webhook_configs: [{url: 'http://127.0.0.1/'}]}]
+";
+
+/// A world at the first flush of an alert that these nodes got.
+async fn at_flush(config: &'static str, nodes: &[usize], behaviour: Behaviour) -> World {
+    let world = World::named(["n0", "n1", "n2"], config, [0; 3]).await;
+    world.set(behaviour);
+    world.fire(nodes, "a");
+    world.pass(10.0).await;
+    world
+}
+
+/// Checks that the page comes within this time, and only once.
+async fn assert_one_page_within(world: &World, seconds: f64, case: &str) {
+    world.pass(seconds).await;
+    assert_eq!(world.messages(), ["a/"], "{case}");
+    world.pass(60.0).await;
+    assert_eq!(world.messages(), ["a/"], "{case}, later");
+}
+
+#[tokio::test(start_paused = true)]
+async fn three_nodes_outlast_a_short_refusal_whichever_got_the_post() {
+    for nodes in [&ALL[..], &[0], &[1], &[2], &[1, 2]] {
+        for seconds in [12.0, 27.0] {
+            let world = at_flush(RARE_FLUSHES, nodes, Behaviour::RefuseForGood).await;
+            world.pass(seconds).await;
+            world.set(Behaviour::Take);
+            assert_one_page_within(&world, 6.0, &format!("{nodes:?}, {seconds} s")).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refusal_that_follows_retries_does_not_use_up_all_nodes_either() {
+    let world = at_flush(RARE_FLUSHES, &ALL, Behaviour::Refuse).await;
+    world.pass(4.0).await;
+    world.set(Behaviour::RefuseForGood);
+    world.pass(23.0).await;
+    world.set(Behaviour::Take);
+    assert_one_page_within(&world, 15.0, "503, then 404").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_firing_that_is_over_counts_as_lost_only_when_the_last_node_has_tried() {
+    for (refused_for, messages, lost) in [(25.0, &["a/", "/a"][..], 0), (40.0, &[], 3)] {
+        let world = at_flush(FREQUENT_FLUSHES, &ALL, Behaviour::RefuseForGood).await;
+        world.pass(1.0).await;
+        world.resolve(&ALL, "a");
+        world.pass(refused_for).await;
+        world.set(Behaviour::Take);
+        world.pass(90.0).await;
+
+        let undelivered = |node: &Node| node.whole.api.metrics.alerts_undelivered_total.get();
+        assert_eq!(world.messages(), messages);
+        assert_eq!(world.alive().map(undelivered).sum::<u64>(), lost);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_connection_hands_over_at_once() {
+    let world = at_flush(RARE_FLUSHES, &ALL, Behaviour::ClosedFor(0)).await;
+    assert_one_page_within(&world, 0.5, "closed").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn nobody_waits_for_the_turn_of_a_node_that_has_died() {
+    for behaviour in [Behaviour::RefuseForGood, Behaviour::ConnectAfter([NEVER; 3])] {
+        let mut world = at_flush(RARE_FLUSHES, &ALL, behaviour).await;
+        world.pass(3.0).await;
+        world.set(Behaviour::Take);
+        world.kill(0).await;
+        assert_one_page_within(&world, 5.0, &format!("{behaviour:?}")).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_slow_connection_gives_one_page_whenever_it_completes() {
+    for seconds in [0.99, 1.01, 5.0, 14.99, 15.0, 15.005, 15.1, 15.4, 16.0, NEVER] {
+        let world = at_flush(RARE_FLUSHES, &ALL, Behaviour::ConnectAfter([seconds, 0.0, 0.0])).await;
+        assert_one_page_within(&world, seconds.min(15.0) + 0.5, &format!("{seconds} s")).await;
+        assert!(seconds > 14.0 || *world.pager.attempts.lock().unwrap() == 1, "a peer has not waited for its turn");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn when_all_nodes_connect_slowly_the_first_that_has_a_connection_sends() {
+    let cases =
+        [([6.0; 3], 6.0), ([17.0; 3], 17.0), ([40.0; 3], 40.0), ([35.0, 20.0, 5.0], 35.0), ([NEVER, NEVER, 0.0], 30.0)];
+    for (seconds, first) in cases {
+        let world = at_flush(RARE_FLUSHES, &ALL, Behaviour::ConnectAfter(seconds)).await;
+        assert_one_page_within(&world, first + 0.5, &format!("{seconds:?}")).await;
+    }
+}
