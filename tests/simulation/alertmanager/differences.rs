@@ -17,6 +17,7 @@ pub enum Difference {
     CurrentContent,
     ShortBackOff,
     Retry429,
+    StartsOver,
     NewAlertWhileMuted,
     EventsLast,
     GraceInhibits,
@@ -28,7 +29,7 @@ pub enum Difference {
 }
 
 /// Each switch with the subject of its row in docs/differences.md.
-pub const ROWS: [(Difference, &str); 9] = [
+pub const ROWS: [(Difference, &str); 10] = [
     (Difference::NewFiring, "alert fires again, and the receiver was not notified of its end"),
     (Difference::ReminderAfterSilence, "alert still fires when its silence ends"),
     (Difference::ResolvedAfterMute, "notified alert resolves while muted"),
@@ -38,6 +39,7 @@ pub const ROWS: [(Difference, &str); 9] = [
     (Difference::CurrentContent, "retries"),
     (Difference::ShortBackOff, "wait between retries"),
     (Difference::Retry429, "status 429"),
+    (Difference::StartsOver, "all alerts of a group are over, and only some integrations have delivered that"),
 ];
 
 /// The same for the switches that calm random lives hardly meet. The last four are allowances of `mirror::between`.

@@ -16,7 +16,7 @@ use super::{
     Alert, Alertmanager,
     Difference::{
         CurrentContent, EndOnce, NewAlertWhileMuted, NewFiring, ReminderAfterSilence, RepeatOnTime, ResolvedAfterMute,
-        Retry429, ShortBackOff,
+        Retry429, ShortBackOff, StartsOver,
     },
     Luck, Message, State,
     records::Entry,
@@ -44,6 +44,10 @@ pub struct Group {
     alerts: BTreeMap<u64, Alert>,
     /// Those of them that only [`ResolvedAfterMute`] keeps.
     kept: BTreeSet<u64>,
+    /// For [`StartsOver`]: the last flush found all alerts resolved, and none has fired since.
+    is_over: bool,
+    /// Some integration has finished the last flush.
+    is_done_for_some: bool,
     route: Route,
     flushed_at: Option<Wall>,
     next_flush: Wall,
@@ -73,16 +77,32 @@ impl Alertmanager {
         let config = Arc::clone(&state.config);
         for taken in config.routes_of(&alert.labels) {
             let id = (taken.place, taken.group_key);
-            if state.groups.get(&id).is_none_or(|group| group.kept.len() == group.alerts.len()) {
+            let fires = alert.ends_at > self.now();
+            let starts_over =
+                |group: &Group| self.differences.has(StartsOver) && fires && group.is_over && group.is_done_for_some;
+            if state.groups.get(&id).is_none_or(|group| group.kept.len() == group.alerts.len() || starts_over(group)) {
                 let is_old = alert.starts_at + taken.route.group_wait.cast_signed() < self.now();
                 let (route, wait) = (taken.route.clone(), if is_old { 0 } else { taken.route.group_wait });
                 let run = Arc::clone(self).run_group(id.clone(), Arc::clone(&config), route.clone(), wait, None);
                 let (task, next_flush) = (tokio::spawn(run).abort_handle(), self.now() + wait.cast_signed());
                 let (alerts, kept) =
                     state.groups.get(&id).map(|old| (old.alerts.clone(), old.kept.clone())).unwrap_or_default();
-                state.groups.insert(id.clone(), Group { alerts, kept, route, flushed_at: None, next_flush, task });
+                state.groups.insert(
+                    id.clone(),
+                    Group {
+                        alerts,
+                        kept,
+                        is_over: false,
+                        is_done_for_some: false,
+                        route,
+                        flushed_at: None,
+                        next_flush,
+                        task,
+                    },
+                );
             }
             let group = state.groups.get_mut(&id).expect("it was made");
+            group.is_over &= !fires;
             group.kept.remove(&alert.hash);
             group.alerts.insert(alert.hash, alert.clone());
         }
@@ -170,6 +190,8 @@ impl Alertmanager {
         let (batch, state) = (self.batch(flush.id), &mut *self.state.lock());
         let group = state.groups.get_mut(flush.id).expect("its task ends with it");
         (group.flushed_at, group.next_flush) = (Some(flush.at), flush.tick + flush.route.group_interval.cast_signed());
+        group.is_over = batch.iter().all(|(_, fires)| !fires);
+        group.is_done_for_some = false;
         state.last_flushes.extend(batch.iter().map(|(alert, _)| (Arc::clone(&alert.labels), flush.at)));
         for index in 0..flush.config.receivers[&flush.route.receiver].len() {
             state.flushed_at = Some(flush.at);
@@ -220,22 +242,26 @@ impl Alertmanager {
     /// Returns whether all integrations succeeded.
     async fn flush(&self, flush: &Flush<'_>, batch: &Batch) -> bool {
         drop(self.is_settled.subscribe().wait_for(|is_settled| *is_settled).await);
+        let mut muted: BTreeSet<u64> = batch.iter().map(|(alert, _)| alert.hash).collect();
         let batch = self.unmuted(flush, batch.clone());
+        batch.iter().for_each(|(alert, _)| _ = muted.remove(&alert.hash));
         let integrations = 0..flush.config.receivers[&flush.route.receiver].len();
         if batch.is_empty() || integrations.is_empty() {
             return true;
         }
         sleep(duration(self.wait())).await;
         let notify = async |index| {
-            let is_done = self.notify(flush, index, batch.clone()).await;
-            self.state.lock().told.entry((flush.id.clone(), index)).or_default().owed.clear();
+            let is_done = self.notify(flush, index, batch.clone(), &muted).await;
+            let state = &mut *self.state.lock();
+            state.groups.get_mut(flush.id).expect("its task ends with it").is_done_for_some |= is_done;
+            state.told.entry((flush.id.clone(), index)).or_default().owed.clear();
             is_done
         };
         !join_all(integrations.map(notify)).await.contains(&false)
     }
 
     /// Sends until the receiver accepts or refuses for good. The back-off counts from the start of an attempt.
-    async fn notify(&self, flush: &Flush<'_>, index: usize, batch: Batch) -> bool {
+    async fn notify(&self, flush: &Flush<'_>, index: usize, batch: Batch, muted: &BTreeSet<u64>) -> bool {
         let send_resolved = flush.config.receivers[&flush.route.receiver][index].send_resolved;
         let longest = if self.differences.has(ShortBackOff) { BACK_OFF_MAX / 2 } else { Ms::MAX };
         let (mut due, mut back_off) = (self.dedup(flush, index, batch, true), BACK_OFF_FIRST);
@@ -261,11 +287,21 @@ impl Alertmanager {
             }
             back_off = (back_off * 3 / 2).min(BACK_OFF_MAX);
             if self.differences.has(CurrentContent) {
-                due = self.dedup(flush, index, self.unmuted(flush, self.batch(flush.id)), false);
+                let mut current = self.unmuted(flush, self.batch(flush.id));
+                current
+                    .retain(|(alert, _)| !muted.contains(&alert.hash) || self.is_in_last_message(flush, index, alert));
+                due = self.dedup(flush, index, current, false);
             }
         }
         due.inspect(|(_, batch)| self.log(flush, index, batch));
         true
+    }
+
+    fn is_in_last_message(&self, flush: &Flush<'_>, index: usize, firing: &Alert) -> bool {
+        let state = self.state.lock();
+        let logged = state.records.entry(&entry_of(flush, index, &Batch::new()));
+        logged.is_some_and(|logged| logged.firing.contains(&firing.hash))
+            && !state.told[&(flush.id.clone(), index)].is_after_end(firing)
     }
 
     /// Compares the batch with the log. Returns why it is sent, and what.
