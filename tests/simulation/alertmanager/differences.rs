@@ -25,7 +25,6 @@ pub enum Difference {
     HeldEnds,
     OwnTimes,
     LostLog,
-    EachNodeTries,
 }
 
 /// Each switch with the subject of its row in docs/differences.md.
@@ -43,8 +42,7 @@ pub const ROWS: [(Difference, &str); 10] = [
 ];
 
 /// The same for the switches that calm random lives hardly meet. The last four are allowances of `mirror::between`.
-pub const RARE_ROWS: [(Difference, &str); 8] = [
-    (Difference::EachNodeTries, "a receiver refuses a message that was being retried"),
+pub const RARE_ROWS: [(Difference, &str); 7] = [
     (Difference::NewAlertWhileMuted, "an alert joins a group during its retries, after a time interval has begun"),
     (Difference::EventsLast, "event after a restart"),
     (Difference::GraceInhibits, "inhibition after a restart"),

@@ -7,7 +7,7 @@ use super::{
     stage::{BEAT, FIRST_BEAT, Player, Stage, rhythm},
 };
 use crate::{
-    alertmanager::{Alertmanager, Difference, Differences},
+    alertmanager::{Alertmanager, Differences},
     process::Wall,
     scenario::{Ms, SECOND},
     twin::{
@@ -55,9 +55,6 @@ pub struct Course {
 
 struct Lead<'a> {
     life: &'a Life,
-    switches: Differences,
-    /// Until then a node may still make its one attempt at a message that was refused.
-    last_tries_until: Ms,
     models: Vec<(Stage<'a>, Course)>,
     timeline: Timeline,
 }
@@ -66,13 +63,7 @@ struct Lead<'a> {
 pub fn lead(life: &Life, switches: Differences) -> (Timeline, Vec<Course>) {
     let players = [Player::Steady(switches)].into_iter().chain(life.goes_down().then_some(Player::Restarted(switches)));
     let model = |player| (Stage::new(life, player), Course { deliveries: Vec::new(), views: BTreeMap::new() });
-    let mut lead = Lead {
-        life,
-        switches,
-        last_tries_until: 0,
-        models: players.map(model).collect(),
-        timeline: Timeline::default(),
-    };
+    let mut lead = Lead { life, models: players.map(model).collect(), timeline: Timeline::default() };
     // Two groups may leave no gap that is long enough for a step. The life ends there.
     let _ = life.steps.iter().all(|step| lead.play(*step));
     lead.finish();
@@ -114,12 +105,6 @@ impl Lead<'_> {
             _ => {
                 let (now, needs) = (self.steady().now, self.time_for(step));
                 self.timeline.returns.extend((matches!(step, Step::Answer(_, 200)) && needs == RETRIES).then_some(now));
-                if matches!(step, Step::Answer(_, 400))
-                    && needs == RETRIES
-                    && self.switches.has(Difference::EachNodeTries)
-                {
-                    self.last_tries_until = now + RETRIES * self.life.nodes() as Ms;
-                }
                 self.timeline.steps.push((now, step));
                 self.models.iter_mut().for_each(|(stage, _)| stage.take(step));
                 self.wait(needs);
@@ -206,8 +191,7 @@ impl Lead<'_> {
             let is_on_edge =
                 matches!(step, Step::EndSilence(alert) if sources[alert].silenced_at + GROUP_INTERVAL == *now);
             let meets_quiet_hours = self.life.has(Setting::QuietHours) && is_near(&QUIET_FROM);
-            let meets_last_try = matches!(step, Step::Answer(..)) && *now < self.last_tries_until;
-            if !meets_quiet_hours && !meets_last_try && !is_on_edge && !self.flush_times().iter().any(is_near) {
+            if !meets_quiet_hours && !is_on_edge && !self.flush_times().iter().any(is_near) {
                 return true;
             }
             self.wait(BEAT);
