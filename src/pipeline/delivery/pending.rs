@@ -74,8 +74,7 @@ impl Bookkeeper {
         let has_live =
             state.members.iter().zip(&found.facts).any(|(member, fact)| !member.is_stored && !fact.phase.is_over());
         let pending = state.pending_mut(key);
-        let has_started_over = std::mem::take(&mut pending.has_started_over);
-        let has_news = pending.owed.add(new, entry.as_deref(), until) || has_started_over;
+        let has_news = pending.owed.add(new, entry.as_deref(), until);
         let last_call = pending.owed.first_deadline(entry.as_deref()).filter(|first| *first + interval / 2 < until);
         let given_up = pending.owed.take_given_up(entry.as_deref(), self.clock.monotonic());
         let awaits_end = integration.send_resolved && entry.as_deref().is_some_and(LogEntry::is_open);

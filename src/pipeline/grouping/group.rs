@@ -66,8 +66,6 @@ pub(crate) struct Pending {
     pub followed_up: u64,
     /// At the last flush, only firings that are over or stored were left. One Alertmanager has closed the group by then.
     pub outlives_group: bool,
-    /// A new firing has begun the group anew. That is news, even if an earlier firing of the same alert is still owed.
-    pub has_started_over: bool,
 }
 
 impl Group {
@@ -140,7 +138,6 @@ impl GroupState {
                 is_shortened: false,
                 followed_up: 0,
                 outlives_group: false,
-                has_started_over: false,
             });
             self.pending.len() - 1
         });

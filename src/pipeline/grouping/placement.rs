@@ -223,10 +223,7 @@ impl Placer {
         if is_empty {
             state.schedule = self.first_schedule(group, &route, trigger, tick, now);
         } else if end_opens || (is_dormant && (is_confirmed || was_muted || is_news())) {
-            for pending in &mut state.pending {
-                pending.outlives_group = false;
-                pending.has_started_over |= !is_confirmed && !end_opens;
-            }
+            state.pending.iter_mut().for_each(|pending| pending.outlives_group = false);
             let keeps_wait = state.members.iter().any(|member| member.is_stored && !member.may_leave());
             state.schedule.start_over(tick, keeps_wait, now);
             // A page for stored alerts that is under way does not wait for the new `group_wait`.

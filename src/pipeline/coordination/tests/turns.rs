@@ -103,16 +103,3 @@ async fn when_all_nodes_connect_slowly_the_first_that_has_a_connection_sends() {
         assert_one_page_within(&world, first + 0.5, &format!("{seconds:?}")).await;
     }
 }
-
-#[tokio::test(start_paused = true)]
-async fn the_next_firing_of_an_alert_does_not_wait_for_the_hanging_request_of_its_last() {
-    let world = at_flush(FREQUENT_FLUSHES, &ALL, Behaviour::TakeAfter(NEVER)).await;
-    world.pass(1.0).await;
-    world.resolve(&ALL, "a");
-    world.set(Behaviour::Take);
-    world.pass(10.0).await;
-
-    world.fire(&ALL, "a");
-    world.pass(11.0).await;
-    assert_eq!(world.messages(), ["a/"]);
-}
