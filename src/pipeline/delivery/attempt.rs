@@ -26,6 +26,8 @@ pub(crate) struct Attempt {
     pub since: Instant,
     /// How many attempts failed before this one.
     pub failures: u32,
+    /// The request before this attempt got no answer.
+    pub follows_unanswered: bool,
     /// The end of this node's back-off.
     pub retry_at: Option<Instant>,
     /// The time limit of the request, unless a peer has announced a longer one.

@@ -95,6 +95,7 @@ impl Job {
             target,
             since: delivery.since(),
             failures: failures.count(),
+            follows_unanswered: delivery.is_unanswered(),
             retry_at: failures.retry_at,
             limit: failures.attempt_limit,
             floor: delivery.floor(),

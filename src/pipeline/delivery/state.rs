@@ -25,6 +25,8 @@ pub(crate) struct Delivery {
     urged: Option<Instant>,
     /// No request comes before this: the receiver has asked for that, or may still be handling the last one.
     asked_for: Option<Instant>,
+    /// The last request got no answer.
+    is_unanswered: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,7 +104,16 @@ pub struct DeliveryStatus {
 impl Delivery {
     pub fn new(since: Instant, floor: Floor) -> Self {
         let (failures, delay) = Default::default();
-        Delivery { stage: Stage::Queued, since, failures, floor, delay, urged: None, asked_for: None }
+        Delivery {
+            stage: Stage::Queued,
+            since,
+            failures,
+            floor,
+            delay,
+            urged: None,
+            asked_for: None,
+            is_unanswered: false,
+        }
     }
 
     pub fn stage(&self) -> Stage {
@@ -123,6 +134,10 @@ impl Delivery {
 
     pub fn delay(&self) -> Duration {
         self.delay
+    }
+
+    pub fn is_unanswered(&self) -> bool {
+        self.is_unanswered
     }
 
     /// A reload resets the count of failures, but not this.
@@ -149,6 +164,7 @@ impl Delivery {
             Event::AttemptEnded { floor, delay } => (self.floor, self.delay) = (floor, delay),
             Event::Failed { failure, elsewhere, longest, random } => {
                 self.failures.add(&failure.error, now, elsewhere, longest, random);
+                self.is_unanswered = failure.error.progress == Progress::Ambiguous;
                 if failure.cut_off == Some(CutOff::Outdated) {
                     self.failures.skip_back_off(now);
                 }

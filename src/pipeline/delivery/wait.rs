@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::time::timeout_at;
+use tokio::time::{Instant, timeout_at};
 
 use super::{
     attempt::{Attempt, HeldEnds, NotDue},
@@ -13,7 +13,7 @@ use crate::{
     alert::{Absence, Answered},
     base::{
         clock::{Clock, Time, delta},
-        durations::{ATTEMPT_LIMIT, CLAIM_OVERDUE, QUESTION_LIMIT, TIMEOUT_MARGIN},
+        durations::{ATTEMPT_LIMIT, CLAIM_OVERDUE, QUESTION_LIMIT, SAME_FLUSH, TIMEOUT_MARGIN},
     },
     net::trace::{self, Span},
     pipeline::{
@@ -108,7 +108,9 @@ impl Arbiter {
 
     /// Sends what is due by this node's own knowledge. No peer has confirmed an expiry, so one may be held.
     async fn force(&self, attempt: &mut Attempt) -> Verdict {
-        let Some(content) = self.content_now(attempt, Answered::Few) else { return Verdict::NotDue(NotDue::default()) };
+        let Some(content) = self.content_now(attempt, Answered::Few) else {
+            return without_content(attempt, self.clock.monotonic());
+        };
         if content.reason.is_none() {
             return self.nothing_to_send(attempt, content);
         }
@@ -131,7 +133,7 @@ impl Arbiter {
         }
         let prepared = prepared.filter(|_| !has_waited);
         let Some(mut content) = prepared.or_else(|| self.content_now(attempt, Answered::All)) else {
-            return Verdict::NotDue(NotDue::default());
+            return without_content(attempt, self.clock.monotonic());
         };
         let (mut asked, mut rounds) = (false, 0);
         let wait = loop {
@@ -165,7 +167,7 @@ impl Arbiter {
                     let answers = asking_span().enter(self.peer.ask(question)).await;
                     match self.content_now(attempt, answers) {
                         Some(merged) => content = merged,
-                        None => return Verdict::NotDue(NotDue::default()),
+                        None => return without_content(attempt, self.clock.monotonic()),
                     }
                 }
             }
@@ -250,7 +252,7 @@ impl Arbiter {
         plausible.map_or(limit, |time| time.max(least).saturating_sub(CLAIM_OVERDUE).min(limit))
     }
 
-    /// The content of this moment; `None` if the group was removed.
+    /// The content of this moment; `None` if the group was removed, or has started over.
     fn content_now(&self, attempt: &mut Attempt, answered: Answered) -> Option<Content> {
         let (target, absence) = (&attempt.target, Absence { answered, ..self.alerts.absence() });
         let outlook = self.outlook(&target.key);
@@ -264,6 +266,19 @@ impl Arbiter {
         found.keep_muted(state, &Dedup::new(seen.as_deref(), None, found.now));
         Some(self.composer.content(target, state, &found, seen, outlook.ends_wait_until))
     }
+}
+
+/// The group is gone, or has started over. After a request without an answer, the delivery lasts until the first flush.
+/// A new one would forget the failure, and this node would go first again on a path that may hang.
+fn without_content(attempt: &mut Attempt, now: Instant) -> Verdict {
+    let state = attempt.target.group.lock();
+    if state.removed || !attempt.follows_unanswered {
+        return Verdict::NotDue(NotDue::default());
+    }
+
+    let until = state.wake.max(now) + SAME_FLUSH.to_std().unwrap_or_default();
+    attempt.floor.not_before(until);
+    Verdict::Wait(Wait { until, reason: WaitReason::BackOff })
 }
 
 /// One round of asking the peers.
