@@ -100,6 +100,8 @@ impl CatchUp {
         // This node has to find that message due too, or it could not take it over.
         if theirs.is_sending && theirs.times.flushed_at.is_some() {
             state.schedule.add_flush(now);
+        } else {
+            self.placer.note_refused_ends(&group, state);
         }
         self.groups.set_timer(&group, state);
     }

@@ -140,11 +140,13 @@ impl Dispatcher {
         }
         let mut placed = 0u64;
         let mut span = trace::Span::default();
-        for (entry, _) in changes.iter().filter(|(_, change)| !matches!(change, Change::Refreshed | Change::Extended)) {
+        for (entry, change) in
+            changes.iter().filter(|(_, change)| !matches!(change, Change::Refreshed | Change::Extended))
+        {
             if placed == 0 {
                 span = trace::child("dispatch.Dispatcher.routeAlert");
             }
-            self.0.placer.place(&epoch, entry);
+            self.0.placer.place(&epoch, entry, *change);
             placed += 1;
         }
         if placed > 0 {

@@ -103,7 +103,16 @@ impl Member {
     /// Takes over what a peer's flushes have found. That peer would have got a later firing, so a stored end is in no doubt.
     pub fn adopt(&mut self, theirs: PeerEnd, now: Time) {
         self.seen_over = theirs.seen_over;
-        self.role = if theirs.is_idle && self.entry.resolved_at(now) { Role::Idle } else { Role::Active };
+        self.role = if !self.entry.resolved_at(now) {
+            Role::Active
+        } else if theirs.is_idle {
+            Role::Idle
+        } else if self.has_seen_end(&self.fact_without_hold(now)) {
+            Role::Over
+        } else {
+            Role::Active
+        };
+
         if self.is_stored && self.entry.lock().explicit {
             self.is_stored = false;
             self.entry.set_source(Source::Peer);
@@ -116,6 +125,11 @@ impl Member {
     pub fn sender_may_have_restarted(&self) -> bool {
         let alert = self.entry.lock();
         self.entry.source() == Source::Disk && !alert.is_event() && !alert.timeout && !alert.explicit
+    }
+
+    /// Whether a flush has found this very end, and not that of an earlier firing.
+    fn has_seen_end(&self, fact: &Fact) -> bool {
+        self.seen_over >= Some(fact.ends_at.max(fact.accepted_at))
     }
 
     pub fn may_leave(&self) -> bool {
@@ -135,7 +149,7 @@ impl Member {
         self.seen_over = self.seen_over.min(Some(at));
         // Example: the flush at 60 saw the end, and a peer gets the next firing at 119. If the flush at 120 noted the end
         // again, that firing would seem to be the old one. So an idle alert keeps the first time.
-        let is_seen = self.role == Role::Idle && self.seen_over >= Some(fact.ends_at.max(fact.accepted_at));
+        let is_seen = self.role == Role::Idle && self.has_seen_end(fact);
         self.role = match (fact.phase, self.role) {
             (Phase::Awaited | Phase::Held, _) | (Phase::Expired | Phase::Ended, Role::Idle) => Role::Idle,
             (Phase::Expired | Phase::Ended, _) => Role::Over,

@@ -16,7 +16,7 @@ use super::{
     schedule::{Arrival, Schedule},
 };
 use crate::{
-    alert::{Entry, Fingerprint, Source, label_set},
+    alert::{Change, Entry, Fingerprint, Source, label_set},
     base::{
         clock::{Clock, Time},
         durations::SAME_FLUSH,
@@ -40,6 +40,8 @@ use crate::{
 enum Trigger {
     /// It is new or changed.
     Event,
+    /// Its sender has repeated the end that this node had on disk.
+    RepeatedEnd,
     /// The process is starting.
     Start,
     /// It is resolved, and a peer has notified it as firing.
@@ -66,8 +68,10 @@ impl Placer {
     }
 
     /// Adds the alert to one group for each of its routes.
-    pub fn place(&self, epoch: &Epoch, entry: &Arc<Entry>) {
-        self.join_all(epoch, entry, Trigger::Event);
+    pub fn place(&self, epoch: &Epoch, entry: &Arc<Entry>, change: Change) {
+        let is_repeated_end = matches!(change, Change::Confirmed { .. }) && entry.lock().explicit;
+        let trigger = if is_repeated_end { Trigger::RepeatedEnd } else { Trigger::Event };
+        self.join_all(epoch, entry, trigger);
     }
 
     /// Adds a resolved alert to those of its groups in which its end is due.
@@ -146,6 +150,22 @@ impl Placer {
         }
     }
 
+    /// A peer keeps an end that its flush has found, and sends nothing, only after a refusal. The log tells for which
+    /// integrations the group is over, so that it starts over here as it does there.
+    pub fn note_refused_ends(&self, group: &Group, state: &mut GroupState) {
+        let has_unsent_end = state.members.iter().any(|member| member.role == Role::Over);
+        if !has_unsent_end || !state.members.iter().all(Member::may_leave) {
+            return;
+        }
+
+        let route = state.route.clone();
+        for integration in route.integrations.iter() {
+            let key = integration.log_key(&group.key);
+            let awaits_end = integration.send_resolved && self.nflog.peek(&key).is_some_and(|log| log.is_open());
+            state.pending_mut(&key).outlives_group = !awaits_end;
+        }
+    }
+
     fn join_route(&self, epoch: &Epoch, route: &Arc<RouteInfo>, entry: &Arc<Entry>, trigger: Trigger) {
         let id = (route.index, tree::group_fingerprint(&route.route, entry.labels()));
         loop {
@@ -192,13 +212,13 @@ impl Placer {
             member.role = if is_live { Role::Active } else { member.role };
             fact = member.fact_without_hold(now);
         } else {
+            let is_restarted =
+                is_posted && !fires && state.is_dormant() && state.members.iter().any(|member| member.is_stored);
             if fires {
                 new.role = Role::Active;
-            } else if !self.admits_end(group, &route, &mut new, trigger, now) {
+            } else if !self.admits_end(group, &route, &mut new, trigger, is_restarted, now) {
                 return self.groups.finished.insert(new.hash, entry.fingerprint());
-            } else if is_posted
-                && (is_empty || (state.is_dormant() && state.members.iter().any(|member| member.is_stored)))
-            {
+            } else if is_restarted || (is_posted && is_empty) {
                 // An Alertmanager has no such group, or has lost it in a restart, and begins it with this end.
                 (new.role, end_opens) = (Role::Active, true);
             }
@@ -247,7 +267,7 @@ impl Placer {
     /// The schedule of a new group, whose alert asks for a flush at `tick`.
     fn first_schedule(&self, group: &Group, route: &RouteInfo, trigger: Trigger, tick: Time, now: Time) -> Schedule {
         match trigger {
-            Trigger::Event | Trigger::Start | Trigger::Adopted => Schedule::new(tick, now),
+            Trigger::Event | Trigger::RepeatedEnd | Trigger::Start | Trigger::Adopted => Schedule::new(tick, now),
             Trigger::Reload { .. } => Schedule::anew(tick, now),
             Trigger::Reopened => {
                 let open = self.logs(group, route).flatten().filter(|log| due::says_firing(log));
@@ -269,7 +289,15 @@ impl Placer {
 
     /// Whether an alert that is over joins the group: if a receiver has it as firing, or if its end is news since the last
     /// message. Senders repeat an end for 15 minutes, and peers send many old ones after a start.
-    fn admits_end(&self, group: &Group, route: &RouteInfo, member: &mut Member, trigger: Trigger, now: Time) -> bool {
+    fn admits_end(
+        &self,
+        group: &Group,
+        route: &RouteInfo,
+        member: &mut Member,
+        trigger: Trigger,
+        is_restarted: bool,
+        now: Time,
+    ) -> bool {
         let logs: Vec<Arc<LogEntry>> = self.logs(group, route).flatten().collect();
         let fact = member.fact_without_hold(now);
         let awaiting = self.logs(group, route).zip(route.integrations.iter()).find_map(|(log, integration)| {
@@ -290,8 +318,9 @@ impl Placer {
         let ended_at = if is_event && !is_logged() { fact.ends_at.max(fact.updated_at) } else { fact.ends_at };
         let is_recent = |log: &Arc<LogEntry>| grid::last_until(log.due_at, now, route.route.group_interval) < ended_at;
         match trigger {
-            Trigger::Event => logs.iter().all(is_recent),
-            Trigger::Start | Trigger::Reopened => false,
+            // Nobody has flushed a restarted group at the times of its last message.
+            Trigger::Event => logs.iter().all(is_recent) || (is_restarted && !is_logged()),
+            Trigger::RepeatedEnd | Trigger::Start | Trigger::Reopened => false,
             Trigger::Adopted => true,
             Trigger::Reload { was_grouped } => was_grouped && logs.is_empty(),
         }
