@@ -74,6 +74,7 @@ impl Browser {
     }
 
     pub(super) async fn send(&self, request: Request<Full<Bytes>>) -> Reply {
+        let asked = format!("{} {}", request.method(), request.uri());
         let answer = self.server.answer(request).await;
         for cookie in answer.headers().get_all(header::SET_COOKIE) {
             let pair = cookie.to_str().unwrap().split(';').next().unwrap().split_once('=').unwrap();
@@ -83,6 +84,7 @@ impl Browser {
         let of = |name: header::HeaderName| answer.headers().get(name).map(|value| value.to_str().unwrap().to_owned());
         let (location, policy) = (of(header::LOCATION), of(header::CONTENT_SECURITY_POLICY));
         let (status, text) = text(answer).await;
+        record(&format!("\n==== {asked} {status}\n{text}"));
         Reply { status, location, policy, text }
     }
 
@@ -149,6 +151,17 @@ impl Browser {
         of.map(|(silence, _)| silence.matchers().unwrap().iter().map(ToString::to_string).collect::<Vec<_>>().join(","))
             .collect()
     }
+}
+
+/// Appends to the test's file in the directory `CARILLON_RECORD`, so that the pages of two builds can be compared.
+fn record(answer: &str) {
+    let Some(directory) = std::env::var_os("CARILLON_RECORD") else { return };
+    std::fs::create_dir_all(&directory).unwrap();
+
+    let test = std::thread::current().name().unwrap_or_default().replace("::", "-");
+    let path = std::path::Path::new(&directory).join(test);
+    let mut file = std::fs::File::options().create(true).append(true).open(path).unwrap();
+    std::io::Write::write_all(&mut file, answer.as_bytes()).unwrap();
 }
 
 /// Posts so many alerts of one name.
