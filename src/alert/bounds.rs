@@ -132,7 +132,8 @@ impl Posted<'_> {
 
     /// The bounds of a period that begins with this post.
     pub(super) fn reach(&self, now: Time) -> Reach {
-        let (newest_start, is_over) = (self.own_start(now), self.ends_at <= now);
+        let newest_start = self.own_start(now);
+        let is_over = self.ends_at <= now;
         let through = least_through(self.ends_at, newest_start).max(self.starts_at);
         Reach {
             newest_start,
@@ -148,10 +149,11 @@ impl Posted<'_> {
         Reach { newest_start, ended: None, fires_until: Some(end) }
     }
 
-    /// The same for a resolution. As on one Alertmanager, it ends whatever was posted before it, to any node: a sender may
-    /// give the time of each post as the start, and date its end back. Its repetitions cover nothing more.
+    /// The same for a resolution. As on one Alertmanager, it ends whatever was posted before it, to any node: a sender
+    /// may give the time of each post as the start, and date its end back. Its repetitions cover nothing more.
     pub(super) fn reach_of_end(&self, alert: &Alert, end: Time, now: Time) -> Reach {
-        let (known, newest_start) = (Reach::of(alert), self.reach_of_firing(alert, end).newest_start);
+        let known = Reach::of(alert);
+        let newest_start = self.reach_of_firing(alert, end).newest_start;
         let is_last_word = alert.starts_at < newest_start
             || now - end < DATED_BACK_MAX
             || known.fires_until > now.checked_add_signed(SHORT_LIFE / 2);

@@ -1,7 +1,9 @@
-//! Every test of whether two records, posts or notifications are about one firing, and which of two firings is the later. Pure.
+//! Every test of whether two records, posts or notifications are about one firing, and which of two firings is the
+//! later. Pure.
 //!
 //! Periods alone cannot tell, because a node that has forgotten an alert numbers its firings from 1 again. Times alone
-//! cannot either, because scripts date their ends back and repeat their starts. Each test uses what its caller can know.
+//! cannot either, because scripts date their ends back and repeat their starts. Each test uses what its caller can
+//! know.
 
 use super::{Alert, Posted};
 use crate::base::{
@@ -41,11 +43,13 @@ pub(super) fn overlaps(posted: &Posted<'_>, alert: &Alert) -> bool {
 ///
 /// If this guess is wrong, the alert fires until it expires, so it is made only for an alert that expires soon.
 pub(super) fn ends_an_earlier_firing(posted: &Posted<'_>, alert: &Alert, now: Time) -> bool {
-    let (start, newest_start) = (posted.starts_at, alert.newest_start());
+    let start = posted.starts_at;
+    let newest_start = alert.newest_start();
     let is_recent = |at: Time| at - newest_start < NETWORK_DELAY;
     let is_repeated =
         alert.period > 1 && start != newest_start && clock::is_after(alert.accepted_at, posted.ends_at, CLOCK_ERROR);
-    // Some senders give the time of each post as the start, and date their end back. Their newest start is their last post.
+    // Some senders give the time of each post as the start, and date their end back. Their newest start is their last
+    // post.
     let is_overtaken = (alert.starts_at..newest_start).contains(&posted.ends_at)
         && (is_recent(now) || (start == alert.starts_at && !is_recent(alert.updated_at) && !posted.is_from_script()));
     (is_repeated || is_overtaken)
@@ -75,10 +79,10 @@ pub(super) fn continues(lower: &Alert, higher: &Alert) -> bool {
     lower.period < higher.period && !lower.explicit && !higher.explicit && lower.updated_at > higher.updated_at
 }
 
-/// Whether the `end` of the lower period ends the higher one. Example: this node has period 3 since 160, and a peer that
-/// missed two firings has ended its period 1 at 170. That end counts, unless the peer's clock is so far ahead that it takes
-/// each firing post for an end. Nor does it count if the same start was posted as firing between that end and its arrival:
-/// a paused peer reads a post after its end.
+/// Whether the `end` of the lower period ends the higher one. Example: this node has period 3 since 160, and a peer
+/// that missed two firings has ended its period 1 at 170. That end counts, unless the peer's clock is so far ahead that
+/// it takes each firing post for an end. Nor does it count if the same start was posted as firing between that end and
+/// its arrival: a paused peer reads a post after its end.
 pub(super) fn ends_higher(lower: &Alert, end: Time, higher: &Alert) -> bool {
     let is_doubtful = |end| lower.fires_until() <= Some(end) && clock::is_after(lower.updated_at, end, CLOCK_WRONG);
     let goes_on = lower.newest_start() == higher.newest_start()

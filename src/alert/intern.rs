@@ -82,7 +82,8 @@ mod tests {
     #[test]
     fn equal_texts_share_one_copy_while_someone_uses_it() {
         let mut texts = Interner::default();
-        let (a, b) = (texts.share("http://p/"), texts.share("http://p/"));
+        let a = texts.share("http://p/");
+        let b = texts.share("http://p/");
         assert!(Arc::ptr_eq(&a, &b));
         drop((a, b));
         texts.sweep();

@@ -193,7 +193,8 @@ impl Labels {
     }
 
     fn place(&self, name: &str) -> Option<usize> {
-        let (mut low, mut high) = (0, self.len());
+        let mut low = 0;
+        let mut high = self.len();
         while low < high {
             let middle = usize::midpoint(low, high);
             match self.names.get(middle).cmp(name) {
@@ -291,7 +292,8 @@ impl Labels {
     }
 }
 
-/// Looks up one label in many sets. Those of a group nearly always have the same names, and the label in the same place.
+/// Looks up one label in many sets. Those of a group nearly always have the same names, and the label in the same
+/// place.
 #[derive(Clone, Copy, Debug)]
 pub struct Column<'a> {
     name: &'a str,
@@ -470,7 +472,8 @@ mod tests {
 
     #[test]
     fn a_column_holds_what_each_set_has() {
-        let (first, other) = (labels(&[("a", "1"), ("b", "2")]), labels(&[("b", "3"), ("c", "4")]));
+        let first = labels(&[("a", "1"), ("b", "2")]);
+        let other = labels(&[("b", "3"), ("c", "4")]);
         let sets = [first.clone(), first, Labels::default(), other.clone(), labels(&[("c", "5")]), other];
         for name in ["a", "b", "c", "d"] {
             let mut column = Column::new(name);

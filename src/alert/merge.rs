@@ -21,8 +21,8 @@ pub enum Change {
     Refired,
     /// Something that notifications show is different: annotations, generator URL, start.
     Changed,
-    /// Only the annotations or the generator URL of an alert that is posted often are different. They are at every post of a
-    /// Prometheus pair, or of a rule that prints its value, and the next post brings them back after a crash.
+    /// Only the annotations or the generator URL of an alert that is posted often are different. They are at every post
+    /// of a Prometheus pair, or of a rule that prints its value, and the next post brings them back after a crash.
     Reworded,
     /// Only a disk knew it, and a sender or a peer has confirmed it. With `is_news` it has also [`Change::Changed`].
     Confirmed { is_news: bool },
@@ -89,8 +89,8 @@ fn join(a: &Alert, b: &Alert) -> Alert {
     merged
 }
 
-/// Joins the records, but the times may overrule the numbers, which nodes assign differently while they are apart: the lower
-/// period may follow the higher one, or end it.
+/// Joins the records, but the times may overrule the numbers, which nodes assign differently while they are apart: the
+/// lower period may follow the higher one, or end it.
 #[must_use]
 pub fn merge(a: &Alert, b: &Alert) -> Alert {
     let mut merged = join(a, b);
@@ -114,7 +114,8 @@ pub fn merge(a: &Alert, b: &Alert) -> Alert {
     merged
 }
 
-/// It is [`merge`], unless a record was written by a clock that is ahead of `now`. `None` means that the peer's is ignored.
+/// It is [`merge`], unless a record was written by a clock that is ahead of `now`. `None` means that the peer's is
+/// ignored.
 #[must_use]
 pub fn merge_from_peer(own: &Alert, theirs: &Alert, now: Time) -> Option<Alert> {
     // A peer whose clock is minutes ahead takes firing posts for ends. Such an end must not postpone the true one.
@@ -150,9 +151,9 @@ pub fn change_between(old: &Alert, new: &Alert, now: Time) -> Change {
     }
 }
 
-/// Whether the end that was last written or sent is about to matter: the sender posts so rarely that it came near, or an
-/// alert with a long life has moved its end across a line of a grid. The lines are at most half a life apart, so nothing has
-/// to remember that end.
+/// Whether the end that was last written or sent is about to matter: the sender posts so rarely that it came near, or
+/// an alert with a long life has moved its end across a line of a grid. The lines are at most half a life apart, so
+/// nothing has to remember that end.
 pub(super) fn is_extension(old_end: Option<Time>, alert: &Alert, now: Time) -> bool {
     let Some((old, new)) = old_end.zip(alert.ends_at).filter(|_| !alert.explicit) else { return false };
     let life = new - now;
@@ -336,7 +337,9 @@ mod tests {
 
     #[test]
     fn the_late_end_of_an_earlier_firing_changes_nothing_and_a_senders_own_word_always_does() {
-        let (fires, again, late) = ((43, 43, 150, false), (118, 112, 190, false), (130, 43, 107, false));
+        let fires = (43, 43, 150, false);
+        let again = (118, 112, 190, false);
+        let late = (130, 43, 107, false);
         assert_eq!(summary(&[fires, again, late]), (Change::Refreshed, 43, 190, 1, 43, false));
         let apart = [fires, (107, 43, 107, false), again, (130, 44, 108, false)];
         assert_eq!(summary(&apart), (Change::Refreshed, 112, 190, 2, 118, false));
@@ -382,7 +385,8 @@ mod tests {
     #[test]
     fn a_senders_end_counts_for_the_same_firing_under_a_higher_number() {
         // Both nodes received the first firing. During a partition only one received the next two.
-        let (first, over) = ((10, 5, 100, false), (20, 5, 15, false));
+        let first = (10, 5, 100, false);
+        let over = (20, 5, 15, false);
         let far = received(&[first, over, (30, 28, 99, false), (40, 28, 35, false), (161, 160, 212, false)]);
         let near = received(&[first, (170, 160, 170, false)]);
         assert_eq!((far.period, near.period, near.explicit), (3, 1, true));
@@ -471,7 +475,9 @@ mod tests {
 
         #[test]
         fn merging_what_nodes_heard_is_a_join(a in any_posts(), b in any_posts(), c in any_posts()) {
-            let (a, b, c) = (record_of(&a), record_of(&b), record_of(&c));
+            let a = record_of(&a);
+            let b = record_of(&b);
+            let c = record_of(&c);
             prop_assert_eq!(join(&a, &a), a.clone());
             prop_assert_eq!(join(&a, &b), join(&b, &a));
             prop_assert_eq!(join(&join(&a, &b), &c), join(&a, &join(&b, &c)));
@@ -498,7 +504,8 @@ mod tests {
         fn records_without_bounds_are_joined_as_ever(a in any_alert(), b in any_alert()) {
             let first = |alert: &Alert| alert.ends_at.map_or(alert.starts_at, |end| end.min(alert.starts_at));
             let plain = |alert: Alert| Alert { starts_at: first(&alert), bounds: None, ..alert };
-            let (a, b) = (plain(a), plain(b));
+            let a = plain(a);
+            let b = plain(b);
             prop_assume!(a.period == b.period);
             let began_after = |x: &Alert, end: Time| !x.explicit && x.starts_at >= end;
             let is_later = |x: &Alert, y: &Alert| y.explicit && y.ends_at.is_some_and(|end| began_after(x, end));

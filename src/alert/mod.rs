@@ -96,7 +96,8 @@ impl Alert {
         Phase::without_hold(self, Source::Sender, None, now)
     }
 
-    /// Whether this firing's first and last post are one: it reaches the nodes of a cluster at slightly different times.
+    /// Whether this firing's first and last post are one: it reaches the nodes of a cluster at slightly different
+    /// times.
     #[must_use]
     pub fn is_one_post(&self) -> bool {
         !clock::is_after(self.updated_at, self.accepted_at, ONE_POST)

@@ -56,7 +56,8 @@ pub struct Absence {
     pub last_post: Option<Time>,
     /// A load balancer spreads the posts of one alert over the nodes.
     pub is_balanced: bool,
-    /// This node runs without clustering on the data of a cluster's node, and has had no post. The original may be running too.
+    /// This node runs without clustering on the data of a cluster's node, and has had no post. The original may be
+    /// running too.
     pub may_be_copy: bool,
     pub answered: Answered,
     /// How far this node's clock is ahead of a peer's, while no majority says which is right.
@@ -110,15 +111,16 @@ impl Phase {
     }
 }
 
-/// Whether a grace period with this end is running. One that ends many minutes ahead began before the clock was set back.
+/// Whether a grace period with this end is running. One that ends many minutes ahead began before the clock was set
+/// back.
 #[inline]
 pub(super) fn grace_lasts(until: Option<Time>, now: Time) -> bool {
     until.is_some_and(|until| now < until && until - now <= CLOCK_WRONG)
 }
 
 impl Absence {
-    /// Whether a member that has not answered may have a later post. A node that got all posts itself would have got that one
-    /// too, unless it is cut off from its senders as well as from most peers.
+    /// Whether a member that has not answered may have a later post. A node that got all posts itself would have got
+    /// that one too, unless it is cut off from its senders as well as from most peers.
     fn hides_posts_of(&self, alert: &Alert, source: Source, end: Time) -> bool {
         let got_all = source == Source::Sender && !self.is_balanced;
         let hears_senders = || self.last_post > Some(end - (end - alert.updated_at) / 2);
@@ -131,7 +133,8 @@ impl Absence {
 }
 
 impl Alert {
-    /// Whether it is an event, or ends an hour or more after its last post. Its sender may not post again before that end.
+    /// Whether it is an event, or ends an hour or more after its last post. Its sender may not post again before that
+    /// end.
     #[must_use]
     pub fn outlasts_restart(&self) -> bool {
         self.is_event() || self.ends_at.is_none_or(|end| end - self.updated_at > LONG_LIFE)

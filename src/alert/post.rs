@@ -54,8 +54,9 @@ impl Meaning {
     #[must_use]
     pub fn of(posted: &Posted<'_>, alert: &Alert, was_away: bool, now: Time) -> Self {
         let end = alert.ends_at.unwrap_or(Time::MAX_UTC);
-        // Synchronized clocks differ by a little, so "ends now" can be an instant ahead. Prometheus repeats an end until it
-        // has passed, but a script posts it once. A distant end would stay, and no restart would make a cluster forget it.
+        // Synchronized clocks differ by a little, so "ends now" can be an instant ahead. Prometheus repeats an end
+        // until it has passed, but a script posts it once. A distant end would stay, and no restart would make a
+        // cluster forget it.
         let cuts_short = || posted.is_from_script() && !alert.timeout && end - posted.ends_at > END_REPEATED_FOR;
         let ends_within = |lead| !posted.timeout && !clock::is_after(posted.ends_at, now, lead);
         let says_end =
@@ -76,7 +77,8 @@ impl Meaning {
                 Meaning::NewFiring
             }
         } else if clock::is_after(end, posted.ends_at, CLOCK_ERROR) {
-            // Alertmanager keeps the later end of two overlapping posts, unless it made that end up or has restarted since.
+            // Alertmanager keeps the later end of two overlapping posts, unless it made that end up or has restarted
+            // since.
             let is_forgotten = was_away && end - posted.ends_at > END_REPEATED_FOR;
             if alert.timeout || is_forgotten || !overlaps(posted, alert) { Meaning::Shortens } else { Meaning::Refresh }
         } else {
@@ -86,7 +88,8 @@ impl Meaning {
 
     /// Applies the post in place, without copying unchanged text.
     pub fn apply(self, posted: &Posted<'_>, alert: &mut Alert, now: Time, texts: &mut Interner) -> Change {
-        let (old_end, was_explicit) = (alert.ends_at, alert.explicit);
+        let old_end = alert.ends_at;
+        let was_explicit = alert.explicit;
         let is_joined = self == Meaning::Continues || overlaps(posted, alert);
         let start = if is_joined { alert.starts_at.min(posted.starts_at) } else { posted.starts_at };
         let later_end = old_end.map_or(posted.ends_at, |end| end.max(posted.ends_at));
@@ -107,7 +110,8 @@ impl Meaning {
         if self == Meaning::NewFiring {
             alert.accepted_at = now;
         }
-        let (has_other_text, has_other_start) = (take_text(alert, posted, texts), alert.starts_at != start);
+        let has_other_text = take_text(alert, posted, texts);
+        let has_other_start = alert.starts_at != start;
         alert.zones = Zones {
             start: if start == posted.starts_at { posted.zones.start } else { alert.zones.start },
             ..posted.zones

@@ -1,7 +1,7 @@
 //! `--config.auto-reload`: notices that the configuration file or its templates have changed.
 //!
-//! Contents are polled. Kubernetes updates a mounted file by replacing a symbolic link above it, which a watch on the file
-//! misses.
+//! Contents are polled. Kubernetes updates a mounted file by replacing a symbolic link above it, which a watch on the
+//! file misses.
 
 use std::{
     hash::{DefaultHasher, Hash, Hasher},
@@ -75,7 +75,8 @@ impl Watch {
 
     /// On another thread, since a disk can hang.
     async fn read(&self, seen: &Seen) -> Checksums {
-        let (paths, globs) = (self.paths.clone(), Arc::clone(&seen.globs));
+        let paths = self.paths.clone();
+        let globs = Arc::clone(&seen.globs);
         let read = move || Checksums { file: checksum(paths), templates: checksum(Templates::files(&globs)) };
         tokio::task::spawn_blocking(read).await.unwrap_or(seen.checksums)
     }

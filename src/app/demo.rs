@@ -87,8 +87,8 @@ pub fn remove(process: u32) {
     let _ = std::fs::remove_dir_all(folder_of(process));
 }
 
-/// Ends this node when the demonstration that started it is gone, however that came about. The flag is set then, and nobody
-/// else removes the folder.
+/// Ends this node when the demonstration that started it is gone, however that came about. The flag is set then, and
+/// nobody else removes the folder.
 ///
 /// # Errors
 /// The system gives no thread.

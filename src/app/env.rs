@@ -34,7 +34,8 @@ impl Env {
             Some(_) if machine.corrects_clock => machine.clock.clone().corrected(correction.clone()),
             _ => machine.clock.clone(),
         };
-        let (started, started_at) = (clock.monotonic(), clock.now());
+        let started = clock.monotonic();
+        let started_at = clock.now();
         let metrics = Metrics::new(metrics_options(&options), BUILD, &clock);
         metrics.start_integrations(integrations::NAMES);
         metrics.alerts_per_alert_limit.set(i64::try_from(options.per_alertname_limit).unwrap_or(i64::MAX));

@@ -1,7 +1,7 @@
 //! Continues the alerts of the last Alertmanager that leaves the cluster (docs/developing/mixed-cluster.md).
 //!
-//! Alertmanagers share no alerts, and pods can be replaced faster than Prometheus repeats them. So this node keeps a copy
-//! of an Alertmanager's list, and uses it only when none is left to notify those alerts.
+//! Alertmanagers share no alerts, and pods can be replaced faster than Prometheus repeats them. So this node keeps a
+//! copy of an Alertmanager's list, and uses it only when none is left to notify those alerts.
 
 use std::{collections::HashMap, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -23,7 +23,8 @@ use crate::{
 
 /// Time between looks at the cluster.
 const STEP: Duration = Duration::from_millis(500);
-/// The next reading follows after a twentieth of this node's age: only a young node lacks alerts that Prometheus repeats.
+/// The next reading follows after a twentieth of this node's age: only a young node lacks alerts that Prometheus
+/// repeats.
 const AGE_PER_PAUSE: u32 = 20;
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The pause is also at least so many times as long as the list took.
@@ -62,7 +63,8 @@ struct Handover {
 pub(super) fn start(node: &Node, place: Place) -> JoinSet<()> {
     let mut task = JoinSet::new();
     if let Some(coordinator) = node.opened.coordinator.clone() {
-        let (env, api) = (&node.opened.env, Arc::clone(&node.api));
+        let env = &node.opened.env;
+        let api = Arc::clone(&node.api);
         let options = integrations::client_options(BUILD.version, &env.clock, &env.machine.random, &env.metrics);
         task.spawn(async move {
             // Most nodes never meet an Alertmanager.
@@ -89,7 +91,9 @@ pub(super) fn start(node: &Node, place: Place) -> JoinSet<()> {
 impl Handover {
     async fn run(mut self) {
         let began = self.clock.monotonic();
-        let (mut copy, mut read_at, mut turn) = (None::<List>, began, 0);
+        let mut copy = None::<List>;
+        let mut read_at = began;
+        let mut turn = 0;
         while let Some(view) = self.coordinator.view().filter(|view| view.live_alertmanagers().next().is_some()) {
             // Another may be of a different installation that has only got a peer's address.
             let peers: Vec<_> =
@@ -160,7 +164,8 @@ impl Handover {
     }
 
     async fn read(&self, peer: &Member) -> Result<List, String> {
-        let (read_at, expires) = (self.clock.now(), self.clock.monotonic() + COPY_AGE_MAX);
+        let read_at = self.clock.now();
+        let expires = self.clock.monotonic() + COPY_AGE_MAX;
         Ok(List { from: peer.name.clone(), body: self.get(peer, "api/v2/alerts", LIST_LIMIT).await?, read_at, expires })
     }
 
@@ -177,8 +182,8 @@ impl Handover {
     }
 }
 
-/// Goes by an Alertmanager's metrics, since its status masks the addresses of receivers. `None` if they have no hash, or
-/// if this node expands variables, which Alertmanager cannot.
+/// Goes by an Alertmanager's metrics, since its status masks the addresses of receivers. `None` if they have no hash,
+/// or if this node expands variables, which Alertmanager cannot.
 fn has_same_file(metrics: &str, own: &config::Loaded) -> Option<bool> {
     let value = metrics.lines().find_map(|line| line.strip_prefix("alertmanager_config_hash "))?;
     let hash = value.trim().parse::<f64>().ok().filter(|hash| *hash > 0.0)?;

@@ -85,7 +85,9 @@ impl Maintenance {
     }
 
     pub fn start(&self, opened: &Opened) {
-        let (options, janitor, mut tasks) = (&opened.env.options, &self.janitor, self.tasks.lock());
+        let options = &opened.env.options;
+        let janitor = &self.janitor;
+        let mut tasks = self.tasks.lock();
         if opened.coordinator.is_none() {
             tasks.spawn(lasting("pauses", janitor.alerts.pauses().clone().keep_beating()));
         }
@@ -96,7 +98,8 @@ impl Maintenance {
             std::future::ready(())
         }));
         if opened.env.machine.memory.is_some() && options.alerts_memory_max.is_none() {
-            let (worker, options) = (Arc::clone(janitor), options.clone());
+            let worker = Arc::clone(janitor);
+            let options = options.clone();
             tasks.spawn(every(LIMIT_INTERVAL, move || {
                 if let Some(bytes) = memory::available("/".as_ref()) {
                     worker.follow_limit(Memory::of(&options, Some(bytes)));
@@ -105,7 +108,8 @@ impl Maintenance {
             }));
         }
         if janitor.alerts.memory_max() < usize::MAX {
-            let (worker, mut used) = (Arc::clone(janitor), [0; 4]);
+            let worker = Arc::clone(janitor);
+            let mut used = [0; 4];
             tasks.spawn(every(CROWDED_GC_INTERVAL, move || {
                 let is_crowded = worker.alerts.is_crowded(worker.clock.now());
                 if is_crowded {

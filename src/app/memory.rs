@@ -4,8 +4,8 @@ use std::path::Path;
 
 use crate::config::server_flags::Options;
 
-/// The alerts' share of the memory. A message about all of them takes as much again, and so may requests and the traffic
-/// between nodes.
+/// The alerts' share of the memory. A message about all of them takes as much again, and so may requests and the
+/// traffic between nodes.
 const ALERTS_SHARE: u64 = 4;
 /// The default limit of a request body is half the alerts' budget, within these bounds.
 const BODY_BYTES_MIN: usize = 32 << 20;
@@ -60,7 +60,8 @@ pub(super) fn available(root: &Path) -> Option<u64> {
             }
             _ => continue,
         };
-        // A parent's limit counts too. In a container the path may be the host's, and the mount's root is the own group.
+        // A parent's limit counts too. In a container the path may be the host's, and the mount's root is the own
+        // group.
         for group in Path::new(group.trim_start_matches('/')).ancestors() {
             let limit = |file: &&str| read(&Path::new(mount).join(group).join(file)).trim().parse::<u64>().ok();
             limits.extend(files.iter().filter_map(limit));
@@ -105,7 +106,8 @@ mod tests {
 
     #[test]
     fn the_lowest_limit_of_any_cgroup_and_of_the_machine_counts() {
-        let (groups, machine) = ("proc/self/cgroup", Some(8000 * 1024));
+        let groups = "proc/self/cgroup";
+        let machine = Some(8000 * 1024);
         assert_eq!(available_with(&[]), machine);
         assert_eq!(available_with(&[(groups, "0::/\n"), ("sys/fs/cgroup/memory.max", "max\n")]), machine);
         assert_eq!(available_with(&[(groups, "0::/\n"), ("sys/fs/cgroup/memory.max", "5000\n")]), Some(5000));
@@ -115,8 +117,8 @@ mod tests {
             ("sys/fs/cgroup/a/b:c/memory.max", "6000\n"),
         ];
         assert_eq!(available_with(&nested), Some(4000));
-        let (v1, limit) =
-            ((groups, "5:cpu:/x\n4:memory:/docker/1f\n0::/\n"), "sys/fs/cgroup/memory/memory.limit_in_bytes");
+        let v1 = (groups, "5:cpu:/x\n4:memory:/docker/1f\n0::/\n");
+        let limit = "sys/fs/cgroup/memory/memory.limit_in_bytes";
         assert_eq!(available_with(&[v1, (limit, "3000\n")]), Some(3000));
         assert_eq!(available_with(&[v1, (limit, "9223372036854771712\n")]), machine);
     }

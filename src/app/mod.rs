@@ -1,9 +1,9 @@
 //! Starts, connects and stops the parts of the server.
 //!
 //! [`run`] opens the data directory ([`Opened`]), loads the configuration and starts to notify ([`Node`]), then serves
-//! HTTP and handles reloads. Shutdown goes in reverse: stop accepting requests, finish notifications in flight, write the
-//! state. [`rehearse`] takes the same steps, short of listening and writing. Tests and [`rehearsal`] build the same [`Node`] on
-//! another [`Machine`].
+//! HTTP and handles reloads. Shutdown goes in reverse: stop accepting requests, finish notifications in flight, write
+//! the state. [`rehearse`] takes the same steps, short of listening and writing. Tests and [`rehearsal`] build the same
+//! [`Node`] on another [`Machine`].
 
 mod auto_reload;
 mod cluster_setup;
@@ -150,7 +150,8 @@ pub async fn run(mut options: Options, machine: Machine) -> Result<(), StartErro
     let node = node.start().await?;
     let reader = shadow.map_or_else(|| handover::start(&node, place), |shadow| shadow.start(&node));
 
-    let (api, env) = (Arc::clone(&node.api), &node.opened.env);
+    let api = Arc::clone(&node.api);
+    let env = &node.opened.env;
     let ui = Ui::new(UiParts {
         api: Arc::clone(&api),
         random: env.machine.random.clone(),

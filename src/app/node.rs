@@ -1,4 +1,5 @@
-//! One node: all of the server but its HTTP sockets and signals. The program, the simulation and the tests build it here.
+//! One node: all of the server but its HTTP sockets and signals. The program, the simulation and the tests build it
+//! here.
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
@@ -55,7 +56,8 @@ impl Node {
     /// # Errors
     /// The configuration is refused.
     pub fn new(opened: Opened, external_url: &str) -> Result<Self, StartError> {
-        let (env, state) = (&opened.env, &opened.state);
+        let env = &opened.env;
+        let state = &opened.state;
         let telemetry = Telemetry::start(&opened);
         tracing::info!(file = %env.options.config_file.display(), "Loading configuration file");
         let planner = Planner::new(env, &telemetry);
@@ -70,8 +72,8 @@ impl Node {
         Ok(Node { opened, api, telemetry, reloader, maintenance, external_url: external_url.to_owned() })
     }
 
-    /// Joins the cluster and starts to notify. If a live node has the same generated name, the data directory is a copy:
-    /// the node is opened again under a new one.
+    /// Joins the cluster and starts to notify. If a live node has the same generated name, the data directory is a
+    /// copy: the node is opened again under a new one.
     ///
     /// # Errors
     /// The cluster's addresses or files cannot be used.
@@ -85,8 +87,10 @@ impl Node {
                     "the data directory is a copy of a live node's; taking a new name"
                 );
                 self.close().await;
-                let (Env { options, machine, .. }, external_url) = (&self.opened.env, self.external_url.clone());
-                let (options, machine) = (options.clone(), machine.clone());
+                let Env { options, machine, .. } = &self.opened.env;
+                let external_url = self.external_url.clone();
+                let options = options.clone();
+                let machine = machine.clone();
                 drop(self);
                 tokio::time::sleep(SOCKETS_CLOSE).await;
                 let node = Node::open(options, machine, &external_url)?;
@@ -97,7 +101,8 @@ impl Node {
     }
 
     async fn join(&self) -> Result<(), StartError> {
-        let (opened, dispatcher) = (&self.opened, &self.api.dispatcher);
+        let opened = &self.opened;
+        let dispatcher = &self.api.dispatcher;
         self.reloader.begin_events().await;
         self.telemetry.record_startup();
         opened.join_cluster(&self.api.intake).await?;
@@ -219,8 +224,11 @@ fn build_api(
 }
 
 fn refresh_before_scrapes(metrics: &Arc<Metrics>, state: &State, dispatcher: &Dispatcher, clock: &Clock) {
-    let (silences, dispatcher, clock) = (Arc::clone(&state.silences), dispatcher.clone(), clock.clone());
-    let (alerts, runtime) = (Arc::clone(&state.alerts), tokio::runtime::Handle::current().metrics());
+    let silences = Arc::clone(&state.silences);
+    let dispatcher = dispatcher.clone();
+    let clock = clock.clone();
+    let alerts = Arc::clone(&state.alerts);
+    let runtime = tokio::runtime::Handle::current().metrics();
     metrics.before_scrape(move |metrics| {
         let counts = silences.counts(clock.now());
         for (name, count) in [("active", counts.active), ("pending", counts.pending), ("expired", counts.expired)] {

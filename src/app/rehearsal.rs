@@ -1,7 +1,7 @@
 //! Runs a configuration in virtual time: alerts and silences go in, notifications come out.
 //!
-//! This is the server's own [`Node`], alone, on a disk in memory, with receivers that accept everything. Its runtime has no
-//! I/O, so nothing can be sent.
+//! This is the server's own [`Node`], alone, on a disk in memory, with receivers that accept everything. Its runtime
+//! has no I/O, so nothing can be sent.
 
 use std::{
     collections::HashMap,
@@ -111,8 +111,10 @@ pub fn rehearse(
     mut listen: impl FnMut(Event) -> ControlFlow<()>,
 ) -> Result<(), RehearsalError> {
     let (sender, events) = mpsc::sync_channel(256);
-    let (is_closed, clock) = (Arc::<AtomicBool>::default(), Clock::system());
-    let (outlet, began) = (Outlet { sender, is_closed: Arc::clone(&is_closed) }, clock.monotonic());
+    let is_closed = Arc::<AtomicBool>::default();
+    let clock = Clock::system();
+    let outlet = Outlet { sender, is_closed: Arc::clone(&is_closed) };
+    let began = clock.monotonic();
     let failed = |error: std::io::Error| RehearsalError::Other(format!("the rehearsal cannot start: {error}"));
     // A thread of its own, because the caller may be inside a runtime.
     std::thread::scope(|scope| {
@@ -178,7 +180,8 @@ pub fn unmuted(loaded: &Loaded) -> Loaded {
 pub fn joined(firings: &[Firing]) -> Vec<Firing> {
     let mut sorted: Vec<&Firing> = firings.iter().collect();
     sorted.sort_by_key(|firing| firing.from);
-    let (mut all, mut last) = (Vec::<Firing>::new(), HashMap::new());
+    let mut all = Vec::<Firing>::new();
+    let mut last = HashMap::new();
     for firing in sorted {
         let before = last.get(&firing.labels.fingerprint()).and_then(|index: &usize| all.get_mut(*index));
         match before.filter(|before| before.until.is_none_or(|until| firing.from <= until)) {
@@ -297,7 +300,8 @@ fn open(clock: &Clock, mode: ParseMode, file: Loaded, outlet: &Outlet) -> Result
     };
     let flags = format!("--cluster.listen-address= --data.maintenance-interval=12h --enable-feature={feature}");
     let options = Options::of_line(&flags).map_err(|error| RehearsalError::Other(error.0))?;
-    let (sent, decided) = (outlet.clone(), outlet.clone());
+    let sent = outlet.clone();
+    let decided = outlet.clone();
     let machine = Machine {
         config: Arc::new(move |_, _| Ok(file.clone())),
         notifiers: Arc::new(move |_, config, _| {
@@ -332,7 +336,8 @@ fn draft(silence: &ScriptedSilence, script: &Script) -> Draft {
         name: matcher.name().to_owned(),
         value: matcher.value().to_owned(),
     };
-    let (matchers, from) = (silence.matchers.iter().map(text).collect(), silence.from.max(script.start));
+    let matchers = silence.matchers.iter().map(text).collect();
+    let from = silence.from.max(script.start);
     let acknowledgement = Draft::acknowledgement(matchers, "rehearsal".to_owned(), "", from);
     let ends_at = match silence.until {
         _ if silence.comment.starts_with(ACK_PREFIX) => acknowledgement.ends_at,

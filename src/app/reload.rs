@@ -268,7 +268,8 @@ impl Reloader {
 
     /// Opens the event recorder's outputs at the start.
     pub async fn begin_events(&self) {
-        let (planner, loaded) = (&self.planner, self.current.load_full());
+        let planner = &self.planner;
+        let loaded = self.current.load_full();
         planner.events.begin(loaded.config.event_recorder.as_ref(), &planner.client_options()).await;
     }
 

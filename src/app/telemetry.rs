@@ -19,7 +19,8 @@ pub(super) struct Telemetry {
 
 impl Telemetry {
     pub fn start(opened: &Opened) -> Self {
-        let (env, machine) = (&opened.env, &opened.env.machine);
+        let env = &opened.env;
+        let machine = &opened.env.machine;
         let service = otlp::Service { version: BUILD.version, instance: &opened.name };
         let traces = TraceExport::new(&machine.tracer, service, &env.clock, &machine.random, env.metrics.registry());
         Telemetry { events: recorder(opened), traces: Arc::new(traces) }

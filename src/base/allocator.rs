@@ -1,7 +1,7 @@
 //! Has the allocator return freed memory to the system.
 //!
-//! mimalloc keeps freed memory for a second, and longer on an idle thread. It seldom reuses that memory for another size or
-//! another thread, so a node with a small limit can be killed for memory that it no longer needs.
+//! mimalloc keeps freed memory for a second, and longer on an idle thread. It seldom reuses that memory for another
+//! size or another thread, so a node with a small limit can be killed for memory that it no longer needs.
 
 use std::{
     sync::{
@@ -13,7 +13,8 @@ use std::{
 
 /// Returns the process's free memory at once, except for what other threads still own.
 pub fn purge() {
-    // The call for this is `unsafe`, but mimalloc does the same before it refuses a request. No address space is this large.
+    // The call for this is `unsafe`, but mimalloc does the same before it refuses a request. No address space is this
+    // large.
     let mut refused = Vec::<u8>::new();
     let _ = refused.try_reserve_exact(usize::MAX / 4);
     std::hint::black_box(refused);
@@ -21,7 +22,8 @@ pub fn purge() {
 
 /// Runs [`purge`] on each worker thread of the runtime, in the background.
 pub(crate) fn purge_all_workers() {
-    let (workers, arrived) = (tokio::runtime::Handle::current().metrics().num_workers(), Arc::new(AtomicUsize::new(0)));
+    let workers = tokio::runtime::Handle::current().metrics().num_workers();
+    let arrived = Arc::new(AtomicUsize::new(0));
     for _ in 0..2 * workers {
         let arrived = Arc::clone(&arrived);
         tokio::spawn(async move {

@@ -119,7 +119,8 @@ mod tests {
 
     #[test]
     fn there_are_never_more_computations_than_permits() {
-        let (permits, busy) = (Permits::new(2), AtomicUsize::new(0));
+        let permits = Permits::new(2);
+        let busy = AtomicUsize::new(0);
         let calculate = || {
             for _ in 0..200 {
                 let _permit = permits.take();

@@ -61,14 +61,15 @@ impl Correction {
         TimeDelta::nanoseconds(self.0.nanos.load(Ordering::Relaxed))
     }
 
-    /// What to add to the machine's time `own`. Nothing once that clock has been put right: until the peers' clocks are measured
-    /// again, it would be wrong by as much in the other direction.
+    /// What to add to the machine's time `own`. Nothing once that clock has been put right: until the peers' clocks are
+    /// measured again, it would be wrong by as much in the other direction.
     fn at(&self, own: Time, monotonic: impl FnOnce() -> Instant) -> TimeDelta {
         let correction = self.get();
         if correction.abs() <= CLOCK_STEP * 2 {
             return correction;
         }
-        let (mut applied, now) = (self.0.applied.lock(), monotonic());
+        let mut applied = self.0.applied.lock();
+        let now = monotonic();
         let error = applied.map(|(at, time)| own - time - delta(now.saturating_duration_since(at)));
         if error.is_some_and(|error| error.abs() < CLOCK_STEP) {
             return TimeDelta::zero();

@@ -1,6 +1,8 @@
-//! The durations that decide which messages are sent, and when. Each has its reason, and the compiler checks their relations.
+//! The durations that decide which messages are sent, and when. Each has its reason, and the compiler checks their
+//! relations.
 //!
-//! Durations that only batch, cache or log stay beside their code, and so do those of membership and of single integrations.
+//! Durations that only batch, cache or log stay beside their code, and so do those of membership and of single
+//! integrations.
 
 use std::time::Duration;
 
@@ -8,14 +10,16 @@ use chrono::TimeDelta;
 
 // Clocks and the network
 
-/// How far clocks may differ that count as the same: those of synchronized machines, and of nodes after their correction.
+/// How far clocks may differ that count as the same: those of synchronized machines, and of nodes after their
+/// correction.
 pub const CLOCK_ERROR: TimeDelta = TimeDelta::milliseconds(250);
-/// Two nodes may date one event so far apart, because it travels and both clocks err. Closer events have no certain order.
+/// Two nodes may date one event so far apart, because it travels and both clocks err. Closer events have no certain
+/// order.
 pub const NETWORK_DELAY: TimeDelta = TimeDelta::seconds(1);
 /// Prometheus posts to all nodes at once, and their times for that one post differ by no more.
 pub const ONE_POST: TimeDelta = TimeDelta::milliseconds(500);
-/// A post that a peer got so much after this node's last is surely another one. The margin over [`ONE_POST`] keeps a slow
-/// node from being taken for a load balancer.
+/// A post that a peer got so much after this node's last is surely another one. The margin over [`ONE_POST`] keeps a
+/// slow node from being taken for a load balancer.
 pub const LATER_POST: TimeDelta = TimeDelta::milliseconds(750);
 /// A wall clock that gains or loses more against the monotonic one was set.
 pub const CLOCK_STEP: TimeDelta = TimeDelta::seconds(1);
@@ -37,10 +41,11 @@ pub const DATED_BACK_MAX: TimeDelta = TimeDelta::seconds(10);
 pub const END_REPEATED_FOR: TimeDelta = TimeDelta::minutes(17);
 /// Senders repeat an end for so long, so a log entry keeps more of the alerts that left its group within this time.
 pub const RECENT_END: TimeDelta = TimeDelta::minutes(15);
-/// Frequent refreshes of an alert that lives no longer than this stay in memory: after a restart or the loss of a peer, its stale
-/// end is held for longer.
+/// Frequent refreshes of an alert that lives no longer than this stay in memory: after a restart or the loss of a peer,
+/// its stale end is held for longer.
 pub const SHORT_LIFE: TimeDelta = TimeDelta::minutes(10);
-/// An alert whose end lies further ahead, such as "in an hour", may not be posted again before it. It is believed after a restart.
+/// An alert whose end lies further ahead, such as "in an hour", may not be posted again before it. It is believed after
+/// a restart.
 pub const LONG_LIFE: TimeDelta = TimeDelta::minutes(59);
 /// An end that moves by less is not worth a write.
 pub const EXTENSION_MIN: TimeDelta = TimeDelta::seconds(5);
@@ -81,7 +86,8 @@ pub const GROUPS_LIMIT: Duration = Duration::from_secs(1);
 pub const SAME_FLUSH: TimeDelta = TimeDelta::seconds(1);
 /// A notification sent within this time after its flush is on time. It covers the wait for a turn, and the question.
 pub const ON_TIME: Duration = Duration::from_secs(5);
-/// A resolved alert that could not be notified for this long is dropped, so that a dead receiver cannot fill the memory.
+/// A resolved alert that could not be notified for this long is dropped, so that a dead receiver cannot fill the
+/// memory.
 pub const END_DUE_MAX: TimeDelta = TimeDelta::hours(120);
 /// The longest time for which an end is kept because what it ended would still fire.
 pub const END_KEPT_MAX: TimeDelta = TimeDelta::days(30);
@@ -114,7 +120,8 @@ pub const ASK_UNREACHABLE_FOR: Duration = Duration::from_secs(60);
 pub const ORPHAN_LIFE_MAX: Duration = Duration::from_secs(60);
 /// Silences changed within this time may not have reached all peers.
 pub const RECENT_SILENCE: Duration = Duration::from_secs(60);
-/// The floor lies so far behind Alertmanager's moment. That is enough to ask the peers, also if one is dead or has just asked itself.
+/// The floor lies so far behind Alertmanager's moment. That is enough to ask the peers, also if one is dead or has just
+/// asked itself.
 pub const FLOOR_SLACK: Duration = Duration::from_secs(6);
 /// A process that is paused again and again gets only the time for one question.
 pub const FLOOR_SLACK_STARVED: Duration = Duration::from_secs(1);
@@ -147,8 +154,8 @@ pub const BACK_OFF_MAX: Duration = Duration::from_secs(60);
 /// Bounds of the longest wait between attempts. It is a fraction of `group_interval`, so that a recovered receiver is
 /// notified no later than with a back-off that restarts at each flush.
 pub const LONGEST_WAIT: std::ops::Range<Duration> = Duration::from_secs(8)..Duration::from_secs(30);
-/// A rate limit's `Retry-After` is honoured up to here, and any other up to the shortest of [`LONGEST_WAIT`]: maintenance is
-/// often over sooner than announced.
+/// A rate limit's `Retry-After` is honoured up to here, and any other up to the shortest of [`LONGEST_WAIT`]:
+/// maintenance is often over sooner than announced.
 pub const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
 /// The time between the retries of jobs that share probes.
 pub const PROBE_GAP: Duration = Duration::from_millis(500);

@@ -1,9 +1,9 @@
 //! What every part may use: time, random numbers, sockets, metrics, the log and the disk.
 //!
-//! [`clock`] and [`random`] are the only sources of time and chance, so that a simulation replays. [`pauses`] notices that
-//! the process did not run. [`storage`] keeps tables of bytes durable. `blocking` runs long calculations away from the
-//! threads that serve, and [`tasks`] notices a task that has died. [`durations`] has the times that decide messages.
-//! [`allocator`] returns freed memory to the system.
+//! [`clock`] and [`random`] are the only sources of time and chance, so that a simulation replays. [`pauses`] notices
+//! that the process did not run. [`storage`] keeps tables of bytes durable. `blocking` runs long calculations away from
+//! the threads that serve, and [`tasks`] notices a task that has died. [`durations`] has the times that decide
+//! messages. [`allocator`] returns freed memory to the system.
 
 pub mod allocator;
 pub(crate) mod blocking;

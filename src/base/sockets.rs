@@ -90,7 +90,8 @@ mod tests {
     #[tokio::test]
     async fn a_port_is_not_shared_but_its_address_can_be_checked() {
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
-        let (listener, datagrams) = (tcp(any, Wildcard::BothFamilies).unwrap(), udp(any).unwrap());
+        let listener = tcp(any, Wildcard::BothFamilies).unwrap();
+        let datagrams = udp(any).unwrap();
         let taken = listener.local_addr().unwrap();
         assert_eq!(tcp(taken, Wildcard::BothFamilies).unwrap_err().kind(), io::ErrorKind::AddrInUse);
         assert_eq!(udp(datagrams.local_addr().unwrap()).unwrap_err().kind(), io::ErrorKind::AddrInUse);

@@ -1,5 +1,5 @@
-//! Notices the end of a task or thread that the server cannot do without. The process then exits, so that it is restarted:
-//! it would otherwise accept alerts that it never notifies.
+//! Notices the end of a task or thread that the server cannot do without. The process then exits, so that it is
+//! restarted: it would otherwise accept alerts that it never notifies.
 
 use std::sync::{
     LazyLock,

@@ -43,7 +43,8 @@ fn print(mut alerts: Vec<Item<Alert>>, context: &Context, out: &mut dyn Write) -
         table.row(["Alertname", "Starts At", "Summary", "State"]);
         for Alert { labels, annotations, starts_at, status, .. } in alerts.iter().map(|alert| &alert.value) {
             let text = |map: &BTreeMap<String, String>, name: &str| map.get(name).cloned().unwrap_or_default();
-            let (name, summary) = (text(labels, "alertname"), text(annotations, "summary"));
+            let name = text(labels, "alertname");
+            let summary = text(annotations, "summary");
             table.row([&*name, &starts_at.format(layout), &summary, &status.state]);
         }
     } else {
@@ -75,7 +76,8 @@ fn all(labels: &BTreeMap<String, String>) -> String {
 pub async fn add(args: &AlertAddArgs, context: &Context) -> Result<(), CtlError> {
     let labels = parse::pairs(context.mode, &parse::with_alertname(context.mode, &args.labels))?;
     let annotations = parse::pairs(context.mode, &args.annotation)?;
-    let (start, end) = (parse::time(&args.start)?, parse::time(&args.end)?);
+    let start = parse::time(&args.start)?;
+    let end = parse::time(&args.end)?;
     let mut alert = json!({ "labels": labels, "annotations": annotations, "generatorURL": args.generator_url });
     for (key, at) in [("startsAt", start), ("endsAt", end)] {
         if let Some(at) = at {

@@ -63,8 +63,8 @@ pub struct Globals {
     /// The second file of a configuration, as the server takes it.
     #[arg(long = "config.extra-file", value_name = "FILE", global = true)]
     pub extra_file: Option<PathBuf>,
-    /// Where the template files of a configuration are in this checkout. FROM is the server's directory that it replaces, by
-    /// default that of each pattern. May be repeated.
+    /// Where the template files of a configuration are in this checkout. FROM is the server's directory that it
+    /// replaces, by default that of each pattern. May be repeated.
     #[arg(long = "template.dir", value_name = "[FROM=]DIR", global = true)]
     pub template_dirs: Vec<String>,
     /// The long names of the flags on the command line.
@@ -106,7 +106,8 @@ pub enum Command {
     /// Show who would be notified of which alerts, and when, with another configuration.
     ///
     /// One file is compared with the running configuration of the server, two files are compared with each other.
-    /// The alerts are those of --alerts. Without it they are derived from both configurations, and those of a server are added.
+    /// The alerts are those of --alerts. Without it they are derived from both configurations, and those of a server
+    /// are added.
     Diff(DiffArgs),
     /// Show what each integration of a file would send for an alert, firing and resolved. Nothing is sent.
     Preview(PreviewArgs),

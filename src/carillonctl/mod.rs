@@ -4,8 +4,8 @@
 //! and [`run`] calls the module of the command. Commands send requests through `server`, which returns the types of
 //! `model`, and print through `table` and `output`. Every failure ends as one [`CtlError`].
 //!
-//! A running server is reached over its HTTP API only. The commands in `configuration` read files with the same modules as
-//! the server, those in `rehearsing` run its pipeline, and those in `past` are about what has happened.
+//! A running server is reached over its HTTP API only. The commands in `configuration` read files with the same modules
+//! as the server, those in `rehearsing` run its pipeline, and those in `past` are about what has happened.
 
 mod alert;
 mod args;

@@ -1,4 +1,5 @@
-//! Parses arguments that are matchers, labels or times, and reads files. The grammar of matchers is in `alert::matcher`.
+//! Parses arguments that are matchers, labels or times, and reads files. The grammar of matchers is in
+//! `alert::matcher`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

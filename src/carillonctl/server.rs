@@ -176,7 +176,8 @@ impl Server {
     /// # Errors
     /// See [`ServerError`].
     pub async fn metrics(&self) -> Result<BTreeMap<String, String>, ServerError> {
-        let (url, shown) = (format!("{}/metrics", self.base), format!("{}/metrics", self.shown));
+        let url = format!("{}/metrics", self.base);
+        let shown = format!("{}/metrics", self.shown);
         let response = self.send(&Method::GET, url, &shown, None).await?;
         let text = String::from_utf8_lossy(&response.body);
         let series = text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(' '));
@@ -200,7 +201,8 @@ impl Server {
     /// See [`ServerError`].
     pub async fn own(&self, path: &str, query: &[Pair]) -> Result<String, ServerError> {
         let response = self.fetch(path, query).await?;
-        let (status, text) = (response.status, String::from_utf8_lossy(&response.body));
+        let status = response.status;
+        let text = String::from_utf8_lossy(&response.body);
         let what = match status {
             200 => return Ok(text.into_owned()),
             404 => "the server does not have this: it is an Alertmanager or an older Carillon, or has no such record"

@@ -63,7 +63,8 @@ impl<W: Write> Write for Screen<W> {
 /// Lines of at most 100 columns, unless a word is longer. All but the first begin with `indent`.
 pub fn wrapped(text: &str, indent: &str) -> String {
     const COLUMNS: usize = 100;
-    let (mut out, mut column) = (String::new(), indent.len());
+    let mut out = String::new();
+    let mut column = indent.len();
     for word in text.split(' ') {
         let width = word.chars().count();
         if !out.is_empty() && column + 1 + width > COLUMNS {
@@ -94,7 +95,8 @@ fn visible(text: &str) -> Cow<'_, str> {
     if !text.contains(is_control) {
         return Cow::Borrowed(text);
     }
-    let (mut shown, mut rest) = (String::with_capacity(text.len() + 16), text);
+    let mut shown = String::with_capacity(text.len() + 16);
+    let mut rest = text;
     while let Some(at) = rest.find(is_control) {
         let (before, found) = rest.split_at(at);
         shown.push_str(before);
@@ -210,7 +212,8 @@ mod tests {
     #[test]
     fn control_characters_are_escaped_on_a_terminal() {
         let paint = Paint(true);
-        let (good, strong) = (paint.good("a\tb\n"), paint.strong("c"));
+        let good = paint.good("a\tb\n");
+        let strong = paint.strong("c");
         assert_eq!(visible(&good), good);
         assert_eq!(visible(&strong), strong);
         assert_eq!(visible(&paint.warning("d")), paint.warning("d"));

@@ -4,8 +4,8 @@ use std::{collections::BTreeMap, fs, path::Path};
 
 use super::{Context, command_line::Action, read_command_line, run};
 
-/// Writes the files, and runs the line with `DIR` replaced by their directory. Returns the output with the error after it,
-/// and whether the command succeeded.
+/// Writes the files, and runs the line with `DIR` replaced by their directory. Returns the output with the error after
+/// it, and whether the command succeeded.
 pub fn ctl(line: &str, files: &[(&str, &str)]) -> (String, bool) {
     let folder = tempfile::tempdir().unwrap();
     files.iter().for_each(|(name, text)| fs::write(folder.path().join(name), text).unwrap());

@@ -145,7 +145,8 @@ mod tests {
 
     #[test]
     fn a_question_without_an_answer_goes_over_tcp_once_and_then_ends() {
-        let (now, second) = (Instant::now(), Duration::from_secs(1));
+        let now = Instant::now();
+        let second = Duration::from_secs(1);
         let (sender, mut receiver) = mpsc::channel(2);
         let mut outgoing = Outgoing::default();
         let peers = ["a".to_owned(), "b".to_owned()];
@@ -162,7 +163,8 @@ mod tests {
 
     #[test]
     fn a_question_that_comes_twice_is_handled_once() {
-        let (now, mut incoming) = (Instant::now(), Incoming::default());
+        let now = Instant::now();
+        let mut incoming = Incoming::default();
         assert_eq!(incoming.receive("a", 1, now), Seen::New);
         assert_eq!(incoming.receive("a", 1, now), Seen::Running);
         incoming.answered("a", 1, Some(Bytes::from_static(b"yes")));

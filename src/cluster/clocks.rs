@@ -46,7 +46,8 @@ impl View {
     }
 }
 
-/// A peer's offset after a measurement, which may be wrong by half its round trip. A slow one changes only what it disproves.
+/// A peer's offset after a measurement, which may be wrong by half its round trip. A slow one changes only what it
+/// disproves.
 pub(super) fn offset_after(known: Option<TimeDelta>, measured: TimeDelta, round_trip: Duration) -> TimeDelta {
     let error = delta(round_trip / 2);
     if error < CLOCK_ERROR { measured } else { known.unwrap_or_default().clamp(measured - error, measured + error) }

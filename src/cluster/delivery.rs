@@ -101,7 +101,8 @@ impl Log {
         let due = |at: Instant| all || now.saturating_duration_since(at) >= RESEND_AFTER;
         let mut lacking = self.pending.iter().filter(|(number, _)| !acked.has(**number)).peekable();
         let low = lacking.peek().map(|(number, _)| **number)?;
-        let (mut bytes, mut deltas) = (0, Vec::new());
+        let mut bytes = 0;
+        let mut deltas = Vec::new();
         for (_, (delta, at)) in lacking.filter(|(number, _)| **number > sent) {
             if !due(*at) || bytes > BATCH_BYTES_MAX {
                 break;
@@ -260,7 +261,8 @@ mod tests {
     #[test]
     fn what_is_not_acknowledged_is_sent_again_after_a_second_and_once() {
         let now = Instant::now();
-        let (mut log, mut acked) = (log_of(3, now), Acked::default());
+        let mut log = log_of(3, now);
+        let mut acked = Acked::default();
         assert!(log.batch(&mut acked, false, now).is_none());
         acked.acknowledge(&Ack { from: String::new(), origin: 1, upto: 1, bits: vec![0b10] });
         let (low, deltas) = log.batch(&mut acked, false, now + RESEND_AFTER).unwrap();
@@ -275,7 +277,8 @@ mod tests {
     #[test]
     fn a_newer_version_takes_the_place_of_the_older() {
         let now = Instant::now();
-        let (mut log, mut acked) = (log_of(2, now), Acked::default());
+        let mut log = log_of(2, now);
+        let mut acked = Acked::default();
         log.add(0, 0, 2, Bytes::from_static(b"newer"), now);
         let (low, deltas) = log.batch(&mut acked, true, now).unwrap();
         let numbers: Vec<_> = deltas.iter().map(|delta| delta.number).collect();
@@ -302,7 +305,8 @@ mod tests {
     proptest! {
         #[test]
         fn an_acknowledgement_lists_exactly_what_was_received(numbers in prop::collection::vec(1u64..1000, 0..200), low in 0u64..500) {
-            let (mut received, mut acked) = (Received::default(), Acked::default());
+            let mut received = Received::default();
+            let mut acked = Acked::default();
             let mut seen = BTreeSet::new();
             for number in &numbers {
                 prop_assert_eq!(received.insert(7, *number), seen.insert(*number));

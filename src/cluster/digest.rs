@@ -71,7 +71,8 @@ impl Digest {
     /// Returns a predicate on key hashes: whether that record must be sent to the node whose digest is `theirs`.
     pub fn differs_from(&self, theirs: &Digest) -> impl Fn(u64) -> bool + use<> {
         let buckets = self.sums.len().min(theirs.sums.len());
-        let (own, theirs) = (fold(&self.sums, buckets), fold(&theirs.sums, buckets));
+        let own = fold(&self.sums, buckets);
+        let theirs = fold(&theirs.sums, buckets);
         let differs: Vec<bool> = own.iter().zip(&theirs).map(|(a, b)| a != b).collect();
         move |key| differs.get(bucket(key, differs.len())).copied().unwrap_or(true)
     }
@@ -229,7 +230,8 @@ mod tests {
     proptest! {
         #[test]
         fn a_tally_is_the_digest_of_its_records(changes in changes()) {
-            let (mut tally, mut truth) = (Tally::default(), HashMap::new());
+            let mut tally = Tally::default();
+            let mut truth = HashMap::new();
             for (key, record, recheck_at) in changes {
                 if record == 0 {
                     tally.remove(key);
@@ -266,21 +268,24 @@ mod tests {
 
     #[test]
     fn equal_states_have_equal_roots_and_nothing_to_send() {
-        let (a, b) = (digest(0..1000, None), digest(0..1000, None));
+        let a = digest(0..1000, None);
+        let b = digest(0..1000, None);
         assert_eq!(a.root(), b.root());
         assert!(!(0..1000).any(a.differs_from(&b)));
     }
 
     #[test]
     fn a_changed_record_is_sent_with_few_others() {
-        let (a, b) = (digest(0..10_000, Some(77)), digest(0..10_000, None));
+        let a = digest(0..10_000, Some(77));
+        let b = digest(0..10_000, None);
         let differs = a.differs_from(&b);
         assert!(differs(77) && (0..10_000).filter(|key| differs(*key)).count() < 100);
     }
 
     #[test]
     fn digests_of_different_sizes_are_folded() {
-        let (few, many) = (digest(0..100, None), digest(0..10_000, None));
+        let few = digest(0..100, None);
+        let many = digest(0..10_000, None);
         let lacks = many.differs_from(&few);
         assert!((100..10_000).all(lacks));
         assert!((0..10_000).all(many.differs_from(&Digest::default())));

@@ -92,8 +92,8 @@ impl Discovery {
         peer.resolved = !peer.addresses.is_empty();
     }
 
-    /// Stores a lookup's result. A name that does not exist loses its addresses; another failure keeps them. Returns true
-    /// for the first error in a row.
+    /// Stores a lookup's result. A name that does not exist loses its addresses; another failure keeps them. Returns
+    /// true for the first error in a row.
     pub fn found(&mut self, index: usize, result: &io::Result<Vec<SocketAddr>>) -> bool {
         let Some(peer) = self.peers.get_mut(index) else { return false };
         let is_first_error = result.is_err() && !peer.answer.is_error();

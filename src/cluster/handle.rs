@@ -94,7 +94,8 @@ impl Cluster {
         let millis = u64::try_from(parts.clock.now().timestamp_millis()).unwrap_or(0);
         let identity = Identity::new(&config.name, advertised, millis.max(config.generation.saturating_add(1)));
         (config.save_generation)(identity.generation);
-        let (name, metrics) = (config.name.clone(), parts.metrics.clone());
+        let name = config.name.clone();
+        let metrics = parts.metrics.clone();
         metrics.create_series(&name, &*state);
         let (env, events) = Env::new(config, parts, identity, state, handler);
         let (node, running) = Node::new(&env, events, discovery, udp);

@@ -7,8 +7,8 @@
 //! * [`Cluster::view`] lists the members.
 //!
 //! `node` is the task that makes all decisions, on state without I/O: `swim` (foca), `peers`, `route`, `delivery`,
-//! `calls`, `discovery`, `settle`. Streams run in tasks of their own: `handshake`, then `link` or `exchange`. The format is in
-//! `wire`, `codec`, `frames` and `seal`. [`network`] abstracts the sockets and [`sim`] simulates them.
+//! `calls`, `discovery`, `settle`. Streams run in tasks of their own: `handshake`, then `link` or `exchange`. The
+//! format is in `wire`, `codec`, `frames` and `seal`. [`network`] abstracts the sockets and [`sim`] simulates them.
 //! [`memberlist`] is Alertmanager's protocol, spoken on the same port while the cluster has Alertmanagers.
 
 mod calls;
@@ -120,7 +120,8 @@ pub enum Notice {
     Once,
 }
 
-/// Why the Alertmanagers' state is read before a notification. Sent between nodes, so the order is part of the protocol.
+/// Why the Alertmanagers' state is read before a notification. Sent between nodes, so the order is part of the
+/// protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum ReadReason {
     /// No Alertmanager goes before this node. Such reads rarely find anything, and get a small budget.

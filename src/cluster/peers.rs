@@ -455,7 +455,8 @@ impl Peers {
         members
     }
 
-    /// Removes peers that have been gone for `timeout`, or sooner if DNS no longer lists them. Returns whether any were.
+    /// Removes peers that have been gone for `timeout`, or sooner if DNS no longer lists them. Returns whether any
+    /// were.
     pub fn expire(&mut self, discovery: &Discovery, timeout: Duration, now: Instant) -> bool {
         let before = self.by_name.len();
         self.by_name.retain(|name, peer| {

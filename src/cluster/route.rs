@@ -1,4 +1,5 @@
-//! How a peer is reached. Its advertised address comes first, but may be wrong: `0.0.0.0`, or a container's own. No I/O.
+//! How a peer is reached. Its advertised address comes first, but may be wrong: `0.0.0.0`, or a container's own. No
+//! I/O.
 
 use std::net::SocketAddr;
 

@@ -136,7 +136,8 @@ mod tests {
     #[test]
     fn it_is_settled_when_all_peers_have_exchanged_state() {
         let now = Instant::now();
-        let (mut settle, wanted) = (Settle::new(now, MINUTE, MINUTE), addresses(2));
+        let mut settle = Settle::new(now, MINUTE, MINUTE);
+        let wanted = addresses(2);
         for address in &wanted {
             assert_eq!(settle.check(now, &wanted, true, true), None);
             settle.exchanged(*address);
@@ -147,7 +148,8 @@ mod tests {
     #[test]
     fn a_node_that_is_paused_repeatedly_does_not_wait_for_ever() {
         let now = Instant::now();
-        let (mut settle, nobody) = (Settle::new(now, MINUTE, MINUTE), BTreeSet::new());
+        let mut settle = Settle::new(now, MINUTE, MINUTE);
+        let nobody = BTreeSet::new();
         assert!(settle.check(now + GRACE, &nobody, true, true).is_some());
         for seconds in [10, 12, 14] {
             settle.start_over(now + Duration::from_secs(seconds));
@@ -159,7 +161,8 @@ mod tests {
     #[test]
     fn unreachable_peers_are_waited_for_and_then_named() {
         let now = Instant::now();
-        let (mut settle, wanted) = (Settle::new(now, MINUTE, MINUTE), addresses(1));
+        let mut settle = Settle::new(now, MINUTE, MINUTE);
+        let wanted = addresses(1);
         let only = *wanted.first().unwrap();
         settle.failed(only);
         settle.failed(only);

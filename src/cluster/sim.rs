@@ -273,7 +273,8 @@ impl Network for Host {
     }
 
     fn connect(&self, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
-        let (from, to) = (self.at(SocketAddr::new(self.ip, 0)), seen_from(self.ip, to));
+        let from = self.at(SocketAddr::new(self.ip, 0));
+        let to = seen_from(self.ip, to);
         Box::pin(async move {
             let trip = {
                 let world = self.net.world();
@@ -424,11 +425,14 @@ impl Datagrams for SimUdp {
         world.datagrams += 1;
         world.datagram_bytes += bytes.len() as u64;
         let to = seen_from(self.at.ip(), to);
-        let (from, ips) = (self.at, (self.at.ip(), to.ip()));
+        let from = self.at;
+        let ips = (self.at.ip(), to.ip());
         if world.lost() || world.udp_blocked || world.udp_cut.contains(&ips) || !world.passes(ips.0, ips.1) {
             return Ok(());
         }
-        let (delay, net, bytes) = (world.latency(), self.net.clone(), bytes.to_vec());
+        let delay = world.latency();
+        let net = self.net.clone();
+        let bytes = bytes.to_vec();
         tokio::spawn(async move {
             sleep(delay).await;
             let world = net.world();

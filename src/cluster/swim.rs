@@ -142,7 +142,8 @@ struct InboxState {
 
 impl Inbox {
     fn new(own: u64) -> Self {
-        let (received, gossiped) = (Received::default(), Received::default());
+        let received = Received::default();
+        let gossiped = Received::default();
         Inbox(Arc::new(Mutex::new(InboxState { own, forwards: true, received, gossiped, deltas: Vec::new() })))
     }
 
@@ -342,7 +343,8 @@ impl Swim {
                 !has_updates && *identity == to && now.saturating_duration_since(*at) < self.fresh
             });
             let answer = fresh.and_then(|(src, src_incarnation, _)| {
-                let (src, dst) = (src.clone(), self.foca.identity().clone());
+                let src = src.clone();
+                let dst = self.foca.identity().clone();
                 SwimCodec::bare(&Header { src, src_incarnation: *src_incarnation, dst, message: Message::Ack(number) })
             });
             match answer {
@@ -378,7 +380,8 @@ impl Swim {
             Timer::PeriodicAnnounce(_) | Timer::PeriodicAnnounceDown(_) => true,
             _ => false,
         };
-        let (mut exact, mut coarse) = (None, None);
+        let mut exact = None;
+        let mut coarse = None;
         for ((at, _), timer) in &self.runtime.timers {
             let first = if is_coarse(timer) { &mut coarse } else { &mut exact };
             first.get_or_insert(*at);

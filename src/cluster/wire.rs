@@ -1,4 +1,5 @@
-//! The messages between nodes. docs/developing/cluster-protocol.md has their framing and the rules for compatible changes.
+//! The messages between nodes. docs/developing/cluster-protocol.md has their framing and the rules for compatible
+//! changes.
 //!
 //! A message is one byte for its kind and a bincode body, so the order of fields and variants is part of the protocol.
 

@@ -81,7 +81,8 @@ mod tests {
             let options = LoadOptions { environment: Some(environment), ..LoadOptions::default() };
             parse(&text.replace("HOST", host), Path::new(""), &options).unwrap()
         };
-        let (one, two) = (load("east", |_| Some("one".to_owned())), load("east", |_| Some("two".to_owned())));
+        let one = load("east", |_| Some("one".to_owned()));
+        let two = load("east", |_| Some("two".to_owned()));
         assert_eq!(one.content_hash, two.content_hash);
         assert_ne!(one.hash, two.hash);
         assert_ne!(one.content_hash, load("west", |_| Some("one".to_owned())).content_hash);

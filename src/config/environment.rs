@@ -30,8 +30,8 @@ const PART_BYTES_MIN: usize = 4;
 #[allow(clippy::expect_used, reason = "a constant")]
 static VARIABLE: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\$\(([A-Za-z0-9_]+)\)").expect("valid"));
 
-/// The values that seem to name an environment variable which is not expanded, each with a warning. Only names in capitals
-/// count, because messages may quote shell commands and the variables of dashboards.
+/// The values that seem to name an environment variable which is not expanded, each with a warning. Only names in
+/// capitals count, because messages may quote shell commands and the variables of dashboards.
 pub fn unexpanded(places: &[Place], is_expanding: bool) -> impl Iterator<Item = (&Place, &'static str)> {
     let is_name = |name: &str| {
         name.starts_with(|c: char| c.is_ascii_uppercase())
@@ -123,8 +123,8 @@ impl Expansion {
         text
     }
 
-    /// Hides the values in the dump of a file. What decides about routing stays, because tools route by this dump, and group
-    /// keys show it anyway.
+    /// Hides the values in the dump of a file. What decides about routing stays, because tools route by this dump, and
+    /// group keys show it anyway.
     pub(super) fn hide_in_file(&self, dump: &mut Doc) {
         for (key, value) in entries(dump) {
             match (key, value) {

@@ -69,7 +69,8 @@ impl<'p> ExtraFile<'p> {
         context: Context<'_>,
         expansion: &Expansion,
     ) -> Result<Vec<Receiver>, ConfigError> {
-        let (mut decoder, mut own) = (Decoder::new(&self.tree, context), File::default());
+        let mut decoder = Decoder::new(&self.tree, context);
+        let mut own = File::default();
         let Some(root) = self.tree.root().filter(|root| !decoder.is_null(*root)) else { return Ok(Vec::new()) };
         let decoded = own.decode(&mut decoder, root).and_then(|_| {
             let node = self
@@ -110,8 +111,8 @@ impl<'p> ExtraFile<'p> {
             .map(|(_, value)| *value)
     }
 
-    /// Appends the integrations to the main file's receivers. A receiver that it lacks gets a warning and no error, so that
-    /// whoever writes the main file can still change it.
+    /// Appends the integrations to the main file's receivers. A receiver that it lacks gets a warning and no error, so
+    /// that whoever writes the main file can still change it.
     pub fn add_receivers(&self, main: &mut File, own: Vec<Receiver>, is_expanding: bool) -> Vec<String> {
         let path = self.path.display();
         let unexpanded = environment::unexpanded(&self.places, is_expanding);

@@ -42,8 +42,8 @@ pub fn complete(file: &mut File, dir: &Path, known: &[Fault]) -> Vec<Fault> {
 
 /// Each fault comes with the path of its integration.
 pub fn complete_receivers(receivers: &mut [Receiver], global: &mut Global, dir: &Path) -> Vec<(String, Fault)> {
-    let (shared, mut faults) =
-        (Shared { http: global.http_config.get_or_insert_with(|| Box::new(Http::initial())), dir }, Vec::new());
+    let shared = Shared { http: global.http_config.get_or_insert_with(|| Box::new(Http::initial())), dir };
+    let mut faults = Vec::new();
     for (index, receiver) in receivers.iter_mut().enumerate() {
         for (entry, mut stop) in receiver.integrations.inherit(&mut global.integrations, &shared) {
             let path = format!("receivers[{index}].{entry}");

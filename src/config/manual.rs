@@ -42,7 +42,8 @@ fn default_in_words(rust: &str, default: &Doc) -> String {
 #[test]
 fn the_reference_has_every_key_with_its_type_and_default() {
     let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference.md")).unwrap();
-    let (mut blocks, mut wrong) = (Blocks::new(), String::new());
+    let mut blocks = Blocks::new();
+    let mut wrong = String::new();
     File::describe(&mut blocks);
     for (label, keys) in &blocks {
         let section =

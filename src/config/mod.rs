@@ -77,8 +77,8 @@ pub struct Loaded {
     pub main_hash: u64,
     /// Why Alertmanager would refuse the main file.
     pub refused_by_alertmanager: Option<String>,
-    /// Hash of what the file says, secrets included; never 0. Comments, spacing, quotes, the order of keys and values from
-    /// the environment do not change it.
+    /// Hash of what the file says, secrets included; never 0. Comments, spacing, quotes, the order of keys and values
+    /// from the environment do not change it.
     pub content_hash: u64,
     /// For the log: what was accepted but is likely meant otherwise.
     pub warnings: Vec<String>,
@@ -236,7 +236,8 @@ fn decode(
     let root = tree.root().filter(|root| !decoder.is_null(*root));
     let root = root.ok_or_else(|| Stop::because("no route provided in config"))?;
     let mut file = File::default();
-    let (mut others, mut added) = (Vec::new(), Vec::new());
+    let mut others = Vec::new();
+    let mut added = Vec::new();
     match file.decode(&mut decoder, root) {
         Ok(_) => {
             if let Some(extra) = extra {

@@ -63,7 +63,8 @@ pub struct Route {
     /// Template strings, parent's merged in.
     pub labels: BTreeMap<String, String>,
     pub routes: Vec<Arc<Route>>,
-    /// Keys from the root joined by `/`; shared by siblings of equal matchers (tests/alertmanager/matchers-and-time.md).
+    /// Keys from the root joined by `/`; shared by siblings of equal matchers
+    /// (tests/alertmanager/matchers-and-time.md).
     pub key: Arc<str>,
     /// Like `key` with `/index` after each level: unique.
     pub id: Arc<str>,

@@ -66,7 +66,8 @@ fn check_root(route: Option<&Route>, report: &mut Report<'_>) {
 fn check_receivers(file: &File, report: &mut Report<'_>) {
     let mut names = HashSet::new();
     for (index, receiver) in file.receivers.iter().enumerate() {
-        let (name, path) = (receiver.name.as_str(), format!("receivers[{index}]"));
+        let name = receiver.name.as_str();
+        let path = format!("receivers[{index}]");
         if name.is_empty() && report.is_faulty(&path) {
             // Any route may mean this receiver.
             return;

@@ -229,7 +229,8 @@ fn a_rendered_text_is_read_as_yaml() {
 #[test]
 fn depth_has_a_limit_and_the_stack_does_not_matter() {
     let nested = |levels: usize| {
-        let (open, close) = ("{routes: [".repeat(levels), "]}".repeat(levels));
+        let open = "{routes: [".repeat(levels);
+        let close = "]}".repeat(levels);
         format!("route: {{receiver: r, routes: [{open}{close}]}}\n{RECEIVERS}")
     };
     assert_eq!(loaded(&nested(200)).config.route.routes.len(), 1);

@@ -151,7 +151,8 @@ pub fn escape_html(json: &str) -> Cow<'_, str> {
 /// The position and cause of a syntax error.
 pub fn push_embedded(out: &mut String, json: &str) -> Result<(), String> {
     let valid: &RawValue = serde_json::from_str(json).map_err(|error| error.to_string())?;
-    let (mut in_text, mut escaped) = (false, false);
+    let mut in_text = false;
+    let mut escaped = false;
     for c in valid.get().chars() {
         match c {
             ' ' | '\t' | '\n' | '\r' if !in_text => {}

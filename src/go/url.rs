@@ -157,7 +157,8 @@ impl Url {
         }
         let parts = Parts::split(text);
         parts.validate()?;
-        let (scheme, query) = (parts.scheme.to_ascii_lowercase(), parts.query.map(str::to_owned));
+        let scheme = parts.scheme.to_ascii_lowercase();
+        let query = parts.query.map(str::to_owned);
         if parts.is_opaque() {
             return Ok(Url { scheme, path: parts.path.to_owned(), query, ..Url::default() });
         }

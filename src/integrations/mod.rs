@@ -1,5 +1,5 @@
-//! The integrations. Each is one file (e-mail and SNS a folder) with its [`Settings`] as they are read from YAML and its
-//! [`Notifier`]. docs/developing/adding-an-integration.md says how to add one.
+//! The integrations. Each is one file (e-mail and SNS a folder) with its [`Settings`] as they are read from YAML and
+//! its [`Notifier`]. docs/developing/adding-an-integration.md says how to add one.
 //!
 //! An integration makes one attempt to send; retries, time limits and the notification log belong to the pipeline.
 //! What integrations share is in [`common`].

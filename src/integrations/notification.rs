@@ -315,8 +315,8 @@ pub struct NotifyError {
 }
 
 impl NotifyError {
-    /// For a request that did not carry the message's text, or that followed one whose text was accepted. A plainer form would
-    /// not help, and could overwrite that text.
+    /// For a request that did not carry the message's text, or that followed one whose text was accepted. A plainer
+    /// form would not help, and could overwrite that text.
     #[must_use]
     pub fn not_of_text(self) -> Self {
         NotifyError { may_be_content: false, ..self }

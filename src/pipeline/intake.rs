@@ -1,5 +1,5 @@
-//! The one door for changed alerts. Whatever a post, a peer or the collection does in the store passes here, and reaches the
-//! disk, the peers, the inhibition rules, the groups and the silences.
+//! The one door for changed alerts. Whatever a post, a peer or the collection does in the store passes here, and
+//! reaches the disk, the peers, the inhibition rules, the groups and the silences.
 
 use std::sync::{
     Arc,

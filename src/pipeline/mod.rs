@@ -21,8 +21,9 @@
 //! | [`coordination`] | carries questions, claims and records between this node and its peers |
 //! | [`on_call`] | extends acknowledgements, continues recurring silences, watches expected alerts |
 //!
-//! A reason to hold a notification back belongs in `notify::mute` if people ask for it, and in `notify::decide` if the nodes
-//! need it. `notify::floor` bounds the second kind, and `tests/simulation` compares both with a model of Alertmanager.
+//! A reason to hold a notification back belongs in `notify::mute` if people ask for it, and in `notify::decide` if the
+//! nodes need it. `notify::floor` bounds the second kind, and `tests/simulation` compares both with a model of
+//! Alertmanager.
 
 pub mod coordination;
 mod delivery;

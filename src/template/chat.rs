@@ -64,7 +64,8 @@ impl Markup {
         if !url.starts_with("http://") && !url.starts_with("https://") {
             return String::new();
         }
-        let (text, url) = (self.escape(text), utf8_percent_encode(url, UNSAFE_IN_LINK).to_string());
+        let text = self.escape(text);
+        let url = utf8_percent_encode(url, UNSAFE_IN_LINK).to_string();
         match self {
             Markup::DingTalk | Markup::Feishu | Markup::WeCom => format!("[{text}]({url})"),
             Markup::GoogleChat => format!("<{url}|{text}>"),
@@ -81,7 +82,9 @@ impl Markup {
         if self != Markup::Text && starts_block(line) {
             out.push(ZERO_WIDTH_SPACE);
         }
-        let (mut chars, mut before, mut url_end) = (line.char_indices().peekable(), '\n', 0);
+        let mut chars = line.char_indices().peekable();
+        let mut before = '\n';
+        let mut url_end = 0;
         while let Some((at, c)) = chars.next() {
             if at >= url_end {
                 url_end = at + url_length(&line[at..]);

@@ -95,7 +95,8 @@ impl Data {
             return self.clone();
         }
         let firing = list.items.iter().filter(|value| fires(value)).count();
-        let (mut firing_left, mut others_left) = (count.min(firing), count.saturating_sub(firing));
+        let mut firing_left = count.min(firing);
+        let mut others_left = count.saturating_sub(firing);
         let kept = list.items.iter().filter(|value| {
             let left = if fires(value) { &mut firing_left } else { &mut others_left };
             let is_kept = *left > 0;
@@ -249,7 +250,8 @@ fn regex_quoted(text: &str) -> String {
     out
 }
 
-/// Go reads the fields of a structure in any case, and takes `null` for an absent one. Names of labels stay as they are.
+/// Go reads the fields of a structure in any case, and takes `null` for an absent one. Names of labels stay as they
+/// are.
 fn with_lowercase_fields(value: serde_json::Value) -> serde_json::Value {
     match value {
         serde_json::Value::Array(items) => items.into_iter().map(with_lowercase_fields).collect(),

@@ -274,7 +274,10 @@ fn humanized(mut seconds: f64) -> String {
     let sign = if seconds < 0.0 { "-" } else { "" };
     let seconds = seconds.abs();
     let whole = seconds as i64;
-    let (s, m, h, d) = (whole % 60, whole / 60 % 60, whole / 3600 % 24, whole / 86_400);
+    let s = whole % 60;
+    let m = whole / 60 % 60;
+    let h = whole / 3600 % 24;
+    let d = whole / 86_400;
     if d != 0 {
         format!("{sign}{d}d {h}h {m}m {s}s")
     } else if h != 0 {

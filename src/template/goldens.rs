@@ -71,7 +71,8 @@ fn check(golden: &Golden, result: &Result<String, String>) -> Option<String> {
 fn every_template_golden_is_met() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
     let sets: BTreeMap<String, Json> = read(&folder.join("data.yml"));
-    let (mut passed, mut failed) = (0, Vec::new());
+    let mut passed = 0;
+    let mut failed = Vec::new();
     for entry in std::fs::read_dir(folder.join("templates")).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_string_lossy().into_owned();

@@ -175,7 +175,8 @@ impl Templates {
         Ok(self.text_within(source, data, usize::MAX)?.text)
     }
 
-    /// As [`Templates::text`], but stops once the text has more than `bytes`, so that a large group costs no more than that.
+    /// As [`Templates::text`], but stops once the text has more than `bytes`, so that a large group costs no more than
+    /// that.
     pub fn text_within(&self, source: &str, data: &Data, bytes: usize) -> Result<Rendered, TemplateError> {
         // Most configured strings have no action at all.
         if !source.contains("{{") {

@@ -275,7 +275,8 @@ fn html_errors_name_the_place_in_the_template() {
 
 #[test]
 fn the_cache_of_parsed_strings_is_bounded_and_keeps_what_is_used() {
-    let (templates, data) = (shipped(), data());
+    let templates = shipped();
+    let data = data();
     let used = templates.program("{{ .Status }}").unwrap();
     for i in 0..super::engine::limits::PARSED_MAX + 10 {
         assert_eq!(templates.text(&format!("{{{{ {i} }}}}"), &data).unwrap(), i.to_string());
@@ -295,7 +296,8 @@ fn the_strings_of_a_large_configuration_are_parsed_once() {
 #[test]
 #[cfg(target_pointer_width = "64")]
 fn an_analysis_that_got_no_thread_is_tried_again() {
-    let (templates, source) = (shipped(), "<b>{{ 1 }}</b>");
+    let templates = shipped();
+    let source = "<b>{{ 1 }}</b>";
     let program = templates.program(source).unwrap();
     // No address space has room for such a stack.
     let error = super::engine::html::Plan::of(&templates.set, &program, 1 << 60).err().unwrap();
@@ -445,7 +447,8 @@ fn a_million_templates_do_not_panic() {
         test_runner::{Config, TestRunner},
     };
     let count = crate::base::random::count_from("CARILLON_FUZZ_INPUTS", 1_000_000) as usize;
-    let (templates, data) = (shipped(), data());
+    let templates = shipped();
+    let data = data();
     let mut runner = TestRunner::new(Config::default());
     let wild = prop::collection::vec(piece(), 0..30).prop_map(|pieces| pieces.concat());
     let start = Instant::now();

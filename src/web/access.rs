@@ -138,7 +138,8 @@ fn groups<'h>(proxy: &TrustedProxy, headers: &'h HeaderMap) -> impl Iterator<Ite
     lists.flat_map(split_groups)
 }
 
-/// Proxies join groups by commas, and do not quote the commas inside a name. A part of a name must not pass for a group.
+/// Proxies join groups by commas, and do not quote the commas inside a name. A part of a name must not pass for a
+/// group.
 fn split_groups(list: &str) -> Vec<&str> {
     let parts: Vec<&str> = list.split(',').collect();
     // A proxy that puts a space after its commas does so after each.

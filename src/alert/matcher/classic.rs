@@ -17,8 +17,10 @@ pub(super) fn matchers(input: &str) -> Result<Vec<Matcher>, MatcherError> {
 
 /// Cuts at commas outside double quotes.
 fn split(input: &str) -> Vec<&str> {
-    let (mut pieces, mut start) = (Vec::new(), 0);
-    let (mut quoted, mut escaped) = (false, false);
+    let mut pieces = Vec::new();
+    let mut start = 0;
+    let mut quoted = false;
+    let mut escaped = false;
     for (at, byte) in input.bytes().enumerate() {
         match byte {
             b',' if !quoted => {

@@ -106,7 +106,8 @@ pub struct Matcher {
 impl Matcher {
     /// Any name is accepted here; the value must be a valid RE2 expression for the regex operators.
     pub fn new(op: MatchOp, name: impl Into<Box<str>>, value: impl Into<Box<str>>) -> Result<Self, MatcherError> {
-        let (name, value) = (name.into(), value.into());
+        let name = name.into();
+        let value = value.into();
         let pattern = if op.is_regex() { Some(re2::Anchored::new(&value)?) } else { None };
         Ok(Matcher { op, name, value, pattern })
     }

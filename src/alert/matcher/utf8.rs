@@ -191,7 +191,8 @@ impl<'a> Parser<'a> {
     }
 
     fn take_while(&mut self, mut keep: impl FnMut(char) -> bool) {
-        let (mut bytes, mut count) = (0, 0);
+        let mut bytes = 0;
+        let mut count = 0;
         for c in self.rest.chars().take_while(|c| keep(*c)) {
             bytes += c.len_utf8();
             count += 1;

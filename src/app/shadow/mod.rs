@@ -1,7 +1,8 @@
 //! `--shadow.of`: a node beside an Alertmanager that only reads (docs/migrate.md).
 //!
-//! It is an ordinary [`Node`] without a cluster, on a [`Machine`] whose integrations cannot send (`notifier`). `source` reads
-//! Alertmanager, `copy` feeds the node with its alerts and silences, and `tracker` notes who has notified which firing.
+//! It is an ordinary [`Node`] without a cluster, on a [`Machine`] whose integrations cannot send (`notifier`). `source`
+//! reads Alertmanager, `copy` feeds the node with its alerts and silences, and `tracker` notes who has notified which
+//! firing.
 
 mod copy;
 mod notifier;
@@ -77,7 +78,9 @@ impl Shadow {
     }
 
     async fn run(mut self, api: Arc<Api>, log: Arc<ShadowLog>) {
-        let (mut copier, mut pause, mut last) = (Copier::default(), PAUSE_MIN, None::<Reading>);
+        let mut copier = Copier::default();
+        let mut pause = PAUSE_MIN;
+        let mut last = None::<Reading>;
         loop {
             let read = self.source.read(api.body_bytes_max).await;
             let now = api.clock.now();

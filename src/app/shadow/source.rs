@@ -1,4 +1,5 @@
-//! Reads an Alertmanager: its API by GET, and its notification log by a push/pull that lists no member and has no state.
+//! Reads an Alertmanager: its API by GET, and its notification log by a push/pull that lists no member and has no
+//! state.
 
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
@@ -138,7 +139,8 @@ impl Source {
 
     /// The log comes before the alerts, so that it names no alert that is newer than the list.
     pub async fn read(&mut self, bytes_max: usize) -> Result<State, String> {
-        let (status, mut took) = (self.status().await?, Duration::ZERO);
+        let status = self.status().await?;
+        let mut took = Duration::ZERO;
         let log = self.log(&status, &mut took).await;
         let silences = self.get("silences", LIST_LIMIT, bytes_max, &mut took).await?;
         let alerts = self.get("alerts", LIST_LIMIT, bytes_max, &mut took).await?;
@@ -156,10 +158,8 @@ impl Source {
     ) -> Result<T, String> {
         let ShadowOptions { url, shown_url, .. } = &self.flags;
         let failed = |what: &str| format!("{shown_url}/api/v2/{resource}: {}", what.replace(url, shown_url));
-        let (request, began) = (
-            Request { timeout: Some(limit), ..Request::get(format!("{url}/api/v2/{resource}")) },
-            self.clock.monotonic(),
-        );
+        let request = Request { timeout: Some(limit), ..Request::get(format!("{url}/api/v2/{resource}")) };
+        let began = self.clock.monotonic();
         let response = self.client.fetch(request, bytes_max).await.map_err(|error| failed(&error.to_string()))?;
         *took += self.clock.monotonic() - began;
         match response.status {

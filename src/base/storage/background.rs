@@ -91,7 +91,8 @@ impl Background {
     /// When the thread cannot be started.
     pub fn start(disk: Arc<dyn SmallFiles>) -> io::Result<Self> {
         let files = Arc::<Files>::default();
-        let (of_thread, its_disk) = (Arc::clone(&files), Arc::clone(&disk));
+        let of_thread = Arc::clone(&files);
+        let its_disk = Arc::clone(&disk);
         std::thread::Builder::new().name("files".to_owned()).spawn(move || {
             let _vital = crate::base::tasks::Vital("files");
             of_thread.run(&*its_disk);

@@ -199,8 +199,8 @@ impl Directory {
         self.path.join(name)
     }
 
-    /// Runs `change`. If it is denied because the file or its folder belongs to an earlier user id, replaces that by a copy
-    /// and runs it again. Alertmanager replaces its files anyway, so it needs only a writable directory.
+    /// Runs `change`. If it is denied because the file or its folder belongs to an earlier user id, replaces that by a
+    /// copy and runs it again. Alertmanager replaces its files anyway, so it needs only a writable directory.
     fn as_owner<T>(&self, name: &str, change: impl Fn(&Path) -> io::Result<T>) -> io::Result<T> {
         let path = self.file(name);
         let is_denied =
@@ -223,7 +223,8 @@ impl Directory {
     }
 
     fn copy_folder(&self, folder: &str, owner: u32) -> io::Result<()> {
-        let (new, old) = (self.file(&format!("{folder}.tmp")), self.file(&format!("{folder}.of-user-{owner}")));
+        let new = self.file(&format!("{folder}.tmp"));
+        let old = self.file(&format!("{folder}.of-user-{owner}"));
         optional(fs::remove_dir_all(&new))?;
         self.create_folder(&new)?;
         for (name, _) in self.list(folder)? {
@@ -333,7 +334,8 @@ impl Disk for Directory {
     }
 
     fn replace_database(&self, keep_old: bool) -> io::Result<Option<String>> {
-        let (path, aside) = (self.file(DATABASE), super::damage::aside(DATABASE, |name| self.file(name).exists()));
+        let path = self.file(DATABASE);
+        let aside = super::damage::aside(DATABASE, |name| self.file(name).exists());
         let kept = if keep_old { optional(fs::rename(&path, self.file(&aside)))? } else { None };
         fs::rename(self.file(NEW_DATABASE), path)?;
         self.sync_names();

@@ -196,7 +196,8 @@ impl Engine {
         let file = file.unwrap_or_else(|| Overlay::of_bytes(Vec::new()));
         self.copy = guarded(|| Ok(builder().create_with_backend(file)?)).ok();
         if let Some(copy) = &mut self.copy {
-            // This fails, and after that redb does not write to the copy any more. Writing, even on close, could end the process.
+            // This fails, and after that redb does not write to the copy any more. Writing, even on close, could end
+            // the process.
             let _ = guarded(|| Ok(copy.check_integrity()?));
         }
         let extent = if self.copy.is_some() { "some" } else { "all" };

@@ -6,9 +6,9 @@
 //! it syncs the file, so that the change survives a loss of power, and only then acknowledges it.
 //!
 //! The file has a fixed size and is reused from the front. A frame is valid if its checksum is right and its number
-//! is higher than the one before it. The database stores the number of the last frame that it contains; a start reads the
-//! frames after it. Writing begins at the front again once the database contains every frame, which a full file brings
-//! about.
+//! is higher than the one before it. The database stores the number of the last frame that it contains; a start reads
+//! the frames after it. Writing begins at the front again once the database contains every frame, which a full file
+//! brings about.
 //!
 //! A damaged frame costs only its own changes: the reading goes on at the next valid one. Opening the file overwrites
 //! what lies behind the last, so that none of it can become valid again.
@@ -181,11 +181,13 @@ fn read_bytes(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 
 /// Overwrites what lies behind the last valid frame, so that it cannot become valid again.
 fn wipe_after(file: &dyn StorageBackend, offset: usize) -> io::Result<()> {
-    let (zeros, mut found) = (&PAGE, PAGE);
+    let zeros = &PAGE;
+    let mut found = PAGE;
     let mut is_changed = false;
     for at in (offset..JOURNAL_BYTES).step_by(zeros.len()) {
         let length = zeros.len().min(JOURNAL_BYTES - at);
-        let (zeros, found) = (&zeros[..length], &mut found[..length]);
+        let zeros = &zeros[..length];
+        let found = &mut found[..length];
         file.read(at as u64, found)?;
         if found != zeros {
             file.write(at as u64, zeros)?;
@@ -412,7 +414,8 @@ mod tests {
         let disk = MemoryDisk::new();
         let file = disk.open_journal().unwrap();
         // Frame 2 was lost.
-        let (first, third) = (frame(1, Table::Log, &changes(1)).unwrap(), frame(3, Table::Log, &changes(3)).unwrap());
+        let first = frame(1, Table::Log, &changes(1)).unwrap();
+        let third = frame(3, Table::Log, &changes(3)).unwrap();
         let second = frame(2, Table::Log, &changes(2)).unwrap().len();
         file.write(0, &first).unwrap();
         file.write((first.len() + second) as u64, &third).unwrap();

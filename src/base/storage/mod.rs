@@ -97,7 +97,8 @@ impl fmt::Debug for Value {
 /// Keys with their new values, of one table.
 pub type Changes = Vec<(Box<[u8]>, Value)>;
 
-/// How long a start waits for a database that is in use. After `kubectl delete --force` the old process is still ending.
+/// How long a start waits for a database that is in use. After `kubectl delete --force` the old process is still
+/// ending.
 const LOCK_WAIT: Duration = Duration::from_secs(10);
 const LOCK_POLL: Duration = Duration::from_millis(100);
 
@@ -207,7 +208,8 @@ impl Store {
 
     fn open_within(path: &Path, metrics: &Arc<Metrics>, limit: Duration) -> Result<Store, OpenError> {
         let directory: Arc<dyn Disk> = Arc::new(Directory::create(path)?);
-        let (clock, mut has_waited) = (Clock::system(), false);
+        let clock = Clock::system();
+        let mut has_waited = false;
         let until = clock.monotonic() + limit;
         loop {
             match Store::on(Arc::clone(&directory), Arc::clone(metrics), WriterMode::Thread) {
@@ -300,8 +302,8 @@ impl Store {
         self.0.shared.reports.all()
     }
 
-    /// The readable records of a snapshot file that are not `stored`. A damaged file is reported, and copied, since the next
-    /// maintenance replaces it.
+    /// The readable records of a snapshot file that are not `stored`. A damaged file is reported, and copied, since the
+    /// next maintenance replaces it.
     pub fn salvage<M: prost::Message + Default, T>(
         &self,
         name: &str,
@@ -309,7 +311,8 @@ impl Store {
         stored: &Stored,
         read: impl Fn(M) -> Result<T, SnapshotError>,
     ) -> Salvaged<T> {
-        let (mut records, mut errors) = (Vec::new(), Vec::new());
+        let mut records = Vec::new();
+        let mut errors = Vec::new();
         for record in snapshot::records(bytes, stored) {
             match record.and_then(&read) {
                 Ok(record) => records.push(record),

@@ -1,5 +1,5 @@
-//! A database file that is only read: what redb writes to it stays in memory. So a damaged or read-only file of any size
-//! can be opened, repaired and loaded.
+//! A database file that is only read: what redb writes to it stays in memory. So a damaged or read-only file of any
+//! size can be opened, repaired and loaded.
 
 use std::{collections::BTreeMap, fmt, io};
 

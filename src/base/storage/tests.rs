@@ -278,7 +278,8 @@ async fn a_file_that_can_be_read_but_not_changed_is_rebuilt() {
 #[tokio::test(start_paused = true)]
 async fn a_corrupt_file_is_noticed_at_the_start_and_rebuilt() {
     let whole = database().await;
-    let (mut sound, mut rebuilt) = (None, 0);
+    let mut sound = None;
+    let mut rebuilt = 0;
     for at in (0..whole.len()).step_by(397) {
         let mut bytes = whole.clone();
         // The first round leaves the file intact, for comparison.

@@ -71,7 +71,8 @@ impl Buffered {
 
     fn write_to(&self, file: &File) -> io::Result<()> {
         let mut run: Vec<IoSlice<'_>> = Vec::with_capacity(PARTS_MAX);
-        let (mut start, mut end) = (0, 0);
+        let mut start = 0;
+        let mut end = 0;
         for (offset, (at, length)) in &self.parts {
             if *offset != end || run.len() == PARTS_MAX {
                 write_run(file, &run, start)?;

@@ -31,7 +31,8 @@ use crate::{
 /// # Errors
 /// A file is invalid.
 pub async fn run(args: &CheckConfigArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
-    let (mut files, as_json) = (args.files.clone(), context.globals.output == Output::Json);
+    let mut files = args.files.clone();
+    let as_json = context.globals.output == Output::Json;
     if files.is_empty() {
         if io::stdin().is_terminal() {
             return Err(CtlError::NothingToCheck);
@@ -92,7 +93,8 @@ impl Checked {
 }
 
 async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checked {
-    let (options, clock) = (&context.load_options(), &context.clock);
+    let options = &context.load_options();
+    let clock = &context.clock;
     let checked = Checked { file: file.display().to_string(), ..Checked::default() };
     let text = match config::read(file) {
         Ok(text) => text,
@@ -137,7 +139,8 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
             .map(|what| Note { what, ..Note::default() }),
     );
     notes.extend(own_functions::notes(&loaded, &places));
-    let (count, failure) = (warnings.len(), templates.as_ref().err().map(ToString::to_string));
+    let count = warnings.len();
+    let failure = templates.as_ref().err().map(ToString::to_string);
     let result = format!("  SUCCESS\n{}\n", counts(&loaded, failure.as_deref()));
     let checked = Checked { valid: failure.is_none(), result, failure, warnings, notes, ..checked };
     if args.strict && count > 0 { checked.refused(CtlError::Warnings(count).to_string()) } else { checked }
@@ -319,7 +322,8 @@ mod tests {
                 CheckConfigArgs { strict: true, ignore, nodes: 1, peer_timeout: Duration::ZERO, files: Vec::new() };
             serde_json::json!(check(&path, &args, &context()).await)
         };
-        let (all, one) = (checked(&[""]).await, checked(&["receivers[1]"]).await);
+        let all = checked(&[""]).await;
+        let one = checked(&["receivers[1]"]).await;
         assert_eq!((&all["valid"], &all["notes"][0]["kind"]), (&true.into(), &"absent-file".into()));
         assert_eq!((&one["valid"], &one["warnings"][0]["path"]), (&false.into(), &"receivers[2].name".into()));
     }

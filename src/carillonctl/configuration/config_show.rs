@@ -8,7 +8,8 @@ use crate::carillonctl::{Context, args::Output, error::CtlError, output};
 /// The request to the server fails.
 pub async fn run(context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let status = context.server().await?.status().await?;
-    let (raw, status) = (status.raw, status.value);
+    let raw = status.raw;
+    let status = status.value;
     let original = &status.config.original;
     match context.globals.output {
         Output::Json => output::json(&raw, out)?,

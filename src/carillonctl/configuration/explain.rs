@@ -45,7 +45,8 @@ pub fn explain(error: &ConfigError, places: &[Place]) -> Vec<Note> {
 }
 
 fn note(fault: &Fault, places: &[Place]) -> Note {
-    let (mut path, what) = (fault.path.clone(), fault.reason.clone());
+    let mut path = fault.path.clone();
+    let what = fault.reason.clone();
     let mut line = fault.line.or_else(|| line_of(places, &path));
     if !fault.allowed_keys.is_empty() {
         let allowed = of_keys(path.rsplit('.').next().unwrap_or_default(), &fault.allowed_keys);

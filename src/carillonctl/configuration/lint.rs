@@ -110,7 +110,8 @@ impl Lint<'_> {
 
     /// Checks intervals where they are set, not in each child that inherits them.
     fn intervals(&mut self, route: &Route, parent: Option<&Route>, path: &str, cluster: Cluster) {
-        let (group, repeat) = (route.group_interval, route.repeat_interval);
+        let group = route.group_interval;
+        let repeat = route.repeat_interval;
         if parent.is_some_and(|parent| (parent.group_interval, parent.repeat_interval) == (group, repeat)) {
             return;
         }

@@ -23,7 +23,8 @@ const STAND_INS: [&str; 5] = ["http://host/", "host:25", "1", "1s", "null"];
 
 /// Reads a file, and warns of what is not as on its server. Errors name the file.
 pub fn file(path: &Path, extra_file: Option<&Path>, context: &Context) -> Result<Loaded, CtlError> {
-    let (text, name) = (config::read(path)?, path.display().to_string());
+    let text = config::read(path)?;
+    let name = path.display().to_string();
     let options = LoadOptions { extra_file: extra_file.map(Path::to_owned), ..context.load_options() };
     let parsed = config::parse(&text, path.parent().unwrap_or(Path::new("")), &options);
     let places = places(&text);
@@ -73,7 +74,8 @@ pub fn find_templates(loaded: &mut Loaded, places: &[Place], context: &Context) 
     notes
 }
 
-/// The pattern below `dir`, which is `DIRECTORY` or `FROM=DIRECTORY`. By default `FROM` is the pattern's folder, up to a wildcard.
+/// The pattern below `dir`, which is `DIRECTORY` or `FROM=DIRECTORY`. By default `FROM` is the pattern's folder, up to
+/// a wildcard.
 fn moved(pattern: &Path, dir: &str) -> Option<PathBuf> {
     let folder = pattern.ancestors().skip(1).find(|above| !above.to_string_lossy().contains(['*', '?', '[']))?;
     let (from, to) = dir.split_once('=').map_or((folder, dir), |(from, to)| (Path::new(from), to));
@@ -87,8 +89,8 @@ pub async fn running(server: &Server, context: &Context) -> Result<Loaded, CtlEr
         let is_listed = ids.iter().any(|id| **id == *route.id);
         Arc::new(if is_listed { Route { group_by: Vec::new(), group_by_all: false, ..route } } else { route })
     }
-    let (status, options) =
-        (server.status().await?.value.config, LoadOptions { extra_file: None, ..context.load_options() });
+    let status = server.status().await?.value.config;
+    let options = LoadOptions { extra_file: None, ..context.load_options() };
     let parsed = config::parse(&status.original, Path::new(""), &options);
     let mut loaded =
         parsed.or_else(|_| with_stand_ins(&status.original, &LoadOptions { environment: None, ..options }))?;

@@ -490,14 +490,16 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let config = dir.path().join("am.yml");
         fs::write(&config, "route: {receiver: r}\nreceivers: [{name: r}]\n").unwrap();
-        let (now, off) = (Clock::system().now(), "--silences.disable-acknowledgements");
+        let now = Clock::system().now();
+        let off = "--silences.disable-acknowledgements";
         let matchers = vec![Matcher::new(MatchOp::Equal, "a", "b").unwrap()];
         let mut silence = Silence::with_matchers("id", matchers, now, now + chrono::TimeDelta::hours(1), now);
         for (comment, flag, is_mentioned) in
             [("ACK! mine", None, true), ("see ACK!", None, false), ("ACK!", Some(off), false)]
         {
             silence.comment = comment.into();
-            let (record, mut snapshot) = (Silences::encode(&silence), Vec::<u8>::new());
+            let record = Silences::encode(&silence);
+            let mut snapshot = Vec::<u8>::new();
             prost::encode_length_delimiter(record.len(), &mut snapshot).unwrap();
             snapshot.extend(record);
             fs::write(dir.path().join("silences"), snapshot).unwrap();

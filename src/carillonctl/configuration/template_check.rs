@@ -1,5 +1,5 @@
-//! Renders the notification of every integration for a sample alert, firing and resolved, so that `check-config` finds failing templates.
-//! Nothing is sent.
+//! Renders the notification of every integration for a sample alert, firing and resolved, so that `check-config` finds
+//! failing templates. Nothing is sent.
 
 use std::{sync::Arc, time::Duration};
 
@@ -50,7 +50,8 @@ async fn fault(
     clock: &Clock,
     is_resolved: bool,
 ) -> Option<String> {
-    let (random, dry_run) = (Random::seeded(0), Some(DryRun::offline()));
+    let random = Random::seeded(0);
+    let dry_run = Some(DryRun::offline());
     // An error here is no template's: certificates may exist only on the server.
     let notifier =
         trial::integration(config, templates, (clock, &random), Pacers::default(), String::new(), dry_run).ok()?;

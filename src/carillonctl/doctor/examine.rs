@@ -170,7 +170,9 @@ impl Found {
 
     /// What one node reports about the connection to another.
     fn connection(&mut self, node: &Node, member: &Member, nodes: &[(&str, &Node)]) {
-        let (from, to, at) = (&node.name, &member.name, &member.address);
+        let from = &node.name;
+        let to = &member.name;
+        let at = &member.address;
         let answers = nodes.iter().any(|(_, other)| other.name == *to);
         if member.state == "down" || member.state == "suspect" {
             let advice = if answers {
@@ -223,7 +225,8 @@ impl Found {
                 let Some(offset) = member.clock_offset_milliseconds.filter(|ms| ms.abs() > CLOCK_OFFSET_MS_MAX) else {
                     continue;
                 };
-                let (low, high) = (node.name.as_str().min(&member.name), node.name.as_str().max(&member.name));
+                let low = node.name.as_str().min(&member.name);
+                let high = node.name.as_str().max(&member.name);
                 if reported.insert((low.to_owned(), high.to_owned())) {
                     let seconds = offset.unsigned_abs() / 1000;
                     let (ahead, behind) =

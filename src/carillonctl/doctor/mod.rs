@@ -1,8 +1,8 @@
 //! `cluster doctor`: shows how the nodes of a cluster see each other, and the problems that follow from it.
 //!
-//! This file requests the status and the metrics of each node, and with `--receiver` a test notification. `examine` finds the problems
-//! without any I/O, and `show` prints them. An Alertmanager can be asked too, but reports only names and addresses of
-//! its peers.
+//! This file requests the status and the metrics of each node, and with `--receiver` a test notification. `examine`
+//! finds the problems without any I/O, and `show` prints them. An Alertmanager can be asked too, but reports only names
+//! and addresses of its peers.
 
 mod examine;
 mod show;

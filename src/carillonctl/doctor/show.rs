@@ -39,7 +39,8 @@ pub(super) fn text(
             write!(out, "\n{}", pairs(&answers))?;
         }
     }
-    let (ours, theirs) = (running(CARILLON, &answers), running(ALERTMANAGER, &answers));
+    let ours = running(CARILLON, &answers);
+    let theirs = running(ALERTMANAGER, &answers);
     if !ours.is_empty() && !theirs.is_empty() {
         writeln!(out, "\nCarillon: {}. Alertmanager: {}.", ours.join(", "), theirs.join(", "))?;
     }
@@ -109,8 +110,10 @@ fn nodes(asked: &[Asked]) -> String {
         };
         let hash =
             node.config_hash.as_deref().map_or("?", |hash| hash.get(hash.len().saturating_sub(6)..).unwrap_or(hash));
-        let (all, up) = (node.members.len(), node.members.iter().filter(|member| member.state != "down").count());
-        let (position, members) = (shown(position), if up == all { all.to_string() } else { format!("{up} of {all}") });
+        let all = node.members.len();
+        let up = node.members.iter().filter(|member| member.state != "down").count();
+        let position = shown(position);
+        let members = if up == all { all.to_string() } else { format!("{up} of {all}") };
         table.row([&*node.name, url, &node.status, &position, &members, &version, hash]);
     }
     table.text()

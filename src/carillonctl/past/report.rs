@@ -39,7 +39,9 @@ pub struct ReportArgs {
 /// # Errors
 /// A flag is wrong, or the server has no report.
 pub async fn run(args: &ReportArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
-    let (period, terms, now) = (&args.period, args.period.terms()?, context.clock.now());
+    let period = &args.period;
+    let terms = args.period.terms()?;
+    let now = context.clock.now();
     let matchers = parse::matchers(context.mode, &parse::with_alertname(context.mode, &args.matchers))?;
     let mut query: Vec<Pair> = matchers.iter().map(|matcher| ("filter", matcher.to_string())).collect();
     query.extend(args.receiver.clone().map(|receiver| ("receiver", receiver)));

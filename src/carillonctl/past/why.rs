@@ -66,7 +66,8 @@ struct Event {
 /// # Errors
 /// No alert or too many match, or the server cannot explain them.
 pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
-    let (server, zone) = (context.server().await?, zone(args.zone.as_ref()));
+    let server = context.server().await?;
+    let zone = zone(args.zone.as_ref());
     if zone.parse::<crate::base::time_zones::Tz>().is_err() {
         return Err(CtlError::Text(format!("--time-zone: {zone:?} is no name like Europe/Berlin")));
     }
@@ -112,7 +113,8 @@ pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Resu
     Ok(())
 }
 
-/// By fingerprint: the alerts that match now, or else those of the newest decisions, or else those that ended before any.
+/// By fingerprint: the alerts that match now, or else those of the newest decisions, or else those that ended before
+/// any.
 async fn find(
     server: &Server,
     period: Option<Pair>,

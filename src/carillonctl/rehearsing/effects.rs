@@ -25,7 +25,8 @@ pub enum Weight {
     Nobody,
     /// The alert reached a pager, and now reaches none.
     Pager,
-    /// The receiver loses the alert, or gets it later. Or it gets no "resolved", a slower heartbeat, or a broken message.
+    /// The receiver loses the alert, or gets it later. Or it gets no "resolved", a slower heartbeat, or a broken
+    /// message.
     Worse,
     /// The alert goes to other receivers, and nobody loses a notification.
     Rerouted,

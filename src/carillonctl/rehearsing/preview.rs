@@ -64,17 +64,22 @@ pub async fn run(args: &PreviewArgs, context: &Context, out: &mut dyn Write) -> 
     })?;
     all.retain(|sent| sent.notification.log_count == 0 || !sent.notification.is_firing());
     all.sort_by_key(|sent| (Arc::clone(&sent.notification.receiver), name_of(&sent.integration)));
-    let (as_json, paint) = (context.globals.output == Output::Json, Paint::of_output());
-    let (renderer, mut list, mut failed) = (Renderer::of(&loaded)?, Vec::new(), 0);
+    let as_json = context.globals.output == Output::Json;
+    let paint = Paint::of_output();
+    let renderer = Renderer::of(&loaded)?;
+    let mut list = Vec::new();
+    let mut failed = 0;
     for sent in &all {
-        let (receiver, integration, status) =
-            (&sent.notification.receiver, name_of(&sent.integration), sent.notification.status());
+        let receiver = &sent.notification.receiver;
+        let integration = name_of(&sent.integration);
+        let status = sent.notification.status();
         let rendered = renderer.render(sent).await;
         failed += usize::from(rendered.as_ref().map_or(true, |rendered| rendered.fault.is_some()));
         let html = rendered.as_ref().ok().and_then(|rendered| rendered.html.as_ref());
         let file = args.html.as_ref().zip(html).map(|(directory, html)| save(directory, sent, html)).transpose()?;
         if as_json {
-            let (message, error) = (rendered.as_ref().ok(), rendered.as_ref().err());
+            let message = rendered.as_ref().ok();
+            let error = rendered.as_ref().err();
             list.push(json!({ "receiver": receiver, "integration": integration, "status": status, "message": message, "error": error }));
             continue;
         }

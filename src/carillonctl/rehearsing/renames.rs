@@ -31,8 +31,8 @@ fn destination<'v>(values: &'v Values, receiver: &str) -> Option<Vec<(&'v str, &
 }
 
 impl Renames {
-    /// Pairs each receiver that is gone with a new one that sends to the same places. Two receivers that both files have stay
-    /// apart, since dummy values and a server's masks make all secrets look equal.
+    /// Pairs each receiver that is gone with a new one that sends to the same places. Two receivers that both files
+    /// have stay apart, since dummy values and a server's masks make all secrets look equal.
     pub fn of(files: [&Loaded; 2], values: &[Values; 2]) -> Self {
         let [gone, mut new] = [0, 1].map(|side| {
             let names = files[side].config.receivers.iter().map(|receiver| &receiver.name);

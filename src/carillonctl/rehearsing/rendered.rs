@@ -59,9 +59,12 @@ impl<'l> Renderer<'l> {
     }
 
     fn notifier(&self, sent: &Sent) -> Result<(Box<dyn Notifier>, DryRun), String> {
-        let (clock, random) = (Clock::simulated(sent.notification.now), Random::seeded(0));
-        let (templates, dry_run) = (Arc::new(self.templates.clone().with_clock(clock.clone())), DryRun::offline());
-        let (agent, pacers) = (format!("Alertmanager/{}", BUILD.version), Pacers::default());
+        let clock = Clock::simulated(sent.notification.now);
+        let random = Random::seeded(0);
+        let templates = Arc::new(self.templates.clone().with_clock(clock.clone()));
+        let dry_run = DryRun::offline();
+        let agent = format!("Alertmanager/{}", BUILD.version);
+        let pacers = Pacers::default();
         let built =
             trial::integration(&sent.integration, &templates, (&clock, &random), pacers, agent, Some(dry_run.clone()));
         Ok((built.map_err(|error| self.loaded.expansion.hide(&error))?, dry_run))

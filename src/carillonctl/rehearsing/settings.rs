@@ -25,7 +25,8 @@ pub fn changed([old, new]: &[Values; 2]) -> BTreeMap<&str, BTreeSet<String>> {
     changed
 }
 
-/// With secrets. A path below the folder of one of `files` counts from there, since the old file is often a copy elsewhere.
+/// With secrets. A path below the folder of one of `files` counts from there, since the old file is often a copy
+/// elsewhere.
 pub fn of_file(loaded: &Loaded, files: [&Path; 2]) -> Values {
     let relative = |value: String| {
         let below =

@@ -55,10 +55,11 @@ pub async fn add_to(
     Ok(())
 }
 
-/// The alerts to render, each with the compared alert that it stands for. They have the labels that they are grouped by, and
-/// differ in those that only the old file groups by, since templates rely on the common labels of a group.
+/// The alerts to render, each with the compared alert that it stands for. They have the labels that they are grouped
+/// by, and differ in those that only the old file groups by, since templates rely on the common labels of a group.
 fn samples<'a>(configs: [&Config; 2], alerts: &'a BTreeSet<Labels>) -> BTreeMap<Labels, &'a Labels> {
-    let (mut samples, mut counts) = (BTreeMap::new(), BTreeMap::new());
+    let mut samples = BTreeMap::new();
+    let mut counts = BTreeMap::new();
     for alert in alerts {
         for (receiver, routes) in by_receiver(configs, alert) {
             let [old, new] =
@@ -97,7 +98,8 @@ pub(super) fn first_messages(
     context: &Context,
 ) -> Result<Vec<Sent>, CtlError> {
     fn hurried(route: &Route) -> Arc<Route> {
-        let (routes, minute) = (route.routes.iter().map(|child| hurried(child)).collect(), Duration::from_secs(60));
+        let routes = route.routes.iter().map(|child| hurried(child)).collect();
+        let minute = Duration::from_secs(60);
         Arc::new(Route { group_wait: minute, group_interval: minute, routes, ..route.clone() })
     }
     let mut loaded = rehearsal::unmuted(loaded);
@@ -106,8 +108,8 @@ pub(super) fn first_messages(
     for firing in &mut firings {
         (firing.from, firing.until) = (start, Some(start + TimeDelta::seconds(90)));
     }
-    let (script, mut all) =
-        (Script { start, end: start + TimeDelta::minutes(3), firings, ..Script::default() }, Vec::new());
+    let script = Script { start, end: start + TimeDelta::minutes(3), firings, ..Script::default() };
+    let mut all = Vec::new();
     rehearsal::rehearse(&loaded, context.mode, &script, |event| {
         all.extend(if let Event::Sent(sent) = event { Some(*sent) } else { None });
         ControlFlow::Continue(())
@@ -116,7 +118,8 @@ pub(super) fn first_messages(
 }
 
 async fn failures(loaded: &Loaded, all: Vec<Sent>) -> Result<BTreeMap<Message, String>, CtlError> {
-    let (renderer, mut found) = (Renderer::of(loaded)?, BTreeMap::new());
+    let renderer = Renderer::of(loaded)?;
+    let mut found = BTreeMap::new();
     for sent in all {
         let Some(error) = renderer.failure(&sent).await else { continue };
         let target = format!("{} {}", sent.notification.receiver, name_of(&sent.integration));

@@ -80,7 +80,8 @@ fn print(mut silences: Vec<Item<Silence>>, context: &Context, out: &mut dyn Writ
             table.row([&**id, &matchers.join(" "), &ends, created_by, comment]);
         } else {
             let matchers = format!("{{{}}}", matchers.join(","));
-            let (starts, updated) = (silence.starts_at.format(layout), silence.updated_at.format(layout));
+            let starts = silence.starts_at.format(layout);
+            let updated = silence.updated_at.format(layout);
             let change = silence.update.as_ref().zip(silence.updated_by.as_ref());
             let change = change.map(|(act, user)| format!("{act} by {user}")).unwrap_or_default();
             let cells = [&**id, &matchers, &starts, &ends, &updated, created_by, comment];

@@ -226,7 +226,8 @@ impl Guest {
                 }
             }
             Message::IndirectPing { ping, target, nack } => {
-                let (to, nack_at) = (ping.source.unwrap_or(from), nack.then_some(now + NACK_AFTER));
+                let to = ping.source.unwrap_or(from);
+                let nack_at = nack.then_some(now + NACK_AFTER);
                 self.ping(&ping.node, target, Purpose::Relay { seq: ping.seq, to, nack_at }, false, now);
             }
             Message::Ack(ack) => self.on_ack(ack, true, now),
@@ -362,7 +363,8 @@ impl Guest {
         }
         self.seq = self.seq.wrapping_add(1);
         self.pings.insert(self.seq, (now, purpose));
-        let (source_node, source) = (self.own.name.clone(), Some(self.own.address));
+        let source_node = self.own.name.clone();
+        let source = Some(self.own.address);
         let ping = Ping { seq: self.seq, node: name.to_owned(), source_node, source };
         if also_tcp {
             self.output.push(Output::PingOverTcp(to, ping.clone()));

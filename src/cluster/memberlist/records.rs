@@ -23,7 +23,8 @@ pub(in crate::cluster) fn key_of(env: &Env, kind: Kind) -> Option<&'static str> 
 
 /// All shared records, as far as they fit in one message. Silences come first.
 pub(super) fn full_state(env: &Env) -> FullState {
-    let (mut parts, mut bytes) = (Vec::new(), 0);
+    let mut parts = Vec::new();
+    let mut bytes = 0;
     for (kind, key) in KEYS.into_iter().filter_map(|key| kind_of(env, key)) {
         let mut records: Vec<_> = env.state.missing(kind, &Digest::default()).collect();
         // The state has no order of its own, and a simulation must be repeatable.

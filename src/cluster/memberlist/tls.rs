@@ -56,7 +56,8 @@ pub(super) fn stream_frame() -> Vec<u8> {
 
 /// Opens a connection for packets and returns its queue, which closes when the connection ends.
 pub(in crate::cluster) fn open(env: &Arc<Env>, to: SocketAddr) -> mpsc::Sender<Vec<u8>> {
-    let (env, (sender, queue)) = (Arc::clone(env), mpsc::channel(QUEUE_MAX));
+    let env = Arc::clone(env);
+    let (sender, queue) = mpsc::channel(QUEUE_MAX);
     tokio::spawn(async move {
         if send_packets(&env, to, queue).await.is_err() {
             env.metrics.tls.write_errors_total.with_label_values(&["packet"]).inc();

@@ -223,7 +223,8 @@ impl Message {
     /// The packet has another label, is malformed, or decompresses to more than [`RECEIVED_PACKET_BYTES_MAX`].
     pub fn decode(packet: &[u8], label: &str) -> Result<Vec<Message>, WireError> {
         let (theirs, body) = split_label(packet)?;
-        let (mut messages, mut budget) = (Vec::new(), RECEIVED_PACKET_BYTES_MAX);
+        let mut messages = Vec::new();
+        let mut budget = RECEIVED_PACKET_BYTES_MAX;
         read_layer(body, LAYERS_MAX, &mut budget, &mut messages)?;
         if theirs == label.as_bytes() { Ok(messages) } else { Err(WireError::Label) }
     }
@@ -315,7 +316,9 @@ impl Node {
     }
 
     fn read(name_key: &str, fields: &Fields<'_>) -> Result<Option<Node>, WireError> {
-        let (name, meta, incarnation) = (fields.text(name_key)?, fields.bytes("Meta")?, fields.number("Incarnation")?);
+        let name = fields.text(name_key)?;
+        let meta = fields.bytes("Meta")?;
+        let incarnation = fields.number("Incarnation")?;
         let (Some(address), Ok(versions)) = (address(fields, "Addr", "Port")?, fields.bytes("Vsn")?.try_into()) else {
             return Ok(None);
         };
@@ -446,7 +449,9 @@ fn read_state(mut input: &[u8]) -> Result<FullState, WireError> {
 /// The only algorithm is GIF's LZW.
 fn decompress(mut input: &[u8], limit: usize) -> Result<Vec<u8>, WireError> {
     let mut compressed = Fields::read(&mut input)?.bytes("Buf")?;
-    let (mut decoder, mut plain, mut chunk) = (Decoder::new(BitOrder::Lsb, 8), Vec::new(), [0; 4096]);
+    let mut decoder = Decoder::new(BitOrder::Lsb, 8);
+    let mut plain = Vec::new();
+    let mut chunk = [0; 4096];
     loop {
         let step = decoder.decode_bytes(compressed, &mut chunk);
         compressed = &compressed[step.consumed_in..];
@@ -469,7 +474,8 @@ fn octets(address: SocketAddr) -> Vec<u8> {
 }
 
 fn address(fields: &Fields<'_>, ip_key: &str, port_key: &str) -> Result<Option<SocketAddr>, WireError> {
-    let (bytes, port) = (fields.bytes(ip_key)?, fields.number(port_key)?);
+    let bytes = fields.bytes(ip_key)?;
+    let port = fields.number(port_key)?;
     let ip = <[u8; 4]>::try_from(bytes).map(IpAddr::from).or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from));
     Ok(ip.ok().filter(|_| port != 0).map(|ip| SocketAddr::new(ip.to_canonical(), port)))
 }

@@ -89,7 +89,8 @@ mod tests {
     use super::*;
 
     fn config(listen: &str, advertise: &str) -> ClusterConfig {
-        let (advertise, peers) = (advertise.parse().ok(), vec!["peer:1".to_owned()]);
+        let advertise = advertise.parse().ok();
+        let peers = vec!["peer:1".to_owned()];
         ClusterConfig { advertise, peers, ..ClusterConfig::new("a", listen.parse().unwrap()) }
     }
 
@@ -118,7 +119,8 @@ mod tests {
 
     #[test]
     fn a_public_address_is_found_only_when_allowed() {
-        let (usual, own) = (config("0.0.0.0:1", ""), "127.0.0.1 198.51.100.7 8.8.8.8");
+        let usual = config("0.0.0.0:1", "");
+        let own = "127.0.0.1 198.51.100.7 8.8.8.8";
         assert_eq!(chosen(&usual, "", own), "refused");
         assert_eq!(chosen(&config(":1", ""), "", own), "0.0.0.0:1 0.0.0.0:1");
         let alone = ClusterConfig { peers: Vec::new(), ..config("0.0.0.0:1", "") };

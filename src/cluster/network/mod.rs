@@ -127,7 +127,8 @@ mod tests {
     #[tokio::test]
     async fn a_wildcard_is_reached_by_both_families_and_names_senders_as_they_name_themselves() {
         let any = SocketAddr::from(([0, 0, 0, 0], 0));
-        let (mut listener, udp) = (System.listen(any).await.unwrap(), System.bind(any).await.unwrap());
+        let mut listener = System.listen(any).await.unwrap();
+        let udp = System.bind(any).await.unwrap();
         for host in ["127.0.0.1", "::1"] {
             // The machine may have no IPv6.
             let Ok(other) = UdpSocket::bind((host, 0)).await else { continue };

@@ -98,8 +98,8 @@ impl AddressBook {
         found.clone().find(|peer| peer.is_live()).or_else(|| found.next())
     }
 
-    /// Who may answer at a configured address. While DNS may be out of date, a stranger may have it. If that is wrong, a
-    /// new peer dials this node itself, or is found a minute later.
+    /// Who may answer at a configured address. While DNS may be out of date, a stranger may have it. If that is wrong,
+    /// a new peer dials this node itself, or is found a minute later.
     pub fn addressee(&self, address: SocketAddr, now: Instant) -> Addressee {
         if !self.discovery.is_confirmed(address) {
             return self.last_name_at(address).map_or(Addressee::Anyone, |name| Addressee::Named(name.into()));
@@ -192,7 +192,8 @@ impl AddressBook {
             if !self.resolving.insert(index) {
                 continue;
             }
-            let (env, host) = (Arc::clone(&self.env), host.to_owned());
+            let env = Arc::clone(&self.env);
+            let host = host.to_owned();
             tokio::spawn(async move {
                 let result = timeout(env.config.peers_resolve_timeout, env.network.lookup(&host, port)).await;
                 let result = result.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));

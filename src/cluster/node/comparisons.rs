@@ -79,7 +79,8 @@ impl Comparisons {
         let Some(peer) = self.choose(peers).filter(|_| self.pending.len() < PENDING_MAX) else { return };
         self.last = Arc::clone(&peer.identity.name);
         let Some(link) = transport.link(&peer.identity.name, &peer.route) else { return };
-        let (env, nonce) = (Arc::clone(&self.env), self.env.random.next_u64());
+        let env = Arc::clone(&self.env);
+        let nonce = self.env.random.next_u64();
         let pending =
             Pending { peer: Arc::clone(&peer.identity.name), sent_at: env.clock.monotonic(), wall: env.wall() };
         self.pending.insert(nonce, pending);

@@ -16,7 +16,8 @@ pub(super) fn compress(packet: &[u8]) -> Option<Heartbeat> {
         foca::Message::Ack(number) => (number, true),
         _ => return None,
     };
-    let (from, to) = (identity_hash(&header.src), identity_hash(&header.dst));
+    let from = identity_hash(&header.src);
+    let to = identity_hash(&header.dst);
     Some(Heartbeat { from, to, incarnation: header.src_incarnation, number, is_answer })
 }
 

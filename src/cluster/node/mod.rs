@@ -121,7 +121,8 @@ impl Node {
         discovery: Discovery,
         udp: Option<Box<dyn Datagrams>>,
     ) -> (Node, Running) {
-        let (now, identity) = (env.started, env.shared().identity.clone());
+        let now = env.started;
+        let identity = env.shared().identity.clone();
         let (commands, command_receiver) = mpsc::channel(COMMANDS_MAX);
         let (start_sender, started) = oneshot::channel();
         let tick = Arc::new(Notify::new());
@@ -447,7 +448,8 @@ impl Node {
     /// Acts on foca's output, then updates what handshakes send.
     fn drain_swim(&mut self, now: Instant) {
         for _ in 0..SWIM_STEP {
-            let (outputs, deltas) = (self.swim.take_output(), self.swim.take_deltas());
+            let outputs = self.swim.take_output();
+            let deltas = self.swim.take_deltas();
             if outputs.is_empty() && deltas.is_empty() {
                 break;
             }

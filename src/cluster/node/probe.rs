@@ -26,7 +26,8 @@ pub(super) fn suspect(env: &Arc<Env>, identity: Identity, at: SocketAddr, suspec
 /// A broken stream is the earliest sign that a process has died.
 pub(super) fn after_broken_stream(env: &Arc<Env>, peer: &mut Peer) {
     let Some(at) = peer.route.address().filter(|_| peer.on_stream_broken()) else { return };
-    let (env, identity) = (Arc::clone(env), peer.identity.clone());
+    let env = Arc::clone(env);
+    let identity = peer.identity.clone();
     tokio::spawn(async move {
         sleep(AFTER_BREAK).await;
         let verdict = handshake::probe(&env, &identity.name, at, AFTER_BREAK).await;

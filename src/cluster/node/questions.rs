@@ -50,7 +50,8 @@ impl Questions {
     }
 
     pub fn announce(&self, payload: Bytes, notice: Notice, peers: &Peers, transport: &mut Transport, now: Instant) {
-        let (from, nonce) = (self.env.config.name.clone(), self.env.random.next_u64());
+        let from = self.env.config.name.clone();
+        let nonce = self.env.random.next_u64();
         let message = Message::Notice(wire::Notice { from, nonce, payload: Blob(payload) });
         transport.send(peers.live(), Traffic::Notice(notice), &message.encode().into(), now);
     }

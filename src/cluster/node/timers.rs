@@ -1,4 +1,5 @@
-//! The node's periodic timers. In a stable cluster they share the clock's coarse ticks, so an idle process rarely wakes.
+//! The node's periodic timers. In a stable cluster they share the clock's coarse ticks, so an idle process rarely
+//! wakes.
 
 use std::{sync::Arc, time::Duration};
 

@@ -234,8 +234,10 @@ impl Transport {
         }
         let body = if is_sealed { self.env.seal.open(head, sealed) } else { Some(sealed.to_vec()) };
         let Some(body) = body else { return reject("seal") };
-        let (sender, number) = (body.first_chunk::<8>()?, body.get(8..)?.first_chunk::<8>()?);
-        let (sender, number) = (u64::from_le_bytes(*sender), u64::from_le_bytes(*number));
+        let sender = body.first_chunk::<8>()?;
+        let number = body.get(8..)?.first_chunk::<8>()?;
+        let sender = u64::from_le_bytes(*sender);
+        let number = u64::from_le_bytes(*number);
         if is_sealed && !self.replays.is_new(sender, number) {
             return reject("seal");
         }

@@ -223,7 +223,8 @@ fn check_preface(env: &Env, theirs: &[u8; PREFACE_BYTES]) -> Result<(), StreamEr
 /// An Alertmanager closes a plain stream. Under TLS it would take the preface for the length of a 16 MB frame and wait
 /// for that, so it gets only the magic, and is recognized by staying silent for `silence`.
 pub async fn dial(env: &Arc<Env>, mut stream: Box<dyn Stream>, silence: Duration) -> Result<Frames, StreamError> {
-    let (own, mut theirs) = (preface(env), [0; PREFACE_BYTES]);
+    let own = preface(env);
+    let mut theirs = [0; PREFACE_BYTES];
     let (first, rest) = own.split_at(if env.config.tls.is_some() { MAGIC.len() } else { PREFACE_BYTES });
     stream.write_all(first).await?;
     stream.flush().await?;
@@ -239,7 +240,8 @@ pub async fn dial(env: &Arc<Env>, mut stream: Box<dyn Stream>, silence: Duration
 
 /// The accepting side's exchange of prefaces, after `head` has been read.
 pub async fn accept(env: &Arc<Env>, mut stream: Box<dyn Stream>, head: [u8; 2]) -> Result<Frames, StreamError> {
-    let (own, mut theirs) = (preface(env), [0; PREFACE_BYTES]);
+    let own = preface(env);
+    let mut theirs = [0; PREFACE_BYTES];
     stream.write_all(&own).await?;
     stream.flush().await?;
     head.as_slice().chain(&mut stream).read_exact(&mut theirs).await?;

@@ -62,7 +62,8 @@ async fn connect(
             Duration::MAX
         };
         let mut frames = frames::dial(env, stream, silence).await?;
-        let (asked, wall) = (env.clock.monotonic(), env.wall());
+        let asked = env.clock.monotonic();
+        let wall = env.wall();
         frames.writer.write(&Message::Hello(Box::new(own_hello(env, addressee.clone(), purpose)))).await?;
         match frames.reader.read().await.map_err(explain_eof)? {
             // Earlier releases answer whoever is meant.

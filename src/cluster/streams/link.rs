@@ -32,7 +32,9 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Opens a stream and returns its queue. Reports [`Event::LinkClosed`] when it ends.
 pub fn open(env: &Arc<Env>, name: &Arc<str>, to: SocketAddr) -> mpsc::Sender<Bytes> {
     let (sender, receiver) = mpsc::channel(QUEUE_MAX);
-    let (env, name, own_sender) = (Arc::clone(env), Arc::clone(name), sender.clone());
+    let env = Arc::clone(env);
+    let name = Arc::clone(name);
+    let own_sender = sender.clone();
     tokio::spawn(async move {
         let addressee = Addressee::Named(Arc::clone(&name));
         let error = match handshake::dial(&env, to, &addressee, Purpose::Messages, Expect::Carillon).await {

@@ -1,8 +1,8 @@
 //! Authenticated encryption with a shared secret (`--cluster.secret-file`).
 //!
 //! XChaCha20-Poly1305 with random nonces; the header is associated data. The first key encrypts and any key decrypts,
-//! which allows rotation, also from and to no secret. [`Replays`] drops repeated packets; a frame is bound to its stream,
-//! direction and index.
+//! which allows rotation, also from and to no secret. [`Replays`] drops repeated packets; a frame is bound to its
+//! stream, direction and index.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -166,7 +166,8 @@ mod tests {
 
     #[test]
     fn what_was_sealed_is_opened_only_with_the_key_and_the_head() {
-        let (ours, other) = (seal(&["0123456789abcdef"]), seal(&["fedcba9876543210"]));
+        let ours = seal(&["0123456789abcdef"]);
+        let other = seal(&["fedcba9876543210"]);
         let sealed = ours.seal(b"head", b"body".to_vec());
         assert_eq!(ours.open(b"head", &sealed).as_deref(), Some(&b"body"[..]));
         assert_eq!(ours.open(b"heap", &sealed), None);
@@ -176,8 +177,9 @@ mod tests {
 
     #[test]
     fn keys_are_changed_without_a_break() {
-        let (old, both, new) =
-            (seal(&["0123456789abcdef"]), seal(&["fedcba9876543210", "0123456789abcdef"]), seal(&["fedcba9876543210"]));
+        let old = seal(&["0123456789abcdef"]);
+        let both = seal(&["fedcba9876543210", "0123456789abcdef"]);
+        let new = seal(&["fedcba9876543210"]);
         assert!(both.open(b"", &old.seal(b"", vec![1])).is_some());
         assert!(new.open(b"", &both.seal(b"", vec![1])).is_some());
     }

@@ -1,4 +1,5 @@
-//! Nodes beside a memberlist member that only answers. `tests/server/migration.rs` and `tests/mixed` use real Alertmanagers.
+//! Nodes beside a memberlist member that only answers. `tests/server/migration.rs` and `tests/mixed` use real
+//! Alertmanagers.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -140,7 +141,8 @@ fn a_sealed_node_shares_nothing_with_an_alertmanager() {
         let keys = vec![SecretKey::new(b"0123456789abcdef").unwrap()];
         let sealed = ClusterConfig { keys, ..config("b", ip(2), &["10.0.0.1:9094"]) };
         let node = lab.try_start(sealed, TimeDelta::zero(), None).await.unwrap();
-        let (other, part) = (lab.net.host(ip(3)), Part::new("sil", [Records::encode("k", 1, b"")]));
+        let other = lab.net.host(ip(3));
+        let part = Part::new("sil", [Records::encode("k", 1, b"")]);
         let udp = other.bind(SocketAddr::new(ip(3), PORT)).await.unwrap();
         udp.send(node.cluster.address(), &Message::User(part.clone()).encode("")).unwrap();
         let mut stream = other.connect(node.cluster.address()).await.unwrap();

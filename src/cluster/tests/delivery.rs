@@ -183,7 +183,8 @@ fn a_delta_of_an_unknown_kind_is_passed_on_and_harms_nobody() {
 
 async fn answers(node: &TestNode, payload: &[u8], limit: Duration) -> (usize, Duration) {
     let peers: Vec<String> = node.cluster.members().into_iter().map(|member| member.name).collect();
-    let (started, mut count) = (Instant::now(), 0);
+    let started = Instant::now();
+    let mut count = 0;
     let mut answers = node.cluster.call(peers, Bytes::copy_from_slice(payload), limit);
     while let Some((from, answer)) = answers.next().await {
         assert!(answer.starts_with(from.as_bytes()));

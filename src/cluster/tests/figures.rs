@@ -156,7 +156,9 @@ fn figures_of_clusters_of_several_sizes() {
             async move { measure(lab, effort, &figures).await }
         });
         let mut f = figures.lock().unwrap();
-        let (deltas, kills, hangs) = (&mut f.deltas.clone(), &mut f.kills.clone(), &mut f.hangs.clone());
+        let deltas = &mut f.deltas.clone();
+        let kills = &mut f.kills.clone();
+        let hangs = &mut f.hangs.clone();
         println!(
             "| {} | {} / {} | {} | {} / {} | {} / {} | {} ({}.{}) | {} | {} |",
             effort.nodes,

@@ -59,7 +59,9 @@ fn a_secret_is_added_and_removed_by_rolling_restarts_without_disks() {
     with_seeds(0..3, |mut lab| async move {
         let peers = ["10.0.0.1:9094", "10.0.0.2:9094", "10.0.0.3:9094"];
         let mut nodes = lab.cluster(3).await;
-        let (first, second, only) = ("none\n0123456789abcdef", "0123456789abcdef\nnone", "0123456789abcdef");
+        let first = "none\n0123456789abcdef";
+        let second = "0123456789abcdef\nnone";
+        let only = "0123456789abcdef";
         let mut records = 0;
         for file in [first, second, only, second, first, "none"] {
             for host in 1..=3 {
@@ -105,7 +107,8 @@ fn forged_and_repeated_packets_change_nothing_in_a_sealed_cluster() {
         let all: Vec<_> = nodes.iter().collect();
         until("all see all", 5 * SECOND, || all_see(&all)).await;
         let generations: Vec<_> = nodes.iter().map(|node| node.cluster.members()[0].generation).collect();
-        let (random, attacker) = (Random::seeded(lab.seed), lab.net.host(IpAddr::from([10, 0, 0, 66])));
+        let random = Random::seeded(lab.seed);
+        let attacker = lab.net.host(IpAddr::from([10, 0, 0, 66]));
         let socket = attacker.bind(SocketAddr::new(ip(66), PORT)).await.unwrap();
         let mut packet = plain_packet(&random, 0);
         packet[3] = 1;
@@ -147,7 +150,8 @@ fn no_datagram_makes_a_node_panic() {
     with_seeds(0..4, |mut lab| async move {
         let nodes = lab.cluster(2).await;
         until("both see both", 5 * SECOND, || all_see(&[&nodes[0], &nodes[1]])).await;
-        let (random, attacker) = (Random::seeded(lab.seed), lab.net.host(ip(66)));
+        let random = Random::seeded(lab.seed);
+        let attacker = lab.net.host(ip(66));
         let socket = attacker.bind(SocketAddr::new(ip(66), PORT)).await.unwrap();
         for round in 0..4000u64 {
             let kind = u8::try_from(round % 16).unwrap();
@@ -168,7 +172,8 @@ fn no_stream_makes_a_node_panic_and_silent_ones_are_closed() {
     with_seeds(0..3, |mut lab| async move {
         let nodes = lab.cluster(2).await;
         until("both see both", 5 * SECOND, || all_see(&[&nodes[0], &nodes[1]])).await;
-        let (random, attacker) = (Random::seeded(lab.seed), lab.net.host(ip(66)));
+        let random = Random::seeded(lab.seed);
+        let attacker = lab.net.host(ip(66));
         let mut silent = Vec::new();
         for round in 0..300u64 {
             let mut stream = attacker.connect(SocketAddr::new(ip(1), PORT)).await.unwrap();

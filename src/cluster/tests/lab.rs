@@ -175,7 +175,8 @@ impl Lab {
         let network = network.unwrap_or_else(|| self.net.host(ip));
         let name = config.name.clone();
         config.generation = self.generations.lock().unwrap().get(&name).copied().unwrap_or(0);
-        let (generations, saved) = (Arc::clone(&self.generations), name.clone());
+        let generations = Arc::clone(&self.generations);
+        let saved = name.clone();
         config.save_generation = Arc::new(move |generation| {
             generations.lock().unwrap().insert(saved.clone(), generation);
         });

@@ -216,7 +216,8 @@ fn a_leaving_node_is_removed_immediately() {
         let nodes = lab.cluster(3).await;
         until("all see all", 5 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
         let left = Instant::now();
-        let (leaving, rest) = (nodes[0].cluster.clone(), [&nodes[1], &nodes[2]]);
+        let leaving = nodes[0].cluster.clone();
+        let rest = [&nodes[1], &nodes[2]];
         tokio::spawn(async move { leaving.leave().await });
         until("the rest is alone", SECOND / 5, || all_see(&rest)).await;
         assert!(left.elapsed() < SECOND / 5);

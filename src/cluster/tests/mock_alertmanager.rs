@@ -31,11 +31,14 @@ pub struct Alertmanager {
 
 impl Alertmanager {
     pub async fn start(net: &SimNet, name: &str, host: u8) -> Arc<Self> {
-        let (network, address) = (net.host(ip(host)), SocketAddr::new(ip(host), PORT));
-        let (udp, mut listener) = (network.bind(address).await.unwrap(), network.listen(address).await.unwrap());
+        let network = net.host(ip(host));
+        let address = SocketAddr::new(ip(host), PORT);
+        let udp = network.bind(address).await.unwrap();
+        let mut listener = network.listen(address).await.unwrap();
         let table = Mutex::new(Guest::new(name, address, 1, b"", Instant::now()));
         let handle = Arc::new(Alertmanager { table, records: Mutex::default(), readers: Mutex::default() });
-        let (this, mut buffer) = (Arc::clone(&handle), [0; 1400]);
+        let this = Arc::clone(&handle);
+        let mut buffer = [0; 1400];
         tokio::spawn(async move {
             loop {
                 tokio::select! {
@@ -67,7 +70,9 @@ impl Alertmanager {
     }
 
     fn answer(&self, request: StreamMessage, from: SocketAddr) -> Option<StreamMessage> {
-        let (mut table, mut records, now) = (self.table.lock(), self.records.lock(), Instant::now());
+        let mut table = self.table.lock();
+        let mut records = self.records.lock();
+        let now = Instant::now();
         let (parts, answer) = match request {
             StreamMessage::PushPull { join, nodes, state } => {
                 self.readers.lock().extend(nodes.is_empty().then_some(from.ip()));

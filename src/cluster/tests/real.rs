@@ -103,7 +103,8 @@ async fn the_versions_of_both_sides_have_to_meet() {
         std::fs::write(&path, text).unwrap();
         ClusterTls::load(&path).unwrap()
     };
-    let (old, new) = (tls("old.yml", old), tls("new.yml", new));
+    let old = tls("old.yml", old);
+    let new = tls("new.yml", new);
     let mut lab = Lab::new(4);
     let a = node(&mut lab, "a", &[], |config| ClusterConfig { tls: Some(new.clone()), ..config }).await;
     let b = node(&mut lab, "b", &[&a], |config| ClusterConfig { tls: Some(old.clone()), ..config }).await;

@@ -95,7 +95,8 @@ fn released_sealed_datagrams_and_frames_are_opened() {
 }
 
 fn read_and_write(recording: &Recording) {
-    let (mut kinds, mut identities) = (BTreeSet::new(), BTreeSet::new());
+    let mut kinds = BTreeSet::new();
+    let mut identities = BTreeSet::new();
     for (bytes, message) in recording.messages() {
         // Hellos have had an addressee since f27c0ab.
         let appended: &[u8] =
@@ -128,7 +129,8 @@ fn open_sealed(recording: &Recording) {
     };
     let (head, body) = sent("udp", "a")[0].split_at(PACKET_HEAD_BYTES);
     assert!(head.ends_with(&cluster_id("")) && seal.open(head, body).is_some());
-    let (client, server) = (sent("0", "client-a"), sent("0", "server-b"));
+    let client = sent("0", "client-a");
+    let server = sent("0", "server-b");
     for (frames, from_client) in [(&client, true), (&server, false)] {
         let mut binding = Binding::new(client[0].try_into().unwrap(), server[0].try_into().unwrap(), from_client);
         assert!(frames.len() > 2 && frames[1..].iter().all(|frame| seal.open(binding.next(), frame).is_some()));

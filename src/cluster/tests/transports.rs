@@ -48,7 +48,8 @@ fn measure(case: Case, seeds: u64) -> Missed {
 
 async fn run(mut lab: Lab, case: Case, missed: &RefCell<Missed>) {
     let nodes = lab.cluster(3).await;
-    let (a, b) = (&nodes[0], &nodes[1]);
+    let a = &nodes[0];
+    let b = &nodes[1];
     sleep(10 * SECOND).await;
     lab.net.set_back_off(true);
     lab.net.set_loss(case.loss);

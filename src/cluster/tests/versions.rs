@@ -152,7 +152,8 @@ impl Listener for ForeignListener {
 /// Wraps a stream so that the remote end sees the other release's messages.
 fn translated(stream: Box<dyn Stream>, release: Release) -> Box<dyn Stream> {
     let (near, far) = duplex(64 << 10);
-    let ((mut from_node, mut to_node), (mut from_peer, mut to_peer)) = (split(far), split(stream));
+    let (mut from_node, mut to_node) = split(far);
+    let (mut from_peer, mut to_peer) = split(stream);
     let outwards = async move {
         let mut preface = [0; PREFACE_BYTES];
         from_node.read_exact(&mut preface).await?;

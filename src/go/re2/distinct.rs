@@ -15,7 +15,8 @@ const STATES_MAX: usize = 20_000;
 const TEXTS_MAX: usize = 1_000;
 const BYTES_MAX: usize = 32 << 20;
 
-/// A shortest text for each combination of the patterns that some whole text matches. `None` if they are too large for that.
+/// A shortest text for each combination of the patterns that some whole text matches. `None` if they are too large for
+/// that.
 #[must_use]
 pub fn distinguishing(patterns: &[&str]) -> Option<Vec<String>> {
     let translate =
@@ -31,13 +32,15 @@ pub fn distinguishing(patterns: &[&str]) -> Option<Vec<String>> {
         .thompson(thompson::Config::new().nfa_size_limit(Some(BYTES_MAX)))
         .build_many(&sources)
         .ok()?;
-    let (mut cache, mut classes) = (automaton.create_cache(), BTreeSet::new());
+    let mut cache = automaton.create_cache();
+    let mut classes = BTreeSet::new();
     let readable_first =
         (b'a'..=b'z').chain(b'0'..=b'9').chain(*b"-_.").chain(b'A'..=b'Z').chain(b' '..=u8::MAX).chain(0..b' ');
     let bytes: Vec<u8> = readable_first.filter(|byte| classes.insert(automaton.byte_classes().get(*byte))).collect();
     let first = automaton.start_state(&mut cache, &start::Config::new().anchored(Anchored::Yes)).ok()?;
-    let (mut open, mut seen, mut texts) =
-        (VecDeque::from([(first, Vec::new())]), BTreeSet::from([first]), BTreeMap::new());
+    let mut open = VecDeque::from([(first, Vec::new())]);
+    let mut seen = BTreeSet::from([first]);
+    let mut texts = BTreeMap::new();
     while let Some((state, text)) = open.pop_front() {
         for byte in &bytes {
             let next = automaton.next_state(&mut cache, state, *byte).ok()?;

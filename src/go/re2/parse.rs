@@ -231,7 +231,9 @@ impl<'a> Parser<'a> {
     fn open_flag_group(&mut self) -> Result<(), RegexError> {
         let before = self.rest;
         self.skip(2);
-        let (mut flags, mut negative, mut bare_minus) = (Flags::default(), false, false);
+        let mut flags = Flags::default();
+        let mut negative = false;
+        let mut bare_minus = false;
         while let Some(c) = self.rest.chars().next() {
             self.skip(c.len_utf8());
             match c {

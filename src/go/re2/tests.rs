@@ -329,7 +329,8 @@ fn the_texts_of_plain_alternatives_are_known() {
 
 #[test]
 fn equal_patterns_share_one_program() {
-    let (a, b) = (Anchored::new("shared-[0-9]+").unwrap(), Anchored::new("shared-[0-9]+").unwrap());
+    let a = Anchored::new("shared-[0-9]+").unwrap();
+    let b = Anchored::new("shared-[0-9]+").unwrap();
     let (Test::Program(a, _), Test::Program(b, _)) = (a.0, b.0) else { panic!("both need a program") };
     assert!(Arc::ptr_eq(&a, &b));
 }

@@ -133,7 +133,8 @@ pub fn format_go_duration(duration: TimeDelta) -> String {
             return format!("{sign}{}{name}", decimal(nanos, u128::from(unit)));
         }
     }
-    let (hours, minutes) = (nanos / second / 3600, nanos / second / 60 % 60);
+    let hours = nanos / second / 3600;
+    let minutes = nanos / second / 60 % 60;
     let seconds = decimal(nanos % (60 * second), second);
     match (hours, minutes) {
         (0, 0) => format!("{sign}{seconds}s"),
@@ -144,7 +145,8 @@ pub fn format_go_duration(duration: TimeDelta) -> String {
 
 /// `value / unit`, a power of ten, without trailing zeros.
 fn decimal(value: u128, unit: u128) -> String {
-    let (whole, rest) = (value / unit, value % unit);
+    let whole = value / unit;
+    let rest = value % unit;
     if rest == 0 {
         return whole.to_string();
     }
@@ -172,7 +174,9 @@ pub fn parse_prometheus_duration(text: &str) -> Result<Duration, DurationError> 
         _ => {}
     }
     let invalid = || DurationError::Invalid(text.to_owned());
-    let (mut rest, mut units_left, mut total_ms) = (text, &PROMETHEUS_UNITS[..], 0u64);
+    let mut rest = text;
+    let mut units_left = &PROMETHEUS_UNITS[..];
+    let mut total_ms = 0u64;
     while !rest.is_empty() {
         let (digits, after) = split_digits(rest);
         if digits.is_empty() {

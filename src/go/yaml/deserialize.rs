@@ -101,9 +101,12 @@ impl<'t> Node<'t> {
             _ if self.is_null() => &[],
             _ => return Err(self.error("expected a map")),
         };
-        let (mut entries, mut merged, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
+        let mut entries = Vec::new();
+        let mut merged = Vec::new();
+        let mut seen = HashSet::new();
         for (key, value) in written {
-            let (key, value) = (self.child(*key)?, self.child(*value)?);
+            let key = self.child(*key)?;
+            let value = self.child(*value)?;
             match (key.scalar(), value.kind()) {
                 (Some((_, Scalar::Merge)), Kind::List(_)) => merged.extend(value.items()?),
                 (Some((_, Scalar::Merge)), _) => merged.push(value),

@@ -209,9 +209,12 @@ impl Shape {
         if text.is_empty() {
             return Shape { block_plain: false, flow_plain: false, single_quoted: false, block: false };
         }
-        let (mut block_indicator, mut flow_indicator) = (text.starts_with("---") || text.starts_with("..."), false);
-        let (mut before, mut special) = (None::<char>, false);
-        let (mut space_break, mut break_space) = (false, false);
+        let mut block_indicator = text.starts_with("---") || text.starts_with("...");
+        let mut flow_indicator = false;
+        let mut before = None::<char>;
+        let mut special = false;
+        let mut space_break = false;
+        let mut break_space = false;
         let mut chars = text.chars().peekable();
         while let Some(c) = chars.next() {
             let followed_by_blank = chars.peek().is_none_or(|next| is_blank(*next));

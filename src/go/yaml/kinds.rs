@@ -148,7 +148,8 @@ fn decode_text_map<'t, T: Decode + Default>(
             decoder.merge(*value, |decoder, view, line| decode_text_map(map, decoder, &view, line))?;
             continue;
         }
-        let (mut name, mut item) = (String::new(), T::default());
+        let mut name = String::new();
+        let mut item = T::default();
         if !name.decode(decoder, *key)? || !decoder.within(&name, |decoder| item.decode(decoder, *value))? {
             continue;
         }
@@ -211,7 +212,8 @@ fn compare_keys(a: &Doc, b: &Doc) -> std::cmp::Ordering {
         Doc::Text(text) => text.clone(),
         _ => String::new(),
     };
-    let ((a_kind, a_value), (b_kind, b_value)) = (place(a), place(b));
+    let (a_kind, a_value) = place(a);
+    let (b_kind, b_value) = place(b);
     a_kind.cmp(&b_kind).then(a_value.total_cmp(&b_value)).then_with(|| text(a).cmp(&text(b)))
 }
 
@@ -244,7 +246,8 @@ impl FreeMap {
                 })?;
                 continue;
             }
-            let (mut key, mut value) = (Doc::Null, Doc::Null);
+            let mut key = Doc::Null;
+            let mut value = Doc::Null;
             if !key.decode(decoder, *key_id)? {
                 continue;
             }

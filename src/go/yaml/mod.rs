@@ -37,7 +37,8 @@ pub enum Payload {
 }
 
 /// Reads one text as a free-form value, as Alertmanager reads a rendered payload string.
-/// `None` if it is no YAML. Map entries whose key is not a string are dropped, and those of a repeated key are all kept.
+/// `None` if it is no YAML. Map entries whose key is not a string are dropped, and those of a repeated key are all
+/// kept.
 #[must_use]
 pub fn value(text: &str) -> Option<Payload> {
     let doc = document(text).or_else(|| document(&escaped_json(text)?))?;
@@ -58,11 +59,14 @@ fn escaped_json(text: &str) -> Option<String> {
     Some(escaped)
 }
 
-/// The documents of a text that are not empty, each with the number of lines before it. A line that begins with `---` or `...`
-/// separates documents wherever it stands.
+/// The documents of a text that are not empty, each with the number of lines before it. A line that begins with `---`
+/// or `...` separates documents wherever it stands.
 #[must_use]
 pub fn documents(text: &str) -> Vec<(usize, &str)> {
-    let (mut found, mut start, mut at, mut has_content) = (Vec::new(), (0, 0), 0, false);
+    let mut found = Vec::new();
+    let mut start = (0, 0);
+    let mut at = 0;
+    let mut has_content = false;
     let mut lines = 0;
     for line in text.split_inclusive(['\n', '\r']) {
         let after = |marker| {

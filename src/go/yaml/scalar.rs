@@ -142,7 +142,8 @@ fn float(text: &str) -> Option<f64> {
     if well_formed { text.parse().ok().filter(|value: &f64| value.is_finite()) } else { None }
 }
 
-/// `2001-12-14`, `2001-12-14 21:59:43`, `2001-12-14t21:59:43.10-05:00`: four digits, a dash, then a date and perhaps a time.
+/// `2001-12-14`, `2001-12-14 21:59:43`, `2001-12-14t21:59:43.10-05:00`: four digits, a dash, then a date and perhaps a
+/// time.
 fn looks_like_time(text: &str) -> bool {
     let Some((date, time)) = split_date(text) else { return false };
     if chrono::NaiveDate::from_ymd_opt(date.0, date.1, date.2).is_none() {

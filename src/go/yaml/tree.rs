@@ -74,8 +74,8 @@ pub struct Tree {
 }
 
 impl Tree {
-    /// Two liberties of Alertmanager's parser are taken here, since the one below is strict: `"a"#comment`, and old line
-    /// breaks at the end of a line.
+    /// Two liberties of Alertmanager's parser are taken here, since the one below is strict: `"a"#comment`, and old
+    /// line breaks at the end of a line.
     ///
     /// # Errors
     /// The text is no YAML, or larger or deeper than anything sensible.
@@ -107,8 +107,8 @@ impl Tree {
         Ok(Tree { nodes: builder.nodes, root: builder.root })
     }
 
-    /// Replaces the scalars that are no keys, where `replace` returns a text for them and their line. The new text stays one
-    /// scalar, and is never null.
+    /// Replaces the scalars that are no keys, where `replace` returns a text for them and their line. The new text
+    /// stays one scalar, and is never null.
     pub fn replace_values(&mut self, mut replace: impl FnMut(&str, u32) -> Option<String>) {
         let keys = self.nodes.iter().flat_map(|node| match &node.kind {
             Kind::Map(entries) => entries.as_slice(),

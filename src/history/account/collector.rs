@@ -160,8 +160,10 @@ impl Collector {
         self.bytes +=
             size_of::<Notified>() + 8 * (firing.len() + resolved.len()) + error.as_ref().map_or(0, |text| text.len());
         if decision.outcome == Outcome::Failed {
-            let (error, alerts) = (error.unwrap_or_else(|| "no answer".into()), [firing, resolved].concat());
-            let (last, attempts) = (decision.last, decision.count);
+            let error = error.unwrap_or_else(|| "no answer".into());
+            let alerts = [firing, resolved].concat();
+            let last = decision.last;
+            let attempts = decision.count;
             return self.account.failures.push(Failure {
                 from: at,
                 last,
@@ -190,7 +192,8 @@ impl Collector {
         match sender {
             Some(_) => {
                 // Witnesses differ in the alerts that they still had, and come in any order.
-                let (key, size) = ((target, at), |seen: &Notified| (seen.firing.len(), seen.resolved.len()));
+                let key = (target, at);
+                let size = |seen: &Notified| (seen.firing.len(), seen.resolved.len());
                 if self.witnessed.get(&key).is_none_or(|known| size(known) < size(&notified)) {
                     self.witnessed.insert(key, notified);
                 }
@@ -283,7 +286,8 @@ impl Firing {
     }
 }
 
-/// Joins sightings with different starts that are one firing: senders of a pair disagree about it, and older records have none.
+/// Joins sightings with different starts that are one firing: senders of a pair disagree about it, and older records
+/// have none.
 fn joined(sorted: &[Firing]) -> Vec<Firing> {
     let mut all: Vec<Firing> = Vec::with_capacity(sorted.len());
     for firing in sorted {
@@ -331,7 +335,8 @@ fn runs(
         let indices = by_target.get(&Arc::as_ptr(&failure.target))?;
         Some(&notifications[*indices.get(indices.partition_point(|index| notifications[*index].at < failure.from))?])
     };
-    let (mut all, mut open) = (Vec::<Failure>::new(), HashMap::new());
+    let mut all = Vec::<Failure>::new();
+    let mut open = HashMap::new();
     for failure in failures {
         let before = open.get(&Arc::as_ptr(&failure.target)).and_then(|index: &usize| all.get_mut(*index));
         match before

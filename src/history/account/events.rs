@@ -44,7 +44,8 @@ impl Account {
         let is_last = |firing: &Firing| past.firings.last() == Some(firing);
         let end = |firing: &Firing| firing.end.unwrap_or(if is_last(firing) { self.until } else { firing.seen });
         for silence in silences.iter().filter(|silence| silence.starts_at < silence.ends_at) {
-            // The log has ends in whole seconds. Within the last second, only a flush shows that the silence came first.
+            // The log has ends in whole seconds. Within the last second, only a flush shows that the silence came
+            // first.
             let is_this = |id: &Arc<str>| silence.id.as_str() == &**id;
             let has_muted =
                 past.mutes.iter().any(|mute| matches!(&*mute.by, Muted::Silences(ids) if ids.iter().any(is_this)));

@@ -1,5 +1,5 @@
-//! One account of the past, from the decisions of all nodes: each firing, notification and failure once, whichever nodes
-//! saw it. Pure, but for [`Account::read`].
+//! One account of the past, from the decisions of all nodes: each firing, notification and failure once, whichever
+//! nodes saw it. Pure, but for [`Account::read`].
 //!
 //! A [`Collector`] takes decisions in any order and makes an [`Account`]. `events` tells it for one alert, and `report`
 //! sums it up.

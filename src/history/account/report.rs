@@ -131,7 +131,8 @@ impl Terms {
 
     #[must_use]
     pub fn is_night(&self, at: Time) -> bool {
-        let (Night(from, until), time) = (self.night, self.zone.wall_clock(at).time());
+        let Night(from, until) = self.night;
+        let time = self.zone.wall_clock(at).time();
         if from <= until { from <= time && time < until } else { from <= time || time < until }
     }
 
@@ -231,8 +232,10 @@ impl Report {
             account.alerts.iter().map(|(alert, past)| (*alert, terms.value(&past.labels))).collect();
         let value = |alert: &Fingerprint| values.get(alert).map_or("", String::as_str);
         for notified in account.notifications.iter().filter(|notified| notified.at >= from) {
-            let (firing, is_night) = (known(&notified.firing), terms.is_night(notified.at));
-            let (receiver, slot) = (&*notified.target.receiver, &notified.target.integration);
+            let firing = known(&notified.firing);
+            let is_night = terms.is_night(notified.at);
+            let receiver = &*notified.target.receiver;
+            let slot = &notified.target.integration;
             for tally in [&mut total, receivers.entry((receiver, slot)).or_default()] {
                 tally.count(notified, notified.is_firing, is_night, firing.iter().copied());
             }
@@ -247,7 +250,8 @@ impl Report {
             }
         }
         for failure in account.failures.iter().filter(|failure| failure.last >= from) {
-            let (receiver, slot) = (&*failure.target.receiver, &failure.target.integration);
+            let receiver = &*failure.target.receiver;
+            let slot = &failure.target.integration;
             let count = |tally: &mut Tally| {
                 tally.row.failed_attempts = tally.row.failed_attempts.saturating_add(failure.attempts);
                 tally.row.undelivered += usize::from(failure.delivered_at.is_none());
@@ -260,7 +264,9 @@ impl Report {
         }
         let mut lost_by_subject: HashMap<(&str, &str), HashSet<_>> = HashMap::new();
         for lost in account.never_delivered.iter().filter(|lost| lost.at >= from) {
-            let (receiver, slot, firing) = (&*lost.target.receiver, &lost.target.integration, (lost.alert, lost.start));
+            let receiver = &*lost.target.receiver;
+            let slot = &lost.target.integration;
+            let firing = (lost.alert, lost.start);
             total.never_delivered.insert(firing);
             receivers.entry((receiver, slot)).or_default().never_delivered.insert(firing);
             subjects.entry((value(&lost.alert), receiver, slot)).or_default();

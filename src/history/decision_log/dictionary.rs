@@ -157,7 +157,8 @@ mod tests {
         let sets = [0, 1].map(Fingerprint);
         assert_eq!(sets.map(|set| written.is_new_set(set)), [true; 2]);
         assert_eq!(sets.map(|set| written.is_new_set(set)), [false; 2]);
-        let (group, receiver) = (group("key", "route"), Arc::from("receiver"));
+        let group = group("key", "route");
+        let receiver = Arc::from("receiver");
         let (number, is_new) = written.group(&group, &receiver);
         assert!(is_new && written.group(&group, &receiver) == (number, false));
         written.clear();
@@ -166,8 +167,10 @@ mod tests {
 
     #[test]
     fn only_groups_that_have_ended_are_forgotten() {
-        let (mut written, receiver) = (Written::default(), Arc::from("receiver"));
-        let (ended, open) = (group("ended", "route"), group("open", "route"));
+        let mut written = Written::default();
+        let receiver = Arc::from("receiver");
+        let ended = group("ended", "route");
+        let open = group("open", "route");
         let was_ended = Arc::downgrade(&ended);
         written.group(&ended, &receiver);
         written.group(&open, &receiver);

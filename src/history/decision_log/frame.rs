@@ -40,7 +40,8 @@ pub struct Found<'a> {
 #[must_use]
 pub fn find(bytes: &[u8]) -> Found<'_> {
     let mut found = Found::default();
-    let (mut rest, mut false_heads) = (bytes, 0);
+    let mut rest = bytes;
+    let mut false_heads = 0;
     while !rest.is_empty() {
         match content_of(rest) {
             Some(content) => {

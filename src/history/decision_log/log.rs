@@ -89,8 +89,8 @@ impl Log {
         Some(records)
     }
 
-    /// As [`Log::read`], but may leave out the decisions from number `below` on. Each page of a long search would otherwise
-    /// decode all newer files again.
+    /// As [`Log::read`], but may leave out the decisions from number `below` on. Each page of a long search would
+    /// otherwise decode all newer files again.
     pub fn read_below(&mut self, file: &File, below: u64) -> Option<Records> {
         if let Some(summary) = self.summaries.get(&file.name()).filter(|summary| summary.first >= below) {
             let mut records = Records::default();

@@ -135,12 +135,14 @@ impl Reader {
         page(query, answers)
     }
 
-    /// Passes on, in no order, what an account of the past needs: all decisions of this node, and what the others sent or
-    /// failed to send. They add their other decisions if some node lacks a part of the period. `query` has no outcomes.
+    /// Passes on, in no order, what an account of the past needs: all decisions of this node, and what the others sent
+    /// or failed to send. They add their other decisions if some node lacks a part of the period. `query` has no
+    /// outcomes.
     pub async fn all(&self, query: &Query, each: impl FnMut(Decision)) -> Vec<NodeAnswer> {
         const ATTEMPTS: [Outcome; 2] = [Outcome::Notified, Outcome::Failed];
         let _turn = self.turns.acquire().await;
-        let (query, each) = (Query { limit: LIMIT_BULK, ..query.clone() }, Mutex::new(each));
+        let query = Query { limit: LIMIT_BULK, ..query.clone() };
+        let each = Mutex::new(each);
         let each = |decision| each.lock()(decision);
         let attempts = Query { outcomes: ATTEMPTS.into(), ..query.clone() };
         let (own, mut others) = tokio::join!(self.all_own(&query, &each), self.all_of_peers(attempts, &each));
@@ -157,7 +159,8 @@ impl Reader {
     }
 
     async fn all_own(&self, query: &Query, each: &impl Fn(Decision)) -> NodeAnswer {
-        let (node, mut below) = (Arc::clone(&self.node), None);
+        let node = Arc::clone(&self.node);
+        let mut below = None;
         loop {
             let Some(found) = self.local.search(query.clone(), below, OWN_PAGE_BYTES).await else {
                 return NodeAnswer { node, state: Answered::Off, oldest: None, newest: None };
@@ -174,7 +177,8 @@ impl Reader {
         let Some(peers) = &self.peers else { return Vec::new() };
         let (mut nodes, mut unfinished) = (BTreeMap::new(), BTreeMap::<Arc<str>, u64>::new());
         loop {
-            let (asked, is_first) = (query.clone(), query.cursor.is_none());
+            let asked = query.clone();
+            let is_first = query.cursor.is_none();
             let question = Arc::new(move |name: &str| Bytes::from(peer_query::write_query(&asked, name)));
             let before = std::mem::take(&mut unfinished);
             for node in before.keys() {
@@ -252,7 +256,8 @@ fn read(answer: Option<Bytes>) -> (Answered, Findings) {
 }
 
 fn page(query: &Query, answers: Vec<(Arc<str>, Answered, Findings)>) -> Page {
-    let (mut streams, mut nodes) = (Vec::new(), Vec::new());
+    let mut streams = Vec::new();
+    let mut nodes = Vec::new();
     for (node, state, found) in answers {
         let Findings { decisions, more, oldest, newest } = found;
         nodes.push(NodeAnswer { node: Arc::clone(&node), state, oldest, newest });

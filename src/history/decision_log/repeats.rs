@@ -262,7 +262,8 @@ mod tests {
     #[test]
     fn a_clean_stop_writes_all_counts() {
         let mut runs = Runs::default();
-        let (first, second) = (begun(&mut runs, 1), begun(&mut runs, 2));
+        let first = begun(&mut runs, 1);
+        let second = begun(&mut runs, 2);
         assert!(first.repeats(signature(1), at(1)) && second.repeats(signature(1), at(2)));
         let ids: Vec<u64> = runs.take_all_unwritten(at(3)).iter().map(|repeat| repeat.id).collect();
         assert_eq!((ids, runs.take_all_unwritten(at(4)).len()), (vec![1, 2], 0));

@@ -156,7 +156,8 @@ async fn repeated_decisions_do_not_fill_the_log() {
     let page = node.reader.local(&Query { limit: 500, ..Query::default() }).await;
     assert_eq!(page.decisions.len(), 200);
     assert!(page.decisions.iter().all(|decision| decision.count == 36));
-    let (first, last) = (page.decisions[0].at, page.decisions[0].last);
+    let first = page.decisions[0].at;
+    let last = page.decisions[0].last;
     assert_eq!((last - first).num_minutes(), 35 * 5);
     assert_eq!(node.metrics.decisions_recorded_total.get(), 200);
 }
@@ -240,7 +241,8 @@ async fn pages_have_no_gaps_while_decisions_are_added() {
         node.notify(&format!("g{number}"));
         node.pass(1).await;
     }
-    let (mut seen, mut cursor) = (Vec::new(), None);
+    let mut seen = Vec::new();
+    let mut cursor = None;
     loop {
         let page = node.reader.local(&Query { limit: 10, cursor, ..Query::default() }).await;
         seen.extend(names(&page));
@@ -391,7 +393,8 @@ async fn answers_of_all_nodes_are_merged_and_missing_ones_reported() {
     }
     let peers = vec![("n2", Some(other.reader.clone())), ("n3", None), ("n4", Some(off.reader.clone()))];
     let reader = reader_among(&own, peers);
-    let (mut seen, mut cursor) = (Vec::new(), None);
+    let mut seen = Vec::new();
+    let mut cursor = None;
     loop {
         let page = reader.everywhere(&Query { limit: 7, cursor, ..Query::default() }).await;
         let states: Vec<(&str, Answered)> = page.nodes.iter().map(|node| (&*node.node, node.state)).collect();
@@ -570,7 +573,8 @@ async fn the_newest_activity_of_all_nodes_counts() {
     let mut ids: Vec<Arc<str>> = (0..2_500).map(|number| format!("none-{number}").into()).collect();
     ids.extend(["s1".into(), "s2".into()]);
     let found = reader.silence_activity(&ids).await;
-    let (s1, s2) = (found.get("s1").unwrap(), found.get("s2").unwrap());
+    let s1 = found.get("s1").unwrap();
+    let s2 = found.get("s2").unwrap();
     assert_eq!(((s1.at, s1.alerts), (s2.at, s2.alerts)), ((s2.at, 2), (own.clock.now() - TimeDelta::seconds(1), 1)));
     assert_eq!(found.get("none-1"), None);
     assert_eq!(found.unanswered.iter().map(|name| &**name).collect::<Vec<_>>(), ["n3"]);
@@ -624,7 +628,8 @@ fn a_block_of_the_first_release_is_read_and_written_unchanged() {
     let group_labels = [("long", "x".repeat(130))].into_iter().collect();
     decision.group = Arc::new(Group { key: "key".into(), labels: group_labels, route: "{}".into() });
 
-    let (mut dictionary, mut written) = (wire::Dictionary::default(), Vec::new());
+    let mut dictionary = wire::Dictionary::default();
+    let mut written = Vec::new();
     dictionary.begin(&mut written, "n1");
     dictionary.write_decision(&mut written, &decision);
     assert_eq!(hex::encode(written), hex::encode(&recorded));

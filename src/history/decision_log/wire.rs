@@ -460,7 +460,8 @@ impl Records {
         let sets = block.labels.into_iter().map(|set| (Fingerprint(set.fingerprint), (set.names, set.values)));
         self.labels.extend(sets);
         for group in block.groups {
-            let (number, receiver) = (group.number, group.receiver.into());
+            let number = group.number;
+            let receiver = group.receiver.into();
             let labels = Pairs(&group.labels).labels().unwrap_or_default();
             let group = Group { key: group.key.into(), labels, route: group.route.into() };
             self.groups.insert(number, (receiver, Arc::new(group)));

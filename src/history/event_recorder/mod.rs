@@ -182,7 +182,8 @@ impl Events {
     pub fn record(&self, make: impl FnOnce() -> Event) {
         let Some(inner) = self.0.as_ref().filter(|_| self.is_recording()) else { return };
         let event = make();
-        let (kind, position) = (event.kind(), inner.position.get().map_or(0, |position| position()));
+        let kind = event.kind();
+        let position = inner.position.get().map_or(0, |position| position());
         // Reposts come in thousands, and must not displace the events that report a change.
         let is_excess = matches!(event, Event::AlertReposted { .. }) && inner.queue.capacity() < QUEUE_MAX / 2;
         if is_excess
@@ -247,7 +248,8 @@ impl Events {
 
 impl Inner {
     async fn replace(&self, outputs: Outputs) {
-        let (has_outputs, takes_reposts) = (!outputs.is_empty(), outputs.take_reposts());
+        let has_outputs = !outputs.is_empty();
+        let takes_reposts = outputs.take_reposts();
         let (done, replaced) = oneshot::channel();
         // An error means that the writer has ended, which it does only when the program stops.
         if self.queue.send(Item::Outputs(outputs, done)).await.is_ok()

@@ -115,7 +115,8 @@ impl Outputs {
         options: &ClientOptions,
         metrics: &EventMetrics,
     ) -> (Self, Vec<OutputError>) {
-        let (mut outputs, mut errors) = (Outputs::default(), Vec::new());
+        let mut outputs = Outputs::default();
+        let mut errors = Vec::new();
         let Some(config) = config else { return (outputs, errors) };
         for output in &config.files {
             let path = output.path.display().to_string();
@@ -171,7 +172,8 @@ impl Outputs {
         if self.local.is_empty() {
             return;
         }
-        let (mut local, metrics) = (std::mem::take(&mut self.local), metrics.clone());
+        let mut local = std::mem::take(&mut self.local);
+        let metrics = metrics.clone();
         let written = tokio::task::spawn_blocking(move || {
             for (identity, output) in &mut local {
                 write_lines(output, &identity.label, batch.encoded(identity.schema, Encoding::Json), &metrics);
@@ -211,7 +213,8 @@ impl Remote {
     fn new(identity: Identity, encoding: Encoding, workers: Workers, drops: IntCounter) -> Self {
         let bytes =
             workers.queue.max_capacity().saturating_mul(BYTES_PER_EVENT).clamp(QUEUE_BYTES_MIN, QUEUE_BYTES_MAX);
-        let (room, bytes_max) = (Arc::new(Semaphore::new(bytes)), u32::try_from(bytes).unwrap_or(u32::MAX));
+        let room = Arc::new(Semaphore::new(bytes));
+        let bytes_max = u32::try_from(bytes).unwrap_or(u32::MAX);
         Remote { identity, encoding, workers, drops, room, bytes_max }
     }
 
@@ -237,7 +240,8 @@ impl Remote {
     }
 
     async fn close(self, limit: Duration) {
-        let (Identity { kind, label, .. }, Workers { queue, mut tasks }) = (self.identity, self.workers);
+        let Identity { kind, label, .. } = self.identity;
+        let Workers { queue, mut tasks } = self.workers;
         drop(queue);
         if timeout(limit, async { while tasks.join_next().await.is_some() {} }).await.is_err() {
             tracing::warn!(
@@ -271,9 +275,11 @@ mod tests {
     #[test]
     fn large_events_fill_a_queue_by_their_bytes() {
         let (queue, mut events) = mpsc::channel(1_024);
-        let (workers, drops) = (Workers { queue, tasks: JoinSet::new() }, IntCounter::new("drops", "-").unwrap());
+        let workers = Workers { queue, tasks: JoinSet::new() };
+        let drops = IntCounter::new("drops", "-").unwrap();
         let remote = Remote::new(Identity::new("webhook", "", ""), Encoding::Json, workers, drops);
-        let (half, huge) = (Bytes::from(vec![1; QUEUE_BYTES_MIN / 2]), Bytes::from(vec![2; QUEUE_BYTES_MIN + 1]));
+        let half = Bytes::from(vec![1; QUEUE_BYTES_MIN / 2]);
+        let huge = Bytes::from(vec![2; QUEUE_BYTES_MIN + 1]);
         assert_eq!([&half, &half, &half].map(|event| remote.offer(event)), [true, true, false]);
         assert!(events.try_recv().unwrap() == half);
         assert!(!remote.offer(&huge));

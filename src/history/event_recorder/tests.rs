@@ -186,7 +186,9 @@ fn the_new_schema_has_maps_fingerprints_and_the_details_of_muted_alerts() {
         flush: 2,
         integration: ("slack", 1),
     })));
-    let (data, sent, muted) = (&data["notification"], "11583389509607969619", "15172890767718971831");
+    let data = &data["notification"];
+    let sent = "11583389509607969619";
+    let muted = "15172890767718971831";
     assert_eq!(data["alerts"][0]["details"]["annotations"], json!({"summary": "s <x>"}));
     let details = json!({
         "fingerprint": muted, "name": "Q", "labels": {"alertname": "Q"},
@@ -209,7 +211,8 @@ fn protobuf_has_the_field_numbers_of_each_schema() {
     let nested = |number: u8, body: &[u8]| [&[(number << 3) | 2, body.len() as u8], body].concat();
     let rule =
         InhibitRule { name: "r".into(), source: matchers("{}"), target: matchers("{}"), equal: vec!["e".into()] };
-    let (alert, source) = (crate::alert::Fingerprint(5), crate::alert::Fingerprint(6));
+    let alert = crate::alert::Fingerprint(5);
+    let source = crate::alert::Fingerprint(6);
     let labels = Labels::from_pairs([("k", "v")]);
     let event = Event::InhibitionMutedAlert { rule: Arc::new(rule), alert, labels, source };
     let record = Record { event, at: time("1970-01-01T00:00:09.000000003Z"), position: 2 };

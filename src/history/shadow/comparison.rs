@@ -108,8 +108,10 @@ impl Difference {
 
 impl Comparison {
     pub(super) fn new(lines: impl Iterator<Item = Line>, query: &Query, terms: &Terms, now: Time) -> Self {
-        let (mut readings, mut firings) = (Vec::new(), BTreeMap::new());
-        let (since, until) = (query.since.unwrap_or_default(), query.until.unwrap_or(now));
+        let mut readings = Vec::new();
+        let mut firings = BTreeMap::new();
+        let since = query.since.unwrap_or_default();
+        let until = query.until.unwrap_or(now);
         for line in lines {
             match line {
                 Line::Reading(reading) => readings.push(reading),
@@ -219,7 +221,8 @@ fn judge(firing: &SeenFiring, notices: &Notices, integration: &str, gaps: &[Gap]
     let is_within_flush = |from: Time, to: Time| (to - from).num_seconds() <= notices.flush_seconds;
     // A shadow that starts again does not go on with the firings of its last run.
     let stop = gaps.iter().find(|gap| gap.trouble.is_none() && gap.until > firing.from).map(|gap| gap.from);
-    let (watched_until, last) = (stop.unwrap_or(now), theirs.max(ours).unwrap_or(firing.from));
+    let watched_until = stop.unwrap_or(now);
+    let last = theirs.max(ours).unwrap_or(firing.from);
     let active =
         firing.active_since.map_or(0, |since| (watched_until - since).num_seconds()).max(firing.active_seconds);
     let has_gap = gaps.iter().any(|gap| gap.until >= firing.from && is_within_flush(last, gap.from));

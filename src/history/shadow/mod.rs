@@ -1,6 +1,7 @@
 //! What a shadow has seen (docs/migrate.md): each firing, and when Alertmanager and Carillon first notified it.
 //!
-//! The record is a file of JSON lines for each hour. A firing is written again whenever it changes, and its last line counts.
+//! The record is a file of JSON lines for each hour. A firing is written again whenever it changes, and its last line
+//! counts.
 
 mod comparison;
 
@@ -40,7 +41,8 @@ pub struct Reading {
     pub trouble: Option<String>,
 }
 
-/// Firings of one alert that are less than a flush apart count as one, since either program may miss the end between them.
+/// Firings of one alert that are less than a flush apart count as one, since either program may miss the end between
+/// them.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct SeenFiring {
     pub labels: BTreeMap<String, String>,
@@ -90,7 +92,8 @@ impl ShadowLog {
             serde_json::to_writer(&mut bytes, line)?;
         }
         self.disk.append(&format!("{DIRECTORY}/{}", file_of(now)), &bytes)?;
-        let (oldest, mut total) = (file_of(now.checked_sub_signed(delta(self.limits.age_max)).unwrap_or_default()), 0);
+        let oldest = file_of(now.checked_sub_signed(delta(self.limits.age_max)).unwrap_or_default());
+        let mut total = 0;
         for (name, size) in self.files()?.into_iter().rev() {
             total += size;
             if total > self.limits.bytes_max || name < oldest {

@@ -140,7 +140,9 @@ impl<'a> Composer<'a> {
     fn mentioned(&self, field: &str, sources: &[String], part: &mut Part) -> Vec<String> {
         let rendered = join(sources.iter().map(|source| self.field(field, source)), " ");
         let is_valid = |id: &str| id.chars().all(|c| c.is_ascii_alphanumeric() || "_-.@:+=/$".contains(c));
-        let (mut ids, mut bytes, mut left_out) = (Vec::new(), 0, None);
+        let mut ids = Vec::new();
+        let mut bytes = 0;
+        let mut left_out = None;
         for id in rendered.split(|c: char| c == ',' || c.is_whitespace()).filter(|id| !id.is_empty()) {
             bytes += id.len() + 1;
             match id {

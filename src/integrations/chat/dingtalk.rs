@@ -127,7 +127,8 @@ impl Service for DingTalk {
 
     fn send<'a>(&'a self, sender: &'a Sender, to: &'a Destination, parts: &'a [Arc<Part>]) -> Sending<'a> {
         Box::pin(async move {
-            let (mut url, timestamp) = (to.url.clone(), sender.now().timestamp_millis());
+            let mut url = to.url.clone();
+            let timestamp = sender.now().timestamp_millis();
             let sign = (!to.secret.is_empty()).then(|| signature(timestamp, &to.secret));
             if let Some(sign) = &sign {
                 url = address::with_parameter(&url, "timestamp", &timestamp.to_string());

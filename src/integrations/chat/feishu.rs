@@ -109,7 +109,8 @@ impl Service for Feishu {
 
     fn send<'a>(&'a self, sender: &'a Sender, to: &'a Destination, parts: &'a [Arc<Part>]) -> Sending<'a> {
         Box::pin(async move {
-            let (mut body, timestamp) = (self.body(parts), sender.now().timestamp());
+            let mut body = self.body(parts);
+            let timestamp = sender.now().timestamp();
             let sign = (!to.secret.is_empty()).then(|| signature(timestamp, &to.secret));
             if let Some(sign) = &sign {
                 body["timestamp"] = timestamp.to_string().into();

@@ -90,7 +90,8 @@ impl Service for GoogleChat {
 
     fn send<'a>(&'a self, sender: &'a Sender, to: &'a Destination, parts: &'a [Arc<Part>]) -> Sending<'a> {
         Box::pin(async move {
-            let (id, mut body) = (message_id(parts), body(parts));
+            let id = message_id(parts);
+            let mut body = body(parts);
             let mut url = address::with_parameter(&to.url, "requestId", &id);
             let thread = to.uses_threads.then(|| to.thread.clone().unwrap_or(id));
             if let Some(key) = &thread {

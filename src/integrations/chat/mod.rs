@@ -142,7 +142,9 @@ impl Chat {
         let destination = self.destination(notification).await?;
         let thread = match self.pacer(&destination) {
             Some(pacer) => {
-                let (chat, own_pacer, to) = (Arc::clone(self), Arc::clone(&pacer), destination.clone());
+                let chat = Arc::clone(self);
+                let own_pacer = Arc::clone(&pacer);
+                let to = destination.clone();
                 let send = move |parts: Vec<_>| async move { chat.send(&own_pacer, &to, &parts).await }.boxed();
                 pacer.submit(&*self.service, destination.clone(), part, send).await?
             }
@@ -160,7 +162,8 @@ impl Chat {
     }
 
     async fn destination(&self, notification: &Notification) -> Result<Destination, NotifyError> {
-        let (options, mut render) = (&self.options, self.sender.render(notification));
+        let options = &self.options;
+        let mut render = self.sender.render(notification);
         let room = render.text("room_id", &options.room_id)?.trim().to_owned();
         if room.is_empty() && !options.room_id.is_empty() {
             return Err(http_status::unsendable("room_id is empty after templating"));

@@ -123,7 +123,8 @@ impl Pacers {
 
 impl Pacer {
     fn new(service: &dyn Service, clock: &Clock) -> Self {
-        let (now, messages_per_minute) = (clock.monotonic(), service.messages_per_minute());
+        let now = clock.monotonic();
+        let messages_per_minute = service.messages_per_minute();
         let state = State {
             interval: interval(messages_per_minute, 1),
             learned: None,
@@ -144,10 +145,11 @@ impl Pacer {
         }
     }
 
-    /// Fails with the moment to ask again, unless a round is open or can start. A retry starts one a little later than a
-    /// first attempt could, so that groups which keep failing do not use up the rate.
+    /// Fails with the moment to ask again, unless a round is open or can start. A retry starts one a little later than
+    /// a first attempt could, so that groups which keep failing do not use up the rate.
     pub fn check_open(&self, is_retry: bool) -> Result<(), Instant> {
-        let (mut state, now) = (self.state.lock(), self.clock.monotonic());
+        let mut state = self.state.lock();
+        let now = self.clock.monotonic();
         let from = state.next_round_at + if is_retry { ROUND / 2 } else { Duration::ZERO };
         match state.current_round(now) {
             Ok(Some(_)) => Ok(()),
@@ -176,7 +178,8 @@ impl Pacer {
         // Templates may take long.
         drop(state);
         let part = part();
-        let (mut state, now) = (self.state.lock(), self.clock.monotonic());
+        let mut state = self.state.lock();
+        let now = self.clock.monotonic();
         match state.current_round(now)? {
             None => {
                 state.round = Some(Round { until: now + ROUND, key, parts: vec![part] });
@@ -204,7 +207,8 @@ impl Pacer {
         send: impl FnOnce(Vec<Arc<Part>>) -> SentFuture + Send + 'static,
     ) -> Sent {
         let sent = {
-            let (mut state, now) = (self.state.lock(), self.clock.monotonic());
+            let mut state = self.state.lock();
+            let now = self.clock.monotonic();
             let key = state.merge_key(destination, part.origin);
             state.open.retain(|message| message.parts.iter().any(|part| part.strong_count() > 0));
             let mut same_key = state.open.iter_mut().filter(|message| message.key == key);
@@ -247,7 +251,8 @@ impl Pacer {
         parts.sort_by(|a, b| (!a.is_firing, &a.title, &a.id).cmp(&(!b.is_firing, &b.title, &b.id)));
         self.check_not_paused()?;
         let sent = send(parts.clone()).await;
-        let (mut state, now) = (self.state.lock(), self.clock.monotonic());
+        let mut state = self.state.lock();
+        let now = self.clock.monotonic();
         match &sent {
             Ok(_) => {
                 state.accepted_at = Some(now);

@@ -66,7 +66,8 @@ pub(super) async fn send(
     cause: fn(i64, &str) -> Cause,
 ) -> Result<Option<String>, Refusal> {
     let response = sender.exchange(request).await?;
-    let (status, body) = (http_status::check(&response, &[429], sender.now()), json_of(&response));
+    let status = http_status::check(&response, &[429], sender.now());
+    let body = json_of(&response);
     let found = CODE_FIELDS.iter().find_map(|(code, message)| Some((body[code].as_i64()?, body[message].as_str())));
     let (code, message) = match found {
         Some((0, _)) => return status.map(|()| None).map_err(Refusal::from),

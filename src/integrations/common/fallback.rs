@@ -13,7 +13,8 @@ const ALERTS_MAX: usize = 20;
 const REFUSED: &str = "The service refused the usual text.";
 /// Annotations that say in a sentence what is wrong.
 const SENTENCES: [&str; 3] = ["summary", "description", "message"];
-/// Fields that neither say what is wrong nor add somebody who is told. A service may refuse any of them, so the last form has none.
+/// Fields that neither say what is wrong nor add somebody who is told. A service may refuse any of them, so the last
+/// form has none.
 const DISPENSABLE: [&str; 22] = [
     "actions",
     "author_icon",

@@ -19,8 +19,8 @@ const RETRY_AFTER_MAX: Duration = Duration::from_hours(24);
 /// The shortest wait after a 429. Vendors count in whole seconds, from a start that we do not know.
 const RATE_LIMIT_WAIT_MIN: Duration = Duration::from_secs(2);
 
-/// The standard check: 2xx is success; 429, 5xx and `retry_codes` may be tried again, all else is final. A 429 that is not
-/// among `retry_codes` counts as a failure at once.
+/// The standard check: 2xx is success; 429, 5xx and `retry_codes` may be tried again, all else is final. A 429 that is
+/// not among `retry_codes` counts as a failure at once.
 ///
 /// # Errors
 /// `unexpected status code N: <body>`.

@@ -117,7 +117,9 @@ fn cut_json(text: &str, limit: usize) -> String {
 
 /// Binary search for the largest count from 1 to `most` for which `fits` returns a value. Returns value and count.
 pub fn largest<T>(most: usize, fits: impl Fn(usize) -> Option<T>) -> Option<(T, usize)> {
-    let (mut few, mut many, mut found) = (1, most, None);
+    let mut few = 1;
+    let mut many = most;
+    let mut found = None;
     while few <= many {
         let count = few + (many - few) / 2;
         match fits(count) {
@@ -173,7 +175,8 @@ fn pieces(text: &str) -> impl Iterator<Item = Piece<'_>> {
 
 /// Visible code points; `None` if there is a comment, a stray `<` or tags that do not pair up.
 fn strict_length(text: &str) -> Option<usize> {
-    let (mut length, mut open) = (0, Vec::<&str>::new());
+    let mut length = 0;
+    let mut open = Vec::<&str>::new();
     for piece in pieces(text) {
         match (piece.tag(), piece.0) {
             (Some(tag), _) => match tag.strip_prefix('/') {
@@ -214,7 +217,8 @@ pub fn without_markup(text: &str) -> String {
 /// As [`without_markup`], but keeps line breaks, and writes links as `text (url)`.
 #[must_use]
 pub fn plain_text(html: &str) -> String {
-    let (mut out, mut link) = (String::with_capacity(html.len()), None);
+    let mut out = String::with_capacity(html.len());
+    let mut link = None;
     for piece in pieces(html) {
         match piece.tag() {
             Some("br" | "br/" | "/p" | "/div" | "/li" | "/tr" | "/h1" | "/h2" | "/h3" | "/h4") => out.push('\n'),
@@ -232,7 +236,9 @@ pub fn plain_text(html: &str) -> String {
 
 /// Open tags are closed.
 fn cut_html(text: &str, limit: usize) -> String {
-    let (mut out, mut seen, mut open) = (String::new(), 0, Vec::new());
+    let mut out = String::new();
+    let mut seen = 0;
+    let mut open = Vec::new();
     for piece in pieces(text) {
         match piece.tag().filter(|_| piece.is_tag()) {
             Some(tag) if tag.starts_with('/') => {

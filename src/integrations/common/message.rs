@@ -132,7 +132,8 @@ impl<'a> AlertWriter<'a> {
     }
 
     fn push_origin(&mut self, out: &mut String, alert: &'a Alert, ends_at: Option<Time>) {
-        let (starts_at, generator_url) = (alert.starts_at, &alert.generator_url);
+        let starts_at = alert.starts_at;
+        let generator_url = &alert.generator_url;
         let is_same = |origin: &&Origin<'_>| {
             origin.zones == alert.zones
                 && origin.starts_at == starts_at
@@ -284,7 +285,8 @@ mod tests {
     #[test]
     fn an_alert_looks_the_same_whatever_was_written_before_it() {
         let mut texts = Interner::default();
-        let (here, there) = ("http://p/?a&b", "http://q/");
+        let here = "http://p/?a&b";
+        let there = "http://q/";
         let alerts = [
             (&[("a", "\"1\""), ("b", "<3>")][..], here, None),
             (&[("a", "1"), ("b", "2")], here, None),

@@ -44,7 +44,8 @@ fn read(text: String) -> Payload {
     }
 }
 
-/// As [`render`], for the whole body of a request. A map stays one even if it repeats a key, since no receiver expects a text.
+/// As [`render`], for the whole body of a request. A map stays one even if it repeats a key, since no receiver expects
+/// a text.
 ///
 /// # Errors
 /// The first error of `render_text`.
@@ -57,7 +58,8 @@ pub fn render_body<E>(value: &Doc, render_text: &mut impl FnMut(&str) -> Result<
     }
 }
 
-/// Lines such as `Host: a` for each alert are a map only by chance, which would keep one alert. Braces and merges are meant.
+/// Lines such as `Host: a` for each alert are a map only by chance, which would keep one alert. Braces and merges are
+/// meant.
 fn is_prose(text: &str, value: &Payload) -> bool {
     repeats_a_key(value) && !text.trim_start().starts_with('{') && !text.contains("<<:")
 }

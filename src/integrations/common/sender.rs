@@ -382,7 +382,8 @@ impl Render<'_> {
     }
 
     fn note_fewer(&self, field: &str, room: Limit, listed: usize) {
-        let (alerts, limit) = (self.notification.alerts.len(), room.limit());
+        let alerts = self.notification.alerts.len();
+        let limit = room.limit();
         tracing::warn!(
             integration = self.integration,
             field,

@@ -50,7 +50,8 @@ structure! {
 impl IncidentIoConfig {
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
         exactly_one([("url", self.url.is_some()), ("url_file", !self.url_file.is_empty())])?;
-        let (token, file) = (!self.alert_source_token.is_empty(), !self.alert_source_token_file.is_empty());
+        let token = !self.alert_source_token.is_empty();
+        let file = !self.alert_source_token_file.is_empty();
         at_most_one(&[("alert_source_token", token), ("alert_source_token_file", file)])?;
         let Some(http) = &self.http_config else { return Ok(()) };
         match (http.authorization.is_some(), token || file) {
@@ -150,7 +151,8 @@ impl IncidentIo {
             return whole;
         }
         let shortened = message::generic_listing(notification, max_alerts, 1, MESSAGE_VERSION, metadata);
-        let (bytes, limit) = (shortened.len(), MESSAGE_BYTES_MAX);
+        let bytes = shortened.len();
+        let limit = MESSAGE_BYTES_MAX;
         let alerts = notification.alerts.len();
         if bytes > limit {
             tracing::error!(integration = "incidentio", bytes, limit, "the message is too long even with one alert");

@@ -7,8 +7,8 @@
 //! 3. A found issue whose state does not fit is moved: `reopen_transition` or `resolve_transition` is looked up by its
 //!    name (`GET issue/KEY/transitions`) and made (`POST` there).
 //!
-//! The search of Jira Cloud lags behind by seconds to minutes. So the key of an issue that was made here is kept, and the
-//! issue is asked for by it when the search finds none: the group must not get a second one.
+//! The search of Jira Cloud lags behind by seconds to minutes. So the key of an issue that was made here is kept, and
+//! the issue is asked for by it when the search finds none: the group must not get a second one.
 //!
 //! A call without a response is not retried: its effect is unknown until the search of the next flush.
 
@@ -320,7 +320,8 @@ impl Jira {
         } else {
             query.push_str("statusCategory != Done and ");
         }
-        let (project, label) = (quote(&group.project), quote(&group.label));
+        let project = quote(&group.project);
+        let label = quote(&group.label);
         query.push_str(&format!("project={project} and labels={label} order by status ASC,resolutiondate DESC"));
         query
     }

@@ -20,8 +20,8 @@ use crate::{
     },
 };
 
-/// Of the texts, as they are written in the request. A workflow answers 202 at once and fails afterwards: at 28 kB by its
-/// documentation, at 24 kB in practice.
+/// Of the texts, as they are written in the request. A workflow answers 202 at once and fails afterwards: at 28 kB by
+/// its documentation, at 24 kB in practice.
 const TEXTS_BYTES_MAX: usize = 20_000;
 const TITLE_RUNES_MAX: usize = 1000;
 const CARD_TYPE: &str = "application/vnd.microsoft.card.adaptive";

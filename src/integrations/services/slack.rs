@@ -116,7 +116,8 @@ impl SlackConfig {
     }
 
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
-        let (url, file) = (self.api_url.is_some(), !self.api_url_file.is_empty());
+        let url = self.api_url.is_some();
+        let file = !self.api_url_file.is_empty();
         at_most_one(&[("api_url", url), ("api_url_file", file)])?;
         inline_or_file("app_token", &self.app_token, &self.app_token_file)?;
         at_most_one(&[("api_url/api_url_file", url || file), ("app_token/app_token_file", self.has_token())])?;

@@ -61,7 +61,8 @@ structure! {
 impl TelegramConfig {
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
         inline_or_file("bot_token", &self.bot_token, &self.bot_token_file)?;
-        let (id, file) = (self.chat_id != 0, !self.chat_id_file.is_empty());
+        let id = self.chat_id != 0;
+        let file = !self.chat_id_file.is_empty();
         required(id || file, "missing chat_id or chat_id_file on telegram_config")?;
         at_most_one(&[("chat_id", id), ("chat_id_file", file)])?;
         required(

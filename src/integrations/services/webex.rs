@@ -1,5 +1,5 @@
-//! The Webex integration: a message to a room, posted as a bot (tests/alertmanager/receivers.md). The bot's token is the
-//! `authorization` of the `http_config`.
+//! The Webex integration: a message to a room, posted as a bot (tests/alertmanager/receivers.md). The bot's token is
+//! the `authorization` of the `http_config`.
 
 use crate::{
     go::yaml::{

@@ -291,7 +291,8 @@ impl WeChat {
 }
 
 fn refusal(reply: &Reply) -> NotifyError {
-    let (code, wait) = (reply.errcode, wecom::rate_limit(reply.errcode));
+    let code = reply.errcode;
+    let wait = wecom::rate_limit(reply.errcode);
     NotifyError {
         retry: code == BUSY || wait.is_some(),
         reason: if wait.is_some() { FailureReason::RateLimited } else { FailureReason::Other },

@@ -414,7 +414,8 @@ impl Inner {
             let body_complete = unread.response.body().is_end_stream();
             self.discard(unread);
             let lost_at = lost.map(|lost| lost.host);
-            let (status, body) = (status.as_u16(), Bytes::new());
+            let status = status.as_u16();
+            let body = Bytes::new();
             return Response { status, headers, body, body_complete, sent_secrets, lost_at };
         }
         let UnreadResponse { response, sent_secrets, lease, .. } = unread;
@@ -437,7 +438,8 @@ impl Inner {
             self.drain(incoming, lease);
         }
         let lost_at = lost.filter(|lost| lost.is_elsewhere || asks_for_login(&body)).map(|lost| lost.host);
-        let (status, body) = (status.as_u16(), body.freeze());
+        let status = status.as_u16();
+        let body = body.freeze();
         Response { status, headers: parts.headers, body, body_complete, sent_secrets, lost_at }
     }
 
@@ -604,8 +606,8 @@ fn http2_source(error: &hyper::Error) -> Option<&h2::Error> {
     error.source().and_then(|source| source.downcast_ref())
 }
 
-/// Whether the server certainly has not acted on this HTTP/2 request (RFC 9113, section 8.7). Servers retire connections
-/// after some requests or some time, and at a reload.
+/// Whether the server certainly has not acted on this HTTP/2 request (RFC 9113, section 8.7). Servers retire
+/// connections after some requests or some time, and at a reload.
 fn is_unprocessed(error: &hyper::Error, hop: &Hop) -> bool {
     match http2_source(error) {
         // h2 reports GOAWAY only for streams after the last one that the server has accepted.

@@ -61,7 +61,10 @@ impl Connector {
         tls: Option<&CurrentTls>,
     ) -> Result<Connection, Failure> {
         let to = destination(target, proxy.map(AsRef::as_ref));
-        let (connector, target, proxy, tls) = (self.clone(), target.clone(), proxy.cloned(), tls.cloned());
+        let connector = self.clone();
+        let target = target.clone();
+        let proxy = proxy.cloned();
+        let tls = tls.cloned();
         let open = |progress| async move { connector.open(&target, proxy.as_deref(), tls.as_ref(), &progress).await };
         self.dialer.limits.run(&to, open).await.unwrap_or_else(|late| {
             let (kind, reason) = match late.step {

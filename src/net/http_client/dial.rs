@@ -134,7 +134,8 @@ async fn resolve(host: String, port: u16) -> Result<Vec<SocketAddr>, String> {
 fn interleave_families(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let is_first_v6 = found.first().is_some_and(SocketAddr::is_ipv6);
     let (first, other): (Vec<_>, Vec<_>) = found.into_iter().partition(|address| address.is_ipv6() == is_first_v6);
-    let (mut first, mut other) = (first.into_iter(), other.into_iter());
+    let mut first = first.into_iter();
+    let mut other = other.into_iter();
     let pairs = std::iter::from_fn(|| {
         let pair = [first.next(), other.next()];
         pair.iter().any(Option::is_some).then_some(pair)
@@ -224,7 +225,8 @@ mod tests {
 
     #[tokio::test]
     async fn refusal_names_the_address() {
-        let (dialer, closed) = (dialer(), closed_port().await);
+        let dialer = dialer();
+        let closed = closed_port().await;
         let (reason, text) = dialer.dial("127.0.0.1", closed.port(), &Default::default()).await.unwrap_err();
         assert_eq!(reason, DialFailure::Refused);
         assert_eq!(text, format!("dial tcp {closed}: connect: connection refused"));
@@ -232,7 +234,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_name_that_was_found_too_late_is_known_to_the_next_attempt() {
-        let (dialer, found) = (dialer(), Ok(vec![SocketAddr::from(([192, 0, 2, 1], 80))]));
+        let dialer = dialer();
+        let found = Ok(vec![SocketAddr::from(([192, 0, 2, 1], 80))]);
         let answer = found.clone();
         let slow = async {
             sleep(Duration::from_secs(6)).await;

@@ -251,7 +251,8 @@ fn refusal_text(response: &Response, answer: &Answer, secret: &str) -> String {
 }
 
 fn parse_token(answer: &Answer, secret: &str, now: Instant) -> Result<Token, Failure> {
-    let (access_token, token_type) = (answer.get("access_token"), answer.get("token_type"));
+    let access_token = answer.get("access_token");
+    let token_type = answer.get("token_type");
     let expires_in = answer.get("expires_in").parse::<f64>().ok();
     if access_token.is_empty() {
         return Err(token_failure("oauth2: server response missing access_token"));

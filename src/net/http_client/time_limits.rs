@@ -64,8 +64,9 @@ pub(crate) struct Late {
 
 /// The time that connecting may take, for each destination.
 ///
-/// A connection that misses its limit is watched in the background. If it succeeds after 6 s, the limit becomes 12 s. If it never
-/// does, the limit stays short, so that a node without a route to the receiver hands each page over as quickly as the first.
+/// A connection that misses its limit is watched in the background. If it succeeds after 6 s, the limit becomes 12 s.
+/// If it never does, the limit stays short, so that a node without a route to the receiver hands each page over as
+/// quickly as the first.
 #[derive(Clone, Debug)]
 pub(crate) struct ConnectLimits {
     clock: Clock,
@@ -87,7 +88,10 @@ impl ConnectLimits {
     where
         F: Future<Output = Result<T, E>> + Send + 'static,
     {
-        let (began, progress, limits, key) = (self.clock.monotonic(), Progress::default(), self.clone(), to.to_owned());
+        let began = self.clock.monotonic();
+        let progress = Progress::default();
+        let limits = self.clone();
+        let key = to.to_owned();
         let connecting = connect(progress.clone());
         let mut connecting =
             Box::pin(async move { connecting.await.inspect(|_| limits.learn(key, limits.clock.monotonic() - began)) });
@@ -172,7 +176,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_slow_destination_is_reached_and_a_dead_one_is_given_up_as_soon_as_ever() {
         for seconds in [6, 31, 200] {
-            let (limits, mut failures) = (ConnectLimits::new(Clock::system()), 0);
+            let limits = ConnectLimits::new(Clock::system());
+            let mut failures = 0;
             while connect(&limits, "slow", seconds).await.is_err() {
                 failures += 1;
                 assert!(failures <= seconds / 5, "{seconds}");

@@ -196,7 +196,8 @@ impl Material {
     }
 
     fn configure(&self, settings: &TlsConfig, alpn: &'static [u8]) -> Result<Arc<tls::Client>, HttpConfigError> {
-        let (trust, versions) = (self.trust(settings)?, versions(settings)?);
+        let trust = self.trust(settings)?;
+        let versions = versions(settings)?;
         Ok(Arc::new(tls::Client { trust, identity: self.identity()?, versions, alpn }))
     }
 }

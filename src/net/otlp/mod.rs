@@ -1,5 +1,5 @@
-//! Export of traces by OTLP (the section `tracing`, tests/alertmanager/configuration.md): one task takes finished spans from the
-//! tracer's queue and sends batches of them to the collector. Nothing waits for it.
+//! Export of traces by OTLP (the section `tracing`, tests/alertmanager/configuration.md): one task takes finished spans
+//! from the tracer's queue and sends batches of them to the collector. Nothing waits for it.
 
 mod collector;
 mod config;

@@ -397,7 +397,8 @@ impl FromText for HostPort {
         }
         let refused = |reason: &str| Stop::because(format!("address {text}: {reason}"));
         let colon = text.rfind(':').ok_or_else(|| refused("missing port in address"))?;
-        let (host, port) = (&text[..colon], &text[colon + 1..]);
+        let host = &text[..colon];
+        let port = &text[colon + 1..];
         let host = match host.strip_prefix('[') {
             Some(inner) => match inner.find(']') {
                 Some(end) if end + 1 == inner.len() => &inner[..end],

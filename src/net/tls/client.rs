@@ -45,7 +45,8 @@ impl Client {
         let verdict = match &self.trust {
             Trust::Anyone => None,
             Trust::Roots(roots) => {
-                let (roots, name) = (Arc::clone(roots), name.clone());
+                let roots = Arc::clone(roots);
+                let name = name.clone();
                 Some(Verdict::ask(&mut ssl, SslVerifyMode::PEER, move |chain| verify::server(chain, &roots, &name)))
             }
         };

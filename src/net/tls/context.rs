@@ -31,7 +31,8 @@ const CURVES: &str = "X25519MLKEM768:X25519:P-256:P-384:P-521:SecP256r1MLKEM768:
 const SIGNATURES: &str = "rsa_pss_rsae_sha256:ECDSA+SHA256:ed25519:rsa_pss_rsae_sha384:rsa_pss_rsae_sha512:\
                           RSA+SHA256:RSA+SHA384:RSA+SHA512:ECDSA+SHA384:ECDSA+SHA512";
 
-/// `SSL_OP_LEGACY_SERVER_CONNECT`: talk to servers that lack RFC 5746. That only matters for renegotiation, which is off.
+/// `SSL_OP_LEGACY_SERVER_CONNECT`: talk to servers that lack RFC 5746. That only matters for renegotiation, which is
+/// off.
 const LEGACY_SERVER_CONNECT: SslOptions = SslOptions::from_bits_retain(0x4);
 
 /// The protocol versions that one side allows.

@@ -17,8 +17,8 @@ const WARNINGS_MAX: usize = 32;
 pub struct Refusals(Mutex<BTreeMap<(IpAddr, String), Instant>>);
 
 impl Refusals {
-    /// A warning for a new refusal. Repeats, and connections that merely end as those of health checks do, are logged at
-    /// level `debug`.
+    /// A warning for a new refusal. Repeats, and connections that merely end as those of health checks do, are logged
+    /// at level `debug`.
     pub fn log(&self, component: &'static str, peer: IpAddr, error: &io::Error) {
         let peer = peer.to_canonical();
         if error.kind() == io::ErrorKind::InvalidData && self.is_due(peer, error.to_string()) {
@@ -29,7 +29,8 @@ impl Refusals {
     }
 
     fn is_due(&self, peer: IpAddr, reason: String) -> bool {
-        let (now, key) = (Clock::system().monotonic(), (peer, reason));
+        let now = Clock::system().monotonic();
+        let key = (peer, reason);
         let mut warned = self.0.lock();
         warned.retain(|_, at| now.saturating_duration_since(*at) < AGAIN_AFTER);
         let is_due = warned.len() < WARNINGS_MAX && !warned.contains_key(&key);

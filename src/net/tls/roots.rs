@@ -84,7 +84,8 @@ impl Roots {
     }
 }
 
-/// Every block of one kind in the text. As in Go, other text and broken blocks are skipped, and white space may end a line.
+/// Every block of one kind in the text. As in Go, other text and broken blocks are skipped, and white space may end a
+/// line.
 pub(super) fn blocks<T: PemObject>(pem: &[u8]) -> impl Iterator<Item = T> {
     let text = encoding::any_text(pem);
     let lines: Vec<&str> = text.split(['\r', '\n']).map(str::trim_end).collect();

@@ -24,7 +24,8 @@ const NAME: &str = "peer.example.org";
 const UNKNOWN: &str = "certificate signed by unknown authority";
 
 fn authority(name: &str, issuer: Option<&Authority>, change: impl FnOnce(&mut CertificateParams)) -> Authority {
-    let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+    let mut params = CertificateParams::default();
+    let key = KeyPair::generate().unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.distinguished_name.push(DnType::CommonName, name);
     change(&mut params);
@@ -39,7 +40,8 @@ struct Peer(String, String);
 
 /// `issuers`: from the direct one upwards. All are sent.
 fn peer(issuers: &[&Authority], change: impl FnOnce(&mut CertificateParams)) -> Peer {
-    let (mut params, key) = (CertificateParams::new([NAME.to_owned()]).unwrap(), KeyPair::generate().unwrap());
+    let mut params = CertificateParams::new([NAME.to_owned()]).unwrap();
+    let key = KeyPair::generate().unwrap();
     change(&mut params);
     let own = params.signed_by(&key, issuers[0]).unwrap().pem();
     Peer(issuers.iter().fold(own, |chain, issuer| chain + &issuer.pem()), key.serialize_pem())
@@ -63,7 +65,8 @@ fn versions() -> Versions {
 }
 
 fn options<'a>() -> ServerOptions<'a> {
-    let (cipher_suites, curves) = (&[][..], &[][..]);
+    let cipher_suites = &[][..];
+    let curves = &[][..];
     ServerOptions {
         versions: versions(),
         cipher_suites,
@@ -81,7 +84,8 @@ async fn connect(server: &Peer, roots: Option<&str>, version: Version) -> io::Re
     let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config.with_cert_resolver(server.for_rustls())));
     let trust = roots.map_or(Trust::Anyone, |pem| Trust::Roots(Roots::from_pem(pem.as_bytes()).unwrap()));
     let client = Client { trust, identity: None, versions: versions(), alpn: alpn::NONE };
-    let ((near, far), name) = (duplex(1 << 16), ServerName::new(NAME).unwrap());
+    let (near, far) = duplex(1 << 16);
+    let name = ServerName::new(NAME).unwrap();
     tokio::join!(client.connect(&name, near), acceptor.accept(far)).0.map(drop)
 }
 
@@ -219,12 +223,14 @@ async fn data_passes_a_narrow_pipe_and_the_answer_follows_a_half_close() {
     let (near, far) = duplex(1000);
     let sent: Vec<u8> = (0..=250).cycle().take(200_000).collect();
     let echo = async {
-        let (mut stream, mut all) = (server.accept(far).await.unwrap(), Vec::new());
+        let mut stream = server.accept(far).await.unwrap();
+        let mut all = Vec::new();
         stream.read_to_end(&mut all).await.unwrap();
         stream.write_all(&all).await.unwrap();
     };
     let ask = async {
-        let (mut stream, mut all) = (client.connect(&ServerName::new(NAME).unwrap(), near).await.unwrap(), Vec::new());
+        let mut stream = client.connect(&ServerName::new(NAME).unwrap(), near).await.unwrap();
+        let mut all = Vec::new();
         stream.write_all(&sent).await.unwrap();
         for _ in 0..2 {
             stream.shutdown().await.unwrap();
@@ -253,7 +259,8 @@ fn settings_that_cannot_work_are_errors() {
     let own = peer(&[&authority("root", None, |_| {})], |_| {});
     let identity = Identity::from_pem(own.0.as_bytes(), own.1.as_bytes()).unwrap();
     let error = |options| Server::new(identity.clone(), options).unwrap_err();
-    let (unknown, new) = (["FOO".to_owned()], ["TLS_AES_128_GCM_SHA256".to_owned()]);
+    let unknown = ["FOO".to_owned()];
+    let new = ["TLS_AES_128_GCM_SHA256".to_owned()];
     assert_eq!(error(ServerOptions { cipher_suites: &unknown, ..options() }), "unknown cipher: FOO");
     assert_eq!(error(ServerOptions { curves: &unknown, ..options() }), "unknown curve: FOO");
     let versions = Versions::parse(None, Some("TLS12")).unwrap();

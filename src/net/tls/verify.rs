@@ -1,7 +1,8 @@
 //! Decides whether a peer's certificates are accepted.
 //!
-//! OpenSSL checks signatures, dates, critical extensions and name constraints. But it follows only the first issuer of a name
-//! that a peer sends, and has its own ideas of who may issue and of key usages. So each path is tried here, by Go's rules.
+//! OpenSSL checks signatures, dates, critical extensions and name constraints. But it follows only the first issuer of
+//! a name that a peer sends, and has its own ideas of who may issue and of key usages. So each path is tried here, by
+//! Go's rules.
 
 use std::{
     fmt::{self, Write as _},
@@ -248,8 +249,8 @@ fn check_path(path: &[&Certificate<'_>], root: &Certificate<'_>, usage: Usage) -
     for (between, issuer) in whole.iter().skip(1).enumerate() {
         check_issuer(issuer, between, between + 1 == path.len())?;
     }
-    // OpenSSL sees together only what name constraints cover. It would refuse an authority that was renewed under another serial
-    // number, or that has version 1 and an issuer of its own.
+    // OpenSSL sees together only what name constraints cover. It would refuse an authority that was renewed under
+    // another serial number, or that has version 1 and an issuer of its own.
     let constrained = whole.iter().rposition(|certificate| certificate.fields.has(id::NAME_CONSTRAINTS)).unwrap_or(0);
     let (together, apart) = whole.split_at(constrained + 1);
     [together].into_iter().chain(apart.chunks(1)).try_for_each(validate)?;
@@ -273,7 +274,8 @@ fn validate(path: &[&Certificate<'_>]) -> Result<(), Refusal> {
         if context.verify_cert()? {
             return Ok(Ok(()));
         }
-        let (code, at_fault) = (context.error(), context.current_cert().unwrap_or(&own.x509));
+        let code = context.error();
+        let at_fault = context.current_cert().unwrap_or(&own.x509);
         let name = common_name(at_fault);
         let text = if OUT_OF_DATE.contains(&code.as_raw()) {
             let mut text = format!("certificate has expired or is not yet valid: {name}");

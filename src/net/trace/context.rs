@@ -44,7 +44,8 @@ impl Context {
         if version == 0xff || !is_whole || !has_dashes {
             return None;
         }
-        let (trace, span) = (from_hex::<16>(fixed.get(3..35)?)?, from_hex::<8>(fixed.get(36..52)?)?);
+        let trace = from_hex::<16>(fixed.get(3..35)?)?;
+        let span = from_hex::<8>(fixed.get(36..52)?)?;
         let [flags] = from_hex::<1>(fixed.get(53..)?)?;
         let is_valid = trace != [0; 16] && span != [0; 8];
         is_valid.then_some(Context { trace, span, sampled: flags & SAMPLED != 0, state: None })

@@ -17,7 +17,8 @@ impl Tracer {
         if begins && self.level() < Level::Roots as u8 {
             return Span::default();
         }
-        let (method, route) = (request.method(), route());
+        let method = request.method();
+        let route = route();
         let name = route.map_or_else(|| method.to_string(), |route| format!("{method} {route}"));
         let start = inner.clock.now();
         let span = match parent {

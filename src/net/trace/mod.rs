@@ -1,8 +1,8 @@
 //! Spans of what the program does.
 //!
-//! Modules open a [`Span`] where work begins and drop it where it ends; the [`Tracer`] decides which traces are recorded.
-//! Finished spans go into a bounded [`Queue`] that the exporter (`otlp`) empties; nothing waits for it. Where nothing is
-//! recorded, opening a span costs one atomic read.
+//! Modules open a [`Span`] where work begins and drop it where it ends; the [`Tracer`] decides which traces are
+//! recorded. Finished spans go into a bounded [`Queue`] that the exporter (`otlp`) empties; nothing waits for it. Where
+//! nothing is recorded, opening a span costs one atomic read.
 //!
 //! Nothing here knows alerts or routes: names and attributes come from where the work is done.
 
@@ -89,8 +89,8 @@ impl Tracer {
         })))
     }
 
-    /// From now on finished spans go into `queue`: those of traces that other processes record, and this fraction of the
-    /// traces that begin here.
+    /// From now on finished spans go into `queue`: those of traces that other processes record, and this fraction of
+    /// the traces that begin here.
     pub(crate) fn record(&self, queue: Arc<Queue>, fraction: f64) {
         let Some(inner) = &self.0 else { return };
         inner.queue.store(Some(queue));

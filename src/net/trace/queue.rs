@@ -124,7 +124,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_partial_batch_is_due_after_the_delay() {
-        let (queue, clock) = (Queue::default(), Clock::system());
+        let queue = Queue::default();
+        let clock = Clock::system();
         let began = clock.monotonic();
         queue.push(span("a"));
         assert!(queue.until_due(&clock).await);
@@ -151,7 +152,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_closed_queue_is_due_at_once_and_takes_nothing() {
-        let (queue, clock) = (Queue::default(), Clock::system());
+        let queue = Queue::default();
+        let clock = Clock::system();
         queue.push(span("a"));
         queue.close();
         assert!(!queue.until_due(&clock).await);

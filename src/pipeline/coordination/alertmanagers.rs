@@ -1,5 +1,5 @@
-//! Notifying beside Alertmanagers, which cannot be asked and know no claims (docs/developing/mixed-cluster.md). This node waits
-//! for their positions, and reads their state before it sends.
+//! Notifying beside Alertmanagers, which cannot be asked and know no claims (docs/developing/mixed-cluster.md). This
+//! node waits for their positions, and reads their state before it sends.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -118,11 +118,12 @@ impl Alertmanagers {
         view
     }
 
-    /// Whether the Alertmanagers go first for this key, whatever their names. The flush times of such a group count from
-    /// their log entry, which is the very moment at which they send: a node that went first there would race them.
+    /// Whether the Alertmanagers go first for this key, whatever their names. The flush times of such a group count
+    /// from their log entry, which is the very moment at which they send: a node that went first there would race them.
     fn is_their_group(&self, key: &LogKey) -> bool {
         let open = self.nflog.peek(key).filter(|entry| due::says_firing(entry));
-        let (id, mut groups) = (KeyId::of(key), self.their_groups.lock());
+        let id = KeyId::of(key);
+        let mut groups = self.their_groups.lock();
         let Some(entry) = open else {
             groups.remove(&id);
             return false;
@@ -181,7 +182,8 @@ mod tests {
             let list = if "Aa".contains(kind) { &mut view.alertmanagers } else { &mut view.members };
             list.push(member);
         }
-        let (me, step) = (members.find('*').unwrap().to_string().into(), Duration::from_secs(2));
+        let me = members.find('*').unwrap().to_string().into();
+        let step = Duration::from_secs(2);
         let roster = Roster { me, live: vec![], ready: vec![], step, patience: Duration::from_secs(15) };
         delay(&view, &roster, goes_last).as_secs() + 2 * view.ready().position(|member| member.is_self).unwrap() as u64
     }

@@ -143,7 +143,8 @@ impl Answerer {
 
     fn answer_all(&self, from: &Name, asks: &Asks) -> Answers {
         // Alerts have their own room, so that they crowd out no log entry.
-        let (roster, mut rooms) = (self.membership.roster(), (Room::new(), Room::new()));
+        let roster = self.membership.roster();
+        let mut rooms = (Room::new(), Room::new());
         Answers {
             silences: self.silences_for(asks),
             answers: asks.asks.iter().map(|ask| self.answer(from, ask, &roster, &mut rooms)).collect(),

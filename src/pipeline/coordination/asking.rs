@@ -114,9 +114,11 @@ impl Asker {
     ) -> (Vec<Asked>, Asks, BTreeSet<String>) {
         let mut peers = BTreeSet::from_iter(self.membership.live_peers());
         peers.extend(self.membership.recently_lost(now));
-        let (mut asked, mut asks) = (Vec::with_capacity(batch.len()), Vec::with_capacity(batch.len()));
+        let mut asked = Vec::with_capacity(batch.len());
+        let mut asks = Vec::with_capacity(batch.len());
         for WaitingQuestion { question, answers } in batch {
-            let (key, seen) = (KeyId::of(&question.key), question.seen.as_deref());
+            let key = KeyId::of(&question.key);
+            let seen = question.seen.as_deref();
             let log_count = seen.map_or(0, |entry| entry.log_count);
             let (claim, holders) = self.claims.ask(key, log_count, question.limit, roster, now);
             peers.extend(holders.iter().map(ToString::to_string));

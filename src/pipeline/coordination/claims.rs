@@ -1,5 +1,5 @@
-//! Drives the claim protocol (`notify::peer::claims`): gives it the time, the members, the log and the peers' messages, and
-//! sends what it returns. Nothing else touches it.
+//! Drives the claim protocol (`notify::peer::claims`): gives it the time, the members, the log and the peers' messages,
+//! and sends what it returns. Nothing else touches it.
 
 use std::{sync::Arc, time::Duration};
 
@@ -67,13 +67,16 @@ impl ClaimDriver {
 
     /// `delay` is the wait behind Alertmanagers. As they do, a node waits once, and not before each retry.
     pub fn others(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> Others {
-        let (roster, mut protocol) = (self.membership.roster(), self.protocol.lock());
+        let roster = self.membership.roster();
+        let mut protocol = self.protocol.lock();
         let base = if delay.is_zero() || protocol.has_failed(KeyId::of(key)) { base } else { base + delay };
         protocol.others(key, log_count, base, &roster, self.clock.monotonic())
     }
 
     pub fn order(&self, key: &LogKey, log_count: u64) -> Order {
-        let (key, roster, protocol) = (KeyId::of(key), self.membership.roster(), self.protocol.lock());
+        let key = KeyId::of(key);
+        let roster = self.membership.roster();
+        let protocol = self.protocol.lock();
         Order {
             nodes: protocol.order(key, log_count, &roster),
             holder: protocol.holder(key, log_count, self.clock.monotonic()),
@@ -95,7 +98,8 @@ impl ClaimDriver {
     }
 
     pub fn on_answer(&self, from: &Name, key: KeyId, answer: Answer, roster: &Roster) {
-        let (now, mut protocol) = (self.clock.monotonic(), self.protocol.lock());
+        let now = self.clock.monotonic();
+        let mut protocol = self.protocol.lock();
         if let Some(claim) = answer.own.filter(|claim| claim.key == key) {
             protocol.receive(from, &claim, Duration::ZERO, now);
         }
@@ -109,7 +113,8 @@ impl ClaimDriver {
     }
 
     pub fn step(&self, key: &LogKey, step: Step) -> bool {
-        let (id, roster) = (KeyId::of(key), self.membership.roster());
+        let id = KeyId::of(key);
+        let roster = self.membership.roster();
         if matches!(step, Step::Begin { .. }) {
             // A claim relayed in an answer can arrive after the log entry that releases it.
             self.on_log_entry(key);
@@ -147,7 +152,9 @@ impl ClaimDriver {
 
     /// Returns the keys that this node should decide again.
     pub fn on_updates(&self, from: &str, updates: ClaimUpdates) -> Vec<LogKey> {
-        let (now, roster, mut protocol) = (self.clock.monotonic(), self.membership.roster(), self.protocol.lock());
+        let now = self.clock.monotonic();
+        let roster = self.membership.roster();
+        let mut protocol = self.protocol.lock();
         let mut released = Vec::new();
         for (holder, claim) in updates.claims {
             let holder: Name = holder.as_deref().unwrap_or(from).into();
@@ -161,7 +168,8 @@ impl ClaimDriver {
     /// Releases the claims whose notification the log records.
     pub fn on_log_entry(&self, key: &LogKey) {
         let Some(entry) = self.nflog.peek(key) else { return };
-        let (now, monotonic) = (self.clock.now(), self.clock.monotonic());
+        let now = self.clock.now();
+        let monotonic = self.clock.monotonic();
         self.protocol.lock().note_logged(KeyId::of(key), entry.log_count, |holder, began| {
             let began = self.pauses.earliest_sent(began);
             // Both clocks may be off, and the claim took time to get here.

@@ -1,5 +1,5 @@
-//! Asks the peers for a later end when half of an alert's life is over. Behind a load balancer, where each refresh reaches
-//! only one node, this keeps the alert firing on the others, also if that node dies.
+//! Asks the peers for a later end when half of an alert's life is over. Behind a load balancer, where each refresh
+//! reaches only one node, this keeps the alert firing on the others, also if that node dies.
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,5 +1,5 @@
-//! Peers with another configuration. The same receiver may be somebody else there, so their alerts are not taken. That is
-//! normal for the minute of a rolling change, and worth knowing otherwise.
+//! Peers with another configuration. The same receiver may be somebody else there, so their alerts are not taken. That
+//! is normal for the minute of a rolling change, and worth knowing otherwise.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -26,7 +26,8 @@ impl Foreign {
     /// An alert of `peer` was not taken.
     pub fn note(&self, peer: &str) {
         self.metrics.foreign_alerts_total.inc();
-        let (mut seen, now) = (self.seen.lock(), self.clock.monotonic());
+        let mut seen = self.seen.lock();
+        let now = self.clock.monotonic();
         seen.retain(|_, at| now < *at + SHOWN_FOR);
         if seen.insert(peer.to_owned(), now).is_none() {
             tracing::warn!(

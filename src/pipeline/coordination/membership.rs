@@ -68,7 +68,8 @@ impl Membership {
 
     /// Beside Alertmanagers this node may have to go last (docs/developing/mixed-cluster.md).
     pub fn position(&self) -> Position {
-        let (roster, alertmanagers) = (self.roster.load(), self.alertmanagers.lock().len());
+        let roster = self.roster.load();
+        let alertmanagers = self.alertmanagers.lock().len();
         let before = roster.live.iter().filter(|name| **name < roster.me).count();
         let others = roster.live.len().saturating_sub(1) + alertmanagers;
         let dead = |view: Arc<View>| view.all().iter().filter(|(one, _)| !one.is_live()).count() + view.replaced.len();

@@ -1,5 +1,5 @@
-//! The payloads of questions, answers and notices (docs/developing/cluster-protocol.md). They are bincode, so the order of fields
-//! and variants is part of the protocol.
+//! The payloads of questions, answers and notices (docs/developing/cluster-protocol.md). They are bincode, so the order
+//! of fields and variants is part of the protocol.
 
 use serde::{Deserialize, Serialize};
 

@@ -114,8 +114,8 @@ impl Coordinator {
         let clock = parts.clock;
         let membership = Arc::new(Membership::new(parts.peer_timeout));
         let gate = Arc::new(Gate::new(clock.clone(), membership.clone(), parts.replica.alerts.pauses().clone()));
-        let (replica, foreign) =
-            (Arc::new(parts.replica), Arc::new(Foreign::new(clock.clone(), parts.metrics.clone())));
+        let replica = Arc::new(parts.replica);
+        let foreign = Arc::new(Foreign::new(clock.clone(), parts.metrics.clone()));
         let publisher = Arc::new(Publisher::new(
             clock.clone(),
             parts.metrics.clone(),

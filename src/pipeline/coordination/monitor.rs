@@ -51,7 +51,8 @@ impl Monitor {
 
     pub fn apply_view(&self) {
         let Some(cluster) = self.membership.cluster() else { return };
-        let (view, now) = (cluster.view(), self.clock.monotonic());
+        let view = cluster.view();
+        let now = self.clock.monotonic();
         for name in self.membership.take_lost(&view, now) {
             self.claims.on_peer_lost(&name, now);
         }

@@ -95,7 +95,8 @@ impl Publisher {
     /// Before this node leaves: sends everything that waits, and the ends that only refreshes have moved.
     pub fn hand_over(&self) {
         self.publish(true);
-        let (now, has_peers) = (self.clock.now(), !self.membership.live_peers().is_empty());
+        let now = self.clock.now();
+        let has_peers = !self.membership.live_peers().is_empty();
         let is_refreshed = |entry: &&Arc<Entry>| {
             let alert = entry.lock();
             has_peers && !alert.resolved_at(now) && alert.updated_at > alert.accepted_at

@@ -185,7 +185,8 @@ mod tests {
             seen("c ü", MemberState::Suspect, None, Some(false)),
             seen("d", MemberState::Down, Some(false), Some(false)),
         ];
-        let (bytes, own) = (write(&seen_members, &hashes(7, 70)), hashes(8, 80));
+        let bytes = write(&seen_members, &hashes(7, 70));
+        let own = hashes(8, 80);
         assert_eq!(read(&bytes, "a", &own), Some((seen_members.clone(), Some(7))));
         assert_eq!(read(&bytes, "b", &own), Some((seen_members[1..].to_vec(), Some(7))), "a node does not see itself");
         assert_eq!((read(b"", "a", &own), read(b"\xff\xff", "a", &own)), (Some((vec![], None)), None));

@@ -33,8 +33,8 @@ use crate::{
 /// The most silences in one answer.
 const SILENCES_MAX: usize = 256;
 
-/// The bytes that are left for records in one answer, which has to fit into a message. What is left out arrives as a delta,
-/// or with the next exchange.
+/// The bytes that are left for records in one answer, which has to fit into a message. What is left out arrives as a
+/// delta, or with the next exchange.
 pub(super) struct Room(usize);
 
 impl Room {

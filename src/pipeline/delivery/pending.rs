@@ -50,7 +50,9 @@ pub(crate) struct Bookkeeper {
 
 impl Bookkeeper {
     pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>, observer: Arc<dyn Observer>) -> Self {
-        let (clock, nflog, peer) = (parts.clock.clone(), parts.nflog.clone(), parts.peer.clone());
+        let clock = parts.clock.clone();
+        let nflog = parts.nflog.clone();
+        let peer = parts.peer.clone();
         Bookkeeper { clock, nflog, peer, composer: Composer::new(parts), deliveries, observer }
     }
 
@@ -63,10 +65,12 @@ impl Bookkeeper {
         candidate: &Candidate,
         span: &Span,
     ) -> Option<Attempt> {
-        let (Candidate { integration, key, entry }, dedup) = (candidate, candidate.dedup(found.now));
+        let Candidate { integration, key, entry } = candidate;
+        let dedup = candidate.dedup(found.now);
         let new = found.facts.iter().filter(|fact| dedup.standing(fact).0 == Standing::NewFiring).map(|fact| fact.hash);
         // The last Alertmanager of a cluster would try for so long.
-        let (position, interval) = (self.peer.position(), state.route.route.group_interval);
+        let position = self.peer.position();
+        let interval = state.route.route.group_interval;
         let spent = (found.now - state.flush().tick).to_std().unwrap_or_default();
         let until = self.clock.monotonic()
             + interval.max(EPISODE_MIN).saturating_sub(spent)
@@ -134,12 +138,14 @@ impl Bookkeeper {
         self.clock.monotonic() + position.peer_timeout * turns
     }
 
-    /// Books the end of an attempt in its group and in its delivery. It holds the group's lock, so that no flush comes between.
+    /// Books the end of an attempt in its group and in its delivery. It holds the group's lock, so that no flush comes
+    /// between.
     pub fn conclude(&self, attempt: &Attempt, outcome: &Outcome) -> FollowUp {
         let finish = |goes_on| self.deliveries.finish(attempt, outcome, goes_on);
-        let (Target { group, integration, key, .. }, state) = (&attempt.target, &mut *attempt.target.group.lock());
-        let (entry, has_flushed_since) =
-            (self.nflog.peek(key), !state.removed && attempt.flush.is_some_and(|flush| flush != state.flushes));
+        let Target { group, integration, key, .. } = &attempt.target;
+        let state = &mut *attempt.target.group.lock();
+        let entry = self.nflog.peek(key);
+        let has_flushed_since = !state.removed && attempt.flush.is_some_and(|flush| flush != state.flushes);
         let Some(pending) = state.pending.iter_mut().find(|pending| pending.key == *key) else { return finish(false) };
         let mut has_given_up = false;
         if let (Outcome::Failed(failure), Some(request)) = (outcome, &attempt.request) {
@@ -154,7 +160,8 @@ impl Bookkeeper {
             // The peer's failures stand for this node's, so both give a firing up at the same time.
             has_given_up = pending.owed.failed(&[], self.clock.monotonic(), FailureKind::Error);
         }
-        // Example: a slow request with "firing" lasts from 0 to 70, and the flush at 60 finds the end. Alertmanager sends it at 70.
+        // Example: a slow request with "firing" lasts from 0 to 70, and the flush at 60 finds the end. Alertmanager
+        // sends it at 70.
         let has_ends_left = matches!(outcome, Outcome::Notified { .. })
             && integration.send_resolved
             && lacks_an_end(entry.as_deref(), &state.members, self.clock.now())

@@ -1,7 +1,7 @@
 //! The right to send one request, from the peers' consent until the receiver's answer.
 //!
-//! A request that still connects has sent nothing, so it need not keep the peers away. It lends its turn, and asks again
-//! before it writes. Of several nodes that connect slowly, the first that has a connection sends.
+//! A request that still connects has sent nothing, so it need not keep the peers away. It lends its turn, and asks
+//! again before it writes. Of several nodes that connect slowly, the first that has a connection sends.
 
 use std::{sync::Arc, time::Duration};
 

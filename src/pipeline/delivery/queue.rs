@@ -1,8 +1,8 @@
 //! The notifications that are due, and when each gets its next attempt.
 //!
-//! A delivery lasts from the flush that finds a notification due until it is sent, no longer due, or refused permanently
-//! (the next flush then finds it again). There is at most one for a key. It is queued in its lane, running an attempt, or
-//! asleep on a timer; only a running one has a task.
+//! A delivery lasts from the flush that finds a notification due until it is sent, no longer due, or refused
+//! permanently (the next flush then finds it again). There is at most one for a key. It is queued in its lane, running
+//! an attempt, or asleep on a timer; only a running one has a task.
 //!
 //! An [`Attempt`] that is returned from here occupies a slot in its lane. The caller has to run it, and then call
 //! [`Deliveries::finish`] and [`Deliveries::release_slot`].
@@ -90,7 +90,8 @@ impl Job {
     fn begin_attempt(&mut self, target: Target, now: Instant) -> Attempt {
         self.delivery.on(Event::AttemptBegins, now);
         (self.integration, self.cancel) = (target.integration.clone(), Arc::default());
-        let (delivery, failures) = (&self.delivery, self.delivery.failures());
+        let delivery = &self.delivery;
+        let failures = self.delivery.failures();
         Attempt {
             target,
             since: delivery.since(),
@@ -140,7 +141,8 @@ impl Deliveries {
         is_over: bool,
         flush_span: &Span,
     ) -> Option<Attempt> {
-        let (mut jobs, now) = (self.jobs.lock(), self.clock.monotonic());
+        let mut jobs = self.jobs.lock();
+        let now = self.clock.monotonic();
         if let Some(job) = jobs.by_key.get_mut(&target.key) {
             (job.group, job.is_over) = (target.group, is_over);
             let fires_again = !is_over && jobs.lanes.stop_sharing(&target.integration.lane, &target.key);
@@ -247,7 +249,8 @@ impl Deliveries {
     /// Ends the delivery or schedules its next attempt, and ends this node's claim. With `goes_on`, a flush during the
     /// attempt has found more to send.
     pub fn finish(&self, attempt: &Attempt, outcome: &Outcome, goes_on: bool) -> FollowUp {
-        let (target @ Target { key, integration, .. }, now) = (&attempt.target, self.clock.monotonic());
+        let target @ Target { key, integration, .. } = &attempt.target;
+        let now = self.clock.monotonic();
         // The claim ends under the lock. Otherwise the key's next attempt could start first, and lose its claim.
         let jobs = &mut *self.jobs.lock();
         let mut follow_up = FollowUp::default();
@@ -341,7 +344,8 @@ impl Deliveries {
         fn integration(key: &LogKey) -> (&str, &str, u32) {
             (&key.receiver, &key.integration, key.index)
         }
-        let (now, instant) = (self.clock.now(), self.clock.monotonic());
+        let now = self.clock.now();
+        let instant = self.clock.monotonic();
         let mut jobs = self.jobs.lock();
         jobs.refusals.prune(instant, |key| self.notified_at(key));
         let all = || jobs.by_key.iter().map(|(key, job)| (key, &job.delivery));
@@ -409,8 +413,11 @@ impl Deliveries {
 
     /// Schedules the retry, if there is one. Returns what the peers need to know.
     fn fail(&self, jobs: &mut Jobs, target: &Target, failure: &Failure, is_takeover: bool) -> Option<Failing> {
-        let (key, lane, interval) = (&target.key, &target.integration.lane, target.route.route.group_interval);
-        let (now, log_count) = (self.clock.monotonic(), self.notifications_logged(key));
+        let key = &target.key;
+        let lane = &target.integration.lane;
+        let interval = target.route.route.group_interval;
+        let now = self.clock.monotonic();
+        let log_count = self.notifications_logged(key);
         let Job { delivery, is_over, .. } = jobs.by_key.get_mut(key)?;
         if !failure.is_retried() {
             if !jobs.refusals.add(key, failure.error.message.clone(), self.notified_at(key), interval, now) {
@@ -428,9 +435,11 @@ impl Deliveries {
                 log_count,
             });
         }
-        let (elsewhere, longest) = (self.peer.outlook(key, log_count).failures, retry::longest_wait(interval));
+        let elsewhere = self.peer.outlook(key, log_count).failures;
+        let longest = retry::longest_wait(interval);
         delivery.on(Event::Failed { failure, elsewhere, longest, random: self.random.unit_f64() }, now);
-        let (failures, given_up) = (delivery.failures(), failure.cut_off == Some(CutOff::Outdated));
+        let failures = delivery.failures();
+        let given_up = failure.cut_off == Some(CutOff::Outdated);
         let mut retry_at = failures.retry_at.unwrap_or(now);
         if *is_over && failures.count() >= FAILURES_UNTIL_SHARED {
             retry_at = jobs.lanes.share_probe(lane, key, retry_at);
@@ -448,7 +457,8 @@ impl Deliveries {
 
     /// Lets the peers take over at once.
     fn abandoned(&self, key: &LogKey) -> Failing {
-        let (log_count, limit) = (self.notifications_logged(key), Failures::default().attempt_limit);
+        let log_count = self.notifications_logged(key);
+        let limit = Failures::default().attempt_limit;
         Failing {
             retry_at: self.clock.monotonic(),
             hand_over: HandOver::AtOnce,

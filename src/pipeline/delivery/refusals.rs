@@ -82,12 +82,15 @@ mod tests {
             integration: "webhook".into(),
             index: 0,
         };
-        let (mut refusals, start, interval) = (Refusals::default(), Instant::now(), Duration::from_secs(300));
+        let mut refusals = Refusals::default();
+        let start = Instant::now();
+        let interval = Duration::from_secs(300);
         let mut add = |n, now| refusals.add(&key(n), "401".into(), None, interval, now);
         assert!((0..KEYS_MAX).all(|n| add(n, start)) && !add(KEYS_MAX, start));
         assert!(add(0, start + interval) && add(1, start + interval));
 
-        let (now, instant) = (Time::UNIX_EPOCH + delta(interval + MARGIN), start + interval + MARGIN);
+        let now = Time::UNIX_EPOCH + delta(interval + MARGIN);
+        let instant = start + interval + MARGIN;
         refusals.prune(instant, |delivered| (*delivered == key(1)).then_some(now));
         let left: Vec<_> = refusals.statuses(now, instant).map(|(key, s)| (key, s.since, s.failures)).collect();
         assert_eq!(left, [(key(0), Time::UNIX_EPOCH, 2)]);

@@ -90,7 +90,8 @@ impl Sender {
         room.map(|parts| RoomPermit { _parts: parts })
     }
 
-    /// Registers the request. The returned signal asks to cancel it. `None` means that its delivery has ended meanwhile.
+    /// Registers the request. The returned signal asks to cancel it. `None` means that its delivery has ended
+    /// meanwhile.
     pub fn begin(&self, target: &Target, content: &Content) -> Option<(Request, Arc<Notify>)> {
         let (cancel, episode) = self.deliveries.begin_request(target)?;
         if !content.notification.route_labels.is_empty() {
@@ -146,7 +147,8 @@ impl Sender {
             // The receiver may have got these ends, so a later firing has to count as a new one.
             self.nflog.note_ends(&target.key, &content.ends);
         }
-        // Resolved and stored alerts must not make a page too large for its receiver, so it is tried once more without them.
+        // Resolved and stored alerts must not make a page too large for its receiver, so it is tried once more without
+        // them.
         let has_both =
             content.is_page() && (content.has_stored || (target.integration.send_resolved && !content.ends.is_empty()));
         if let Some(failure) =

@@ -254,7 +254,8 @@ mod tests {
 
     #[test]
     fn an_urged_delivery_pauses_only_after_a_request_without_an_answer() {
-        let (now, minute) = (Clock::system().monotonic(), Duration::from_secs(60));
+        let now = Clock::system().monotonic();
+        let minute = Duration::from_secs(60);
         for (progress, pause) in [(Progress::Ambiguous, RETRY_PAUSE), (Progress::NotSent, Duration::ZERO)] {
             let floor = Floor::new(now, minute);
             let mut delivery = Delivery::new(now, floor);

@@ -77,7 +77,8 @@ impl Arbiter {
             // An attempt that begins at its floor, such as one that slept until then, may still ask once.
             let agreed = timeout_at(floor.max(self.clock.monotonic() + 2 * QUESTION_LIMIT), self.agree(attempt)).await;
             self.raise_floor(attempt);
-            let (floor, now) = (attempt.floor.at(), self.clock.monotonic());
+            let floor = attempt.floor.at();
+            let now = self.clock.monotonic();
             match agreed {
                 Ok(Verdict::Wait(wait)) if now < floor => {
                     return Verdict::Wait(Wait { until: wait.until.min(floor), ..wait });
@@ -117,7 +118,8 @@ impl Arbiter {
         if let Err(wait) = self.admit(attempt, &content).await {
             return Verdict::Wait(wait);
         }
-        let (log_count, limit) = (content.log_count(), self.believed(attempt, &content));
+        let log_count = content.log_count();
+        let limit = self.believed(attempt, &content);
         self.peer.step(&attempt.target.key, Step::Force { log_count, limit });
         attempt.is_forced = true;
         self.go(attempt, content)
@@ -125,7 +127,8 @@ impl Arbiter {
 
     /// Asks the peers, merges what they know, and claims the key if a notification is still due.
     async fn agree(&self, attempt: &mut Attempt) -> Verdict {
-        let (prepared, settling) = (attempt.prepared.take(), self.peer.settling());
+        let prepared = attempt.prepared.take();
+        let settling = self.peer.settling();
         let has_waited = settling.is_some();
         if let Some(settling) = settling {
             // A starved node never settles for long, and can still ask.
@@ -135,7 +138,8 @@ impl Arbiter {
         let Some(mut content) = prepared.or_else(|| self.content_now(attempt, Answered::All)) else {
             return without_content(attempt, self.clock.monotonic());
         };
-        let (mut asked, mut rounds) = (false, 0);
+        let mut asked = false;
+        let mut rounds = 0;
         let wait = loop {
             let situation = self.situation(attempt, &content, asked);
             let key = &attempt.target.key;
@@ -196,7 +200,8 @@ impl Arbiter {
         let Content { reason, log_only, is_takeover, .. } = *content;
         let task = Task { reason, since: attempt.since, retry_at: attempt.retry_at, log_only, is_takeover };
         let Target { group, route, key, .. } = &attempt.target;
-        let (outlook, seen) = (self.outlook(key), content.seen.as_deref());
+        let outlook = self.outlook(key);
+        let seen = content.seen.as_deref();
         let precedence = match seen.filter(|_| outlook.follows_alertmanagers) {
             Some(entry) => {
                 let own_flush = self.clock.now() - delta(self.clock.monotonic().saturating_duration_since(task.since));
@@ -231,8 +236,8 @@ impl Arbiter {
         Verdict::Go(content, permit)
     }
 
-    /// After how long this node cuts its request off. The limit doubles with each such attempt, for a receiver that is merely
-    /// slow; one that is known to be faster gets no longer than Alertmanager would give it.
+    /// After how long this node cuts its request off. The limit doubles with each such attempt, for a receiver that is
+    /// merely slow; one that is known to be faster gets no longer than Alertmanager would give it.
     fn limit(&self, attempt: &Attempt) -> Duration {
         let Target { integration, route, key, .. } = &attempt.target;
         let doubled = attempt.limit.max(self.outlook(key).limit.unwrap_or_default());
@@ -242,10 +247,12 @@ impl Arbiter {
         limit.max(integration.timeout + TIMEOUT_MARGIN)
     }
 
-    /// The limit of the claim, which peers believe for [`CLAIM_OVERDUE`] longer. They take a new firing over when the receiver has
-    /// had the time that it may plausibly need, and at least the peer timeout; nothing else is worth a duplicate.
+    /// The limit of the claim, which peers believe for [`CLAIM_OVERDUE`] longer. They take a new firing over when the
+    /// receiver has had the time that it may plausibly need, and at least the peer timeout; nothing else is worth a
+    /// duplicate.
     fn believed(&self, attempt: &Attempt, content: &Content) -> Duration {
-        let (integration, limit) = (&attempt.target.integration, self.limit(attempt));
+        let integration = &attempt.target.integration;
+        let limit = self.limit(attempt);
         let plausible =
             integration.pace.lock().plausible().filter(|_| content.is_page() && !integration.notifier.is_paced());
         let least = self.peer.position().peer_timeout.max(integration.timeout);
@@ -254,7 +261,8 @@ impl Arbiter {
 
     /// The content of this moment; `None` if the group was removed, or has started over.
     fn content_now(&self, attempt: &mut Attempt, answered: Answered) -> Option<Content> {
-        let (target, absence) = (&attempt.target, Absence { answered, ..self.alerts.absence() });
+        let target = &attempt.target;
+        let absence = Absence { answered, ..self.alerts.absence() };
         let outlook = self.outlook(&target.key);
         let state = &mut *target.group.lock();
         attempt.flush = Some(state.flushes);

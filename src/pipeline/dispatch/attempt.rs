@@ -65,7 +65,8 @@ impl Courier {
             Err(outcome) => return outcome,
         };
         // Gossip. It does not wait for the disk: a crash before the write causes a duplicate either way.
-        let (faults, _span) = (content.notification.faults.text(), report::log_write_span());
+        let faults = content.notification.faults.text();
+        let _span = report::log_write_span();
         let record = content.into_log_record(times, receipt.receiver_data, &attempt.target.route);
         Outcome::Notified { entry: self.nflog.record(&attempt.target.key, &record).0, faults }
     }

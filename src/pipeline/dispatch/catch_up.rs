@@ -1,5 +1,5 @@
-//! After a start or a long pause, a node takes its groups' times from a peer that has made the flushes meanwhile. Without
-//! such a peer it flushes as an Alertmanager would, and the log prevents duplicates.
+//! After a start or a long pause, a node takes its groups' times from a peer that has made the flushes meanwhile.
+//! Without such a peer it flushes as an Alertmanager would, and the log prevents duplicates.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -35,7 +35,9 @@ pub(super) struct CatchUp {
 
 impl CatchUp {
     pub fn new(parts: &DispatcherParts, placer: Arc<Placer>, groups: Arc<Groups>, deliveries: Arc<Deliveries>) -> Self {
-        let (clock, peer, alerts) = (parts.clock.clone(), parts.peer.clone(), parts.alerts.clone());
+        let clock = parts.clock.clone();
+        let peer = parts.peer.clone();
+        let alerts = parts.alerts.clone();
         CatchUp { clock, peer, alerts, placer, groups, deliveries, done_at: Mutex::default() }
     }
 
@@ -62,7 +64,8 @@ impl CatchUp {
 
     /// The groups that have more than stored alerts; `None` while this node has to catch up itself.
     pub fn shared(&self) -> Option<Vec<PeerGroup>> {
-        let (now, mut room) = (self.clock.now(), SHARED_MAX);
+        let now = self.clock.now();
+        let mut room = SHARED_MAX;
         let share = |group: &Arc<Group>| {
             let state = group.lock();
             let confirmed = || state.members.iter().filter(|member| !member.is_stored);
@@ -86,7 +89,9 @@ impl CatchUp {
             self.placer.place_as_peer(epoch, route, &entry);
         }
         let Some(group) = self.groups.get((route.index, Fingerprint(theirs.id.1))) else { return };
-        let (state, now, interval) = (&mut *group.lock(), self.clock.now(), route.route.group_interval);
+        let state = &mut *group.lock();
+        let now = self.clock.now();
+        let interval = route.route.group_interval;
         self.placer.drop_past_ends(&group, state, theirs.times.flushed_at, |alert| ends.contains_key(&alert));
         if state.removed {
             return;

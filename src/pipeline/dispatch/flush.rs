@@ -95,7 +95,8 @@ impl Flusher {
         candidates: &[Candidate],
         absence: &Absence,
     ) -> Vec<Attempt> {
-        let (route, now) = (state.route.clone(), found.now);
+        let route = state.route.clone();
+        let now = found.now;
         let terms = |candidate: &Candidate| content::terms(&route, &candidate.integration);
         let (due, not_due): (Vec<_>, Vec<_>) = candidates.iter().partition(|one| {
             let dedup = Dedup::new(one.entry.as_deref(), state.pending(&one.key).map(|pending| &pending.owed), now);

@@ -1,9 +1,11 @@
-//! Drives routing, grouping, the stages and delivery, and tells `report` what they did. Nothing here knows HTTP, disks or gossip.
+//! Drives routing, grouping, the stages and delivery, and tells `report` what they did. Nothing here knows HTTP, disks
+//! or gossip.
 //!
 //! [`Dispatcher`] is the interface, and `runner` has the tasks. `flush` takes a group through one flush, and `attempt`
 //! takes what is due to its receiver. `catch_up` gets the flush times from a peer after a start or a pause.
 //!
-//! A refresh of an alert passes none of them: groups share the alert's [`Entry`] with the store and read it when they flush.
+//! A refresh of an alert passes none of them: groups share the alert's [`Entry`] with the store and read it when they
+//! flush.
 //!
 //! Lock order: the configuration (`epoch`), a group, the deliveries; all other locks are taken last. The configuration
 //! is read-locked while alerts are placed or groups are read, and write-locked while a reload routes all alerts again.
@@ -119,7 +121,8 @@ impl Dispatcher {
         }
     }
 
-    /// Checks for ever that flushes move. They are stalled when not one has finished within `limit`. A backlog is no stall.
+    /// Checks for ever that flushes move. They are stalled when not one has finished within `limit`. A backlog is no
+    /// stall.
     pub fn watch(&self, limit: Duration) -> impl Future<Output = ()> + use<> {
         self.0.runner.clone().watch(limit)
     }

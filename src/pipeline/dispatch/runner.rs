@@ -111,7 +111,8 @@ impl Runner {
         }
     }
 
-    /// See [`super::Dispatcher::watch`]. It counts checks and not time, so that a pause of the whole process is no stall.
+    /// See [`super::Dispatcher::watch`]. It counts checks and not time, so that a pause of the whole process is no
+    /// stall.
     pub async fn watch(self: Arc<Self>, limit: Duration) {
         loop {
             self.timers.interrupt();

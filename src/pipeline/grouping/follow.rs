@@ -19,8 +19,8 @@ impl Follower {
         Follower { started_at: parts.clock.now(), peer: parts.peer.clone() }
     }
 
-    /// Moves an open group to the flush times of its last message, whichever node sent it. Returns `false` if this flush
-    /// then has to wait for the next of those times.
+    /// Moves an open group to the flush times of its last message, whichever node sent it. Returns `false` if this
+    /// flush then has to wait for the next of those times.
     pub fn follow_log(
         &self,
         state: &mut GroupState,
@@ -35,9 +35,9 @@ impl Follower {
         let Some((tick, candidate)) = newest.filter(|(at, _)| state.schedule.differs_from(*at, interval)) else {
             return true;
         };
-        // Example: the last message is from 30, and the only node is down from 50 to 70. Nobody has made the flush at 60,
-        // so its first flush must not wait until 90. A peer that gave it the group's times has made that flush, and so have
-        // Alertmanagers that have been notifying the group.
+        // Example: the last message is from 30, and the only node is down from 50 to 70. Nobody has made the flush at
+        // 60, so its first flush must not wait until 90. A peer that gave it the group's times has made that flush, and
+        // so have Alertmanagers that have been notifying the group.
         let is_current =
             !is_first || tick >= self.started_at || self.peer.outlook(&candidate.key, 0).follows_alertmanagers;
         if is_current && candidate.dedup(now).continues(facts) {

@@ -64,7 +64,8 @@ pub(crate) struct Pending {
     pub is_shortened: bool,
     /// The last flush, by [`GroupState::flushes`], whose ends got an attempt of their own after a delivered message.
     pub followed_up: u64,
-    /// At the last flush, only firings that are over or stored were left. One Alertmanager has closed the group by then.
+    /// At the last flush, only firings that are over or stored were left. One Alertmanager has closed the group by
+    /// then.
     pub outlives_group: bool,
 }
 
@@ -149,7 +150,8 @@ impl GroupState {
         let mark = |member: &Member| {
             let alert = member.entry.lock();
             // Peers send their copy of an alert that is marked as expired, so a doubtful one gets that mark.
-            // Example: this copy ended at 50, and the log has "firing" from 70. A peer may have a later firing with this number.
+            // Example: this copy ended at 50, and the log has "firing" from 70. A peer may have a later firing with
+            // this number.
             let fired = || logged?.history(member.hash)?.fired.map(|fired| fired.sent);
             // Example: this copy fires by a post from 40, and the log has an end at 50. A peer has the ended record.
             let missed_end = || Fact::of(&alert, member.hash, now).with_missed_end(logged?.history(member.hash)?, now);

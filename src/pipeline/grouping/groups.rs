@@ -24,7 +24,8 @@ use crate::{
 /// The route, and the fingerprint of the group labels.
 pub(crate) type GroupId = (RouteIndex, Fingerprint);
 
-/// What a group takes beside its alerts: with its timer, its log entry, and a delivery and a claim while it is notified.
+/// What a group takes beside its alerts: with its timer, its log entry, and a delivery and a claim while it is
+/// notified.
 const GROUP_BYTES: usize = 2048;
 
 pub(crate) struct Groups {
@@ -38,7 +39,8 @@ pub(crate) struct Groups {
 
 impl Groups {
     pub fn new(parts: &DispatcherParts, timers: Arc<Timers>) -> Self {
-        let (clock, metrics) = (parts.clock.clone(), parts.metrics.clone());
+        let clock = parts.clock.clone();
+        let metrics = parts.metrics.clone();
         Groups {
             clock,
             metrics,
@@ -83,7 +85,8 @@ impl Groups {
         self.set_gauge(by_id.len());
     }
 
-    /// For a reload: `update` gives a group its new route, or returns `false` to remove it. Returns the groups that stay.
+    /// For a reload: `update` gives a group its new route, or returns `false` to remove it. Returns the groups that
+    /// stay.
     pub fn reroute(&self, mut update: impl FnMut(&Arc<Group>, &mut GroupState) -> bool) -> Vec<Arc<Group>> {
         let mut groups: Vec<Arc<Group>> = mem::take(&mut *self.by_id.lock()).into_values().collect();
         groups.retain(|group| {
@@ -120,7 +123,8 @@ impl Groups {
         if self.clock.monotonic() < self.start_at {
             return;
         }
-        let (now, gauge) = (self.clock.now(), &self.metrics.alerts);
+        let now = self.clock.now();
+        let gauge = &self.metrics.alerts;
         if self.metrics.options().group_key {
             gauge.reset();
             for group in self.all() {

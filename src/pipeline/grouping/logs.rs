@@ -44,7 +44,8 @@ pub(crate) fn candidates(
         {
             entry = nflog.forget_past(&key, now, |alert| members.contains(&alert));
         }
-        // No repeat renews the entry of muted alerts. A new node does not get an expired entry, and could not resolve them.
+        // No repeat renews the entry of muted alerts. A new node does not get an expired entry, and could not resolve
+        // them.
         let expires = |entry: &Arc<LogEntry>| entry.expires_at - now < delta(state.route.route.group_interval);
         if facts.iter().all(Fact::is_muted) && entry.as_ref().is_some_and(|entry| expires(entry) && entry.is_open()) {
             nflog.renew(&key);

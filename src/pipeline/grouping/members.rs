@@ -100,7 +100,8 @@ impl Member {
         (self.seen_over.is_some() || self.entry.resolved_at(now)).then_some(end)
     }
 
-    /// Takes over what a peer's flushes have found. That peer would have got a later firing, so a stored end is in no doubt.
+    /// Takes over what a peer's flushes have found. That peer would have got a later firing, so a stored end is in no
+    /// doubt.
     pub fn adopt(&mut self, theirs: PeerEnd, now: Time) {
         self.seen_over = theirs.seen_over;
         self.role = if !self.entry.resolved_at(now) {
@@ -120,8 +121,9 @@ impl Member {
         }
     }
 
-    /// Example: this node and its Prometheus are down from 0 to 300, and the alert expires at 200. At 330 Prometheus posts
-    /// it with a new start, although it has fired all along. That must not page again, so no flush may note the expiry.
+    /// Example: this node and its Prometheus are down from 0 to 300, and the alert expires at 200. At 330 Prometheus
+    /// posts it with a new start, although it has fired all along. That must not page again, so no flush may note the
+    /// expiry.
     pub fn sender_may_have_restarted(&self) -> bool {
         let alert = self.entry.lock();
         self.entry.source() == Source::Disk && !alert.is_event() && !alert.timeout && !alert.explicit
@@ -147,8 +149,8 @@ impl Member {
     pub fn note_phase(&mut self, fact: &Fact, at: Time) {
         // After the clock was set back, a flush in the future would make this a new firing at every flush.
         self.seen_over = self.seen_over.min(Some(at));
-        // Example: the flush at 60 saw the end, and a peer gets the next firing at 119. If the flush at 120 noted the end
-        // again, that firing would seem to be the old one. So an idle alert keeps the first time.
+        // Example: the flush at 60 saw the end, and a peer gets the next firing at 119. If the flush at 120 noted the
+        // end again, that firing would seem to be the old one. So an idle alert keeps the first time.
         let is_seen = self.role == Role::Idle && self.has_seen_end(fact);
         self.role = match (fact.phase, self.role) {
             (Phase::Awaited | Phase::Held, _) | (Phase::Expired | Phase::Ended, Role::Idle) => Role::Idle,
@@ -240,7 +242,8 @@ impl Members {
             return;
         }
         let order = {
-            let (mut jobs, mut instances) = (Column::new("job"), Column::new("instance"));
+            let mut jobs = Column::new("job");
+            let mut instances = Column::new("instance");
             let entries = Lookahead::new(self.list.iter().map(|member| &*member.entry).collect()).prefetching(|few| {
                 prefetch(few.iter().copied());
                 prefetch_labels(few.iter().copied());
@@ -249,7 +252,8 @@ impl Members {
                 .enumerate()
                 .map(|(place, entry)| {
                     let labels = entry.labels();
-                    let (job, instance) = (jobs.get(labels), instances.get(labels));
+                    let job = jobs.get(labels);
+                    let instance = instances.get(labels);
                     ((job.is_none(), job, instance.is_none(), instance, labels), place)
                 })
                 .collect();

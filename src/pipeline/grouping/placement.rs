@@ -124,9 +124,10 @@ impl Placer {
         }
     }
 
-    /// Removes the ends that came from peers, unless the peer's group still has them or a receiver awaits them. Example: an alert
-    /// ends at 40, before any message, and leaves its group. A new node gets its record at 70, and no log entry says that it is past.
-    /// So do the ends from before the peer's last flush, which a paused node finds in its socket.
+    /// Removes the ends that came from peers, unless the peer's group still has them or a receiver awaits them.
+    /// Example: an alert ends at 40, before any message, and leaves its group. A new node gets its record at 70, and no
+    /// log entry says that it is past. So do the ends from before the peer's last flush, which a paused node finds in
+    /// its socket.
     pub fn drop_past_ends(
         &self,
         group: &Arc<Group>,
@@ -194,8 +195,12 @@ impl Placer {
 
     /// Adds the alert to the group or updates it there, and sets the timer if the group begins with it.
     fn join(&self, group: &Arc<Group>, state: &mut GroupState, mut new: Member, trigger: Trigger) {
-        let (entry, is_stored, now) = (new.entry.clone(), new.is_stored, self.clock.now());
-        let (alert, route, is_empty) = (entry.alert(), state.route.clone(), state.members.is_empty());
+        let entry = new.entry.clone();
+        let is_stored = new.is_stored;
+        let now = self.clock.now();
+        let alert = entry.alert();
+        let route = state.route.clone();
+        let is_empty = state.members.is_empty();
         let fires = !alert.explicit && !alert.resolved_at(now);
         let known = state.members.get_mut(entry.fingerprint()).map(|member| (member.is_stored, member.muted));
         // A stored alert that has expired before any receiver had it is in no group.
@@ -234,7 +239,8 @@ impl Placer {
         } else {
             first
         };
-        let (tick, next) = (arrival.first_tick(route.route.group_wait, now), state.schedule.next());
+        let tick = arrival.first_tick(route.route.group_wait, now);
+        let next = state.schedule.next();
         // Of the alerts in one post, the first sets the timer.
         let came_here_first = is_posted && alert.accepted_at == alert.updated_at;
         let is_among_first = matches!(trigger, Trigger::Reload { .. })
@@ -251,11 +257,12 @@ impl Placer {
                 state.schedule.add_flush(now + SAME_FLUSH);
             }
         } else if fires && is_among_first && state.schedule.waits_beyond(tick) && (is_live || state.is_dormant()) {
-            // Example: a peer got alert a at 0, and this node gets b at 1 and a at 2. On both, `group_wait` counts from 0.
+            // Example: a peer got alert a at 0, and this node gets b at 1 and a at 2. On both, `group_wait` counts from
+            // 0.
             state.schedule.move_to(tick);
         }
-        // A stored alert does not wait a second time, for its `group_wait` or for a flush that fell into the restart. The rest
-        // of its post gets a moment to follow.
+        // A stored alert does not wait a second time, for its `group_wait` or for a flush that fell into the restart.
+        // The rest of its post gets a moment to follow.
         if is_confirmed && fires && !was_muted && is_news() {
             state.schedule.add_flush(first.first_tick(route.route.group_wait, now).max(now + SAME_FLUSH));
         }
@@ -287,8 +294,8 @@ impl Placer {
         self.logs(group, route).all(|log| Dedup::new(log.as_deref(), None, now).told(fact) == Told::Firing)
     }
 
-    /// Whether an alert that is over joins the group: if a receiver has it as firing, or if its end is news since the last
-    /// message. Senders repeat an end for 15 minutes, and peers send many old ones after a start.
+    /// Whether an alert that is over joins the group: if a receiver has it as firing, or if its end is news since the
+    /// last message. Senders repeat an end for 15 minutes, and peers send many old ones after a start.
     fn admits_end(
         &self,
         group: &Group,

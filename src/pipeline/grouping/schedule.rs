@@ -1,7 +1,9 @@
-//! When a group is flushed (docs/developing/notifying.md). Pure: events go in, and the time of the next flush comes out.
+//! When a group is flushed (docs/developing/notifying.md). Pure: events go in, and the time of the next flush comes
+//! out.
 //!
-//! As in Alertmanager, a group is first flushed `group_wait` after its first alert, and then every `group_interval`, whether
-//! anything is due or not. These times (ticks) form a grid. Nodes with different grids all move to that of the newest message.
+//! As in Alertmanager, a group is first flushed `group_wait` after its first alert, and then every `group_interval`,
+//! whether anything is due or not. These times (ticks) form a grid. Nodes with different grids all move to that of the
+//! newest message.
 
 use std::time::Duration;
 
@@ -42,7 +44,8 @@ pub struct Arrival {
 }
 
 impl Arrival {
-    /// The first flush of a group that begins with this alert. One that has fired for longer than `group_wait` does not wait again.
+    /// The first flush of a group that begins with this alert. One that has fired for longer than `group_wait` does not
+    /// wait again.
     pub fn first_tick(self, group_wait: Duration, now: Time) -> Time {
         if self.starts_at + delta(group_wait) < now {
             now
@@ -129,7 +132,8 @@ impl Schedule {
         last_until(tick, self.moment(), interval) != self.last_tick
     }
 
-    /// The flush has found a peer's message of the flush at `tick`. Returns `false` if it has to wait for that grid's next tick.
+    /// The flush has found a peer's message of the flush at `tick`. Returns `false` if it has to wait for that grid's
+    /// next tick.
     pub fn peer_sent(&mut self, tick: Time, interval: Duration, is_first: bool) -> bool {
         self.move_grid(tick, interval);
         let is_about_to_come = self.next - self.moment() < SAME_FLUSH.min(delta(interval / 2));
@@ -256,7 +260,9 @@ mod tests {
     proptest! {
         #[test]
         fn the_next_tick_is_at_most_one_interval_away(anchor in -1e9..1e9, now in -1e9..1e9, seconds in 1u64..100_000) {
-            let (anchor, now, interval) = (at(anchor), at(now), Duration::from_secs(seconds));
+            let anchor = at(anchor);
+            let now = at(now);
+            let interval = Duration::from_secs(seconds);
             let next = next_after(anchor, now, interval);
             prop_assert!(next > now && next - now <= delta(interval));
             let last = last_until(anchor, now, interval);

@@ -44,16 +44,19 @@ impl GroupSweeper {
 
     /// Removes the resolved alerts that were only waiting for the delivery that has just ended.
     pub fn delivered(&self, group: &Arc<Group>) {
-        let (absence, state) = (self.alerts.absence(), &mut *group.lock());
+        let absence = self.alerts.absence();
+        let state = &mut *group.lock();
         if !state.removed && state.pending.is_empty() && state.members.iter().any(Member::may_leave) {
             self.sweep(group, state, &absence, self.clock.now());
         }
     }
 
-    /// As in Alertmanager, the alerts that a flush has found resolved leave once all integrations have succeeded, and the group
-    /// goes with the last. One whose "resolved" is muted or held stays, without keeping the group's timer alive.
+    /// As in Alertmanager, the alerts that a flush has found resolved leave once all integrations have succeeded, and
+    /// the group goes with the last. One whose "resolved" is muted or held stays, without keeping the group's timer
+    /// alive.
     pub fn sweep(&self, group: &Arc<Group>, state: &mut GroupState, absence: &Absence, now: Time) {
-        let (route, is_settled) = (state.route.clone(), state.pending.is_empty());
+        let route = state.route.clone();
+        let is_settled = state.pending.is_empty();
         let candidate = |integration: &Arc<IntegrationInfo>| {
             let key = integration.log_key(&group.key);
             Candidate { integration: integration.clone(), entry: self.nflog.peek(&key), key }

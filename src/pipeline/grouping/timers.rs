@@ -1,4 +1,5 @@
-//! The timers of all groups and deliveries, in one heap. A timer is never cancelled: its owner ignores it if it is stale.
+//! The timers of all groups and deliveries, in one heap. A timer is never cancelled: its owner ignores it if it is
+//! stale.
 
 use std::{cmp::Reverse, collections::BinaryHeap, sync::Arc};
 
@@ -167,7 +168,8 @@ mod tests {
 
     #[test]
     fn the_timers_of_a_storm_leave_no_memory_behind() {
-        let (now, mut queue) = (crate::base::clock::Clock::system().monotonic(), Queue::default());
+        let now = crate::base::clock::Clock::system().monotonic();
+        let mut queue = Queue::default();
         (0..10_000).for_each(|timer| _ = queue.push(now, timer));
         assert!(std::iter::from_fn(|| queue.pop_due(now)).map(|(_, timer)| timer).eq(0..10_000));
         assert!(queue.heap.capacity() <= 1_024);

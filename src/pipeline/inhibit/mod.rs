@@ -96,7 +96,8 @@ impl Inhibitor {
         let mut found: Vec<Place> = Vec::new();
         self.by_source.for_each(labels, |index| {
             if let Some(rule) = self.rules.get(index).filter(|rule| rule.source.matches(labels)) {
-                let (equal, is_target) = (self.equal_hash(rule.equal, labels), rule.target.matches(labels));
+                let equal = self.equal_hash(rule.equal, labels);
+                let is_target = rule.target.matches(labels);
                 found.push(Place { rule: index, equal, is_target });
             }
             true
@@ -148,7 +149,8 @@ impl Inhibitor {
     }
 
     fn find(&self, lookup: &mut Lookup<'_>) -> Option<(Fingerprint, usize)> {
-        let (sources, labels) = (self.read(), lookup.labels);
+        let sources = self.read();
+        let labels = lookup.labels;
         if sources.is_empty() {
             return None;
         }
@@ -200,7 +202,8 @@ impl Inhibitor {
         (hash, slot): (u64, &Slot),
         lookup: &mut Lookup<'_>,
     ) -> Option<(Fingerprint, usize)> {
-        let (rule, labels) = (self.rules.get(index)?, lookup.labels);
+        let rule = self.rules.get(index)?;
+        let labels = lookup.labels;
         let equal = self.equals.get(rule.equal)?;
         // The slot's key is a hash, so the values are compared as well.
         let is_equal =
@@ -214,7 +217,8 @@ impl Inhibitor {
                 fires
             });
             // Example: a node restarts at 0 with source S on disk, which may have ended meanwhile. S inhibits what is
-            // only on disk too. Until its grace period ends at 120, it also inhibits what it did before, but nothing new.
+            // only on disk too. Until its grace period ends at 120, it also inhibits what it did before, but nothing
+            // new.
             let reaches = |source: &Entry| {
                 !source.may_be_stale(lookup.now)
                     || target.as_ref().is_some_and(|target| {

@@ -1,5 +1,5 @@
-//! The alerts that match the source side of some rule. A lookup passes over few that cannot inhibit: those that match both
-//! sides are filed apart, and so are those that have run out, if there are many.
+//! The alerts that match the source side of some rule. A lookup passes over few that cannot inhibit: those that match
+//! both sides are filed apart, and so are those that have run out, if there are many.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -82,7 +82,8 @@ impl Sources {
     pub fn add(&mut self, entry: &Arc<Entry>, places: Vec<Place>) {
         let fingerprint = entry.fingerprint();
         for place in &places {
-            let (slot, key) = (self.slots.entry(place.equal).or_default(), place.key(fingerprint));
+            let slot = self.slots.entry(place.equal).or_default();
+            let key = place.key(fingerprint);
             slot.aside.remove(&key);
             slot.sources.insert(key, Arc::clone(entry));
         }

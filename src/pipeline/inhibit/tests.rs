@@ -113,7 +113,8 @@ fn the_first_rule_that_inhibits_wins() {
         rule("s=~\".+\"", "", &["missing"]),
     ];
     let inhibitor = Inhibitor::new(&rules);
-    let (one, two) = (alert("s=1 u=a", 100), alert("s=2 u=b", 100));
+    let one = alert("s=1 u=a", 100);
+    let two = alert("s=2 u=b", 100);
     inhibitor.observe(&one);
     assert_eq!(inhibited(&inhibitor, "t=1", 50), Some((one.fingerprint(), 2)));
     inhibitor.observe(&two);

@@ -1,5 +1,5 @@
-//! Whether this node may notify a key now: "Order" of docs/developing/notifying.md as a pure function, called again whenever an
-//! input has changed.
+//! Whether this node may notify a key now: "Order" of docs/developing/notifying.md as a pure function, called again
+//! whenever an input has changed.
 
 use tokio::time::Instant;
 
@@ -132,7 +132,8 @@ pub fn decide(situation: &Situation, floor: &mut Floor) -> Decision {
     }
 }
 
-/// A peer has got the claim, after this node has asked so many times. `None` means that this node decides again at once.
+/// A peer has got the claim, after this node has asked so many times. `None` means that this node decides again at
+/// once.
 #[must_use]
 pub fn after_lost_claim(rounds: u32, now: Instant) -> Option<Wait> {
     (rounds >= ROUNDS_MAX).then_some(Wait { until: now + ROUNDS_PAUSE, reason: WaitReason::Claimed })
@@ -167,7 +168,8 @@ mod tests {
 
     #[test]
     fn a_takeover_waits_for_a_peer_that_retries_and_no_other_task_does() {
-        let (now, until) = (base(), moment(base(), 60_000));
+        let now = base();
+        let until = moment(base(), 60_000);
         let mut s = due(now, now, None, Others { claim_until: None, turn: now });
         s.outlook.retried_until = Some(until);
         assert_eq!(decide(&s), Decision::Ask);

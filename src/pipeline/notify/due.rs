@@ -1,5 +1,5 @@
-//! The dedup stage: whether a flush has to notify an integration, and why (docs/developing/notifying.md). It is Alertmanager's
-//! test against the last message. Pure: facts and a log entry in, a reason out.
+//! The dedup stage: whether a flush has to notify an integration, and why (docs/developing/notifying.md). It is
+//! Alertmanager's test against the last message. Pure: facts and a log entry in, a reason out.
 
 use std::{
     cell::{LazyCell, OnceCell},
@@ -125,8 +125,9 @@ impl<'a> Dedup<'a> {
         let owed = self.owed.filter(|owed| !owed.got_error() || fact.muting != Muting::Interval);
         let is_owed = || owed.is_some_and(|owed| owed.has(fact.hash, self.entry));
         let was_closed_after = |at: Time| history.and_then(|history| history.resolved).is_some_and(|end| end.done > at);
-        // Example: a script gives all its firings the same dates. "Resolved" was sent at 60, and the next firing comes at 70
-        // and is over at 95. By its dates the receiver has its end, but no "resolved" was sent after that, so it stays owed.
+        // Example: a script gives all its firings the same dates. "Resolved" was sent at 60, and the next firing comes
+        // at 70 and is over at 95. By its dates the receiver has its end, but no "resolved" was sent after that, so it
+        // stays owed.
         let is_closed = || {
             let ended_at = fact.accepted_at.max(fact.ends_at.min(fact.updated_at));
             told == Told::Over && fact.phase.is_over() && (missed_end.is_some() || was_closed_after(ended_at))
@@ -156,8 +157,8 @@ impl<'a> Dedup<'a> {
 
     /// Why the integration must be notified now; `None` if nothing is due.
     ///
-    /// `lifted(index, since)` returns whether a silence of this alert has ended since then, which makes a repeat due. It is
-    /// `None` if no silence has ended recently.
+    /// `lifted(index, since)` returns whether a silence of this alert has ended since then, which makes a repeat due.
+    /// It is `None` if no silence has ended recently.
     #[must_use]
     pub fn reason(
         &self,
@@ -166,12 +167,13 @@ impl<'a> Dedup<'a> {
         flush: Flush,
         lifted: Option<&dyn Fn(usize, Time) -> bool>,
     ) -> Option<Reason> {
-        // Example: a peer has sent this flush's message at 30. An alert from 32 waits for the next flush, as on one node. One
-        // from 20 that the message lacked is still due: the peer did not have it, or held its end.
+        // Example: a peer has sent this flush's message at 30. An alert from 32 waits for the next flush, as on one
+        // node. One from 20 that the message lacked is still due: the peer did not have it, or held its end.
         let made_at = self.made_at(facts, terms, flush);
         let is_later = |change: Time| made_at.is_some_and(|at| change > at);
-        // Example: two sites with different files have one group key, and each message lacks the other site's alerts. They
-        // would page in turns at every flush. The other site's "resolved" does count, since it may close this incident.
+        // Example: two sites with different files have one group key, and each message lacks the other site's alerts.
+        // They would page in turns at every flush. The other site's "resolved" does count, since it may close this
+        // incident.
         let own_sent = LazyCell::new(|| self.last_sent_of_group(facts));
         let is_still_told = |fact: &Fact| {
             let is_current = |done| flush.tick < plus(done, terms.repeat_interval) && Some(done) >= *own_sent;
@@ -194,7 +196,8 @@ impl<'a> Dedup<'a> {
             };
             found[standing as usize] = true;
         }
-        let (has, is_open) = (|standing| found[standing as usize], || self.entry.is_some_and(says_firing));
+        let has = |standing| found[standing as usize];
+        let is_open = || self.entry.is_some_and(says_firing);
         let is_repeat = || made_at.is_none() && self.is_repeat_due(facts, terms, flush.tick, lifted);
         if has(Standing::NewFiring) {
             Some(if is_open() { Reason::NewAlertsAdded } else { Reason::FirstNotification })
@@ -208,7 +211,8 @@ impl<'a> Dedup<'a> {
         }
     }
 
-    /// When the last message was sent, without another node's messages that had only firing alerts which this group lacks.
+    /// When the last message was sent, without another node's messages that had only firing alerts which this group
+    /// lacks.
     fn last_sent_of_group(&self, facts: &[Fact]) -> Option<Time> {
         let members: HashSet<AlertHash> = facts.iter().map(|fact| fact.hash).collect();
         let own = facts.iter().filter_map(|fact| self.history(fact.hash)?.fired).max_by_key(|fired| fired.sent)?;
@@ -229,7 +233,8 @@ impl<'a> Dedup<'a> {
     /// left the group open. A flush time far in the future comes from a wrong clock and is ignored.
     #[must_use]
     pub fn made_at(&self, facts: &[Fact], terms: Terms, flush: Flush) -> Option<Time> {
-        let (entry, interval) = (self.entry?, terms.group_interval);
+        let entry = self.entry?;
+        let interval = terms.group_interval;
         // Example: a peer's message is of its flush at 30.002. This node's flush at 330.001 is the next one.
         let is_before_next = flush.tick + tick_tolerance(interval) < plus(entry.due_at, interval);
         let is_within = is_before_next && entry.due_at <= plus(flush.tick, interval);
@@ -264,8 +269,8 @@ impl<'a> Dedup<'a> {
     }
 }
 
-/// When `repeat_interval` has elapsed. It counts from the flush time of the newest notification, so that a slow receiver
-/// does not shift it, or from the request if that was late.
+/// When `repeat_interval` has elapsed. It counts from the flush time of the newest notification, so that a slow
+/// receiver does not shift it, or from the request if that was late.
 #[must_use]
 pub fn repeat_at(entry: &LogEntry, group_interval: Duration, repeat_interval: Duration) -> Time {
     // No repeat follows a message sooner than half a `group_interval` before its time.

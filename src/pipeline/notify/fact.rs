@@ -34,7 +34,8 @@ pub struct Fact {
     pub accepted_at: Time,
     /// The last post.
     pub updated_at: Time,
-    /// The newest start that a sender gave in this period. One that lies ahead orders no firings, so the acceptance stands for it.
+    /// The newest start that a sender gave in this period. One that lies ahead orders no firings, so the acceptance
+    /// stands for it.
     pub newest_start: Time,
     pub ends_at: Time,
     /// When a flush of this node last found the alert over.
@@ -96,7 +97,8 @@ impl Fact {
     /// The end to log, which is never before the start of the firing that it ended.
     #[must_use]
     pub fn end(&self) -> End {
-        let (explicit, ends_at) = (self.phase == Phase::Ended, self.ends_at.max(self.newest_start));
+        let explicit = self.phase == Phase::Ended;
+        let ends_at = self.ends_at.max(self.newest_start);
         End { alert: self.hash, period: self.period, explicit, ends_at }
     }
 
@@ -138,9 +140,10 @@ impl Fact {
             LastStatus::Fired(fired) => {
                 // Example: "firing" is sent at 30, the flush at 60 finds the alert resolved, and it fires again at 70.
                 let is_between = |end: Time| fired.sent < end && self.began_after(end);
-                // Had it fired again at 60.1, the message of that flush would have had it as firing, and it is no other.
-                // That still holds when the second server of a Prometheus pair gives it a start at 120.
-                // The acceptance is the earliest on any node, so it may be at 59.9 although this node read the post at 60.1.
+                // Had it fired again at 60.1, the message of that flush would have had it as firing, and it is no
+                // other. That still holds when the second server of a Prometheus pair gives it a start at 120. The
+                // acceptance is the earliest on any node, so it may be at 59.9 although this node read the post at
+                // 60.1.
                 let overtook =
                     |at: Time| !self.began_after(at + CLOCK_ERROR) || (self.accepted_at - at).abs() <= CLOCK_ERROR;
                 let is_another = self.seen_over.is_some_and(|at| is_between(at) && !overtook(at))

@@ -1,8 +1,9 @@
 //! The floor: a few seconds after an Alertmanager in this node's position would send, this node sends.
 //!
-//! Everything that Carillon does before it sends rests on an assumption: that the node will settle, that a claim will end,
-//! that a lane will move. The floor knows none of them, so that a wrong one costs a duplicate and never a page. Only the
-//! log, another process's request in flight, the group's own back-off and a service's rate limit come before it. Pure.
+//! Everything that Carillon does before it sends rests on an assumption: that the node will settle, that a claim will
+//! end, that a lane will move. The floor knows none of them, so that a wrong one costs a duplicate and never a page.
+//! Only the log, another process's request in flight, the group's own back-off and a service's rate limit come before
+//! it. Pure.
 
 use std::time::Duration;
 

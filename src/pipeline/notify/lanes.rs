@@ -1,8 +1,8 @@
 //! Limits concurrent attempts, and spaces the retries of groups that can wait. Pure.
 //!
 //! Each integration of each receiver is a lane, which runs a few dozen attempts at once so that a burst reuses its
-//! connections. That is an economy and no right of way: a job that has waited for [`LANE_WAIT_MAX`] starts beside the others, so
-//! groups that hang or fail delay no other. The only hard limit is that of the file descriptors.
+//! connections. That is an economy and no right of way: a job that has waited for [`LANE_WAIT_MAX`] starts beside the
+//! others, so groups that hang or fail delay no other. The only hard limit is that of the file descriptors.
 
 use std::{
     collections::{HashMap, HashSet, VecDeque},
@@ -117,7 +117,8 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
         false
     }
 
-    /// Starts a waiting job out of turn. Returns `false` if even the reserve is used up; an idle lane may always run one.
+    /// Starts a waiting job out of turn. Returns `false` if even the reserve is used up; an idle lane may always run
+    /// one.
     pub fn force(&mut self, lane: &Lane, job: &J) -> bool {
         let state = self.states.entry(lane.clone()).or_default();
         let starts = (self.running < self.running_max + RESERVE || state.running == 0) && self.waiting.remove(job);
@@ -143,7 +144,8 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
         for _ in 0..self.rotation.len() {
             let lane = self.rotation.pop_front()?;
             let Some(state) = self.states.get_mut(&lane) else { continue };
-            let (has_slot, mut job) = (state.running < RUNNING_PER_LANE, None);
+            let has_slot = state.running < RUNNING_PER_LANE;
+            let mut job = None;
             for (queue, has_room) in state.queues.iter_mut().zip(room) {
                 while queue.pop_front_if(|(job, _)| !self.waiting.contains(job)).is_some() {}
                 job = job.or_else(|| {
@@ -168,8 +170,8 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
         self.states.entry(lane.clone()).or_default().failing.entry(job.clone()).or_insert(false);
     }
 
-    /// The turn of a failed job that can wait, from `at` on. However many there are, a receiver that is dead for days gets
-    /// few requests, and the first that succeeds releases all.
+    /// The turn of a failed job that can wait, from `at` on. However many there are, a receiver that is dead for days
+    /// gets few requests, and the first that succeeds releases all.
     pub fn share_probe(&mut self, lane: &Lane, job: &J, at: Instant) -> Instant {
         let state = self.states.entry(lane.clone()).or_default();
         let last = state.last_probe.filter(|_| !state.probing.is_empty());
@@ -253,7 +255,8 @@ mod tests {
 
     #[test]
     fn a_full_lane_stops_no_other_and_its_own_jobs_only_briefly() {
-        let (mut lanes, at) = (Lanes::new(None), now());
+        let mut lanes = Lanes::new(None);
+        let at = now();
         assert_eq!((enter(&mut lanes, "a", 0..67, at), enter(&mut lanes, "b", 100..101, at)), (64, 1));
         lanes.leave(&lane("a"));
         assert_eq!(started(&mut lanes, at), [64]);
@@ -262,7 +265,8 @@ mod tests {
 
     #[test]
     fn at_the_limit_of_descriptors_lanes_take_turns_and_retries_wait() {
-        let (mut lanes, at) = (Lanes::new(Some(12)), now());
+        let mut lanes = Lanes::new(Some(12));
+        let at = now();
         lanes.failed(&lane("a"), &9);
         assert_eq!(enter(&mut lanes, "a", 0..4, at), 4);
         assert_eq!(enter(&mut lanes, "a", 9..12, at) + enter(&mut lanes, "b", 20..22, at), 0);
@@ -275,7 +279,8 @@ mod tests {
 
     #[test]
     fn the_floor_has_a_reserve_and_starts_a_job_once() {
-        let (mut lanes, at) = (Lanes::new(Some(0)), now());
+        let mut lanes = Lanes::new(Some(0));
+        let at = now();
         assert_eq!(enter(&mut lanes, "a", 0..100, at), 0);
         assert_eq!((0..100).filter(|job| lanes.force(&lane("a"), job)).count(), RESERVE);
         lanes.leave(&lane("a"));
@@ -284,7 +289,8 @@ mod tests {
 
     #[test]
     fn a_success_wakes_the_failed_jobs_once_and_an_unused_lane_is_forgotten() {
-        let (mut lanes, a) = (Lanes::new(None), lane("a"));
+        let mut lanes = Lanes::new(None);
+        let a = lane("a");
         lanes.failed(&a, &1);
         assert_eq!((lanes.succeeded(&a, &2), lanes.succeeded(&a, &3)), (vec![1], vec![]));
         lanes.forget(&a, &1);

@@ -18,8 +18,8 @@ pub enum Precedence {
 }
 
 impl Precedence {
-    /// Example: the Alertmanagers flush a group at 0, 300 and 600. This node starts at 400, lacks some alerts, and flushes
-    /// at 430. Its turn counts from 600, as theirs do.
+    /// Example: the Alertmanagers flush a group at 0, 300 and 600. This node starts at 400, lacks some alerts, and
+    /// flushes at 430. Its turn counts from 600, as theirs do.
     #[must_use]
     pub fn of_open_group(their_flush: Time, own_flush: Time, group_interval: Duration) -> Self {
         let after = their_flush.clamp(own_flush - FLUSH_LATENESS, own_flush);
@@ -45,8 +45,9 @@ impl Precedence {
     }
 }
 
-/// The wait for the Alertmanagers before this node, which does not shrink while there are any. Example: two of them wait
-/// until 0 and 15, and this node until 30. The first leaves at 5. The second still sends at 15, so this node stays at 30.
+/// The wait for the Alertmanagers before this node, which does not shrink while there are any. Example: two of them
+/// wait until 0 and 15, and this node until 30. The first leaves at 5. The second still sends at 15, so this node stays
+/// at 30.
 #[must_use]
 pub fn delay(so_far: Duration, by_present_members: Duration) -> Duration {
     if by_present_members.is_zero() { Duration::ZERO } else { so_far.max(by_present_members) }

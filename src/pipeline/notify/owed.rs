@@ -1,8 +1,9 @@
 //! The firings that flushes have found due for one integration, and that are not delivered yet. Pure.
 //!
-//! Alertmanager retries the content of a flush until the next one. So an alert that fires at the flush at 30 and ends at
-//! 40 is still sent as firing when its receiver comes back at 50. Here each attempt has the current content, and this list
-//! keeps such a firing in it. A firing is given up only after a failure: a wait for a peer or a rate limit loses nothing.
+//! Alertmanager retries the content of a flush until the next one. So an alert that fires at the flush at 30 and ends
+//! at 40 is still sent as firing when its receiver comes back at 50. Here each attempt has the current content, and
+//! this list keeps such a firing in it. A firing is given up only after a failure: a wait for a peer or a rate limit
+//! loses nothing.
 
 use std::sync::Arc;
 
@@ -89,7 +90,8 @@ impl Owed {
         self.firings.iter().filter(|firing| firing.is_undelivered(entry)).filter_map(Firing::retried_until).min()
     }
 
-    /// Whether this node's last request got an error. If not, its firings have only waited, behind a peer or a request that hangs.
+    /// Whether this node's last request got an error. If not, its firings have only waited, behind a peer or a request
+    /// that hangs.
     #[must_use]
     pub fn got_error(&self) -> bool {
         self.last_answer != FailureKind::None

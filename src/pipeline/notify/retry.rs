@@ -198,7 +198,8 @@ mod tests {
 
     #[test]
     fn skipping_the_back_off_leaves_a_pause_and_keeps_the_count() {
-        let (mut failures, now) = (Failures::default(), now());
+        let mut failures = Failures::default();
+        let now = now();
         failures.add(&error("x", None), now, 0, LONGEST_WAIT.end, 0.5);
         assert_eq!(failures.retry_at, Some(now + FIRST_BACK_OFF));
         failures.skip_back_off(now);

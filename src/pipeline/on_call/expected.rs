@@ -49,7 +49,8 @@ pub fn expected_alerts(config: &Config, alerts: &Alerts, now: Time) -> Vec<Expec
     let mut list: Vec<ExpectedAlert> = heartbeats.iter().filter_map(|heartbeat| heartbeat.shown(now)).collect();
     for name in expectations.names() {
         if !list.iter().any(|known| known.name == name) {
-            let (name, labels) = (name.to_owned(), Labels::default());
+            let name = name.to_owned();
+            let labels = Labels::default();
             list.push(ExpectedAlert { name, labels, state: ExpectedState::NeverReceived });
         }
     }

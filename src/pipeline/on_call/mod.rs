@@ -174,7 +174,8 @@ impl BetweenSweeps {
         let sources = heartbeats.iter().flat_map(|heartbeat| &heartbeat.sources);
         let mut unsaved = Vec::new();
         for source in sources.filter(|source| source.outlasts_grace(now)) {
-            let (fingerprint, end) = (source.entry.fingerprint(), source.alert.ends_at);
+            let fingerprint = source.entry.fingerprint();
+            let end = source.alert.ends_at;
             self.saved.insert(fingerprint, end);
             if before.get(&fingerprint) != Some(&end) {
                 unsaved.push((Arc::clone(&source.entry), Change::Changed));

@@ -179,8 +179,8 @@ impl DecisionWriter {
         *state.run(place) = run;
     }
 
-    /// Records the entry's last notification if a peer sent it, once, so that it is known when that peer is gone. Returns
-    /// whether it did.
+    /// Records the entry's last notification if a peer sent it, once, so that it is known when that peer is gone.
+    /// Returns whether it did.
     fn witness(
         &self,
         group: &Group,
@@ -191,7 +191,8 @@ impl DecisionWriter {
     ) -> bool {
         let Some(entry) = entry.filter(|entry| run.is_new(entry.notified_at)) else { return false };
         let sent_as = |hash, _| {
-            let (history, is_last) = (entry.history(hash)?, |done: Time| entry.notified_at - done < ONE_NOTIFICATION);
+            let history = entry.history(hash)?;
+            let is_last = |done: Time| entry.notified_at - done < ONE_NOTIFICATION;
             let resolved = history.resolved.filter(|resolved| integration.send_resolved && is_last(resolved.done));
             let fired = history.fired.filter(|fired| is_last(fired.done)).map(|_| Status::Firing);
             fired.or(resolved.map(|_| Status::Resolved))
@@ -214,9 +215,13 @@ impl DecisionWriter {
     /// The part of the entry that follows from the attempt's outcome.
     fn decision_of(&self, record: &Record<'_>, moment: Moment) -> Box<Decision> {
         let Target { group, route, integration, key } = &record.attempt.target;
-        let (request, tick) = (record.attempt.request.as_ref(), moment.time_of(record.attempt.since));
+        let request = record.attempt.request.as_ref();
+        let tick = moment.time_of(record.attempt.since);
         let why_due = request.and_then(|request| request.reason).map_or(Why::NothingNew, why);
-        let (mut until, mut claim, mut log, mut order) = (None, None, None, Vec::new());
+        let mut until = None;
+        let mut claim = None;
+        let mut log = None;
+        let mut order = Vec::new();
         let (outcome, why) = match &record.outcome {
             attempt::Outcome::Notified { entry, .. } => {
                 log = Some(Logged { notifications: entry.log_count, at: entry.notified_at });
@@ -293,7 +298,8 @@ impl DecisionWriter {
         let absence = self.alerts.absence();
         for member in members {
             // The end of an alert from disk may be stale, so one that is in doubt is not recorded.
-            let (entry, is_resolved) = (&member.entry, member.fact(&absence, now).phase.is_resolved());
+            let entry = &member.entry;
+            let is_resolved = member.fact(&absence, now).phase.is_resolved();
             let (starts_at, ends_at) = {
                 let alert = entry.lock();
                 // A post with only `endsAt` gets that as its start.

@@ -88,7 +88,8 @@ impl EventWriter {
             return None;
         }
         let Target { group, route, integration, .. } = target;
-        let (firing, resolved) = (content.firing().collect(), content.resolved().collect());
+        let firing = content.firing().collect();
+        let resolved = content.resolved().collect();
         let state = group.lock();
         Some(Event::Notification(Box::new(Notification {
             group: named(group, route),

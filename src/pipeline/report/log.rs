@@ -1,4 +1,5 @@
-//! Log lines about flushes and attempts. Where Alertmanager logs the same event the text is the same: people alert on it.
+//! Log lines about flushes and attempts. Where Alertmanager logs the same event the text is the same: people alert on
+//! it.
 
 use parking_lot::Mutex;
 
@@ -51,7 +52,8 @@ impl LogWriter {
     }
 
     pub fn attempt(&self, record: &Record<'_>) {
-        let (target, attempts) = (&record.attempt.target, record.follow_up.requests);
+        let target = &record.attempt.target;
+        let attempts = record.follow_up.requests;
         match &record.outcome {
             Outcome::Notified { .. } => {
                 if record.attempt.request.as_ref().is_some_and(|request| !request.log_only) {
@@ -105,7 +107,8 @@ impl LogWriter {
 
     fn failure(&self, target: &Target, failure: &Failure, attempts: u32) {
         let Some(failures) = self.failures.lock().add(&target.integration.lane, self.clock.monotonic()) else { return };
-        let (error, reason) = (&failure.error, failure.error.reason.as_str());
+        let error = &failure.error;
+        let reason = failure.error.reason.as_str();
         if failure.is_retried() {
             log!(warn, target, attempts, failures, reason, err = %error, "Notify attempt failed, will retry later");
         } else {

@@ -72,7 +72,8 @@ impl Reporter {
         self.events.record_mutes(state, found.now);
     }
 
-    /// A group is flushed; `not_due` lists the integrations for which no attempt follows. Returns the span of the flush.
+    /// A group is flushed; `not_due` lists the integrations for which no attempt follows. Returns the span of the
+    /// flush.
     pub fn flush<'a>(
         &self,
         group: &Group,
@@ -139,9 +140,11 @@ impl Reporter {
         self.decisions.attempt(record);
     }
 
-    /// Sets `alertmanager_notification_failing_seconds`. Unlike a rate of failures, it does not depend on how often attempts come.
+    /// Sets `alertmanager_notification_failing_seconds`. Unlike a rate of failures, it does not depend on how often
+    /// attempts come.
     pub fn failing(&self, epoch: &Epoch, failing: &[(LogKey, DeliveryStatus)]) {
-        let (metrics, now) = (&self.metrics, self.clock.now());
+        let metrics = &self.metrics;
+        let now = self.clock.now();
         let configured =
             epoch.integrations().map(|one| (metrics.integration_labels(one.lane.kind, &one.lane.receiver), 0));
         let mut ages: BTreeMap<Vec<&str>, i64> = configured.collect();

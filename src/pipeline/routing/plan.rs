@@ -151,10 +151,13 @@ impl Epoch {
         self.routes.get(index.0 as usize)
     }
 
-    /// The route that replaces `old`: same matchers, receiver and grouping. Only routes that share a name go by their place.
+    /// The route that replaces `old`: same matchers, receiver and grouping. Only routes that share a name go by their
+    /// place.
     pub fn successor(&self, old: &RouteInfo) -> Option<&Arc<RouteInfo>> {
         self.routes.iter().find(|new| {
-            let (goes_by_place, new, old) = (new.shares_name || old.shares_name, &new.route, &old.route);
+            let goes_by_place = new.shares_name || old.shares_name;
+            let new = &new.route;
+            let old = &old.route;
             (if goes_by_place { new.id == old.id } else { new.key == old.key })
                 && new.receiver == old.receiver
                 && new.group_by_all == old.group_by_all
@@ -183,7 +186,8 @@ fn empty_receiver(name: &Arc<str>) -> Arc<Receiver> {
 
 impl IntegrationInfo {
     fn new(integration: &Integration, receiver: &Receiver, metrics: &Metrics) -> Self {
-        let (kind, index) = (integration.kind, integration.index);
+        let kind = integration.kind;
+        let index = integration.index;
         IntegrationInfo {
             counters: Counters::new(metrics, kind, &receiver.name),
             lane: Lane { receiver: receiver.name.clone(), kind, index },

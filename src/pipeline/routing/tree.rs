@@ -235,7 +235,8 @@ impl ChildrenByValue {
     fn candidates(&self, labels: &Labels) -> impl Iterator<Item = usize> {
         let value = labels.get(&self.label).unwrap_or("");
         let named: &[usize] = self.places.get(value).map_or(&[], Vec::as_slice);
-        let (mut named, mut rest) = (named.iter().copied().peekable(), self.rest.iter().copied().peekable());
+        let mut named = named.iter().copied().peekable();
+        let mut rest = self.rest.iter().copied().peekable();
         std::iter::from_fn(move || match (named.peek(), rest.peek()) {
             (Some(a), Some(b)) if b < a => rest.next(),
             (Some(_), _) => named.next(),

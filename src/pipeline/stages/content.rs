@@ -98,7 +98,8 @@ impl Composer {
         (dedup.reason(&found.facts, terms, state.flush(), lifted), silence.take())
     }
 
-    /// Compares the group with the log entry `seen`, and builds the message. Until `ends_wait_until`, it has no resolved alerts.
+    /// Compares the group with the log entry `seen`, and builds the message. Until `ends_wait_until`, it has no
+    /// resolved alerts.
     pub fn content(
         &self,
         target: &Target,
@@ -107,7 +108,8 @@ impl Composer {
         seen: Option<Arc<LogEntry>>,
         ends_wait_until: Option<Instant>,
     ) -> Content {
-        let (pending, terms) = (state.pending(&target.key), terms(&state.route, &target.integration));
+        let pending = state.pending(&target.key);
+        let terms = terms(&state.route, &target.integration);
         let dedup = Dedup::new(seen.as_deref(), pending.map(|pending| &pending.owed), found.now);
         let (due, silence_ended) = self.reason(state, found, &dedup, terms);
         let is_shortened = pending.is_some_and(|pending| pending.is_shortened);
@@ -185,7 +187,8 @@ impl Content {
         omits_stored: bool,
     ) {
         self.notification.alerts.reserve(found.facts.len());
-        // Stored alerts, and owed firings that are over, come last. A limit such as `max_alerts` cuts them off before a live one.
+        // Stored alerts, and owed firings that are over, come last. A limit such as `max_alerts` cuts them off before a
+        // live one.
         let mut last = Vec::new();
         for (member, fact) in state.members.iter().zip(&found.facts) {
             let (standing, fact @ Fact { hash, phase, .. }) = dedup.standing(fact);

@@ -7,8 +7,8 @@
 //! | silence | Does a silence match? | `mute` | `state::silence` |
 //! | dedup | Does the last message lack something? | `content` | `notify::due` |
 //!
-//! Each flush runs them, so a group with nothing due costs no task. The stages wait and send follow in `delivery`, which
-//! runs these again after each wait.
+//! Each flush runs them, so a group with nothing due costs no task. The stages wait and send follow in `delivery`,
+//! which runs these again after each wait.
 
 pub(super) mod content;
 pub(super) mod mute;

@@ -43,20 +43,24 @@ impl Evaluation {
 /// mutes only the alerts that came since.
 pub(crate) fn evaluate(state: &mut GroupState, silences: &Silences, absence: &Absence, now: Time) -> Evaluation {
     state.members.sort();
-    let (route, members) = (&state.route, &state.members);
+    let route = &state.route;
+    let members = &state.members;
     let flushed_at = state.schedule.flushed_at().unwrap_or(now);
     let (interval, muted_by) = route.intervals.muting(flushed_at).unzip();
     let begun = interval.or_else(|| (flushed_at < now).then(|| route.intervals.muting(now))?.map(|(stage, _)| stage));
     let stages = mute::MuteStages { inhibitor: &route.inhibitor, silences, interval, now };
-    let (facts, muted_by) = (Vec::with_capacity(members.len()), muted_by.unwrap_or_default());
+    let facts = Vec::with_capacity(members.len());
+    let muted_by = muted_by.unwrap_or_default();
     let mut found = Evaluation { now, facts, suppressed: Suppressed::default(), muted_by, grace_until: None };
     // A pass of its own, so that the cache misses overlap.
     let fingerprints: Vec<Fingerprint> = members.iter().map(|member| member.entry.fingerprint()).collect();
     for (member, fingerprint) in members.iter().zip(fingerprints) {
-        let (mut fact, labels) = (member.fact(absence, now), member.entry.labels());
+        let mut fact = member.fact(absence, now);
+        let labels = member.entry.labels();
         let stages =
             mute::MuteStages { interval: if fact.accepted_at > flushed_at { begun } else { interval }, ..stages };
-        let (mute, mut waits_until) = (stages.mute(fingerprint, labels), member.waits_until(fact.phase));
+        let mute = stages.mute(fingerprint, labels);
+        let mut waits_until = member.waits_until(fact.phase);
         // An owed firing outlasts the start of a time interval, but not that of a silence.
         let is_owed_and_silenced =
             || !state.pending.is_empty() && !silences.silencing(fingerprint, labels, now).0.is_empty();

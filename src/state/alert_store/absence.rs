@@ -11,8 +11,8 @@ use crate::{
     },
 };
 
-/// When a grace period ends that begins at `from`. Senders post four times per lifetime, so half a lifetime without a post
-/// means that the alert is over.
+/// When a grace period ends that begins at `from`. Senders post four times per lifetime, so half a lifetime without a
+/// post means that the alert is over.
 pub(super) fn grace_until(alert: &Alert, from: Time) -> Time {
     // An event is not posted again. It waits only for a script that retries its resolution, and pages before it ends.
     if let Some(end) = alert.ends_at.filter(|end| alert.is_event() && *end > from) {

@@ -160,8 +160,8 @@ impl Budget {
         new.fires && new.bytes <= self.limit / 4
     }
 
-    /// The largest destination gives way to one that is less than half its size, so that two never take turns. Otherwise the
-    /// same holds for the names of the newcomer's own destination.
+    /// The largest destination gives way to one that is less than half its size, so that two never take turns.
+    /// Otherwise the same holds for the names of the newcomer's own destination.
     pub fn admission(&self, new: Newcomer) -> Admission {
         let needed = self.used().saturating_add(new.bytes);
         if self.has_room(new) {

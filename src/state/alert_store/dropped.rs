@@ -1,4 +1,5 @@
-//! The names of the firing alerts that a limit has dropped. Their labels are not kept, since memory may be what is short.
+//! The names of the firing alerts that a limit has dropped. Their labels are not kept, since memory may be what is
+//! short.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,8 @@
 //! `--alerts.per-alertname-limit`: so many alerts of one name, and no more.
 //!
 //! A known alert is always updated. When a name is full, a new alert takes the place of the one that
-//! ends first, if that one has already ended or only a disk knows it; the alert that lost its place stays in the store until it
-//! is cleaned up, and needs a place again when it fires anew.
+//! ends first, if that one has already ended or only a disk knows it; the alert that lost its place stays in the store
+//! until it is cleaned up, and needs a place again when it fires anew.
 
 use std::{
     collections::{BTreeSet, HashMap},

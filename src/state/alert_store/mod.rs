@@ -103,7 +103,8 @@ pub struct Alerts {
 impl Alerts {
     #[must_use]
     pub fn new(config: AlertsConfig, clock: &Clock) -> Self {
-        let (pauses, hearing) = (Pauses::new(clock), Mutex::new(Hearing::new(clock)));
+        let pauses = Pauses::new(clock);
+        let hearing = Mutex::new(Hearing::new(clock));
         Alerts {
             inner: RwLock::new(Table::new(config)),
             clock: clock.clone(),
@@ -155,9 +156,9 @@ impl Alerts {
         self.write().insert(alert, Source::Disk, now)
     }
 
-    /// Loads an alert from disk at the start, and returns whether there was room. While this node was down, an alert that
-    /// fires may have ended, and one that is over may have been posted: both get a grace period. A script's end gets none,
-    /// because only a rule repeats its end. `is_in_doubt` says whether an alert that is over gets one.
+    /// Loads an alert from disk at the start, and returns whether there was room. While this node was down, an alert
+    /// that fires may have ended, and one that is over may have been posted: both get a grace period. A script's end
+    /// gets none, because only a rule repeats its end. `is_in_doubt` says whether an alert that is over gets one.
     pub fn restore(&self, alert: &Alert, start: Time, is_in_doubt: impl FnOnce() -> bool) -> bool {
         let Some((entry, _)) = self.write().restore(alert, Source::Disk, start) else { return false };
         if !(alert.explicit && alert.is_from_script()) && (!alert.resolved_at(start) || is_in_doubt()) {
@@ -166,8 +167,8 @@ impl Alerts {
         true
     }
 
-    /// Charges the budget with what the groups take now. Returns the alerts that have given way since the last call; the
-    /// caller removes them from all other parts.
+    /// Charges the budget with what the groups take now. Returns the alerts that have given way since the last call;
+    /// the caller removes them from all other parts.
     pub fn take_evicted(&self, groups_bytes: usize, now: Time) -> Vec<Arc<Entry>> {
         let mut inner = self.write();
         inner.budget.groups = groups_bytes;
@@ -238,14 +239,15 @@ impl Alerts {
         self.hearing.lock().clock_lead = lead;
     }
 
-    /// Which posts this node may have missed. After a long pause it first gives a grace period to the alerts that ran out
-    /// meanwhile, or soon will.
+    /// Which posts this node may have missed. After a long pause it first gives a grace period to the alerts that ran
+    /// out meanwhile, or soon will.
     #[must_use]
     pub fn absence(&self) -> Absence {
         // Under the lock, no other caller can miss both the pause and the grace periods.
         let hearing = self.hearing.lock();
         if let Some(since) = self.pauses.take_missed_posts() {
-            let (now, mut count) = (self.clock.now(), 0);
+            let now = self.clock.now();
+            let mut count = 0;
             for entry in self.snapshot() {
                 let alert = entry.lock();
                 let until = grace_until(&alert, now);

@@ -32,8 +32,8 @@ fn pop(list: &mut Vec<Fingerprint>, entries: &Entries, now: Time) -> Option<Fing
 }
 
 impl Spare {
-    /// One of this name, or else any stale one. With `from_any_name`, it may be any of the name's destination; a storm does not
-    /// get those, so that it costs no other alert its "resolved".
+    /// One of this name, or else any stale one. With `from_any_name`, it may be any of the name's destination; a storm
+    /// does not get those, so that it costs no other alert its "resolved".
     pub fn take(&mut self, name: NameId, from_any_name: bool, entries: &Entries, now: Time) -> Option<Fingerprint> {
         if (now - self.searched_at).abs() >= SEARCH_INTERVAL {
             self.search(entries, now);

@@ -38,7 +38,8 @@ pub(super) struct Table {
     texts: Interner,
     pub budget: Budget,
     routing: Routing,
-    /// The budget knows each alert's destination. That matters only once it is full, so until then nothing is routed here.
+    /// The budget knows each alert's destination. That matters only once it is full, so until then nothing is routed
+    /// here.
     is_routed: bool,
     /// Alerts that have given way, and that the other parts of the node still hold.
     pub evicted: Vec<Arc<Entry>>,
@@ -284,7 +285,8 @@ impl Table {
 
 /// Charges the budget for texts that have changed.
 fn reweigh(entry: &Entry, budget: &mut Budget) {
-    let (before, weight) = (entry.weight(), budget::weight(&entry.lock()));
+    let before = entry.weight();
+    let weight = budget::weight(&entry.lock());
     if weight != before {
         entry.set_weight(weight);
         budget.resize(NameId::of(entry), before, entry.weight());
@@ -293,7 +295,8 @@ fn reweigh(entry: &Entry, budget: &mut Budget) {
 
 /// Applies a post to a known alert. Sets `missed` if the alert's post before went only to a peer.
 fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, missed: &mut Option<Time>) -> Change {
-    let (mut alert, source) = (entry.lock(), entry.source());
+    let mut alert = entry.lock();
+    let source = entry.source();
     let was_away = source == Source::Disk || entry.is_in_grace(now);
     let meaning = Meaning::of(posted, &alert, was_away, now);
     if meaning != Meaning::Refresh {

@@ -59,7 +59,8 @@ fn a_refresh_is_counted_and_moves_the_shared_entry() {
 
 #[test]
 fn a_peer_that_was_away_does_not_revive_what_ended_and_was_forgotten() {
-    let (here, there) = (store(0), store(0));
+    let here = store(0);
+    let there = store(0);
     let fires = post("a", 1, 5, 100);
     for alerts in [&here, &there] {
         change(alerts, &fires, 10);
@@ -111,7 +112,8 @@ fn the_repeated_end_of_one_replica_does_not_end_what_the_other_fires() {
 #[test]
 fn the_repeated_end_of_one_replica_counts_once_the_other_has_fallen_silent() {
     let alerts = store(0);
-    let (ended, again) = (post("a", 1, 5, 30), post("a", 1, 9, 60));
+    let ended = post("a", 1, 5, 30);
+    let again = post("a", 1, 9, 60);
     change(&alerts, &post("a", 1, 5, 100), 10);
     change(&alerts, &ended, 30);
     change(&alerts, &again, 40);
@@ -123,7 +125,8 @@ fn the_repeated_end_of_one_replica_counts_once_the_other_has_fallen_silent() {
 
 #[test]
 fn two_nodes_that_hear_of_an_end_and_of_the_next_firing_at_once_agree_that_it_fires() {
-    let (here, there) = (store(0), store(0));
+    let here = store(0);
+    let there = store(0);
     let record = |alerts: &Alerts| alerts.get(post("a", 1, 0, 0).fingerprint).unwrap().alert();
     let tell = |from: &Alerts, to: &Alerts, now| to.insert(&record(from), at(now)).map(|(_, change)| change);
     here.put(&[post("a", 1, 43, 150)], at(44));
@@ -144,7 +147,8 @@ fn two_nodes_that_hear_of_an_end_and_of_the_next_firing_at_once_agree_that_it_fi
 #[test]
 fn a_sender_that_fires_with_the_same_start_can_end_it_with_the_same_words() {
     let alerts = store(0);
-    let (fires, ended) = (post("a", 1, 5, 300), post("a", 1, 5, 30));
+    let fires = post("a", 1, 5, 300);
+    let ended = post("a", 1, 5, 30);
     for (posted, now, expected) in [
         (&fires, 10, Change::New),
         (&ended, 40, Change::Resolved),
@@ -180,7 +184,8 @@ fn what_comes_back_while_the_clean_up_asks_stays() {
 #[test]
 fn a_forgotten_alert_goes_on_counting_its_periods() {
     let alerts = store(0);
-    let (fires, again) = (post("a", 1, 5, 20), post("a", 1, 40, 90));
+    let fires = post("a", 1, 5, 20);
+    let again = post("a", 1, 40, 90);
     alerts.put(std::slice::from_ref(&fires), at(10));
     alerts.gc(at(30), &|_| false);
     assert_eq!(change(&alerts, &again, 50), Some(Change::New));
@@ -205,7 +210,8 @@ fn the_memory_of_periods_ends_with_the_retention() {
 #[test]
 fn restored_alerts_keep_their_ends_and_get_half_a_life_of_grace() {
     let old = store(0);
-    // A life of 240 s, as Prometheus gives it; one of 60 s, and a very short one; one that lasts; the ends of a rule and a script.
+    // A life of 240 s, as Prometheus gives it; one of 60 s, and a very short one; one that lasts; the ends of a rule
+    // and a script.
     let ends = [250, 70, 12, 2_000, 8, 8];
     let mut posts: Vec<_> = (0..).zip(ends).map(|(instance, end)| post("a", instance, 5, end)).collect();
     posts[5].generator_url = "".into();
@@ -224,7 +230,8 @@ fn restored_alerts_keep_their_ends_and_get_half_a_life_of_grace() {
 
 #[test]
 fn a_peers_record_is_reported_as_a_change_once() {
-    let (here, there) = (store(0), store(0));
+    let here = store(0);
+    let there = store(0);
     let posted = post("a", 1, 5, 100);
     let (theirs, _) = there.put(std::slice::from_ref(&posted), at(8)).changes.remove(0);
     assert_eq!(here.insert(&theirs.alert(), at(9)).map(|(_, c)| c), Some(Change::New));
@@ -311,7 +318,8 @@ fn an_end_in_the_past_counts_whatever_its_date_and_an_earlier_end_that_is_ahead_
 #[test]
 fn an_end_that_is_seconds_ahead_replaces_only_the_distant_end_of_a_script() {
     for (link, old_end, expected) in [("", 9000, 22), ("", 240, 240), ("http://p/", 9000, 9000)] {
-        let (alerts, end) = (store(0), Posted { generator_url: link.into(), ..post("a", 0, 0, 22) });
+        let alerts = store(0);
+        let end = Posted { generator_url: link.into(), ..post("a", 0, 0, 22) };
         alerts.put(&[post("a", 0, 0, old_end)], at(0));
         change(&alerts, &end, 20);
         assert_eq!(alerts.get(end.fingerprint).unwrap().alert().ends_at, Some(at(expected)));
@@ -320,7 +328,9 @@ fn an_end_that_is_seconds_ahead_replaces_only_the_distant_end_of_a_script() {
 
 #[test]
 fn an_ended_alert_does_not_fire_again_for_a_clock_that_is_ahead() {
-    let (alerts, fast, firing) = (store(0), store(0), post("a", 0, 0, 60));
+    let alerts = store(0);
+    let fast = store(0);
+    let firing = post("a", 0, 0, 60);
     let phase = |now| {
         Phase::of(&alerts.get(firing.fingerprint).unwrap().alert(), Source::Sender, None, &Absence::default(), at(now))
     };
@@ -336,7 +346,8 @@ fn an_ended_alert_does_not_fire_again_for_a_clock_that_is_ahead() {
 #[test]
 fn only_an_event_or_a_distant_end_counts_from_disk() {
     for (posts, end, expected) in [(1, 300, Phase::Firing), (2, 86_400, Phase::Firing), (2, 300, Phase::Unconfirmed)] {
-        let (alerts, posted) = (store(0), Posted { generator_url: "".into(), ..post("a", 0, 0, end) });
+        let alerts = store(0);
+        let posted = Posted { generator_url: "".into(), ..post("a", 0, 0, end) };
         (0..posts).for_each(|number| _ = change(&alerts, &posted, number * 60));
         let alert = alerts.get(posted.fingerprint).unwrap().alert();
         assert_eq!(Phase::of(&alert, Source::Disk, None, &Absence::default(), at(200)), expected);
@@ -418,7 +429,8 @@ mod budget {
 
     #[test]
     fn an_ended_or_stored_storm_gives_up_its_room_and_a_live_one_takes_no_other_end() {
-        let (alerts, restarted) = (small_store(), small_store());
+        let alerts = small_store();
+        let restarted = small_store();
         let storm =
             |from: usize, end| (from..from + 5000).map(|number| post("Storm", number, 0, end)).collect::<Vec<_>>();
         let other = post("Other", 0, 0, 0);
@@ -514,7 +526,8 @@ fn an_end_that_is_dated_back_to_the_sending_of_the_first_post_is_no_end_of_an_ea
 
 #[test]
 fn a_grace_period_ends_when_the_clock_is_set_back_by_hours() {
-    let (alerts, posted) = (store(0), post("a", 0, 0, 30));
+    let alerts = store(0);
+    let posted = post("a", 0, 0, 30);
     alerts.put(std::slice::from_ref(&posted), at(0));
     let entry = alerts.get(posted.fingerprint).unwrap();
     entry.set_grace(Some(at(7_230)));
@@ -523,7 +536,8 @@ fn a_grace_period_ends_when_the_clock_is_set_back_by_hours() {
 
 #[test]
 fn a_resolved_or_stored_alert_gives_up_its_place_in_the_limit_at_once() {
-    let (alerts, restarted) = (store(2), store(2));
+    let alerts = store(2);
+    let restarted = store(2);
     alerts.put(&[post("A", 1, 0, 100), post("A", 2, 0, 200)], at(0));
     alerts.snapshot().iter().for_each(|entry| assert!(restarted.restore(&entry.alert(), at(5), || false)));
     alerts.put(&[post("A", 2, 0, 5)], at(5));
@@ -534,7 +548,8 @@ fn a_resolved_or_stored_alert_gives_up_its_place_in_the_limit_at_once() {
 #[test]
 fn an_old_end_does_not_end_a_firing_with_the_same_start_that_a_new_node_has_got() {
     for is_collected in [false, true] {
-        let (old, new) = (store(0), store(0));
+        let old = store(0);
+        let new = store(0);
         old.put(&[post("A", 1, 0, 100)], at(0));
         old.put(&[post("A", 1, 0, 10)], at(10));
         old.gc(at(1000), &|_| !is_collected);

@@ -53,12 +53,14 @@ impl LogEntry {
 
     /// The firing (or unsure) and the resolved hashes: the two lists that Alertmanager reads.
     ///
-    /// Nothing is listed as firing after a notification without firing alerts, although a muted alert may still be open.
-    /// Alertmanager would otherwise repeat that notification.
+    /// Nothing is listed as firing after a notification without firing alerts, although a muted alert may still be
+    /// open. Alertmanager would otherwise repeat that notification.
     #[must_use]
     pub fn listed(&self) -> (Vec<u64>, Vec<u64>) {
-        let (mut firing, mut resolved) = (Vec::with_capacity(self.history.len()), Vec::new());
-        let (mut last_fired, mut last_resolved) = (None, None);
+        let mut firing = Vec::with_capacity(self.history.len());
+        let mut resolved = Vec::new();
+        let mut last_fired = None;
+        let mut last_resolved = None;
         for (hash, history) in self.history.iter() {
             match history.last_status() {
                 LastStatus::Fired(_) | LastStatus::Unsure => {
@@ -92,7 +94,8 @@ fn period_of_listed_firing(known: &History, at: Time) -> u64 {
 /// Alertmanager said "resolved" at `at`, or must have said it before.
 fn ended(known: Option<&History>, at: Time) -> History {
     let period = known.map_or(LOWEST_PERIOD, |known| known.highest_period().max(LOWEST_PERIOD));
-    let (writer, explicit) = (Writer::UNKNOWN, false);
+    let writer = Writer::UNKNOWN;
+    let explicit = false;
     let resolved = Resolved { done: at, period, writer, explicit, ends_at: at, sent: at, saw: None };
     History { resolved: Some(resolved), ..History::default() }
 }

@@ -19,7 +19,8 @@ impl LogEntry {
     /// The same last statuses, notified no later than `now`, so that what happens from now on comes after them.
     #[must_use]
     pub fn dated_back(&self, now: Time) -> LogEntry {
-        let (past, cap) = (now - CLOCK_ERROR, |at: Time| at.min(now - CLOCK_ERROR));
+        let past = now - CLOCK_ERROR;
+        let cap = |at: Time| at.min(now - CLOCK_ERROR);
         let back = |history: &History| {
             let is_resolved = matches!(history.last_status(), LastStatus::Resolved(_));
             History {

@@ -2,7 +2,8 @@
 //!
 //! A [`LogEntry`] belongs to one group, receiver and integration. For each alert it keeps the newest "firing" and the
 //! newest "resolved" notification: which node sent it, when, and whether that node knew of the other one. Merging is
-//! commutative, associative and idempotent, so the order in which entries arrive does not matter (docs/developing/notifying.md).
+//! commutative, associative and idempotent, so the order in which entries arrive does not matter
+//! (docs/developing/notifying.md).
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
@@ -146,7 +147,8 @@ impl LogEntry {
     /// `current` with one more delivered notification.
     #[must_use]
     pub fn after(current: Option<&LogEntry>, delivered: &Delivered, writer: Writer, retention: Duration) -> LogEntry {
-        // All its alerts get the same times, after those of the message before. So a slow clock loses nothing in the merge.
+        // All its alerts get the same times, after those of the message before. So a slow clock loses nothing in the
+        // merge.
         let earliest = delivered
             .seen
             .as_ref()
@@ -282,7 +284,8 @@ impl Delivered {
         });
         let resolved = self.resolved.iter().map(move |end| {
             let saw = seen(end.alert).and_then(|seen| seen.fired).map(|fired| fired.done);
-            let (explicit, ends_at) = (end.explicit, end.ends_at);
+            let explicit = end.explicit;
+            let ends_at = end.ends_at;
             let resolved = Resolved { done, period: end.period, writer, explicit, ends_at, sent, saw };
             (end.alert, History { resolved: Some(resolved), known: Some(known(end)), ..History::default() })
         });

@@ -66,7 +66,8 @@ pub struct History {
     pub fired: Option<Fired>,
     pub resolved: Option<Resolved>,
     pub known: Option<Known>,
-    /// When a node of an earlier release last failed to deliver the firing. It is only passed on, so that all copies are equal.
+    /// When a node of an earlier release last failed to deliver the firing. It is only passed on, so that all copies
+    /// are equal.
     pub missed: Option<Time>,
 }
 

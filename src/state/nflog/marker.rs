@@ -1,7 +1,7 @@
 //! Notices that Alertmanager has run on the data directory.
 //!
-//! The store and the snapshot file both get a log entry that has expired already. Alertmanager collects it before it writes
-//! the file, and does not know the store. Earlier releases of Carillon collect it from both.
+//! The store and the snapshot file both get a log entry that has expired already. Alertmanager collects it before it
+//! writes the file, and does not know the store. Earlier releases of Carillon collect it from both.
 
 use super::{LogEntry, LogKey, Nflog, ReceiverData, wire};
 use crate::base::{

@@ -1,7 +1,7 @@
 //! The notification log: what each receiver was notified of. Kept in memory, on disk and on every node.
 //!
-//! `entry` and `history` define entries and their merge, `retention` and `past` what they forget, and `wire` their protobuf
-//! form. This file holds the entries, passes each change to storage and peers, and removes expired ones.
+//! `entry` and `history` define entries and their merge, `retention` and `past` what they forget, and `wire` their
+//! protobuf form. This file holds the entries, passes each change to storage and peers, and removes expired ones.
 
 mod alertmanager;
 mod clock_repair;
@@ -127,7 +127,8 @@ impl Nflog {
     }
 
     fn load_store(&self) -> Result<Stored, LoadError> {
-        let (mut names, mut stored) = (SharedNames::default(), Stored::default());
+        let mut names = SharedNames::default();
+        let mut stored = Stored::default();
         self.store.load_each(Table::Log, &mut |_, bytes| {
             let message = MeshEntry::decode(bytes).map_err(|error| SnapshotError::Decode(error.to_string()));
             let report = |error: &SnapshotError| self.store.report_damage(DATABASE, format!("a log entry ({error})"));
@@ -200,7 +201,8 @@ impl Nflog {
     #[must_use]
     pub fn peek(&self, key: &LogKey) -> Option<Arc<LogEntry>> {
         let mut entries = self.entries.near(key);
-        let (entry, now) = (entries.get(key)?, self.clock.now());
+        let entry = entries.get(key)?;
+        let now = self.clock.now();
         if !entry.is_from_the_future(now) {
             return Some(Arc::clone(entry));
         }
@@ -239,8 +241,8 @@ impl Nflog {
         }
     }
 
-    /// Drops the alerts from an entry that have left its group, but for the newest. Every node does that for itself, and
-    /// the disk gets it with the next change. Returns the entry.
+    /// Drops the alerts from an entry that have left its group, but for the newest. Every node does that for itself,
+    /// and the disk gets it with the next change. Returns the entry.
     pub fn forget_past(&self, key: &LogKey, now: Time, is_member: impl Fn(AlertHash) -> bool) -> Option<Arc<LogEntry>> {
         let mut entries = self.entries.near(key);
         let entry = entries.get_mut(key)?;
@@ -286,7 +288,8 @@ impl Nflog {
         let now = self.clock.now();
         joined.trim_to(now, self.config.retention, before.map(Arc::as_ref));
         let is_shed = || self.shed_until.lock().is_some_and(|until| joined.last_noted() <= until);
-        // An entry from a clock that is far ahead would outrank all that follows. Without it there is a duplicate at worst.
+        // An entry from a clock that is far ahead would outrank all that follows. Without it there is a duplicate at
+        // worst.
         if joined.is_from_the_future(now) || (before.is_none() && (joined.expires_at <= now || is_shed())) {
             return Ok(None);
         }
@@ -470,7 +473,8 @@ impl Nflog {
 
     fn write_snapshot(&self) -> io::Result<()> {
         let began = self.clock.monotonic();
-        let (mut entries, marker) = (self.all(), self.marker.lock().at.map(marker::record));
+        let mut entries = self.all();
+        let marker = self.marker.lock().at.map(marker::record);
         entries.extend(marker.clone().map(|(key, entry)| (key, Arc::new(entry))));
         let mut buffer = Vec::new();
         let size = self.store.disk().replace(SNAPSHOT, &mut |out| {

@@ -133,8 +133,11 @@ mod tests {
     fn alerts_notified_together_share_their_history() {
         let at = |seconds| Time::from_timestamp_nanos(seconds * 1_000_000_000);
         let delivered = |now: i64, firing: Vec<_>, resolved: Vec<_>| {
-            let (receiver_data, repeat_interval) = (None, Duration::from_secs(3600));
-            let (due, sent, done) = (at(now), at(now), at(now));
+            let receiver_data = None;
+            let repeat_interval = Duration::from_secs(3600);
+            let due = at(now);
+            let sent = at(now);
+            let done = at(now);
             Delivered { seen: None, due, sent, done, firing, resolved, receiver_data, repeat_interval }
         };
         let after = |before: Option<&LogEntry>, delivered| {

@@ -16,8 +16,8 @@ pub const PAST_KEPT: usize = 32;
 const RECENT_KEPT: usize = 512;
 
 impl LogEntry {
-    /// Without the past alerts that need not be kept; `None` if there are none. An alert is past if it is not current, and
-    /// was not firing in the last notification: after a start it may only not have been posted yet.
+    /// Without the past alerts that need not be kept; `None` if there are none. An alert is past if it is not current,
+    /// and was not firing in the last notification: after a start it may only not have been posted yet.
     #[must_use]
     pub fn without_past(&self, now: Time, is_current: impl Fn(AlertHash) -> bool) -> Option<LogEntry> {
         let is_open = |history: &History| {
@@ -28,8 +28,8 @@ impl LogEntry {
         (!past.is_empty()).then(|| self.without(&past))
     }
 
-    /// After a peer's entry `theirs` was joined with `mine` into this one: drops again what this node would have forgotten.
-    /// Otherwise two nodes would hand it back and forth.
+    /// After a peer's entry `theirs` was joined with `mine` into this one: drops again what this node would have
+    /// forgotten. Otherwise two nodes would hand it back and forth.
     pub fn decline_past(&mut self, mine: &LogEntry, theirs: &LogEntry, now: Time) {
         if self.histories().len() > mine.histories().len().max(PAST_KEPT) {
             let mut past = self.surplus(now, |_, history| history.last_noted().is_some_and(|at| theirs.is_in_last(at)));

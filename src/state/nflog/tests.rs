@@ -97,7 +97,8 @@ proptest! {
             let history = statuses.iter().zip(0..).filter_map(|(status, hash)| Some((AlertHash(hash), notified.get(*status)?.clone())));
             LogEntry::new(1, at(0), at(0), (ReceiverData::new(), at(0)), history)
         };
-        let (mine, theirs) = (entry(&mine), entry(&theirs));
+        let mine = entry(&mine);
+        let theirs = entry(&theirs);
         let both = joined(&mine, &theirs);
         for hash in (0..12).map(AlertHash) {
             let mut expected = mine.history(hash).cloned().unwrap_or_default();
@@ -164,7 +165,10 @@ fn fired(sent: i64, done: i64, writer: u64, saw: Option<i64>) -> Fired {
 }
 
 fn resolved(sent: i64, done: i64, writer: u64, saw: Option<i64>) -> Resolved {
-    let (sent, done, saw, ends_at) = (at(sent), at(done), saw.map(at), at(0));
+    let sent = at(sent);
+    let done = at(done);
+    let saw = saw.map(at);
+    let ends_at = at(0);
     Resolved { done, period: 1, writer: Writer(writer), explicit: true, ends_at, sent, saw }
 }
 
@@ -354,7 +358,8 @@ mod on_a_store {
 
     #[tokio::test(start_paused = true)]
     async fn an_entry_of_any_size_reaches_peers_and_lets_alertmanager_start() {
-        let (disk, peer) = (MemoryDisk::new(), open(&MemoryDisk::new()).unwrap());
+        let disk = MemoryDisk::new();
+        let peer = open(&MemoryDisk::new()).unwrap();
         let log = open(&disk).unwrap();
         let (entry, _) = log.record(&key(), &of_many(900, 0..80_000, true));
         let parts = Nflog::encode_in_parts(&key(), &entry);
@@ -445,7 +450,8 @@ mod on_a_store {
         log.record(&other, &delivered(at(1000), 2, true)).1.await.unwrap();
         log.maintain(at(1000 + 3 * 3600), &|hash| hash == AlertHash(1)).unwrap();
         assert_eq!(log.all().iter().map(|(key, _)| key.index).collect::<Vec<_>>(), [1]);
-        let (kept, store) = (log.all(), log.store.clone());
+        let kept = log.all();
+        let store = log.store.clone();
         store.close().await.unwrap();
         drop((log, store));
         disk.set_database(Vec::new());

@@ -309,8 +309,11 @@ fn read_history(message: &HistoryMessage) -> (AlertHash, History) {
         saw: status.saw.map(time),
     });
     let resolved = message.resolved.as_deref().map(|status| {
-        let (explicit, ends_at) = (status.explicit, to_time(status.ends_at.as_ref()));
-        let (done, sent, saw) = (time(status.done), time(status.sent), status.saw.map(time));
+        let explicit = status.explicit;
+        let ends_at = to_time(status.ends_at.as_ref());
+        let done = time(status.done);
+        let sent = time(status.sent);
+        let saw = status.saw.map(time);
         Resolved { done, period: status.period, writer: Writer(status.writer), explicit, ends_at, sent, saw }
     });
     let known = message.known.as_deref().map(|known| {

@@ -174,7 +174,9 @@ mod tests {
     #[test]
     fn the_digest_of_alerts_follows_what_changes_and_what_time_changes() {
         for seed in 0..20 {
-            let (random, alerts, held) = (Random::seeded(seed), alerts(), Digests::default());
+            let random = Random::seeded(seed);
+            let alerts = alerts();
+            let held = Digests::default();
             let any = |below: u64| random.next_u64() % below;
             let mut period = 1;
             for step in 0..400 {
@@ -216,7 +218,9 @@ mod tests {
 
     #[test]
     fn too_many_changes_rebuild_the_digest() {
-        let (alerts, held, random) = (alerts(), Digests::default(), Random::seeded(1));
+        let alerts = alerts();
+        let held = Digests::default();
+        let random = Random::seeded(1);
         held.alerts_digest(&alerts, at(0));
         let entries: Vec<Arc<Entry>> = (0..5000)
             .filter_map(|name| alerts.insert(&alert(name, 0, 500, 1, &random), at(0)).map(|(entry, _)| entry))

@@ -1,7 +1,7 @@
 //! Writes alerts to disk and to the outbox, and loads them at the start.
 //!
-//! An alert is written when it changes, and when its stored end is about to matter. That of an alert which is posted often
-//! is stale on disk, so a start does not take an expiry for an end (see `alert::Phase`).
+//! An alert is written when it changes, and when its stored end is about to matter. That of an alert which is posted
+//! often is stale on disk, so a start does not take an expiry for an end (see `alert::Phase`).
 //!
 //! Keys are sequence numbers, so that alerts that arrive together are stored together and a transaction touches few
 //! pages. With fingerprints as keys it would touch one page for each alert.
@@ -81,7 +81,8 @@ impl AlertKeeper {
         let keeper = AlertKeeper { store, outbox, numbers: Arc::default(), alerts: Arc::downgrade(alerts) };
         keeper.restore(alerts, nflog, now)?;
         // Only now: a damaged file is rebuilt as soon as every table has a source.
-        let (source, numbers) = (Arc::downgrade(alerts), Arc::clone(&keeper.numbers));
+        let source = Arc::downgrade(alerts);
+        let numbers = Arc::clone(&keeper.numbers);
         keeper.store.set_source(
             Table::Alerts,
             Box::new(move || {
@@ -151,13 +152,16 @@ impl AlertKeeper {
     }
 
     fn restore(&self, alerts: &Alerts, nflog: &Nflog, now: Time) -> Result<(), OpenError> {
-        let (log, mut keys) = (nflog.by_alert(), Keys::default());
-        let (mut dropped, mut left_out) = (Vec::new(), 0);
+        let log = nflog.by_alert();
+        let mut keys = Keys::default();
+        let mut dropped = Vec::new();
+        let mut left_out = 0;
         // Alertmanager has run since, and may have got the end of any of them.
         let is_outdated = nflog.replaced_snapshots().is_some();
         self.store.load_each(Table::Alerts, &mut |stored_key, bytes| {
             let number = stored_key.try_into().map_or(0, u64::from_be_bytes);
-            // A damaged key may be another alert's. That file is rebuilt, and an alert without a key gets a new one then.
+            // A damaged key may be another alert's. That file is rebuilt, and an alert without a key gets a new one
+            // then.
             let is_own = number > keys.last;
             keys.last = keys.last.max(number);
             let Ok(alert) = decode_alert(bytes)
@@ -297,7 +301,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_start_drops_what_expired_long_ago_and_what_has_no_room() {
-        let (disk, day) = (MemoryDisk::new(), 86_400);
+        let disk = MemoryDisk::new();
+        let day = 86_400;
         let node = start(&disk, 10);
         node.insert(&alert("expired", 1000));
         for instance in 0..100 {

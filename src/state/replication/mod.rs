@@ -46,7 +46,8 @@ pub enum Merged {
     Log(LogKey),
     /// An alert changed: it has to pass the intake. The last is the peer's record.
     Alert(Arc<Entry>, Change, Alert),
-    /// An unknown firing of a node with another configuration, where the same receiver may be somebody else. It is not taken.
+    /// An unknown firing of a node with another configuration, where the same receiver may be somebody else. It is not
+    /// taken.
     Foreign,
 }
 
@@ -103,8 +104,8 @@ impl Replica {
             Kind::Alert => {
                 let (alert, origin) = decode_shared(bytes)?;
                 let own = self.alerts.get(alert.fingerprint());
-                // Nodes collect resolved alerts at different times, and a peer's copy must not bring a collected one back.
-                // A node whose clock is far ahead takes every post for an end.
+                // Nodes collect resolved alerts at different times, and a peer's copy must not bring a collected one
+                // back. A node whose clock is far ahead takes every post for an end.
                 if (own.is_none() && shared_until(&alert) < now) || alert.updated_at - now > CLOCK_WRONG {
                     return Ok(Merged::Known);
                 }
@@ -112,7 +113,8 @@ impl Replica {
                 let is_same = [0, self.config_hash.text()].contains(&origin.text_hash)
                     || origin.content_hash == self.config_hash.content();
                 let has_ended_before = |own: &Alert| own.explicit && !alert.explicit && own.period < alert.period;
-                // A group that has yet to notify the end must learn of the next firing, or its "resolved" would be false.
+                // A group that has yet to notify the end must learn of the next firing, or its "resolved" would be
+                // false.
                 if !is_same && own.is_none_or(|own| has_ended_before(&own.alert()) && !is_in_group(&own)) {
                     return Ok(Merged::Foreign);
                 }
@@ -134,7 +136,8 @@ impl Replica {
             alert.annotations =
                 alert.annotations.iter().filter(|(_, value)| value.len() <= SHARED_VALUE_BYTES_MAX).collect();
         }
-        let (text_hash, content_hash) = (self.config_hash.text(), self.config_hash.content());
+        let text_hash = self.config_hash.text();
+        let content_hash = self.config_hash.content();
         encode_shared(&alert, Origin { text_hash, content_hash, is_stored: entry.source() == Source::Disk })
     }
 
@@ -153,14 +156,16 @@ impl Replica {
     pub fn missing(&self, kind: Kind, theirs: &Digest, now: Time) -> Missing<'_> {
         match kind {
             Kind::Silence => {
-                let (differs, mut silences) = (self.digest(kind, now).differs_from(theirs), self.silences.all());
+                let differs = self.digest(kind, now).differs_from(theirs);
+                let mut silences = self.silences.all();
                 silences.retain(|silence| {
                     silence.expires_at > now && differs(Digest::hash(silence.id.as_str().as_bytes()))
                 });
                 Box::new(silences.into_iter().map(|silence| Silences::encode(&silence).into()))
             }
             Kind::Log => {
-                let (differs, mut entries) = (self.digest(kind, now).differs_from(theirs), self.nflog.all());
+                let differs = self.digest(kind, now).differs_from(theirs);
+                let mut entries = self.nflog.all();
                 entries.retain(|(key, entry)| entry.expires_at > now && differs(Digest::hash(&Nflog::record_key(key))));
                 Box::new(
                     entries.into_iter().flat_map(|(key, entry)| Nflog::encode_in_parts(&key, &entry)).map(Bytes::from),

@@ -114,8 +114,8 @@ fn append(alert: &Alert, origin: Origin, out: &mut Vec<u8>) {
         static REUSED: Cell<AlertMessage> = Cell::default();
     }
     let Origin { text_hash: config_hash, content_hash, is_stored } = origin;
-    let (message, start) =
-        (AlertMessage { config_hash, content_hash, is_stored, ..REUSED.take().refilled(alert) }, out.len());
+    let message = AlertMessage { config_hash, content_hash, is_stored, ..REUSED.take().refilled(alert) };
+    let start = out.len();
     message.encode_raw(out);
     if out.len() - start <= REUSED_BYTES_MAX {
         REUSED.set(message);

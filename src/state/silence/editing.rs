@@ -113,7 +113,8 @@ impl Silences {
     }
 
     fn made(&self, checked: Checked, ledger: &Ledger, now: Time) -> Result<Silence, SetError> {
-        let (count, limit) = (ledger.len(), self.config.count_max);
+        let count = ledger.len();
+        let limit = self.config.count_max;
         if limit > 0 && count >= limit {
             return Err(SetError::TooMany { count, limit });
         }
@@ -203,7 +204,8 @@ impl Silences {
                 return Ok(());
             }
             let ended = self.ended(&old, user.name.as_deref(), now);
-            let (id, changed) = (ended.id.clone(), vec![ended]);
+            let id = ended.id.clone();
+            let changed = vec![ended];
             self.pass_on(&changed);
             (id, self.commit(&mut ledger, changed, now))
         };

@@ -365,7 +365,8 @@ mod tests {
 
     #[test]
     fn the_matches_of_an_alert_that_nobody_asks_about_are_dropped() {
-        let (mut ledger, now) = (Ledger { last_slot: 1, ..Ledger::default() }, Time::default());
+        let mut ledger = Ledger { last_slot: 1, ..Ledger::default() };
+        let now = Time::default();
         let labels = Labels::from_pairs([("a", "b")]);
         let ask =
             |ledger: &mut Ledger, alert| ledger.silenced_by(Fingerprint(alert), &labels, now, &mut Work::default());

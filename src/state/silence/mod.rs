@@ -248,8 +248,8 @@ impl Silences {
         Ok(())
     }
 
-    /// Another program has replaced the snapshot file that was written at `written_at`. Removes the silences of that time
-    /// which the file no longer has, and returns them.
+    /// Another program has replaced the snapshot file that was written at `written_at`. Removes the silences of that
+    /// time which the file no longer has, and returns them.
     pub fn follow_snapshot(&self, written_at: Time) -> Vec<SilenceId> {
         let file = self.store.disk().read(SNAPSHOT).ok().flatten();
         let Some(listed) = file.and_then(|bytes| snapshot::decode::<MeshSilence>(&bytes).ok()) else {
@@ -345,7 +345,8 @@ impl Silences {
     /// The silences that a query asks for, in the order of lists.
     #[must_use]
     pub fn query(&self, query: &Query) -> Vec<(Arc<Silence>, State)> {
-        let (began, now) = (self.clock.monotonic(), self.clock.now());
+        let began = self.clock.monotonic();
+        let now = self.clock.now();
         let list = model::list(self.all(), now, |silence, state| {
             let wanted = match state {
                 State::Active => query.active,

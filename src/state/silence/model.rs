@@ -211,8 +211,8 @@ impl Silence {
         self.state(now) == State::Active
     }
 
-    /// A silence that was active when created is active on every node, even one whose clock is somewhat behind. One that
-    /// was expired by hand is over on every node.
+    /// A silence that was active when created is active on every node, even one whose clock is somewhat behind. One
+    /// that was expired by hand is over on every node.
     pub(super) fn has_begun(&self, now: Time) -> bool {
         let is_near = || self.updated_at - now <= CLOCK_WRONG || self.was_ended();
         self.starts_at <= now || (self.starts_at <= self.updated_at && is_near())

@@ -150,8 +150,8 @@ pub(super) fn recurrence(silence: &Silence, retention: Duration, now: Time) -> O
     Some(Recurrence { current, next: (silence.expires_at > now).then_some(next) })
 }
 
-/// The ends of the silences that were derived from `old`, if `changed` shows that a person changed the recurring silence
-/// without knowing that it had begun. Their windows are those of the old schedule.
+/// The ends of the silences that were derived from `old`, if `changed` shows that a person changed the recurring
+/// silence without knowing that it had begun. Their windows are those of the old schedule.
 pub(super) fn void_successors<'a>(
     old: &Silence,
     changed: &Silence,

@@ -81,7 +81,8 @@ impl Days {
         let mut bits = 0;
         for range in text.split(',') {
             let (first, last) = range.split_once(':').unwrap_or((range, range));
-            let (first, last) = (number(first)?, number(last)?);
+            let first = number(first)?;
+            let last = number(last)?;
             // `friday:monday` wraps around.
             for day in first..=if last < first { last + 7 } else { last } {
                 bits |= 1 << (day % 7);
@@ -150,7 +151,9 @@ impl Schedule {
         let zone = self.zone.name();
         // `Etc/GMT+2` is two hours behind GMT, so its last part alone would mislead.
         let place = zone.rsplit_once('/').filter(|(area, _)| *area != "Etc").map_or(zone, |(_, place)| place);
-        let (days, start, end) = (self.days.text(" to ", ", "), time_text(self.start), time_text(self.end));
+        let days = self.days.text(" to ", ", ");
+        let start = time_text(self.start);
+        let end = time_text(self.end);
         format!("every {days} {start} to {end} {}", place.replace('_', " "))
     }
 
@@ -183,7 +186,8 @@ impl Schedule {
     }
 
     fn window_on(&self, date: NaiveDate) -> Option<Window> {
-        let (starts_at, next_day) = (self.start_on(date)?, date.succ_opt()?);
+        let starts_at = self.start_on(date)?;
+        let next_day = date.succ_opt()?;
         let last_day = if self.end > self.start { date } else { next_day };
         let (_, ends_at) = self.zone.moments(local_time(last_day, self.end)?)?;
         // In the hour that comes twice, a window could overlap the next one.
@@ -221,7 +225,8 @@ fn parse_times(text: &str) -> Option<(u32, u32)> {
         Some(number(hour)? * 60 + number(minute).filter(|minute| *minute < 60)?)
     };
     let (start, end) = text.split_once('-')?;
-    let (start, end) = (time(start)?, time(end)?);
+    let start = time(start)?;
+    let end = time(end)?;
     (start < DAY_MINUTES && end <= DAY_MINUTES).then_some((start, end))
 }
 

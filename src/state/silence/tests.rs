@@ -79,7 +79,8 @@ fn config() -> SilencesConfig {
 fn open_with(disk: &MemoryDisk, config: SilencesConfig) -> Result<Arc<Silences>, LoadError> {
     let metrics = testing::metrics();
     let store = Store::on(Arc::new(disk.clone()), Arc::clone(&metrics), WriterMode::Task)?;
-    let (clock, random) = (Clock::simulated(at(1000)), Random::seeded(1));
+    let clock = Clock::simulated(at(1000));
+    let random = Random::seeded(1);
     Silences::open(config, Dependencies { store, outbox: Outbox::none(), clock, random, metrics })
 }
 
@@ -508,7 +509,8 @@ proptest! {
     fn merging_two_records_gives_the_same_result_on_both_nodes(
         a in (some_matchers(), 0..3i64), b in (some_matchers(), 0..3i64),
     ) {
-        let (a, b) = (silence("x", &a.0, 0, 10, a.1), silence("x", &b.0, 0, 10, b.1));
+        let a = silence("x", &a.0, 0, 10, a.1);
+        let b = silence("x", &b.0, 0, 10, b.1);
         let first = if is_newer(&b, &a) { &b } else { &a };
         let second = if is_newer(&a, &b) { &a } else { &b };
         prop_assert_eq!(first, second);
@@ -549,7 +551,9 @@ proptest! {
                 plain.retain(|_, silence| silence.expires_at > now);
                 ledger.collect_garbage(now);
             }
-            let (labels, notified, least) = (an_alert(alert), now - minutes(notified_before), minutes(least));
+            let labels = an_alert(alert);
+            let notified = now - minutes(notified_before);
+            let least = minutes(least);
             let ended = plain.values().filter(|s| s.ends_at <= now && now - s.ends_at <= minutes(60));
             let counting = ended.filter(|s| {
                 s.starts_at < s.ends_at && s.ends_at > notified && s.ends_at - s.starts_at >= least
@@ -625,7 +629,8 @@ fn a_name_counts_only_for_the_change_that_it_was_stored_with() {
 
 #[tokio::test(start_paused = true)]
 async fn with_acknowledgements_off_they_are_ordinary_silences_wherever_they_come_from() {
-    let (disk, alert) = (MemoryDisk::new(), labels(&[("a", "b")]));
+    let disk = MemoryDisk::new();
+    let alert = labels(&[("a", "b")]);
     let ack = Draft { comment: "ACK!".to_owned(), ..plain(60) };
     let earlier = open(&disk);
     earlier

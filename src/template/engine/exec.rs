@@ -469,7 +469,9 @@ impl<'t> Walker<'t> {
         rounds.next += 1;
         *next = 0;
         *dot = element.clone();
-        let (pipe, mark, event) = (rounds.pipe, rounds.mark, rounds.event);
+        let pipe = rounds.pipe;
+        let mark = rounds.mark;
+        let event = rounds.event;
         self.variables.truncate(mark);
         self.spend(1, 0)?;
         self.set_loop_variables(pipe, key, element)?;
@@ -503,7 +505,8 @@ impl<'t> Walker<'t> {
 
     fn call(&mut self, node: &'t Node, name: &str, pipe: Option<&'t Pipe>, dot: &Value) -> Walked<()> {
         self.at = At::Template(node);
-        let (set, program) = (self.set, self.program);
+        let set = self.set;
+        let program = self.program;
         let Some(tree) = program.find(set, name) else {
             return self.error(format!("template {} not defined", super::ast::quoted(name)));
         };

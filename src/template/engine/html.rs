@@ -70,7 +70,8 @@ impl Plan {
         if let Err(error) = builder.add(program.main()).and_then(|_| reach::check(set, program)) {
             return known.insert(Err(error)).clone();
         }
-        let (trees, places) = (builder.trees, builder.places);
+        let trees = builder.trees;
+        let places = builder.places;
         // The analysis recurses along template calls: bounded by the check, but deeper than a worker's stack.
         let analysis = thread::Builder::new().stack_size(stack_bytes);
         thread::scope(|scope| {
@@ -82,8 +83,9 @@ impl Plan {
         })
     }
 
-    /// `gotmpl` rewrites the body of a range, and then analyses the rewritten body for the second round. There a call of "ink" has
-    /// become one of "ink$htmltemplate_stateCSS", which it cannot find. So each such name gets a copy of the template.
+    /// `gotmpl` rewrites the body of a range, and then analyses the rewritten body for the second round. There a call
+    /// of "ink" has become one of "ink$htmltemplate_stateCSS", which it cannot find. So each such name gets a copy of
+    /// the template.
     fn analyse(mut trees: BTreeMap<String, mirror::ListNode>, places: &[Place]) -> Result<Self, TemplateError> {
         let failed = |error: EngineError| TemplateError::new(error.to_string());
         let trees_max = trees.len() + limits::HTML_COPIES_MAX;
@@ -197,7 +199,8 @@ impl Builder<'_> {
                 mirrored.push(node);
             }
         }
-        let (pos, mut nodes) = (mirror::Pos::new(0, 0), Vec::new());
+        let pos = mirror::Pos::new(0, 0);
+        let mut nodes = Vec::new();
         // The second round of a range would find the calls inside a comment, but no longer the comment around them.
         for run in mirrored.chunk_by(|a, b| !leaves_range(a) && !leaves_range(b)) {
             if ranges > 0

@@ -376,7 +376,8 @@ impl Parser<'_> {
             let before = self.next;
             let variable: Arc<str> = Arc::from(self.take().text);
             let next = self.peek_non_space();
-            let (kind, comma) = (next.kind, next.kind == Kind::Char && next.text == ",");
+            let kind = next.kind;
+            let comma = next.kind == Kind::Char && next.text == ",";
             if !comma && !matches!(kind, Kind::Assign | Kind::Declare) {
                 // Not a declaration: the variable is an argument.
                 self.next = before;

@@ -38,7 +38,8 @@ impl Muted {
 
     /// Whether the filter selects alerts in this state.
     pub fn is_wanted(&self, filter: &AlertFilter) -> bool {
-        let (silenced, inhibited) = (!self.silenced_by.is_empty(), self.inhibited_by.is_some());
+        let silenced = !self.silenced_by.is_empty();
+        let inhibited = self.inhibited_by.is_some();
         (filter.silenced || !silenced) && (filter.inhibited || !inhibited) && (filter.active || silenced || inhibited)
     }
 }
@@ -63,13 +64,15 @@ pub(super) async fn get(handles: &Handles, query: &Query<'_>) -> Result<Answer, 
         }
     }
     entries.sort_unstable_by_key(|(fingerprint, _)| *fingerprint);
-    let (silences, dispatcher) = (Arc::clone(&handles.silences), handles.dispatcher.clone());
+    let silences = Arc::clone(&handles.silences);
+    let dispatcher = handles.dispatcher.clone();
     let inhibitor = handles.dispatcher.inhibitor();
     let entries = Lookahead::new(entries).prefetching(move |few| {
         prefetch_listed(&silences, few.iter().map(|(_, entry)| &**entry));
         dispatcher.prefetch(few.iter().map(|(fingerprint, _)| *fingerprint));
     });
-    let (silences, dispatcher) = (Arc::clone(&handles.silences), handles.dispatcher.clone());
+    let silences = Arc::clone(&handles.silences);
+    let dispatcher = handles.dispatcher.clone();
     Ok(list(entries, move |out, (_, entry)| {
         if has_ended(&entry.lock(), now) {
             return false;

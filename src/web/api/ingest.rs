@@ -95,7 +95,9 @@ impl Ingest {
     pub fn post(&self, body: &ReadBody, resolve_timeout: Duration) -> Result<Answer, Fault> {
         let text = body_text(body);
         let now = self.clock.now();
-        let (mut warning, mut errors, mut no_room) = (None, Vec::new(), 0);
+        let mut warning = None;
+        let mut errors = Vec::new();
+        let mut no_room = 0;
         let read = alerts_body::read(&text, &mut |drafts| {
             warning = warning.take().or_else(|| drafts.iter().find_map(|draft| draft.warning(now)));
             self.counters.last_received_ms.store(now.timestamp_millis(), Ordering::Relaxed);
@@ -163,7 +165,8 @@ impl Ingest {
         errors: &mut Vec<String>,
     ) -> Vec<Posted<'a>> {
         let mut batch = Vec::with_capacity(drafts.len());
-        let (mut firing, mut resolved) = (0, 0);
+        let mut firing = 0;
+        let mut resolved = 0;
         for draft in drafts {
             let posted = draft.complete(now, resolve_timeout);
             *(if posted.ends_at > now { &mut firing } else { &mut resolved }) += 1;

@@ -1,7 +1,7 @@
 //! Writes JSON exactly as Go does, directly into a buffer.
 //!
-//! As in Alertmanager, `<`, `>` and `&` are escaped in alerts and silences but not elsewhere (tests/alertmanager/api.md).
-//! U+2028 and U+2029 are always escaped.
+//! As in Alertmanager, `<`, `>` and `&` are escaped in alerts and silences but not elsewhere
+//! (tests/alertmanager/api.md). U+2028 and U+2029 are always escaped.
 
 use chrono::{Datelike as _, Timelike as _};
 

@@ -19,7 +19,8 @@ use crate::history::{
 };
 
 pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Result<Answer, BadParameter> {
-    let (now, text) = (handles.clock.now(), |name| parameters.last(name).filter(|text| !text.is_empty()));
+    let now = handles.clock.now();
+    let text = |name| parameters.last(name).filter(|text| !text.is_empty());
     let Query { matchers, receiver, since, until, .. } = parse_query(&handles.alerts, handles.mode, now, parameters)?;
     let since = since.unwrap_or(until.unwrap_or(now) - TimeDelta::days(7));
     let terms = Terms::read(text("by"), text("night"), text("tz"))

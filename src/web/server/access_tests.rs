@@ -50,7 +50,8 @@ const VERDICTS: [(&str, &str); 13] = [
 ];
 
 fn server() -> (TestServer, tempfile::NamedTempFile) {
-    let (file, hash) = (tempfile::NamedTempFile::new().unwrap(), bcrypt::hash("secret", 4).unwrap());
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let hash = bcrypt::hash("secret", 4).unwrap();
     let users = json!({"proxy": hash, "robot": hash, "reader": hash, "sender": hash});
     let settings = json!({"basic_auth_users": users, "read_only_users": ["reader"], "send_only_users": ["sender"], "probes_need_login": true});
     std::fs::write(&file, settings.to_string()).unwrap();
@@ -138,7 +139,8 @@ async fn a_silence_keeps_its_author_names_who_changed_it_and_is_changed_only_wit
     };
     let refusal = "d may silence only alerts with team=\"db\". Add that matcher.";
     assert_eq!(post(DB, silence("web", 2091), "").await, (403, refusal.to_owned()));
-    let (own, foreign) = (post(DB, silence("db", 2091), "").await.1, post(SRE, silence("web", 2091), "").await.1);
+    let own = post(DB, silence("db", 2091), "").await.1;
+    let foreign = post(SRE, silence("web", 2091), "").await.1;
     assert_eq!(post(DB, silence("web", 2091), &own).await.0, 403);
     assert_eq!(post(DB, silence("db", 2091), &foreign).await.0, 403);
     assert_eq!(call(DB, "DELETE", &foreign).await.0, 403);

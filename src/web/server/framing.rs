@@ -132,7 +132,8 @@ impl Framing {
 
     fn header(&mut self) {
         let Some(colon) = memchr(b':', &self.line) else { return };
-        let (name, value) = (&self.line[..colon], self.line[colon + 1..].trim_ascii());
+        let name = &self.line[..colon];
+        let value = self.line[colon + 1..].trim_ascii();
         if name.eq_ignore_ascii_case(b"transfer-encoding") {
             self.body = Length::Chunked;
         } else if name.eq_ignore_ascii_case(b"content-length") && self.body != Length::Chunked {
@@ -184,7 +185,8 @@ mod tests {
         let known = "POST /a HTTP/1.1\r\ncontent-LENGTH: 14\r\n\r\nGET \"<b>\"\r\n\r\n\r";
         let chunked = "POST /a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n5;x=\"y\"\r\n\"<b>\"\r\nA\r\nGET \"<b>\"\n\r\n0\r\nT: \"\r\n\r\n";
         for between in ["", "\r\n", known, chunked] {
-            let (sent, wanted) = (format!("{QUOTED}{between}{QUOTED}"), format!("{ENCODED}{between}{ENCODED}"));
+            let sent = format!("{QUOTED}{between}{QUOTED}");
+            let wanted = format!("{ENCODED}{between}{ENCODED}");
             for piece in 1..sent.len() {
                 let (out, is_within) = forwarded(sent.as_bytes(), piece);
                 assert_eq!(String::from_utf8(out).unwrap(), wanted, "{between:?} in pieces of {piece}");

@@ -96,7 +96,8 @@ fn parse(text: &str, services: impl FnOnce() -> String) -> Result<HostPort, Host
 /// A line is `name port/protocol aliases # comment`.
 fn port_of_service(line: &str, wanted: &str) -> Option<u16> {
     let mut words = line.split('#').next()?.split_whitespace();
-    let (name, port) = (words.next()?, words.next()?.strip_suffix("/tcp")?);
+    let name = words.next()?;
+    let port = words.next()?.strip_suffix("/tcp")?;
     words.chain([name]).any(|name| name.eq_ignore_ascii_case(wanted)).then(|| port.parse().ok())?
 }
 

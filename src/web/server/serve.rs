@@ -211,9 +211,11 @@ impl Server {
             // Boxed, because the future is large and moved several times before it runs.
             Either::Right(Box::pin(async move {
                 let (head, mut body) = request.into_parts();
-                let (is_http1, waits) = (head.version < Version::HTTP_2, head.headers.contains_key(header::EXPECT));
+                let is_http1 = head.version < Version::HTTP_2;
+                let waits = head.headers.contains_key(header::EXPECT);
                 let mut answer = service.answer(Request::from_parts(head, &mut body)).await;
-                // hyper closes a connection with an unread body. Unless it is told, a proxy sends its next request into that.
+                // hyper closes a connection with an unread body. Unless it is told, a proxy sends its next request into
+                // that.
                 if is_http1 && !body.is_end_stream() && (waits || !skip(&mut body).await) {
                     answer.headers_mut().insert(header::CONNECTION, header::HeaderValue::from_static("close"));
                 }
@@ -223,7 +225,8 @@ impl Server {
     }
 }
 
-/// Answers plain HTTP at the TLS port as Go does, so that its sender can log the reason. No TLS record begins with a letter.
+/// Answers plain HTTP at the TLS port as Go does, so that its sender can log the reason. No TLS record begins with a
+/// letter.
 async fn refuse_plain_http(mut stream: TcpStream) -> io::Result<TcpStream> {
     let mut first = [0];
     stream.peek(&mut first).await?;

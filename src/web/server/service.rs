@@ -76,7 +76,8 @@ impl Service {
         ui: Arc<Ui>,
         reload: mpsc::Sender<ReloadRequest>,
     ) -> Self {
-        let (clock, metrics) = (api.clock.clone(), Arc::clone(&api.metrics));
+        let clock = api.clock.clone();
+        let metrics = Arc::clone(&api.metrics);
         let guard = file.map(|(file, settings)| Guard {
             file,
             passwords: Passwords::default(),
@@ -106,7 +107,8 @@ impl Service {
             return None;
         }
         let started = self.clock.monotonic();
-        let (method, headers) = (request.method(), request.headers());
+        let method = request.method();
+        let headers = request.headers();
         let (page, label) = self.routes.page(method, request.uri().path())?;
         match self.permit(method, Some(page)) {
             Ok(_permit) => self.page(page, label, method, headers, started),
@@ -206,7 +208,8 @@ impl Service {
     }
 
     fn is_warning_due(&self, key: (&'static str, bool)) -> bool {
-        let (now, mut warned) = (self.clock.monotonic(), self.warned_at.lock());
+        let now = self.clock.monotonic();
+        let mut warned = self.warned_at.lock();
         let is_due = warned.get(&key).is_none_or(|at| now >= *at + WARNING_INTERVAL);
         warned.extend(is_due.then_some((key, now)));
         is_due
@@ -222,7 +225,8 @@ impl Service {
             Ok(visitor) => visitor,
             Err(text) => return pages::error(StatusCode::BAD_REQUEST, &text),
         };
-        let (method, path) = (request.method(), request.uri().path());
+        let method = request.method();
+        let path = request.uri().path();
         let need = self.routes.need(method, path);
         if self.api.shadow.is_some() {
             visitor.user.rights = if need == Need::Read { Rights::NONE } else { visitor.user.rights };
@@ -304,7 +308,8 @@ impl Service {
             Target::Ui(endpoint) => {
                 let visitor = request.extensions().get::<Visitor>().cloned().unwrap_or_default();
                 let compress = pages::takes_gzip(request.headers());
-                let (label, answer) = (endpoint.label(), Box::pin(self.ui.handle(endpoint, request, visitor)).await);
+                let label = endpoint.label();
+                let answer = Box::pin(self.ui.handle(endpoint, request, visitor)).await;
                 let answer = if compress { Box::pin(pages::compressed(answer)).await } else { answer };
                 self.observed_with_size(label, &method, started, answer)
             }

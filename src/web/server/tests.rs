@@ -415,7 +415,8 @@ async fn over_tls(
 #[tokio::test]
 async fn a_new_certificate_is_used_for_the_next_connection() {
     let dir = tempfile::tempdir().unwrap();
-    let (first, second) = (identity(&["am.example"]), identity(&["am.example"]));
+    let first = identity(&["am.example"]);
+    let second = identity(&["am.example"]);
     write_identity(dir.path(), &first);
     let running = start(with_file(dir.path(), "tls_server_config: {cert_file: cert.pem, key_file: key.pem}")).await;
     assert!(over_tls(running.address, &first, None, &[]).await.unwrap().ends_with("OK"));
@@ -439,7 +440,8 @@ async fn http2_can_be_switched_off_in_the_file() {
 async fn clients_need_the_certificate_that_the_file_demands() {
     let dir = tempfile::tempdir().unwrap();
     let server = identity(&["am.example"]);
-    let (known, stranger) = (identity(&["client.example", "10.0.0.1"]), identity(&["other.example"]));
+    let known = identity(&["client.example", "10.0.0.1"]);
+    let stranger = identity(&["other.example"]);
     write_identity(dir.path(), &server);
     fs::write(dir.path().join("ca.pem"), &known.cert).unwrap();
     let file = |rest: &str| format!("tls_server_config: {{cert_file: cert.pem, key_file: key.pem, {rest}}}");

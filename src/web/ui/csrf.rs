@@ -109,8 +109,10 @@ mod tests {
     #[test]
     fn a_token_is_accepted_by_its_secret_alone_and_never_the_same_twice() {
         let random = Random::seeded(1);
-        let (mine, other) = (Secret::new(&random), Secret::new(&random));
-        let (one, two) = (mine.token(&random), mine.token(&random));
+        let mine = Secret::new(&random);
+        let other = Secret::new(&random);
+        let one = mine.token(&random);
+        let two = mine.token(&random);
         assert!(mine.accepts(&one) && mine.accepts(&two) && one != two);
         assert!(!other.accepts(&one));
         for bad in ["", "x", &one[1..], &one.replace(&one[..1], "ü"), &format!("{one}0")] {

@@ -41,7 +41,9 @@ mod tests {
     fn labels_are_added_until_the_alert_differs_from_all_others() {
         let alert =
             |pod, disk| Labels::from_pairs([("alertname", "A"), ("cluster", "c"), ("disk", disk), ("pod", pod)]);
-        let (a, b, c) = (alert("1", "x"), alert("1", "y"), alert("2", "x"));
+        let a = alert("1", "x");
+        let b = alert("1", "y");
+        let c = alert("2", "x");
         assert_eq!(choose(&a, &[&a]), [("pod", "1")]);
         assert_eq!(choose(&a, &[&a, &b]), [("disk", "x")]);
         assert_eq!(choose(&a, &[&a, &b, &c]), [("pod", "1"), ("disk", "x")]);

@@ -87,7 +87,8 @@ impl HtmlSafe for Breakable<'_> {}
 impl Display for Breakable<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const SHORT_MAX: usize = 20;
-        let (text, mut start) = (self.0, 0);
+        let text = self.0;
+        let mut start = 0;
         for (before, (at, c)) in text.chars().zip(text.char_indices().skip(1)) {
             if text.len() > SHORT_MAX && (before == '_' || (before.is_lowercase() && c.is_uppercase())) {
                 write!(f, "{}<wbr>", Shown(text.get(start..at).unwrap_or_default()))?;

@@ -67,8 +67,8 @@ pub struct Health {
 
 impl Health {
     pub fn turning_alerts_away() -> Self {
-        let (short, long) =
-            ("alerts are turned away".to_owned(), "their sender lacks the right; see the log".to_owned());
+        let short = "alerts are turned away".to_owned();
+        let long = "their sender lacks the right; see the log".to_owned();
         Health { is_bad: true, icon: "fail", tint: "warn", short, long }
     }
 

@@ -1,6 +1,7 @@
 //! Reads the matchers in a link from a message: all of them, or none.
 //!
-//! Templates escape label values in different ways, or not at all. Of several readings, one that matches a firing alert wins.
+//! Templates escape label values in different ways, or not at all. Of several readings, one that matches a firing alert
+//! wins.
 
 use super::{context::Context, request::Pairs};
 use crate::{

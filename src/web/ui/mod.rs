@@ -1,8 +1,9 @@
 //! The web pages, rendered on the server from compiled-in templates.
 //!
-//! [`Ui`] is the router. It parses a request and calls a handler with a `context::Context` and the parts that the handler
-//! needs. Each page has a folder: `alerts`, `silences`, `editor`, `why`, `report`, `cluster`, `routes`, `status`, `help`. All show
-//! alerts from a `snapshot`. An alert is *suppressed* if it is silenced, inhibited or muted; the pages call a flush a *check*.
+//! [`Ui`] is the router. It parses a request and calls a handler with a `context::Context` and the parts that the
+//! handler needs. Each page has a folder: `alerts`, `silences`, `editor`, `why`, `report`, `cluster`, `routes`,
+//! `status`, `help`. All show alerts from a `snapshot`. An alert is *suppressed* if it is silenced, inhibited or muted;
+//! the pages call a flush a *check*.
 //!
 //! Buttons that act at once are `acknowledge`, `reschedule`, `undo` and `send_test`. A change of silences returns to
 //! the page that it came from (`back`), which confirms it (`done`).
@@ -263,7 +264,8 @@ impl Ui {
             (Endpoint::Cluster, None) => cluster::page(cx, dispatcher, &self.api.reachability_reports().await),
             (Endpoint::Routes, None) => routes::page(cx, dispatcher),
             (Endpoint::Status, None) => {
-                let (flags, config_text) = (&self.flags, &loaded.original);
+                let flags = &self.flags;
+                let config_text = &loaded.original;
                 let node =
                     status::NodeInfo { build: *build, flags, config_text, metrics, alerts, silences, dispatcher };
                 status::page(cx, decisions, node, tester.is_some()).await

@@ -88,7 +88,8 @@ impl<'p> Endpoint<'p> {
         (endpoint.form_path()? == path).then_some(endpoint)
     }
 
-    /// Where below `/api/v2` a form posts that changes silences, so that a proxy's rules for the API's paths hold for it.
+    /// Where below `/api/v2` a form posts that changes silences, so that a proxy's rules for the API's paths hold for
+    /// it.
     #[must_use]
     pub fn form_path(self) -> Option<String> {
         match self {

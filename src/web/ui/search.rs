@@ -121,7 +121,8 @@ fn period(request: &PageRequest, hours: i64, errors: &mut Vec<String>) -> (Time,
         at
     };
     // The minute of `to` is included.
-    let (from, to) = (read("from"), read("to").map(|to| to + TimeDelta::milliseconds(59_999)));
+    let from = read("from");
+    let to = read("to").map(|to| to + TimeDelta::milliseconds(59_999));
     if from.zip(to).is_some_and(|(from, to)| from > to) {
         errors.push("“from” is later than “to”.".to_owned());
     }

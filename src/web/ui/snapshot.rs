@@ -210,7 +210,8 @@ impl Snapshot {
         };
         for mut info in sources.dispatcher.group_snapshots(now) {
             let entries = std::mem::take(&mut info.entries);
-            let (index, unmuted) = (snapshot.groups.len(), info.muted_by.is_none());
+            let index = snapshot.groups.len();
+            let unmuted = info.muted_by.is_none();
             let mut members = Vec::with_capacity(entries.len());
             for entry in entries {
                 if let Some(at) = snapshot.by_fingerprint.get(&entry.fingerprint()).copied() {
@@ -398,7 +399,8 @@ impl SnapshotCache {
         if std::mem::replace(&mut self.lock().is_refreshing, true) {
             return None;
         }
-        let (cache, generation) = (self.clone(), self.generation());
+        let cache = self.clone();
+        let generation = self.generation();
         Some(tokio::spawn(async move {
             cache.refresh(generation).await;
             cache.lock().is_refreshing = false;
@@ -412,7 +414,8 @@ impl SnapshotCache {
         let snapshot = made.unwrap_or_else(|_| Arc::new(Snapshot::of(&self.sources)));
         let mut state = self.lock();
         if state.generation == generation {
-            let (made_at, cache) = (self.sources.clock.monotonic(), Arc::downgrade(&self.state));
+            let made_at = self.sources.clock.monotonic();
+            let cache = Arc::downgrade(&self.state);
             let expire = async move {
                 tokio::time::sleep(STALE_AGE_MAX).await;
                 if let Some(cache) = cache.upgrade() {

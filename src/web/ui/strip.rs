@@ -48,7 +48,8 @@ pub fn bars(
 /// For a row of a list. Each alert is given by its ended firings and the start of its current one.
 pub fn of_row(now: Time, alerts: impl Iterator<Item = (Vec<(Time, Time)>, Time)>) -> Html {
     const WIDTH: i64 = 192;
-    let (mut spans, mut most) = (Vec::new(), 0);
+    let mut spans = Vec::new();
+    let mut most = 0;
     for (mut firings, since) in alerts {
         firings.retain(|(start, _)| start.timestamp() < since.timestamp());
         most = most.max(firings.len() + 1);

@@ -82,7 +82,8 @@ impl Browser {
             self.cookies.borrow_mut().push((pair.0.to_owned(), pair.1.to_owned()));
         }
         let of = |name: header::HeaderName| answer.headers().get(name).map(|value| value.to_str().unwrap().to_owned());
-        let (location, policy) = (of(header::LOCATION), of(header::CONTENT_SECURITY_POLICY));
+        let location = of(header::LOCATION);
+        let policy = of(header::CONTENT_SECURITY_POLICY);
         let (status, text) = text(answer).await;
         record(&format!("\n==== {asked} {status}\n{text}"));
         Reply { status, location, policy, text }

@@ -159,7 +159,9 @@ async fn every_group_is_on_exactly_one_page() {
     let labels: Vec<&[(&str, &str)]> = labels.iter().map(|labels| &labels[..]).collect();
     browser.post_labels(&labels).await;
     for first in ["/alerts", "/alerts?sort=name", "/alerts?view=flat"] {
-        let (mut path, mut ids, mut pages) = (first.to_owned(), Vec::new(), 0);
+        let mut path = first.to_owned();
+        let mut ids = Vec::new();
+        let mut pages = 0;
         loop {
             let page = browser.page(&path).await;
             pages += 1;
@@ -278,7 +280,10 @@ async fn the_editor_is_filled_in_from_alerts_or_a_filter() {
     let ticked = |page: &str| {
         let (_, form) = fields(page, "id=\"ed\"");
         let all = |name: &str| form.iter().filter(|(n, _)| n == name).map(|(_, v)| v.clone()).collect::<Vec<_>>();
-        let (on, n, o, v) = (all("on"), all("n"), all("o"), all("v"));
+        let on = all("on");
+        let n = all("n");
+        let o = all("o");
+        let v = all("v");
         on.iter()
             .map(|at| at.parse::<usize>().unwrap())
             .map(|at| format!("{}{}{}", n[at], o[at], v[at]))

@@ -53,7 +53,8 @@ impl LocalTime {
         if self.zone == Tz::UTC {
             return "UTC".to_owned();
         }
-        let (sign, minutes) = (if seconds < 0 { '−' } else { '+' }, seconds.abs() / 60);
+        let sign = if seconds < 0 { '−' } else { '+' };
+        let minutes = seconds.abs() / 60;
         let rest = if minutes % 60 == 0 { String::new() } else { format!(":{:02}", minutes % 60) };
         format!("{} (UTC{sign}{}{rest})", self.zone.name(), minutes / 60)
     }
@@ -71,7 +72,8 @@ impl LocalTime {
     }
 
     fn moment(&self, at: Time, form: &str) -> Moment {
-        let (local, today) = (self.local(at), self.local(self.now).date());
+        let local = self.local(at);
+        let today = self.local(self.now).date();
         let days = (local.date() - today).num_days();
         let text = match days {
             0 => local.format(form).to_string(),

@@ -40,7 +40,8 @@ impl Comparison {
         for firing in firings {
             let [before, after] = [old, new].map(|side| side.notified.get(&key(firing)).map_or(&[][..], Vec::as_slice));
             let wait = |at: Time| (at - firing.from).to_std().unwrap_or_default();
-            let (mut reason, mut delay) = (None, Duration::ZERO);
+            let mut reason = None;
+            let mut delay = Duration::ZERO;
             for (target @ (receiver, kind, index), old_at) in before {
                 let Some((_, new_at)) = after.iter().find(|(other, _)| other == target) else {
                     let why = reason.insert(new.reason(firing, target));

@@ -1,7 +1,7 @@
 //! Turns the moments at which a series of `ALERTS` appears and vanishes into firings.
 //!
-//! A query sees a sample only for Prometheus's lookback time, so the alert of a slower rule vanishes between evaluations. An
-//! alert cannot really end, or begin again, sooner than one interval of its rule.
+//! A query sees a sample only for Prometheus's lookback time, so the alert of a slower rule vanishes between
+//! evaluations. An alert cannot really end, or begin again, sooner than one interval of its rule.
 
 use chrono::TimeDelta;
 

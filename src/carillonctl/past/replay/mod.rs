@@ -92,7 +92,8 @@ struct Played<'l> {
 /// # Errors
 /// A flag or a file is wrong, or Prometheus does not answer; with `--exit-code` also if a receiver is worse off.
 pub async fn run(args: &ReplayArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
-    let (terms, (from, until)) = (args.period.terms()?, period(&args.period, context.clock.now())?);
+    let terms = args.period.terms()?;
+    let (from, until) = period(&args.period, context.clock.now())?;
     let mut files = args.files.iter().map(|path| context.load(path)).collect::<Result<Vec<_>, _>>()?;
     if files.len() == 1 && args.exit_code || files.len() == 2 && args.period.csv {
         return Err(CtlError::Text("--exit-code needs two files, and --csv one".to_owned()));
@@ -106,10 +107,8 @@ pub async fn run(args: &ReplayArgs, context: &Context, out: &mut dyn Write) -> R
         routes.map(|route| delta(of(route))).max().unwrap_or_default().min(TimeDelta::days(1))
     };
     // Standing alerts would otherwise look new, and the last ones lost.
-    let (start, end) = (
-        from - longest(|route| route.repeat_interval),
-        until + longest(|route| route.group_wait.max(route.group_interval)),
-    );
+    let start = from - longest(|route| route.repeat_interval);
+    let end = until + longest(|route| route.group_wait.max(route.group_interval));
     let (firings, warnings) = fetch(args, context, (start.trunc_subsecs(0), until)).await?;
     let (silences, about_silences) = if context.has_url() && (files.len() == 1 || context.is_given("alertmanager.url"))
     {
@@ -181,9 +180,11 @@ async fn fetch(
     }
     // The login of Alertmanager is not for Prometheus.
     let globals = Globals { http_config_file: args.http_config_file.clone(), ..context.globals.clone() };
-    let (labels, step) = (parse::pairs(context.mode, &args.label)?, delta(Duration::from_secs(args.step.as_secs())));
+    let labels = parse::pairs(context.mode, &args.label)?;
+    let step = delta(Duration::from_secs(args.step.as_secs()));
     let mut progress = Progress::new("reading hours", hours(from, until) * args.prometheus.len(), &context.clock);
-    let (mut firings, mut warnings) = (Vec::new(), Vec::new());
+    let mut firings = Vec::new();
+    let mut warnings = Vec::new();
     for url in &args.prometheus {
         let mut source = Source { url, globals: &globals, step, warnings: Vec::new() };
         let found =
@@ -209,7 +210,8 @@ async fn silences(
 ) -> Result<(Vec<ScriptedSilence>, String), CtlError> {
     let mut all = Vec::new();
     for silence in context.server().await?.silences(&[]).await?.into_iter().map(|item| item.value) {
-        let (starts_at, ends_at) = (silence.starts_at.0.to_utc(), silence.ends_at.0.to_utc());
+        let starts_at = silence.starts_at.0.to_utc();
+        let ends_at = silence.ends_at.0.to_utc();
         if starts_at.max(from) < ends_at.min(until) {
             let matchers = silence
                 .matchers
@@ -243,8 +245,8 @@ fn play<'l>(
     context: &Context,
 ) -> Result<Played<'l>, CtlError> {
     let mut collector = Collector::new(&Query { since: Some(from), ..Query::default() }, until);
-    let (mut progress, mut done) =
-        (Progress::new("replaying hours", hours(script.start, script.end), &context.clock), 0);
+    let mut progress = Progress::new("replaying hours", hours(script.start, script.end), &context.clock);
+    let mut done = 0;
     let mut notified: HashMap<_, Vec<(Target, Time)>> = HashMap::new();
     rehearsal::rehearse(file, context.mode, script, |event| {
         match event {
@@ -279,7 +281,8 @@ fn key(firing: &Firing) -> (Fingerprint, Time) {
 impl Played<'_> {
     /// Why the integration did not get the firing.
     fn reason(&self, firing: &Firing, (receiver, kind, index): &Target) -> String {
-        let (config, account) = (&self.file.config, &self.account);
+        let config = &self.file.config;
+        let account = &self.account;
         let routes = targets(&config.route, &firing.labels);
         let Some(wait) = routes.iter().filter(|route| route.receiver == *receiver).map(|route| route.group_wait).min()
         else {

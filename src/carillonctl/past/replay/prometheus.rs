@@ -143,7 +143,9 @@ impl Source<'_> {
             .get("/api/v1/query", &[("query", FIRING.to_owned()), ("time", from.timestamp().to_string())])
             .await
             .map_err(|it| it.error)?;
-        let (groups, step, mut alerts) = (self.rule_groups().await, self.step, BTreeMap::new());
+        let groups = self.rule_groups().await;
+        let step = self.step;
+        let mut alerts = BTreeMap::new();
         // Returns the number of firings so far.
         let mut add = |mut edges: Vec<(Time, bool, Labels)>| {
             edges.sort_unstable_by_key(|(at, begins, _)| (*at, *begins));
@@ -156,7 +158,8 @@ impl Source<'_> {
             alerts.values().map(|episodes| episodes.firings.len()).sum::<usize>()
         };
         let mut count = add(first.result.into_iter().map(|series| (from, true, own(series.metric))).collect());
-        let (mut start, mut steps) = (from + self.step, STEPS_MAX);
+        let mut start = from + self.step;
+        let mut steps = STEPS_MAX;
         while start <= until {
             let end = (start + self.step * (steps - 1)).min(until);
             match self.edges(start, end).await {

@@ -122,7 +122,8 @@ impl Relabeling {
                 regex.captures(text).map(|found| found.expand(template, &mut expanded)).map(|()| expanded)
             };
             let to_target = |value: String| vec![(rule.target_label.clone(), value)];
-            let (matches, is_equal) = (regex.is_match(&source), get(&rule.target_label) == source);
+            let matches = regex.is_match(&source);
+            let is_equal = get(&rule.target_label) == source;
             let changes = match rule.action {
                 Action::Keep => matches.then(Vec::new)?,
                 Action::Drop => (!matches).then(Vec::new)?,

@@ -42,7 +42,8 @@ pub struct Comparison<'c> {
 impl<'c> Comparison<'c> {
     pub fn add_routing(&self, effects: &mut Effects, alerts: &BTreeSet<Labels>) {
         let mut hours = self.configs.map(|config| Hours::new(config, self.now));
-        let (mut known, members) = (HashMap::new(), self.members(alerts));
+        let mut known = HashMap::new();
+        let members = self.members(alerts);
         for alert in alerts {
             let mut reached = [BTreeSet::new(), BTreeSet::new()];
             for (receiver, routes) in by_receiver(self.configs, alert) {
@@ -147,7 +148,8 @@ impl<'c> Comparison<'c> {
         found
     }
 
-    /// For each route of each file, an alert for each list of routes to the same receiver that its alerts have in the other file.
+    /// For each route of each file, an alert for each list of routes to the same receiver that its alerts have in the
+    /// other file.
     fn members<'a>(&self, alerts: &'a BTreeSet<Labels>) -> Members<'c, 'a> {
         let mut members = Members::new();
         for alert in alerts {
@@ -163,8 +165,8 @@ impl<'c> Comparison<'c> {
         members
     }
 
-    /// An alert that opens a group waits for `group_wait`, and one that joins a group for up to `group_interval`. So an alert may
-    /// come later because it now shares a group with another one, or no longer does.
+    /// An alert that opens a group waits for `group_wait`, and one that joins a group for up to `group_interval`. So an
+    /// alert may come later because it now shares a group with another one, or no longer does.
     fn grouping(
         &self,
         receiver: &str,
@@ -219,7 +221,8 @@ impl<'c> Comparison<'c> {
         }
         let effect =
             |weight, words: &str, gap: Gap| Effect::new(weight, "", receiver, format!(" is {words} {}", when(&gap)));
-        let (before, after) = (old.open(&routes[0]), new.open(&routes[1]));
+        let before = old.open(&routes[0]);
+        let after = new.open(&routes[1]);
         let opened =
             old.gap(after.as_deref(), before.as_deref()).map(|gap| effect(Weight::Harmless, "no longer muted", gap));
         let muted = old.gap(before.as_deref(), after.as_deref()).map(|gap| effect(Weight::Worse, "muted", gap));
@@ -228,7 +231,8 @@ impl<'c> Comparison<'c> {
             routes[0].iter().find_map(|route| {
                 let mut quick = routes[1].clone();
                 quick.retain(|other| Weight::of_delay(timer(route), timer(other), self.delay_max) != Weight::Worse);
-                let (before, after) = (old.open(&[route]), new.open(&quick).filter(|open| !open.is_empty()));
+                let before = old.open(&[route]);
+                let after = new.open(&quick).filter(|open| !open.is_empty());
                 old.gap(before.as_deref(), after.as_deref())
                     .map(|gap| effect(Weight::Worse, "left to a slower route", gap))
             })

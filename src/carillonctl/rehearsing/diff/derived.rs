@@ -1,7 +1,7 @@
 //! Makes up the alerts that show how two configurations differ.
 //!
-//! For each route it searches an alert that gets there, and one that gets to no route of the other file that is as good. For
-//! each changed inhibition rule it draws pairs of alerts.
+//! For each route it searches an alert that gets there, and one that gets to no route of the other file that is as
+//! good. For each changed inhibition rule it draws pairs of alerts.
 
 use std::{
     cell::Cell,
@@ -106,7 +106,8 @@ impl Search<'_> {
     fn ways<'c>(&self, route: &'c Route, matching: &Rc<Set>, before: &[Rc<Set>]) -> Vec<Way<'c>> {
         let mut before: Vec<_> =
             before.iter().filter(|set| self.space.first(&set.and(matching)).is_some()).cloned().collect();
-        let (mut all, mut taken) = (Vec::new(), before.clone());
+        let mut all = Vec::new();
+        let mut taken = before.clone();
         for child in &route.routes {
             let own = Rc::new(self.space.matching(&child.matchers).and(matching));
             all.extend(self.ways(child, &own, &before));
@@ -152,7 +153,8 @@ impl Search<'_> {
 
     /// For each respect, an alert of the way for which `others` have no equal way to the same receiver.
     fn differences(&self, way: &Way<'_>, others: &[Way<'_>], configs: [&Config; 2], delay_max: Duration) -> Vec<Set> {
-        let (own, hours) = (way.route, intervals_of(configs[0], way.route));
+        let own = way.route;
+        let hours = intervals_of(configs[0], way.route);
         let waits = |other: &Route| other.group_wait <= own.group_wait.saturating_add(delay_max);
         let flushes = |other: &Route| other.group_interval <= own.group_interval.saturating_add(delay_max);
         let is_open = |other: &Route| [&hours, &[Vec::new(), Vec::new()]].contains(&&intervals_of(configs[1], other));
@@ -183,9 +185,11 @@ impl Search<'_> {
         lost.map(|set| self.space.alert(&set)).collect()
     }
 
-    /// Targets of the rule that somebody is notified of, each with a source. Both vary in all that any of `rules` looks at.
+    /// Targets of the rule that somebody is notified of, each with a source. Both vary in all that any of `rules` looks
+    /// at.
     fn pairs(&self, rule: &InhibitRule, rules: &[&InhibitRule], ways: &[&Way<'_>]) -> Vec<(Labels, Labels)> {
-        let (space, random) = (&self.space, Random::seeded(0));
+        let space = &self.space;
+        let random = Random::seeded(0);
         let draw = |count: usize| usize::try_from(random.next_u64() % count.max(1) as u64).unwrap_or_default();
         let equal = || space.labels.iter().filter(|label| rule.equal.iter().any(|name| name == label.name));
         let sources = space.matching(&rule.source);
@@ -215,7 +219,8 @@ impl Search<'_> {
             )
         };
         let pair = |round: usize| {
-            let (choice, turn) = (Some(round / DRAWS), round % DRAWS);
+            let choice = Some(round / DRAWS);
+            let turn = round % DRAWS;
             let way = ways.get(draw(ways.len()))?;
             let target = narrowed(targets.and(&way.matching), choice.filter(|_| turn % 2 == 0), turn / 4);
             let target = self.find(way, &target, &[])?;

@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{alert::matcher::Matcher, go::re2};
 
-/// For each label, values that tell its matchers apart. The second part names the changed expressions that are too large.
+/// For each label, values that tell its matchers apart. The second part names the changed expressions that are too
+/// large.
 pub fn values<'c>(sides: &[Vec<&'c Matcher>; 2]) -> (BTreeMap<&'c str, Vec<String>>, Vec<String>) {
     let names: BTreeSet<&str> = sides.iter().flatten().filter(|it| is_pattern(it)).map(|it| it.name()).collect();
-    let (mut all, mut incomparable) = (BTreeMap::new(), Vec::new());
+    let mut all = BTreeMap::new();
+    let mut incomparable = Vec::new();
     for name in names {
         let [old, new] = sides.each_ref().map(|side| patterns(side.iter().copied().filter(|it| it.name() == name)));
         let together = re2::distinguishing(&Vec::from_iter(old.union(&new).map(String::as_str)));

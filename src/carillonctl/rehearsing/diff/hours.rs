@@ -1,4 +1,5 @@
-//! When time intervals let a route notify: for each minute of the coming week, and each quarter hour of the year after it.
+//! When time intervals let a route notify: for each minute of the coming week, and each quarter hour of the year after
+//! it.
 
 use std::{collections::HashMap, rc::Rc};
 
@@ -39,7 +40,8 @@ impl<'c> Hours<'c> {
     pub fn open(&mut self, routes: &[&'c Route]) -> Option<Vec<Open>> {
         let of_route = |route: &&'c Route| {
             let names = (route.mute_time_intervals.as_slice(), route.active_time_intervals.as_slice());
-            let (intervals, start) = (Intervals::of(route, &self.config.time_intervals), self.start);
+            let intervals = Intervals::of(route, &self.config.time_intervals);
+            let start = self.start;
             let all = || (0..MOMENTS).map(|index| intervals.muting(moment(start, index)).is_none()).collect();
             (names.0.len() + names.1.len() > 0).then(|| Rc::clone(self.known.entry(names).or_insert_with(all)))
         };

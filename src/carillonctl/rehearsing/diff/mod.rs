@@ -57,7 +57,8 @@ pub struct DiffArgs {
     /// Fail only for these changes, separated by commas, or if the files cannot be compared.
     #[arg(long = "fail-on", value_name = "CHANGES", value_delimiter = ',')]
     fail_on: Vec<Weight>,
-    /// The receivers that are pagers. By default those with a pager service, or with a word like pager or on-call in their name.
+    /// The receivers that are pagers. By default those with a pager service, or with a word like pager or on-call in
+    /// their name.
     #[arg(long, value_name = "REGEX", value_parser = Anchored::new)]
     pager: Option<Anchored>,
     /// By how much a notification may be later than today.
@@ -87,14 +88,16 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
     let (mut values, as_written, new) = match (args.files.as_slice(), &server) {
         ([first, second], _) => {
             let old_extra = args.old_extra_file.as_deref().or(context.globals.extra_file.as_deref());
-            let (old, new) = (loading::file(first, old_extra, context)?, context.load(second)?);
+            let old = loading::file(first, old_extra, context)?;
+            let new = context.load(second)?;
             ([&old, &new].map(|loaded| settings::of_file(loaded, [first, second])), old, new)
         }
         ([_], _) if args.old_extra_file.is_some() => {
             return Err(CtlError::Text("--old-extra-file needs two files".to_owned()));
         }
         ([new], Some(server)) => {
-            let (mut old, new) = (loading::running(server, context).await?, context.load(new)?);
+            let mut old = loading::running(server, context).await?;
+            let new = context.load(new)?;
             // The server's template files are out of reach.
             Arc::make_mut(&mut old.config).templates.clone_from(&new.config.templates);
             ([&old, &new].map(settings::as_shown), old, new)
@@ -113,7 +116,9 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
         (None, Some(server)) => Some((format!("of {}", server.shown()), active(server).await?)),
         (None, None) => None,
     };
-    let (mut effects, mut sources, mut doubts) = (Effects::default(), Vec::new(), Vec::new());
+    let mut effects = Effects::default();
+    let mut sources = Vec::new();
+    let mut doubts = Vec::new();
     if let Some((origin, alerts)) = given {
         comparison.add_inhibition(&mut effects, &alerts, &[]);
         sources.push(Source { origin, alerts: alerts.into_iter().filter(|alert| !alert.is_empty()).collect() });
@@ -196,8 +201,8 @@ fn summary(effects: &Effects, settings: &BTreeMap<&str, BTreeSet<String>>, sourc
         equal.iter().map(|(keys, names)| format!("Other settings of {}: {keys}", some_of(names))).collect();
     for Source { origin, alerts } in sources {
         let elsewhere = alerts.iter().filter(|alert| effects.fails(alert)).count();
-        let (all, others) =
-            (alerts.len(), alerts.iter().filter(|alert| effects.0.contains_key(alert)).count() - elsewhere);
+        let all = alerts.len();
+        let others = alerts.iter().filter(|alert| effects.0.contains_key(alert)).count() - elsewhere;
         lines.push(format!("Compared the alerts {origin}:"));
         lines.push(format!("{elsewhere} of {all} alert(s) go elsewhere, {others} to the same receivers in other groups or at other times."));
     }
@@ -206,10 +211,10 @@ fn summary(effects: &Effects, settings: &BTreeMap<&str, BTreeSet<String>>, sourc
 
 /// The JSON of an alert that is notified differently.
 fn changed(configs: [&Config; 2], alert: &Labels, effects: &Effects) -> Option<Value> {
-    let ([old, new], own) =
-        (configs.map(|config| destinations(config, alert)), || effects.0.get(alert).into_iter().flatten());
-    let (texts, worse) =
-        (own().map(Effect::text).collect::<BTreeSet<_>>(), own().any(|effect| effect.weight <= Weight::Worse));
+    let [old, new] = configs.map(|config| destinations(config, alert));
+    let own = || effects.0.get(alert).into_iter().flatten();
+    let texts = own().map(Effect::text).collect::<BTreeSet<_>>();
+    let worse = own().any(|effect| effect.weight <= Weight::Worse);
     (old != new || !texts.is_empty()).then(|| {
         json!({ "labels": alert, "old": old, "new": new, "elsewhere": effects.fails(alert), "worse": worse, "effects": texts })
     })

@@ -10,7 +10,8 @@ const WORDS: [&str; 7] = ["page", "pages", "pager", "pagerduty", "paging", "onca
 pub struct Pagers(pub Option<Anchored>);
 
 impl Pagers {
-    /// `configs` are the old and the new file. A receiver that had a pager service and keeps only its chat is no pager any more.
+    /// `configs` are the old and the new file. A receiver that had a pager service and keeps only its chat is no pager
+    /// any more.
     pub fn has(&self, configs: [&Config; 2], side: usize, name: &str) -> bool {
         let integrations =
             |side: usize| configs[side].receiver(name).into_iter().flat_map(|receiver| &receiver.integrations);

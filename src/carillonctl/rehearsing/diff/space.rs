@@ -1,6 +1,7 @@
 //! Sets of alerts, as far as matchers can tell them apart.
 //!
-//! Each label has a list of values: those that matchers name, and some that none does. A [`Set`] allows some values of each label.
+//! Each label has a list of values: those that matchers name, and some that none does. A [`Set`] allows some values of
+//! each label.
 
 use std::{
     collections::{BTreeMap, HashSet},
@@ -75,7 +76,8 @@ impl<'c> Space<'c> {
         let mut by_name: BTreeMap<&str, Vec<String>> =
             other_names.chain(["alertname"]).map(|name| (name, Vec::new())).collect();
         matchers.iter().for_each(|matcher| by_name.entry(matcher.name()).or_default().extend(named(matcher)));
-        let (mut labels, mut words) = (Vec::new(), Vec::new());
+        let mut labels = Vec::new();
+        let mut words = Vec::new();
         for (name, mut values) in by_name {
             values.insert(0, if name == "alertname" { "Example" } else { "" }.to_owned());
             let unnamed = ["other", "another", ""].map(str::to_owned);
@@ -86,7 +88,8 @@ impl<'c> Space<'c> {
                 values.extend(further.iter().filter(|value| known.insert(met(value))).cloned());
             }
             values.extend(unnamed);
-            let (mut seen, start) = (HashSet::new(), words.len());
+            let mut seen = HashSet::new();
+            let start = words.len();
             values.retain(|value| seen.insert(value.clone()));
             words.extend(values.chunks(64).map(|some| u64::MAX >> (64 - some.len())));
             let further = (0..values.len())
@@ -119,7 +122,8 @@ impl<'c> Space<'c> {
 
     /// Disjoint sets that together are `set` without `other`.
     pub fn without(&self, set: &Set, other: &Set) -> Vec<Set> {
-        let (mut parts, mut rest) = (Vec::new(), set.clone());
+        let mut parts = Vec::new();
+        let mut rest = set.clone();
         for label in self.labels.iter().filter(|label| label.words.clone().any(|at| set.0[at] & !other.0[at] != 0)) {
             let mut part = rest.clone();
             for at in label.words.clone() {
@@ -131,7 +135,8 @@ impl<'c> Space<'c> {
         parts
     }
 
-    /// The labels of the set's first alert. No alert is without labels, so an empty one gets a label that no matcher names.
+    /// The labels of the set's first alert. No alert is without labels, so an empty one gets a label that no matcher
+    /// names.
     pub fn alert(&self, set: &Set) -> Labels {
         let pairs =
             self.labels.iter().filter_map(|label| Some((label.name, &*label.values[set.values(label).next()?])));

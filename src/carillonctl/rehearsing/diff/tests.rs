@@ -100,8 +100,8 @@ fn a_comparison_of_no_alerts_does_not_pass() {
 #[test]
 fn one_change_for_many_receivers_takes_few_and_short_lines() {
     let each = |line: &str| (0..60).map(|n| line.replace('#', &n.to_string())).collect::<Vec<_>>().join(", ");
-    let (routes, receivers) =
-        (each("{matchers: [team=t#], receiver: r#}"), each("{name: r#, webhook_configs: [{url: 'http://x/'}]}"));
+    let routes = each("{matchers: [team=t#], receiver: r#}");
+    let receivers = each("{name: r#, webhook_configs: [{url: 'http://x/'}]}");
     let old = format!("route: {{receiver: r0, group_interval: 5m, routes: [{routes}]}}\nreceivers: [{receivers}]");
     let (text, _) = ctl("diff DIR/old DIR/new", &[("old", &old), ("new", &old.replace("5m", "1h"))]);
     assert!(

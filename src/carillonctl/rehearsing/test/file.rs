@@ -241,7 +241,8 @@ impl Decode for Span {
 
 impl Decode for Alerts {
     fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
-        let (mut sets, mut count) = (Vec::new(), 0);
+        let mut sets = Vec::new();
+        let mut count = 0;
         let is_list = is_list(decoder, id)?;
         let is_read = if is_list { sets.decode(decoder, id)? } else { u64::decode(&mut count, decoder, id)? };
         *self = if is_list { Alerts::Sets(sets) } else { Alerts::Count(count) };

@@ -104,9 +104,11 @@ struct Played {
 /// # Errors
 /// A test fails, or cannot be run.
 pub async fn run(args: &TestArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
-    let (mut suites, as_json) = (Vec::new(), context.globals.output == Output::Json && !args.print);
+    let mut suites = Vec::new();
+    let as_json = context.globals.output == Output::Json && !args.print;
     for path in &args.files {
-        let (file, mut cases) = (path.display().to_string(), Vec::new());
+        let file = path.display().to_string();
+        let mut cases = Vec::new();
         match open(path, args, context) {
             Ok(documents) => {
                 for document in &documents {
@@ -127,7 +129,8 @@ pub async fn run(args: &TestArgs, context: &Context, out: &mut dyn Write) -> Res
         written.map_err(|source| CtlError::Read { path: path.clone(), source })?;
     }
     let cases = || suites.iter().flat_map(|suite| &suite.cases);
-    let (failed, all) = (cases().filter(|case| !matches!(case.verdict, Verdict::Passed)).count(), cases().count());
+    let failed = cases().filter(|case| !matches!(case.verdict, Verdict::Passed)).count();
+    let all = cases().count();
     match failed {
         _ if all == 0 => return Err(CtlError::Text("no test matches --run".to_owned())),
         _ if as_json => {
@@ -164,7 +167,8 @@ fn text_of(notes: &[Note], file: &str) -> String {
 fn open(path: &Path, args: &TestArgs, context: &Context) -> Result<Vec<Document>, String> {
     let mut bytes = Vec::new();
     let size = fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
-    let (size, text) = (size.map_err(|error| error.to_string())?, any_text(&bytes));
+    let size = size.map_err(|error| error.to_string())?;
+    let text = any_text(&bytes);
     let mut parts = yaml::documents(&text);
     if size as u64 > FILE_BYTES_MAX || parts.len() > DOCUMENTS_MAX {
         return Err(format!(
@@ -256,7 +260,8 @@ async fn judge(test: &Test, loaded: &Loaded, context: &Context) -> Result<Verdic
 }
 
 fn script(test: &Test) -> Script {
-    let (start, end) = (test.start(), test.start() + delta(test.duration()));
+    let start = test.start();
+    let end = test.start() + delta(test.duration());
     // What lies after the end does not happen, and may be too far away for a time.
     let at =
         |offset: PromDuration| start + delta(offset.0.min(test.duration() * 2 + std::time::Duration::from_secs(2)));
@@ -272,13 +277,16 @@ fn script(test: &Test) -> Script {
         from: at(silence.from),
         until: silence.until.map(at),
     };
-    let (firings, silences) = (test.alerts.iter().map(firing).collect(), test.silences.iter().map(silence).collect());
+    let firings = test.alerts.iter().map(firing).collect();
+    let silences = test.silences.iter().map(silence).collect();
     Script { start, end, firings, silences, time_limit: None }
 }
 
 /// A line for each `expected_receivers` and `expected_inhibited` that does not hold.
 fn routing(test: &Test, loaded: &Loaded) -> String {
-    let (firings, mut text, mut inhibitors) = (script(test).firings, String::new(), HashMap::new());
+    let firings = script(test).firings;
+    let mut text = String::new();
+    let mut inhibitors = HashMap::new();
     for (alert, Firing { labels, from, .. }) in test.alerts.iter().zip(&firings) {
         if alert.expected_receivers.is_none() && alert.expected_inhibited.is_none() {
             continue;
@@ -329,10 +337,13 @@ fn play(test: &Test, loaded: &Loaded, context: &Context) -> Result<Played, Mista
     Ok(played)
 }
 
-/// Builds the messages, and keeps those that an expectation is about. Returns a line for each reason why some cannot be built.
+/// Builds the messages, and keeps those that an expectation is about. Returns a line for each reason why some cannot be
+/// built.
 async fn render(test: &Test, all: &mut [Got], loaded: &Loaded, context: &Context) -> Result<String, CtlError> {
     let about_text = || test.expected_notifications.iter().flatten().filter(|each| !each.contains.0.is_empty());
-    let (renderer, mut known, mut text) = (Renderer::of(loaded)?, BTreeSet::new(), String::new());
+    let renderer = Renderer::of(loaded)?;
+    let mut known = BTreeSet::new();
+    let mut text = String::new();
     for Got { sent, rendered } in all {
         if context.time_left().is_some_and(|left| left.is_zero()) {
             return Err(RehearsalError::Timeout.into());
@@ -359,7 +370,8 @@ fn table(lines: &[Line]) -> String {
     let differs = |line: &Line| matches!(line.mark, Mark::Missing | Mark::Unexpected);
     let is_near = |index: usize| lines.iter().take(index + 3).skip(index.saturating_sub(2)).any(differs);
     let shown = lines.iter().enumerate().filter(|(index, _)| lines.len() <= LINES_MAX || is_near(*index));
-    let (mut table, mut left_out) = (Table::default(), lines.len());
+    let mut table = Table::default();
+    let mut left_out = lines.len();
     for (_, line) in shown.take(LINES_MAX) {
         let sign = match line.mark {
             Mark::Missing => '-',

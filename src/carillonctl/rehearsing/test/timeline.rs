@@ -55,7 +55,8 @@ impl<'g> Item<'g> {
         let with = |resolved: bool| {
             alerts().filter(|alert| alert.resolved_at(first.now) == resolved).map(|alert| &alert.labels).collect()
         };
-        let (firing, resolved) = (with(false), with(true));
+        let firing = with(false);
+        let resolved = with(true);
         Some(Item { at: offset(start, first.now), receiver: &first.receiver, firing, resolved, got })
     }
 
@@ -144,10 +145,13 @@ fn has(alerts: &BTreeSet<&Labels>, expected: &Alerts) -> bool {
 fn pair<L, R>(left: &[L], right: &[R], fits: impl Fn(&L, &R) -> bool) -> Vec<Option<usize>> {
     let choices: Vec<Vec<usize>> =
         left.iter().map(|l| (0..right.len()).filter(|r| fits(l, &right[*r])).collect()).collect();
-    let (mut of_left, mut of_right) = (vec![None; left.len()], vec![None; right.len()]);
+    let mut of_left = vec![None; left.len()];
+    let mut of_right = vec![None; right.len()];
     for start in 0..left.len() {
         // Looks for a chain of changes of partner that ends at a free one.
-        let (mut queue, mut reached_from, mut free) = (VecDeque::from([start]), BTreeMap::new(), None);
+        let mut queue = VecDeque::from([start]);
+        let mut reached_from = BTreeMap::new();
+        let mut free = None;
         while let Some(l) = queue.pop_front().filter(|_| free.is_none()) {
             for &r in &choices[l] {
                 if *reached_from.entry(r).or_insert(l) == l {

@@ -133,8 +133,10 @@ mod tests {
 
     #[test]
     fn reads_are_shared_and_rationed_by_time_and_size() {
-        let (start, (guard, _waiting)) = (Instant::now(), mpsc::channel(1));
-        let (mut link, at) = (Link::new(start), |ms| start + Duration::from_millis(ms));
+        let start = Instant::now();
+        let (guard, _waiting) = mpsc::channel(1);
+        let mut link = Link::new(start);
+        let at = |ms| start + Duration::from_millis(ms);
         assert_eq!(link.read(ReadReason::Routine, &guard, at(0)), Read::Start);
         assert_eq!(link.read(ReadReason::Routine, &guard, at(50)), Read::Shared);
         link.on_read(Some(2 << 20), at(100));
@@ -152,7 +154,8 @@ mod tests {
     #[test]
     fn the_queue_is_bounded_and_one_batch_is_in_flight() {
         let now = Instant::now();
-        let (mut link, record) = (Link::new(now), ("sil", Bytes::from(vec![0; 3 << 20])));
+        let mut link = Link::new(now);
+        let record = ("sil", Bytes::from(vec![0; 3 << 20]));
         assert_eq!([(); 3].map(|()| link.push(&record, now)), [true, true, false]);
         assert_eq!(link.take_batch(now).unwrap()[0].records().count(), 2);
         assert!(link.push(&record, now) && link.take_batch(now).is_none() && link.lag() == 3);

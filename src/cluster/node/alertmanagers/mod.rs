@@ -243,7 +243,8 @@ impl Alertmanagers {
     /// The Alertmanagers whose name or address has not passed to another process.
     fn current(&self, peers: &Peers, now: Instant) -> impl Iterator<Item = &Remote> {
         self.guest.probed().filter(move |member| {
-            let (name, address) = (&member.node.name, member.node.address);
+            let name = &member.node.name;
+            let address = member.node.address;
             let is_peer = peers.get(name).is_some_and(|peer| !matches!(peer.status(), Status::Left(_)))
                 || peers.at(address).is_some_and(Peer::is_live);
             !is_peer && (member.is_live(now) || !self.links.contains_key(&address))
@@ -412,7 +413,8 @@ fn spawn<F>(env: &Arc<Env>, stream: impl FnOnce(Arc<Env>) -> F)
 where
     F: Future<Output = Option<StreamEvent>> + Send + 'static,
 {
-    let (stream, env) = (stream(Arc::clone(env)), Arc::clone(env));
+    let stream = stream(Arc::clone(env));
+    let env = Arc::clone(env);
     tokio::spawn(async move {
         if let Some(event) = stream.await {
             env.report(Event::Memberlist(event)).await;

@@ -94,7 +94,8 @@ impl Parser<'_> {
     }
 
     fn hex_in_braces(&mut self) -> Option<char> {
-        let (mut value, mut digits) = (0, 0);
+        let mut value = 0;
+        let mut digits = 0;
         loop {
             let c = self.next_char()?;
             if c == '}' {

@@ -43,7 +43,9 @@ pub struct Connection {
 
 impl Connector {
     pub async fn connect(&self, broker: &HostPort) -> Result<Connection, Error> {
-        let (dialer, host, port) = (self.dialer.clone(), broker.host.clone(), broker.port);
+        let dialer = self.dialer.clone();
+        let host = broker.host.clone();
+        let port = broker.port;
         let dial = |progress| async move { dialer.dial(&host, port, &progress).await };
         let tcp = self
             .dialer

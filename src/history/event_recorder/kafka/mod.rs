@@ -141,7 +141,8 @@ fn address(broker: &str) -> Result<HostPort, HostPortError> {
 impl Producer {
     async fn run(mut self, mut events: mpsc::Receiver<Bytes>) {
         while let Some(first) = events.recv().await {
-            let (mut size, mut batch) = (first.len(), vec![first]);
+            let mut size = first.len();
+            let mut batch = vec![first];
             while size < BATCH_BYTES
                 && let Ok(event) = events.try_recv()
             {
@@ -171,7 +172,9 @@ impl Producer {
         if events.iter().any(|event| event.len() > EVENT_BYTES_MAX) {
             return Err(Error::Oversized);
         }
-        let (key, events, compression) = (self.key.clone(), events.to_vec(), self.compression);
+        let key = self.key.clone();
+        let events = events.to_vec();
+        let compression = self.compression;
         let time_ms = self.clock.now().timestamp_millis();
         let batch = tokio::task::spawn_blocking(move || wire::record_batch(&key, &events, time_ms, compression));
         let batch = batch.await.map_err(io::Error::other).flatten().map_err(Error::Encoding)?;

@@ -143,7 +143,9 @@ async fn finish(Workers { queue, tasks }: Workers) {
 
 #[tokio::test]
 async fn a_batch_passes_a_broken_broker_and_follows_the_leader() {
-    let (broken, old, new) = (Broker::start().await, Broker::start().await, Broker::start().await);
+    let broken = Broker::start().await;
+    let old = Broker::start().await;
+    let new = Broker::start().await;
     let (workers, errors) = producer(&[&broken, &old], "all", None, "ab");
     let mut client = broken.accept().await;
     client.stream.write_all(b"HTTP/1.1 400 Bad Request\r\n").await.unwrap();
@@ -160,7 +162,8 @@ async fn a_batch_passes_a_broken_broker_and_follows_the_leader() {
 
 #[tokio::test]
 async fn a_broker_that_the_metadata_named_is_asked_when_the_configured_one_is_gone() {
-    let (seed, leader) = (Broker::start().await, Broker::start().await);
+    let seed = Broker::start().await;
+    let leader = Broker::start().await;
     let (workers, _) = producer(&[&seed], "leader", None, "a");
     seed.accept().await.answer_metadata(&leader).await;
     leader.accept().await.answer_batch(1, "a", 0).await;
@@ -208,7 +211,8 @@ async fn without_acks_no_response_is_awaited() {
 
 #[tokio::test]
 async fn the_brokers_certificate_must_have_the_server_name() {
-    let (broker, authority) = (Broker::start().await, Authority::new());
+    let broker = Broker::start().await;
+    let authority = Authority::new();
     let tls = TlsConfig { server_name: "kafka.example".into(), ..authority.tls() };
     let (workers, _) = producer(&[&broker], "leader", Some(tls), "a");
     let accept_as = async |name| {

@@ -87,7 +87,10 @@ pub fn read_brokers(mut body: &[u8]) -> Result<Vec<HostPort>, Error> {
 fn brokers(body: &mut &[u8]) -> Result<Vec<(i32, HostPort)>, Error> {
     body.try_get_i32()?; // throttle time: in this version the broker has waited already
     array(body, |body| {
-        let (id, host, port, _rack) = (body.try_get_i32()?, string(body)?, body.try_get_i32()?, string(body)?);
+        let id = body.try_get_i32()?;
+        let host = string(body)?;
+        let port = body.try_get_i32()?;
+        let _rack = string(body)?;
         Ok((id, HostPort { host, port: u16::try_from(port).map_err(|_| Error::Malformed)? }))
     })
 }
@@ -96,14 +99,20 @@ fn brokers(body: &mut &[u8]) -> Result<Vec<(i32, HostPort)>, Error> {
 pub fn read_leader(mut body: &[u8], key: &[u8]) -> Result<(i32, HostPort), Error> {
     let body = &mut body;
     let brokers = brokers(body)?;
-    let (_cluster, _controller, _topics) = (string(body)?, body.try_get_i32()?, body.try_get_i32()?);
+    let _cluster = string(body)?;
+    let _controller = body.try_get_i32()?;
+    let _topics = body.try_get_i32()?;
     Error::check(body.try_get_i16()?)?;
-    let (_topic, _is_internal) = (string(body)?, body.try_get_u8()?);
+    let _topic = string(body)?;
+    let _is_internal = body.try_get_u8()?;
     let partitions = array(body, |body| {
         // The error may be about a replica; only the leader matters.
-        let (_error, index, leader) = (body.try_get_i16()?, body.try_get_i32()?, body.try_get_i32()?);
+        let _error = body.try_get_i16()?;
+        let index = body.try_get_i32()?;
+        let leader = body.try_get_i32()?;
         let mut ids = || array(body, |body| Ok(body.try_get_i32()?));
-        let (_replicas, _in_sync) = (ids()?, ids()?);
+        let _replicas = ids()?;
+        let _in_sync = ids()?;
         Ok((index, leader))
     })?;
     let partition = key_hash(key).checked_rem(partitions.len() as i32).ok_or(Error::NO_LEADER)?;
@@ -114,15 +123,21 @@ pub fn read_leader(mut body: &[u8], key: &[u8]) -> Result<(i32, HostPort), Error
 
 /// Reads a Produce response for one partition: its error code, and how long to wait before the next request.
 pub fn read_produced(mut body: &[u8]) -> Result<(i16, Duration), Error> {
-    let (_topics, _topic) = (body.try_get_i32()?, string(&mut body)?);
-    let (_partitions, _partition, code) = (body.try_get_i32()?, body.try_get_i32()?, body.try_get_i16()?);
-    let (_offset, _appended_at, _first_offset) = (body.try_get_i64()?, body.try_get_i64()?, body.try_get_i64()?);
+    let _topics = body.try_get_i32()?;
+    let _topic = string(&mut body)?;
+    let _partitions = body.try_get_i32()?;
+    let _partition = body.try_get_i32()?;
+    let code = body.try_get_i16()?;
+    let _offset = body.try_get_i64()?;
+    let _appended_at = body.try_get_i64()?;
+    let _first_offset = body.try_get_i64()?;
     Ok((code, Duration::from_millis(body.try_get_i32()?.try_into().unwrap_or(0))))
 }
 
 /// A batch of records that share their key and time. `values` must not be empty.
 pub fn record_batch(key: &[u8], values: &[Bytes], time_ms: i64, compression: Compression) -> io::Result<Vec<u8>> {
-    let (mut records, mut record) = (Vec::new(), Vec::new());
+    let mut records = Vec::new();
+    let mut record = Vec::new();
     for (offset, value) in values.iter().enumerate() {
         record.put_slice(&[0, 0]); // attributes, time since the first record
         put_varint(&mut record, offset);

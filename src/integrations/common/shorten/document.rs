@@ -91,7 +91,8 @@ fn prune_string(value: &str, reversed: &str, bytes: usize) -> Option<String> {
     Some(Value::from(format!("{beginning}\n…\n{ending}").trim_end()).to_string())
 }
 
-/// Adds the note to the first `text`, which cards and Jira's documents show. Without one it becomes the member `truncated`.
+/// Adds the note to the first `text`, which cards and Jira's documents show. Without one it becomes the member
+/// `truncated`.
 pub(super) fn with_note(document: &str, note: &str) -> String {
     let document = document.trim();
     if let Some(end) = first_text_end(document) {

@@ -1,7 +1,7 @@
 //! Shortens a text that is too long for its service, without making it false.
 //!
-//! A template may count the alerts, or look for the worst one, so it is rendered with all of them. Only its result is cut.
-//! What stays is the beginning, what the template writes after its list, and a note with the total.
+//! A template may count the alerts, or look for the worst one, so it is rendered with all of them. Only its result is
+//! cut. What stays is the beginning, what the template writes after its list, and a note with the total.
 
 mod document;
 mod ending;
@@ -71,8 +71,8 @@ impl Shortener<'_> {
         blocking::run_metered(text.len() as u64, || self.beginning_before(text, ""))
     }
 
-    /// The text for as many whole alerts as fit, and their number. `None` unless `all` begins with that text, which it does
-    /// not if it counts the alerts.
+    /// The text for as many whole alerts as fit, and their number. `None` unless `all` begins with that text, which it
+    /// does not if it counts the alerts.
     #[must_use]
     pub fn first_alerts(&self, all: &str) -> Option<(String, usize)> {
         let alerts = self.notification.alerts.len();

@@ -173,7 +173,8 @@ impl<'a> Reader<'a> {
 
     /// Steps over the words before `<` or `:`. Says whether it was a single unquoted word.
     fn display_name(&mut self) -> Result<bool, AddressError> {
-        let (mut words, mut plain) = (0, true);
+        let mut words = 0;
+        let mut plain = true;
         loop {
             self.skip_space_and_comments()?;
             match self.peek() {

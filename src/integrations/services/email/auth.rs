@@ -90,8 +90,8 @@ impl Mechanism {
         }
     }
 
-    /// The AUTH command without its line break, and the response that is too long for it and answers the first challenge.
-    /// A password is only sent over TLS or to localhost.
+    /// The AUTH command without its line break, and the response that is too long for it and answers the first
+    /// challenge. A password is only sent over TLS or to localhost.
     pub(super) fn command(&self, config: &EmailConfig, encrypted: bool) -> Result<(String, Option<String>), AuthError> {
         let command = format!("AUTH {}", self.name());
         match self.initial_response(config) {

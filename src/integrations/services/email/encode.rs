@@ -71,7 +71,8 @@ pub(super) fn address_value(text: &str) -> Cow<'_, str> {
 
 /// Up to the comma that ends the first mailbox of a list.
 fn mailbox_end(list: &str) -> usize {
-    let (mut is_quoted, mut is_escaped) = (false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     let end = list.char_indices().find(|(_, c)| {
         match c {
             _ if is_escaped => is_escaped = false,
@@ -207,7 +208,8 @@ mod tests {
     /// What a mail reader makes of quoted-printable.
     fn unquoted(text: &str) -> Vec<u8> {
         let joined = text.replace("=\r\n", "");
-        let (mut out, mut bytes) = (Vec::new(), joined.bytes());
+        let mut out = Vec::new();
+        let mut bytes = joined.bytes();
         while let Some(b) = bytes.next() {
             if b != b'=' {
                 out.push(b);
@@ -273,7 +275,8 @@ mod tests {
             assert!(out.split("\r\n").all(|line| line.len() <= 998));
             assert_eq!(decoded(&out["Subject: ".len()..].replace("\r\n", "")), text);
         }
-        let (mut out, list) = (String::new(), ["someone@example.org"; 100]);
+        let mut out = String::new();
+        let list = ["someone@example.org"; 100];
         push_header(&mut out, "To", &address_value(&list.join(",")));
         assert!(out.split("\r\n").all(|line| line.len() <= 998));
         assert_eq!(out.replace("\r\n", ""), format!("To: {}", list.join(", ")));

@@ -180,7 +180,8 @@ impl Settings for EmailConfig {
             (&global.smtp_auth_secret, &global.smtp_auth_secret_file),
         );
         inherit_text(&mut self.auth_identity, &global.smtp_auth_identity);
-        let (own, common) = (&self.smarthost, &global.smtp_smarthost);
+        let own = &self.smarthost;
+        let common = &global.smtp_smarthost;
         let is_global_server =
             common.is_zero() || (own.host.eq_ignore_ascii_case(&common.host) && own.port == common.port);
         if self.auth_oauth2.is_none() && !has_own_login && is_global_server {

@@ -245,7 +245,9 @@ impl<'a> Session<'a> {
         let step = if implicit { "establish TLS connection to server" } else { "establish connection to server" };
         let failed = move |text| Failure::new(step, Cause::Broken(text));
         let (host, port) = server(config).map_err(failed)?;
-        let (own_dialer, own_host, handed_over) = (dialer.clone(), host.to_owned(), handed_over.clone());
+        let own_dialer = dialer.clone();
+        let own_host = host.to_owned();
+        let handed_over = handed_over.clone();
         let implicit = implicit.then(|| config.clone());
         let connect = |progress| async move {
             let stream = own_dialer.dial(&own_host, port, &progress).await.map_err(|(_, text)| failed(text))?;
@@ -326,7 +328,8 @@ impl<'a> Session<'a> {
     async fn starttls(&mut self) -> Result<(), Failure> {
         const STEP: &str = "send STARTTLS command";
         if !self.server.starttls {
-            let (host, port) = (&self.config.smarthost.host, &self.config.smarthost.port);
+            let host = &self.config.smarthost.host;
+            let port = &self.config.smarthost.port;
             let text = format!(
                 "'require_tls' is true (default) but \"{host}:{port}\" does not advertise the STARTTLS extension"
             );
@@ -405,7 +408,8 @@ impl<'a> Session<'a> {
         let from = message.from.for_smtp(utf8);
         let reply = self.ask(Mail::new(Some(from), parameters)).await;
         positive(reply).map_err(|cause| Failure::new("send MAIL command", cause))?;
-        let (mut taken, mut refused) = (0, None);
+        let mut taken = 0;
+        let mut refused = None;
         for to in &message.to {
             let reply = self.ask(Rcpt::new(to.for_smtp(utf8), Vec::new())).await;
             match positive(reply).map_err(|cause| Failure::new("send RCPT command", cause)) {

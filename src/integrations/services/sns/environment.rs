@@ -21,7 +21,8 @@ impl Environment {
         Environment(
             std::env::vars_os()
                 .filter_map(|(name, value)| {
-                    let (name, value) = (name.into_string().ok()?, value.into_string().ok()?);
+                    let name = name.into_string().ok()?;
+                    let value = value.into_string().ok()?;
                     ((name.starts_with("AWS_") || name == "HOME") && !value.is_empty()).then_some((name, value))
                 })
                 .collect(),

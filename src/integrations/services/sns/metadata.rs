@@ -76,7 +76,8 @@ impl Provider<'_> {
     async fn ask(&self, what: &str, request: Request) -> Result<bytes::Bytes, NotifyError> {
         // A machine has one such service.
         static GROWTH: std::sync::LazyLock<Doubling> = std::sync::LazyLock::new(Doubling::default);
-        let (limit, began) = (GROWTH.limit(TIME_MAX), self.local.now());
+        let limit = GROWTH.limit(TIME_MAX);
+        let began = self.local.now();
         let answer = self.local.exchange(Request { timeout: Some(limit), ..request }).await;
         if answer.is_err() && self.local.now() - began >= crate::base::clock::delta(limit) {
             GROWTH.hit();

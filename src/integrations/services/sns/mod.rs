@@ -266,7 +266,8 @@ impl Sns {
         let text = |name: &str, source: &str| render.text(name, source);
         let mut attributes = BTreeMap::new();
         for (name, value) in &config.attributes {
-            let (name, value) = (text("attributes", name)?, text("attributes", value)?);
+            let name = text("attributes", name)?;
+            let value = text("attributes", value)?;
             // SNS refuses a message with an empty one.
             if !name.is_empty() && !value.is_empty() {
                 attributes.insert(name, value);

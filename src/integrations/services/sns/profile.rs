@@ -78,7 +78,8 @@ mod tests {
     #[tokio::test]
     async fn both_files_make_one_profile() {
         let dir = tempfile::tempdir().unwrap();
-        let (config, credentials) = (dir.path().join("config"), dir.path().join("credentials"));
+        let config = dir.path().join("config");
+        let credentials = dir.path().join("credentials");
         std::fs::write(
             &config,
             "[default]\nregion = eu-west-1\n# x = y\n[profile ops]\nregion=eu-west-2 # here\nrole_arn = arn:r\n\

@@ -46,7 +46,9 @@ async fn serve(
     stream.read_exact(&mut [0; 24]).await?;
     stream.write_all(&frame(SETTINGS, 0, 0, &[])).await?;
     loop {
-        let (head, _flags, id) = (stream.read_u32().await?, stream.read_u8().await?, stream.read_u32().await?);
+        let head = stream.read_u32().await?;
+        let _flags = stream.read_u8().await?;
+        let id = stream.read_u32().await?;
         stream.read_exact(&mut vec![0; (head >> 8) as usize]).await?;
         if head.to_be_bytes()[3] != HEADERS {
             continue;
@@ -72,10 +74,12 @@ async fn serve(
 
 /// Posts once to a server that gives these replies, the last one for ever. Also returns how many requests it saw.
 async fn outcome(replies: &'static [Reply]) -> (Result<u16, HttpError>, usize) {
-    let (authority, seen) = (Authority::new(), Arc::new(AtomicUsize::new(0)));
+    let authority = Authority::new();
+    let seen = Arc::new(AtomicUsize::new(0));
     let acceptor = TlsAcceptor::from(server_config(&authority.identity("127.0.0.1"), None));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (url, count) = (format!("https://{}/", listener.local_addr().unwrap()), Arc::clone(&seen));
+    let url = format!("https://{}/", listener.local_addr().unwrap());
+    let count = Arc::clone(&seen);
     tokio::spawn(async move {
         loop {
             let stream = acceptor.accept(listener.accept().await.unwrap().0).await.unwrap();

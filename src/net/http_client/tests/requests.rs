@@ -195,7 +195,8 @@ async fn connections_are_counted_from_start_to_end() {
 #[tokio::test]
 async fn requests_that_hang_do_not_delay_another() {
     let hangs = Server::start(|_| Answer { delay: Duration::from_secs(600), ..Answer::ok() }).await;
-    let (works, client) = (Server::start(|_| Answer::ok()).await, client(&plain()));
+    let works = Server::start(|_| Answer::ok()).await;
+    let client = client(&plain());
     let hanging = futures_util::future::join_all((0..100).map(|_| client.send(post(hangs.url("/")))));
     tokio::select! {
         biased;

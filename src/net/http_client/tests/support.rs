@@ -132,13 +132,16 @@ impl Server {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let server =
             Server { address: listener.local_addr().unwrap(), seen: Arc::default(), connections: Arc::default() };
-        let (seen, connections) = (Arc::clone(&server.seen), Arc::clone(&server.connections));
+        let seen = Arc::clone(&server.seen);
+        let connections = Arc::clone(&server.connections);
         let handler: Arc<Handler> = Arc::new(handler);
         tokio::spawn(async move {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
                 connections.fetch_add(1, Ordering::SeqCst);
-                let (seen, handler, tls) = (Arc::clone(&seen), Arc::clone(&handler), tls.clone());
+                let seen = Arc::clone(&seen);
+                let handler = Arc::clone(&handler);
+                let tls = tls.clone();
                 tokio::spawn(async move {
                     match tls {
                         None => serve(stream, handler, seen).await,
@@ -180,7 +183,8 @@ where
     S: tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin + Send + 'static,
 {
     let service = service_fn(move |request: http::Request<Incoming>| {
-        let (handler, seen) = (Arc::clone(&handler), Arc::clone(&seen));
+        let handler = Arc::clone(&handler);
+        let seen = Arc::clone(&seen);
         async move {
             let (parts, body) = request.into_parts();
             let body = body.collect().await.unwrap().to_bytes();

@@ -147,7 +147,8 @@ fn a_key_that_does_not_fit_its_certificate_fails_the_build() {
 
 #[tokio::test]
 async fn changed_certificate_files_are_used_from_the_next_request() {
-    let (first, second) = (Authority::new(), Authority::new());
+    let first = Authority::new();
+    let second = Authority::new();
     let old = serving(&first.identity("127.0.0.1"), None).await;
     let new = serving(&second.identity("127.0.0.1"), None).await;
     let dir = tempfile::tempdir().unwrap();

@@ -71,7 +71,8 @@ impl Mock {
         tokio::spawn(async move {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
-                let (state, tls) = (Arc::clone(&state), tls.clone());
+                let state = Arc::clone(&state);
+                let tls = tls.clone();
                 tokio::spawn(async move {
                     match tls {
                         None => serve(stream, state).await,

@@ -40,7 +40,8 @@ pub(super) fn applied(config: &TracingConfig) -> (TraceExport, Registry) {
 
 /// Without a section.
 pub(super) fn exporting(registry: &Registry) -> TraceExport {
-    let (clock, random) = (Clock::system(), Random::seeded(3));
+    let clock = Clock::system();
+    let random = Random::seeded(3);
     let service = Service { version: "1.2.3", instance: "node-a" };
     TraceExport::new(&Tracer::new(&clock, &random), service, &clock, &random, registry)
 }

@@ -17,7 +17,8 @@ use crate::{
 
 #[tokio::test]
 async fn queued_spans_go_to_the_old_collector_and_later_ones_to_the_new() {
-    let (old, new) = (Mock::start().await, Mock::start().await);
+    let old = Mock::start().await;
+    let new = Mock::start().await;
     let (export, _) = applied(&section(TracingClient::Grpc, &old));
     one_span(&export, "before");
     let lasting = export.tracer.root("lasting", Clock::system().now());

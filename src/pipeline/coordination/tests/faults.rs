@@ -290,7 +290,8 @@ async fn two_nodes_that_see_each_other_through_a_third_only_notify_once() {
         world.net.cut(ip(0), ip(1));
         world.pass(10.0).await;
         let now = world.clock.now();
-        let (starts_at, ends_at) = (now - delta(secs(20.0)), now + delta(secs(60.0)));
+        let starts_at = now - delta(secs(20.0));
+        let ends_at = now + delta(secs(60.0));
         // Due immediately on any node that has it.
         world.post(&[1], "a", starts_at, ends_at);
         world.pass(f64::from(millis) / 1000.0).await;

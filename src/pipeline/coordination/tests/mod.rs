@@ -177,7 +177,8 @@ impl World {
 
     async fn boot(&self, index: usize) -> Option<Node> {
         let clock = Clock::simulated(self.clock.now() + chrono::TimeDelta::seconds(self.skews[index]));
-        let (pager, config) = (self.pager.clone(), self.config);
+        let pager = self.pager.clone();
+        let config = self.config;
         let machine = Machine {
             network: self.net.host(ip(index)),
             notifiers: Arc::new(move |_, _, _| Ok(Arc::new(PagerClient { node: index, pager: pager.clone() }))),

@@ -72,7 +72,8 @@ async fn a_node_of_8547c87_joins_shares_its_state_and_is_not_repeated() {
 async fn replay(recording: &recorded::Recording, config: &'static str) {
     // The recorded node addresses its peer by name.
     let world = World::named(["b", "c", "d"], config, [recording.time() - START; 3]).await;
-    let (old, to) = (world.net.host(ip(9)), SocketAddr::new(ip(0), PORT));
+    let old = world.net.host(ip(9));
+    let to = SocketAddr::new(ip(0), PORT);
     let udp = old.bind(SocketAddr::new(ip(9), PORT)).await.unwrap();
     let mut streams = BTreeMap::new();
     for sent in recording.traffic().iter().filter(|sent| sent.section == "notify") {

@@ -76,7 +76,8 @@ async fn history(seed: u64) {
     w.hook(1).script([]);
     // A hanging attempt is cut off after a minute, a doubled limit later.
     w.at(now + 3000.0).await;
-    let (all, firing_only) = (last_states(&w.hook(0)), last_states(&w.hook(1)));
+    let all = last_states(&w.hook(0));
+    let firing_only = last_states(&w.hook(1));
     for name in NAMES {
         if firing.contains(name) {
             assert_eq!(all.get(name), Some(&true), "seed {seed}: {name} fires and the receiver does not know");

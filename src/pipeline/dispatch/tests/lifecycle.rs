@@ -64,7 +64,8 @@ async fn old_resolved_alerts_from_peers_do_not_cut_short_the_wait_of_others() {
         w.at(6.0).await;
         for name in order {
             let (starts, ends) = if name == "old" { (0.0, Some(w.time(0.5))) } else { (6.0, None) };
-            let (post, now) = ([w.posted(&[("alertname", name)], Some(w.time(starts)), ends)], w.clock.now());
+            let post = [w.posted(&[("alertname", name)], Some(w.time(starts)), ends)];
+            let now = w.clock.now();
             if is_from_peer && name == "old" {
                 let peer = World::new(Setup::new(4.0, 10.0, 3600.0));
                 let _ = peer.alerts.put(&post, now);
@@ -466,7 +467,8 @@ async fn the_next_event_is_notified_just_after_a_restart_unless_it_has_the_old_s
         w.at(30.0).await;
         let w = w.restarted().await;
         w.at(31.0).await;
-        let (starts, ends) = (start.map(|start| w.time(start)), start.map(|_| w.time(200.0)));
+        let starts = start.map(|start| w.time(start));
+        let ends = start.map(|_| w.time(200.0));
         w.put(&[w.posted(&[("alertname", "a")], starts, ends)]);
         w.at(100.0).await;
         assert_eq!(w.hook(0).accepted().len(), notified, "start {start:?}: {:?}", w.hook(0).accepted());

@@ -62,7 +62,8 @@ async fn a_failure_is_traced_with_its_reason_and_later_attempts_belong_to_the_sa
     for (number, (status, recoverable, reason)) in
         [("503", "true", "serverError"), ("400", "false", "clientError")].into_iter().enumerate()
     {
-        let (attempt, call) = (attempts[number], calls[number]);
+        let attempt = attempts[number];
+        let call = calls[number];
         assert!(attempt.is_child_of(flush) && call.is_child_of(attempt));
         let why = format!("unexpected status code {status}");
         assert_eq!((attempt.failure.as_deref(), call.failure.as_deref()), (Some(&*why), Some(&*why)));

@@ -314,14 +314,17 @@ fn at_once<T>(work: impl Future<Output = T>) -> T {
 impl World {
     pub fn new(setup: Setup) -> Self {
         let clock = Clock::simulated(Time::from_timestamp(1_800_000_000, 0).unwrap());
-        let (began, start, disk) = (clock.monotonic(), clock.now(), MemoryDisk::new());
+        let began = clock.monotonic();
+        let start = clock.now();
+        let disk = MemoryDisk::new();
         Self::boot(setup, Outside { clock, began, start, disk, file: Arc::default(), hooks: Arc::default() }, &[])
     }
 
     fn boot(setup: Setup, outside: Outside, posts: &[Posted<'_>]) -> Self {
         *outside.file.lock().unwrap() = setup.text();
-        let (Outside { clock, began, start, disk, file, .. }, hooks, peer) =
-            (outside.clone(), outside.clone(), setup.peer.clone());
+        let Outside { clock, began, start, disk, file, .. } = outside.clone();
+        let hooks = outside.clone();
+        let peer = setup.peer.clone();
         let machine = Machine {
             tracer: setup.tracer.clone(),
             open_files_max: setup.open_files_max,
@@ -334,8 +337,11 @@ impl World {
         let node = Node::open(Options::of_line(&flags).unwrap(), machine, "http://am").unwrap();
         node.api.alerts.put(posts, clock.now());
         let node = at_once(node.start()).unwrap();
-        let (api, nflog) = (&node.api, node.opened.state.nflog.clone());
-        let (metrics, alerts, silences) = (api.metrics.clone(), api.alerts.clone(), api.silences.clone());
+        let api = &node.api;
+        let nflog = node.opened.state.nflog.clone();
+        let metrics = api.metrics.clone();
+        let alerts = api.alerts.clone();
+        let silences = api.silences.clone();
         let dispatcher = api.dispatcher.clone();
         World { clock, began, start, setup, metrics, alerts, nflog, silences, dispatcher, node, outside }
     }
@@ -444,7 +450,8 @@ impl World {
     }
 
     pub fn put_from_peer(&self, record: &crate::alert::Alert) {
-        let (now, origin) = (self.clock.now(), crate::pipeline::intake::Origin::Peer);
+        let now = self.clock.now();
+        let origin = crate::pipeline::intake::Origin::Peer;
         self.node.api.intake.changed(&[self.alerts.insert(record, now).unwrap()], origin, now);
     }
 

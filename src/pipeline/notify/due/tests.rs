@@ -100,8 +100,10 @@ fn entries_of_alertmanager_are_compared_by_time() {
 
 #[test]
 fn reasons_are_those_of_alertmanager() {
-    let (a, b) = (fact(1, None), fact(2, None));
-    let (a_over, b_over) = (fact(1, Some(50)), fact(2, Some(50)));
+    let a = fact(1, None);
+    let b = fact(2, None);
+    let a_over = fact(1, Some(50));
+    let b_over = fact(2, Some(50));
     let open = history(&[(30, &[a])]);
     let both = history(&[(30, &[a, b])]);
     let closed = history(&[(30, &[a]), (60, &[a_over])]);
@@ -167,7 +169,8 @@ fn a_repeat_is_due_at_a_flush_that_is_milliseconds_early() {
 
 #[test]
 fn sites_that_share_a_group_key_do_not_page_in_turns() {
-    let (ours, theirs) = (fact(1, None), fact(2, None));
+    let ours = fact(1, None);
+    let theirs = fact(2, None);
     let is_due = |message: Fact, group: &[Fact], tick| {
         let entry = written_by("other", Some(history(&[(30, &[ours])])), &[(60, &[message])]);
         reason(Some(&entry), group, true, tick).is_some()
@@ -323,7 +326,8 @@ fn an_expired_alert_that_may_have_been_notified_as_resolved_does_not_fire_while_
 
 #[test]
 fn a_group_of_which_only_departed_alerts_were_notified_firing_is_closed() {
-    let (a, b) = (fact(1, None), fact(2, None));
+    let a = fact(1, None);
+    let b = fact(2, None);
     let entry = history(&[(30, &[a, b]), (60, &[b]), (90, &[fact(2, Some(80))])]);
     assert!(!says_firing(&entry), "a was told firing at 30 and has left");
     assert!(says_firing(&history(&[(30, &[a, b]), (60, &[b])])));
@@ -373,7 +377,8 @@ fn what_only_the_disk_knows_is_news_when_a_sender_confirms_it() {
 
 #[test]
 fn what_still_fires_when_its_silence_ends_is_notified_again() {
-    let (a, b) = (fact(1, None), fact(2, None));
+    let a = fact(1, None);
+    let b = fact(2, None);
     let open = history(&[(30, &[a, b])]);
     let reason = |facts: &[Fact]| {
         dedup(Some(&open)).reason(facts, terms(true), flush(330), Some(&|place, since| place == 1 && since == at(30)))
@@ -385,7 +390,8 @@ fn what_still_fires_when_its_silence_ends_is_notified_again() {
 
 #[test]
 fn a_flush_that_a_peer_has_made_sends_only_what_that_peer_lacked() {
-    let (a, terms) = (fact(1, None), Terms { group_interval: Duration::from_secs(300), ..terms(true) });
+    let a = fact(1, None);
+    let terms = Terms { group_interval: Duration::from_secs(300), ..terms(true) };
     let open = history(&[(30, &[a])]);
     let is_due = |accepted, since| {
         let b = Fact { accepted_at: at(accepted), ..fact(2, None) };
@@ -397,7 +403,8 @@ fn a_flush_that_a_peer_has_made_sends_only_what_that_peer_lacked() {
 
 #[test]
 fn a_flush_that_is_an_instant_before_the_next_one_of_a_peer_is_that_next_one() {
-    let (a, terms) = (fact(1, None), Terms { group_interval: Duration::from_secs(300), ..terms(true) });
+    let a = fact(1, None);
+    let terms = Terms { group_interval: Duration::from_secs(300), ..terms(true) };
     let open = history(&[(30, &[a])]);
     let b = Fact { accepted_at: at(100), ..fact(2, None) };
     for facts in [&[a, b][..], &[fact(1, Some(100))]] {
@@ -411,7 +418,8 @@ fn a_flush_that_is_an_instant_before_the_next_one_of_a_peer_is_that_next_one() {
 
 #[test]
 fn a_firing_that_the_last_message_lacked_is_due() {
-    let (a, b) = (fact(1, None), fact(2, None));
+    let a = fact(1, None);
+    let b = fact(2, None);
     let closed = history(&[(30, &[a, b]), (60, &[fact(2, Some(50))])]);
     assert_eq!(reason(Some(&closed), &[a], true, 90), Some(Reason::FirstNotification));
 }
@@ -425,7 +433,9 @@ fn only_a_grace_period_keeps_another_alerts_end_from_closing_the_incident() {
 
 #[tokio::test(start_paused = true)]
 async fn an_owed_firing_lasts_until_it_is_delivered_or_fails_at_the_end_of_its_flush() {
-    let (over, began, mut owed) = (fact(1, Some(40)), crate::base::clock::Clock::system().monotonic(), Owed::default());
+    let over = fact(1, Some(40));
+    let began = crate::base::clock::Clock::system().monotonic();
+    let mut owed = Owed::default();
     let standing =
         |owed: &Owed, entry: Option<&LogEntry>, fact: Fact| Dedup::new(entry, Some(owed), at(50)).standing(&fact).0;
     assert!(owed.add([over.hash].into_iter(), None, began + WAIT));
@@ -440,7 +450,8 @@ async fn an_owed_firing_lasts_until_it_is_delivered_or_fails_at_the_end_of_its_f
 
 #[test]
 fn a_time_interval_ends_the_retries_of_a_failed_firing_but_not_its_wait() {
-    let (muted, mut owed) = (Fact { muting: Muting::Interval, ..fact(1, None) }, Owed::default());
+    let muted = Fact { muting: Muting::Interval, ..fact(1, None) };
+    let mut owed = Owed::default();
     let began = crate::base::clock::Clock::system().monotonic();
     owed.add([muted.hash].into_iter(), None, began + WAIT);
     for (answer, expected) in [(FailureKind::None, Standing::NewFiring), (FailureKind::Error, Standing::LeftOut)] {
@@ -451,8 +462,9 @@ fn a_time_interval_ends_the_retries_of_a_failed_firing_but_not_its_wait() {
 
 #[test]
 fn a_refusal_ends_the_retries_of_the_firings_in_its_request() {
-    let (alerts, flushed, mut owed) =
-        ([1, 2].map(AlertHash), crate::base::clock::Clock::system().monotonic(), Owed::default());
+    let alerts = [1, 2].map(AlertHash);
+    let flushed = crate::base::clock::Clock::system().monotonic();
+    let mut owed = Owed::default();
     owed.add(alerts.into_iter(), None, flushed + WAIT);
     owed.failed(&alerts[..1], flushed, FailureKind::Refusal { peers_try_until: flushed + WAIT });
     assert!(!owed.has(alerts[0], None) && owed.has(alerts[1], None));

@@ -1,5 +1,5 @@
-//! The claim protocol (docs/developing/notifying.md), without I/O: the time, the members and the peers' messages go in, and the claims
-//! to send and the keys to wake come out.
+//! The claim protocol (docs/developing/notifying.md), without I/O: the time, the members and the peers' messages go in,
+//! and the claims to send and the keys to wake come out.
 //!
 //! Keys are identified by their hash. A peer's claim is stored with the *local* time at which it was received, so no
 //! rule depends on another node's clock.
@@ -63,7 +63,8 @@ impl Claims {
             return Others { claim_until: None, turn };
         }
         let state = self.keys.entry(id).or_default();
-        let (claim_until, base) = (state.valid_until(log_count, roster, now), state.base(log_count, base, roster));
+        let claim_until = state.valid_until(log_count, roster, now);
+        let base = state.base(log_count, base, roster);
         let rank = |name| state.rank_of(name, log_count, roster);
         let turn = base + turn_of(roster, rank);
         let other_wait = state.orphans.until(now).max(state.retried_until(log_count, roster, now));
@@ -451,7 +452,8 @@ impl Claims {
         state.orphans.release(wrote);
     }
 
-    /// Until when a request that nobody waits for may still reach the receiver: an orphaned one, or one that is overdue.
+    /// Until when a request that nobody waits for may still reach the receiver: an orphaned one, or one that is
+    /// overdue.
     #[must_use]
     pub(super) fn orphaned_until(&self, key: KeyId, now: Instant) -> Option<Instant> {
         let state = self.keys.get(&key)?;

@@ -1,8 +1,8 @@
 //! The pipeline's interface to the cluster.
 //!
-//! Before a notification the pipeline waits until this node has settled and its turn has come, asks the peers, and reports
-//! each step of its attempt (docs/developing/notifying.md). The protocol behind that is [`claims::Claims`], which does no I/O;
-//! `coordination::claims` drives it.
+//! Before a notification the pipeline waits until this node has settled and its turn has come, asks the peers, and
+//! reports each step of its attempt (docs/developing/notifying.md). The protocol behind that is [`claims::Claims`],
+//! which does no I/O; `coordination::claims` drives it.
 
 mod claim;
 pub mod claims;
@@ -38,8 +38,8 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
 
     fn outlook(&self, key: &LogKey, log_count: u64) -> Outlook;
 
-    /// What delays a notification that has been due since `base`, and whose first attempt waits `delay` for Alertmanagers.
-    /// If something does, the group is woken when that ends.
+    /// What delays a notification that has been due since `base`, and whose first attempt waits `delay` for
+    /// Alertmanagers. If something does, the group is woken when that ends.
     fn others(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> Others;
 
     /// Asks all peers before sending. Returns when all have answered or timed out, and what they knew is merged.
@@ -160,8 +160,8 @@ pub struct Position {
     pub others: u32,
     /// What to add to the wait of a node that did not get the post, so that each node that did has had its turn.
     pub takeover: Duration,
-    /// What to take from the wait of a node that got the post of a new firing, so that it closely follows the second node.
-    /// Behind a load balancer, no node before it may have got that post.
+    /// What to take from the wait of a node that got the post of a new firing, so that it closely follows the second
+    /// node. Behind a load balancer, no node before it may have got that post.
     pub head_start: Duration,
     /// What to add to this node's wait so that every live Alertmanager goes first.
     pub delay_to_go_last: Duration,

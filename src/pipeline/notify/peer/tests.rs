@@ -56,15 +56,18 @@ impl Three {
 
 #[test]
 fn turns_go_by_name_in_steps() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     let turns: Vec<_> = (0..3).map(|place| three.others(place, now, now).turn - now).collect();
     assert_eq!(turns, [secs(0.0), secs(2.0), secs(4.0)]);
 }
 
 #[test]
 fn of_two_that_ask_at_once_the_earlier_name_sends() {
-    let (now, mut three) = (now(), Three::new());
-    let (a, b) = (three.ask(0, now), three.ask(1, now));
+    let now = now();
+    let mut three = Three::new();
+    let a = three.ask(0, now);
+    let b = three.ask(1, now);
     assert!(!three.answer(0, "b", &b, now).yes, "a asks and comes first");
     assert!(three.answer(1, "a", &a, now).yes, "b yields");
     assert!(three.answer(2, "a", &a, now).yes && three.answer(2, "b", &b, now).yes);
@@ -73,7 +76,8 @@ fn of_two_that_ask_at_once_the_earlier_name_sends() {
 
 #[test]
 fn a_question_from_before_the_log_moved_on_has_to_be_asked_again() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     three.ask(0, now);
     let (roster, claims) = &mut three.0[0];
     assert!(!claims.begin(id(), 1, roster, now), "peers with the entry consider the question closed");
@@ -84,7 +88,8 @@ fn a_question_from_before_the_log_moved_on_has_to_be_asked_again() {
 
 #[test]
 fn turns_after_a_failure_count_from_one_moment_however_often_it_is_announced() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     let failing = |retry_at| Failing {
         retry_at,
         hand_over: HandOver::AtOnce,
@@ -109,8 +114,10 @@ fn turns_after_a_failure_count_from_one_moment_however_often_it_is_announced() {
 
 #[test]
 fn a_relayed_question_of_a_later_node_does_not_block() {
-    let (now, mut three) = (now(), Three::new());
-    let (a, b) = (three.ask(0, now), three.ask(1, now));
+    let now = now();
+    let mut three = Three::new();
+    let a = three.ask(0, now);
+    let b = three.ask(1, now);
     three.answer(2, "b", &b, now);
     three.answer(1, "a", &a, now);
     three.0[2].1.consulted(&"b".into(), id(), None, now);
@@ -123,7 +130,8 @@ fn a_relayed_question_of_a_later_node_does_not_block() {
 
 #[test]
 fn a_node_between_two_that_do_not_see_each_other_passes_the_question_on_before_it_says_yes_again() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     let rivals = |three: &mut Three, claim: &Claim, log_count| {
         let (roster, claims) = &mut three.0[2];
         claims.rivals(&"a".into(), claim, log_count, roster, now)
@@ -147,7 +155,8 @@ fn a_node_between_two_that_do_not_see_each_other_passes_the_question_on_before_i
 
 #[test]
 fn a_sender_says_no_until_it_is_overdue() {
-    let (start, mut three) = (now(), Three::new());
+    let start = now();
+    let mut three = Three::new();
     three.ask(0, start);
     assert!(three.begin(0, start));
     for (at, yes) in [(2.0, false), (69.0, false), (70.0, true)] {
@@ -160,7 +169,8 @@ fn a_sender_says_no_until_it_is_overdue() {
 
 #[test]
 fn a_claim_expires_four_seconds_after_it_was_last_received() {
-    let (start, mut three) = (now(), Three::new());
+    let start = now();
+    let mut three = Three::new();
     let a = three.ask(0, start);
     three.answer(1, "a", &a, start);
     assert_eq!(three.others(1, start, start).claim_until, Some(start + secs(4.0)));
@@ -176,7 +186,8 @@ fn a_claim_expires_four_seconds_after_it_was_last_received() {
 
 #[test]
 fn the_log_entry_releases_the_claim() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     let a = three.ask(0, now);
     three.answer(1, "a", &a, now);
     let (roster, claims) = &mut three.0[1];
@@ -186,7 +197,8 @@ fn the_log_entry_releases_the_claim() {
 
 #[test]
 fn an_old_claim_does_not_overtake_a_newer_one() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     let asking = three.ask(0, now);
     let dropped = three.0[0].1.step_back(id(), now).unwrap();
     three.0[1].1.receive(&"a".into(), &dropped, Duration::ZERO, now);
@@ -196,7 +208,8 @@ fn an_old_claim_does_not_overtake_a_newer_one() {
 
 #[test]
 fn an_incumbent_retries_and_others_wait_for_its_retry() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     three.ask(1, now);
     let failing = Failing {
         retry_at: now + secs(5.0),
@@ -219,7 +232,8 @@ fn an_incumbent_retries_and_others_wait_for_its_retry() {
 
 #[test]
 fn a_node_that_is_starting_has_no_turn() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     assert_eq!(three.others(2, now, now).turn, now + secs(4.0));
     three.0[2].0.ready.remove(0);
     assert_eq!(three.others(2, now, now).turn, now + secs(2.0));
@@ -227,7 +241,8 @@ fn a_node_that_is_starting_has_no_turn() {
 
 #[test]
 fn what_is_handed_over_goes_to_the_next_at_once_and_takes_the_longer_limit_along() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     three.others(1, now, now);
     let asking = three.ask(0, now);
     assert_eq!(three.0[1].1.receive(&"a".into(), &asking, Duration::ZERO, now), None);
@@ -250,7 +265,8 @@ fn what_is_handed_over_goes_to_the_next_at_once_and_takes_the_longer_limit_along
 
 #[test]
 fn an_unreachable_holder_is_asked_for_a_minute() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     let a = three.ask(0, now);
     three.answer(1, "a", &a, now);
     let (roster, claims) = &mut three.0[1];
@@ -262,7 +278,8 @@ fn an_unreachable_holder_is_asked_for_a_minute() {
 
 #[test]
 fn what_a_dead_node_sent_may_arrive_for_a_minute() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     let a = three.ask(0, now);
     three.0[1].1.receive(&"a".into(), &Claim { phase: ClaimPhase::Sending, ..a }, Duration::ZERO, now);
     let at = now + secs(3.0);
@@ -287,7 +304,8 @@ fn what_a_dead_node_sent_may_arrive_for_a_minute() {
 
 #[test]
 fn what_the_log_has_of_a_dead_node_is_not_in_flight() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     let a = three.ask(0, now);
     three.answer(1, "a", &a, now);
     let claims = &mut three.0[1].1;
@@ -299,7 +317,8 @@ fn what_the_log_has_of_a_dead_node_is_not_in_flight() {
 #[test]
 fn a_claim_is_soon_forgotten_only_if_its_notification_is_in_the_log() {
     for is_logged in [true, false] {
-        let (now, mut three) = (now(), Three::new());
+        let now = now();
+        let mut three = Three::new();
         let question = three.ask(0, now);
         three.answer(1, "a", &question, now);
         let claims = &mut three.0[1].1;
@@ -312,11 +331,13 @@ fn a_claim_is_soon_forgotten_only_if_its_notification_is_in_the_log() {
 /// Two nodes that were apart have both begun to send.
 #[test]
 fn a_claim_outlasts_a_concurrent_senders_log_entry() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     let b = three.ask(1, now);
     assert!(three.begin(1, now));
     three.answer(0, "b", &b, now);
-    let (at, sends) = (now + secs(1.0), three.0[1].1.renewals(now + secs(1.0)));
+    let at = now + secs(1.0);
+    let sends = three.0[1].1.renewals(now + secs(1.0));
     let (roster, a) = &mut three.0[0];
     a.receive(&"b".into(), &sends[0], Duration::ZERO, at);
     a.note_logged(id(), 1, |holder, _| holder == "c");
@@ -335,7 +356,8 @@ fn a_claim_outlasts_a_concurrent_senders_log_entry() {
 /// A third node relays a request that began before the log's newest entry, and is still under way.
 #[test]
 fn a_relayed_claim_outlasts_a_concurrent_senders_log_entry() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     three.ask(1, now);
     assert!(three.begin(1, now));
     let sends = three.0[1].1.renewals(now);
@@ -357,7 +379,8 @@ fn a_relayed_claim_outlasts_a_concurrent_senders_log_entry() {
 #[test]
 fn a_request_that_was_given_up_may_arrive_and_one_that_failed_does_not() {
     for given_up in [true, false] {
-        let (now, mut three) = (now(), Three::new());
+        let now = now();
+        let mut three = Three::new();
         three.ask(0, now);
         assert!(three.begin(0, now));
         let at = now + secs(20.0);
@@ -389,7 +412,8 @@ fn a_request_that_was_given_up_may_arrive_and_one_that_failed_does_not() {
 
 #[test]
 fn a_no_counts_even_if_its_claim_is_not_valid() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     three.ask(1, now);
     three.0[1].1.refused(id(), now);
     assert!(!three.begin(1, now));
@@ -398,7 +422,8 @@ fn a_no_counts_even_if_its_claim_is_not_valid() {
 
 #[test]
 fn a_node_that_was_paused_while_asking_does_not_send() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     three.ask(0, now);
     three.0[0].1.invalidate_question(id(), now + secs(0.001));
     assert!(!three.begin(0, now));
@@ -406,7 +431,8 @@ fn a_node_that_was_paused_while_asking_does_not_send() {
 
 #[test]
 fn nothing_is_kept_for_ever() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     let a = three.ask(0, now);
     three.answer(1, "a", &a, now);
     three.0[0].1.release(id(), false, now);
@@ -418,7 +444,8 @@ fn nothing_is_kept_for_ever() {
 
 #[test]
 fn a_node_that_waits_for_its_turn_is_woken_when_the_one_before_fails() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     assert!(three.others(1, now, now).turn > now, "before any claim for the key was received");
     three.0[1].1.step_back(id(), now);
     three.0[1].1.sweep(now + secs(1.0));
@@ -450,7 +477,8 @@ fn refuse(three: &mut Three, place: usize, permanent: bool, now: Instant) -> Cla
     };
     three.ask(place, now);
     let (roster, claims) = &mut three.0[place];
-    let (name, claim) = (roster.me.clone(), claims.fail(id(), failing, roster, now));
+    let name = roster.me.clone();
+    let claim = claims.fail(id(), failing, roster, now);
     for other in (0..3).filter(|other| *other != place) {
         three.0[other].1.receive(&name, &claim, Duration::ZERO, now);
     }
@@ -460,8 +488,10 @@ fn refuse(three: &mut Three, place: usize, permanent: bool, now: Instant) -> Cla
 #[test]
 fn the_time_of_its_first_request_counts_towards_the_patience_with_a_refused_node() {
     for (took, hands_over) in [(14.0, false), (15.0, true)] {
-        let (now, mut three) = (now(), Three::new());
-        let (failed_at, retry_at) = (now + secs(took), now + secs(took + 1.0));
+        let now = now();
+        let mut three = Three::new();
+        let failed_at = now + secs(took);
+        let retry_at = now + secs(took + 1.0);
         let failing = Failing {
             retry_at,
             hand_over: HandOver::AfterRetries,
@@ -480,7 +510,8 @@ fn the_time_of_its_first_request_counts_towards_the_patience_with_a_refused_node
 
 #[test]
 fn a_node_that_is_refused_three_times_lets_the_others_try() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     assert!(refuse(&mut three, 0, false, now).incumbent);
     assert!(refuse(&mut three, 0, false, now).incumbent);
     assert_eq!(three.others(1, now, now).turn, now + secs(7.0), "they stand back at first");
@@ -501,14 +532,16 @@ fn a_node_that_is_refused_three_times_lets_the_others_try() {
 
 #[test]
 fn a_node_that_is_refused_for_longer_than_the_peer_timeout_lets_the_others_try() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     assert!(refuse(&mut three, 0, false, now).incumbent);
     assert!(!refuse(&mut three, 0, false, now + secs(15.0)).incumbent);
 }
 
 #[test]
 fn what_is_refused_permanently_is_tried_by_each_node_in_turn() {
-    let (first, mut three) = (now(), Three::new());
+    let first = now();
+    let mut three = Three::new();
     for flush in [first, first + secs(20.0)] {
         for place in 0..3 {
             let turn = flush + secs(5.0 * place as f64);
@@ -521,7 +554,9 @@ fn what_is_refused_permanently_is_tried_by_each_node_in_turn() {
 
 #[test]
 fn the_answer_of_a_failed_node_includes_its_failure() {
-    let (now, mut three, log_count) = (now(), Three::new(), 7);
+    let now = now();
+    let mut three = Three::new();
+    let log_count = 7;
     let failing = Failing {
         retry_at: now,
         hand_over: HandOver::AtOnce,
@@ -540,7 +575,8 @@ fn the_answer_of_a_failed_node_includes_its_failure() {
 
 #[test]
 fn a_permanent_refusal_is_forgotten_although_nothing_releases_it() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     refuse(&mut three, 0, true, now);
     for (_, claims) in &mut three.0 {
         claims.sweep(now + secs(119.0));
@@ -552,7 +588,8 @@ fn a_permanent_refusal_is_forgotten_although_nothing_releases_it() {
 
 #[test]
 fn a_wait_whose_delivery_is_gone_is_forgotten() {
-    let (now, mut three) = (now(), Three::new());
+    let now = now();
+    let mut three = Three::new();
     let turn = three.others(1, now + secs(600.0), now).turn;
     let claims = &mut three.0[1].1;
     claims.sweep(turn);
@@ -563,7 +600,9 @@ fn a_wait_whose_delivery_is_gone_is_forgotten() {
 
 #[test]
 fn claims_beyond_the_limit_are_ignored_and_counted() {
-    let (now, mut claims, holder) = (now(), Claims::new(0), Name::from("a"));
+    let now = now();
+    let mut claims = Claims::new(0);
+    let holder = Name::from("a");
     let claim = Claims::new(0).ask(id(), 0, MINUTE, now);
     for index in (0..).take(KEYS_MAX + 3) {
         let key = KeyId::of(&LogKey { index, ..key() });
@@ -576,7 +615,8 @@ fn claims_beyond_the_limit_are_ignored_and_counted() {
 #[test]
 fn only_a_live_node_that_got_the_post_and_retries_keeps_its_message() {
     for (permanent, is_takeover, keeps) in [(false, false, true), (true, false, false), (false, true, false)] {
-        let (now, mut three) = (now(), Three::new());
+        let now = now();
+        let mut three = Three::new();
         let failing = Failing {
             retry_at: now,
             hand_over: HandOver::AtOnce,

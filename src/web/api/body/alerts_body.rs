@@ -60,8 +60,8 @@ impl Draft<'_> {
     }
 }
 
-/// Parses the body and checks it against the schema. If that succeeds, passes the alerts to `take`, [`BATCH_MAX`] at a time.
-/// Returns the error about invalid links, which have been removed from the alerts.
+/// Parses the body and checks it against the schema. If that succeeds, passes the alerts to `take`, [`BATCH_MAX`] at a
+/// time. Returns the error about invalid links, which have been removed from the alerts.
 pub fn read<'a>(text: &'a str, take: &mut dyn FnMut(Vec<Draft<'a>>)) -> Result<Option<Fault>, Fault> {
     if Reader::is_blank(text) {
         return Err(Fault::required("alerts", "body"));

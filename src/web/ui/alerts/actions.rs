@@ -80,7 +80,8 @@ fn render(writer: &RowWriter<'_>, members: &[Member<'_>], question: Option<Addre
 }
 
 fn for_silenced(writer: &RowWriter<'_>, members: &[Member<'_>]) -> Vec<Action> {
-    let (request, snapshot) = (writer.request, writer.snapshot);
+    let request = writer.request;
+    let snapshot = writer.snapshot;
     let is_acknowledged = members.iter().any(|member| member.alert.is_acknowledged);
     // Each silence, and how many of the members it matches.
     let mut silences: BTreeMap<&str, (&Silence, usize)> = BTreeMap::new();

@@ -30,7 +30,8 @@ pub fn of(writer: &RowWriter<'_>, members: &[Member<'_>]) -> Html {
     let mut receivers: Vec<_> = routed.chunk_by(|a, b| a.0.info.receiver.name == b.0.info.receiver.name).collect();
     receivers.sort_by_key(|routed| routed.first().map(|(group, _)| group.info.route_index));
 
-    let (mut out, mut unnamed) = (String::new(), 0);
+    let mut out = String::new();
+    let mut unnamed = 0;
     for (position, routed) in receivers.into_iter().enumerate() {
         if position >= NAMED_MAX && routed.iter().all(|(group, _)| group.failure.is_none()) {
             unnamed += 1;

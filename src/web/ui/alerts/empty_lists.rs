@@ -102,7 +102,8 @@ fn verdict(class: &str, icon: Icon, title: &str, body: &str) -> Html {
 
 /// Shown instead of an empty list. `url` is this server's.
 pub fn nothing(last_received_at: Option<Time>, writer: &RowWriter<'_>, url: &str) -> Html {
-    let (query, snapshot) = (writer.query, writer.snapshot);
+    let query = writer.query;
+    let snapshot = writer.snapshot;
     if !query.filter.is_empty() {
         return nothing_matches(writer);
     }
@@ -126,7 +127,9 @@ pub fn nothing(last_received_at: Option<Time>, writer: &RowWriter<'_>, url: &str
 }
 
 fn nothing_matches(writer: &RowWriter<'_>) -> Html {
-    let (query, snapshot, request) = (writer.query, writer.snapshot, writer.request);
+    let query = writer.query;
+    let snapshot = writer.snapshot;
+    let request = writer.request;
     let mut out = format!("<div class=\"note\">{}<div><b>No alert matches</b> ", Icon("info", "f"));
     for (index, (text, item)) in query.filter.items.iter().enumerate() {
         let _ = match item {

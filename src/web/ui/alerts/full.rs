@@ -1,4 +1,5 @@
-//! The headline of the Alerts page while the memory for alerts is full, so that nobody takes the list for all that fires.
+//! The headline of the Alerts page while the memory for alerts is full, so that nobody takes the list for all that
+//! fires.
 
 use askama::Template;
 use chrono::TimeDelta;

@@ -124,7 +124,8 @@ pub fn groups<'s>(query: &ListQuery, snapshot: &'s Snapshot, matching: &[Member<
     let is_chosen = |name: &str| query.group_by.iter().any(|chosen| chosen == name);
     let mut groups = FingerprintMap::default();
     for member in matching.iter().filter(|member| member.is_wanted(&query.filter)) {
-        let (own, routed) = (member.alert.labels(), &member.group.info.labels);
+        let own = member.alert.labels();
+        let routed = &member.group.info.labels;
         let id = if is_custom {
             fingerprint_of(own.iter().filter(|(name, _)| is_chosen(name)))
         } else {

@@ -99,7 +99,9 @@ impl SortKey {
     fn parse(text: &str) -> Option<Self> {
         let mut parts = text.splitn(4, '.');
         let mut next = || parts.next();
-        let (rank, age, id) = (next()?.parse().ok()?, next()?.parse().ok()?, u64::from_str_radix(next()?, 16).ok()?);
+        let rank = next()?.parse().ok()?;
+        let age = next()?.parse().ok()?;
+        let id = u64::from_str_radix(next()?, 16).ok()?;
         Some(SortKey { rank, age, id, name: next()?.to_owned() })
     }
 
@@ -243,7 +245,8 @@ mod tests {
     fn pages_follow_each_other_without_gap_or_overlap() {
         let all =
             || -> Vec<(SortKey, u64)> { (0..25).map(|n| (key((n % 3) as u8, 100 - (n / 3) as i64, n), n)).collect() };
-        let (mut visited, mut after) = (Vec::new(), None);
+        let mut visited = Vec::new();
+        let mut after = None;
         loop {
             let mut items = all();
             let more = page_of(&mut items, after.as_ref(), 10);

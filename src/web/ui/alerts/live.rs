@@ -1,8 +1,8 @@
 //! Updates for an open list of alerts: counts, the state of each group and alert on the page, and new ones.
 //!
 //! The script requests them on an event from [`super::stream`], or else polls, and sends the ids that it shows. The
-//! response is empty if nothing has changed. New alerts get no row before the reader asks, so the head of a group with rows
-//! describes only those rows, and its buttons cover only them.
+//! response is empty if nothing has changed. New alerts get no row before the reader asks, so the head of a group with
+//! rows describes only those rows, and its buttons cover only them.
 
 use std::collections::HashSet;
 

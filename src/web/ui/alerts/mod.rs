@@ -180,7 +180,8 @@ pub fn group_rows(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
 }
 
 fn filter_bar(cx: &Context<'_>, query: &ListQuery) -> Bar {
-    let (request, filter) = (cx.request, &query.filter);
+    let request = cx.request;
+    let filter = &query.filter;
     let chips = filter.items.iter().enumerate();
     let chips = chips.map(|(index, (text, _))| (shown_text(text), query.without_filter(request, index)));
     let mut kept = query.parameters();
@@ -204,9 +205,11 @@ fn filter_bar(cx: &Context<'_>, query: &ListQuery) -> Bar {
 }
 
 fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
-    let (query, snapshot) = (writer.query, writer.snapshot);
+    let query = writer.query;
+    let snapshot = writer.snapshot;
     let page = GroupPage::of(query, grouping::groups(query, snapshot, matching));
-    let (mut list, heads) = (List::default(), Title::among_groups(page.iter()));
+    let mut list = List::default();
+    let heads = Title::among_groups(page.iter());
     let alerts: usize = page.main.items.iter().map(|group| group.members.len()).sum();
     let is_short = (alerts <= SHORT_LIST_MAX && page.main.next.is_none()) || page.main.total == 1;
     let mut room = CRITICAL_ROWS_MAX;
@@ -245,7 +248,8 @@ fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
 }
 
 fn table(writer: &RowWriter<'_>, matching: &[Member<'_>]) -> List {
-    let (query, request) = (writer.query, writer.request);
+    let query = writer.query;
+    let request = writer.request;
     let page = grouping::table(query, matching);
     if page.items.is_empty() {
         return List::default();

@@ -106,7 +106,8 @@ impl Counts {
 impl Overview {
     /// `matching`: the alerts that match the filter, in any state.
     pub fn of(cx: &Context<'_>, query: &ListQuery, matching: &[Member<'_>], with_facets: bool) -> Self {
-        let (request, mut counts) = (cx.request, Counts::of(matching));
+        let request = cx.request;
+        let mut counts = Counts::of(matching);
         for member in matching.iter().filter(|member| member.alert.is_acknowledged) {
             counts.by_severity[usize::from(member.alert.severity.rank())] += 1;
         }
@@ -188,7 +189,8 @@ fn facet_names<'s>(members: &[Member<'s>]) -> Vec<&'s str> {
     }
     labels.remove("severity");
     labels.retain(|_, values| {
-        let (total, largest) = (values.values().sum::<usize>(), values.values().copied().max().unwrap_or(0));
+        let total = values.values().sum::<usize>();
+        let largest = values.values().copied().max().unwrap_or(0);
         total * 2 >= sample.len() && largest * 5 <= total * 4 && values.len() * 2 <= total
     });
     let preference = |name: &str| PREFERRED.iter().position(|other| *other == name).unwrap_or(PREFERRED.len());

@@ -137,14 +137,17 @@ impl<'s> RowWriter<'s> {
 
     /// The members must be in order. `open`: with its rows. `heads` chooses among the labels of the page's groups.
     pub fn group(&self, group: &ListGroup<'_>, open: bool, heads: &Title<'_>) -> GroupView {
-        let (id, first, total) = (group.id.to_string(), group.members.first(), group.members.len());
-        let (mut rows, mut folded) = (Vec::new(), Vec::new());
+        let id = group.id.to_string();
+        let first = group.members.first();
+        let total = group.members.len();
+        let mut rows = Vec::new();
+        let mut folded = Vec::new();
         let only = first.filter(|_| total == 1).map(|only| self.row(only.alert, only.group, only.state(), heads));
         if open && only.is_none() {
             let is_pinned = |member: &&Member<'_>| member.is_just_acknowledged(self.query);
             let others = group.members.iter().filter(|member| !is_pinned(member));
-            let (title, shown) =
-                (Title::of(group), group.members.iter().filter(is_pinned).chain(others).take(ROWS_MAX));
+            let title = Title::of(group);
+            let shown = group.members.iter().filter(is_pinned).chain(others).take(ROWS_MAX);
             // Folding a single silenced row would save no line, and hide its buttons.
             let is_lone_silence =
                 group.members.iter().filter(|member| !member.is_firing()).map(Member::state).eq([AlertState::Silenced]);
@@ -338,7 +341,8 @@ impl<'s> RowWriter<'s> {
     }
 
     pub fn row(&self, alert: &ShownAlert, group: &Group, state: AlertState, title: &Title<'_>) -> RowView {
-        let (content, member) = (alert.entry.alert(), Member { alert, group });
+        let content = alert.entry.alert();
+        let member = Member { alert, group };
         let text = cut(&summary(&content.annotations), SUMMARY_MAX);
         let (pairs, more_labels) = title.fitting(alert.labels(), LABELS_WIDTH);
         // A row is never empty.
@@ -391,7 +395,8 @@ fn without_links(html: &Html) -> Html {
 /// The annotations that become buttons, and the rest. The summary is repeated only if it has links.
 pub fn split_annotations(annotations: &Labels) -> (Vec<(&'static str, String)>, Labels) {
     let summary = cut(&summary(annotations), SUMMARY_MAX);
-    let (mut links, mut others) = (Vec::new(), Vec::new());
+    let mut links = Vec::new();
+    let mut others = Vec::new();
     for (name, value) in annotations.iter() {
         let button = LINK_BUTTONS.into_iter().find(|(word, _)| name.to_ascii_lowercase().contains(word));
         let button = button.filter(|(_, text)| links.iter().all(|(used, _)| used != text));

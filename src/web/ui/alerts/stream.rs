@@ -141,7 +141,8 @@ async fn watch(listeners: Listeners) {
     // The first check always reports a change, to cover the time between loading a page and opening its stream.
     let mut known = None;
     let mut idle_checks = 0;
-    let (mut change_count, mut gap) = (None, Duration::ZERO);
+    let mut change_count = None;
+    let mut gap = Duration::ZERO;
     loop {
         let is_early = wait_for_check(&listeners, change_count, gap).await;
         change_count = Some(listeners.dispatcher.change_count());

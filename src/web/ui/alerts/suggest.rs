@@ -1,4 +1,5 @@
-//! Completions for the filter field and the editor: labels of the alerts that match the current filter, most frequent first.
+//! Completions for the filter field and the editor: labels of the alerts that match the current filter, most frequent
+//! first.
 
 use std::collections::HashMap;
 

@@ -97,7 +97,8 @@ impl<'s> Title<'s> {
     /// The labels that fit into `width` characters, and how many more the alert has. Those that tell it from the other
     /// rows are shown even if they do not fit.
     pub fn fitting<'l>(&self, labels: &'l Labels, width: usize) -> (Vec<(&'l str, &'l str)>, usize) {
-        let (mut pairs, mut used) = (self.labels(labels), 0);
+        let mut pairs = self.labels(labels);
+        let mut used = 0;
         let fit = pairs
             .iter()
             .take_while(|(name, value)| {
@@ -105,7 +106,8 @@ impl<'s> Title<'s> {
                 used <= width
             })
             .count();
-        let (mut alike, mut index) = (self.rows.clone(), 0);
+        let mut alike = self.rows.clone();
+        let mut index = 0;
         alike.retain(|other| other.get("alertname") == labels.get("alertname"));
         pairs.retain(|(name, value)| {
             let before = alike.len();

@@ -96,7 +96,8 @@ fn in_parts<'m, 's>(
     members: &[&'m Member<'s>],
     key: impl Fn(&Member<'s>) -> &'s str,
 ) -> Vec<(&'s str, Vec<&'m Member<'s>>)> {
-    let (mut parts, mut places) = (Vec::<(&str, Vec<_>)>::new(), BTreeMap::new());
+    let mut parts = Vec::<(&str, Vec<_>)>::new();
+    let mut places = BTreeMap::new();
     for member in members {
         let place = *places.entry(key(member)).or_insert(parts.len());
         parts.extend((place == parts.len()).then(|| (key(member), Vec::new())));

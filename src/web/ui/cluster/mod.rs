@@ -117,7 +117,8 @@ fn differing<'c>(cluster: &'c ClusterStatus, reports: &'c [ReachabilityReport]) 
 }
 
 fn failing_note(cx: &Context<'_>) -> Option<Html> {
-    let (receivers, href) = (count(cx.snapshot.failing.len(), "receiver", "receivers"), cx.request.to("status").done());
+    let receivers = count(cx.snapshot.failing.len(), "receiver", "receivers");
+    let href = cx.request.to("status").done();
     (!cx.snapshot.failing.is_empty())
         .then(|| Html(format!("<b>Notifications to <a href=\"{href}\">{receivers}</a> fail.</b>")))
 }

@@ -125,7 +125,8 @@ impl Matrix {
     /// With `only_faults`, healthy rows and columns are counted and left out.
     pub fn of(all: &[ReachabilityReport], cluster: &ClusterStatus, only_faults: bool) -> Self {
         let reports = Reports::of(all);
-        let (mut rows, mut columns) = (BTreeSet::new(), BTreeSet::new());
+        let mut rows = BTreeSet::new();
+        let mut columns = BTreeSet::new();
         for (from, to, _) in reports.pairs().filter(|(_, _, pair)| !only_faults || pair.is_faulty()) {
             rows.insert(from);
             columns.insert(to);
@@ -213,7 +214,8 @@ fn advice(reports: &Reports<'_>, cluster: &ClusterStatus) -> Vec<Html> {
     let mut all = Vec::new();
     for (from, to, pair) in reports.pairs() {
         let Pair::Known(peer) = pair else { continue };
-        let (a, b) = (bdi(from), bdi(to));
+        let a = bdi(from);
+        let b = bdi(to);
         if peer.state == "down" {
             // A node that is down for all is already in the page's headline.
             if is_seen_here(to) && is_seen_here(from) && cluster.name.as_deref() != Some(from) {

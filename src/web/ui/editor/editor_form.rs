@@ -248,7 +248,8 @@ impl Form {
             minutes,
             end: time.field(time.now + TimeDelta::minutes(minutes)),
         }));
-        let (morning, monday) = (time.next(8, None), time.next(8, Some(Weekday::Mon)));
+        let morning = time.next(8, None);
+        let monday = time.next(8, Some(Weekday::Mon));
         let mut mornings = vec![("morning", morning), ("monday", monday)];
         if morning == monday {
             mornings.remove(usize::from(self.length != "monday"));
@@ -340,7 +341,9 @@ impl Form {
 
     /// The times that the silence would get, as far as they are valid, and what is wrong with them.
     fn times(&self, cx: &Context<'_>, subject: &Subject) -> (Times, Vec<Html>) {
-        let (time, old, mut errors) = (&cx.request.time, subject.silence(), Vec::new());
+        let time = &cx.request.time;
+        let old = subject.silence();
+        let mut errors = Vec::new();
         let start = self.start(time, old).map_err(|error| errors.push(error)).unwrap_or_default();
         let end = self.end(time, start, old).map_err(|error| errors.push(error)).ok();
         let comment = self.comment.trim();

@@ -30,7 +30,8 @@ pub struct GroupScopes<'s> {
 }
 
 impl<'s> GroupScopes<'s> {
-    /// The URL has the list's query, `from=g-ID`, and perhaps the ids of the rows in `only`. `None` if there is no such group.
+    /// The URL has the list's query, `from=g-ID`, and perhaps the ids of the rows in `only`. `None` if there is no such
+    /// group.
     pub fn of(cx: &Context<'s>) -> Option<Self> {
         let Context { request, snapshot, .. } = *cx;
         let from = request.query.text("from")?;

@@ -96,8 +96,8 @@ impl Line {
 }
 
 impl Lines {
-    /// From a form: `on` has the numbers of those that are ticked, `n`, `o`, `v` come once for each; `e` has the numbers
-    /// of those that are escaped.
+    /// From a form: `on` has the numbers of those that are ticked, `n`, `o`, `v` come once for each; `e` has the
+    /// numbers of those that are escaped.
     pub fn read(pairs: &Pairs) -> Self {
         let on: Vec<&str> = pairs.all("on").collect();
         let escaped: Vec<&str> = pairs.all("e").collect();

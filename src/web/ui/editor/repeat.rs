@@ -53,7 +53,8 @@ impl Repeat {
         (start, end): (Time, Time),
         old: Option<Schedule>,
     ) -> Result<Option<Schedule>, Html> {
-        let (from, to) = (whole_minute(time.local(start)), whole_minute(time.local(end)));
+        let from = whole_minute(time.local(start));
+        let to = whole_minute(time.local(end));
         let days = match self {
             Repeat::Never => return Ok(None),
             Repeat::Unchanged => return Ok(old),

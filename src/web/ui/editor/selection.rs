@@ -55,7 +55,8 @@ pub fn exact_lines(snapshot: &Snapshot, selected: &[&ShownAlert]) -> Option<Line
         return None;
     }
     let only_names = alternatives(true, LABEL_NAMES, &Vec::from_iter([""].into_iter().chain(values.keys().copied())));
-    // Alertmanagers and earlier releases in the cluster ignore that line. For them, known further labels must be absent.
+    // Alertmanagers and earlier releases in the cluster ignore that line. For them, known further labels must be
+    // absent.
     let similar =
         snapshot.alerts.iter().filter(|alert| values.iter().all(|(name, values)| values.contains(value(alert, name))));
     let absent: BTreeSet<&str> =
@@ -90,12 +91,14 @@ pub fn later_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Lines {
     lines
 }
 
-/// Adds the matchers of the user's rule, if an alert that the lines match lies within it. A blank form gets the first rule.
+/// Adds the matchers of the user's rule, if an alert that the lines match lies within it. A blank form gets the first
+/// rule.
 pub fn limit_to_rights(cx: &Context<'_>, lines: &mut Lines) {
     if let Some(rule) = cx.request.user.rights.rules().first().filter(|_| lines.is_blank()) {
         return lines.0.extend(Lines::of_matchers(rule).0);
     }
-    let (rights, matchers) = (&cx.request.user.rights, compiled(cx, lines.chosen()));
+    let rights = &cx.request.user.rights;
+    let matchers = compiled(cx, lines.chosen());
     if matchers.is_empty() || rights.allow(&matchers) {
         return;
     }
@@ -125,7 +128,8 @@ fn compiled<'l>(cx: &Context<'_>, lines: impl Iterator<Item = &'l Line>) -> Vec<
 /// lines, each alert needs a silence of its own.
 pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option<Lines>) {
     let request = cx.request;
-    let (values, exact) = (values_by_name(selected), exact_lines(cx.snapshot, selected));
+    let values = values_by_name(selected);
+    let exact = exact_lines(cx.snapshot, selected);
     let all = exact.clone().unwrap_or_else(|| {
         Lines(values.iter().map(|(name, values)| alternatives(true, name, &Vec::from_iter(values.clone()))).collect())
     });

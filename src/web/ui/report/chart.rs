@@ -43,7 +43,8 @@ impl Chart {
         let hours = (account.until - from).num_hours();
         let (_, minutes, bars_each) = SCALES.into_iter().find(|(most, ..)| hours <= *most).unwrap_or(SCALES[4]);
         let part = TimeDelta::minutes(minutes) * i32::try_from(hours / (48 * PARTS_MAX as i64) + 1).unwrap_or(1);
-        let (step, local) = (part / bars_each, time.local(from));
+        let step = part / bars_each;
+        let local = time.local(from);
         let start = local.duration_trunc(part.min(TimeDelta::days(1))).unwrap_or(local);
         let index =
             |at: Time| usize::try_from((time.local(at) - start).num_seconds() / step.num_seconds()).unwrap_or(0);

@@ -89,15 +89,18 @@ struct Page {
 }
 
 pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
-    let (request, is_shift) = (cx.request, cx.request.query.text("format") == Some("shift"));
-    let (mut search, now) = (Search::read(cx, "report", if is_shift { "12h" } else { "168h" }), request.time.now);
+    let request = cx.request;
+    let is_shift = cx.request.query.text("format") == Some("shift");
+    let mut search = Search::read(cx, "report", if is_shift { "12h" } else { "168h" });
+    let now = request.time.now;
     let terms =
         Terms::read(request.query.text("by"), request.query.text("night"), None).unwrap_or_else(|(name, why)| {
             search.errors.push(format!("{name}: {why}"));
             Terms::default()
         });
-    let (terms, mut account, all) =
-        (Terms { zone: request.time.zone, ..terms }, search.account(cx).await, silences.all());
+    let terms = Terms { zone: request.time.zone, ..terms };
+    let mut account = search.account(cx).await;
+    let all = silences.all();
     let has_heartbeats = request.query.text("heartbeats") == Some("true");
     let leave_out = |account: &mut Account| if has_heartbeats { 0 } else { account.leave_out_heartbeats() };
     let left_out = leave_out(&mut account);
@@ -245,7 +248,8 @@ fn subjects<'r>(search: &Search<'_>, report: &'r Report) -> Vec<Subject<'r>> {
     report.subjects.iter().take(SUBJECTS_MAX).map(subject).collect()
 }
 
-/// The newest notifications at the times that are `wanted`, one for all integrations of a receiver, and whether there are more.
+/// The newest notifications at the times that are `wanted`, one for all integrations of a receiver, and whether there
+/// are more.
 fn pages(cx: &Context<'_>, account: &Account, wanted: impl Fn(Time) -> bool) -> (Vec<Page>, bool) {
     let mut listed: HashMap<(&str, &str), &Notified> = HashMap::new();
     let mut pages = account.notifications.iter().rev().filter(|sent| wanted(sent.at)).filter_map(|sent| {

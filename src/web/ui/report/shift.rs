@@ -26,7 +26,9 @@ use crate::{
 const LINES_MAX: usize = 10;
 
 pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, silences: &[Arc<Silence>]) -> String {
-    let (snapshot, now, total) = (cx.snapshot, cx.request.time.now, &report.total);
+    let snapshot = cx.snapshot;
+    let now = cx.request.time.now;
+    let total = &report.total;
     let mut out =
         format!("Shift from {} to {} ({})\n", terms.time(report.from), terms.time(report.until), report.time_zone);
     report.gaps.iter().for_each(|gap| out += &format!("{}\n", shown_text(gap)));
@@ -53,7 +55,8 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
     };
     let mut alerts: Vec<&ShownAlert> = snapshot.alerts.iter().filter(is_wanted).collect();
     alerts.sort_by_key(|alert| (alert.severity.rank(), alert.starts_at, alert.entry.fingerprint()));
-    let (mut open, mut taken) = (BTreeMap::new(), BTreeMap::new());
+    let mut open = BTreeMap::new();
+    let mut taken = BTreeMap::new();
     for &alert in &alerts {
         let kind = (alert.severity.rank(), alert.name(), alert.labels().get(EXPECTED_LABEL));
         match snapshot.acknowledgement(alert) {
@@ -90,11 +93,9 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
         };
         if silence.state(now) != State::Expired && at - now <= super::SHIFT && concerns(cx, silence, filter, &alerts) {
             let matchers: Vec<String> = silence.matcher_sets.iter().flatten().map(ToString::to_string).collect();
-            let (matchers, comment, author) = (
-                cut(&matchers.join(" "), 120),
-                cut(silence.schedule().map_or(silence.free_text(), |(_, text)| text), 80),
-                cut(&silence.created_by, 40),
-            );
+            let matchers = cut(&matchers.join(" "), 120);
+            let comment = cut(silence.schedule().map_or(silence.free_text(), |(_, text)| text), 80);
+            let author = cut(&silence.created_by, 40);
             changes.push((at, format!("{} {verb}: {matchers} ({author}: {comment})", terms.time(at))));
         }
     }
@@ -114,8 +115,8 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
     out.trim_end().to_owned()
 }
 
-/// Whether a silence may be about the alerts of the filter. It is judged by the alerts that it matches now, or else by the values
-/// that it names.
+/// Whether a silence may be about the alerts of the filter. It is judged by the alerts that it matches now, or else by
+/// the values that it names.
 fn concerns(cx: &Context<'_>, silence: &Silence, filter: &Filter, alerts: &[&ShownAlert]) -> bool {
     if !filter.is_empty() && cx.snapshot.silences.contains_key(&silence.id) {
         return alerts.iter().any(|alert| alert.silenced_by.contains(&silence.id));

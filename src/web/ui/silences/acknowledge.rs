@@ -95,7 +95,8 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
         return in_doubt(cx, target)
             .unwrap_or_else(|| saving::refused(cx, (StatusCode::CONFLICT, Html(text.to_owned()))));
     };
-    let (is_later, takes_over) = (request.form.has("later"), request.form.has("take") || request.query.has("take"));
+    let is_later = request.form.has("later");
+    let takes_over = request.form.has("take") || request.query.has("take");
     let is_open =
         |alert: &&ShownAlert| is_later || !alert.is_acknowledged || (takes_over && is_taken(request, snapshot, alert));
     let first = *first;
@@ -161,7 +162,8 @@ async fn end_replaced(cx: &Context<'_>, silences: &Silences, taken: &[&ShownAler
 
 /// The answer for alerts that do not fire here, if this node cannot tell that they are over.
 fn in_doubt(cx: &Context<'_>, target: &Pairs) -> Option<Answer> {
-    let (matchers, mut held) = (link_filter::matchers(cx, target).ok()?, cx.held());
+    let matchers = link_filter::matchers(cx, target).ok()?;
+    let mut held = cx.held();
     held.retain(|entry| matchers.iter().all(|matcher| matcher.matches(entry.labels())));
     held.retain(|entry| !target.has("from") || target.all("from").any(|id| id == entry.fingerprint().to_string()));
     let text = if held.is_empty() {

@@ -149,7 +149,8 @@ fn counted(change: Change, n: usize) -> String {
 
 fn saved(cx: &Context<'_>, change: Change, first: &Silence, all: &[Arc<Silence>]) -> String {
     let time = &cx.request.time;
-    let (from, until) = (time.short(first.starts_at), time.short(first.ends_at));
+    let from = time.short(first.starts_at);
+    let until = time.short(first.ends_at);
     let is_silenced = |alert: &&ShownAlert| all.iter().any(|silence| alert.silenced_by.contains(&silence.id));
     let silenced: Vec<_> = cx.snapshot.alerts.iter().filter(is_silenced).collect();
     let alerts = count(silenced.len(), "alert", "alerts");

@@ -1,7 +1,7 @@
 //! Finds the alerts that the Acknowledge link of a message is about.
 //!
-//! A link has the message's `receiver`, the names of its group labels in `by`, and its common labels as `filter`. Older links
-//! have only a filter, which is empty for a group without labels.
+//! A link has the message's `receiver`, the names of its group labels in `by`, and its common labels as `filter`. Older
+//! links have only a filter, which is empty for a group without labels.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,8 @@ pub struct Linked<'s> {
 impl<'s> Linked<'s> {
     /// `None` if the link's filter cannot be read.
     pub fn of(cx: &Context<'s>, link: &Pairs) -> Option<Self> {
-        let (snapshot, matchers) = (cx.snapshot, link_filter::matchers(cx, link).ok()?);
+        let snapshot = cx.snapshot;
+        let matchers = link_filter::matchers(cx, link).ok()?;
         let by = link.last("by").or(matchers.is_empty().then_some(""));
         let is_named = |group: &&Group| {
             // A template gets the receiver's name escaped as a regular expression.

@@ -205,7 +205,8 @@ fn left(time: &LocalTime, silence: &Silence) -> (i64, bool) {
 
 fn timing(time: &LocalTime, silence: &Silence, state: State) -> Html {
     if let (State::Pending, Some((schedule, _))) = (state, silence.schedule()) {
-        let (wait, start) = (time.until(silence.starts_at), time.short(silence.starts_at));
+        let wait = time.until(silence.starts_at);
+        let start = time.short(silence.starts_at);
         return Html(format!("<b>{}</b><br>next in {wait}, {start}", Shown(&schedule.describe())));
     }
     Html(match state {

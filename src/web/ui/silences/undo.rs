@@ -54,7 +54,8 @@ pub async fn restore(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatc
         return saving::refused(cx, saving::refusal(&error.into()));
     }
     // A copy keeps its author, and names this user only as the one who changed it.
-    let (mut created, user) = (Vec::new(), User { is_author: false, ..request.user.clone() });
+    let mut created = Vec::new();
+    let user = User { is_author: false, ..request.user.clone() };
     for (old, times) in &wanted {
         let copy = Draft {
             id: None,
@@ -73,7 +74,8 @@ pub async fn restore(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatc
 fn parse(text: &str) -> Option<(&str, Window)> {
     let mut parts = text.rsplitn(3, '.');
     let mut time = || Time::from_timestamp(parts.next()?.parse().ok()?, 0).filter(|at| at.year() <= 9999);
-    let (ends_at, starts_at) = (time()?, time()?);
+    let ends_at = time()?;
+    let starts_at = time()?;
     Some((parts.next()?, Window { starts_at, ends_at }))
 }
 

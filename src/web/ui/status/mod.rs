@@ -106,7 +106,8 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_
     let request = cx.request;
     let now = request.time.now;
     let account = Account::read(decisions, &Query { since: Some(now - RECENT), ..Query::default() }, now).await;
-    let (attempts, gaps) = (attempts(&account, now), story::gaps(&request.time, &account));
+    let attempts = attempts(&account, now);
+    let gaps = story::gaps(&request.time, &account);
     let (defaults, flags): (Vec<ShownFlag>, Vec<ShownFlag>) =
         node.flags.iter().cloned().partition(|flag| flag.is_default);
     let page = StatusPage {
@@ -151,7 +152,8 @@ fn tag(class: &str, icon: &'static str, text: &str) -> String {
 
 fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)> {
     let Context { request, snapshot, .. } = *cx;
-    let (metrics, time) = (node.metrics, &request.time);
+    let metrics = node.metrics;
+    let time = &request.time;
     let loaded = Time::from_timestamp(seconds(metrics.config_last_reload_success_timestamp_seconds.get()), 0);
     let loaded = loaded.filter(|at| at.timestamp() > 0).map(|at| format!(" {}", time.clock(at))).unwrap_or_default();
     let reload = if metrics.config_last_reload_successful.get() == 1 {
@@ -288,7 +290,8 @@ fn attempts(account: &Account, now: Time) -> BTreeMap<Key, Attempts> {
         let entry = all.entry(key(&failure.target)).or_default();
         // The attempts are spread over their time.
         let covered = entry.failed.get_mut(slot_of(now, failure.from)..=slot_of(now, failure.last)).unwrap_or_default();
-        let (count, parts) = (u32::try_from(failure.attempts).unwrap_or(u32::MAX) as usize, covered.len());
+        let count = u32::try_from(failure.attempts).unwrap_or(u32::MAX) as usize;
+        let parts = covered.len();
         for (index, slot) in covered.iter_mut().enumerate() {
             *slot += (count + index) / parts;
         }
@@ -398,7 +401,8 @@ mod tests {
 
     #[test]
     fn repeated_failures_count_until_their_last_repetition() {
-        let (took, error) = (std::time::Duration::ZERO, Some("refused".to_owned()));
+        let took = std::time::Duration::ZERO;
+        let error = Some("refused".to_owned());
         let failures = Decision {
             count: 7,
             integration: Some(Slot { kind: "email".into(), index: 0 }),

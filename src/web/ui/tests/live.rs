@@ -37,7 +37,9 @@ async fn an_update_has_the_current_state_of_each_shown_alert() {
         let all = browser.api.alerts.snapshot();
         all.iter().find(|entry| entry.labels().get("instance") == Some(instance)).unwrap().fingerprint().to_string()
     };
-    let (gone, silenced, stays) = (of("i1"), of("i2"), of("i3"));
+    let gone = of("i1");
+    let silenced = of("i2");
+    let stays = of("i3");
 
     let over = serde_json::json!([{"labels": {"alertname": "DiskFull", "dc": "a", "instance": "i1"},
         "startsAt": "2020-01-01T00:00:00Z", "endsAt": "2020-01-01T01:00:00Z"}]);

@@ -26,7 +26,9 @@ fn is_silenced(browser: &Browser, pairs: Pairs<'_>) -> bool {
 async fn one_alert_is_silenced_alone_unless_the_user_widens_it() {
     let pod =
         |deployment, pod| [("alertname", "CrashLoop"), ("namespace", "cart"), ("deployment", deployment), ("pod", pod)];
-    let (selected, replica, database) = (pod("api", "api-1"), pod("api", "api-2"), pod("db", "db-1"));
+    let selected = pod("api", "api-1");
+    let replica = pod("api", "api-2");
+    let database = pod("db", "db-1");
     for (scope, silenced) in [("", [true, false, false]), ("service", [true, true, false]), ("name", [true; 3])] {
         let browser = Browser::new();
         browser.post_labels(&[&selected, &[("alertname", "Other")]]).await;
@@ -62,7 +64,8 @@ async fn several_alerts_have_the_same_scopes() {
 #[tokio::test]
 async fn an_alert_with_further_labels_is_not_silenced() {
     let browser = Browser::new();
-    let (selected, other) = ([("alertname", "A")], [("alertname", "A"), ("disk", "b")]);
+    let selected = [("alertname", "A")];
+    let other = [("alertname", "A"), ("disk", "b")];
     browser.post_labels(&[&selected, &other]).await;
     assert_eq!(submit(&browser, &browser.page(&editor_path("from", &[&selected])).await).await.status, 303);
     assert!(is_silenced(&browser, &selected) && !is_silenced(&browser, &other));
@@ -70,7 +73,8 @@ async fn an_alert_with_further_labels_is_not_silenced() {
 
 #[tokio::test]
 async fn a_later_alert_with_further_labels_is_silenced_only_by_a_wider_scope() {
-    let (selected, later) = ([("alertname", "A")], [("alertname", "A"), ("severity", "critical")]);
+    let selected = [("alertname", "A")];
+    let later = [("alertname", "A"), ("severity", "critical")];
     for (scope, silenced) in [("", 1), ("name", 2)] {
         let browser = Browser::new();
         browser.post_labels(&[&selected]).await;
@@ -87,7 +91,8 @@ async fn a_later_alert_with_further_labels_is_silenced_only_by_a_wider_scope() {
 
 #[tokio::test]
 async fn an_unticked_label_is_named_as_allowed() {
-    let (browser, alert) = (Browser::new(), [("alertname", "A"), ("pod", "1")]);
+    let browser = Browser::new();
+    let alert = [("alertname", "A"), ("pod", "1")];
     browser.post_labels(&[&alert]).await;
     let page = browser.page(&editor_path("from", &[&alert])).await;
     submit(&browser, &page.replace("value=\"1\" checked", "value=\"1\"")).await;
@@ -99,7 +104,8 @@ async fn an_unticked_label_is_named_as_allowed() {
 async fn alerts_that_differ_in_several_labels_get_a_silence_each() {
     let browser = Browser::new();
     let alert = |name, team| [("alertname", name), ("severity", "critical"), ("service", team)];
-    let (errors, lag) = (alert("Errors", "checkout"), alert("Lag", "data"));
+    let errors = alert("Errors", "checkout");
+    let lag = alert("Lag", "data");
     browser.post_labels(&[&errors, &lag]).await;
     let page = browser.page(&editor_path("pick", &[&errors, &lag, &lag])).await;
     assert!(page.contains("Silences 2 alerts now") && !page.contains("for all of"), "{page}");
@@ -116,7 +122,8 @@ async fn alerts_that_differ_in_several_labels_get_a_silence_each() {
 #[tokio::test]
 async fn a_selected_alert_that_resolves_is_reported_before_saving() {
     let browser = Browser::new();
-    let (a, b) = ([("alertname", "A"), ("x", "1")], [("alertname", "B"), ("x", "2")]);
+    let a = [("alertname", "A"), ("x", "1")];
+    let b = [("alertname", "B"), ("x", "2")];
     browser.post_labels(&[&a, &b]).await;
     let page = browser.page(&editor_path("pick", &[&a, &b])).await;
     let resolved = serde_json::json!([{"labels": {"alertname": "A", "x": "1"},

@@ -110,7 +110,8 @@ fn totals(decision: &Decision) -> String {
 fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: bool) -> (Icon, String, Vec<String>) {
     let request = cx.request;
     let alert = listed(decision, about);
-    let (time, to) = (&request.time, target(decision));
+    let time = &request.time;
+    let to = target(decision);
     let until =
         |words: &str| decision.until.filter(|at| *at > time.now).map(|at| format!("{words} {}", time.clock(at)));
     let took = decision.attempt.as_ref().map(|attempt| took(attempt.took));

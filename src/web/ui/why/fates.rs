@@ -81,7 +81,8 @@ impl Record<'_> {
                 present.insert(key);
             }
         }
-        let (firings, mut fates) = (&self.past.firings, Vec::new());
+        let firings = &self.past.firings;
+        let mut fates = Vec::new();
         for (index, firing) in firings.iter().enumerate().skip(firings.len().saturating_sub(FIRINGS_MAX)) {
             let end = firing.end.or(firings.get(index + 1).map(|next| next.start));
             for (key @ (receiver, integration), sent) in &sent {

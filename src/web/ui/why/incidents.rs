@@ -55,7 +55,8 @@ impl Explanation<'_> {
     /// A sentence for each group that an edit has taken the alert from.
     pub(super) fn left_by_edits(&self) -> Vec<Html> {
         let text = |last: &Notified| {
-            let (target, at) = (story::target(&last.target), self.request.time.clock(last.at));
+            let target = story::target(&last.target);
+            let at = self.request.time.clock(last.at);
             let change = match self.routes.iter().find(|route| route.receiver == last.target.receiver) {
                 Some(route) => {
                     format!("moved it to the group <code>{}</code>, which notifies anew", Shown(&self.group_key(route)))
@@ -70,7 +71,8 @@ impl Explanation<'_> {
         self.open().filter(|last| self.route_of(&last.target).is_none()).map(text).collect()
     }
 
-    /// For an alert that is over: a sentence for each integration that was not told so, and whether it is still to be told.
+    /// For an alert that is over: a sentence for each integration that was not told so, and whether it is still to be
+    /// told.
     pub(super) fn unsent_ends(&self) -> Vec<(Html, bool)> {
         let text = |last: &Notified| {
             let Target { receiver, integration, .. } = &*last.target;
@@ -91,7 +93,8 @@ impl Explanation<'_> {
 
     /// `None` if its group no longer has the alert.
     fn end_waits_for(&self, target: &Target) -> Option<String> {
-        let (time, dispatcher) = (&self.request.time, self.writer.dispatcher);
+        let time = &self.request.time;
+        let dispatcher = self.writer.dispatcher;
         let group = dispatcher
             .group_snapshots(time.now)
             .into_iter()
@@ -121,7 +124,8 @@ impl Explanation<'_> {
 
     /// Two nodes have sent the same for the same reason, and no timer explains the second message.
     pub(super) fn duplicates(&self) -> Vec<Html> {
-        let (time, mut texts) = (&self.request.time, Vec::new());
+        let time = &self.request.time;
+        let mut texts = Vec::new();
         for sent in self.messages() {
             for (first, second) in sent.iter().zip(sent.iter().skip(1)).rev() {
                 let flush = self.route_of(&first.target).map_or(TimeDelta::zero(), |route| delta(route.group_interval));

@@ -142,10 +142,8 @@ pub async fn page(
         cursor,
         ..Query::default()
     };
-    let (time, before) = (
-        &request.time,
-        request.query.text("before").and_then(|text| text.parse().ok()).and_then(Time::from_timestamp_micros),
-    );
+    let time = &request.time;
+    let before = request.query.text("before").and_then(|text| text.parse().ok()).and_then(Time::from_timestamp_micros);
     let since = request.query.text("since").and_then(|text| parse_time(text).ok());
     let whole = Query { cursor: None, ..log_query.clone() };
     let (found, mut account) =
@@ -239,7 +237,9 @@ pub async fn page(
 
 fn state(time: &LocalTime, shown: &ShownAlert) -> Html {
     let text = cut(&summary(&shown.entry.lock().annotations), 400);
-    let (mark, severity, since) = (shown.severity.mark(), Shown(shown.severity.word()), time.short(shown.starts_at));
+    let mark = shown.severity.mark();
+    let severity = Shown(shown.severity.word());
+    let since = time.short(shown.starts_at);
     Html(format!("{mark} <b>Firing since {since}</b>, {severity}. {}", Prose(&text)))
 }
 
@@ -309,7 +309,8 @@ fn path_to(root: &Arc<Route>, wanted: usize) -> Option<Vec<Arc<Route>>> {
         path.pop();
         false
     }
-    let (mut next, mut path) = (0, Vec::new());
+    let mut next = 0;
+    let mut path = Vec::new();
     walk(root, &mut next, wanted, &mut path).then_some(path)
 }
 

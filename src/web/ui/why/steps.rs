@@ -189,7 +189,8 @@ impl Explanation<'_> {
     fn outcome(&self, is_suppressed: bool) -> Step {
         let time = &self.request.time;
         let mut texts = Vec::new();
-        let (mut notified, mut failed) = (false, false);
+        let mut notified = false;
+        let mut failed = false;
         for (group, integrations) in &self.groups {
             for integration in integrations {
                 let name = format!(

@@ -125,8 +125,10 @@ fn attempts(failure: &Failure) -> String {
 }
 
 fn line(cx: &Context<'_>, same: &[&Event<'_>], fates: &[Fate], is_cluster: bool) -> Line {
-    let (time, event) = (&cx.request.time, same[0]);
-    let (mut last, mut small) = (None, Vec::new());
+    let time = &cx.request.time;
+    let event = same[0];
+    let mut last = None;
+    let mut small = Vec::new();
     let (icon, text) = match event.what {
         What::Fired(firing) => {
             small.extend(reasons(fates, firing));
@@ -241,7 +243,8 @@ impl Picture {
 
     /// `firing_since` is the start of the alert if it fires now.
     pub fn of(time: &LocalTime, account: &Account, alert: Fingerprint, firing_since: Option<Time>) -> Self {
-        let (now, past) = (time.now, account.alerts.get(&alert));
+        let now = time.now;
+        let past = account.alerts.get(&alert);
         let firings =
             past.iter().flat_map(|past| &past.firings).map(|firing| (firing.start, firing.end.unwrap_or(firing.seen)));
         let is_over = |(_, end): &(Time, Time)| {

@@ -151,7 +151,8 @@ impl Explanation<'_> {
         texts.extend(notified.iter().map(|times| Html(format!("Before that it was notified {times}."))));
         if let Some(silence) = self.cx.snapshot.acknowledgement(shown) {
             let time = &self.request.time;
-            let (since, until) = (time.short(silence.starts_at), time.short(forecast::latest_end(silence)));
+            let since = time.short(silence.starts_at);
+            let until = time.short(forecast::latest_end(silence));
             let note = note_of(silence).map(|note| format!("“{}”. ", Shown(note))).unwrap_or_default();
             texts.insert(0, Html(format!("{note}Acknowledged until it resolves, {until} at the latest.")));
             let title = Html(format!("<bdi>{}</bdi> is on it since {since}.", Shown(&silence.created_by)));

@@ -100,7 +100,8 @@ impl Finding<'_> {
 }
 
 pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
-    let (request, search) = (cx.request, Search::read(cx, "why", "24h"));
+    let request = cx.request;
+    let search = Search::read(cx, "why", "24h");
     let field = |name: &str| request.query.text(name).unwrap_or_default();
     let only =
         field("outcome").parse::<Outcome>().ok().filter(|only| OUTCOMES.iter().any(|(outcome, _)| outcome == only));
@@ -137,7 +138,8 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
     let listed: Vec<&Labels> = shown.iter().map(|finding| finding.labels).collect();
     let is_plain_search =
         search.errors.is_empty() && only.is_none() && search.query.until.is_none() && !search.filter.items.is_empty();
-    let (time, end) = (&request.time, skip + shown.len());
+    let time = &request.time;
+    let end = skip + shown.len();
     let options = OUTCOMES.map(|(outcome, name)| (outcome.as_str().to_owned(), name.to_owned(), Some(outcome) == only));
     let any = (String::new(), "Any outcome".to_owned(), false);
     let page = SearchPage {

@@ -104,7 +104,8 @@ impl<'a> Forecast<'a> {
         // The first route, and the times of all groups, by receiver and wording.
         let mut by_receiver: BTreeMap<_, (usize, Vec<Time>)> = BTreeMap::new();
         for (group, alerts) in by_group.values().filter(|(group, _)| group.has_integrations() && wanted(group)) {
-            let (receiver, next) = (&*group.info.receiver.name, self.first_notification(group, alerts, from));
+            let receiver = &*group.info.receiver.name;
+            let next = self.first_notification(group, alerts, from);
             if !self.spend(LOOKUP_WORK) {
                 return too_many();
             }
@@ -134,7 +135,8 @@ impl<'a> Forecast<'a> {
 
     /// The earliest among the group's integrations.
     fn first_notification(&self, group: &Group, alerts: &[&ShownAlert], from: Time) -> Option<Notification> {
-        let (snapshot, route) = (self.cx.snapshot, &group.info.route);
+        let snapshot = self.cx.snapshot;
+        let route = &group.info.route;
         let wanted: HashSet<_> = alerts.iter().map(|alert| alert.entry.fingerprint()).collect();
         let others = (group.members.iter().filter_map(|at| snapshot.alerts.get(*at)))
             .filter(|alert| {
@@ -148,7 +150,8 @@ impl<'a> Forecast<'a> {
         let from = if from > self.cx.request.time.now { from } else { group.info.next_flush };
         let notifications = self.dispatcher.log_entries(&group.info).into_iter().filter_map(|log| {
             let entry = log.entry.as_deref();
-            let (dedup, is_open) = (due::Dedup::new(entry, None, snapshot.now), entry.is_some_and(due::says_firing));
+            let dedup = due::Dedup::new(entry, None, snapshot.now);
+            let is_open = entry.is_some_and(due::says_firing);
             let is_due = |alert: &&Arc<Entry>| {
                 let fact = Fact::of(&alert.lock(), AlertHash::of(alert.labels()), snapshot.now);
                 log.send_resolved
@@ -199,7 +202,8 @@ impl<'a> Forecast<'a> {
     }
 
     fn windows_of(&self, silence: &Silence) -> Vec<Window> {
-        let (now, starts_at) = (self.cx.request.time.now, silence.starts_at);
+        let now = self.cx.request.time.now;
+        let starts_at = silence.starts_at;
         if self.ended.contains(&silence.id) || silence.state(now) == State::Expired {
             return vec![Window { starts_at, ends_at: silence.ends_at.min(now) }];
         }
