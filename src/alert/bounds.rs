@@ -38,6 +38,7 @@ impl Reach {
         let bounds = alert.bounds.as_deref().copied().unwrap_or_default();
         let newest_start = bounds.newest_start.unwrap_or(alert.starts_at);
         let end = alert.ends_at.unwrap_or(Time::MAX_UTC);
+
         if alert.explicit {
             let through = bounds.ended_through.unwrap_or_else(|| least_through(end, newest_start));
             Reach { newest_start, ended: Some((through, end)), fires_until: bounds.fires_until }
@@ -62,14 +63,12 @@ impl Reach {
         alert.explicit = self.ended.is_some();
         let end = self.ended.map(|(_, end)| end).or(self.fires_until);
         alert.ends_at = end.filter(|end| *end != Time::MAX_UTC);
-        let through = self.ended.and_then(|(through, end)| {
-            let is_plain = through == least_through(end, self.newest_start);
-            (!is_plain).then_some(through)
-        });
+
+        let through = self.ended.filter(|(through, end)| *through != least_through(*end, self.newest_start));
         let bounds = Bounds {
             newest_start: (self.newest_start != alert.starts_at).then_some(self.newest_start),
-            ended_through: through,
-            fires_until: self.fires_until.filter(|_| alert.explicit),
+            ended_through: through.map(|(through, _)| through),
+            fires_until: if alert.explicit { self.fires_until } else { None },
         };
         if alert.bounds.as_deref().copied().unwrap_or_default() != bounds {
             alert.bounds = Bounds::boxed(bounds);
@@ -135,6 +134,7 @@ impl Posted<'_> {
         let newest_start = self.own_start(now);
         let is_over = self.ends_at <= now;
         let through = least_through(self.ends_at, newest_start).max(self.starts_at);
+
         Reach {
             newest_start,
             ended: is_over.then_some((through, self.ends_at)),
@@ -154,11 +154,13 @@ impl Posted<'_> {
     pub(super) fn reach_of_end(&self, alert: &Alert, end: Time, now: Time) -> Reach {
         let known = Reach::of(alert);
         let newest_start = self.reach_of_firing(alert, end).newest_start;
+
         let is_last_word = alert.starts_at < newest_start
             || now - end < DATED_BACK_MAX
             || known.fires_until > now.checked_add_signed(SHORT_LIFE / 2);
         let covered = known.ended.map_or(if is_last_word { now } else { newest_start }, |(through, _)| through);
         let through = least_through(end, newest_start).max(covered).max(self.starts_at);
+
         Reach { newest_start, ended: Some((through, end)), fires_until: known.fires_until }
     }
 }

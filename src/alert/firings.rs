@@ -38,7 +38,8 @@ pub(super) fn overlaps(posted: &Posted<'_>, alert: &Alert) -> bool {
 
 /// A resolution can come after the next firing in two ways:
 ///
-/// * Of a Prometheus pair, one resolves at 30 and repeats that for 15 minutes. The other posts "firing" at 40, with a start of its own.
+/// * Of a Prometheus pair, one resolves at 30 and repeats that for 15 minutes. The other posts "firing" at 40, with a
+///   start of its own.
 /// * Behind a load balancer, "ended at 107" is overtaken by "fires since 112".
 ///
 /// If this guess is wrong, the alert fires until it expires, so it is made only for an alert that expires soon.
@@ -46,18 +47,21 @@ pub(super) fn ends_an_earlier_firing(posted: &Posted<'_>, alert: &Alert, now: Ti
     let start = posted.starts_at;
     let newest_start = alert.newest_start();
     let is_recent = |at: Time| at - newest_start < NETWORK_DELAY;
+
     let is_repeated =
         alert.period > 1 && start != newest_start && clock::is_after(alert.accepted_at, posted.ends_at, CLOCK_ERROR);
     // Some senders give the time of each post as the start, and date their end back. Their newest start is their last
     // post.
     let is_overtaken = (alert.starts_at..newest_start).contains(&posted.ends_at)
         && (is_recent(now) || (start == alert.starts_at && !is_recent(alert.updated_at) && !posted.is_from_script()));
-    (is_repeated || is_overtaken)
-        && posted.start_given
-        && start < posted.ends_at
-        && now - posted.ends_at < END_REPEATED_FOR
-        && !alert.has_expired(now)
-        && alert.ends_at.is_some_and(|end| end - now < END_REPEATED_FOR)
+    if !is_repeated && !is_overtaken {
+        return false;
+    }
+
+    let has_own_start = posted.start_given && start < posted.ends_at;
+    let ended_recently = || now - posted.ends_at < END_REPEATED_FOR;
+    let expires_soon = || !alert.has_expired(now) && alert.ends_at.is_some_and(|end| end - now < END_REPEATED_FOR);
+    has_own_start && ended_recently() && expires_soon()
 }
 
 /// Whether the record with the lower period is the later firing. Example: period 3 ended at 100, and a new node gives
@@ -89,6 +93,7 @@ pub(super) fn ends_higher(lower: &Alert, end: Time, higher: &Alert) -> bool {
         && !higher.explicit
         && clock::is_after(higher.updated_at, end, CLOCK_ERROR)
         && clock::is_after(lower.updated_at, higher.updated_at, CLOCK_ERROR);
+
     lower.period < higher.period
         && lower.has_fired()
         && !goes_on

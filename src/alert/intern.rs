@@ -31,9 +31,11 @@ impl Interner {
         if let Some(known) = self.texts.get(&hash).filter(|known| ***known == *text) {
             return Arc::clone(known);
         }
+
         if self.texts.len() >= TEXTS_MAX {
             self.texts.clear();
         }
+
         let fresh: Arc<str> = Arc::from(text);
         self.texts.insert(hash, Arc::clone(&fresh));
         fresh
@@ -60,9 +62,11 @@ impl Interner {
         if let Some(known) = self.names.get(&sketch).filter(|names| names.are_of(pairs)) {
             return Arc::clone(known);
         }
+
         if self.names.len() >= TEXTS_MAX {
             self.names.clear();
         }
+
         let fresh = Arc::new(Names::of(pairs));
         self.names.insert(sketch, Arc::clone(&fresh));
         fresh
@@ -85,6 +89,7 @@ mod tests {
         let a = texts.share("http://p/");
         let b = texts.share("http://p/");
         assert!(Arc::ptr_eq(&a, &b));
+
         drop((a, b));
         texts.sweep();
         assert!(texts.texts.is_empty());
@@ -97,6 +102,7 @@ mod tests {
             texts.share(&i.to_string());
         }
         assert!(texts.texts.len() <= TEXTS_MAX);
+
         for i in 0..TEXTS_MAX + 10 {
             texts.labels(&[(i.to_string(), "")]);
         }
@@ -109,6 +115,7 @@ mod tests {
         // The last two have one sketch.
         let sets = [vec![("axb", "1")], vec![("axb", "2")], vec![("ayb", "3")], vec![("axb", "4")], vec![]];
         let made: Vec<Labels> = sets.iter().map(|pairs| texts.labels(pairs)).collect();
+
         for (pairs, made) in sets.iter().zip(&made) {
             assert_eq!(*made, Labels::from_sorted(pairs));
             assert_eq!(texts.share_names(made), *made);

@@ -90,6 +90,7 @@ impl Names {
             // Texts over 4 GiB cannot arrive: bodies are far smaller.
             ends.push(u32::try_from(text.len()).unwrap_or(u32::MAX));
         }
+
         Names { text: text.into(), ends: ends.into() }
     }
 
@@ -103,7 +104,8 @@ impl Names {
         let mix = |hash: u64, part: usize| (hash ^ part as u64).wrapping_mul(0x0000_0100_0000_01b3);
         pairs.iter().fold(pairs.len() as u64, |hash, (name, _)| {
             let name = name.as_ref();
-            let [first, last] = [name.bytes().next(), name.bytes().next_back()].map(|byte| byte.map_or(0, usize::from));
+            let first = name.bytes().next().map_or(0, usize::from);
+            let last = name.bytes().next_back().map_or(0, usize::from);
             mix(mix(hash, name.len()), first << 8 | last)
         })
     }
@@ -119,10 +121,12 @@ fn push_values<N, V: AsRef<str>>(pairs: &[(N, V)], out: &mut String) {
     if pairs.is_empty() {
         return;
     }
+
     let size: usize = pairs.iter().map(|(_, value)| value.as_ref().len()).sum();
     let digits = (1..5u8).find(|digits| size >> (7 * digits) == 0).unwrap_or(5);
     out.reserve(1 + pairs.len() * usize::from(digits) + size);
     out.push(char::from(digits));
+
     let mut end = 0;
     for (_, value) in pairs {
         end += value.as_ref().len();
@@ -130,7 +134,10 @@ fn push_values<N, V: AsRef<str>>(pairs: &[(N, V)], out: &mut String) {
             out.push(char::from(u8::try_from((end >> (7 * digit)) & 0x7F).unwrap_or(0)));
         }
     }
-    pairs.iter().for_each(|(_, value)| out.push_str(value.as_ref()));
+
+    for (_, value) in pairs {
+        out.push_str(value.as_ref());
+    }
 }
 
 impl Labels {
@@ -151,6 +158,7 @@ impl Labels {
     ) -> Self {
         debug_assert!(pairs.windows(2).all(|w| w[0].0.as_ref() < w[1].0.as_ref()), "pairs must be sorted and unique");
         debug_assert!(names.are_of(pairs), "names must be those of the pairs");
+
         scratch.clear();
         push_values(pairs, scratch);
         Labels { names, values: Arc::from(&**scratch) }
@@ -203,6 +211,7 @@ impl Labels {
                 Ordering::Equal => return Some(middle),
             }
         }
+
         None
     }
 
@@ -216,6 +225,7 @@ impl Labels {
     pub fn iter(&self) -> Iter<'_> {
         let digits = self.values.as_bytes().first().map_or(0, |digits| usize::from(*digits));
         let (ends, texts) = self.values.split_at((1 + self.len() * digits).min(self.values.len()));
+
         Iter {
             names: &self.names.text,
             name_ends: self.names.ends.iter(),
@@ -308,8 +318,15 @@ impl<'a> Column<'a> {
 
     /// The value in this set, if it has one.
     pub fn get(&mut self, labels: &'a Labels) -> Option<&'a str> {
-        let known = self.last.filter(|(last, _)| last.shares_names(labels));
-        let (_, place) = *self.last.insert(known.unwrap_or_else(|| (labels, labels.place(self.name))));
+        let place = match self.last {
+            Some((last, place)) if last.shares_names(labels) => place,
+            _ => {
+                let place = labels.place(self.name);
+                self.last = Some((labels, place));
+                place
+            }
+        };
+
         place.map(|place| labels.value(place))
     }
 }
@@ -320,10 +337,12 @@ pub fn value_in(text: &str, labels: usize, index: usize) -> Option<&str> {
     if index >= labels {
         return None;
     }
+
     let digits = usize::from(*text.as_bytes().first()?);
     let (head, values) = text.split_at_checked(labels.checked_mul(digits)?.checked_add(1)?)?;
+
     let end = |index: usize| head.as_bytes().get(1 + index * digits..)?.get(..digits).map(number);
-    let start = index.checked_sub(1).map_or(Some(0), end)?;
+    let start = if index == 0 { 0 } else { end(index - 1)? };
     values.get(start..end(index)?)
 }
 
@@ -350,8 +369,10 @@ impl<'a> Iterator for Iter<'a> {
     fn next(&mut self) -> Option<Self::Item> {
         let name_end = *self.name_ends.next()? as usize;
         let value_end = number(self.value_ends.next()?);
-        let name = &self.names[mem::replace(&mut self.name_start, name_end)..name_end];
-        Some((name, &self.values[mem::replace(&mut self.value_start, value_end)..value_end]))
+
+        let name_start = mem::replace(&mut self.name_start, name_end);
+        let value_start = mem::replace(&mut self.value_start, value_end);
+        Some((&self.names[name_start..name_end], &self.values[value_start..value_end]))
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
@@ -408,6 +429,7 @@ pub fn sort_pairs<N: AsRef<str>, V>(pairs: &mut Vec<(N, V)>) {
     if pairs.windows(2).all(|w| w[0].0.as_ref() < w[1].0.as_ref()) {
         return;
     }
+
     pairs.sort_by(|a, b| a.0.as_ref().cmp(b.0.as_ref()));
     pairs.reverse(); // so that `dedup` keeps the last of equals
     pairs.dedup_by(|a, b| a.0.as_ref() == b.0.as_ref());
@@ -418,18 +440,21 @@ pub fn sort_pairs<N: AsRef<str>, V>(pairs: &mut Vec<(N, V)>) {
 pub fn fingerprint_of<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> Fingerprint {
     const OFFSET: u64 = 0xcbf2_9ce4_8422_2325;
     const PRIME: u64 = 0x0000_0100_0000_01b3;
+
     let mut hash = OFFSET;
     let mut eat = |bytes: &[u8]| {
         for byte in bytes {
             hash = (hash ^ u64::from(*byte)).wrapping_mul(PRIME);
         }
     };
+
     for (name, value) in pairs {
         eat(name.as_bytes());
         eat(&[0xFF]);
         eat(value.as_bytes());
         eat(&[0xFF]);
     }
+
     Fingerprint(hash)
 }
 
@@ -445,6 +470,7 @@ pub fn label_set(labels: &Labels) -> String {
         out.push('=');
         crate::go::text::push_quoted(&mut out, value);
     }
+
     out.push('}');
     out
 }
@@ -490,6 +516,7 @@ mod tests {
             assert!(set.equals(&pairs) && set.iter().eq(pairs), "{size}");
             assert_eq!(set.get("b"), Some(&*long));
         }
+
         assert!(Labels::default().is_empty() && Labels::default() == labels(&[]));
     }
 

@@ -70,6 +70,7 @@ fn join(a: &Alert, b: &Alert) -> Alert {
         Ordering::Less => return b.clone(),
         Ordering::Equal => {}
     }
+
     let text = if content(a) >= content(b) { a } else { b };
     let mut merged = Alert {
         labels: text.labels.clone(),
@@ -85,6 +86,7 @@ fn join(a: &Alert, b: &Alert) -> Alert {
         zones: text.zones,
         bounds: None,
     };
+
     Reach::of(a).joined(Reach::of(b)).put_into(&mut merged);
     merged
 }
@@ -95,6 +97,7 @@ fn join(a: &Alert, b: &Alert) -> Alert {
 pub fn merge(a: &Alert, b: &Alert) -> Alert {
     let mut merged = join(a, b);
     let (lower, higher) = if a.period < b.period { (a, b) } else { (b, a) };
+
     if firings::follows(lower, higher) {
         return Alert { period: higher.period.saturating_add(1), ..lower.clone() };
     }
@@ -103,14 +106,17 @@ pub fn merge(a: &Alert, b: &Alert) -> Alert {
             return Alert { period: old.period.saturating_add(1), ..new.clone() };
         }
     }
+
     if firings::continues(lower, higher) {
         return join(higher, &Alert { period: higher.period, ..lower.clone() });
     }
+
     let ended = Reach::of(lower).ended.filter(|(_, end)| firings::ends_higher(lower, *end, higher));
     if ended.is_some() {
         let reach = Reach::of(&merged);
         reach.joined(Reach { ended, ..reach }).put_into(&mut merged);
     }
+
     merged
 }
 
@@ -155,12 +161,18 @@ pub fn change_between(old: &Alert, new: &Alert, now: Time) -> Change {
 /// an alert with a long life has moved its end across a line of a grid. The lines are at most half a life apart, so
 /// nothing has to remember that end.
 pub(super) fn is_extension(old_end: Option<Time>, alert: &Alert, now: Time) -> bool {
-    let Some((old, new)) = old_end.zip(alert.ends_at).filter(|_| !alert.explicit) else { return false };
+    if alert.explicit {
+        return false;
+    }
+    let Some((old, new)) = old_end.zip(alert.ends_at) else { return false };
+
     let life = new - now;
     if life <= SHORT_LIFE {
         // Prometheus posts again after a quarter to a half of a life.
-        return (old - now).num_seconds() * 20 < life.num_seconds() * 9 && new - old > EXTENSION_MIN;
+        let came_near = (old - now).num_seconds() * 20 < life.num_seconds() * 9;
+        return came_near && new - old > EXTENSION_MIN;
     }
+
     let step = 1 << (life.num_seconds() / 2).ilog2();
     // Each start has lines of its own, so that not all alerts are written at once.
     let cell = |end: Time| (end.timestamp() - alert.starts_at.timestamp()).div_euclid(step);
@@ -210,6 +222,7 @@ mod tests {
         for (now, starts, ends, timeout) in &posts[1..] {
             change = absorb(&mut alert, &post(*starts, *ends, *timeout), at(*now), &mut Interner::default());
         }
+
         (alert, change)
     }
 
@@ -271,6 +284,7 @@ mod tests {
             let (change, _, end, period, accepted, _) = summary(&[(10, 5, 20, false), (30, start, 60, false)]);
             assert_eq!((change, end, period, accepted), (Change::Refired, 60, 2, 30));
         }
+
         let (change, start, _, period, accepted, _) = summary(&[(10, 5, 20, false), (30, 25, 60, false)]);
         assert_eq!((change, start, period, accepted), (Change::Refired, 25, 2, 30));
     }
@@ -296,10 +310,12 @@ mod tests {
         let ended = received(&[fires[0], (118, 43, 107, false)]);
         let again = received(&[fires[0], (100, 43, 136, false), (118, 112, 154, false)]);
         assert_eq!((again.starts_at, again.period), (at(43), 1), "the other node cannot know better");
+
         let merged = join(&ended, &again);
         assert_eq!(merged, join(&again, &ended));
         assert!(!merged.explicit && !merged.resolved_at(at(120)));
         assert_eq!(change_between(&ended, &merged, at(120)), Change::Refired);
+
         // It stays so whatever copy of the end comes by, and its own end ends it.
         assert_eq!(join(&merged, &ended), merged);
         let over = received(&[fires[0], (100, 43, 136, false), (118, 112, 154, false), (160, 112, 158, false)]);
@@ -340,10 +356,12 @@ mod tests {
         let fires = (43, 43, 150, false);
         let again = (118, 112, 190, false);
         let late = (130, 43, 107, false);
+
         assert_eq!(summary(&[fires, again, late]), (Change::Refreshed, 43, 190, 1, 43, false));
         let apart = [fires, (107, 43, 107, false), again, (130, 44, 108, false)];
         assert_eq!(summary(&apart), (Change::Refreshed, 112, 190, 2, 118, false));
         assert_eq!(summary(&[fires, again, (130, 112, 120, false)]).0, Change::Resolved);
+
         // No earlier firing is known, so the last post wins.
         assert_eq!(summary(&[again, late]).0, Change::Resolved);
     }
@@ -390,16 +408,20 @@ mod tests {
         let far = received(&[first, over, (30, 28, 99, false), (40, 28, 35, false), (161, 160, 212, false)]);
         let near = received(&[first, (170, 160, 170, false)]);
         assert_eq!((far.period, near.period, near.explicit), (3, 1, true));
+
         let both = merge(&far, &near);
         assert_eq!((both.period, both.explicit, both.ends_at), (3, true, Some(at(170))));
         assert_eq!(merge(&near, &far), both);
         assert_eq!((merge(&both, &far), merge(&both, &near)), (both.clone(), both));
-        // A copy of an end from before it began, though a script gives each firing the same start.
+
+        // An end from before the firing began does not count, even if a script gives each firing the same start.
         let again = received(&[first, over, (30, 5, 99, false)]);
         assert_eq!(merge(&again, &received(&[first, over])), again);
+
         let ahead = received(&[(200, 160, 212, false), (201, 160, 212, false)]);
         let ahead = Alert { ends_at: Some(at(190)), explicit: true, bounds: None, ..ahead };
         assert_eq!(merge(&far, &ahead), far);
+
         // It has begun again since.
         let later = received(&[first, over, (30, 28, 99, false), (161, 160, 212, false), (175, 172, 230, false)]);
         assert_eq!(merge(&later, &near), later);
@@ -409,6 +431,7 @@ mod tests {
     fn a_later_firing_on_a_new_node_wins_over_a_higher_number() {
         let old = received(&[(10, 5, 100, false), (20, 5, 15, false), (30, 28, 99, false), (40, 28, 35, false)]);
         let new = received(&[(61, 60, 200, false)]);
+
         let both = merge(&old, &new);
         assert_eq!(both, Alert { period: 3, ..new.clone() });
         for (a, b) in [(&new, &old), (&both, &old), (&both, &new)] {
@@ -436,6 +459,7 @@ mod tests {
                 zones: Default::default(),
                 bounds: None,
             };
+
             let plain = Reach::of(&alert);
             let newest_start = bounds[0].map_or(plain.newest_start, at);
             let ended = plain.ended.map(|(through, end)| (bounds[1].map_or(through, at).max(newest_start), end));
@@ -461,6 +485,7 @@ mod tests {
                 None => record = Some(accept(&posted, 1, at(now), &mut Interner::default())),
             }
         }
+
         record.unwrap()
     }
 
@@ -478,6 +503,7 @@ mod tests {
             let a = record_of(&a);
             let b = record_of(&b);
             let c = record_of(&c);
+
             prop_assert_eq!(join(&a, &a), a.clone());
             prop_assert_eq!(join(&a, &b), join(&b, &a));
             prop_assert_eq!(join(&join(&a, &b), &c), join(&a, &join(&b, &c)));
@@ -491,11 +517,13 @@ mod tests {
         ) {
             let mut nodes: Vec<Alert> = posts.iter().map(|posts| record_of(posts)).collect();
             prop_assert_eq!(merge(&nodes[0], &nodes[1]), merge(&nodes[1], &nodes[0]));
+
             // The early exchanges may have a clock that is behind the records.
             let rounds = (0..4 * 16).map(|step| ((step % 4, step / 4 % 4), 100));
             for ((to, from), now) in early.into_iter().map(|pair| (pair, clock)).chain(rounds) {
                 nodes[to] = merge_from_peer(&nodes[to], &nodes[from], at(now)).unwrap_or_else(|| nodes[to].clone());
             }
+
             prop_assert!(nodes.iter().all(|node| *node == merge(&nodes[0], node) && *node == nodes[0]), "{nodes:#?}");
         }
 
@@ -506,10 +534,12 @@ mod tests {
             let plain = |alert: Alert| Alert { starts_at: first(&alert), bounds: None, ..alert };
             let a = plain(a);
             let b = plain(b);
+
             prop_assume!(a.period == b.period);
             let began_after = |x: &Alert, end: Time| !x.explicit && x.starts_at >= end;
             let is_later = |x: &Alert, y: &Alert| y.explicit && y.ends_at.is_some_and(|end| began_after(x, end));
             prop_assume!(!is_later(&b, &a) && !is_later(&a, &b));
+
             let merged = join(&a, &b);
             prop_assert_eq!(merged.explicit, a.explicit || b.explicit);
             let of_kind = [&a, &b].into_iter().filter(|x| x.explicit == merged.explicit);

@@ -240,7 +240,8 @@ impl Entry {
     #[must_use]
     #[inline]
     pub fn grace_until(&self) -> Option<Time> {
-        Some(self.grace.load(Ordering::Relaxed)).filter(|grace| *grace != 0).and_then(Time::from_timestamp_millis)
+        let millis = self.grace.load(Ordering::Relaxed);
+        if millis == 0 { None } else { Time::from_timestamp_millis(millis) }
     }
 
     #[must_use]
@@ -251,7 +252,11 @@ impl Entry {
     /// Until when it causes no message because only a disk knows it.
     #[must_use]
     pub fn unconfirmed_until(&self) -> Option<Time> {
-        let alert = (self.source() == Source::Disk).then(|| self.lock())?;
+        if self.source() != Source::Disk {
+            return None;
+        }
+
+        let alert = self.lock();
         if alert.outlasts_restart() { self.grace_until() } else { alert.ends_at }
     }
 
@@ -264,10 +269,12 @@ impl Entry {
     /// Whether only a disk knows it, and it is no event that lasts.
     #[must_use]
     pub fn may_be_stale(&self, now: Time) -> bool {
-        self.source() == Source::Disk && {
-            let alert = self.lock();
-            !alert.is_event() || alert.resolved_at(now)
+        if self.source() != Source::Disk {
+            return false;
         }
+
+        let alert = self.lock();
+        !alert.is_event() || alert.resolved_at(now)
     }
 
     /// The bytes that the store has charged to the memory budget for it.

@@ -72,6 +72,7 @@ impl Phase {
         let is_in_grace = || grace_lasts(grace_until, now);
         let is_believed = || alert.outlasts_restart() && !is_in_grace();
         let has_passed = |end: &Time| *end <= now || (alert.explicit && !clock::is_after(*end, now, CLOCK_ERROR));
+
         match alert.ends_at.filter(has_passed) {
             None if source == Source::Disk && (absence.may_be_copy || !is_believed()) => Phase::Unconfirmed,
             None => Phase::Firing,
@@ -124,6 +125,7 @@ impl Absence {
     fn hides_posts_of(&self, alert: &Alert, source: Source, end: Time) -> bool {
         let got_all = source == Source::Sender && !self.is_balanced;
         let hears_senders = || self.last_post > Some(end - (end - alert.updated_at) / 2);
+
         match self.answered {
             Answered::All => false,
             Answered::Most => !got_all,

@@ -45,6 +45,7 @@ pub fn accept(posted: &Posted<'_>, period: u64, now: Time, texts: &mut Interner)
         zones: posted.zones,
         bounds: None,
     };
+
     posted.reach(now).put_into(&mut alert);
     alert
 }
@@ -54,6 +55,7 @@ impl Meaning {
     #[must_use]
     pub fn of(posted: &Posted<'_>, alert: &Alert, was_away: bool, now: Time) -> Self {
         let end = alert.ends_at.unwrap_or(Time::MAX_UTC);
+
         // Synchronized clocks differ by a little, so "ends now" can be an instant ahead. Prometheus repeats an end
         // until it has passed, but a script posts it once. A distant end would stay, and no restart would make a
         // cluster forget it.
@@ -61,6 +63,7 @@ impl Meaning {
         let ends_within = |lead| !posted.timeout && !clock::is_after(posted.ends_at, now, lead);
         let says_end =
             posted.ends_at <= now || (ends_within(SENDER_LEAD_MAX) && (ends_within(CLOCK_ERROR) || cuts_short()));
+
         if alert.explicit && posted.ends_at == end && !says_end {
             Meaning::Outdated
         } else if alert.is_from_the_future(now) {
@@ -71,11 +74,8 @@ impl Meaning {
             Meaning::NewFiring
         } else if end <= now {
             // A script may give each of its events the same start.
-            if posted.starts_at < end && (was_away || !alert.is_one_post()) {
-                Meaning::Continues
-            } else {
-                Meaning::NewFiring
-            }
+            let has_fired_all_along = posted.starts_at < end && (was_away || !alert.is_one_post());
+            if has_fired_all_along { Meaning::Continues } else { Meaning::NewFiring }
         } else if clock::is_after(end, posted.ends_at, CLOCK_ERROR) {
             // Alertmanager keeps the later end of two overlapping posts, unless it made that end up or has restarted
             // since.
@@ -93,6 +93,7 @@ impl Meaning {
         let is_joined = self == Meaning::Continues || overlaps(posted, alert);
         let start = if is_joined { alert.starts_at.min(posted.starts_at) } else { posted.starts_at };
         let later_end = old_end.map_or(posted.ends_at, |end| end.max(posted.ends_at));
+
         let reach = match self {
             Meaning::Outdated => return Change::Refreshed,
             Meaning::Replaces => {
@@ -110,14 +111,18 @@ impl Meaning {
         if self == Meaning::NewFiring {
             alert.accepted_at = now;
         }
+
         let has_other_text = take_text(alert, posted, texts);
         let has_other_start = alert.starts_at != start;
         alert.zones = Zones {
             start: if start == posted.starts_at { posted.zones.start } else { alert.zones.start },
             ..posted.zones
         };
-        (alert.starts_at, alert.updated_at, alert.timeout) = (start, now, posted.timeout);
+        alert.starts_at = start;
+        alert.updated_at = now;
+        alert.timeout = posted.timeout;
         reach.put_into(alert);
+
         match self {
             Meaning::Continues | Meaning::NewFiring => Change::Refired,
             Meaning::Ends if !was_explicit || alert.ends_at != old_end => Change::Resolved,
@@ -133,9 +138,11 @@ fn take_text(alert: &mut Alert, posted: &Posted<'_>, texts: &mut Interner) -> bo
     if annotations_differ {
         alert.annotations = texts.labels(&posted.annotations);
     }
+
     let url_differs = *alert.generator_url != *posted.generator_url;
     if url_differs {
         alert.generator_url = texts.share(&posted.generator_url);
     }
+
     annotations_differ || url_differs
 }

@@ -29,6 +29,7 @@ impl<T> Lookahead<T> {
             look(few);
             self.shown = few.len();
         }
+
         self.shown = self.shown.saturating_sub(1);
         self.items.next()
     }

@@ -78,6 +78,7 @@ impl Spec {
         let within = |ranges: &Option<Vec<Range>>, value: i64| {
             ranges.as_ref().is_none_or(|ranges| ranges.iter().any(|range| range.contains(value)))
         };
+
         self.times.as_ref().is_none_or(|times| times.iter().any(|t| t.start <= minute && minute < t.end))
             && within(&self.weekdays, i64::from(local.weekday().num_days_from_sunday()))
             && within(&self.months, i64::from(local.month()))
@@ -106,6 +107,7 @@ impl TimeRange {
         if start.is_empty() || end.is_empty() {
             return Err(TimeIntervalError::TimesIncomplete);
         }
+
         let range = TimeRange { start: minute_of_day(start)?, end: minute_of_day(end)? };
         if range.start >= range.end {
             return Err(TimeIntervalError::TimesReversed);
@@ -136,6 +138,7 @@ fn minute_of_day(text: &str) -> Result<i64, TimeIntervalError> {
     if ![h1, h2, m1, m2].iter().all(u8::is_ascii_digit) {
         return Err(invalid());
     }
+
     let two = |tens: u8, ones: u8| i64::from(tens - b'0') * 10 + i64::from(ones - b'0');
     match (two(h1, h2), two(m1, m2)) {
         (24, 0) => Ok(1440),
@@ -197,6 +200,7 @@ impl Field {
             [begin, end] => (begin, end),
             _ => return Err(TimeIntervalError::Range(text.clone())),
         };
+
         let range = Range { begin: self.value(begin_text)?, end: self.value(end_text)? };
         self.check(range)?;
         Ok(range)
@@ -230,9 +234,13 @@ impl Field {
     /// load such a file, and an upgrade must not keep the server from starting.
     #[must_use]
     pub fn warning(self, range: Range) -> Option<String> {
-        (self == Field::Months && (range.begin < 1 || range.end > 12)).then(|| {
-            format!("months: {}: numbers outside 1 to 12 never match; Alertmanager 0.35 rejects them", self.show(range))
-        })
+        let has_unknown_month = self == Field::Months && (range.begin < 1 || range.end > 12);
+        if !has_unknown_month {
+            return None;
+        }
+
+        let range = self.show(range);
+        Some(format!("months: {range}: numbers outside 1 to 12 never match; Alertmanager 0.35 rejects them"))
     }
 
     /// A range as the API shows it in the configuration: names for weekdays, numbers for the rest.
@@ -259,9 +267,11 @@ fn check_days(range: Range) -> Result<(), TimeIntervalError> {
             return Err(TimeIntervalError::DayOfMonth(day));
         }
     }
+
     if begin < 0 && end > 0 {
         return Err(TimeIntervalError::DayEndPositive);
     }
+
     let counted = |day: i64| if day < 0 { 28 + day } else { day };
     if counted(begin) > counted(end) {
         return Err(TimeIntervalError::DaysReversed { begin, end });
@@ -423,6 +433,7 @@ mod tests {
             read("09:05", "23:59").map(|t| (t.start_text(), t.end_text())),
             Ok(("09:05".into(), "23:59".into()))
         );
+
         for (start, end, message) in [
             ("9:00", "17:00", "couldn't parse timestamp 9:00, invalid format"),
             ("08:60", "17:00", "couldn't parse timestamp 08:60, invalid format"),
@@ -458,6 +469,7 @@ mod tests {
         let within = |text: &str, at: &str| {
             Spec { days_of_month: ranges(Field::DaysOfMonth, &[text]), ..Spec::default() }.contains(time(at))
         };
+
         assert!(within("-1", "2024-02-29") && !within("-1", "2024-02-28") && within("-1", "2023-02-28"));
         assert!(within("1:-1", "2024-04-01") && within("1:-1", "2024-04-30"));
         assert!(within("-31:-30", "2024-04-01") && !within("-31:-30", "2024-04-02"));
@@ -469,6 +481,7 @@ mod tests {
     #[test]
     fn all_given_fields_must_hold_and_an_empty_list_never_does() {
         assert!(Spec::default().contains(time("2024-05-06")));
+
         let monday_in_may = Spec {
             weekdays: ranges(Field::Weekdays, &["monday"]),
             months: ranges(Field::Months, &["april", "5"]),
@@ -478,6 +491,7 @@ mod tests {
         assert!(monday_in_may.contains(time("2024-05-06")));
         assert!(!monday_in_may.contains(time("2024-05-07")));
         assert!(!monday_in_may.contains(time("2026-05-04")));
+
         assert!(!Spec { times: Some(vec![]), ..Spec::default() }.contains(time("2024-05-06")));
         assert!(!Spec { years: Some(vec![]), ..Spec::default() }.contains(time("2024-05-06")));
         assert!(!TimeInterval::default().contains(time("2024-05-06")));
@@ -492,9 +506,11 @@ mod tests {
         let location = Some(Location::parse("Europe/Berlin").unwrap());
         let morning =
             Spec { times: Some(vec![TimeRange::parse("02:00", "03:00").unwrap()]), location, ..Spec::default() };
-        // Skipped in spring, there twice in autumn.
+
+        // That hour is skipped in spring, and occurs twice in autumn.
         assert!(!morning.contains(time("2024-03-31T01:30:00Z")) && !morning.contains(time("2024-03-31T00:30:00Z")));
         assert!(morning.contains(time("2024-10-27T00:30:00Z")) && morning.contains(time("2024-10-27T01:30:00Z")));
+
         // The last day of the month is right although the clocks change on it.
         let last = Spec { days_of_month: ranges(Field::DaysOfMonth, &["-1"]), location, ..Spec::default() };
         assert!(last.contains(time("2024-03-31T12:00:00Z")) && !last.contains(time("2024-03-30T12:00:00Z")));

@@ -7,11 +7,13 @@ pub(super) fn matchers(input: &str) -> Result<Vec<Matcher>, MatcherError> {
     let inner = input.strip_prefix('{').unwrap_or(input);
     let inner = inner.strip_suffix('}').unwrap_or(inner);
     let mut pieces = split(inner);
+
     // Only the last piece loses all its outer blanks, and may then be empty.
     let last = pieces.pop().unwrap_or("").trim();
     if !last.is_empty() {
         pieces.push(last);
     }
+
     pieces.into_iter().map(matcher).collect()
 }
 
@@ -21,6 +23,7 @@ fn split(input: &str) -> Vec<&str> {
     let mut start = 0;
     let mut quoted = false;
     let mut escaped = false;
+
     for (at, byte) in input.bytes().enumerate() {
         match byte {
             b',' if !quoted => {
@@ -32,6 +35,7 @@ fn split(input: &str) -> Vec<&str> {
         }
         escaped = byte == b'\\' && !escaped;
     }
+
     pieces.push(&input[start..]);
     pieces
 }
@@ -50,6 +54,7 @@ fn parts(input: &str) -> Option<(&str, MatchOp, &str)> {
     if name.is_empty() || name.starts_with(|c: char| c.is_ascii_digit()) {
         return None;
     }
+
     let rest = rest.trim_start_matches(is_blank);
     let ops = [MatchOp::Regex, MatchOp::Equal, MatchOp::NotEqual, MatchOp::NotRegex];
     let (op, value) = ops.into_iter().find_map(|op| Some((op, rest.strip_prefix(op.as_str())?)))?;
@@ -70,6 +75,7 @@ fn unescape(raw: &str) -> Option<String> {
         Some(body) => (true, body),
         None => (false, raw),
     };
+
     let mut value = String::with_capacity(body.len());
     let mut rest = body.chars();
     while let Some(c) = rest.next() {
@@ -89,5 +95,6 @@ fn unescape(raw: &str) -> Option<String> {
             c => value.push(c),
         }
     }
+
     (!open).then_some(value)
 }

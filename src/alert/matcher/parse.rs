@@ -60,10 +60,12 @@ pub fn parse_matcher(mode: ParseMode, input: &str) -> Result<Matcher, MatcherErr
     if mode == ParseMode::Classic {
         return classic::matcher(input);
     }
+
     // Refused before either grammar is asked, although the classic one would strip them.
     if input.starts_with('{') || input.ends_with('}') {
         return Err(MatcherError::UnexpectedBrace(input.to_owned()));
     }
+
     let one_new = |input: &str| exactly_one(utf8::matchers(input)?).map(|matcher| vec![matcher]);
     let one_old = |input: &str| classic::matcher(input).map(|matcher| vec![matcher]);
     exactly_one(choose(mode, input, one_new, one_old)?.matchers)

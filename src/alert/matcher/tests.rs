@@ -32,6 +32,7 @@ fn a_missing_label_counts_as_empty() {
         let sets = [vec![], vec![("m", "x")], vec![("m", "a")], vec![("m", "ab")], vec![("m", "bc")]];
         let found: String =
             sets.into_iter().map(|set| if matcher.matches(&Labels::from_pairs(set)) { '1' } else { '.' }).collect();
+
         assert_eq!(found, expected, "{text}");
         assert_eq!(matcher.matches_empty(), expected.starts_with('1'));
     }
@@ -133,6 +134,7 @@ fn a_notice_is_returned_when_the_grammars_differ() {
     assert_eq!(notice("foo=bar"), None);
     assert_eq!(notice("{}"), None);
     assert_eq!(notice(r#"foo="\u00e9""#), Some(Notice::Disagreement { input: r#"foo="\u00e9""#.to_owned() }));
+
     let Some(Notice::ClassicOnly { suggestion, .. }) = notice("foo=bar baz") else { panic!("UTF-8 refuses it") };
     assert_eq!(suggestion, r#"foo="bar baz""#);
 }
@@ -141,6 +143,7 @@ fn a_notice_is_returned_when_the_grammars_differ() {
 fn one_matcher_is_read_without_braces() {
     use ParseMode::{Classic, Fallback, Utf8};
     let one = |mode, input: &str| parse_matcher(mode, input).map_or_else(|e| e.to_string(), |m| m.to_string());
+
     for (mode, input, expected) in [
         (Utf8, "a=b", r#"a="b""#),
         (Utf8, "", "no matchers"),
@@ -176,6 +179,7 @@ fn literal_values_are_listed() {
     assert_eq!(literals("a=b"), Some(vec!["b".to_owned()]));
     assert_eq!(literals(r#"a=~"y|x""#), Some(vec!["x".to_owned(), "y".to_owned()]));
     assert_eq!((literals("a!=b"), literals(r#"a!~"x|y""#), literals(r#"a=~"x.*""#)), (None, None, None));
+
     let starts = [r#"a=~"x-.*""#, r#"a=~"x.+y.*z""#, r#"a=~".*x""#, r#"a!~"x.*""#, r#"a=~"x.*|y.*""#, "a=x"];
     assert_eq!(starts.map(|text| matcher(text).start().to_owned()), ["x-", "x", "", "", "", ""]);
 }

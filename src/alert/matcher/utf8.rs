@@ -63,11 +63,13 @@ impl<'a> Parser<'a> {
         if open {
             self.advance("")?;
         }
+
         let mut found = Vec::new();
         let first = self.peek().map_err(MatcherError::Syntax)?;
         if first.is_some_and(|token| token.kind != Kind::CloseBrace) {
             self.matchers(&mut found)?;
         }
+
         self.close(open)?;
         match self.peek().map_err(|e| with(&e, END))? {
             None => Ok(found),
@@ -78,11 +80,13 @@ impl<'a> Parser<'a> {
     fn matchers(&mut self, found: &mut Vec<Matcher>) -> Result<(), MatcherError> {
         loop {
             found.push(self.matcher()?);
+
             match self.peek().map_err(|e| with(&e, COMMA_OR_CLOSE))?.map(|token| (token.kind, token)) {
                 Some((Kind::Comma, _)) => drop(self.advance(COMMA_OR_CLOSE)?),
                 Some((Kind::CloseBrace, _)) | None => return Ok(()),
                 Some((_, token)) => return Err(unexpected(Some(token), COMMA_OR_CLOSE)),
             }
+
             match self.peek().map_err(|e| with(&e, MATCHER_OR_CLOSE))?.map(|token| (token.kind, token)) {
                 Some((Kind::Word | Kind::Quoted, _)) => {}
                 Some((Kind::CloseBrace, _)) | None => return Ok(()),
@@ -109,6 +113,7 @@ impl<'a> Parser<'a> {
             other => return Err(unexpected(other, OPERATOR)),
         };
         let value = self.text(LABEL_VALUE)?;
+
         Matcher::new(op, name, value).map_err(|e| match e {
             MatcherError::Regex(e) => MatcherError::Create(e),
             other => other,
@@ -140,6 +145,7 @@ impl<'a> Parser<'a> {
         self.take_while(char::is_whitespace);
         let Some(first) = self.rest.chars().next() else { return Ok(None) };
         let before = *self;
+
         let kind = match first {
             '{' => Kind::OpenBrace,
             '}' => Kind::CloseBrace,
@@ -156,7 +162,9 @@ impl<'a> Parser<'a> {
                 return Ok(Some(self.since(before, Kind::Word)));
             }
         };
-        self.skip(if let Kind::Op(op) = kind { op.as_str().len() } else { 1 });
+
+        let length = if let Kind::Op(op) = kind { op.as_str().len() } else { 1 };
+        self.skip(length);
         Ok(Some(self.since(before, kind)))
     }
 
@@ -172,6 +180,7 @@ impl<'a> Parser<'a> {
     fn quoted(&mut self) -> Result<Token<'a>, String> {
         let before = *self;
         self.skip(1);
+
         let mut escaped = false;
         let mut closed = false;
         self.take_while(|c| {
@@ -180,6 +189,7 @@ impl<'a> Parser<'a> {
             escaped = c == '\\' && !escaped;
             go_on
         });
+
         let token = self.since(before, Kind::Quoted);
         if closed { Ok(token) } else { Err(format!("{token}: missing end \"")) }
     }
@@ -197,6 +207,7 @@ impl<'a> Parser<'a> {
             bytes += c.len_utf8();
             count += 1;
         }
+
         self.rest = &self.rest[bytes..];
         self.at += count;
     }
