@@ -47,6 +47,7 @@ impl Outgoing {
         if self.open.len() >= OPEN_MAX {
             return false;
         }
+
         let (until, tcp_at) = times;
         let waiting: BTreeSet<_> = peers.into_iter().collect();
         if !waiting.is_empty() {
@@ -61,6 +62,7 @@ impl Outgoing {
         if !question.waiting.remove(from) {
             return;
         }
+
         if let Some(payload) = payload {
             // The channel has room for every peer, so this fails only if the caller is gone.
             let _ = question.answers.try_send((from.to_owned(), payload));
@@ -77,6 +79,7 @@ impl Outgoing {
     /// Drops expired questions. Returns those to retry now, each with the peers that have not answered.
     pub fn advance(&mut self, now: Instant) -> Vec<(Vec<String>, Bytes)> {
         self.open.retain(|_, question| question.until > now && !question.answers.is_closed());
+
         let mut again = Vec::new();
         for question in self.open.values_mut() {
             if question.tcp_at.is_some_and(|at| at <= now) {
@@ -84,6 +87,7 @@ impl Outgoing {
                 again.push((question.waiting.iter().cloned().collect(), question.message.clone()));
             }
         }
+
         again
     }
 }
@@ -114,20 +118,21 @@ impl Incoming {
             Some(Some(answer)) => return Seen::Answered(answer.clone()),
             None => {}
         }
+
         self.forget_old(now);
         self.known.insert(id.clone(), None);
         self.order.push_back((now, id));
         Seen::New
     }
 
-    /// Also without a further question, or the answers of a storm would stay.
+    /// Must also be called while no questions come, or the answers of a storm would stay.
     pub fn forget_old(&mut self, now: Instant) {
-        while self.order.len() >= REMEMBERED_MAX
-            || self.order.front().is_some_and(|(at, _)| now.saturating_duration_since(*at) > REMEMBERED)
-        {
+        let is_old = |at: Instant| now.saturating_duration_since(at) > REMEMBERED;
+        while self.order.len() >= REMEMBERED_MAX || self.order.front().is_some_and(|(at, _)| is_old(*at)) {
             let Some((_, oldest)) = self.order.pop_front() else { break };
             self.known.remove(&oldest);
         }
+
         shrink!(self.order);
     }
 
@@ -151,11 +156,13 @@ mod tests {
         let mut outgoing = Outgoing::default();
         let peers = ["a".to_owned(), "b".to_owned()];
         assert!(outgoing.open(1, peers, sender, Bytes::new(), (now + second, Some(now + TCP_AFTER))));
+
         outgoing.answered(1, "a", Some(Bytes::from_static(b"yes")));
         outgoing.answered(1, "a", Some(Bytes::from_static(b"twice")));
         outgoing.answered(2, "b", None);
         assert_eq!(outgoing.advance(now + TCP_AFTER), [(vec!["b".to_owned()], Bytes::new())]);
         assert!(outgoing.advance(now + TCP_AFTER).is_empty());
+
         outgoing.advance(now + second);
         assert_eq!(receiver.try_recv().unwrap().0, "a");
         assert!(receiver.try_recv().is_err() && outgoing.open.is_empty());
@@ -167,9 +174,11 @@ mod tests {
         let mut incoming = Incoming::default();
         assert_eq!(incoming.receive("a", 1, now), Seen::New);
         assert_eq!(incoming.receive("a", 1, now), Seen::Running);
+
         incoming.answered("a", 1, Some(Bytes::from_static(b"yes")));
         assert_eq!(incoming.receive("a", 1, now), Seen::Answered(Some(Bytes::from_static(b"yes"))));
         assert_eq!(incoming.receive("b", 1, now), Seen::New);
+
         incoming.forget_old(now + 2 * REMEMBERED);
         assert!(incoming.known.is_empty());
     }

@@ -30,7 +30,8 @@ impl View {
     #[must_use]
     pub fn disputed_clock(&self, correction: TimeDelta) -> Option<&Member> {
         let differs = |offset: TimeDelta| offset.abs().min((offset - correction).abs()) > AGREEMENT;
-        self.live().find(|member| member.clock_offset.is_some_and(differs)).filter(|_| self.majority_offset().is_none())
+        let member = self.live().find(|member| member.clock_offset.is_some_and(differs))?;
+        if self.majority_offset().is_some() { None } else { Some(member) }
     }
 
     /// A member that is down has no vote: its successor may run on the same wrong clock.
@@ -38,11 +39,15 @@ impl View {
         let mut offsets: Vec<TimeDelta> = self.live().filter_map(offset_of).collect();
         offsets.sort_unstable();
         let median = *offsets.get(offsets.len().saturating_sub(1) / 2)?;
+
         let is_majority = |votes: usize| 2 * votes > self.members.len();
-        if is_majority(offsets.iter().filter(|offset| bears_out(**offset, median)).count()) {
+        let votes_for_median = offsets.iter().filter(|offset| bears_out(**offset, median)).count();
+        if is_majority(votes_for_median) {
             return Some(median);
         }
-        is_majority(offsets.iter().filter(|offset| offset.abs() <= AGREEMENT).count()).then(TimeDelta::zero)
+
+        let votes_for_own_clock = offsets.iter().filter(|offset| offset.abs() <= AGREEMENT).count();
+        is_majority(votes_for_own_clock).then(TimeDelta::zero)
     }
 }
 
@@ -87,6 +92,7 @@ mod tests {
             offset_after(known.map(TimeDelta::seconds), TimeDelta::seconds(measured), Duration::from_secs(took))
                 .num_seconds()
         };
+
         assert_eq!(
             [after(None, 2, 4), after(Some(120), 122, 4), after(None, 120, 4), after(None, 2, 0)],
             [0, 120, 118, 2]

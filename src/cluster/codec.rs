@@ -62,18 +62,23 @@ impl Serialize for Blob {
 impl<'de> Deserialize<'de> for Blob {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct Visitor;
+
         impl de::Visitor<'_> for Visitor {
             type Value = Blob;
+
             fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                 f.write_str("bytes")
             }
+
             fn visit_bytes<E: de::Error>(self, bytes: &[u8]) -> Result<Blob, E> {
                 Ok(Blob(Bytes::copy_from_slice(bytes)))
             }
+
             fn visit_byte_buf<E: de::Error>(self, bytes: Vec<u8>) -> Result<Blob, E> {
                 Ok(Blob(bytes.into()))
             }
         }
+
         deserializer.deserialize_byte_buf(Visitor)
     }
 }
@@ -90,6 +95,7 @@ impl SwimCodec {
         if bytes.len() > buf.remaining_mut() {
             return Err(CodecError("no room left in the packet".to_owned()));
         }
+
         buf.put_slice(&bytes);
         Ok(())
     }

@@ -47,17 +47,20 @@ impl Log {
     pub fn add(&mut self, kind: Kind, key: u64, version: u64, record: Bytes, now: Instant) -> (Delta, bool) {
         self.newest += 1;
         let delta = Delta { origin: self.origin, number: self.newest, kind, key, version, record: Blob(record) };
+
         if let Some(older) = self.by_key.insert((kind, key), delta.number) {
             self.remove(older);
         }
         self.bytes += delta.record.0.len();
         self.pending.insert(delta.number, (delta.clone(), now));
+
         let mut dropped = false;
         while self.pending.len() > LOG_DELTAS_MAX || self.bytes > LOG_BYTES_MAX {
             let Some(oldest) = self.pending.keys().next().copied() else { break };
             self.remove(oldest);
             dropped = true;
         }
+
         (delta, dropped)
     }
 
@@ -97,10 +100,12 @@ impl Log {
         if acked.sent_at.is_some_and(|at| now.saturating_duration_since(at) > BATCH_TIMEOUT) {
             acked.forget_sent();
         }
+
         let sent = acked.sent_upto;
         let due = |at: Instant| all || now.saturating_duration_since(at) >= RESEND_AFTER;
         let mut lacking = self.pending.iter().filter(|(number, _)| !acked.has(**number)).peekable();
         let low = lacking.peek().map(|(number, _)| **number)?;
+
         let mut bytes = 0;
         let mut deltas = Vec::new();
         for (_, (delta, at)) in lacking.filter(|(number, _)| **number > sent) {
@@ -110,6 +115,7 @@ impl Log {
             bytes += delta.record.0.len() + 32;
             deltas.push(delta.clone());
         }
+
         acked.sent_upto = deltas.last()?.number;
         acked.sent_at = Some(now);
         Some((low, deltas))
@@ -146,7 +152,9 @@ impl Acked {
                 self.beyond.insert(base.saturating_add(bit));
             }
         }
+        // A late acknowledgement may have added numbers that `upto` covers already.
         self.raise(0);
+
         // Bounds memory against false acknowledgements.
         while self.beyond.len() > WINDOW_MAX {
             self.beyond.pop_first();
@@ -155,7 +163,8 @@ impl Acked {
 
     /// Makes the deltas in flight eligible for resending.
     pub fn forget_sent(&mut self) {
-        (self.sent_upto, self.sent_at) = (0, None);
+        self.sent_upto = 0;
+        self.sent_at = None;
     }
 }
 
@@ -178,11 +187,13 @@ impl Received {
         self.uses += 1;
         if !self.origins.contains_key(&origin) && self.origins.len() >= ORIGINS_MAX {
             let oldest = self.origins.iter().min_by_key(|(_, window)| window.used).map(|(origin, _)| *origin);
-            oldest.and_then(|origin| self.origins.remove(&origin));
+            if let Some(oldest) = oldest {
+                self.origins.remove(&oldest);
+            }
         }
-        let used = self.uses;
+
         let window = self.origins.entry(origin).or_default();
-        window.used = used;
+        window.used = self.uses;
         window
     }
 
@@ -193,6 +204,7 @@ impl Received {
             return false;
         }
         window.advance();
+
         // Give up on the oldest hole. Anti-entropy will fill it.
         if window.beyond.len() > WINDOW_MAX
             && let Some(lowest) = window.beyond.first().copied()
@@ -200,6 +212,7 @@ impl Received {
             window.upto = lowest;
             window.advance();
         }
+
         true
     }
 
@@ -222,6 +235,7 @@ impl Received {
                 *word |= 1 << (place % 64);
             }
         }
+
         let used = bits.iter().rposition(|word| *word != 0).map_or(0, |last| last + 1);
         bits.truncate(used);
         Ack { from: from.to_owned(), origin, upto: window.upto, bits }
@@ -236,6 +250,7 @@ impl Window {
         {
             self.upto = next;
         }
+
         let upto = self.upto;
         if self.beyond.first().is_some_and(|first| *first <= upto) {
             self.beyond.retain(|number| *number > upto);
@@ -264,11 +279,13 @@ mod tests {
         let mut log = log_of(3, now);
         let mut acked = Acked::default();
         assert!(log.batch(&mut acked, false, now).is_none());
+
         acked.acknowledge(&Ack { from: String::new(), origin: 1, upto: 1, bits: vec![0b10] });
         let (low, deltas) = log.batch(&mut acked, false, now + RESEND_AFTER).unwrap();
         assert_eq!((low, deltas.len(), deltas[0].number), (2, 1, 2));
         assert!(log.batch(&mut acked, false, now + RESEND_AFTER).is_none());
         assert!(log.batch(&mut acked, false, now + Duration::from_secs(9)).is_some());
+
         acked.raise(3);
         log.prune([&acked].into_iter());
         assert!(log.is_empty());
@@ -280,6 +297,7 @@ mod tests {
         let mut log = log_of(2, now);
         let mut acked = Acked::default();
         log.add(0, 0, 2, Bytes::from_static(b"newer"), now);
+
         let (low, deltas) = log.batch(&mut acked, true, now).unwrap();
         let numbers: Vec<_> = deltas.iter().map(|delta| delta.number).collect();
         assert_eq!((low, numbers), (2, vec![2, 3]));
@@ -311,6 +329,7 @@ mod tests {
             for number in &numbers {
                 prop_assert_eq!(received.insert(7, *number), seen.insert(*number));
             }
+
             received.raise(7, low);
             acked.acknowledge(&received.ack(7, "a"));
             for number in 1..1000 {

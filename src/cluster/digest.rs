@@ -48,6 +48,7 @@ impl Digest {
                 *sum = sum.wrapping_add(item(*key, *record));
             }
         }
+
         Digest { count: records.len() as u64, sums }
     }
 
@@ -73,6 +74,7 @@ impl Digest {
         let buckets = self.sums.len().min(theirs.sums.len());
         let own = fold(&self.sums, buckets);
         let theirs = fold(&theirs.sums, buckets);
+
         let differs: Vec<bool> = own.iter().zip(&theirs).map(|(a, b)| a != b).collect();
         move |key| differs.get(bucket(key, differs.len())).copied().unwrap_or(true)
     }
@@ -110,7 +112,9 @@ impl Tally {
     pub fn put(&mut self, key: u64, record: Option<u64>, recheck_at: i64) {
         let before = self.items.insert(key, Item { record, recheck_at });
         self.count(key, before.and_then(|item| item.record), record);
-        if before.is_none_or(|item| item.recheck_at != recheck_at) && recheck_at != i64::MAX {
+
+        let has_new_time = before.is_none_or(|item| item.recheck_at != recheck_at);
+        if has_new_time && recheck_at != i64::MAX {
             self.rechecks.push(Reverse((recheck_at, key)));
             self.sweep();
         }
@@ -136,6 +140,7 @@ impl Tally {
                 due.push(key);
             }
         }
+
         shrink!(self.rechecks);
         due
     }
@@ -166,6 +171,7 @@ impl Tally {
         if self.sums.is_empty() {
             self.sums = vec![0; BUCKETS_MAX];
         }
+
         let Some(sum) = self.sums.get_mut(bucket(key, BUCKETS_MAX)) else { return };
         if let Some(record) = before {
             *sum = sum.wrapping_sub(item(key, record));
@@ -241,8 +247,10 @@ mod tests {
                     truth.insert(key, (record, recheck_at));
                 }
             }
+
             let counted = || truth.iter().filter(|(_, (record, _))| *record > 1).map(|(key, (record, _))| (*key, *record));
             prop_assert_eq!(tally.digest(), Digest::of_hashes(counted()));
+
             let mut due = tally.take_due(4);
             due.sort_unstable();
             let mut expected: Vec<u64> = truth.iter().filter(|(_, (_, at))| *at <= 4).map(|(key, _)| *key).collect();
@@ -258,6 +266,7 @@ mod tests {
         for moment in 0..100_000 {
             tally.put(7, Some(moment), i64::try_from(moment).unwrap());
         }
+
         assert!(tally.rechecks.len() <= STALE_RECHECKS_MAX + 2);
         assert_eq!(tally.take_due(i64::MAX - 1), [7]);
     }
@@ -294,8 +303,13 @@ mod tests {
     #[test]
     fn removed_records_leave_no_memory_behind() {
         let mut tally = Tally::default();
-        (0..50_000).for_each(|key| tally.put(key, Some(key), 7));
-        (1..50_000).for_each(|key| tally.remove(key));
+        for key in 0..50_000 {
+            tally.put(key, Some(key), 7);
+        }
+        for key in 1..50_000 {
+            tally.remove(key);
+        }
+
         assert!(tally.items.capacity() < 5_000 && tally.rechecks.capacity() < 5_000);
         assert_eq!(tally.take_due(7), [0]);
     }

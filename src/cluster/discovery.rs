@@ -56,6 +56,7 @@ impl Discovery {
                 answer: if fixed.is_some() { Answer::NotAName } else { Answer::Pending },
             });
         }
+
         Ok(discovery)
     }
 
@@ -96,6 +97,7 @@ impl Discovery {
     /// true for the first error in a row.
     pub fn found(&mut self, index: usize, result: &io::Result<Vec<SocketAddr>>) -> bool {
         let Some(peer) = self.peers.get_mut(index) else { return false };
+
         let is_first_error = result.is_err() && !peer.answer.is_error();
         peer.answer = match result {
             Ok(_) => Answer::Addresses,
@@ -105,17 +107,25 @@ impl Discovery {
         if peer.answer == Answer::Failed {
             return is_first_error;
         }
+
         let addresses = result.as_deref().unwrap_or_default();
         peer.resolved |= !addresses.is_empty();
         let addresses: BTreeSet<_> = addresses.iter().copied().map(plain).take(ADDRESSES_MAX).collect();
-        let gone = std::mem::replace(&mut peer.addresses, addresses);
-        self.vanished.extend(gone);
+        let before = std::mem::replace(&mut peer.addresses, addresses);
+        self.note_vanished(before);
+
+        is_first_error
+    }
+
+    /// Remembers those of a name's earlier addresses that are no longer listed.
+    fn note_vanished(&mut self, before: BTreeSet<SocketAddr>) {
+        self.vanished.extend(before);
         let listed = self.addresses();
         self.vanished.retain(|address| !listed.contains(address));
+
         while self.vanished.len() > 4 * ADDRESSES_MAX {
             self.vanished.pop_first();
         }
-        is_first_error
     }
 
     pub fn addresses(&self) -> BTreeSet<SocketAddr> {
@@ -167,13 +177,16 @@ mod tests {
         let mut discovery = Discovery::new(&peers).unwrap();
         assert!(!discovery.is_resolved());
         assert_eq!(discovery.names().collect::<Vec<_>>(), [(1, "am-headless.ns.svc.", 9094)]);
+
         discovery.found(1, &Ok(addresses(&["10.0.0.1:9094", "10.0.0.2:9094"])));
         assert_eq!(discovery.addresses().len(), 3);
+
         discovery.found(1, &Err(io::ErrorKind::Other.into()));
         assert_eq!(discovery.addresses().len(), 3);
         let looked_up: Vec<_> =
             discovery.looked_up().map(|name| (name.host, name.addresses, name.is_failing)).collect();
         assert_eq!(looked_up, [("am-headless.ns.svc.".to_owned(), 2, true)]);
+
         discovery.found(1, &Ok(addresses(&["10.0.0.2:9094", "10.0.0.3:9094"])));
         assert!(discovery.has_vanished(addresses(&["10.0.0.1:9094"])[0]));
         assert!(!discovery.has_vanished(addresses(&["10.0.0.9:1"])[0]));

@@ -145,6 +145,7 @@ impl Env {
     ) -> (Arc<Env>, mpsc::Receiver<Event>) {
         let ClusterParts { network, clock, random, metrics } = parts;
         let (events, receiver) = mpsc::channel(EVENTS_MAX);
+
         let shared = Shared {
             identity,
             members: Vec::new(),
@@ -171,6 +172,7 @@ impl Env {
             handler,
             events,
         };
+
         (Arc::new(env), receiver)
     }
 

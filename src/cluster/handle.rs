@@ -83,6 +83,7 @@ impl Cluster {
     ) -> Result<Cluster, ClusterError> {
         let addresses = prepare(&config, &*parts.network).await?;
         let (listener, udp, advertised) = listen(&config, addresses, &*parts.network).await?;
+
         let discovery = Discovery::new(&config.peers)?;
         if address::peers_cannot_reach(advertised, &Vec::from_iter(discovery.addresses())) {
             tracing::warn!(
@@ -90,13 +91,16 @@ impl Cluster {
                 "this node advertises itself on an unroutable address; set --cluster.advertise-address"
             );
         }
-        // Based on the clock, so that it also rises when the data directory was lost.
+
+        // The generation is based on the clock, so that it also rises when the data directory was lost.
         let millis = u64::try_from(parts.clock.now().timestamp_millis()).unwrap_or(0);
         let identity = Identity::new(&config.name, advertised, millis.max(config.generation.saturating_add(1)));
         (config.save_generation)(identity.generation);
+
         let name = config.name.clone();
         let metrics = parts.metrics.clone();
         metrics.create_series(&name, &*state);
+
         let (env, events) = Env::new(config, parts, identity, state, handler);
         let (node, running) = Node::new(&env, events, discovery, udp);
         let tasks = vec![
@@ -114,6 +118,7 @@ impl Cluster {
             tasks,
         };
         let cluster = Cluster(Arc::new(inner));
+
         match running.started.await {
             Ok(Err(error)) => Err(error),
             // `Err`: the task has ended already.
@@ -214,6 +219,7 @@ impl Cluster {
             tracing::warn!(bytes = record.len(), "a record is too large to be sent to the peers");
             return self.0.metrics.limit_reached_total.with_label_values(&["record"]).inc();
         }
+
         let key = Digest::hash(key);
         self.command(Command::Broadcast(Change { kind, key, version, record, urgency }));
     }
@@ -223,6 +229,7 @@ impl Cluster {
     pub fn call(&self, peers: impl IntoIterator<Item = String>, payload: Bytes, limit: Duration) -> Answers {
         let mut peers: BTreeSet<String> = peers.into_iter().collect();
         peers.remove(&self.0.name);
+
         let (answers, receiver) = mpsc::channel(peers.len().max(1));
         if !peers.is_empty() {
             self.command(Command::Call(Question { peers, payload, limit, answers }));
@@ -269,12 +276,14 @@ async fn prepare(config: &ClusterConfig, network: &dyn Network) -> Result<Addres
     if config.name.is_empty() || config.name.len() > NAME_LENGTH_MAX {
         return Err(ClusterError::Name(config.name.clone()));
     }
+
     let listen = &config.listen;
     let is_name = !listen.host.is_empty() && listen.ip().is_none();
     let named = if is_name { addresses_of_name(config, network).await } else { Vec::new() };
     let is_discovering = config.advertise.is_none() && listen.ip().is_none_or(|ip| ip.is_unspecified());
     let own = if is_name || is_discovering { network.own_addresses() } else { Vec::new() };
     let addresses = address::choose(config, &named, &own)?;
+
     if is_name && addresses.listen.ip().is_unspecified() {
         tracing::warn!(
             component = "cluster",
@@ -285,6 +294,7 @@ async fn prepare(config: &ClusterConfig, network: &dyn Network) -> Result<Addres
     if is_discovering && addresses.advertised.ip().is_unspecified() {
         tracing::warn!(component = "cluster", "couldn't deduce an advertise address: {}", ClusterError::NoAddress);
     }
+
     Ok(addresses)
 }
 
@@ -293,6 +303,7 @@ async fn addresses_of_name(config: &ClusterConfig, network: &dyn Network) -> Vec
     if config.listen.host.contains(',') {
         return Vec::new();
     }
+
     let found = timeout(config.peers_resolve_timeout, network.lookup(&config.listen.host, 0)).await;
     found.into_iter().flatten().flatten().map(|address| address.ip()).collect()
 }
@@ -306,10 +317,12 @@ async fn listen(
 ) -> Result<Listening, ClusterError> {
     let Addresses { listen: wanted, mut advertised } = addresses;
     let failed = |source| ClusterError::Listen { address: wanted.to_string(), source };
+
     let mut tries_left = if wanted.port() == 0 { PORT_TRIES_MAX } else { 1 };
     loop {
         tries_left -= 1;
         let listener = network.listen(wanted).await.map_err(failed)?;
+
         // With port 0, UDP must use the port that TCP got.
         let bound = listener.local().map_err(failed)?;
         let udp = match &config.tls {
@@ -319,6 +332,7 @@ async fn listen(
                 udp => Some(udp.map_err(failed)?),
             },
         };
+
         if advertised.port() == 0 {
             advertised.set_port(bound.port());
         }

@@ -80,6 +80,7 @@ mod tests {
             identity = next;
             renewals += 1;
         }
+
         assert!(renewals <= 22, "{renewals}");
     }
 }

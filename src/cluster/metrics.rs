@@ -152,6 +152,7 @@ impl ClusterMetrics {
     pub(super) fn create_series(&self, name: &str, state: &dyn super::State) {
         self.peer_info.with_label_values(&[name]).set(1);
         self.alive_messages_total.with_label_values(&[name]);
+
         for kind in state.kinds() {
             for counters in [&self.oversized_sent_total, &self.oversized_failure_total, &self.oversized_dropped_total] {
                 counters.with_label_values(&[state.name(kind)]);
@@ -176,6 +177,7 @@ impl ClusterMetrics {
             stream_connections_received_total,
             read_errors_total,
         ];
+
         for counter in counters {
             let _ = registry.register(Box::new(counter));
         }
@@ -194,6 +196,7 @@ impl ClusterMetrics {
         };
         let pings = HistogramOpts::new("alertmanager_cluster_pings_seconds", "Round trips of probes.")
             .buckets(vec![0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5]);
+
         let strangers = m.counters(
             "cluster_strangers_total",
             &["reason"],
@@ -202,10 +205,12 @@ impl ClusterMetrics {
         for reason in STRANGER_REASONS {
             strangers.with_label_values(&[reason]);
         }
+
         let limits = m.counters("cluster_limit_reached_total", &["limit"], "Messages and streams dropped at a limit.");
         for limit in LIMITS {
             limits.with_label_values(&[limit]);
         }
+
         let reads = m.counters(
             "cluster_alertmanager_reads_total",
             &["result"],
@@ -214,6 +219,7 @@ impl ClusterMetrics {
         for result in ["success", "failure", "skipped"] {
             reads.with_label_values(&[result]);
         }
+
         ClusterMetrics {
             peer_info: m.gauges("cluster_peer_info", &["peer"], "1 for the name of this node."),
             members: m.gauge("cluster_members", "Live members, this node included."),
@@ -321,6 +327,7 @@ mod tests {
         let metrics = ClusterMetrics::new(&registry);
         let count = || registry.gather().iter().filter(|family| family.name().contains("_tls_transport_")).count();
         assert_eq!(count(), 0);
+
         metrics.show_tls(&registry);
         metrics.tls.write_errors_total.with_label_values(&["packet"]).inc();
         assert_eq!(count(), 6);
@@ -331,6 +338,7 @@ mod tests {
         let registry = Registry::new();
         let metrics = ClusterMetrics::new(&registry);
         metrics.peer_info.with_label_values(&["a"]).set(1);
+
         let names: Vec<_> = registry.gather().iter().map(|family| family.name().to_owned()).collect();
         assert!(names.contains(&"alertmanager_cluster_members".to_owned()));
         assert!(names.contains(&"alertmanager_cluster_peer_info".to_owned()));

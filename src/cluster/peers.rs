@@ -151,9 +151,10 @@ impl Peer {
         }
     }
 
-    /// Only of a process that has answered: otherwise it may be this node's dead predecessor.
+    /// Warns only of a process that has answered: otherwise it may be this node's dead predecessor.
     fn warn_of_address(&mut self) {
-        if self.route.leads_here() && self.instance.is_some() && !std::mem::replace(&mut self.path.has_warned, true) {
+        if self.route.leads_here() && self.instance.is_some() && !self.path.has_warned {
+            self.path.has_warned = true;
             tracing::warn!(
                 peer = &*self.identity.name,
                 address = %self.identity.address,
@@ -202,13 +203,19 @@ impl Peer {
 
     /// Returns whether to start a TCP probe; only one runs at a time.
     pub fn on_stream_broken(&mut self) -> bool {
-        self.is_live() && !std::mem::replace(&mut self.path.is_probed, true)
+        if !self.is_live() || self.path.is_probed {
+            return false;
+        }
+
+        self.path.is_probed = true;
+        true
     }
 
     pub fn on_probed(&mut self, at: SocketAddr, alive: bool, was_suspect: bool, now: Instant) {
         if !alive {
             self.route.on_failed(at);
         }
+
         self.path.tcp_works = Some(alive);
         self.path.is_probed &= was_suspect;
         if alive && was_suspect {
@@ -223,9 +230,12 @@ impl Peer {
         let is_recent = |at: Option<Instant>| at.zip(udp_timeout).is_some_and(|(at, timeout)| age(at) <= timeout);
         let udp = if is_recent(self.path.udp_received_at) {
             Some(true)
+        } else if udp_timeout.is_none() || is_recent(self.live_since) {
+            None
         } else {
-            (udp_timeout.is_some() && !is_recent(self.live_since)).then_some(false)
+            Some(false)
         };
+
         Member {
             name: self.identity.name.to_string(),
             address: self.identity.address,
@@ -300,7 +310,9 @@ impl Peers {
 
     /// This node's clock was set, so the offsets are void. The handshake of an exchange measures them.
     pub fn measure_clocks_again(&mut self) {
-        self.by_name.values_mut().for_each(|peer| peer.clock_offset = None);
+        for peer in self.by_name.values_mut() {
+            peer.clock_offset = None;
+        }
         self.request_exchange_with_all();
     }
 
@@ -310,7 +322,9 @@ impl Peers {
     }
 
     pub fn request_exchange_with_all(&mut self) {
-        self.live_mut().for_each(|peer| peer.needs_exchange = true);
+        for peer in self.live_mut() {
+            peer.needs_exchange = true;
+        }
     }
 
     /// Finds the peer, or adds it with `status` if there is room. A higher generation replaces a lower one.
@@ -318,6 +332,7 @@ impl Peers {
         if self.by_name.len() >= PEERS_MAX && !self.by_name.contains_key(&identity.name) {
             return None;
         }
+
         let new = || Peer::new(identity.clone(), status, self.own_address);
         let peer = self.by_name.entry(Arc::clone(&identity.name)).or_insert_with(new);
         if identity.generation > peer.identity.generation {
@@ -326,6 +341,7 @@ impl Peers {
             }
             peer.identity = identity.clone();
         }
+
         Some(peer)
     }
 
@@ -334,11 +350,13 @@ impl Peers {
         let before = std::mem::replace(&mut peer.status, Status::Live);
         peer.live_since = Some(now);
         peer.needs_exchange = true;
+
         if matches!(before, Status::Down(_)) {
             self.metrics.reconnections_total.inc();
         }
         self.metrics.peers_joined_total.inc();
         tracing::info!(peer = &*identity.name, address = %identity.address, "peer joined");
+
         self.on_replaced(&identity.name, identity.address, now);
     }
 
@@ -348,7 +366,10 @@ impl Peers {
             peer.status = Status::Down(now);
             tracing::warn!(peer = &*identity.name, address = %identity.address, "peer is down");
         }
-        if identity.address != self.own_address && self.live().any(|peer| peer.identity.address == identity.address) {
+
+        let has_successor =
+            identity.address != self.own_address && self.live().any(|peer| peer.identity.address == identity.address);
+        if has_successor {
             self.on_replaced(&identity.name, identity.address, now);
         }
         self.replace_at_own_address(None, now);
@@ -377,8 +398,11 @@ impl Peers {
 
     /// Returns false for an unknown peer or an outdated generation.
     pub fn on_leaving(&mut self, identity: &Identity, now: Instant) -> bool {
-        let known = self.get_mut(&identity.name);
-        let Some(peer) = known.filter(|peer| peer.identity.generation <= identity.generation) else { return false };
+        let Some(peer) = self.get_mut(&identity.name) else { return false };
+        if identity.generation < peer.identity.generation {
+            return false;
+        }
+
         if peer.is_live() {
             tracing::info!(peer = &*identity.name, "peer left");
         }
@@ -391,7 +415,8 @@ impl Peers {
     pub fn on_replaced(&mut self, name: &str, address: SocketAddr, now: Instant) {
         for peer in self.by_name.values_mut().filter(|peer| matches!(peer.status, Status::Down(_))) {
             // An address that this live node advertises too, such as a wrong 127.0.0.1, tells no two nodes apart.
-            if *peer.identity.name == *name || (peer.identity.address == address && address != self.own_address) {
+            let had_address = peer.identity.address == address && address != self.own_address;
+            if *peer.identity.name == *name || had_address {
                 peer.status = Status::Left(now);
             }
         }
@@ -401,20 +426,24 @@ impl Peers {
     pub fn on_handshake(&mut self, handshake: Handshake, status: Status, now: Instant) {
         let Handshake { hello, dialed, measured } = handshake;
         self.replace_at_own_address(dialed.map(|dialed| (dialed, &*hello.identity.name)), now);
+
         let Some(peer) = self.entry(&hello.identity, status) else { return };
         if let Some(dialed) = dialed {
             peer.route.on_reached(dialed);
         }
+
         if peer.instance.replace(hello.instance) != Some(hello.instance) {
             peer.acked = Acked::default();
             peer.needs_exchange = true;
             peer.phase = None;
         }
+
         peer.version = hello.version;
         peer.on_phase(hello.phase);
         peer.features = hello.features;
         peer.path.tcp_works = Some(true);
         peer.warn_of_address();
+
         if let Some((took, offset)) = measured {
             peer.path.round_trip = Some(took);
             peer.path.tcp_took = Some(took);
@@ -431,6 +460,7 @@ impl Peers {
                 WireState::Left => Status::Left(now),
                 WireState::Alive | WireState::Suspect => continue,
             };
+
             if let Some(peer) = self.entry(&member.identity, status)
                 && member.state == WireState::Left
                 && peer.identity == member.identity
@@ -452,6 +482,7 @@ impl Peers {
             Some(Status::Live | Status::Left(_)) => true,
             None => member.state != WireState::Down,
         });
+
         members
     }
 
@@ -464,11 +495,13 @@ impl Peers {
             let gone = now.saturating_duration_since(since);
             let unlisted = discovery.has_vanished(peer.identity.address) && gone >= UNLISTED_KEPT;
             let keep = gone < timeout && !unlisted;
+
             if !keep {
                 tracing::info!(peer = &**name, address = %peer.identity.address, "failed peer has timed out");
             }
             keep
         });
+
         before != self.by_name.len()
     }
 

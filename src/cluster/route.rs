@@ -27,7 +27,7 @@ impl Route {
 
     /// The address to dial.
     pub fn address(&self) -> Option<SocketAddr> {
-        let advertised = (!self.leads_here).then_some(self.advertised);
+        let advertised = if self.leads_here { None } else { Some(self.advertised) };
         if self.prefers_alias { self.alias.or(advertised) } else { advertised.or(self.alias) }
     }
 

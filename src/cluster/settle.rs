@@ -62,7 +62,9 @@ impl Settle {
         if self.settled {
             self.waits_since = now;
         }
-        (self.since, self.settled) = (now, false);
+
+        self.since = now;
+        self.settled = false;
         self.exchanged.clear();
         self.failures.clear();
     }
@@ -96,20 +98,23 @@ impl Settle {
         if self.settled {
             return None;
         }
+
         let waited = now.saturating_duration_since(self.waits_since);
         let missing: Vec<SocketAddr> = wanted.iter().filter(|a| !self.exchanged.contains(a)).copied().collect();
         let out_of_reach = |address: &SocketAddr| self.failures.get(address).is_some_and(|count| *count >= ATTEMPTS);
         let known = resolved || waited >= self.resolve_limit;
-        let done = if missing.is_empty() && !wanted.is_empty() && known {
-            true
-        } else if wanted.is_empty() {
+
+        let done = if wanted.is_empty() {
             !has_peers || (known && waited >= GRACE)
+        } else if missing.is_empty() {
+            known
         } else {
             known && waited >= GRACE && missing.iter().all(out_of_reach)
         };
         if !done && waited < self.limit {
             return None;
         }
+
         self.settled = true;
         Some(if missing.is_empty() { Settled::With(wanted.len()) } else { Settled::Without(missing) })
     }
@@ -138,6 +143,7 @@ mod tests {
         let now = Instant::now();
         let mut settle = Settle::new(now, MINUTE, MINUTE);
         let wanted = addresses(2);
+
         for address in &wanted {
             assert_eq!(settle.check(now, &wanted, true, true), None);
             settle.exchanged(*address);
@@ -151,6 +157,7 @@ mod tests {
         let mut settle = Settle::new(now, MINUTE, MINUTE);
         let nobody = BTreeSet::new();
         assert!(settle.check(now + GRACE, &nobody, true, true).is_some());
+
         for seconds in [10, 12, 14] {
             settle.start_over(now + Duration::from_secs(seconds));
             assert_eq!(settle.check(now + Duration::from_secs(seconds), &nobody, true, true), None);
@@ -164,10 +171,12 @@ mod tests {
         let mut settle = Settle::new(now, MINUTE, MINUTE);
         let wanted = addresses(1);
         let only = *wanted.first().unwrap();
+
         settle.failed(only);
         settle.failed(only);
         assert_eq!(settle.check(now, &wanted, true, true), None);
         assert_eq!(settle.check(now + GRACE, &wanted, true, true), Some(Settled::Without(vec![only])));
+
         settle.start_over(now + GRACE);
         assert_eq!(settle.check(now + GRACE + MINUTE, &wanted, true, true), Some(Settled::Without(vec![only])));
     }

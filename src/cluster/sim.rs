@@ -108,6 +108,7 @@ impl SimNet {
     #[must_use]
     pub fn host(&self, ip: IpAddr) -> Arc<dyn Network> {
         self.kill(ip);
+
         let mut world = self.world();
         world.unplugged.remove(&ip);
         let epoch = world.epochs.get(&ip).copied().unwrap_or(0);
@@ -116,7 +117,8 @@ impl SimNet {
 
     pub fn set_latency(&self, min: Duration, max: Duration) {
         let mut world = self.world();
-        (world.latency_min, world.latency_max) = (min, max);
+        world.latency_min = min;
+        world.latency_max = max;
     }
 
     /// The probability of losing a datagram or a segment.
@@ -133,13 +135,11 @@ impl SimNet {
     /// Waits until all `segments` have got through. Bytes behind them wait too.
     async fn retransmit(&self, from: IpAddr, to: IpAddr, mut segments: usize, mut timeout: Duration) {
         loop {
-            {
-                let world = self.world();
-                segments = (0..segments).filter(|_| !world.passes(from, to) || world.lost()).count();
-            }
+            segments = self.world().count_lost(from, to, segments);
             if segments == 0 {
                 return;
             }
+
             sleep(timeout).await;
             timeout = (2 * timeout).min(RETRANSMIT_MAX);
         }
@@ -228,6 +228,23 @@ impl World {
         !self.cut.contains(&(from, to)) && !self.unplugged.contains(&from) && !self.unplugged.contains(&to)
     }
 
+    fn passes_both_ways(&self, a: IpAddr, b: IpAddr) -> bool {
+        self.passes(a, b) && self.passes(b, a)
+    }
+
+    /// How many of these segments do not arrive.
+    fn count_lost(&self, from: IpAddr, to: IpAddr, segments: usize) -> usize {
+        if !self.passes(from, to) {
+            return segments;
+        }
+
+        let mut lost = 0;
+        for _ in 0..segments {
+            lost += usize::from(self.lost());
+        }
+        lost
+    }
+
     fn lost(&self) -> bool {
         self.loss > 0.0 && self.random.unit_f64() < self.loss
     }
@@ -260,6 +277,7 @@ impl Network for Host {
         let at = self.at(at);
         let (sender, receiver) = mpsc::channel(DATAGRAMS_QUEUED_MAX);
         self.net.world().udp.insert(at, sender);
+
         let socket =
             SimUdp { net: self.net.clone(), at, epoch: self.epoch, receiver: tokio::sync::Mutex::new(receiver) };
         Box::pin(async move { Ok(Box::new(socket) as Box<dyn Datagrams>) })
@@ -275,6 +293,7 @@ impl Network for Host {
     fn connect(&self, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
         let from = self.at(SocketAddr::new(self.ip, 0));
         let to = seen_from(self.ip, to);
+
         Box::pin(async move {
             let trip = {
                 let world = self.net.world();
@@ -285,21 +304,21 @@ impl Network for Host {
                 self.net.retransmit(from.ip(), to.ip(), 1, RETRANSMIT_SYN).await;
                 self.net.retransmit(to.ip(), from.ip(), 1, RETRANSMIT_SYN).await;
             }
+
             // Blocks until the cut heals or the caller times out.
-            while !{
-                let world = self.net.world();
-                world.passes(from.ip(), to.ip()) && world.passes(to.ip(), from.ip())
-            } {
+            while !self.net.world().passes_both_ways(from.ip(), to.ip()) {
                 sleep(RETRY).await;
             }
             if self.is_gone() {
                 return Err(io::ErrorKind::ConnectionAborted.into());
             }
+
             let (listener, epochs) = {
                 let world = self.net.world();
                 (world.tcp.get(&to).cloned(), [(from.ip(), self.epoch), (to.ip(), world.epoch(to.ip()))])
             };
             let Some(listener) = listener else { return Err(io::ErrorKind::ConnectionRefused.into()) };
+
             let (near, near_wire) = duplex(STREAM_BUFFER_BYTES);
             let (far, far_wire) = duplex(STREAM_BUFFER_BYTES);
             pump(self.net.clone(), near_wire, far_wire, epochs);
@@ -314,6 +333,7 @@ impl Network for Host {
             Ok(ip) => Some(vec![ip]),
             Err(_) => self.net.world().names.get(host).cloned(),
         };
+
         Box::pin(async move {
             if self.net.world().is_dns_down {
                 return Err(io::Error::other("Temporary failure in name resolution"));
@@ -338,11 +358,13 @@ fn pump(net: SimNet, near: DuplexStream, far: DuplexStream, epochs: [(IpAddr, u6
     let [(near_ip, _), (far_ip, _)] = epochs;
     let (mut near_read, mut near_write) = split(near);
     let (mut far_read, mut far_write) = split(far);
+
     let forth = {
         let net = net.clone();
         async move { one_way(&net, (near_ip, far_ip), epochs, &mut near_read, &mut far_write).await }
     };
     let back = async move { one_way(&net, (far_ip, near_ip), epochs, &mut far_read, &mut near_write).await };
+
     // The stream ends when either direction does.
     tokio::spawn(async move {
         tokio::select! { biased; () = forth => {}, () = back => {} }
@@ -358,6 +380,7 @@ async fn one_way(
 ) {
     let mut buffer = vec![0; 16 << 10];
     let dead = || epochs.iter().any(|(ip, epoch)| net.world().epoch(*ip) != *epoch);
+
     loop {
         // An idle stream of a dead process is found broken a moment after.
         let read = tokio::time::timeout(LIVENESS_CHECK, read.read(&mut buffer)).await;
@@ -369,6 +392,7 @@ async fn one_way(
             Ok(Ok(length)) if length > 0 => length,
             Ok(_) => return,
         };
+
         let mut delay = net.world().latency();
         if net.world().backs_off {
             net.retransmit(from, to, length.div_ceil(SEGMENT_BYTES), RETRANSMIT).await;
@@ -377,10 +401,12 @@ async fn one_way(
                 delay += RETRANSMIT;
             }
         }
+
         sleep(delay).await;
         while !net.world().passes(from, to) {
             sleep(RETRY).await;
         }
+
         net.world().stream_bytes += length as u64;
         if dead() || write.write_all(&buffer[..length]).await.is_err() {
             return;
@@ -422,14 +448,17 @@ impl Datagrams for SimUdp {
         if world.epoch(self.at.ip()) != self.epoch {
             return Ok(());
         }
+
         world.datagrams += 1;
         world.datagram_bytes += bytes.len() as u64;
+
         let to = seen_from(self.at.ip(), to);
         let from = self.at;
-        let ips = (self.at.ip(), to.ip());
-        if world.lost() || world.udp_blocked || world.udp_cut.contains(&ips) || !world.passes(ips.0, ips.1) {
+        let is_blocked = world.udp_blocked || world.udp_cut.contains(&(from.ip(), to.ip()));
+        if world.lost() || is_blocked || !world.passes(from.ip(), to.ip()) {
             return Ok(());
         }
+
         let delay = world.latency();
         let net = self.net.clone();
         let bytes = bytes.to_vec();
@@ -443,6 +472,7 @@ impl Datagrams for SimUdp {
                 let _ = receiver.try_send((from, bytes));
             }
         });
+
         Ok(())
     }
 

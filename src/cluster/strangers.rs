@@ -30,6 +30,7 @@ impl Strangers {
         if logged.get(why).is_some_and(|last| now.saturating_duration_since(*last) < AGAIN_AFTER) {
             return;
         }
+
         logged.insert(why, now);
         tracing::warn!(component = "cluster", from = %from.ip(), reason, "rejected cluster traffic: {why}");
     }

@@ -142,9 +142,14 @@ struct InboxState {
 
 impl Inbox {
     fn new(own: u64) -> Self {
-        let received = Received::default();
-        let gossiped = Received::default();
-        Inbox(Arc::new(Mutex::new(InboxState { own, forwards: true, received, gossiped, deltas: Vec::new() })))
+        let state = InboxState {
+            own,
+            forwards: true,
+            received: Received::default(),
+            gossiped: Received::default(),
+            deltas: Vec::new(),
+        };
+        Inbox(Arc::new(Mutex::new(state)))
     }
 
     fn with<T>(&self, f: impl FnOnce(&mut InboxState) -> T) -> T {
@@ -173,6 +178,7 @@ impl BroadcastHandler<Identity> for Inbox {
     fn receive_item(&mut self, data: &[u8], sender: Option<&Identity>) -> Result<Option<DeltaKey>, Self::Error> {
         let delta: Delta = decode(data)?;
         let key = DeltaKey { kind: delta.kind, key: delta.key, version: delta.version };
+
         Ok(self.with(|state| {
             if sender.is_none() {
                 return Some(key);
@@ -180,12 +186,34 @@ impl BroadcastHandler<Identity> for Inbox {
             if delta.origin == state.own || !state.gossiped.insert(delta.origin, delta.number) {
                 return None;
             }
+
             if state.received.insert(delta.origin, delta.number) {
                 state.deltas.push(delta);
             }
             // In a burst it is cheaper to let the origin resend.
             state.forwards.then_some(key)
         }))
+    }
+}
+
+impl Runtime {
+    /// The key of the first timer that would declare this member down.
+    fn suspicion_of(&self, identity: &Identity) -> Option<(Instant, u64)> {
+        self.timers.iter().find_map(|(at, timer)| match timer {
+            Timer::ChangeSuspectToDown { member_id, .. } if member_id == identity => Some(*at),
+            _ => None,
+        })
+    }
+
+    /// Returns whether the packet answers the probe under way, and reports the round trip if so.
+    fn take_answer(&mut self, header: &Header<Identity>, by_udp: bool) -> bool {
+        let Message::Ack(number) = header.message else { return false };
+        let answered = self.probe.take_if(|(probed, expected, _)| *probed == header.src && *expected == number);
+        let Some((_, _, sent_at)) = answered else { return false };
+
+        let took = self.now.saturating_duration_since(sent_at);
+        self.out.push(Output::RoundTrip { name: Arc::clone(&header.src.name), took, by_udp });
+        true
     }
 }
 
@@ -207,6 +235,7 @@ impl foca::Runtime<Identity> for &mut Runtime {
             self.planned = Some((to, number, Bytes::copy_from_slice(data)));
             return;
         }
+
         self.out.push(Output::Send { to, packet: Bytes::copy_from_slice(data) });
     }
 
@@ -214,6 +243,7 @@ impl foca::Runtime<Identity> for &mut Runtime {
         if let Timer::ChangeSuspectToDown { member_id, .. } = &event {
             self.out.push(Output::Suspected { identity: member_id.clone() });
         }
+
         if self.timers.len() < TIMERS_MAX || !matches!(event, Timer::RemoveDown(_)) {
             self.timers_made += 1;
             self.timers.insert((self.now + after, self.timers_made), event);
@@ -240,6 +270,7 @@ impl Swim {
             periodic_gossip: periodic(config.gossip_interval, 3),
             ..Config::simple()
         };
+
         let inbox = Inbox::new(instance);
         Swim {
             foca: Foca::with_custom_broadcast(
@@ -297,26 +328,20 @@ impl Swim {
         if full && !self.foca.iter_membership_state().any(|member| member.id().name == header.src.name) {
             return None;
         }
-        let mut is_answer = false;
-        if let Message::Ack(number) = header.message
-            && let Some((probed, expected, at)) = &self.runtime.probe
-            && (probed, *expected) == (&header.src, number)
-        {
-            let took = now.saturating_duration_since(*at);
-            self.runtime.out.push(Output::RoundTrip { name: Arc::clone(&header.src.name), took, by_udp: direct });
-            self.runtime.probe = None;
-            is_answer = true;
-        }
+
+        let is_answer = self.runtime.take_answer(&header, direct);
         if direct && header.dst == *self.foca.identity() {
             if self.last_datagram.len() >= MEMBERS_MAX {
                 self.last_datagram.clear();
             }
             self.last_datagram.insert(Arc::clone(&header.src.name), (header.src.clone(), header.src_incarnation, now));
         }
+
         let forwards = self.gossip_backlog() <= GOSSIP_BACKLOG_MAX;
         self.inbox.with(|state| state.forwards = forwards);
         // foca drops what it cannot use, such as packets for an earlier generation.
         let _ = self.foca.handle_data(packet, &mut self.runtime);
+
         if is_answer {
             self.end_probe();
         }
@@ -336,26 +361,38 @@ impl Swim {
     /// Sends the planned probe, or acknowledges it locally if the member has just sent a datagram.
     fn send_planned_probe(&mut self) {
         while let Some((to, number, packet)) = self.runtime.planned.take() {
-            let now = self.runtime.now;
-            // Piggybacked updates must be sent in any case.
-            let has_updates = SwimCodec::bare_header(&packet).is_none();
-            let fresh = self.last_datagram.get(&to.name).filter(|(identity, _, at)| {
-                !has_updates && *identity == to && now.saturating_duration_since(*at) < self.fresh
-            });
-            let answer = fresh.and_then(|(src, src_incarnation, _)| {
-                let src = src.clone();
-                let dst = self.foca.identity().clone();
-                SwimCodec::bare(&Header { src, src_incarnation: *src_incarnation, dst, message: Message::Ack(number) })
-            });
-            match answer {
+            match self.answer_in_place_of(&to, number, &packet) {
                 Some(answer) if self.foca.handle_data(&answer, &mut self.runtime).is_ok() => self.end_probe(),
                 _ => {
-                    self.runtime.probe = Some((to.clone(), number, now));
+                    self.runtime.probe = Some((to.clone(), number, self.runtime.now));
                     self.runtime.out.push(Output::Send { to, packet });
                 }
             }
         }
+
         self.unpark();
+    }
+
+    /// The ack that `member` would send for this probe; `None` if the probe has to be sent.
+    fn answer_in_place_of(&self, member: &Identity, number: u8, probe: &[u8]) -> Option<Vec<u8>> {
+        // Piggybacked updates must be sent in any case.
+        let has_updates = SwimCodec::bare_header(probe).is_none();
+        if has_updates {
+            return None;
+        }
+
+        let (sender, incarnation, at) = self.last_datagram.get(&member.name)?;
+        let is_fresh = sender == member && self.runtime.now.saturating_duration_since(*at) < self.fresh;
+        if !is_fresh {
+            return None;
+        }
+
+        SwimCodec::bare(&Header {
+            src: sender.clone(),
+            src_incarnation: *incarnation,
+            dst: self.foca.identity().clone(),
+            message: Message::Ack(number),
+        })
     }
 
     /// Restarts the gossip timer if something is queued.
@@ -380,6 +417,7 @@ impl Swim {
             Timer::PeriodicAnnounce(_) | Timer::PeriodicAnnounceDown(_) => true,
             _ => false,
         };
+
         let mut exact = None;
         let mut coarse = None;
         for ((at, _), timer) in &self.runtime.timers {
@@ -389,6 +427,7 @@ impl Swim {
                 break;
             }
         }
+
         (exact, coarse)
     }
 
@@ -402,6 +441,7 @@ impl Swim {
             let timer = entry.remove();
             self.fire(timer);
         }
+
         self.send_planned_probe();
     }
 
@@ -410,6 +450,7 @@ impl Swim {
             if !self.suspects(member_id, *incarnation) {
                 return;
             }
+
             let alive_over_tcp = self.alive_over_tcp.remove(&member_id.name);
             if alive_over_tcp.is_some_and(|(identity, at)| (&identity, at) == (member_id, *incarnation)) {
                 // Reachable over TCP only: it stays a suspect and is probed again.
@@ -418,10 +459,12 @@ impl Swim {
                 return;
             }
         }
+
         if matches!(timer, Timer::PeriodicGossip(_)) && !self.is_gossip_queued() {
             self.parked = Some(timer);
             return;
         }
+
         // foca rejects outdated timers, and recovers from its other errors by itself.
         let _ = self.foca.handle_timer(timer, &mut self.runtime);
     }
@@ -436,9 +479,8 @@ impl Swim {
     /// Applies the result of a TCP probe.
     pub fn on_probed(&mut self, identity: &Identity, verdict: Verdict, now: Instant) {
         self.runtime.now = now;
-        let is_this = |timer: &Timer<Identity>| matches!(timer, Timer::ChangeSuspectToDown { member_id, .. } if member_id == identity);
-        let timer = self.runtime.timers.iter().find(|(_, timer)| is_this(timer)).map(|(at, _)| *at);
-        match (verdict, timer) {
+
+        match (verdict, self.runtime.suspicion_of(identity)) {
             (Verdict::Alive, Some(at)) => {
                 if let Some(Timer::ChangeSuspectToDown { incarnation, .. }) = self.runtime.timers.get(&at) {
                     self.alive_over_tcp.insert(Arc::clone(&identity.name), (identity.clone(), *incarnation));
@@ -452,6 +494,7 @@ impl Swim {
             (Verdict::Gone, None) => self.declare_down(identity),
             _ => {}
         }
+
         self.send_planned_probe();
     }
 
@@ -461,9 +504,10 @@ impl Swim {
         let Some(incarnation) = member.map(foca::Member::incarnation) else { return };
         let suspect = foca::Member::new(identity.clone(), incarnation, State::Suspect);
         let _ = self.foca.apply_many(std::iter::once(suspect), true, &mut self.runtime);
-        let is_this = |timer: &Timer<Identity>| matches!(timer, Timer::ChangeSuspectToDown { member_id, .. } if member_id == identity);
-        let found = self.runtime.timers.iter().find(|(_, timer)| is_this(timer)).map(|(at, _)| *at);
-        if let Some(timer) = found.and_then(|at| self.runtime.timers.remove(&at)) {
+
+        if let Some(at) = self.runtime.suspicion_of(identity)
+            && let Some(timer) = self.runtime.timers.remove(&at)
+        {
             self.fire(timer);
         }
     }
@@ -520,6 +564,7 @@ impl Swim {
             State::Suspect => WireState::Suspect,
             State::Down => WireState::Down,
         };
+
         self.members()
             .map(|member| WireMember {
                 identity: member.id().clone(),
@@ -547,6 +592,7 @@ mod tests {
         let delta = Delta { origin: 2, number: 7, kind: 0, key: 0, version: 0, record: Blob(Bytes::new()) };
         let sender = Identity::new("b", std::net::SocketAddr::from(([127, 0, 0, 1], 1)), 0);
         inbox.with(|state| state.received.raise(2, 7));
+
         let mut is_passed_on = || inbox.receive_item(&encode(&delta), Some(&sender)).unwrap().is_some();
         assert!(is_passed_on());
         assert!(!is_passed_on());

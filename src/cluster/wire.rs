@@ -363,6 +363,7 @@ macro_rules! kinds {
                     $(Message::$name(message) => ($number, encode(message)),)*
                     Message::Unknown(kind) => (*kind, Vec::new()),
                 };
+
                 let mut out = Vec::with_capacity(body.len() + 1);
                 out.push(kind);
                 out.extend_from_slice(&body);
@@ -374,6 +375,7 @@ macro_rules! kinds {
             pub fn decode(bytes: &Bytes) -> Result<Message, CodecError> {
                 let Some(kind) = bytes.first() else { return Ok(Message::Unknown(0)) };
                 let body = bytes.slice(1..);
+
                 Ok(match kind {
                     1 => Message::Swim(body),
                     2 => Message::Done,
@@ -416,6 +418,7 @@ mod tests {
         let compared = Compared { from: "a".into(), nonce: 1, wall: 2, same: true, phase: Phase(3) };
         let bytes = Message::Compared(compared).encode();
         let earlier = bytes[..bytes.len() - 1].to_vec();
+
         assert!(matches!(Message::decode(&earlier.into()), Ok(Message::Compared(c)) if c.same && c.phase == Phase(0)));
         assert!(Phase(0).is_settled(), "a node that sends no phase counts as settled");
     }

@@ -124,8 +124,15 @@ impl Guest {
     #[must_use]
     pub fn new(name: &str, address: SocketAddr, incarnation: u32, meta: &[u8], now: Instant) -> Self {
         let own = Node { name: name.to_owned(), address, incarnation, meta: meta.to_vec(), versions: VERSIONS };
-        let (members, pings, output) = Default::default();
-        Guest { own, members, pings, seq: 0, ping_at: now, refute_at: now, output }
+        Guest {
+            own,
+            members: BTreeMap::new(),
+            pings: BTreeMap::new(),
+            seq: 0,
+            ping_at: now,
+            refute_at: now,
+            output: Vec::new(),
+        }
     }
 
     #[must_use]
@@ -171,15 +178,33 @@ impl Guest {
     /// When to call [`Guest::advance`]; `None` while there are no members and no open pings.
     #[must_use]
     pub fn deadline(&self) -> Option<Instant> {
+        if self.members.is_empty() && self.pings.is_empty() {
+            return None;
+        }
+
         let nacks = self.pings.values().filter_map(|(_, purpose)| match purpose {
             Purpose::Relay { nack_at, .. } => *nack_at,
             Purpose::Probe(_) | Purpose::Verify(_) => None,
         });
-        (!self.members.is_empty() || !self.pings.is_empty()).then(|| nacks.fold(self.ping_at, Instant::min))
+        Some(nacks.fold(self.ping_at, Instant::min))
     }
 
     /// Sends the pings and nacks that are due, and forgets members that are long gone.
     pub fn advance(&mut self, now: Instant) {
+        self.send_due_nacks(now);
+        if now < self.ping_at {
+            return;
+        }
+
+        self.ping_at = now + PING_INTERVAL;
+        self.pings.retain(|_, (sent, _)| now < *sent + DOWN_AFTER);
+        self.members.retain(|_, member| now < member.seen_at + FORGET_AFTER);
+
+        self.probe_members(now);
+        self.confirm_suspicions_of_silent(now);
+    }
+
+    fn send_due_nacks(&mut self, now: Instant) {
         for (_, purpose) in self.pings.values_mut() {
             if let Purpose::Relay { seq, to, nack_at } = purpose
                 && nack_at.take_if(|at| *at <= now).is_some()
@@ -187,31 +212,35 @@ impl Guest {
                 self.output.push(Output::Send(*to, Message::Nack { seq: *seq }));
             }
         }
-        if now < self.ping_at {
-            return;
-        }
-        self.ping_at = now + PING_INTERVAL;
-        self.pings.retain(|_, (sent, _)| now < *sent + DOWN_AFTER);
-        self.members.retain(|_, member| now < member.seen_at + FORGET_AFTER);
+    }
+
+    fn probe_members(&mut self, now: Instant) {
         let due = self.probed().filter(|member| member.needs_ping(now));
         let probed: Vec<_> = due.map(|member| (member.node.clone(), member.is_silent(now))).collect();
         for (node, is_silent) in probed {
             self.ping(&node.name, node.address, Purpose::Probe(node.name.clone()), is_silent, now);
         }
+    }
+
+    fn confirm_suspicions_of_silent(&mut self, now: Instant) {
         let silent = self.members.values().filter(|member| self.probes(member) && member.is_silent(now));
-        for name in silent.map(|member| member.node.name.clone()).collect::<Vec<_>>() {
+        let names: Vec<_> = silent.map(|member| member.node.name.clone()).collect();
+        for name in names {
             self.confirm_suspicion(&name, now);
         }
     }
 
     /// Discounts a time in which this process did not run.
     pub fn postpone(&mut self, delay: Duration) {
-        self.members.values_mut().for_each(|member| member.seen_at += delay);
+        for member in self.members.values_mut() {
+            member.seen_at += delay;
+        }
     }
 
     /// Agrees if others suspect this member. From four members on, an unconfirmed suspicion lasts 24 s instead of 4.
     pub fn confirm_suspicion(&mut self, name: &str, now: Instant) {
         let Some(incarnation) = self.members.get_mut(name).and_then(|member| member.suspected.take()) else { return };
+
         let report = Report { node: name.to_owned(), incarnation, from: self.own.name.clone() };
         let to: Vec<_> = self.live(now).map(|member| member.node.address).collect();
         self.output.extend(to.into_iter().map(|to| Output::Send(to, Message::Suspect(report.clone()))));
@@ -248,12 +277,17 @@ impl Guest {
     pub fn on_ping(&mut self, ping: &Ping, now: Instant) -> Option<Ack> {
         let is_sender = |member: &Remote| member.node.name == ping.source_node;
         if !self.probed().any(is_sender) {
-            self.output.extend(ping.source.filter(|source| *source != self.own.address).map(Output::PushPull));
+            if let Some(source) = ping.source
+                && source != self.own.address
+            {
+                self.output.push(Output::PushPull(source));
+            }
         } else if let Some(member) = self.members.get_mut(&ping.source_node) {
             member.seen_at = now;
         }
-        (ping.node.is_empty() || ping.node == self.own.name)
-            .then(|| Ack { seq: ping.seq, payload: self.own.meta.clone() })
+
+        let is_for_this_node = ping.node.is_empty() || ping.node == self.own.name;
+        is_for_this_node.then(|| Ack { seq: ping.seq, payload: self.own.meta.clone() })
     }
 
     /// Handles the answer to [`Output::PingOverTcp`].
@@ -277,6 +311,7 @@ impl Guest {
 
     fn on_ack(&mut self, ack: Ack, is_packet: bool, now: Instant) {
         let Some((sent, purpose)) = self.pings.remove(&ack.seq) else { return };
+
         let is_carillon = ack.payload.starts_with(META);
         let member = match purpose {
             Purpose::Relay { seq, to, .. } => {
@@ -292,7 +327,10 @@ impl Guest {
             }),
         };
         let Some(member) = member else { return };
-        (member.seen_at, member.has_answered, member.suspected) = (now, true, None);
+
+        member.seen_at = now;
+        member.has_answered = true;
+        member.suspected = None;
         if is_carillon {
             member.node.meta = META.to_vec();
         }
@@ -309,15 +347,18 @@ impl Guest {
             }
             return;
         }
+
         let is_predecessor = node.address == self.own.address;
         let is_full = self.members.len() >= MEMBERS_MAX;
         let is_probed = !node.meta.starts_with(META) || self.own.meta != META;
+
         match self.members.get_mut(&node.name) {
             Some(known) if !is_probed && !known.is_gone && known.node == node => known.seen_at = now,
             None if is_full => self.output.push(Output::LimitReached),
             Some(known) if node.incarnation <= known.node.incarnation => {
                 let has_moved = known.node.address != node.address && known.is_silent(now);
-                if !is_predecessor && (known.is_gone || has_moved || known.node.meta != node.meta) {
+                let contradicts_table = || known.is_gone || has_moved || known.node.meta != node.meta;
+                if !is_predecessor && contradicts_table() {
                     self.ping(&node.name, node.address, Purpose::Verify(node.clone()), from.is_none(), now);
                 }
             }
@@ -333,13 +374,22 @@ impl Guest {
 
     fn on_report(&mut self, name: &str, incarnation: u32, state: NodeState, from: Option<SocketAddr>, now: Instant) {
         if name == self.own.name {
-            // Also for an old incarnation: then the last refutation was lost.
+            // An old incarnation is refuted too, because it means that the last refutation was lost.
             return self.refute(incarnation, from, now);
         }
-        match (self.members.get_mut(name).filter(|member| incarnation >= member.node.incarnation), state) {
-            (Some(member), NodeState::Left) => (member.is_gone, member.node.incarnation) = (true, incarnation),
-            (Some(member), NodeState::Suspect) => member.suspected = Some(incarnation),
-            _ => {}
+
+        let Some(member) = self.members.get_mut(name) else { return };
+        if incarnation < member.node.incarnation {
+            return;
+        }
+
+        match state {
+            NodeState::Left => {
+                member.is_gone = true;
+                member.node.incarnation = incarnation;
+            }
+            NodeState::Suspect => member.suspected = Some(incarnation),
+            NodeState::Alive | NodeState::Dead => {}
         }
     }
 
@@ -349,23 +399,31 @@ impl Guest {
             return;
         }
         self.refute_at = now + REFUTE_INTERVAL;
+
         let mut to: Vec<_> = self.probed().map(|member| member.node.address).chain(from).collect();
         to.sort_unstable();
         to.dedup();
+
         self.output.extend(to.into_iter().map(|to| Output::Send(to, Message::Alive(self.own.clone()))));
     }
 
     fn ping(&mut self, name: &str, to: SocketAddr, purpose: Purpose, also_tcp: bool, now: Instant) {
         // Probes are bounded by the number of members, and must not be crowded out.
         let is_probe = matches!(purpose, Purpose::Probe(_));
-        if self.pings.len() >= if is_probe { PINGS_MAX } else { PINGS_MAX / 4 } {
+        let limit = if is_probe { PINGS_MAX } else { PINGS_MAX / 4 };
+        if self.pings.len() >= limit {
             return self.output.push(Output::LimitReached);
         }
+
         self.seq = self.seq.wrapping_add(1);
         self.pings.insert(self.seq, (now, purpose));
-        let source_node = self.own.name.clone();
-        let source = Some(self.own.address);
-        let ping = Ping { seq: self.seq, node: name.to_owned(), source_node, source };
+
+        let ping = Ping {
+            seq: self.seq,
+            node: name.to_owned(),
+            source_node: self.own.name.clone(),
+            source: Some(self.own.address),
+        };
         if also_tcp {
             self.output.push(Output::PingOverTcp(to, ping.clone()));
         }

@@ -36,6 +36,7 @@ impl<'a> Fields<'a> {
             0xDF => number(input, 4)?,
             _ => return Err(WireError::Malformed),
         };
+
         let mut budget = VALUES_MAX.checked_sub(count).ok_or(WireError::TooLarge)?;
         let mut fields = Vec::new();
         for _ in 0..count {
@@ -44,6 +45,7 @@ impl<'a> Fields<'a> {
             skip_nested(field, input, &mut budget)?;
             fields.push((key, field));
         }
+
         Ok(Fields(fields))
     }
 
@@ -173,5 +175,10 @@ fn value<'a>(input: &mut &'a [u8]) -> Result<Value<'a>, WireError> {
 fn skip_nested(outer: Value<'_>, input: &mut &[u8], budget: &mut u64) -> Result<(), WireError> {
     let Value::Other(count) = outer else { return Ok(()) };
     *budget = budget.checked_sub(count).ok_or(WireError::TooLarge)?;
-    (0..count).try_for_each(|_| skip_nested(value(input)?, input, budget))
+
+    for _ in 0..count {
+        let nested = value(input)?;
+        skip_nested(nested, input, budget)?;
+    }
+    Ok(())
 }

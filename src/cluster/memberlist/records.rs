@@ -18,7 +18,8 @@ pub(in crate::cluster) type Record = (&'static str, Bytes);
 
 /// `None` for a kind that stays between Carillon nodes.
 pub(in crate::cluster) fn key_of(env: &Env, kind: Kind) -> Option<&'static str> {
-    Some(env.state.name(kind)).filter(|name| KEYS.contains(name))
+    let name = env.state.name(kind);
+    KEYS.contains(&name).then_some(name)
 }
 
 /// All shared records, as far as they fit in one message. Silences come first.
@@ -29,6 +30,7 @@ pub(super) fn full_state(env: &Env) -> FullState {
         let mut records: Vec<_> = env.state.missing(kind, &Digest::default()).collect();
         // The state has no order of its own, and a simulation must be repeatable.
         records.sort_unstable();
+
         let shortened = records.into_iter().map(|record| env.state.for_alertmanager(kind, record));
         let fitting = shortened.take_while(|record| {
             bytes += record.len() + LENGTH_BYTES_MAX;
@@ -36,6 +38,7 @@ pub(super) fn full_state(env: &Env) -> FullState {
         });
         parts.push(Part::new(key, fitting));
     }
+
     if bytes > STATE_BYTES_MAX {
         env.limit_reached("memberlist_state");
     }
@@ -50,6 +53,7 @@ pub(in crate::cluster) fn merge<'a>(
 ) -> impl Iterator<Item = Option<Record>> + use<'a> {
     env.metrics.messages_received_total.with_label_values(&[msg_type]).inc();
     env.metrics.messages_received_size_total.with_label_values(&[msg_type]).inc_by(part.data.len() as u64);
+
     let kind = kind_of(env, &part.key);
     part.records().map_while(move |record| {
         let (kind, key) = kind?;
@@ -76,9 +80,13 @@ pub(super) async fn merge_all(env: &Env, parts: &[Part], msg_type: &str) -> Vec<
             }
         }
     }
+
     changed
 }
 
 fn kind_of(env: &Env, key: &str) -> Option<(Kind, &'static str)> {
-    env.state.kinds().into_iter().find_map(|kind| Some((kind, key_of(env, kind).filter(|own| *own == key)?)))
+    env.state.kinds().into_iter().find_map(|kind| {
+        let own = key_of(env, kind)?;
+        (own == key).then_some((kind, own))
+    })
 }

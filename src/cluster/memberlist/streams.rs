@@ -64,8 +64,10 @@ pub(in crate::cluster) async fn push_pull(env: &Env, to: SocketAddr) -> Result<(
     let nodes = members(env, Vec::new()).await?;
     let (nodes, state) = swap(env, to, || own_state(env, false, nodes)).await?;
     let is_alertmanager = is_alertmanager_at(to, &nodes);
+
     members(env, nodes).await?;
     merge_state(env, &state).await;
+
     if is_alertmanager { Ok(()) } else { Err(StreamError::NoPreface) }
 }
 
@@ -73,9 +75,11 @@ pub(in crate::cluster) async fn push_pull(env: &Env, to: SocketAddr) -> Result<(
 pub(in crate::cluster) async fn read(env: &Env, to: SocketAddr) -> Result<usize, StreamError> {
     let request = || StreamMessage::PushPull { join: false, nodes: Vec::new(), state: FullState::default() };
     let (nodes, state) = swap(env, to, request).await?;
+
     members(env, nodes).await?;
     let changed = merge_state(env, &state).await;
     env.report(Event::Memberlist(StreamEvent::Merged(changed))).await;
+
     Ok(state.encoded_len())
 }
 
@@ -87,8 +91,10 @@ pub(in crate::cluster) async fn leave(env: &Env, to: SocketAddr, own: Node) -> R
 /// Sends records, and waits until the other side has closed the stream: there is no other acknowledgement.
 pub(in crate::cluster) async fn send(env: &Env, to: SocketAddr, part: Part) -> Result<(), StreamError> {
     count_sent(env, UPDATE, part.data.len());
+
     limited(env, async {
-        match request(env, to, || StreamMessage::User(part)).await?.read_u8().await {
+        let mut stream = request(env, to, || StreamMessage::User(part)).await?;
+        match stream.read_u8().await {
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(()),
             Err(error) => Err(error.into()),
             Ok(_) => Err(StreamError::Malformed),
@@ -116,14 +122,17 @@ pub(in crate::cluster) async fn serve(
         tls::receive_packets(env, &mut stream, head, from).await?;
         received.clear();
     }
+
     let request = limited(env, receive(env, &mut stream, received, &env.config.label)).await?;
     if env.seal.is_on() {
         env.reject_alertmanager(from);
         return Ok(());
     }
+
     match request {
         StreamMessage::PushPull { join, nodes, state } => {
-            let answer = own_state(env, join, members(env, nodes).await?).encode("");
+            let own_nodes = members(env, nodes).await?;
+            let answer = own_state(env, join, own_nodes).encode("");
             let written = limited(env, write(env, &mut stream, &answer)).await;
             merge_state(env, &state).await;
             written
@@ -192,7 +201,11 @@ async fn call(
     to: SocketAddr,
     message: impl FnOnce() -> StreamMessage,
 ) -> Result<StreamMessage, StreamError> {
-    limited(env, async { receive(env, &mut request(env, to, message).await?, Vec::new(), "").await }).await
+    limited(env, async {
+        let mut stream = request(env, to, message).await?;
+        receive(env, &mut stream, Vec::new(), "").await
+    })
+    .await
 }
 
 /// The message is built only once there is a connection, because it may hold the whole state.
@@ -205,6 +218,7 @@ async fn request(
     if env.config.tls.is_some() {
         write(env, &mut stream, &tls::stream_frame()).await?;
     }
+
     let bytes = message().encode(&env.config.label);
     write(env, &mut stream, &bytes).await?;
     Ok(stream)
@@ -241,6 +255,7 @@ async fn receive(
             Err(WireError::Label) => return Err(env.stranger("label")),
             Err(WireError::Malformed) => return Err(env.stranger("foreign")),
         }
+
         received.reserve(READ_STEP_BYTES);
         match stream.read_buf(&mut received).await? {
             0 => return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()),

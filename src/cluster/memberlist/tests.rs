@@ -48,6 +48,7 @@ fn compressed(plain: &[u8]) -> Vec<u8> {
 fn recorded_packets_are_read_and_written_back() {
     let suspect = Message::Suspect(report("am-b", 1, "am-a"));
     let user = Message::User(Part::new("nfl", [&recorded("user")[9..]]));
+
     for (name, messages) in [
         ("ping", vec![Message::Ping(ping(1, "py"))]),
         ("indirect-ping", vec![Message::IndirectPing { ping: ping(12, "am-b"), target: address(12), nack: true }]),
@@ -61,6 +62,7 @@ fn recorded_packets_are_read_and_written_back() {
         assert_eq!(Message::decode(&recorded(name), "").as_ref(), Ok(&messages), "{name}");
         assert_eq!(Message::decode(&messages[0].encode("x"), "x").unwrap(), messages[..1], "{name}");
     }
+
     assert_eq!(
         [&suspect, &user, &ack(1, b"")].map(|message| message.encode("")),
         ["suspect", "user", "ack"].map(recorded)
@@ -74,6 +76,7 @@ fn a_push_pull_is_incomplete_until_its_last_byte() {
     let message = StreamMessage::decode(&recorded("push-pull"), "").unwrap();
     let StreamMessage::PushPull { join: true, nodes, state } = &message else { panic!("{message:?}") };
     assert_eq!((nodes.len(), &nodes[0], state.parts.len()), (2, &(node("am-b", 12), NodeState::Alive), 2));
+
     for (bytes, label) in [(recorded("push-pull"), ""), (message.encode("blue"), "blue")] {
         assert!((0..bytes.len()).all(|end| StreamMessage::decode(&bytes[..end], label) == Err(WireError::Incomplete)));
     }
@@ -84,6 +87,7 @@ fn decompression_and_nesting_are_bounded() {
     let user = |size| Message::User(Part::new("sil", [vec![0; size]]));
     assert_eq!(Message::decode(&compressed(&user(60_000).encode("")), ""), Ok(vec![user(60_000)]));
     assert_eq!(Message::decode(&compressed(&user(70_000).encode("")), ""), Err(WireError::TooLarge));
+
     let nested = (0..4).fold(recorded("ack"), |inner, _| compressed(&inner));
     assert_eq!(Message::decode(&nested, ""), Err(WireError::Malformed));
     assert_eq!(Message::decode(&[&b"\x02\x81\xa1x"[..], &[0x91; 1000]].concat(), ""), Err(WireError::TooLarge));
@@ -101,6 +105,7 @@ proptest! {
         let (mut guest, now) = guest();
         let part = Part::new("sil", records);
         let mut written = vec![Message::User(part.clone()).encode(""), StreamMessage::User(part.clone()).encode("")];
+
         for (name, incarnation, versions) in announced {
             let mut alive = vec![4];
             let mut map = MapWriter::new(&mut alive);
@@ -111,9 +116,11 @@ proptest! {
             }
             written.extend(answer_pings(&mut guest, b"", now).iter().map(|message| message.encode("")));
         }
+
         written.extend(guest.members().map(|member| Message::Alive(member.node.clone()).encode("")));
         let state = FullState { parts: vec![part] };
         written.push(StreamMessage::PushPull { join: false, nodes: guest.nodes(now), state }.encode(""));
+
         for bytes in written {
             let mut rest = &bytes[1..];
             prop_assert!(![7, 9, 12].contains(&bytes[0]), "compressed, or able to hold a compressed message");
@@ -134,6 +141,7 @@ fn guest() -> (Guest, Instant) {
     let now = Instant::now();
     let mut guest = Guest::new("me", address(1), 100, META, now);
     assert_eq!(guest.deadline(), None);
+
     guest.on_nodes(vec![(node("am-a", 11), NodeState::Alive), (node("am-b", 12), NodeState::Alive)], now);
     guest.advance(now);
     answer_pings(&mut guest, b"", now);
@@ -150,6 +158,7 @@ fn answer_pings(guest: &mut Guest, payload: &[u8], now: Instant) -> Vec<Message>
         }
         sent.push(message);
     }
+
     sent
 }
 
@@ -170,9 +179,11 @@ fn only_pings_for_this_name_are_answered_and_an_unknown_sender_is_joined() {
 fn an_indirect_ping_gets_the_ack_or_a_nack() {
     let (mut guest, now) = guest();
     let indirect = |seq| Message::IndirectPing { ping: ping(seq, "am-b"), target: address(12), nack: true };
+
     guest.on_message(indirect(70), address(11), now);
     answer_pings(&mut guest, b"", now);
     assert_eq!(guest.take_output(), [Output::Send(address(11), ack(70, b""))]);
+
     guest.on_message(indirect(71), address(11), now);
     guest.advance(guest.deadline().unwrap());
     assert_eq!(guest.take_output()[1..], [Output::Send(address(11), Message::Nack { seq: 71 })]);
@@ -197,6 +208,7 @@ fn a_member_that_pings_is_pinged_every_third_second() {
         guest.advance(now);
         answer_pings(&mut guest, b"", now).len()
     });
+
     assert_eq!(pings, [1, 1, 2, 1]);
 }
 
@@ -206,10 +218,12 @@ fn a_silent_member_is_tried_over_tcp_then_down_then_forgotten() {
     guest.on_message(Message::Suspect(report("am-b", 1, "am-a")), address(11), now);
     guest.on_ping(&ping(1, "me"), now + 2 * SECOND);
     guest.advance(now + 3 * SECOND);
+
     let output = guest.take_output();
     assert_eq!(output.iter().filter(|output| matches!(output, Output::PingOverTcp(..))).count(), 1);
     assert!(output.contains(&Output::Send(address(11), Message::Suspect(report("am-b", 1, "me")))));
     assert_eq!((live(&guest, now + 4 * SECOND).len(), live(&guest, now + 5 * SECOND)), (2, vec!["am-a"]));
+
     guest.advance(now + 62 * SECOND);
     assert_eq!(guest.deadline(), None);
 }
@@ -220,6 +234,7 @@ fn an_old_incarnation_counts_only_if_that_program_answers() {
     for replaced in [Message::Dead(report("am-b", 1, "am-b")), carillon] {
         let (mut guest, now) = guest();
         guest.on_message(replaced, address(12), now);
+
         for (payload, expected) in [(META, 1), (&b""[..], 2)] {
             guest.on_message(Message::Alive(node("am-b", 12)), address(11), now);
             answer_pings(&mut guest, payload, now);

@@ -69,6 +69,7 @@ pub(in crate::cluster) fn open(env: &Arc<Env>, to: SocketAddr) -> mpsc::Sender<V
 async fn send_packets(env: &Env, to: SocketAddr, mut queue: mpsc::Receiver<Vec<u8>>) -> Result<(), StreamError> {
     let from = env.shared().identity.address.to_string();
     let mut stream = limited(env, handshake::open_stream(env, to)).await?;
+
     loop {
         let packet = tokio::select! {
             biased;
@@ -77,6 +78,7 @@ async fn send_packets(env: &Env, to: SocketAddr, mut queue: mpsc::Receiver<Vec<u
             packet = timeout(IDLE, queue.recv()) => packet.ok().flatten(),
         };
         let Some(packet) = packet else { return Ok(()) };
+
         env.metrics.tls.packet_bytes_sent_total.inc_by(packet.len() as u64);
         let frame = Frame { version: VERSION.to_owned(), is_packet: true, from: from.clone(), packet };
         limited(env, write(env, &mut stream, &frame.to_bytes())).await?;
@@ -94,13 +96,16 @@ pub(super) async fn receive_packets(
     let mut frame = limited(env, read_frame(env, &mut input)).await?;
     while frame.is_packet {
         env.metrics.tls.packet_bytes_received_total.inc_by(frame.packet.len() as u64);
+
         let mut from = frame.from.parse().unwrap_or(remote);
         if from.ip().is_unspecified() {
             from.set_ip(remote.ip());
         }
         env.report(Event::Memberlist(StreamEvent::Packet(frame.packet, from))).await;
+
         frame = timeout(2 * IDLE, read_frame(env, &mut input)).await.map_err(|_| StreamError::Timeout)??;
     }
+
     Ok(())
 }
 
@@ -109,7 +114,12 @@ async fn read_frame(env: &Env, input: &mut (impl AsyncRead + Unpin)) -> Result<F
     if length > RECEIVED_PACKET_BYTES_MAX {
         return Err(env.stranger("foreign"));
     }
+
     let mut body = vec![0; length];
     input.read_exact(&mut body).await?;
-    Frame::decode(&*body).ok().filter(|frame| frame.version == VERSION).ok_or_else(|| env.stranger("foreign"))
+
+    match Frame::decode(&*body) {
+        Ok(frame) if frame.version == VERSION => Ok(frame),
+        _ => Err(env.stranger("foreign")),
+    }
 }

@@ -184,10 +184,16 @@ impl Part {
     pub fn records(&self) -> impl Iterator<Item = Result<&[u8], WireError>> {
         let mut rest = &self.data[..];
         std::iter::from_fn(move || {
-            rest.first()?;
+            if rest.is_empty() {
+                return None;
+            }
+
             let length = prost::encoding::decode_varint(&mut rest).map_err(|_| WireError::Malformed);
             let record = length.and_then(|length| take(&mut rest, length));
-            Some(record.inspect_err(|_| rest = &[]))
+            if record.is_err() {
+                rest = &[];
+            }
+            Some(record)
         })
     }
 }
@@ -214,6 +220,7 @@ impl Message {
                 out.extend(part.encode_to_vec());
             }
         }
+
         out
     }
 
@@ -223,9 +230,11 @@ impl Message {
     /// The packet has another label, is malformed, or decompresses to more than [`RECEIVED_PACKET_BYTES_MAX`].
     pub fn decode(packet: &[u8], label: &str) -> Result<Vec<Message>, WireError> {
         let (theirs, body) = split_label(packet)?;
+
         let mut messages = Vec::new();
         let mut budget = RECEIVED_PACKET_BYTES_MAX;
         read_layer(body, LAYERS_MAX, &mut budget, &mut messages)?;
+
         if theirs == label.as_bytes() { Ok(messages) } else { Err(WireError::Label) }
     }
 
@@ -271,6 +280,7 @@ impl StreamMessage {
             StreamMessage::Ack(ack) => ack.write(&mut begin(ACK, &mut out)),
             StreamMessage::Error(text) => _ = begin(ERROR, &mut out).bytes("Error", text),
         }
+
         out
     }
 
@@ -288,12 +298,14 @@ impl StreamMessage {
             }
             plain => Self::read(plain)?,
         };
+
         if theirs == label.as_bytes() { Ok(message) } else { Err(WireError::Label) }
     }
 
     fn read(mut input: &[u8]) -> Result<StreamMessage, WireError> {
         let kind = *input.split_off_first().ok_or(WireError::Incomplete)?;
         let fields = Fields::read(&mut input)?;
+
         Ok(match kind {
             PUSH_PULL => StreamMessage::PushPull {
                 join: fields.flag("Join"),
@@ -319,9 +331,11 @@ impl Node {
         let name = fields.text(name_key)?;
         let meta = fields.bytes("Meta")?;
         let incarnation = fields.number("Incarnation")?;
-        let (Some(address), Ok(versions)) = (address(fields, "Addr", "Port")?, fields.bytes("Vsn")?.try_into()) else {
-            return Ok(None);
-        };
+        let address = address(fields, "Addr", "Port")?;
+        let versions = fields.bytes("Vsn")?;
+
+        let Some(address) = address else { return Ok(None) };
+        let Ok(versions) = versions.try_into() else { return Ok(None) };
         let is_valid = !name.is_empty() && name.len().max(meta.len()) <= NODE_FIELD_BYTES_MAX;
         Ok(is_valid.then(|| Node { name, address, incarnation, meta: meta.to_vec(), versions }))
     }
@@ -390,9 +404,11 @@ fn split_label(bytes: &[u8]) -> Result<(&[u8], &[u8]), WireError> {
 /// `budget` is what all compressed parts of the packet together may still decompress to.
 fn read_layer(mut input: &[u8], layers: u32, budget: &mut usize, out: &mut Vec<Message>) -> Result<(), WireError> {
     let layers = layers.checked_sub(1).ok_or(WireError::Malformed)?;
+
     match *input.split_off_first().ok_or(WireError::Incomplete)? {
         CHECKSUM => {
-            if number(&mut input, 4)? != u64::from(CRC_32.checksum(input)) {
+            let checksum = number(&mut input, 4)?;
+            if checksum != u64::from(CRC_32.checksum(input)) {
                 return Err(WireError::Malformed);
             }
             read_layer(input, layers, budget, out)?;
@@ -406,12 +422,15 @@ fn read_layer(mut input: &[u8], layers: u32, budget: &mut usize, out: &mut Vec<M
             let count = number(&mut input, 1)?;
             let mut lengths = take(&mut input, 2 * count)?;
             for _ in 0..count {
-                read_layer(take(&mut input, number(&mut lengths, 2)?)?, layers, budget, out)?;
+                let length = number(&mut lengths, 2)?;
+                let part = take(&mut input, length)?;
+                read_layer(part, layers, budget, out)?;
             }
         }
         USER => out.push(Message::User(read_part(input)?)),
         kind => out.extend(Message::read(kind, &Fields::read(&mut input)?)?),
     }
+
     Ok(())
 }
 
@@ -419,12 +438,16 @@ fn read_nodes(input: &mut &[u8], count: usize) -> Result<Vec<(Node, NodeState)>,
     if count > NODES_MAX {
         return Err(WireError::TooLarge);
     }
+
     let mut nodes = Vec::new();
     for _ in 0..count {
         let fields = Fields::read(input)?;
+        let node = Node::read("Name", &fields)?;
         let states = [NodeState::Alive, NodeState::Suspect, NodeState::Dead, NodeState::Left];
-        nodes.extend(Node::read("Name", &fields)?.zip(states.get(fields.number::<usize>("State")?).copied()));
+        let state = states.get(fields.number::<usize>("State")?).copied();
+        nodes.extend(node.zip(state));
     }
+
     Ok(nodes)
 }
 
@@ -436,6 +459,7 @@ fn read_part(bytes: &[u8]) -> Result<Part, WireError> {
 fn read_state(mut input: &[u8]) -> Result<FullState, WireError> {
     const PART_TAG: u8 = 0x0A;
     const PARTS_MAX: usize = 16;
+
     let mut parts = Vec::new();
     while input.split_off_first() == Some(&PART_TAG) {
         if parts.len() == PARTS_MAX {
@@ -443,6 +467,7 @@ fn read_state(mut input: &[u8]) -> Result<FullState, WireError> {
         }
         parts.push(Part::decode_length_delimited(&mut input).map_err(|_| WireError::Malformed)?);
     }
+
     Ok(FullState { parts })
 }
 
@@ -452,10 +477,12 @@ fn decompress(mut input: &[u8], limit: usize) -> Result<Vec<u8>, WireError> {
     let mut decoder = Decoder::new(BitOrder::Lsb, 8);
     let mut plain = Vec::new();
     let mut chunk = [0; 4096];
+
     loop {
         let step = decoder.decode_bytes(compressed, &mut chunk);
         compressed = &compressed[step.consumed_in..];
         plain.extend_from_slice(&chunk[..step.consumed_out]);
+
         match step.status {
             _ if plain.len() > limit => return Err(WireError::TooLarge),
             Ok(LzwStatus::Done) => return Ok(plain),
@@ -475,7 +502,11 @@ fn octets(address: SocketAddr) -> Vec<u8> {
 
 fn address(fields: &Fields<'_>, ip_key: &str, port_key: &str) -> Result<Option<SocketAddr>, WireError> {
     let bytes = fields.bytes(ip_key)?;
-    let port = fields.number(port_key)?;
+    let port: u16 = fields.number(port_key)?;
+    if port == 0 {
+        return Ok(None);
+    }
+
     let ip = <[u8; 4]>::try_from(bytes).map(IpAddr::from).or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from));
-    Ok(ip.ok().filter(|_| port != 0).map(|ip| SocketAddr::new(ip.to_canonical(), port)))
+    Ok(ip.ok().map(|ip| SocketAddr::new(ip.to_canonical(), port)))
 }

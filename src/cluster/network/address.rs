@@ -23,6 +23,7 @@ pub fn choose(config: &ClusterConfig, named: &[IpAddr], own: &[IpAddr]) -> Resul
         None if listen.is_unspecified() => SocketAddr::new(discovered(config, own)?, port),
         None => SocketAddr::new(listen, port),
     };
+
     Ok(Addresses { listen: SocketAddr::new(listen, port), advertised })
 }
 
@@ -38,7 +39,9 @@ fn of_name(config: &ClusterConfig, named: &[IpAddr], own: &[IpAddr]) -> Option<I
 fn discovered(config: &ClusterConfig, own: &[IpAddr]) -> Result<IpAddr, ClusterError> {
     let mut usable = own.iter().copied().filter(|ip| is_forwardable(*ip));
     let private = usable.clone().find(|ip| is_private(*ip));
-    match private.or_else(|| usable.next().filter(|_| config.allow_public_address)) {
+    let public = || if config.allow_public_address { usable.next() } else { None };
+
+    match private.or_else(public) {
         Some(ip) => Ok(ip),
         None if config.peers.is_empty() => Ok(Ipv4Addr::LOCALHOST.into()),
         // Alertmanager refuses to start only with this spelling. With the others it advertises the wildcard.
@@ -123,8 +126,10 @@ mod tests {
         let own = "127.0.0.1 198.51.100.7 8.8.8.8";
         assert_eq!(chosen(&usual, "", own), "refused");
         assert_eq!(chosen(&config(":1", ""), "", own), "0.0.0.0:1 0.0.0.0:1");
+
         let alone = ClusterConfig { peers: Vec::new(), ..config("0.0.0.0:1", "") };
         assert_eq!(chosen(&alone, "", own), "0.0.0.0:1 127.0.0.1:1");
+
         let allowed = ClusterConfig { allow_public_address: true, ..usual };
         assert_eq!(chosen(&allowed, "", own), "0.0.0.0:1 8.8.8.8:1");
         assert_eq!(chosen(&allowed, "", "127.0.0.1"), "refused");

@@ -41,6 +41,7 @@ fn assigned() -> io::Result<Vec<Assigned>> {
         },
         has_carrier: found.is_oper_up(),
     };
+
     Ok(if_addrs::get_if_addrs()?.into_iter().map(one).collect())
 }
 
@@ -52,9 +53,11 @@ fn ranked(mut assigned: Vec<Assigned>, routes: &str) -> Vec<IpAddr> {
         [interface, "00000000", _, _, _, _, _, "00000000", ..] => Some(interface),
         _ => None,
     });
+
     // An interface that is switched off loses its routes and IPv6 addresses. One that waits for a carrier keeps them.
     let has_route = |interface: &str| routes.iter().any(|route| route.first() == Some(&interface));
     assigned.retain(|own| own.has_carrier || own.ip.is_ipv6() || has_route(&own.interface));
+
     assigned.sort_by_key(|own| {
         (Some(&*own.interface) != default, is_local_bridge(&own.interface), own.ip.is_ipv6(), own.prefix)
     });
@@ -75,6 +78,7 @@ fn sources_of_routes() -> Vec<IpAddr> {
         socket.connect(other)?;
         Ok(socket.local_addr()?.ip())
     };
+
     [("0.0.0.0:0", "192.0.2.1:9"), ("0.0.0.0:0", "10.0.0.1:9"), ("[::]:0", "[2001:db8::1]:9")]
         .iter()
         .filter_map(|(own, other)| towards(own, other).ok())
@@ -97,6 +101,7 @@ mod tests {
             prefix,
             has_carrier,
         };
+
         ranked(assigned.iter().map(one).collect(), routes).iter().map(ToString::to_string).collect()
     }
 
@@ -109,6 +114,7 @@ mod tests {
             ("eth1", "fd01::1", 64, true),
             ("eth1", "192.168.1.2", 24, true),
         ];
+
         assert_eq!(order(&assigned, ROUTES), ["192.168.1.2", "fd01::1", "10.0.0.2", "10.8.0.2", "fd00::1"]);
         assert_eq!(order(&assigned, ""), ["10.0.0.2", "10.8.0.2", "192.168.1.2", "fd00::1", "fd01::1"]);
     }
@@ -122,6 +128,7 @@ mod tests {
             ("eth2", "10.2.0.2", 24, false),
             ("eth3", "10.3.0.2", 8, false),
         ];
+
         assert_eq!(order(&assigned, ROUTES), ["10.2.0.2", "10.1.0.2", "172.17.0.1", "172.18.0.1"]);
     }
 }

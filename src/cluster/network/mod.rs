@@ -56,6 +56,7 @@ impl Network for System {
             let socket = sockets::udp(at)?;
             // A small buffer costs resends, not correctness.
             let _ = socket2::SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES);
+
             let is_ipv6 = socket.local_addr()?.is_ipv6();
             Ok(Box::new(Udp { socket, is_ipv6 }) as Box<dyn Datagrams>)
         })
@@ -129,15 +130,18 @@ mod tests {
         let any = SocketAddr::from(([0, 0, 0, 0], 0));
         let mut listener = System.listen(any).await.unwrap();
         let udp = System.bind(any).await.unwrap();
+
         for host in ["127.0.0.1", "::1"] {
             // The machine may have no IPv6.
             let Ok(other) = UdpSocket::bind((host, 0)).await else { continue };
             let stream = TcpStream::connect((host, listener.local().unwrap().port())).await.unwrap();
             assert_eq!(listener.accept().await.unwrap().1, stream.local_addr().unwrap());
+
             let mut buffer = [0; 8];
             other.send_to(b"ping", (host, udp.local().unwrap().port())).await.unwrap();
             let (_, from) = udp.receive(&mut buffer).await.unwrap();
             assert_eq!(from, other.local_addr().unwrap());
+
             udp.send(from, b"pong").unwrap();
             other.recv(&mut buffer).await.unwrap();
             assert!(buffer.starts_with(b"pong"));

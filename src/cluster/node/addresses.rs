@@ -52,17 +52,16 @@ struct Occupant {
 
 impl AddressBook {
     pub fn new(env: Arc<Env>, discovery: Discovery, advertised: SocketAddr) -> Self {
-        let (resolving, refreshed_at, own_aliases, aliases, occupants) = Default::default();
         AddressBook {
             env,
             discovery,
-            resolving,
-            refreshed_at,
+            resolving: BTreeSet::new(),
+            refreshed_at: None,
             is_hurried: true,
             advertised,
-            own_aliases,
-            aliases,
-            occupants,
+            own_aliases: BTreeSet::new(),
+            aliases: BTreeMap::new(),
+            occupants: BTreeMap::new(),
         }
     }
 
@@ -84,6 +83,7 @@ impl AddressBook {
             self.occupants.get(&address).is_some_and(|occupant| occupant.has_left)
                 && !self.discovery.is_confirmed(address)
         };
+
         self.discovery
             .addresses()
             .into_iter()
@@ -104,18 +104,26 @@ impl AddressBook {
         if !self.discovery.is_confirmed(address) {
             return self.last_name_at(address).map_or(Addressee::Anyone, |name| Addressee::Named(name.into()));
         }
-        match self.occupants.get(&address).filter(|_| !self.discovery.is_fixed(address)) {
-            Some(Occupant { name, gone_at: Some(at), .. }) if now < *at + STALE => Addressee::Named(Arc::clone(name)),
-            Some(Occupant { name, gone_at: Some(at), .. }) if now < *at + STALE_CACHED => {
-                Addressee::NamedOrSeed(Arc::clone(name))
-            }
+
+        let Some(occupant) = self.occupants.get(&address) else { return Addressee::Anyone };
+        if self.discovery.is_fixed(address) {
+            return Addressee::Anyone;
+        }
+
+        match occupant.gone_at {
+            Some(at) if now < at + STALE => Addressee::Named(Arc::clone(&occupant.name)),
+            Some(at) if now < at + STALE_CACHED => Addressee::NamedOrSeed(Arc::clone(&occupant.name)),
             _ => Addressee::Anyone,
         }
     }
 
     fn last_name_at(&self, address: SocketAddr) -> Option<&str> {
-        let before = || self.env.config.found_before.iter().find(|found| found.address == address);
-        self.occupants.get(&address).map(|occupant| &*occupant.name).or_else(|| Some(&before()?.name))
+        if let Some(occupant) = self.occupants.get(&address) {
+            return Some(&occupant.name);
+        }
+
+        let before = self.env.config.found_before.iter().find(|found| found.address == address)?;
+        Some(&before.name)
     }
 
     pub fn found(&self) -> Vec<Found> {
@@ -127,6 +135,16 @@ impl AddressBook {
 
     /// Notes who is at each resolved address. `is_alone`: this node has no live peer of either program.
     pub fn follow(&mut self, peers: &Peers, is_alone: bool, now: Instant) {
+        self.update_occupants(peers, now);
+
+        let is_recent = |at: Instant| now < at + STALE_CACHED;
+        let has_lost_a_peer = self.occupants.values().filter_map(|occupant| occupant.gone_at).any(is_recent);
+        self.is_hurried = has_lost_a_peer || (is_alone && is_recent(self.env.started));
+
+        self.env.shared().is_seed = self.discovery.is_answered() && self.configured().is_empty();
+    }
+
+    fn update_occupants(&mut self, peers: &Peers, now: Instant) {
         for (_, address) in self.discovery.resolved() {
             if let Some(peer) = self.peer_at(address, peers)
                 && (peer.is_live() || !self.occupants.contains_key(&address))
@@ -137,15 +155,13 @@ impl AddressBook {
                     continue;
                 }
             }
+
             if let Some(occupant) = self.occupants.get_mut(&address) {
                 occupant.gone_at.get_or_insert(now);
                 occupant.has_left =
                     peers.get(&occupant.name).is_none_or(|peer| !matches!(peer.status(), Status::Down(_)));
             }
         }
-        let changes = self.occupants.values().filter_map(|occupant| occupant.gone_at);
-        self.is_hurried = changes.chain(is_alone.then_some(self.env.started)).any(|at| now < at + STALE_CACHED);
-        self.env.shared().is_seed = self.discovery.is_answered() && self.configured().is_empty();
     }
 
     /// All addresses that lead to this peer.
@@ -176,7 +192,8 @@ impl AddressBook {
 
     pub fn deadline(&self, is_settled: bool) -> Instant {
         let is_hurried = (self.is_hurried || !is_settled) && self.discovery.names().next().is_some();
-        self.refreshed_at.map_or(self.env.started, |at| at + if is_hurried { REFRESH_HURRIED } else { REFRESH })
+        let interval = if is_hurried { REFRESH_HURRIED } else { REFRESH };
+        self.refreshed_at.map_or(self.env.started, |at| at + interval)
     }
 
     /// Starts the lookups if they are due. Results arrive as [`Event::Resolved`].
@@ -185,13 +202,16 @@ impl AddressBook {
             return;
         }
         self.refreshed_at = Some(now);
+
         for &index in &self.resolving {
             self.discovery.fall_back(index, &self.env.config.found_before);
         }
+
         for (index, host, port) in self.discovery.names() {
             if !self.resolving.insert(index) {
                 continue;
             }
+
             let env = Arc::clone(&self.env);
             let host = host.to_owned();
             tokio::spawn(async move {
@@ -207,8 +227,9 @@ impl AddressBook {
         if result.is_err() {
             self.discovery.fall_back(index, &self.env.config.found_before);
         }
+
         let is_first_failure = self.discovery.found(index, result);
-        if let (true, Err(error)) = (is_first_failure, result) {
+        if is_first_failure && let Err(error) = result {
             let peer = self.env.config.peers.get(index).map_or("", String::as_str);
             tracing::warn!(peer, error = %error, "cannot resolve peer, retrying");
         }

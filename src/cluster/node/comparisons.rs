@@ -76,14 +76,20 @@ impl Comparisons {
     }
 
     fn start(&mut self, phase: Phase, peers: &Peers, transport: &mut Transport) {
-        let Some(peer) = self.choose(peers).filter(|_| self.pending.len() < PENDING_MAX) else { return };
+        if self.pending.len() >= PENDING_MAX {
+            return;
+        }
+
+        let Some(peer) = self.choose(peers) else { return };
         self.last = Arc::clone(&peer.identity.name);
         let Some(link) = transport.link(&peer.identity.name, &peer.route) else { return };
+
         let env = Arc::clone(&self.env);
         let nonce = self.env.random.next_u64();
         let pending =
             Pending { peer: Arc::clone(&peer.identity.name), sent_at: env.clock.monotonic(), wall: env.wall() };
         self.pending.insert(nonce, pending);
+
         // The digest of a large state must not hold up the node's task.
         tokio::spawn(async move {
             let roots = env.state.kinds().into_iter().map(|kind| (kind, env.state.digest(kind).root())).collect();
@@ -96,13 +102,15 @@ impl Comparisons {
     pub fn on_compare(&self, compare: Compare, reply_to: ReplyTo, phase: Phase) {
         let ReplyTo::Stream(stream) = reply_to else { return };
         let Ok(permit) = Arc::clone(&self.env.handlers).try_acquire_owned() else { return };
+
         let env = Arc::clone(&self.env);
         tokio::spawn(async move {
             let _permit = permit;
             let kinds = env.state.kinds();
             // Kinds that only one side knows are not compared.
-            let same = |(kind, root): &(_, _)| !kinds.contains(kind) || env.state.digest(*kind).root() == *root;
-            let same = compare.roots.iter().all(same);
+            let agrees = |(kind, root): &(_, _)| !kinds.contains(kind) || env.state.digest(*kind).root() == *root;
+            let same = compare.roots.iter().all(agrees);
+
             let compared =
                 Compared { from: env.config.name.clone(), nonce: compare.nonce, wall: env.wall(), same, phase };
             let _ = stream.try_send(Message::Compared(compared).encode().into());
@@ -113,8 +121,11 @@ impl Comparisons {
     pub fn on_compared(&mut self, compared: &Compared, peers: &mut Peers, now: Instant) -> bool {
         let Some(pending) = self.pending.remove(&compared.nonce) else { return false };
         let Some(peer) = peers.get_mut(&compared.from) else { return false };
+
         let took = now.saturating_duration_since(pending.sent_at);
-        peer.on_compared(compared.same, (took, clock_offset(pending.wall, compared.wall, took)), now);
+        let offset = clock_offset(pending.wall, compared.wall, took);
+        peer.on_compared(compared.same, (took, offset), now);
+
         if !compared.same {
             self.on_activity(now);
         }

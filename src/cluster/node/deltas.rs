@@ -65,6 +65,7 @@ impl DeltaSender {
     pub fn send(&mut self, changes: Vec<Change>, peers: &mut Peers, swim: &mut Swim, now: Instant) {
         let is_burst = changes.len() > GOSSIPED_AT_ONCE || swim.gossip_backlog() > GOSSIP_BACKLOG_MAX;
         let is_alone = peers.live().next().is_none();
+
         for Change { kind, key, version, record, urgency } in changes {
             let (delta, dropped) = self.log.add(kind, key, version, record, now);
             if dropped {
@@ -75,15 +76,18 @@ impl DeltaSender {
                 self.prune(peers);
                 continue;
             }
+
             if is_burst || !swim.broadcast(&delta) {
                 self.batch_at.get_or_insert(now + BATCH_WAIT);
             }
             if urgency == Urgency::AtOnce {
                 self.flush(now);
             }
+
             self.env.metrics.messages_sent_total.with_label_values(&[UPDATE]).inc();
             self.env.metrics.messages_sent_size_total.with_label_values(&[UPDATE]).inc_by(delta.record.0.len() as u64);
         }
+
         self.env.shared().newest = self.log.newest();
         if !is_alone && swim.gossip_backlog() > 0 {
             swim.gossip(now);
@@ -96,28 +100,32 @@ impl DeltaSender {
     }
 
     pub fn deadline(&self) -> Option<Instant> {
-        self.batch_at.into_iter().chain((!self.log.is_empty()).then_some(self.resend_at)).min()
+        let resend_at = if self.log.is_empty() { None } else { Some(self.resend_at) };
+        self.batch_at.into_iter().chain(resend_at).min()
     }
 
     /// Sends the scheduled batch, or resends deltas whose acknowledgement is overdue.
     pub fn advance(&mut self, peers: &mut Peers, transport: &mut Transport, now: Instant) {
-        let all = self.batch_at.take_if(|at| *at <= now).is_some();
-        if !all && (self.log.is_empty() || self.resend_at > now) {
+        let is_batch_due = self.batch_at.take_if(|at| *at <= now).is_some();
+        let is_resend_due = !self.log.is_empty() && self.resend_at <= now;
+        if !is_batch_due && !is_resend_due {
             return;
         }
         self.resend_at = now + RESEND_CHECK;
+
         // Most peers lack the same deltas, so the last encoding is reused.
         let mut last: Option<(Vec<Delta>, u64, Bytes)> = None;
         for peer in peers.live_mut() {
-            let batches: Vec<_> = std::iter::from_fn(|| self.log.batch(&mut peer.acked, all, now)).collect();
+            let batches: Vec<_> = std::iter::from_fn(|| self.log.batch(&mut peer.acked, is_batch_due, now)).collect();
             for (low, deltas) in batches {
-                self.count_batch(&deltas, !all);
+                self.count_batch(&deltas, !is_batch_due);
                 let message = match last.take() {
                     Some((same, same_low, message)) if same_low == low && same == deltas => message,
                     _ => Message::Deltas(Deltas { origin: self.env.instance, low, deltas: deltas.clone() })
                         .encode()
                         .into(),
                 };
+
                 if !transport.send_batch(peer, &message) {
                     self.env.metrics.oversized_dropped_total.with_label_values(&["stream"]).inc();
                     peer.acked.forget_sent();
@@ -140,6 +148,7 @@ impl DeltaSender {
         if ack.origin != self.env.instance {
             return;
         }
+
         if let Some(peer) = peers.get_mut(&ack.from) {
             peer.acked.acknowledge(ack);
         }
@@ -162,7 +171,9 @@ impl DeltaReceiver {
             if self.acks_due.len() < ACKS_DUE_MAX {
                 self.acks_due.entry(delta.origin).or_insert(now + ACK_WAIT);
             }
-            self.merge(delta, peers.by_instance(delta.origin).map_or("", |peer| &peer.identity.name));
+
+            let from = peers.by_instance(delta.origin).map_or("", |peer| &peer.identity.name);
+            self.merge(delta, from);
         }
     }
 
@@ -172,12 +183,14 @@ impl DeltaReceiver {
             self.env.metrics.malformed_total.inc();
             return None;
         }
+
         swim.received(|received| received.raise(batch.origin, batch.low.saturating_sub(1)));
         for delta in batch.deltas.iter().filter(|delta| delta.origin == batch.origin) {
             if swim.received(|received| received.insert(delta.origin, delta.number)) {
                 self.merge(delta, &from.name);
             }
         }
+
         self.acks_due.remove(&batch.origin);
         Some(self.ack(batch.origin, swim))
     }
@@ -199,13 +212,15 @@ impl DeltaReceiver {
     }
 
     fn ack(&self, origin: u64, swim: &Swim) -> Bytes {
-        Message::Ack(swim.received(|received| received.ack(origin, &self.env.config.name))).encode().into()
+        let ack = swim.received(|received| received.ack(origin, &self.env.config.name));
+        Message::Ack(ack).encode().into()
     }
 
     fn merge(&self, delta: &Delta, from: &str) {
         let Blob(record) = &delta.record;
         self.env.metrics.messages_received_total.with_label_values(&[UPDATE]).inc();
         self.env.metrics.messages_received_size_total.with_label_values(&[UPDATE]).inc_by(record.len() as u64);
+
         let known = self.env.state.kinds().contains(&delta.kind);
         if known && self.env.state.merge(delta.kind, record, from) == Merge::Unreadable {
             self.env.metrics.malformed_total.inc();

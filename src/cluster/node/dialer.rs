@@ -80,9 +80,12 @@ impl Target {
 
     /// Gives up an attempt that has not connected: its SYN was probably lost in the partition.
     fn on_reconnect(&mut self, now: Instant) {
-        if now.saturating_duration_since(self.began) < RECONNECT_PAUSE || (self.running.is_some() && self.connected) {
+        let has_just_begun = now.saturating_duration_since(self.began) < RECONNECT_PAUSE;
+        let is_exchanging = self.running.is_some() && self.connected;
+        if has_just_begun || is_exchanging {
             return;
         }
+
         if let Some(task) = self.running.take() {
             task.abort();
         }
@@ -129,6 +132,7 @@ impl Dialer {
             };
             alertmanagers.iter().all(|member| member.address != address).then_some(Absent { address, left })
         };
+
         failing.filter_map(|(address, _)| absent(*address)).collect()
     }
 
@@ -142,6 +146,7 @@ impl Dialer {
         now: Instant,
     ) {
         self.find_conflicts(swim);
+
         let mut wanted = self.wanted(addresses, peers);
         for address in alertmanagers.unknown_peers(peers) {
             if wanted.iter().all(|(other, _)| *other != address) {
@@ -150,24 +155,38 @@ impl Dialer {
         }
         // An Alertmanager's entry outlives it by some seconds, in which a peer may have taken its address.
         wanted.retain(|(address, reason)| *reason == Reason::OutOfSync || !alertmanagers.is_at(*address));
+
+        self.set_targets(wanted, now);
+        self.start_due(addresses, peers, now);
+    }
+
+    /// A target whose exchange is running stays as it is.
+    fn set_targets(&mut self, wanted: Vec<(SocketAddr, Reason)>, now: Instant) {
         let kept: BTreeSet<SocketAddr> = wanted.iter().map(|(address, _)| *address).collect();
         self.targets.retain(|address, target| target.running.is_some() || kept.contains(address));
+
         for (address, reason) in wanted {
             let target = self.targets.entry(address).or_insert_with(|| Target::new(reason, now));
             if target.reason != reason && target.running.is_none() {
                 *target = Target::new(reason, now);
             }
         }
+    }
+
+    fn start_due(&mut self, addresses: &AddressBook, peers: &Peers, now: Instant) {
         let running = self.targets.values().filter(|target| target.running.is_some()).count();
         let due = self.targets.iter_mut().filter(|(_, target)| target.running.is_none() && target.next_at <= now);
+
         for (address, target) in due.take(RUNNING_MAX.saturating_sub(running)) {
             let addressee = match (target.reason, peers.at(*address)) {
                 (Reason::Configured, _) => addresses.addressee(*address, now),
                 (Reason::Down | Reason::OutOfSync, Some(peer)) => Addressee::Named(Arc::clone(&peer.identity.name)),
                 _ => Addressee::Anyone,
             };
+
             target.running = Some(exchange::start(&self.env, *address, addressee));
-            (target.began, target.connected) = (now, false);
+            target.began = now;
+            target.connected = false;
         }
     }
 
@@ -177,6 +196,7 @@ impl Dialer {
         let conflicts = swim.members().map(foca::Member::id).filter(|other| {
             other.name == own.name && other.address != own.address && other.generation > self.first_generation
         });
+
         for other in conflicts.take(CONFLICTS_MAX.saturating_sub(self.conflicts.len())) {
             self.conflicts.entry(other.address).or_default();
         }
@@ -190,9 +210,11 @@ impl Dialer {
                 wanted.push((address, Reason::Configured));
             }
         }
+
         for (address, _) in self.conflicts.iter().filter(|(_, attempts)| **attempts < CONFLICT_ATTEMPTS_MAX) {
             wanted.push((*address, Reason::NameConflict));
         }
+
         for peer in peers.iter() {
             let advertised = peer.identity.address;
             let (address, reason) = match (peer.status(), peer.route.address()) {
@@ -206,6 +228,7 @@ impl Dialer {
                 wanted.push((address, reason));
             }
         }
+
         wanted
     }
 
@@ -227,10 +250,12 @@ impl Dialer {
         let Some(target) = self.targets.get_mut(&to) else { return false };
         target.running = None;
         target.failures += 1;
+
         let doublings = if udp_works { target.failures.min(8) - 1 } else { 0 };
         let back_off = (RETRY_MIN * 2u32.pow(doublings)).min(self.env.config.reconnect_interval);
         let delay = if is_settled { back_off } else { RETRY_MIN };
         target.next_at = now + delay.mul_f64(0.9 + 0.2 * self.env.random.unit_f64());
+
         match target.reason {
             Reason::Configured => self.env.metrics.refresh_join_failed_total.inc(),
             Reason::Down => self.env.metrics.reconnections_failed_total.inc(),
@@ -247,12 +272,15 @@ impl Dialer {
     /// Repeats an exchange whose result is out of date.
     pub fn repeat(&mut self, to: SocketAddr, now: Instant) {
         if let Some(target) = self.targets.get_mut(&to) {
-            (target.running, target.next_at) = (None, now);
+            target.running = None;
+            target.next_at = now;
         }
     }
 
     pub fn skip_back_off(&mut self, now: Instant) {
-        self.targets.values_mut().for_each(|target| target.next_at = now);
+        for target in self.targets.values_mut() {
+            target.next_at = now;
+        }
     }
 
     /// The addresses that are due for a `Reconnect` datagram.
@@ -274,6 +302,7 @@ impl Dialer {
                 is_target = true;
             }
         }
+
         // Only the peer noticed the partition. A handshake reconciles the two member tables.
         if !is_target && let Some(peer) = peers.get_mut(&from.name).filter(|peer| peer.identity == *from) {
             peer.request_exchange(RECONNECT_INTERVAL, now);

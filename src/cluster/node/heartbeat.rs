@@ -16,9 +16,14 @@ pub(super) fn compress(packet: &[u8]) -> Option<Heartbeat> {
         foca::Message::Ack(number) => (number, true),
         _ => return None,
     };
-    let from = identity_hash(&header.src);
-    let to = identity_hash(&header.dst);
-    Some(Heartbeat { from, to, incarnation: header.src_incarnation, number, is_answer })
+
+    Some(Heartbeat {
+        from: identity_hash(&header.src),
+        to: identity_hash(&header.dst),
+        incarnation: header.src_incarnation,
+        number,
+        is_answer,
+    })
 }
 
 /// `None` if the two nodes disagree about an identity. The probe then fails, and the sender falls back to full packets.
@@ -26,6 +31,7 @@ pub(super) fn expand(heartbeat: &Heartbeat, sender: &Identity, own: &Identity) -
     if identity_hash(sender) != heartbeat.from || identity_hash(own) != heartbeat.to {
         return None;
     }
+
     let number = heartbeat.number;
     SwimCodec::bare(&Header {
         src: sender.clone(),

@@ -126,6 +126,7 @@ impl Node {
         let (commands, command_receiver) = mpsc::channel(COMMANDS_MAX);
         let (start_sender, started) = oneshot::channel();
         let tick = Arc::new(Notify::new());
+
         let mut node = Node {
             env: env.clone(),
             commands: command_receiver,
@@ -146,10 +147,12 @@ impl Node {
             dirty: true,
             leaving: None,
         };
+
         env.metrics.peers_joined_total.inc();
         if !env.config.keys.is_empty() && env.seal.accepts(false) {
             tracing::warn!("--cluster.secret-file has the line \"none\", so traffic without a secret is accepted");
         }
+
         let (view, changed) = node.view.subscribe();
         node.publish(now);
         (node, Running { commands, view, changed, tick, started })
@@ -159,6 +162,7 @@ impl Node {
     pub async fn run(mut self) {
         let mut buffer = vec![0; 65_536];
         self.advance(self.env.clock.monotonic());
+
         loop {
             let deadline = self.deadline();
             let input = tokio::select! {
@@ -168,6 +172,7 @@ impl Node {
                 command = self.commands.recv() => Input::Command(command),
                 () = sleep_until(deadline) => Input::Time,
             };
+
             let now = self.env.clock.monotonic();
             self.on_wake_up(now.saturating_duration_since(deadline), now);
             match input {
@@ -183,11 +188,13 @@ impl Node {
                 Input::Command(None) | Input::Event(None) => return,
                 Input::Time => {}
             }
+
             for _ in 0..EVENTS_STEP {
                 let Ok(event) = self.events.try_recv() else { break };
                 self.on_event(event, now);
             }
             self.advance(now);
+
             let all_acked = || self.peers.live().all(|peer| self.deltas_out.lag(peer) == 0);
             if let Some(leave) = self.leaving.take_if(|leave| leave.deadline <= now || all_acked()) {
                 return self.leave(leave.done).await;
@@ -201,6 +208,7 @@ impl Node {
         self.env.shared().open = false;
         self.announce(&Message::Leaving(Leaving { identity: self.swim.identity().clone() }), now);
         self.drain_swim(now);
+
         // Peers that miss the message find out by probing.
         let _ = timeout(LEAVE_FLUSH_TIMEOUT, self.transport.flush()).await;
         let _ = timeout(LEAVE_ACK_TIMEOUT, self.alertmanagers.leave()).await;
@@ -225,6 +233,7 @@ impl Node {
         let (swim_exact, swim_coarse) = self.swim.next_timers();
         let lookups = self.addresses.deadline(self.readiness.is_settled());
         let coarse = swim_coarse.into_iter().fold(lookups.min(self.comparisons.deadline()), Instant::min);
+
         let leave = self.leaving.as_ref().map(|leave| leave.deadline);
         let exact = [
             swim_exact,
@@ -234,6 +243,7 @@ impl Node {
             self.alertmanagers.deadline(),
             leave,
         ];
+
         exact.into_iter().flatten().fold(self.timers.deadline(coarse, self.activity()), Instant::min)
     }
 
@@ -242,10 +252,12 @@ impl Node {
         if self.timers.on_wake_up(delay) {
             self.swim.postpone(delay);
         }
+
         if self.timers.has_clock_stepped() {
             self.peers.measure_clocks_again();
             self.dirty = true;
         }
+
         if delay >= PAUSE_MIN {
             self.comparisons.on_activity(now);
             self.questions.cancel_all();
@@ -261,27 +273,32 @@ impl Node {
         self.timers.tick(now);
         self.swim.advance(now);
         self.drain_swim(now);
+
         self.questions.advance(&self.peers, &mut self.transport, now);
         self.deltas_in.advance(&self.peers, &self.swim, &mut self.transport, now);
         self.deltas_out.advance(&mut self.peers, &mut self.transport, now);
         self.dirty |= self.alertmanagers.advance(&mut self.transport, now);
         self.addresses.advance(self.readiness.is_settled(), now);
         self.comparisons.advance(self.readiness.phase(), &self.peers, &mut self.transport, now);
+
         let housekeeping = self.timers.take_housekeeping(self.activity(), now);
         if housekeeping {
             self.housekeeping(now);
         }
         self.drain_swim(now);
+
         if housekeeping || self.dirty || !self.readiness.is_settled() {
             let is_alone = self.peers.live().next().is_none() && self.alertmanagers.live_addresses().next().is_none();
             self.addresses.follow(&self.peers, is_alone, now);
             self.dialer.dial(&self.addresses, &self.peers, &self.alertmanagers, &self.swim, now);
             self.dirty |= self.readiness.check_settled(&self.addresses, &self.peers, &self.alertmanagers, now);
         }
+
         if let Some(settling) = self.readiness.next_phase() {
             self.announce(&Message::Settling(settling), now);
             self.dirty = true;
         }
+
         if housekeeping || self.dirty {
             self.alertmanagers.reconcile(&mut self.peers, &mut self.transport, now);
             self.publish(now);
@@ -293,6 +310,7 @@ impl Node {
         self.dirty |= self.peers.expire(self.addresses.discovery(), self.env.config.reconnect_timeout, now);
         self.addresses.expire();
         self.comparisons.expire(now);
+
         for address in self.dialer.take_reconnects(now) {
             if self.readiness.refused().is_none() {
                 let message = Message::Reconnect(Reconnect { identity: self.swim.identity().clone() });
@@ -307,6 +325,7 @@ impl Node {
         let never_reached = self.dialer.never_reached(&self.addresses, &self.peers, &alertmanagers);
         let may_be_peer = |address| self.addresses.has_own_family(address) && !self.alertmanagers.is_at(address);
         let configured = self.addresses.configured();
+
         let view = View {
             members: self.view.members(&self.peers, &self.swim, &self.deltas_out, settled, now),
             absent: self.dialer.absent(&self.addresses, &self.peers, &alertmanagers, now),
@@ -322,8 +341,10 @@ impl Node {
             is_sealed: !self.env.seal.accepts(false),
             last_correction: self.view.clock_correction(),
         };
+
         self.env.metrics.health_score.set(self.timers.health_score());
         self.env.metrics.messages_queued.set(i64::try_from(self.swim.gossip_backlog()).unwrap_or(i64::MAX));
+
         self.view.publish(view, never_reached);
         self.dirty = false;
     }
@@ -354,6 +375,7 @@ impl Node {
                 Command::Stall(_) => {}
             }
         }
+
         if !changes.is_empty() {
             self.deltas_out.send(changes, &mut self.peers, &mut self.swim, now);
         }
@@ -364,11 +386,14 @@ impl Node {
     fn on_packet(&mut self, packet: &[u8], from: SocketAddr, now: Instant) {
         self.env.metrics.packets_received_total.inc();
         self.env.metrics.packets_received_bytes_total.inc_by(packet.len() as u64);
+
         if packet.first().copied().is_some_and(memberlist::wire::is_first_byte) {
             return self.alertmanagers.on_packet(packet, from, now);
         }
+
         let Some((sender, message)) = self.transport.open_packet(packet, from, now) else { return };
         self.peers.on_datagram(sender, from);
+
         match message {
             Message::Heartbeat(compressed) => {
                 if let Some(peer) = self.peers.by_instance(sender)
@@ -419,13 +444,17 @@ impl Node {
                 self.dialer.on_reconnect(&identity, &self.addresses, &mut self.peers, now);
                 self.dirty = true;
             }
-            // From a later version, or valid only in a handshake or an exchange.
+            // The others are from a later version, or are valid only in a handshake or an exchange.
             _ => {}
         }
     }
 
     fn on_phase(&mut self, from: Option<&Process>, phase: Phase) {
-        self.dirty |= from.and_then(|from| self.peers.process_mut(from)).is_some_and(|peer| peer.on_phase(phase));
+        if let Some(from) = from
+            && let Some(peer) = self.peers.process_mut(from)
+        {
+            self.dirty |= peer.on_phase(phase);
+        }
     }
 
     // Membership.
@@ -434,12 +463,16 @@ impl Node {
         if self.readiness.refused().is_some() {
             return;
         }
+
         if let Some(sender) = self.swim.packet(packet, stream.is_none(), now) {
-            if let (None, Some(peer)) = (stream, self.peers.get_mut(&sender.name)) {
+            if stream.is_none()
+                && let Some(peer) = self.peers.get_mut(&sender.name)
+            {
                 peer.on_swim_datagram(now);
             }
             self.drain_swim(now);
         }
+
         if let Some(peer) = stream.and_then(|from| self.peers.get_mut(&from.name)) {
             peer.on_swim_frame(now);
         }
@@ -453,6 +486,7 @@ impl Node {
             if outputs.is_empty() && deltas.is_empty() {
                 break;
             }
+
             for output in outputs {
                 self.on_swim_output(output, now);
             }
@@ -463,6 +497,7 @@ impl Node {
                 self.swim.gossip(now);
             }
         }
+
         if self.dirty {
             let mut shared = self.env.shared();
             shared.identity = self.swim.identity().clone();
@@ -512,6 +547,7 @@ impl Node {
                 self.dialer.skip_back_off(now);
             }
         }
+
         self.dirty = true;
     }
 
@@ -573,6 +609,7 @@ impl Node {
             StreamEvent::Exchanged { to, succeeded: false, .. } => self.readiness.on_exchange_failed(to),
             _ => {}
         }
+
         self.alertmanagers.on_event(event, &mut self.transport, now);
     }
 
@@ -580,19 +617,23 @@ impl Node {
         let members = std::mem::take(&mut handshake.hello.members);
         let identity = &handshake.hello.identity;
         self.env.metrics.alive_messages_total.with_label_values(&[&*identity.name]).inc();
+
         let is_own_probe = handshake.dialed.is_some() && handshake.hello.purpose == Purpose::Probe;
         if !is_own_probe {
             self.dirty |= self.readiness.on_accepted(now);
             let member = WireMember { identity: identity.clone(), incarnation: 0, state: WireState::Alive };
             self.swim.apply(vec![member], now);
         }
+
         self.peers.import_table(&members, &self.env.config.name, now);
         self.swim.apply(members, now);
         self.drain_swim(now);
+
         if let Some(dialed) = handshake.dialed {
             self.dialer.on_connected(dialed);
             self.addresses.reached(dialed, identity);
         }
+
         let status = match self.swim.state_of(&identity.name) {
             Some(foca::State::Alive | foca::State::Suspect) => Status::Live,
             _ => Status::Down(now),
@@ -609,6 +650,7 @@ impl Node {
         if let Some(dialed) = dialed {
             self.dialer.on_exchanged(dialed);
         }
+
         self.deltas_out.prune(&self.peers);
         self.dirty = true;
     }
@@ -617,6 +659,7 @@ impl Node {
         if let Some(peer) = self.peers.at_mut(to) {
             peer.on_dial_failed(to, error);
         }
+
         match error {
             StreamError::Refused(Refused::Yourself) => {
                 self.addresses.reached_self(to);
@@ -627,11 +670,14 @@ impl Node {
             StreamError::Refused(Refused::NameTaken { address }) => self.on_name_taken(*address, now),
             _ => {}
         }
+
         self.readiness.on_exchange_failed(to);
         let peer = self.addresses.peer_at(to, &self.peers);
         let udp_works = self.transport.has_udp() && peer.is_none_or(Peer::has_sent_udp);
         let has_left = peer.is_some_and(|peer| matches!(peer.status(), Status::Left(_)));
-        if self.dialer.on_failed(to, self.readiness.is_settled(), udp_works, now) && !has_left {
+
+        let is_first_failure = self.dialer.on_failed(to, self.readiness.is_settled(), udp_works, now);
+        if is_first_failure && !has_left {
             tracing::warn!(address = %to, error = %error, "cannot reach peer, retrying");
         }
     }
@@ -651,6 +697,7 @@ impl Node {
         self.transport.on_link_closed(name);
         let Some(peer) = self.peers.get_mut(name) else { return };
         peer.acked.forget_sent();
+
         if let Some(error) = error {
             tracing::debug!(address = %to, error = %error, "stream to peer failed");
             self.env.metrics.oversized_failure_total.with_label_values(&["stream"]).inc();

@@ -25,7 +25,12 @@ pub(super) fn suspect(env: &Arc<Env>, identity: Identity, at: SocketAddr, suspec
 
 /// A broken stream is the earliest sign that a process has died.
 pub(super) fn after_broken_stream(env: &Arc<Env>, peer: &mut Peer) {
-    let Some(at) = peer.route.address().filter(|_| peer.on_stream_broken()) else { return };
+    let Some(at) = peer.route.address() else { return };
+    let needs_probe = peer.on_stream_broken();
+    if !needs_probe {
+        return;
+    }
+
     let env = Arc::clone(env);
     let identity = peer.identity.clone();
     tokio::spawn(async move {

@@ -39,10 +39,14 @@ impl Questions {
         let nonce = self.env.random.next_u64();
         let call = Call { from: self.env.config.name.clone(), nonce, payload: Blob(question.payload) };
         let message = Bytes::from(Message::Call(call).encode());
+
         let known = question.peers.iter().filter_map(|name| peers.get(name));
         let names = known.clone().map(|peer| peer.identity.name.to_string());
-        let retry_at = (!transport.channels(Traffic::Question, &message).tcp).then_some(now + TCP_AFTER);
-        if self.outgoing.open(nonce, names, question.answers, message.clone(), (now + question.limit, retry_at)) {
+        let goes_over_tcp = transport.channels(Traffic::Question, &message).tcp;
+        let retry_at = if goes_over_tcp { None } else { Some(now + TCP_AFTER) };
+        let deadline = now + question.limit;
+
+        if self.outgoing.open(nonce, names, question.answers, message.clone(), (deadline, retry_at)) {
             transport.send(known, Traffic::Question, &message, now);
         } else {
             self.env.limit_reached("questions");
@@ -50,9 +54,11 @@ impl Questions {
     }
 
     pub fn announce(&self, payload: Bytes, notice: Notice, peers: &Peers, transport: &mut Transport, now: Instant) {
-        let from = self.env.config.name.clone();
-        let nonce = self.env.random.next_u64();
-        let message = Message::Notice(wire::Notice { from, nonce, payload: Blob(payload) });
+        let message = Message::Notice(wire::Notice {
+            from: self.env.config.name.clone(),
+            nonce: self.env.random.next_u64(),
+            payload: Blob(payload),
+        });
         transport.send(peers.live(), Traffic::Notice(notice), &message.encode().into(), now);
     }
 
@@ -95,11 +101,13 @@ impl Questions {
         if self.is_own(&from) {
             return;
         }
+
         match self.incoming.receive(&from, nonce, now) {
             Seen::New => {}
             Seen::Running => return,
             Seen::Answered(answer) => return self.answer(Handled { from, nonce, answer, reply_to }, peers, transport),
         }
+
         let Ok(permit) = Arc::clone(&self.env.handlers).try_acquire_owned() else {
             return self.env.limit_reached("calls");
         };
@@ -115,6 +123,7 @@ impl Questions {
     pub fn answer(&mut self, handled: Handled, peers: &Peers, transport: &mut Transport) {
         let Handled { from, nonce, answer, reply_to } = handled;
         self.incoming.answered(&from, nonce, answer.clone());
+
         let answer = Answer { from: self.env.config.name.clone(), nonce, payload: answer.map(Blob) };
         transport.reply(&reply_to, peers.get(&from), Message::Answer(answer).encode().into());
     }

@@ -52,11 +52,14 @@ impl Readiness {
 
     /// Returns false for an exchange that began before the last pause: it may have missed changes.
     pub fn on_exchanged(&mut self, addresses: BTreeSet<SocketAddr>, began: Instant) -> bool {
-        let is_current = began >= self.settle.since();
-        if is_current {
-            addresses.into_iter().for_each(|address| self.settle.exchanged(address));
+        if began < self.settle.since() {
+            return false;
         }
-        is_current
+
+        for address in addresses {
+            self.settle.exchanged(address);
+        }
+        true
     }
 
     pub fn on_exchange_failed(&mut self, address: SocketAddr) {
@@ -75,6 +78,7 @@ impl Readiness {
         let name = &self.env.config.name;
         let error = ClusterError::NameTaken { name: name.clone(), address: address.to_string() };
         self.env.metrics.peer_name_conflicts_total.inc();
+
         let is_first = self.refused.replace(error.to_string()).is_none();
         if is_first {
             // At the start, the caller decides what it means.
@@ -83,6 +87,7 @@ impl Readiness {
             }
             self.env.shared().open = false;
         }
+
         self.finish_start(Err(error));
         is_first
     }
@@ -112,6 +117,7 @@ impl Readiness {
         } else {
             addresses.configured()
         };
+
         let discovery = addresses.discovery();
         match self.settle.check(now, &wanted, discovery.is_resolved(), !discovery.is_empty()) {
             None => return false,
@@ -129,6 +135,7 @@ impl Readiness {
         if self.is_settled() == self.phase.is_settled() {
             return None;
         }
+
         self.phase = self.phase.next();
         self.env.shared().phase = self.phase;
         Some(Settling { from: self.env.config.name.clone(), instance: self.env.instance, phase: self.phase })
@@ -136,8 +143,13 @@ impl Readiness {
 
     /// Lets `Cluster::start` return once every configured peer has had the chance to report a name conflict.
     pub fn check_started(&mut self, addresses: &AddressBook, now: Instant) {
+        if self.started.is_none() {
+            return;
+        }
+
+        let has_timed_out = now >= self.env.started + START_TIMEOUT;
         let all_tried = || addresses.discovery().is_resolved() && self.settle.has_tried(&addresses.configured());
-        if self.started.is_some() && (self.is_settled() || now >= self.env.started + START_TIMEOUT || all_tried()) {
+        if self.is_settled() || has_timed_out || all_tried() {
             self.finish_start(Ok(()));
         }
     }

@@ -64,6 +64,7 @@ impl Timers {
             Activity::Dialing => Duration::from_millis(500),
             Activity::Stable => Duration::from_secs(1),
         };
+
         let is_due = self.housekeeping_at <= now;
         if is_due {
             self.housekeeping_at = now + interval;
@@ -81,9 +82,12 @@ impl Timers {
 
     /// Whether the wall clock was set since the last call.
     pub fn has_clock_stepped(&mut self) -> bool {
-        let now = (self.clock.monotonic(), self.clock.now());
-        let (instant, wall) = std::mem::replace(&mut self.woke, now);
-        (now.1 - wall - delta(now.0 - instant)).abs() > CLOCK_STEP
+        let instant = self.clock.monotonic();
+        let wall = self.clock.now();
+        let (last_instant, last_wall) = std::mem::replace(&mut self.woke, (instant, wall));
+
+        let step = wall - last_wall - delta(instant - last_instant);
+        step.abs() > CLOCK_STEP
     }
 
     pub fn health_score(&self) -> i64 {

@@ -126,14 +126,16 @@ impl Transport {
     /// Sends a packet of foca, as a heartbeat where possible.
     pub fn send_swim(&mut self, to: &Identity, packet: Bytes, peers: &Peers, now: Instant) {
         let peer = peers.get(&to.name);
-        let mut channels =
-            Traffic::Membership.channels(self.has_udp(), peer.is_some_and(|peer| peer.needs_tcp_fallback(now)));
+        let needs_fallback = peer.is_some_and(|peer| peer.needs_tcp_fallback(now));
+        let mut channels = Traffic::Membership.channels(self.has_udp(), needs_fallback);
         // foca keeps writing to former members, whose addresses are not to be dialed.
         channels.tcp &= peer.is_some_and(|peer| !matches!(peer.status(), Status::Left(_)));
+
         let may_compress =
             !channels.tcp && peer.is_some_and(|peer| peer.identity == *to && peer.accepts_heartbeats(now));
         let heartbeat = if may_compress { heartbeat::compress(&packet) } else { None };
         let message = heartbeat.map_or(Message::Swim(packet), Message::Heartbeat);
+
         let advertised = Route::new(to.address, false);
         let route = peer.filter(|peer| peer.identity.address == to.address).map_or(&advertised, |peer| &peer.route);
         self.transmit(&to.name, route, channels, &message.encode().into());
@@ -159,24 +161,33 @@ impl Transport {
     }
 
     fn transmit(&mut self, name: &Arc<str>, route: &Route, channels: Channels, message: &Bytes) -> bool {
-        if let Some(address) = route.datagrams().filter(|_| channels.udp) {
+        if channels.udp
+            && let Some(address) = route.datagrams()
+        {
             self.send_packet(address, message);
         }
         if !channels.tcp {
             return true;
         }
+
         let Some(link) = self.link(name, route) else { return false };
-        link.try_send(message.clone()).inspect_err(|_| self.env.limit_reached("stream_queue")).is_ok()
+        let is_queued = link.try_send(message.clone()).is_ok();
+        if !is_queued {
+            self.env.limit_reached("stream_queue");
+        }
+        is_queued
     }
 
     /// Sends a datagram, if there is a UDP socket.
     pub fn send_packet(&mut self, to: SocketAddr, message: &[u8]) {
         self.packets_sent += 1;
+
         let mut head = [0u8; PACKET_HEAD_BYTES];
         head[..2].copy_from_slice(&MAGIC);
         head[2] = VERSION_MIN;
         head[3] = if self.env.seal.is_on() { FLAG_SEALED } else { 0 };
         head[4..].copy_from_slice(&self.env.cluster);
+
         let body = [&self.env.instance.to_le_bytes()[..], &self.packets_sent.to_le_bytes(), message].concat();
         let packet = [&head[..], &self.env.seal.seal(&head, body)].concat();
         self.send_datagram(to, &packet);
@@ -187,17 +198,21 @@ impl Transport {
         if self.has_udp() {
             return self.send_datagram(to, packet);
         }
+
         self.packet_links.retain(|_, link| !link.is_closed());
         if self.packet_links.len() < PACKET_LINKS_MAX {
             self.packet_links.entry(to).or_insert_with(|| memberlist::tls::open(&self.env, to));
         }
-        if self.packet_links.get(&to).is_none_or(|link| link.try_send(packet.to_vec()).is_err()) {
+
+        let is_queued = self.packet_links.get(&to).is_some_and(|link| link.try_send(packet.to_vec()).is_ok());
+        if !is_queued {
             self.env.limit_reached("stream_queue");
         }
     }
 
     fn send_datagram(&self, to: SocketAddr, packet: &[u8]) {
-        if self.udp.as_ref().is_some_and(|udp| udp.send(to, packet).is_ok()) {
+        let Some(udp) = &self.udp else { return };
+        if udp.send(to, packet).is_ok() {
             self.env.metrics.packets_sent_total.inc();
             self.env.metrics.packets_sent_bytes_total.inc_by(packet.len() as u64);
         }
@@ -218,6 +233,7 @@ impl Transport {
             self.env.strangers.log(reason, from, now);
             None
         };
+
         let Some((head, sealed)) = packet.split_at_checked(PACKET_HEAD_BYTES) else { return reject("foreign") };
         if head[..2] != MAGIC {
             return reject("foreign");
@@ -228,21 +244,25 @@ impl Transport {
         if head[4..] != self.env.cluster {
             return reject("label");
         }
+
         let is_sealed = head[3] & FLAG_SEALED != 0;
         if !self.env.seal.accepts(is_sealed) {
             return reject("seal");
         }
         let body = if is_sealed { self.env.seal.open(head, sealed) } else { Some(sealed.to_vec()) };
         let Some(body) = body else { return reject("seal") };
-        let sender = body.first_chunk::<8>()?;
-        let number = body.get(8..)?.first_chunk::<8>()?;
-        let sender = u64::from_le_bytes(*sender);
-        let number = u64::from_le_bytes(*number);
+
+        let sender = u64::from_le_bytes(*body.first_chunk()?);
+        let number = u64::from_le_bytes(*body.get(8..)?.first_chunk()?);
         if is_sealed && !self.replays.is_new(sender, number) {
             return reject("seal");
         }
-        let message = Message::decode(&Bytes::from(body).slice(BODY_HEAD_BYTES - 1..));
-        Some((sender, message.inspect_err(|_| self.env.metrics.malformed_total.inc()).ok()?))
+
+        let Ok(message) = Message::decode(&Bytes::from(body).slice(BODY_HEAD_BYTES - 1..)) else {
+            self.env.metrics.malformed_total.inc();
+            return None;
+        };
+        Some((sender, message))
     }
 
     /// The queue of the stream to this peer. Opens the stream if there is none; without an address, takes the peer's.
@@ -251,9 +271,11 @@ impl Transport {
         if let Some((_, link)) = self.links.get(name).filter(|(dialed, link)| *dialed == to && !link.is_closed()) {
             return Some(link.clone());
         }
+
         if self.links.len() >= LINKS_MAX {
             self.links.retain(|_, (_, link)| !link.is_closed());
         }
+
         let link = link::open(&self.env, name, to);
         self.links.insert(Arc::clone(name), (to, link.clone()));
         Some(link)
@@ -280,6 +302,7 @@ impl Transport {
         while self.links.values().any(|(_, link)| !link.is_closed() && link.capacity() < link.max_capacity()) {
             sleep(Duration::from_millis(10)).await;
         }
+
         // The last message has left its queue, but perhaps not the socket.
         sleep(Duration::from_millis(50)).await;
     }

@@ -46,6 +46,7 @@ impl ViewPublisher {
         let live = u32::try_from(peers.live().count()).unwrap_or(u32::MAX).max(2);
         let rounds = swim.config().probe_period.saturating_mul(UDP_ROUNDS.saturating_mul(live));
         let udp_timeout = self.has_udp.then_some(rounds.max(UDP_TIMEOUT_MIN));
+
         let member = |peer: &Peer| {
             let state = match (peer.status(), swim.state_of(&peer.identity.name)) {
                 (Status::Left(_), _) => return None,
@@ -56,6 +57,7 @@ impl ViewPublisher {
             Some(peer.member(state, deltas.lag(peer), udp_timeout, now))
         };
         let mut members: Vec<Member> = peers.iter().filter_map(member).collect();
+
         let own = swim.identity();
         members.push(Member {
             generation: own.generation,
@@ -64,6 +66,7 @@ impl ViewPublisher {
             version: self.env.config.version.clone(),
             ..Member::new(own.name.to_string(), own.address)
         });
+
         members.sort_by(|a, b| a.name.cmp(&b.name));
         members
     }
@@ -74,7 +77,10 @@ impl ViewPublisher {
 
     /// `never_reached`: configured addresses that fail and are not in the view.
     pub fn publish(&self, view: View, never_reached: usize) {
-        self.measure(&view, never_reached);
+        self.measure_cluster(&view, never_reached);
+        self.remove_series_of_former_members(&view);
+        self.measure_peers(&view);
+
         let changed = differs(&self.view.load(), &view);
         self.view.store(Arc::new(view));
         if changed {
@@ -82,18 +88,24 @@ impl ViewPublisher {
         }
     }
 
-    fn measure(&self, view: &View, never_reached: usize) {
+    fn measure_cluster(&self, view: &View, never_reached: usize) {
         let m = &self.env.metrics;
-        let number = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
         m.members.set(number(everyone(view).filter(|member| member.is_live()).count()));
         m.alertmanagers.set(number(view.live_alertmanagers().count()));
         m.peer_position.set(number(view.position()));
         let down = everyone(view).filter(|member| !member.is_live()).count();
         m.failed_peers.set(number(down + never_reached));
+
         m.settled.set(i64::from(view.settled));
         m.clock_correction_seconds.set(view.clock_correction().as_seconds_f64());
         m.clock_correction_milliseconds.set(view.clock_correction().num_milliseconds());
+    }
+
+    /// Must run before `view` replaces the published one.
+    fn remove_series_of_former_members(&self, view: &View) {
+        let m = &self.env.metrics;
         let known: Vec<&str> = everyone(view).map(|member| member.name.as_str()).collect();
+
         for member in everyone(&self.view.load()).filter(|member| !known.contains(&member.name.as_str())) {
             let labels = [member.name.as_str()];
             // Fails only if the series does not exist.
@@ -107,18 +119,28 @@ impl ViewPublisher {
                 let _ = m.peer_reachable.remove_label_values(&[&member.name, protocol]);
             }
         }
+    }
+
+    fn measure_peers(&self, view: &View) {
+        let m = &self.env.metrics;
         for member in everyone(view).filter(|member| !member.is_self) {
             let labels = [member.name.as_str()];
             m.peer_up.with_label_values(&labels).set(i64::from(member.is_live()));
             m.peer_lag.with_label_values(&labels).set(number(member.lag));
+
             let offset = member.clock_offset.unwrap_or_default();
             m.peer_clock_offset_seconds.with_label_values(&labels).set(offset.as_seconds_f64());
             m.peer_clock_offset_milliseconds.with_label_values(&labels).set(offset.num_milliseconds());
+
             for (protocol, ok) in [("udp", member.udp), ("tcp", member.tcp)] {
                 m.peer_reachable.with_label_values(&[&member.name, protocol]).set(i64::from(ok == Some(true)));
             }
         }
     }
+}
+
+fn number(count: usize) -> i64 {
+    i64::try_from(count).unwrap_or(i64::MAX)
 }
 
 fn everyone(view: &View) -> impl Iterator<Item = &Member> {
@@ -128,11 +150,11 @@ fn everyone(view: &View) -> impl Iterator<Item = &Member> {
 /// Whether to wake the watchers. Measurements change all the time and do not count.
 fn differs(old: &View, new: &View) -> bool {
     let key = |view: &View| {
-        let members = everyone(view);
-        let members: Vec<_> = members
+        let members: Vec<_> = everyone(view)
             .map(|m| (m.name.clone(), m.address, m.generation, (m.state, m.settled), m.clock_offset.is_some()))
             .collect();
         (members, view.settled, view.gaps, view.refused.clone())
     };
+
     key(old) != key(new)
 }

@@ -41,7 +41,8 @@ pub fn start(env: &Arc<Env>, to: SocketAddr, addressee: Addressee) -> AbortHandl
     let env = Arc::clone(env);
     let task = tokio::spawn(async move {
         let started = env.clock.monotonic();
-        match timeout(EXCHANGE_TIMEOUT, call_either(&env, to, &addressee)).await.unwrap_or(Err(StreamError::Timeout)) {
+        let answered = timeout(EXCHANGE_TIMEOUT, call_either(&env, to, &addressee));
+        match answered.await.unwrap_or(Err(StreamError::Timeout)) {
             Ok(Answered::Carillon { peer, newest, changed }) => {
                 env.metrics.exchanges_total.inc();
                 let took = env.clock.monotonic().saturating_duration_since(started);
@@ -52,6 +53,7 @@ pub fn start(env: &Arc<Env>, to: SocketAddr, addressee: Addressee) -> AbortHandl
             Err(error) => env.report(Event::ExchangeFailed { to, error }).await,
         }
     });
+
     task.abort_handle()
 }
 
@@ -60,7 +62,9 @@ async fn call_either(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee) -> R
     if matches!(addressee, Addressee::Named(_)) {
         return call(env, to, addressee, Expect::Carillon).await;
     }
-    match call(env, to, addressee, if env.seal.is_on() { Expect::Carillon } else { Expect::EitherProgram }).await {
+
+    let expect = if env.seal.is_on() { Expect::Carillon } else { Expect::EitherProgram };
+    match call(env, to, addressee, expect).await {
         Err(StreamError::NoPreface) if env.seal.is_on() => {
             let why =
                 "connection closed; if the peer is an Alertmanager, it cannot join a node with --cluster.secret-file";
@@ -69,6 +73,7 @@ async fn call_either(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee) -> R
         Err(StreamError::NoPreface) => {}
         other => return other,
     }
+
     match streams::push_pull(env, to).await {
         Ok(()) => Ok(Answered::Alertmanager),
         // A Carillon node that was only slow.
@@ -83,13 +88,16 @@ async fn call_either(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee) -> R
 
 async fn call(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee, expect: Expect) -> Result<Answered, StreamError> {
     let (mut frames, peer) = handshake::dial(env, to, addressee, Purpose::Exchange, expect).await?;
+
     // Read before the digests, so that they cover every delta up to this number.
     let newest = env.shared().newest;
     let digests = own_digests(env, &peer.kinds);
     frames.writer.write(&Message::Digests(Digests { digests })).await?;
     let theirs = read_digests(&mut frames).await?;
+
     let changed = receive(env, &mut frames, &peer).await?;
     send(env, &mut frames, &theirs).await?;
+
     match frames.reader.read().await? {
         Message::Done => Ok(Answered::Carillon { peer: Box::new(peer), newest, changed }),
         _ => Err(StreamError::Malformed),
@@ -104,11 +112,13 @@ pub async fn answer(env: &Arc<Env>, mut frames: Frames, peer: Hello) {
         let theirs = read_digests(&mut frames).await?;
         let digests = own_digests(env, &peer.kinds);
         frames.writer.write(&Message::Digests(Digests { digests })).await?;
+
         send(env, &mut frames, &theirs).await?;
         let changed = receive(env, &mut frames, &peer).await?;
         frames.writer.write(&Message::Done).await?;
         Ok::<_, StreamError>((newest, changed))
     };
+
     // The dialing side retries after a failure.
     if let Ok(Ok((newest, changed))) = timeout(EXCHANGE_TIMEOUT, exchange).await {
         env.report(Event::Exchanged { to: None, peer: Box::new(peer), newest, changed, started }).await;
@@ -138,6 +148,7 @@ async fn send(env: &Env, frames: &mut Frames, theirs: &[(Kind, Digest)]) -> Resu
                 env.limit_reached("record");
                 continue;
             }
+
             bytes += record.len();
             records.push(Blob(record));
             if bytes >= FRAME_BYTES {
@@ -145,10 +156,12 @@ async fn send(env: &Env, frames: &mut Frames, theirs: &[(Kind, Digest)]) -> Resu
                 bytes = 0;
             }
         }
+
         if !records.is_empty() {
             send_records(env, frames, *kind, records, bytes).await?;
         }
     }
+
     frames.writer.write(&Message::Done).await
 }
 
@@ -173,6 +186,7 @@ async fn receive(env: &Env, frames: &mut Frames, peer: &Hello) -> Result<usize, 
             Message::Done => return Ok(changed),
             _ => return Err(StreamError::Malformed),
         };
+
         env.metrics.messages_received_total.with_label_values(&[FULL_STATE]).inc();
         for (count, Blob(record)) in records.records.iter().enumerate() {
             changed += usize::from(merge(env, records.kind, record, &peer.identity.name));

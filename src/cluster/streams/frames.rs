@@ -84,7 +84,8 @@ pub struct FrameWriter {
 impl Frames {
     /// Marks a long-lived message stream. The TLS metrics count its frames as packets.
     pub fn for_link(mut self) -> Self {
-        (self.reader.is_link, self.writer.is_link) = (true, true);
+        self.reader.is_link = true;
+        self.writer.is_link = true;
         self
     }
 }
@@ -118,6 +119,7 @@ impl FrameReader {
         while matches!(read, Ok(Message::Unknown(_))) {
             read = self.read_message().await;
         }
+
         let is_end = |error: &StreamError| matches!(error, StreamError::Io(error) if error.kind() == io::ErrorKind::UnexpectedEof);
         if read.as_ref().is_err_and(|error| !is_end(error)) {
             self.env.metrics.tls.read_errors_total.inc();
@@ -132,20 +134,20 @@ impl FrameReader {
         if length > MESSAGE_BYTES_MAX {
             return Err(StreamError::Malformed);
         }
+
         let body = timeout(self.env.config.tcp_timeout.max(READ_TIMEOUT_MIN), self.read_body(length));
         let body = body.await.map_err(|_| StreamError::Timeout)??;
         self.env.metrics.stream_received_bytes_total.inc_by(length as u64 + 4);
         if self.is_link {
             self.env.metrics.tls.packet_bytes_received_total.inc_by(length as u64);
         }
+
         let body = if self.is_sealed {
-            match self.env.seal.open(self.bind.next(), &body) {
-                Some(body) => body,
-                None => return Err(self.env.stranger("seal")),
-            }
+            self.env.seal.open(self.bind.next(), &body).ok_or_else(|| self.env.stranger("seal"))?
         } else {
             body
         };
+
         let message = Message::decode(&Bytes::from(body));
         message.map_err(|_| {
             self.env.metrics.malformed_total.inc();
@@ -176,15 +178,18 @@ impl FrameWriter {
         let mut frame = Vec::with_capacity(body.len() + 4);
         frame.extend_from_slice(&length.to_le_bytes());
         frame.extend_from_slice(&body);
+
         self.env.metrics.stream_sent_bytes_total.inc_by(frame.len() as u64);
         if self.is_link {
             self.env.metrics.tls.packet_bytes_sent_total.inc_by(body.len() as u64);
         }
+
         let written = timeout(self.env.config.tcp_timeout, async {
             self.io.write_all(&frame).await?;
             self.io.flush().await
         });
         let written = written.await.map_err(|_| StreamError::Timeout).and_then(|written| Ok(written?));
+
         if written.is_err() {
             let connection = if self.is_link { "packet" } else { "stream" };
             self.env.metrics.tls.write_errors_total.with_label_values(&[connection]).inc();
@@ -212,10 +217,15 @@ fn check_preface(env: &Env, theirs: &[u8; PREFACE_BYTES]) -> Result<(), StreamEr
     if theirs[2] > VERSION_MAX || theirs[3] < VERSION_MIN {
         return Err(env.stranger("version"));
     }
-    if theirs[4] & !FLAG_SEALED != 0 || !env.seal.accepts(theirs[4] == FLAG_SEALED) {
+    let has_unknown_flags = theirs[4] & !FLAG_SEALED != 0;
+    if has_unknown_flags || !env.seal.accepts(theirs[4] == FLAG_SEALED) {
         return Err(env.stranger("seal"));
     }
-    if theirs[5..13] != env.cluster { Err(env.stranger("label")) } else { Ok(()) }
+    if theirs[5..13] != env.cluster {
+        return Err(env.stranger("label"));
+    }
+
+    Ok(())
 }
 
 /// The dialing side's exchange of prefaces. A preface reveals only a hash of the label.
@@ -225,13 +235,16 @@ fn check_preface(env: &Env, theirs: &[u8; PREFACE_BYTES]) -> Result<(), StreamEr
 pub async fn dial(env: &Arc<Env>, mut stream: Box<dyn Stream>, silence: Duration) -> Result<Frames, StreamError> {
     let own = preface(env);
     let mut theirs = [0; PREFACE_BYTES];
+
     let (first, rest) = own.split_at(if env.config.tls.is_some() { MAGIC.len() } else { PREFACE_BYTES });
     stream.write_all(first).await?;
     stream.flush().await?;
+
     let answer = timeout(silence, stream.read_u8()).await.map_err(|_| StreamError::NoPreface)?;
     theirs[0] = answer
         .map_err(StreamError::Io)
         .map_err(|error| if error.is_closed() { StreamError::NoPreface } else { error })?;
+
     stream.write_all(rest).await?;
     stream.flush().await?;
     stream.read_exact(&mut theirs[1..]).await?;
@@ -244,6 +257,7 @@ pub async fn accept(env: &Arc<Env>, mut stream: Box<dyn Stream>, head: [u8; 2]) 
     let mut theirs = [0; PREFACE_BYTES];
     stream.write_all(&own).await?;
     stream.flush().await?;
+
     head.as_slice().chain(&mut stream).read_exact(&mut theirs).await?;
     open(env, stream, own, theirs, false)
 }
@@ -256,6 +270,7 @@ fn open(
     is_client: bool,
 ) -> Result<Frames, StreamError> {
     check_preface(env, &theirs)?;
+
     let (client, server) = if is_client { (&own, &theirs) } else { (&theirs, &own) };
     let (read, write) = split(stream);
     Ok(Frames {

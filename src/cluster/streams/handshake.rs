@@ -40,6 +40,7 @@ pub enum Accepted {
 pub async fn open_stream(env: &Env, to: SocketAddr) -> Result<Box<dyn Stream>, StreamError> {
     let stream = timeout(CONNECT_TIMEOUT, env.network.connect(to)).await.map_err(|_| StreamError::Timeout)??;
     let Some(tls) = &env.config.tls else { return Ok(stream) };
+
     env.metrics.tls.stream_connections_sent_total.inc();
     Ok(tls.connect(stream, to).await?)
 }
@@ -62,9 +63,11 @@ async fn connect(
             Duration::MAX
         };
         let mut frames = frames::dial(env, stream, silence).await?;
+
         let asked = env.clock.monotonic();
         let wall = env.wall();
         frames.writer.write(&Message::Hello(Box::new(own_hello(env, addressee.clone(), purpose)))).await?;
+
         match frames.reader.read().await.map_err(explain_eof)? {
             // Earlier releases answer whoever is meant.
             Message::Hello(hello) if matches!(addressee, Addressee::Named(name) if *name != hello.identity.name) => {
@@ -79,6 +82,7 @@ async fn connect(
             _ => Err(StreamError::Malformed),
         }
     };
+
     timeout(limit, handshake).await.map_err(|_| StreamError::Timeout)?
 }
 
@@ -90,13 +94,15 @@ pub async fn dial(
     purpose: Purpose,
     expect: Expect,
 ) -> Result<(Frames, Hello), StreamError> {
-    let (frames, handshake) =
-        connect(env, to, addressee, purpose, expect, env.config.tcp_timeout.min(HANDSHAKE_TIMEOUT)).await?;
+    let limit = env.config.tcp_timeout.min(HANDSHAKE_TIMEOUT);
+    let (frames, handshake) = connect(env, to, addressee, purpose, expect, limit).await?;
+
     // The verdict is about the other side's name. To the caller, `NameTaken` would mean that this node has to withdraw.
     check_name(env, &handshake.hello).await.map_err(|refused| match refused {
         Refused::NameTaken { .. } => StreamError::Refused(Refused::NotAMember),
         other => StreamError::Refused(other),
     })?;
+
     let hello = handshake.hello.clone();
     env.report(Event::Connected(Box::new(handshake))).await;
     Ok((frames, hello))
@@ -128,23 +134,28 @@ pub async fn accept(env: &Arc<Env>, stream: Box<dyn Stream>, from: SocketAddr) -
             }
             None => stream,
         };
+
         let mut head = [0; 2];
         stream.read_exact(&mut head).await?;
         // Under TLS, Alertmanager starts with the length of a frame, which is far below the magic's value.
-        if head != MAGIC && (env.config.tls.is_some() || memberlist::wire::is_first_byte(head[0])) {
+        let is_memberlist = head != MAGIC && (env.config.tls.is_some() || memberlist::wire::is_first_byte(head[0]));
+        if is_memberlist {
             return Ok(Accepted::Memberlist(stream, head));
         }
+
         let mut frames = frames::accept(env, stream, head).await?;
         let Message::Hello(hello) = frames.reader.read().await? else { return Err(StreamError::Malformed) };
         if let Err(refused) = admit(env, &hello).await {
             frames.writer.write(&Message::Refused(refused.clone())).await?;
             return Err(StreamError::Refused(refused));
         }
+
         let handshake = Handshake { hello: (*hello).clone(), dialed: None, measured: None };
         frames.writer.write(&Message::Hello(Box::new(own_hello(env, Addressee::Anyone, hello.purpose)))).await?;
         env.report(Event::Connected(Box::new(handshake))).await;
         Ok(Accepted::Carillon(Box::new((frames, *hello))))
     };
+
     timeout(HANDSHAKE_TIMEOUT, handshake).await.map_err(|_| StreamError::Timeout)?
 }
 
@@ -160,6 +171,7 @@ async fn admit(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
     if !is_meant && hello.instance != env.instance {
         return Err(Refused::SomeoneElse);
     }
+
     check_name(env, hello).await?;
     if env.shared().open { Ok(()) } else { Err(Refused::NotAMember) }
 }
@@ -171,6 +183,7 @@ async fn check_name(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
         let shared = env.shared();
         (shared.identity.clone(), shared.names.get(&identity.name).copied())
     };
+
     if hello.instance == env.instance {
         return Err(Refused::Yourself);
     }
@@ -180,11 +193,13 @@ async fn check_name(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
         // If this node is the younger, it is rejected when it dials the other.
         return Err(if older { Refused::NameTaken { address: own.address } } else { Refused::NotAMember });
     }
+
     let Some((address, instance)) = known else { return Ok(()) };
-    // The same process, or a restart at the same address.
+    // It is the same process, or has restarted at the same address.
     if instance == Some(hello.instance) || address == identity.address {
         return Ok(());
     }
+
     let owner = Addressee::Named(Arc::clone(&identity.name));
     match connect(env, address, &owner, Purpose::Probe, Expect::Carillon, NAME_PROBE_TIMEOUT).await {
         Ok((_, found)) if found.hello.instance != hello.instance => {
@@ -198,6 +213,7 @@ async fn check_name(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
 fn own_hello(env: &Env, addressee: Addressee, purpose: Purpose) -> Hello {
     let age = env.clock.monotonic().saturating_duration_since(env.started);
     let shared = env.shared();
+
     Hello {
         purpose,
         identity: shared.identity.clone(),

@@ -35,6 +35,7 @@ pub fn open(env: &Arc<Env>, name: &Arc<str>, to: SocketAddr) -> mpsc::Sender<Byt
     let env = Arc::clone(env);
     let name = Arc::clone(name);
     let own_sender = sender.clone();
+
     tokio::spawn(async move {
         let addressee = Addressee::Named(Arc::clone(&name));
         let error = match handshake::dial(&env, to, &addressee, Purpose::Messages, Expect::Carillon).await {
@@ -43,6 +44,7 @@ pub fn open(env: &Arc<Env>, name: &Arc<str>, to: SocketAddr) -> mpsc::Sender<Byt
         };
         env.report(Event::LinkClosed { name, to, error }).await;
     });
+
     sender
 }
 
@@ -56,6 +58,7 @@ async fn run_outgoing(
 ) -> Result<(), StreamError> {
     let Frames { mut reader, mut writer } = frames.for_link();
     let from = Process::of(hello);
+
     let write = async {
         while let Ok(Some(message)) = timeout(IDLE, queue.recv()).await {
             writer.write_encoded(message.to_vec()).await?;
@@ -63,12 +66,14 @@ async fn run_outgoing(
         // Without `Done` the peer would suspect a crash.
         writer.write(&Message::Done).await
     };
+
     let read = async {
         loop {
             let message = reader.read().await?;
             env.report(Event::Message { from: from.clone(), message, reply: reply.clone() }).await;
         }
     };
+
     tokio::select! { biased; result = write => result, result = read => result }
 }
 
@@ -76,17 +81,15 @@ async fn run_outgoing(
 pub async fn serve(env: Arc<Env>, mut listener: Box<dyn Listener>) {
     let permits = Arc::new(Semaphore::new(INCOMING_MAX));
     loop {
-        let (stream, from) = match listener.accept().await {
-            Ok(incoming) => incoming,
-            Err(_) => {
-                tokio::time::sleep(ACCEPT_PAUSE).await;
-                continue;
-            }
+        let Ok((stream, from)) = listener.accept().await else {
+            tokio::time::sleep(ACCEPT_PAUSE).await;
+            continue;
         };
         let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else {
             env.limit_reached("streams");
             continue;
         };
+
         let env = Arc::clone(&env);
         tokio::spawn(async move {
             let _permit = permit;
@@ -103,6 +106,7 @@ async fn serve_stream(env: &Arc<Env>, stream: Box<dyn Stream>, from: SocketAddr)
         Accepted::Carillon(accepted) => *accepted,
         Accepted::Memberlist(stream, head) => return memberlist::streams::serve(env, stream, head, from).await,
     };
+
     match hello.purpose {
         Purpose::Messages => {
             let (reply, queue) = mpsc::channel(QUEUE_MAX);
@@ -113,6 +117,7 @@ async fn serve_stream(env: &Arc<Env>, stream: Box<dyn Stream>, from: SocketAddr)
         Purpose::Exchange => exchange::answer(env, frames, hello).await,
         Purpose::Probe | Purpose::Unknown => {}
     }
+
     Ok(())
 }
 
@@ -126,14 +131,16 @@ async fn run_incoming(
 ) -> Result<(), StreamError> {
     let Frames { mut reader, mut writer } = frames.for_link();
     let from = Process::of(hello);
+
     let write = async {
         while let Some(message) = queue.recv().await {
             writer.write_encoded(message.to_vec()).await?;
         }
         Ok(())
     };
+
     let read = async {
-        // Only reached if the peer vanished without closing the stream.
+        // The timeout is reached only if the peer vanished without closing the stream.
         while let Ok(message) = timeout(2 * IDLE, reader.read()).await {
             let message = message?;
             if matches!(message, Message::Done) {
@@ -143,5 +150,6 @@ async fn run_incoming(
         }
         Err(StreamError::Timeout)
     };
+
     tokio::select! { biased; result = write => result, result = read => result }
 }

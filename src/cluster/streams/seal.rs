@@ -44,6 +44,7 @@ impl SecretKey {
         if secret.len() < 16 {
             return Err(KeyError::TooShort);
         }
+
         let key = Sha256::digest([b"carillon cluster key ", secret].concat());
         Ok(SecretKey(Some(XChaCha20Poly1305::new(Key::from_slice(&key)))))
     }
@@ -59,6 +60,7 @@ impl SecretKey {
             if is_none { Ok(SecretKey(None)) } else { Self::new(line.as_bytes()) }
         };
         let keys = lines.map(key).collect::<Result<Vec<_>, _>>()?;
+
         match keys.len() {
             0 => Err(KeyError::None),
             1 | 2 => Ok(keys),
@@ -92,12 +94,15 @@ impl Seal {
     /// Encrypts `body` and authenticates `head`.
     pub fn seal(&self, head: &[u8], body: Vec<u8>) -> Vec<u8> {
         let Some(SecretKey(Some(key))) = self.keys.first() else { return body };
+
         let mut nonce = [0u8; NONCE_BYTES];
         for part in nonce.chunks_mut(8) {
             part.copy_from_slice(&self.random.next_u64().to_le_bytes());
         }
+
         // Fails only at 256 GiB, and the reader rejects an empty result.
         let sealed = key.encrypt(XNonce::from_slice(&nonce), Payload { msg: &body, aad: head }).unwrap_or_default();
+
         let mut out = Vec::with_capacity(NONCE_BYTES + sealed.len());
         out.extend_from_slice(&nonce);
         out.extend_from_slice(&sealed);
@@ -135,22 +140,34 @@ impl Replays {
         self.uses += 1;
         if !self.senders.contains_key(&sender) && self.senders.len() >= Self::SENDERS_MAX {
             let oldest = self.senders.iter().min_by_key(|(_, window)| window.used).map(|(sender, _)| *sender);
-            oldest.and_then(|sender| self.senders.remove(&sender));
+            if let Some(oldest) = oldest {
+                self.senders.remove(&oldest);
+            }
         }
+
         let window = self.senders.entry(sender).or_default();
         window.used = self.uses;
-        if number > window.newest {
-            let shift = number - window.newest;
-            window.seen = if shift >= 128 { 0 } else { window.seen << shift };
-            window.seen |= 1;
-            window.newest = number;
+        window.insert(number)
+    }
+}
+
+impl Window {
+    /// Returns false if the number was seen before, or is too old to tell.
+    fn insert(&mut self, number: u64) -> bool {
+        if number > self.newest {
+            let shift = number - self.newest;
+            self.seen = if shift >= 128 { 0 } else { self.seen << shift };
+            self.seen |= 1;
+            self.newest = number;
             return true;
         }
-        let back = window.newest - number;
-        if back >= 128 || window.seen & (1 << back) != 0 {
+
+        let back = self.newest - number;
+        if back >= 128 || self.seen & (1 << back) != 0 {
             return false;
         }
-        window.seen |= 1 << back;
+
+        self.seen |= 1 << back;
         true
     }
 }
@@ -169,6 +186,7 @@ mod tests {
         let ours = seal(&["0123456789abcdef"]);
         let other = seal(&["fedcba9876543210"]);
         let sealed = ours.seal(b"head", b"body".to_vec());
+
         assert_eq!(ours.open(b"head", &sealed).as_deref(), Some(&b"body"[..]));
         assert_eq!(ours.open(b"heap", &sealed), None);
         assert_eq!(other.open(b"head", &sealed), None);
@@ -180,6 +198,7 @@ mod tests {
         let old = seal(&["0123456789abcdef"]);
         let both = seal(&["fedcba9876543210", "0123456789abcdef"]);
         let new = seal(&["fedcba9876543210"]);
+
         assert!(both.open(b"", &old.seal(b"", vec![1])).is_some());
         assert!(new.open(b"", &both.seal(b"", vec![1])).is_some());
     }
@@ -205,6 +224,7 @@ mod tests {
             let seal = Seal::new(SecretKey::parse(text).unwrap(), Random::seeded(1));
             (seal.is_on(), seal.accepts(false), seal.accepts(true))
         };
+
         assert_eq!(modes("none"), (false, true, false));
         assert_eq!(modes("\u{feff}None\r\n0123456789abcdef\r\n"), (false, true, true));
         assert_eq!(modes("0123456789abcdef\nnone"), (true, true, true));

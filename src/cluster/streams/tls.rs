@@ -80,13 +80,16 @@ impl ClusterTls {
         let bytes = std::fs::read(path).map_err(|error| TlsFileError(format!("{}: {error}", path.display())))?;
         let file: TlsFile = crate::go::yaml::from_str(&crate::net::settings::encoding::any_text(&bytes))
             .map_err(|error| TlsFileError(format!("{}: {error}", path.display())))?;
+
         let missing = |section: &str| TlsFileError(format!("missing '{section}' entry in the TLS configuration"));
         let server = file.tls_server_config.ok_or_else(|| missing("tls_server_config"))?;
         let client = file.tls_client_config.ok_or_else(|| missing("tls_client_config"))?;
+
         let of_client = |why: String| TlsFileError(format!("tls_client_config: {why}"));
         if [&client.ca_ref, &client.cert_ref, &client.key_ref].iter().any(|name| !name.is_empty()) {
             return Err(of_client("ca_ref, cert_ref and key_ref need a secret manager; use files".to_owned()));
         }
+
         let server_name = client.server_name.as_deref().map(str::trim).filter(|name| !name.is_empty());
         let server_name =
             server_name.map(|name| ServerName::new(name).ok_or_else(|| format!("invalid server_name {name:?}")));
@@ -99,6 +102,7 @@ impl ClusterTls {
             directory: path.parent().map(Path::to_path_buf).unwrap_or_default(),
             refusals: Refusals::default(),
         }));
+
         tls.0.server()?;
         tls.0.client()?;
         Ok(tls)
@@ -112,7 +116,8 @@ impl ClusterTls {
     }
 
     pub async fn accept(&self, stream: Box<dyn Stream>, from: SocketAddr) -> io::Result<Box<dyn Stream>> {
-        let stream = self.0.server().map_err(io::Error::other)?.accept(stream).await;
+        let server = self.0.server().map_err(io::Error::other)?;
+        let stream = server.accept(stream).await;
         Ok(Box::new(stream.inspect_err(|error| self.0.refusals.log("cluster", from.ip(), error))?))
     }
 }
@@ -123,32 +128,39 @@ impl Setup {
     }
 
     fn client(&self) -> Result<tls::Client, TlsFileError> {
+        Ok(tls::Client {
+            trust: self.client_trust()?,
+            identity: self.client_identity()?,
+            versions: self.versions,
+            alpn: alpn::NONE,
+        })
+    }
+
+    fn client_trust(&self) -> Result<Trust, TlsFileError> {
         let client = &self.client;
-        let trust = if client.insecure_skip_verify == Some(true) {
-            Trust::Anyone
-        } else {
-            Trust::Roots(match self.either("ca", client.ca.as_ref(), client.ca_file.as_ref())? {
-                Some(ca) => {
-                    Roots::from_pem(&ca).ok_or_else(|| TlsFileError("ca_file: no certificate in it".to_owned()))?
-                }
-                None => Roots::system(),
-            })
+        if client.insecure_skip_verify == Some(true) {
+            return Ok(Trust::Anyone);
+        }
+
+        let roots = match self.either("ca", client.ca.as_ref(), client.ca_file.as_ref())? {
+            Some(ca) => Roots::from_pem(&ca).ok_or_else(|| TlsFileError("ca_file: no certificate in it".to_owned()))?,
+            None => Roots::system(),
         };
+        Ok(Trust::Roots(roots))
+    }
+
+    fn client_identity(&self) -> Result<Option<Identity>, TlsFileError> {
+        let client = &self.client;
         let chain = self.either("cert", client.cert.as_ref(), client.cert_file.as_ref())?;
         let key = self.either("key", client.key.as_ref(), client.key_file.as_ref())?;
-        let identity = match (chain, key) {
-            (Some(chain), Some(key)) => Some(
-                Identity::from_pem(&chain, &key)
-                    .map_err(|why| TlsFileError(format!("client cert_file and key_file: {why}")))?,
-            ),
-            (None, None) => None,
-            _ => {
-                return Err(TlsFileError(
-                    "tls_client_config needs both of cert_file and key_file, or neither".to_owned(),
-                ));
-            }
-        };
-        Ok(tls::Client { trust, identity, versions: self.versions, alpn: alpn::NONE })
+
+        match (chain, key) {
+            (Some(chain), Some(key)) => Identity::from_pem(&chain, &key)
+                .map(Some)
+                .map_err(|why| TlsFileError(format!("client cert_file and key_file: {why}"))),
+            (None, None) => Ok(None),
+            _ => Err(TlsFileError("tls_client_config needs both of cert_file and key_file, or neither".to_owned())),
+        }
     }
 
     /// The setting `key`, or the file that `key_file` names. An empty value is none.
@@ -161,9 +173,9 @@ impl Setup {
         if let Some(text) = inline.filter(|text| !text.is_empty()) {
             return Ok(Some(text.clone().into_bytes()));
         }
-        let Some(path) = path.filter(|path| !path.as_os_str().is_empty()).map(|path| self.directory.join(path)) else {
-            return Ok(None);
-        };
+        let Some(path) = path.filter(|path| !path.as_os_str().is_empty()) else { return Ok(None) };
+
+        let path = self.directory.join(path);
         let failed = |error| TlsFileError(format!("tls_client_config: {key}_file: {}: {error}", path.display()));
         std::fs::read(&path).map(Some).map_err(failed)
     }

@@ -24,8 +24,10 @@ fn a_delta_is_everywhere_after_one_hop() {
     with_seeds(0..10, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
+
         nodes[0].put("k", 1, 300);
         until("all hold it", 10 * MILLI, || nodes.iter().all(|node| node.state.len() == 1)).await;
+
         sleep(2 * SECOND).await;
         assert_eq!(nodes[0].metrics.deltas_resent_total.get(), 0);
         assert!(nodes[0].cluster.members().iter().all(|member| member.lag == 0));
@@ -37,10 +39,12 @@ fn a_burst_of_a_thousand_is_everywhere_within_a_second() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
+
         for i in 0..1000 {
             nodes[0].put(&format!("k{i}"), 1, 300);
         }
         until("all hold all", SECOND, || nodes.iter().all(|node| node.state.len() == 1000)).await;
+
         sleep(3 * SECOND).await;
         assert!(nodes[0].cluster.members().iter().all(|member| member.lag == 0));
     });
@@ -51,6 +55,7 @@ fn a_burst_under_loss_arrives_whole() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
+
         lab.net.set_loss(0.2);
         for i in 0..1000 {
             nodes[0].put(&format!("k{i}"), 1, 300);
@@ -58,6 +63,7 @@ fn a_burst_under_loss_arrives_whole() {
                 sleep(MILLI).await;
             }
         }
+
         // The simulated stream waits for each lost segment in turn, which real ones do not.
         until("all hold all", 8 * SECOND, || nodes.iter().all(|node| node.state.len() == 1000)).await;
     });
@@ -68,6 +74,7 @@ fn a_large_record_goes_over_tcp_at_once() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
+
         nodes[0].put("k", 1, 200_000);
         until("all hold it", 200 * MILLI, || nodes.iter().all(|node| node.state.len() == 1)).await;
     });
@@ -78,9 +85,11 @@ fn blocked_udp_costs_a_second_and_no_delta() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
+
         lab.net.block_udp(true);
         nodes[0].put("k", 1, 300);
         until("all hold it", 1500 * MILLI, || nodes.iter().all(|node| node.state.len() == 1)).await;
+
         nodes[0].put_with("l", 1, 300, Urgency::AtOnce);
         until("all hold it", 100 * MILLI, || nodes.iter().all(|node| node.state.len() == 2)).await;
     });
@@ -91,11 +100,13 @@ fn a_leaving_node_first_delivers_its_last_change() {
     with_seeds(0..20, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
+
         lab.net.block_udp(true);
         lab.net.set_loss(0.2);
         nodes[0].put("k", 1, 300);
         nodes[0].cluster.leave().await;
         lab.net.kill(nodes[0].ip);
+
         assert!(nodes[1..].iter().all(|node| node.state.version("k") == Some(1)));
     });
 }
@@ -105,6 +116,7 @@ fn of_many_versions_of_a_key_the_newest_arrives() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
+
         lab.net.set_loss(0.3);
         for version in 1..=200 {
             nodes[0].put("k", version, 100);
@@ -119,6 +131,7 @@ fn seven_nodes_hold_a_delta_within_a_moment() {
     with_seeds(0..3, |mut lab| async move {
         let nodes = lab.cluster(7).await;
         joined(&nodes).await;
+
         nodes[3].put("k", 1, 300);
         until("all hold it", 300 * MILLI, || nodes.iter().all(|node| node.state.len() == 1)).await;
     });
@@ -129,6 +142,7 @@ fn a_node_that_was_cut_off_gets_what_it_missed() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
+
         lab.net.partition(&[&[ip(1)], &[ip(2), ip(3)]]);
         sleep(10 * SECOND).await;
         for i in 0..500 {
@@ -137,6 +151,7 @@ fn a_node_that_was_cut_off_gets_what_it_missed() {
         }
         sleep(20 * SECOND).await;
         assert_eq!((nodes[0].state.len(), nodes[2].state.len()), (500, 500));
+
         lab.net.heal();
         until("all hold all", 15 * SECOND, || nodes.iter().all(|node| node.state.len() == 1000)).await;
     });
@@ -147,6 +162,7 @@ fn two_nodes_without_a_path_replicate_through_the_third() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
+
         lab.net.cut(ip(1), ip(2));
         sleep(SECOND).await;
         for i in 0..50 {
@@ -163,6 +179,7 @@ fn a_newcomer_holds_everything_when_it_is_settled() {
         for i in 0..5000 {
             a.state.put(&format!("k{i}"), 1, &[1; 100]);
         }
+
         let b = lab.start("b", 2, &["10.0.0.1:9094"]).await;
         b.cluster.settled().await;
         assert_eq!(b.state.len(), 5000);
@@ -174,6 +191,7 @@ fn a_delta_of_an_unknown_kind_is_passed_on_and_harms_nobody() {
     with_seeds(0..3, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
+
         nodes[0].cluster.broadcast(KIND + 77, b"k", 1, Bytes::from_static(b"later"), Urgency::AtOnce);
         sleep(3 * SECOND).await;
         assert!(nodes.iter().all(|node| node.metrics.malformed_total.get() == 0 && node.state.len() == 0));
@@ -184,12 +202,14 @@ fn a_delta_of_an_unknown_kind_is_passed_on_and_harms_nobody() {
 async fn answers(node: &TestNode, payload: &[u8], limit: Duration) -> (usize, Duration) {
     let peers: Vec<String> = node.cluster.members().into_iter().map(|member| member.name).collect();
     let started = Instant::now();
+
     let mut count = 0;
     let mut answers = node.cluster.call(peers, Bytes::copy_from_slice(payload), limit);
     while let Some((from, answer)) = answers.next().await {
         assert!(answer.starts_with(from.as_bytes()));
         count += 1;
     }
+
     (count, started.elapsed())
 }
 
@@ -198,8 +218,10 @@ fn a_question_is_answered_by_all_in_one_round_trip() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
+
         let (count, took) = answers(&nodes[0], b"?", SECOND).await;
         assert!(count == 2 && took <= 10 * MILLI, "{count} in {took:?}");
+
         let (count, took) = answers(&nodes[0], &[7; 100_000], SECOND).await;
         assert!(count == 2 && took <= 100 * MILLI, "{count} in {took:?}");
     });
@@ -210,9 +232,11 @@ fn a_question_goes_over_tcp_when_udp_does_not_work_and_is_handled_once() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
+
         lab.net.block_udp(true);
         let (count, took) = answers(&nodes[0], b"?", SECOND).await;
         assert!(count == 2 && took <= 400 * MILLI, "{count} in {took:?}");
+
         lab.net.block_udp(false);
         lab.net.cut_udp_one_way(ip(2), ip(1));
         answers(&nodes[0], b"?", SECOND).await;
@@ -225,6 +249,7 @@ fn a_question_to_a_dead_node_times_out() {
     with_seeds(0..3, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
+
         lab.net.unplug(nodes[2].ip);
         let (count, took) = answers(&nodes[0], b"?", SECOND).await;
         assert!(count == 1 && took <= 1010 * MILLI, "{count} in {took:?}");
@@ -236,11 +261,13 @@ fn a_notice_is_handled_once_over_either_transport() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
+
         nodes[0].cluster.announce(Bytes::from_static(b"both"), Notice::Once);
         sleep(SECOND).await;
         lab.net.block_udp(true);
         nodes[0].cluster.announce(Bytes::from_static(b"tcp"), Notice::Once);
         sleep(SECOND).await;
+
         for node in &nodes[1..] {
             let notices = node.echo.notices.lock().unwrap();
             let got: Vec<_> = notices.iter().map(|(from, notice, _)| (from.clone(), notice.clone())).collect();

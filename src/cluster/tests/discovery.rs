@@ -17,6 +17,7 @@ fn every_record_of_a_headless_service_is_a_peer() {
             nodes.push(lab.start(name, host, &["am.ns.svc.:9094"]).await);
         }
         until("all see all", 5 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
+
         // Scaled up: the new one knows the old ones, and they need not know of it.
         lab.net.set_name("am.ns.svc", &[ip(1), ip(2), ip(3), ip(4)]);
         nodes.push(lab.start("d", 4, &["am.ns.svc.:9094"]).await);
@@ -31,6 +32,7 @@ fn a_name_that_resolves_later_is_found() {
         let b = lab.start("b", 2, &["am:9094"]).await;
         sleep(5 * SECOND).await;
         assert!(!a.cluster.is_settled());
+
         lab.net.set_name("am", &[ip(1), ip(2)]);
         until("all see all", 20 * SECOND, || all_see(&[&a, &b])).await;
         until("settled", 5 * SECOND, || a.cluster.is_settled() && b.cluster.is_settled()).await;
@@ -47,12 +49,15 @@ fn a_dead_member_whose_record_has_vanished_is_forgotten() {
         }
         until("all see all", 5 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
         sleep(20 * SECOND).await;
+
         lab.kill(nodes.remove(2));
         sleep(120 * SECOND).await;
         assert!(nodes[0].member("c").is_some(), "its record is still there");
+
         lab.net.set_name("am", &[ip(1), ip(2)]);
         sleep(120 * SECOND).await;
         assert!(nodes.iter().all(|node| node.member("c").is_none()));
+
         sleep(120 * SECOND).await;
         assert!(nodes.iter().all(|node| node.member("c").is_none()));
         assert_eq!(nodes[0].metrics.failed_peers.get(), 0);
@@ -77,6 +82,7 @@ fn a_peer_behind_a_service_address_is_one_member() {
         lab.net.set_name("other", &[ip(2)]);
         let a = lab.start("a", 1, &["self:9094", "other:9094", "10.0.0.2:9094"]).await;
         let b = lab.start("b", 2, &[]).await;
+
         until("both see both", 5 * SECOND, || all_see(&[&a, &b])).await;
         assert_eq!(a.cluster.members().len(), 2);
         until("settled", 10 * SECOND, || a.cluster.is_settled()).await;
@@ -93,13 +99,16 @@ fn a_pod_that_comes_back_with_a_new_address_is_the_same_member_and_the_old_addre
         }
         until("all see all", 5 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
         sleep(20 * SECOND).await;
+
         lab.kill(nodes.remove(2));
         lab.net.unplug(ip(3));
         sleep(5 * SECOND).await;
+
         // The name still leads to the old address; the others do not know the new one.
         let again = lab.start("c", 9, &["am:9094"]).await;
         let moved = || nodes.iter().all(|n| n.member("c").is_some_and(|c| c.is_live() && c.address.ip() == ip(9)));
         until("it is back", 3 * SECOND, moved).await;
+
         lab.net.set_name("am", &[ip(1), ip(2), ip(9)]);
         let given_up = || nodes.iter().all(|node| node.metrics.failed_peers.get() == 0);
         until("nobody calls the old address any more", 60 * SECOND, given_up).await;
@@ -114,9 +123,11 @@ fn a_pod_that_knows_nobody_is_found_by_its_record() {
         let a = lab.start("a", 1, &["am:9094"]).await;
         let b = lab.start("b", 2, &["am:9094"]).await;
         until("both see both", 5 * SECOND, || all_see(&[&a, &b])).await;
+
         let c = lab.start("c", 3, &[]).await;
         sleep(20 * SECOND).await;
         assert!(all_see(&[&a, &b]) && all_see(&[&c]));
+
         lab.net.set_name("am", &[ip(1), ip(2), ip(3)]);
         until("its record is seen", 20 * SECOND, || all_see(&[&a, &b, &c])).await;
     });
@@ -131,12 +142,14 @@ fn a_node_that_left_is_not_reported_down_and_may_come_back() {
             nodes.push(lab.start(name, host, &["am:9094"]).await);
         }
         until("all see all", 5 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
+
         let gone = nodes.remove(2);
         gone.cluster.leave().await;
         lab.kill(gone);
         until("it has left", SECOND, || nodes.iter().all(|node| node.member("c").is_none())).await;
         sleep(60 * SECOND).await;
         assert!(nodes.iter().all(|node| node.downs.lock().unwrap().is_empty()));
+
         let again = lab.start("c", 3, &["am:9094"]).await;
         until("it is back", 3 * SECOND, || all_see(&[&nodes[0], &nodes[1], &again])).await;
     });
@@ -149,10 +162,12 @@ fn a_peer_that_left_is_absent_for_as_long_as_it_is_configured() {
         let a = lab.start("a", 1, &["peers:9094"]).await;
         let b = lab.start("b", 2, &["peers:9094"]).await;
         until("nobody is absent", 5 * SECOND, || all_see(&[&a, &b]) && a.cluster.view().absent.is_empty()).await;
+
         b.cluster.leave().await;
         lab.kill(b);
         until("b is absent", 2 * SECOND, || a.cluster.view().absent.len() == 1).await;
         assert_eq!(a.cluster.view().absent[0].left.as_ref().unwrap().0, "b");
+
         lab.net.set_name("peers", &[ip(1)]);
         until("b is no longer expected", 20 * SECOND, || a.cluster.view().absent.is_empty()).await;
     });

@@ -85,7 +85,9 @@ async fn measure(mut lab: Lab, effort: &Effort, figures: &Mutex<Figures>) {
 
     sleep(5 * SECOND).await;
     let before = lab.net.traffic();
-    (0..1000).for_each(|number| nodes[0].put(&format!("burst {number}"), 1, RECORD_BYTES));
+    for number in 0..1000 {
+        nodes[0].put(&format!("burst {number}"), 1, RECORD_BYTES);
+    }
     let all = effort.deltas + 1000;
     found.bursts.push(took(60 * SECOND, || nodes.iter().all(|node| node.state.len() == all)).await);
     sleep(5 * SECOND).await;
@@ -103,6 +105,7 @@ async fn measure(mut lab: Lab, effort: &Effort, figures: &Mutex<Figures>) {
         found.kills.push(lose(&lab, &mut nodes, false, number).await);
     }
     found.hangs.push(lose(&lab, &mut nodes, true, 0).await);
+
     let mut all = figures.lock().unwrap();
     all.deltas.append(&mut found.deltas);
     all.kills.append(&mut found.kills);
@@ -117,12 +120,14 @@ async fn measure(mut lab: Lab, effort: &Effort, figures: &Mutex<Figures>) {
 /// Removes a node and measures how long it takes all others to notice.
 async fn lose(lab: &Lab, nodes: &mut Vec<TestNode>, hangs: bool, number: usize) -> Duration {
     sleep(Duration::from_millis(1000 + 370 * u64::try_from(number).unwrap() + 37 * lab.seed)).await;
+
     let victim = nodes.remove(0);
     if hangs {
         lab.net.unplug(victim.ip);
     } else {
         lab.net.kill(victim.ip);
     }
+
     let took = took(60 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
     drop(victim);
     took
@@ -149,12 +154,14 @@ fn figures_of_clusters_of_several_sizes() {
          hangs, p50 / max | idle, bytes/s (packets/s) a node | 100 records/s, bytes/s a node | 1,000 at once, kB a node |"
     );
     println!("|---|---|---|---|---|---|---|---|");
+
     for effort in &EFFORTS {
         let figures: Arc<Mutex<Figures>> = Arc::default();
         with_seeds(0..effort.seeds, |lab| {
             let figures = Arc::clone(&figures);
             async move { measure(lab, effort, &figures).await }
         });
+
         let mut f = figures.lock().unwrap();
         let deltas = &mut f.deltas.clone();
         let kills = &mut f.kills.clone();

@@ -15,17 +15,20 @@ async fn split_and_heal(nodes: &[TestNode], net: &super::super::sim::SimNet, gro
     let all: Vec<_> = nodes.iter().collect();
     until("all see all", 10 * SECOND, || all_see(&all)).await;
     sleep(3 * SECOND).await;
+
     net.partition(groups);
     sleep(length / 2).await;
     for node in nodes {
         node.put(&format!("of {}", node.name), 1, 300);
     }
     sleep(length / 2).await;
+
     net.heal();
     let count = nodes.len();
     let whole = || all_see(&all) && nodes.iter().all(|node| node.state.len() == count);
     let took = until("members and state are whole", HEALED, whole).await;
-    // And stays so.
+
+    // The cluster stays whole.
     sleep(20 * SECOND).await;
     assert!(all_see(&all), "whole after {took:?}, and then not");
 }
@@ -89,8 +92,10 @@ fn a_split_heals_while_a_tenth_of_the_packets_is_lost() {
         lab.net.set_loss(0.1);
         let all: Vec<_> = nodes.iter().collect();
         until("all see all", 10 * SECOND, || all_see(&all)).await;
+
         lab.net.partition(&[&[ip(1)], &[ip(2), ip(3)]]);
         sleep(length(lab.seed)).await;
+
         lab.net.heal();
         until("all see all again", 10 * SECOND, || all_see(&all)).await;
     });

@@ -32,8 +32,10 @@ async fn assert_working(nodes: &[&TestNode]) {
                 assert!(answers.next().await.is_some(), "{} gets no answer in round {round}", node.name);
             }
         }
+
         let all = nodes.len() * (round + 1);
         until("all hold all", SECOND, || nodes.iter().all(|node| node.state.len() == all)).await;
+
         for _ in 0..100 {
             sleep(SECOND / 10).await;
             assert!(all_see(nodes));
@@ -59,6 +61,7 @@ fn a_peer_without_any_address_is_reached_the_way_it_came() {
             lab.net.block_udp(is_udp_blocked);
             let a = start(&mut lab, advertising(own, config("a", ip(1), &[]))).await;
             let b = start(&mut lab, advertising("127.0.0.1:9094", config("b", ip(2), &["10.0.0.1:9094"]))).await;
+
             sleep(10 * SECOND).await;
             assert_working(&[&a, &b]).await;
         });
@@ -71,7 +74,9 @@ fn an_advertised_address_that_leads_nowhere_gives_way_to_the_configured_one() {
         let peers = ["10.0.0.1:9094", "10.0.0.2:9094"];
         let a = start(&mut lab, advertising("10.0.0.101:9094", config("a", ip(1), &peers))).await;
         let b = start(&mut lab, advertising("10.0.0.102:9094", config("b", ip(2), &peers))).await;
-        [101, 102].into_iter().for_each(|host| lab.net.unplug(ip(host)));
+        lab.net.unplug(ip(101));
+        lab.net.unplug(ip(102));
+
         sleep(10 * SECOND).await;
         assert_working(&[&a, &b]).await;
     });
@@ -83,10 +88,12 @@ fn a_new_node_at_a_dead_ones_address_replaces_it() {
         with_seeds(0..3, |mut lab| async move {
             let mut nodes = lab.cluster(3).await;
             sleep(10 * SECOND).await;
+
             lab.kill(nodes.remove(0));
             sleep(down_for * SECOND).await;
             nodes.push(lab.start("new", 1, &["10.0.0.1:9094", "10.0.0.2:9094", "10.0.0.3:9094"]).await);
             sleep(5 * SECOND).await;
+
             for node in &nodes {
                 assert_eq!((node.cluster.members().len(), node.metrics.failed_peers.get()), (3, 0), "{}", node.name);
             }
@@ -114,6 +121,7 @@ fn a_node_of_another_installation_at_a_peers_old_address_is_not_joined() {
             let gone = lab.start("shop-1", 2, &["shop-0:9094", "shop-1:9094"]).await;
             let bank = lab.start("bank-0", 11, &[]).await;
             sleep(70 * SECOND).await;
+
             if leaves {
                 gone.cluster.leave().await;
             }
@@ -124,11 +132,13 @@ fn a_node_of_another_installation_at_a_peers_old_address_is_not_joined() {
                 Dns::NoSuchHost => lab.net.remove_name("shop-1"),
                 Dns::Down => lab.net.set_dns_down(true),
             }
+
             let neighbour = lab.start("bank-1", 2, &["10.0.0.11:9094"]).await;
             sleep(35 * SECOND).await;
             if matches!(dns, Dns::Cached) {
                 lab.net.set_name("shop-1", &[ip(3)]);
             }
+
             sleep(120 * SECOND).await;
             assert!(all_see(&[&shop]) && all_see(&[&bank, &neighbour]), "{dns:?}, leaves: {leaves}");
         });
@@ -137,13 +147,14 @@ fn a_node_of_another_installation_at_a_peers_old_address_is_not_joined() {
 
 #[test]
 fn a_successor_that_does_not_dial_back_is_joined_while_its_name_resolves() {
-    // Without peers soon; with peers of its own, when DNS cannot be out of date any more.
+    // A successor without peers is joined soon. One with peers of its own is joined when DNS cannot be out of date.
     for (peers, limit) in [(&[][..], 10), (&["first:9094"], 10), (&["10.0.0.9:9094"], 75)] {
         with_seeds(0..3, |mut lab| async move {
             lab.net.set_name("first", &[ip(1)]);
             let first = lab.start("old", 1, &[]).await;
             let b = lab.start("b", 2, &["first:9094"]).await;
             sleep(20 * SECOND).await;
+
             first.cluster.leave().await;
             lab.kill(first);
             let first = lab.start("new", 1, peers).await;
@@ -160,17 +171,21 @@ fn a_node_that_starts_while_dns_is_down_finds_its_peers_and_no_strangers() {
         let b = lab.start("b", 2, &["am:9094"]).await;
         let c = lab.start("c", 3, &["am:9094"]).await;
         sleep(20 * SECOND).await;
+
         let found_before = c.cluster.view().found.clone();
         lab.net.set_dns_down(true);
         lab.kill(b);
         lab.kill(c);
         let stranger = lab.start("stranger", 2, &[]).await;
+
         // A copy of its directory, elsewhere and with other flags.
         let copy = ClusterConfig { found_before: found_before.clone(), ..config("copy", ip(8), &["other:9094"]) };
         let copy = start(&mut lab, copy).await;
+
         let c = start(&mut lab, ClusterConfig { found_before, ..config("c", ip(9), &["am:9094"]) }).await;
         until("it is back", SECOND, || c.live().contains("a")).await;
         until("settled", 6 * SECOND, || c.cluster.is_settled()).await;
+
         sleep(120 * SECOND).await;
         assert!(all_see(&[&a, &c]) && all_see(&[&stranger]) && all_see(&[&copy]));
     });
@@ -184,6 +199,7 @@ fn nodes_that_have_settled_on_stale_addresses_meet_as_soon_as_dns_knows_them() {
         let b = lab.start("b", 2, &["am:9094"]).await;
         sleep(10 * SECOND).await;
         assert!(a.cluster.is_settled() && b.cluster.is_settled());
+
         lab.net.set_name("am", &[ip(1), ip(2)]);
         until("both see both", 2 * SECOND, || all_see(&[&a, &b])).await;
     });
@@ -198,6 +214,7 @@ fn peers_are_expected_only_while_the_flags_may_lead_to_one() {
             let a = lab.start("a", 1, peers).await;
             sleep(2 * SECOND).await;
             assert_eq!(a.cluster.view().expects_peers, expected, "{peers:?}");
+
             lab.net.set_dns_down(true);
             sleep(2 * SECOND).await;
             assert_eq!(a.cluster.view().expects_peers, !peers.is_empty(), "{peers:?}");

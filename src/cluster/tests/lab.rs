@@ -96,11 +96,16 @@ impl State for Records {
             let key = std::str::from_utf8(rest.get(..usize::from(*length))?).ok()?;
             Some((u64::from_le_bytes(*version), key.to_owned()))
         };
-        let Some((version, key)) = read().filter(|_| self.kinds.contains(&kind)) else { return Merge::Unreadable };
+        let Some((version, key)) = read() else { return Merge::Unreadable };
+        if !self.kinds.contains(&kind) {
+            return Merge::Unreadable;
+        }
+
         let mut held = self.held();
         if held.get(&(kind, key.clone())).is_some_and(|(known, _)| *known >= version) {
             return Merge::Known;
         }
+
         held.insert((kind, key), (version, Bytes::copy_from_slice(record)));
         Merge::Changed
     }
@@ -173,6 +178,7 @@ impl Lab {
         self.nodes += 1;
         let ip = config.listen.ip().unwrap();
         let network = network.unwrap_or_else(|| self.net.host(ip));
+
         let name = config.name.clone();
         config.generation = self.generations.lock().unwrap().get(&name).copied().unwrap_or(0);
         let generations = Arc::clone(&self.generations);
@@ -180,9 +186,11 @@ impl Lab {
         config.save_generation = Arc::new(move |generation| {
             generations.lock().unwrap().insert(saved.clone(), generation);
         });
+
         let state = Arc::new(Records::new(self.kinds.clone()));
         let echo = Arc::new(Echo { name: name.clone(), ..Echo::default() });
         let metrics = ClusterMetrics::new(&Registry::new());
+
         let origin = *self.origin.get_or_insert_with(Instant::now);
         let elapsed = TimeDelta::from_std(origin.elapsed()).unwrap();
         let start = Utc.with_ymd_and_hms(2026, 1, 1, 0, 0, 0).unwrap() + skew;
@@ -190,6 +198,7 @@ impl Lab {
         let parts =
             ClusterParts { network, clock: Clock::simulated(start + elapsed), random, metrics: metrics.clone() };
         let cluster = Cluster::start(config, parts, state.clone(), echo.clone()).await?;
+
         let downs = Arc::new(Mutex::new(BTreeMap::new()));
         tokio::spawn(watch_downs(cluster.watch(), watched(&cluster), Arc::clone(&downs)));
         Ok(TestNode { name, ip, cluster, state, echo, metrics, downs })
@@ -207,13 +216,14 @@ impl Lab {
     pub async fn cluster_with(&mut self, count: u8, tweak: impl Fn(ClusterConfig) -> ClusterConfig) -> Vec<TestNode> {
         let peers: Vec<String> = (1..=count).map(|host| SocketAddr::new(ip(host), PORT).to_string()).collect();
         let peers: Vec<&str> = peers.iter().map(String::as_str).collect();
+
         let mut nodes = Vec::new();
         for host in 1..=count {
-            let name = format!("{}{host:02}", if count > 26 { "n" } else { "" });
-            let name = if count > 26 { name } else { char::from(b'a' + host - 1).to_string() };
+            let name = if count > 26 { format!("n{host:02}") } else { char::from(b'a' + host - 1).to_string() };
             let config = tweak(config(&name, ip(host), &peers));
             nodes.push(self.try_start(config, TimeDelta::zero(), None).await.unwrap());
         }
+
         nodes
     }
 

@@ -35,8 +35,10 @@ impl Alertmanager {
         let address = SocketAddr::new(ip(host), PORT);
         let udp = network.bind(address).await.unwrap();
         let mut listener = network.listen(address).await.unwrap();
+
         let table = Mutex::new(Guest::new(name, address, 1, b"", Instant::now()));
         let handle = Arc::new(Alertmanager { table, records: Mutex::default(), readers: Mutex::default() });
+
         let this = Arc::clone(&handle);
         let mut buffer = [0; 1400];
         tokio::spawn(async move {
@@ -50,6 +52,7 @@ impl Alertmanager {
                         }
                     }
                 }
+
                 for output in this.table.lock().take_output() {
                     if let Output::Send(to, message) = output {
                         udp.send(to, &message.encode("")).unwrap();
@@ -57,14 +60,19 @@ impl Alertmanager {
                 }
             }
         });
+
         handle
     }
 
     async fn serve(self: Arc<Self>, mut stream: Box<dyn Stream>, from: SocketAddr) -> Option<()> {
         let mut bytes = Vec::new();
         while StreamMessage::decode(&bytes, "") == Err(WireError::Incomplete) {
-            stream.read_buf(&mut bytes).await.ok().filter(|length| *length > 0)?;
+            let length = stream.read_buf(&mut bytes).await.ok()?;
+            if length == 0 {
+                return None;
+            }
         }
+
         let answer = self.answer(StreamMessage::decode(&bytes, "").ok()?, from)?;
         stream.write_all(&answer.encode("")).await.ok()
     }
@@ -73,9 +81,12 @@ impl Alertmanager {
         let mut table = self.table.lock();
         let mut records = self.records.lock();
         let now = Instant::now();
+
         let (parts, answer) = match request {
             StreamMessage::PushPull { join, nodes, state } => {
-                self.readers.lock().extend(nodes.is_empty().then_some(from.ip()));
+                if nodes.is_empty() {
+                    self.readers.lock().push(from.ip());
+                }
                 table.on_nodes(nodes, now);
                 let own = FullState { parts: vec![Part::new("sil", &*records)] };
                 (state.parts, Some(StreamMessage::PushPull { join, nodes: table.nodes(now), state: own }))
@@ -84,6 +95,7 @@ impl Alertmanager {
             StreamMessage::Ping(ping) => (vec![], table.on_ping(&ping, now).map(StreamMessage::Ack)),
             _ => return None,
         };
+
         records.extend(parts.iter().flat_map(Part::records).map(|record| record.unwrap().to_vec()));
         answer
     }

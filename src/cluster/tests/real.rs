@@ -29,13 +29,16 @@ async fn nodes_on_loopback_join_share_and_notice_a_death() {
     let b = node(&mut lab, "b", &[&a], |config| config).await;
     let c = node(&mut lab, "c", &[&a], |config| config).await;
     until("all see all", 5 * SECOND, || all_see(&[&a, &b, &c])).await;
+
     for i in 0..200 {
         c.put(&format!("k{i}"), 1, 300);
     }
     until("all hold all", 2 * SECOND, || a.state.len() == 200 && b.state.len() == 200).await;
+
     drop(c);
     until("the death is seen", 5 * SECOND, || all_see(&[&a, &b])).await;
     assert_eq!(a.member("c").map(|member| member.state), Some(MemberState::Down));
+
     b.cluster.leave().await;
     until("it left", 2 * SECOND, || a.member("b").is_none()).await;
 }
@@ -47,6 +50,7 @@ async fn a_sealed_cluster_runs_on_loopback() {
     let a = node(&mut lab, "a", &[], seal).await;
     let b = node(&mut lab, "b", &[&a], seal).await;
     until("both see both", 5 * SECOND, || all_see(&[&a, &b])).await;
+
     a.put("k", 1, 100_000);
     until("both hold it", SECOND, || b.state.len() == 1).await;
 }
@@ -58,11 +62,14 @@ fn certificates(directory: &std::path::Path) {
     let authority_key = rcgen::KeyPair::generate().unwrap();
     let root = authority.self_signed(&authority_key).unwrap();
     let issuer = rcgen::Issuer::new(authority, authority_key);
+
     let key = rcgen::KeyPair::generate().unwrap();
     let node = rcgen::CertificateParams::new(vec!["127.0.0.1".to_owned()]).unwrap().signed_by(&key, &issuer).unwrap();
+
     for (name, text) in [("ca.pem", root.pem()), ("node.pem", node.pem()), ("node.key", key.serialize_pem())] {
         std::fs::write(directory.join(name), text).unwrap();
     }
+
     let file = "tls_server_config:\n  cert_file: node.pem\n  key_file: node.key\n  client_ca_file: ca.pem\n  \
                 client_auth_type: RequireAndVerifyClientCert\ntls_client_config:\n  ca_file: ca.pem\n  \
                 cert_file: node.pem\n  key_file: node.key\n";
@@ -75,18 +82,22 @@ async fn everything_goes_over_mutual_tls_and_nobody_else_gets_in() {
     certificates(directory.path());
     let tls = ClusterTls::load(&directory.path().join("tls.yml")).unwrap();
     let with_tls = |config| ClusterConfig { tls: Some(tls.clone()), ..config };
+
     let mut lab = Lab::new(3);
     let a = node(&mut lab, "a", &[], with_tls).await;
     let b = node(&mut lab, "b", &[&a], with_tls).await;
     let plain = node(&mut lab, "c", &[&a], |config| config).await;
     until("both see both", 5 * SECOND, || all_see(&[&a, &b])).await;
+
     a.put("small", 1, 100);
     b.put("large", 1, 100_000);
     until("both hold both", 2 * SECOND, || a.state.len() == 2 && b.state.len() == 2).await;
+
     tokio::time::sleep(3 * SECOND).await;
     assert!(all_see(&[&a, &b]) && all_see(&[&plain]));
     assert!(a.metrics.strangers_total.with_label_values(&["tls"]).get() > 0);
     assert!(a.downs.lock().unwrap().is_empty() && a.metrics.packets_sent_total.get() == 0);
+
     drop(b);
     until("the death is seen", 5 * SECOND, || all_see(&[&a])).await;
 }
@@ -95,6 +106,7 @@ async fn everything_goes_over_mutual_tls_and_nobody_else_gets_in() {
 async fn the_versions_of_both_sides_have_to_meet() {
     let directory = tempfile::tempdir().unwrap();
     certificates(directory.path());
+
     let text = std::fs::read_to_string(directory.path().join("tls.yml")).unwrap();
     let old = text.replace("tls_client_config:\n", "tls_client_config:\n  max_version: TLS12\n");
     let new = text.replace("tls_client_config:\n", "  min_version: TLS13\ntls_client_config:\n");
@@ -105,11 +117,13 @@ async fn the_versions_of_both_sides_have_to_meet() {
     };
     let old = tls("old.yml", old);
     let new = tls("new.yml", new);
+
     let mut lab = Lab::new(4);
     let a = node(&mut lab, "a", &[], |config| ClusterConfig { tls: Some(new.clone()), ..config }).await;
     let b = node(&mut lab, "b", &[&a], |config| ClusterConfig { tls: Some(old.clone()), ..config }).await;
     tokio::time::sleep(2 * SECOND).await;
     assert!(all_see(&[&a]) && all_see(&[&b]), "b speaks 1.2 when it calls, a takes 1.3 only");
+
     let c = node(&mut lab, "c", &[&a], |config| ClusterConfig { tls: Some(new.clone()), ..config }).await;
     until("both see both", 5 * SECOND, || all_see(&[&a, &c])).await;
     assert!(c.metrics.tls.stream_connections_sent_total.get() > 0);
@@ -122,6 +136,7 @@ fn an_invalid_tls_file_gets_a_clear_error() {
     certificates(directory.path());
     let path = directory.path().join("tls.yml");
     let both = "cert_file: node.pem, key_file: node.key";
+
     for (server, client, message) in [
         ("cert_file: a, key_file: b".to_owned(), "", "No such file"),
         ("cert_file: node.pem".to_owned(), "", "tls_server_config: missing one of key or key_file"),
@@ -141,6 +156,7 @@ fn an_invalid_tls_file_gets_a_clear_error() {
         let error = ClusterTls::load(&path).unwrap_err().to_string();
         assert!(error.contains(message), "{server} {client}: {error}");
     }
+
     for (text, message) in [
         ("tls_client_config: {}", "missing 'tls_server_config' entry"),
         ("tls_server_config: {cert_file: a, key_file: b}", "missing 'tls_client_config' entry"),

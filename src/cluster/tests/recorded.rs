@@ -64,6 +64,7 @@ fn parse(recording: &'static str) -> Vec<Sent> {
         let is_preface = channel != "udp" && open.insert((channel, sender));
         Sent { section, channel, sender, is_preface, bytes: STANDARD.decode(bytes).unwrap().into() }
     };
+
     recording.lines().map(line).collect()
 }
 
@@ -86,12 +87,16 @@ impl Recording {
 
 #[test]
 fn released_messages_are_read_and_written_unchanged() {
-    [FIRST, SECOND, THIRD, FOURTH].iter().for_each(read_and_write);
+    for recording in [FIRST, SECOND, THIRD, FOURTH] {
+        read_and_write(&recording);
+    }
 }
 
 #[test]
 fn released_sealed_datagrams_and_frames_are_opened() {
-    [FIRST, SECOND, THIRD, FOURTH].iter().for_each(open_sealed);
+    for recording in [FIRST, SECOND, THIRD, FOURTH] {
+        open_sealed(&recording);
+    }
 }
 
 fn read_and_write(recording: &Recording) {
@@ -99,13 +104,11 @@ fn read_and_write(recording: &Recording) {
     let mut identities = BTreeSet::new();
     for (bytes, message) in recording.messages() {
         // Hellos have had an addressee since f27c0ab.
-        let appended: &[u8] =
-            if matches!(message, Message::Hello(_)) && [FIRST.plain, SECOND.plain].contains(&recording.plain) {
-                &[0]
-            } else {
-                &[]
-            };
+        let lacks_addressee =
+            matches!(message, Message::Hello(_)) && [FIRST.plain, SECOND.plain].contains(&recording.plain);
+        let appended: &[u8] = if lacks_addressee { &[0] } else { &[] };
         assert_eq!(message.encode(), [&bytes, appended].concat(), "{message:?}");
+
         kinds.insert(bytes[0]);
         match message {
             Message::Hello(hello) => identities.extend([identity_hash(&hello.identity)]),
@@ -114,6 +117,7 @@ fn read_and_write(recording: &Recording) {
             _ => {}
         }
     }
+
     assert_eq!(kinds, (1..=17).filter(|kind| *kind != 12).collect(), "all kinds but Refused were recorded");
 }
 
@@ -127,8 +131,10 @@ fn open_sealed(recording: &Recording) {
             .map(|sent| &sent.bytes[..])
             .collect()
     };
+
     let (head, body) = sent("udp", "a")[0].split_at(PACKET_HEAD_BYTES);
     assert!(head.ends_with(&cluster_id("")) && seal.open(head, body).is_some());
+
     let client = sent("0", "client-a");
     let server = sent("0", "server-b");
     for (frames, from_client) in [(&client, true), (&server, false)] {

@@ -51,6 +51,7 @@ async fn run(mut lab: Lab, case: Case, missed: &RefCell<Missed>) {
     let a = &nodes[0];
     let b = &nodes[1];
     sleep(10 * SECOND).await;
+
     lab.net.set_back_off(true);
     lab.net.set_loss(case.loss);
     let payload = |text: &str| {
@@ -58,20 +59,26 @@ async fn run(mut lab: Lab, case: Case, missed: &RefCell<Missed>) {
         bytes.resize(if case.udp { 200 } else { UDP_MESSAGE_BYTES_MAX }, 0);
         Bytes::from(bytes)
     };
+
     let began = Instant::now();
     for second in 0..SECONDS_PER_SEED {
         if case.bursts && second % 60 == 30 {
-            (0..100).for_each(|key| a.put(&key.to_string(), second.into(), 3000));
+            for key in 0..100 {
+                a.put(&key.to_string(), second.into(), 3000);
+            }
         }
+
         let once = payload(&second.to_string());
         a.cluster.announce(once.clone(), Notice::Once);
         a.cluster.announce(payload("renewal"), Notice::Periodic);
         let answer = a.cluster.call([b.name.clone()], payload("?"), SECOND).next().await;
         sleep_until(began + (second + 1) * SECOND).await;
+
         let arrived = b.echo.notices.lock().unwrap().iter().rev().any(|(_, notice, _)| *notice == once);
         missed.borrow_mut().questions += usize::from(answer.is_none());
         missed.borrow_mut().notices += usize::from(!arrived);
     }
+
     let notices = b.echo.notices.lock().unwrap();
     let renewals: Vec<_> =
         notices.iter().filter(|(_, notice, _)| notice.starts_with(b"renewal")).map(|(.., at)| *at).collect();
@@ -80,7 +87,9 @@ async fn run(mut lab: Lab, case: Case, missed: &RefCell<Missed>) {
 
 #[test]
 fn under_loss_a_stream_alone_misses_far_more_deadlines() {
-    let [with, without] = [true, false].map(|udp| measure(Case { loss: 0.2, bursts: true, udp }, 1));
+    let with = measure(Case { loss: 0.2, bursts: true, udp: true }, 1);
+    let without = measure(Case { loss: 0.2, bursts: true, udp: false }, 1);
+
     assert!(2 * with.questions < without.questions, "{with:?} {without:?}");
     assert!(2 * with.renewals < without.renewals, "{with:?} {without:?}");
     assert!(2 * with.notices < without.notices, "{with:?} {without:?}");
@@ -94,12 +103,14 @@ fn a_simulated_stream_doubles_its_timeout_and_keeps_later_bytes_waiting() {
         let mut listener = lab.net.host(ip(2)).listen(address).await.unwrap();
         let mut client = lab.net.host(ip(1)).connect(address).await.unwrap();
         let (mut server, _) = listener.accept().await.unwrap();
+
         let began = Instant::now();
         lab.net.set_loss(1.0);
         client.write_u8(1).await.unwrap();
         sleep(4 * SECOND).await;
         lab.net.set_loss(0.0);
         client.write_u8(2).await.unwrap();
+
         assert_eq!(server.read_u16().await.unwrap(), 0x0102);
         // Retransmissions at 0.2, 0.6, 1.4, 3.0 and 6.2 s.
         assert_eq!(began.elapsed().as_millis() / 100, 62);

@@ -109,10 +109,10 @@ struct ForeignUdp {
 impl Datagrams for ForeignUdp {
     fn send(&self, to: SocketAddr, bytes: &[u8]) -> io::Result<()> {
         let (head, message) = bytes.split_at(PACKET_BYTES);
-        self.release
-            .rewrite(message)
-            .into_iter()
-            .try_for_each(|message| self.socket.send(to, &[head, &message].concat()))
+        for message in self.release.rewrite(message) {
+            self.socket.send(to, &[head, &message].concat())?;
+        }
+        Ok(())
     }
 
     fn receive<'a>(&'a self, buffer: &'a mut [u8]) -> BoxFuture<'a, io::Result<(usize, SocketAddr)>> {
@@ -154,6 +154,7 @@ fn translated(stream: Box<dyn Stream>, release: Release) -> Box<dyn Stream> {
     let (near, far) = duplex(64 << 10);
     let (mut from_node, mut to_node) = split(far);
     let (mut from_peer, mut to_peer) = split(stream);
+
     let outwards = async move {
         let mut preface = [0; PREFACE_BYTES];
         from_node.read_exact(&mut preface).await?;
@@ -165,6 +166,7 @@ fn translated(stream: Box<dyn Stream>, release: Release) -> Box<dyn Stream> {
             }
         }
     };
+
     let inwards = async move {
         let mut preface = [0; PREFACE_BYTES];
         from_peer.read_exact(&mut preface).await?;
@@ -176,6 +178,7 @@ fn translated(stream: Box<dyn Stream>, release: Release) -> Box<dyn Stream> {
             }
         }
     };
+
     tokio::spawn(async move {
         let _: io::Result<()> = tokio::select! { biased; ended = outwards => ended, ended = inwards => ended };
     });
@@ -206,6 +209,7 @@ async fn cluster(lab: &mut Lab, release: Release, ours: u8) -> Vec<TestNode> {
         let net = if is_ours { net } else { Arc::new(Foreign { net, release }) };
         nodes.push(lab.try_start(config(name, ip(host), &peers), TimeDelta::zero(), Some(net)).await.unwrap());
     }
+
     until("all see all", 5 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
     until("all are settled", 10 * SECOND, || nodes.iter().all(|node| node.cluster.is_settled())).await;
     sleep(2 * SECOND).await;
@@ -222,10 +226,12 @@ async fn works_as_one(lab: &Lab, nodes: &[TestNode], ours: u8) {
             node.put(&format!("{i} of {}", node.name), 1, 100);
         }
     }
+
     let holds = |node: &TestNode| nodes.iter().all(|of| node.state.version(&format!("99 of {}", of.name)).is_some());
     let is_whole = |node: &TestNode| holds(node) && node.state.len() >= 309;
     until("all hold all", 2 * SECOND, || nodes.iter().all(is_whole)).await;
-    // A comparison with each, and probes of each by each.
+
+    // In this time each node compares its state with each other, and probes it.
     sleep(30 * SECOND).await;
     assert!(all_see(&nodes.iter().collect::<Vec<_>>()), "seed {}", lab.seed);
     for node in nodes {
@@ -241,8 +247,8 @@ async fn works_as_one(lab: &Lab, nodes: &[TestNode], ours: u8) {
             );
         }
     }
-    let asked = nodes[0].cluster.call(["b".to_owned(), "c".to_owned()], "?".into(), SECOND);
-    let mut answers = asked;
+
+    let mut answers = nodes[0].cluster.call(["b".to_owned(), "c".to_owned()], "?".into(), SECOND);
     let mut count = 0;
     while answers.next().await.is_some() {
         count += 1;
@@ -273,10 +279,12 @@ fn unknown_records_are_forwarded_between_newer_nodes() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = cluster(&mut lab, Release::Newer, 1).await;
         works_as_one(&lab, &nodes, 1).await;
+
         lab.net.cut(ip(2), ip(3));
         nodes[1].put_of(LATER_KIND, "later");
         until("it is carried", SECOND, || nodes[2].state.version_of(LATER_KIND, "later").is_some()).await;
         lab.net.heal();
+
         // Among themselves they exchange it as well.
         nodes[2].state.put_of(LATER_KIND, "unsaid", 1, &[1; 10]);
         until("it is exchanged", 60 * SECOND, || nodes[1].state.version_of(LATER_KIND, "unsaid").is_some()).await;
@@ -299,9 +307,11 @@ fn older_nodes_and_ours_are_one_cluster() {
 fn a_split_from_an_older_node_heals() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = cluster(&mut lab, Release::Older, 2).await;
+
         lab.net.partition(&[&[ip(1), ip(2)], &[ip(3)]]);
         sleep(20 * SECOND).await;
         assert!(all_see(&[&nodes[0], &nodes[1]]));
+
         lab.net.heal();
         until("all see all again", 15 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
     });

@@ -25,7 +25,8 @@ impl Exchanges {
     /// Asks for an exchange that starts after this call.
     pub fn request(&mut self, to: SocketAddr, now: Instant) {
         if self.0.len() < ADDRESSES_MAX || self.0.contains_key(&to) {
-            self.0.entry(to).or_insert(Exchange { is_wanted: true, next_at: Some(now) }).is_wanted = true;
+            let exchange = self.0.entry(to).or_insert(Exchange { is_wanted: true, next_at: Some(now) });
+            exchange.is_wanted = true;
         }
     }
 
@@ -33,7 +34,10 @@ impl Exchanges {
     pub fn take_due(&mut self, now: Instant) -> Vec<SocketAddr> {
         let may_start = |exchange: &Exchange| exchange.next_at.is_some_and(|at| at <= now);
         self.0.retain(|_, exchange| exchange.is_wanted || !may_start(exchange));
-        let free = RUNNING_MAX.saturating_sub(self.0.values().filter(|exchange| exchange.next_at.is_none()).count());
+
+        let running = self.0.values().filter(|exchange| exchange.next_at.is_none()).count();
+        let free = RUNNING_MAX.saturating_sub(running);
+
         let mut due = Vec::new();
         for (to, exchange) in self.0.iter_mut().filter(|(_, exchange)| may_start(exchange)).take(free) {
             *exchange = Exchange { is_wanted: false, next_at: None };

@@ -80,17 +80,25 @@ impl Link {
 
     /// One batch is in flight at a time, so that a burst needs few connections.
     pub fn deadline(&self) -> Option<Instant> {
-        self.send_at.filter(|_| self.sending == 0)
+        if self.sending == 0 { self.send_at } else { None }
     }
 
     pub fn take_batch(&mut self, now: Instant) -> Option<Vec<Part>> {
-        self.deadline().filter(|at| *at <= now)?;
-        (self.sending, self.queued_bytes, self.send_at) = (self.lag(), 0, None);
-        Some(std::mem::take(&mut self.queue).into_iter().map(|(key, records)| Part::new(key, records)).collect())
+        if self.deadline()? > now {
+            return None;
+        }
+
+        self.sending = self.lag();
+        self.queued_bytes = 0;
+        self.send_at = None;
+
+        let queue = std::mem::take(&mut self.queue);
+        Some(queue.into_iter().map(|(key, records)| Part::new(key, records)).collect())
     }
 
     pub fn on_sent(&mut self, succeeded: bool) {
-        (self.sending, self.tcp_works) = (0, Some(succeeded));
+        self.sending = 0;
+        self.tcp_works = Some(succeeded);
     }
 
     /// An Alertmanager can only send its whole state, so reads are rationed.
@@ -98,6 +106,7 @@ impl Link {
         if reason == ReadReason::Routine && self.budget_at > now + ROUTINE_BURST {
             return Read::Skipped;
         }
+
         match &mut self.reading {
             // Once somebody has given up on this read, the Alertmanager is too slow to wait for.
             Some((_, guards)) if guards.iter().any(ReadGuard::is_closed) => Read::Skipped,
@@ -116,9 +125,11 @@ impl Link {
     /// `bytes` is `None` if the read failed.
     pub fn on_read(&mut self, bytes: Option<usize>, now: Instant) {
         let Some((began, _)) = self.reading.take() else { return };
+
         let pause_max = bytes.map_or(PAUSE_AFTER_FAILURE_MAX, |bytes| PAUSE_PER_BYTE_MAX.mul_f64(bytes as f64));
         self.read_at = now + (now.saturating_duration_since(began) * PAUSE_FACTOR).min(pause_max);
         self.tcp_works = Some(bytes.is_some());
+
         if self.budget_at <= now + ROUTINE_BURST {
             let cost = Duration::from_secs_f64(bytes.unwrap_or(0) as f64 / ROUTINE_BYTES_PER_SECOND);
             self.budget_at = self.budget_at.max(now) + cost;
@@ -137,16 +148,20 @@ mod tests {
         let (guard, _waiting) = mpsc::channel(1);
         let mut link = Link::new(start);
         let at = |ms| start + Duration::from_millis(ms);
+
         assert_eq!(link.read(ReadReason::Routine, &guard, at(0)), Read::Start);
         assert_eq!(link.read(ReadReason::Routine, &guard, at(50)), Read::Shared);
+
         link.on_read(Some(2 << 20), at(100));
         assert_eq!(guard.strong_count(), 1);
         assert_eq!(link.read(ReadReason::Takeover, &guard, at(999)), Read::Skipped);
         assert_eq!(link.read(ReadReason::Routine, &guard, at(1000)), Read::Skipped);
         assert_eq!(link.read(ReadReason::Takeover, &guard, at(1000)), Read::Start);
+
         link.on_read(Some(2 << 20), at(1100));
         assert_eq!(link.read(ReadReason::Routine, &guard, at(512_000)), Read::Skipped);
         assert_eq!(link.read(ReadReason::Routine, &guard, at(513_000)), Read::Start);
+
         link.on_read(Some(1000), at(514_000));
         assert_eq!(link.read(ReadReason::Takeover, &guard, at(514_006)), Read::Start);
     }
@@ -156,9 +171,11 @@ mod tests {
         let now = Instant::now();
         let mut link = Link::new(now);
         let record = ("sil", Bytes::from(vec![0; 3 << 20]));
+
         assert_eq!([(); 3].map(|()| link.push(&record, now)), [true, true, false]);
         assert_eq!(link.take_batch(now).unwrap()[0].records().count(), 2);
         assert!(link.push(&record, now) && link.take_batch(now).is_none() && link.lag() == 3);
+
         link.on_sent(true);
         assert!(link.take_batch(now).is_some());
     }

@@ -110,7 +110,13 @@ impl Alertmanagers {
         for output in self.guest.take_output() {
             self.on_output(output, transport, now);
         }
+
         self.start_exchanges(now);
+        self.send_batches(now);
+        changed
+    }
+
+    fn send_batches(&mut self, now: Instant) {
         for (&to, link) in &mut self.links {
             let Some(parts) = link.take_batch(now) else { continue };
             spawn(&self.env, move |env| async move {
@@ -118,7 +124,6 @@ impl Alertmanagers {
                 Some(StreamEvent::Sent { to, succeeded: try_join_all(sends).await.is_ok() })
             });
         }
-        changed
     }
 
     /// This process did not run for `delay`.
@@ -129,11 +134,17 @@ impl Alertmanagers {
 
     /// Sends a local change to every live Alertmanager.
     pub fn send(&mut self, change: &Change, transport: &mut Transport, now: Instant) {
-        let Some(key) = records::key_of(&self.env, change.kind).filter(|_| !self.links.is_empty()) else { return };
+        let Some(key) = records::key_of(&self.env, change.kind) else { return };
+        if self.links.is_empty() {
+            return;
+        }
+
         let record = (key, self.env.state.for_alertmanager(change.kind, change.record.clone()));
         // A packet needs no new connection, and does not wait behind a stalled batch.
         let is_sent = change.urgency == Urgency::AtOnce && self.send_packet(&record, self.links.keys(), transport);
-        self.queue(&[record], if is_sent && !transport.has_udp() { now + TLS_BATCH_WAIT } else { now });
+
+        let send_at = if is_sent && !transport.has_udp() { now + TLS_BATCH_WAIT } else { now };
+        self.queue(&[record], send_at);
     }
 
     /// Merges the state of each Alertmanager that may be read now.
@@ -160,7 +171,11 @@ impl Alertmanagers {
         match Message::decode(packet, &self.env.config.label) {
             Ok(_) if self.env.seal.is_on() => self.env.reject_alertmanager(from),
             Ok(_) if !self.env.shared().open => {}
-            Ok(messages) => messages.into_iter().for_each(|message| self.guest.on_message(message, from, now)),
+            Ok(messages) => {
+                for message in messages {
+                    self.guest.on_message(message, from, now);
+                }
+            }
             Err(error) => {
                 let reason = if error == WireError::Label { "label" } else { "foreign" };
                 self.env.stranger(reason);
@@ -205,19 +220,32 @@ impl Alertmanagers {
     pub fn reconcile(&mut self, peers: &mut Peers, transport: &mut Transport, now: Instant) {
         self.other_guests =
             peers.live().filter(|peer| peer.speaks_memberlist()).map(|peer| peer.identity.address).collect();
+
         for member in self.guest.probed().filter(|member| member.is_confirmed(now) && !member.is_silent(now)) {
             peers.on_replaced(&member.node.name, member.node.address, now);
+
             // A guest does not gossip, so peers would not learn of an Alertmanager that joined through this node.
             let packet = Message::Alive(member.node.clone()).encode(&self.env.config.label);
-            self.other_guests.iter().for_each(|to| transport.send_memberlist(*to, &packet));
+            for to in &self.other_guests {
+                transport.send_memberlist(*to, &packet);
+            }
         }
+
         for peer in peers.iter().filter(|peer| !peer.is_live()) {
             if self.live.iter().all(|(name, _)| **name != *peer.identity.name) {
                 self.guest.confirm_suspicion(&peer.identity.name, now);
             }
         }
+
+        self.update_is_mixed(peers, now);
+    }
+
+    /// Logs when the first Alertmanager has come, and when the last has gone.
+    fn update_is_mixed(&mut self, peers: &Peers, now: Instant) {
         let first = self.current(peers, now).next().map(|member| member.node.clone());
-        match (std::mem::replace(&mut self.is_mixed, first.is_some()), first) {
+        let was_mixed = std::mem::replace(&mut self.is_mixed, first.is_some());
+
+        match (was_mixed, first) {
             (false, Some(node)) => tracing::info!(
                 peer = node.name,
                 address = %node.address,
@@ -259,21 +287,23 @@ impl Alertmanagers {
         } else {
             Some(false)
         };
+        let state = match (remote.is_live(now), remote.is_silent(now)) {
+            (false, _) => MemberState::Down,
+            // Without UDP it is pinged only when it has become silent.
+            (true, true) if udp != Some(false) => MemberState::Suspect,
+            (true, _) => MemberState::Alive,
+        };
+
         let has_udp = self.env.config.tls.is_none();
         Member {
             generation: remote.node.incarnation.into(),
-            state: match (remote.is_live(now), remote.is_silent(now)) {
-                (false, _) => MemberState::Down,
-                // Without UDP it is pinged only when it has become silent.
-                (true, true) if udp != Some(false) => MemberState::Suspect,
-                (true, _) => MemberState::Alive,
-            },
+            state,
             last_exchange: link.and_then(|link| link.exchanged_at).map(|at| now.saturating_duration_since(at)),
             round_trip,
-            udp: udp.filter(|_| has_udp),
+            udp: if has_udp { udp } else { None },
             tcp: link.and_then(|link| link.tcp_works),
-            udp_took: round_trip.filter(|_| has_udp),
-            tcp_took: round_trip.filter(|_| !has_udp),
+            udp_took: if has_udp { round_trip } else { None },
+            tcp_took: if has_udp { None } else { round_trip },
             lag: link.map_or(0, Link::lag),
             ..Member::new(remote.node.name.clone(), remote.node.address)
         }
@@ -290,15 +320,18 @@ impl Alertmanagers {
                 self.env.metrics.peers_left_total.inc();
                 self.aliases.clear();
             }
+
             for (peer, address) in live.difference(&self.live) {
                 tracing::debug!(peer, %address, "Alertmanager joined");
                 self.env.metrics.peers_joined_total.inc();
                 self.links.entry(*address).or_insert_with(|| Link::new(now));
                 self.exchanges.request(*address, now);
             }
+
             self.links.retain(|linked, _| live.iter().any(|(_, address)| address == linked));
             self.live = live;
         }
+
         self.aliases.retain(|address, at| now < *at + ALIAS_REACHED_FOR && !self.links.contains_key(address));
         changed
     }
@@ -320,6 +353,7 @@ impl Alertmanagers {
         let Ok(permit) = Arc::clone(&self.tcp_pings).try_acquire_owned() else {
             return self.env.limit_reached("memberlist_table");
         };
+
         spawn(&self.env, move |env| async move {
             let _permit = permit;
             streams::ping(&env, to, ping).await.ok().map(StreamEvent::Ack)
@@ -332,9 +366,16 @@ impl Alertmanagers {
         // A single Alertmanager is where the records came from.
         let has_others = self.links.len() > 1;
         if records.len() <= FORWARDED_PACKETS_MAX {
-            let to = || self.links.keys().filter(|_| has_others).chain(&self.other_guests);
-            records.retain(|record| !self.send_packet(record, to(), transport));
+            records.retain(|record| {
+                let is_sent = if has_others {
+                    self.send_packet(record, self.links.keys().chain(&self.other_guests), transport)
+                } else {
+                    self.send_packet(record, self.other_guests.iter(), transport)
+                };
+                !is_sent
+            });
         }
+
         if has_others {
             self.queue(&records, now + FORWARD_WAIT);
         }
@@ -348,24 +389,32 @@ impl Alertmanagers {
         transport: &mut Transport,
     ) -> bool {
         let packet = Message::User(Part::new(key, [record])).encode(&self.env.config.label);
-        let fits = packet.len() <= PACKET_BYTES_MAX;
-        if fits {
-            to.for_each(|to| transport.send_memberlist(*to, &packet));
+        if packet.len() > PACKET_BYTES_MAX {
+            return false;
         }
-        fits
+
+        for address in to {
+            transport.send_memberlist(*address, &packet);
+        }
+        true
     }
 
     fn queue(&mut self, records: &[Record], send_at: Instant) {
         for (to, link) in &mut self.links {
-            if !records.iter().all(|record| link.push(record, send_at)) {
-                self.env.limit_reached("memberlist_queue");
-                self.exchanges.request(*to, send_at);
+            for record in records {
+                if !link.push(record, send_at) {
+                    self.env.limit_reached("memberlist_queue");
+                    self.exchanges.request(*to, send_at);
+                    break;
+                }
             }
         }
     }
 
     fn exchange_with_all(&mut self, now: Instant) {
-        self.links.keys().for_each(|to| self.exchanges.request(*to, now));
+        for to in self.links.keys() {
+            self.exchanges.request(*to, now);
+        }
     }
 
     fn start_exchanges(&mut self, now: Instant) {
@@ -374,12 +423,14 @@ impl Alertmanagers {
             self.incarnation = self.guest.own().incarnation;
             self.exchange_with_all(now);
         }
+
         if self.exchange_at <= now {
             self.exchange_at = now + self.env.config.push_pull_interval;
             if let Some((to, _)) = self.links.iter().min_by_key(|(_, link)| link.exchanged_at) {
                 self.exchanges.request(*to, now);
             }
         }
+
         for to in self.exchanges.take_due(now) {
             spawn(&self.env, move |env| async move {
                 let result = streams::push_pull(&env, to).await;
@@ -393,6 +444,7 @@ impl Alertmanagers {
 
     fn on_exchanged(&mut self, to: SocketAddr, started: Instant, succeeded: bool, now: Instant) {
         self.exchanges.on_ended(to, started, now);
+
         let Some(link) = self.links.get_mut(&to) else { return };
         link.tcp_works = Some(succeeded);
         if succeeded {
@@ -415,6 +467,7 @@ where
 {
     let stream = stream(Arc::clone(env));
     let env = Arc::clone(env);
+
     tokio::spawn(async move {
         if let Some(event) = stream.await {
             env.report(Event::Memberlist(event)).await;
