@@ -44,6 +44,7 @@ fn log_received(batch: &[Posted<'_>], now: Time) {
     if !tracing::enabled!(tracing::Level::DEBUG) {
         return;
     }
+
     for posted in batch {
         let state = if posted.ends_at > now { "active" } else { "resolved" };
         let alert = format!("{}[{:.7}][{state}]", posted.name(), posted.fingerprint.to_string());
@@ -64,14 +65,8 @@ impl Intake {
         log_received(batch, now);
         let outcome = self.alerts.put(batch, now);
         self.report_limited(&outcome.limited);
-        for (entry, _) in outcome.changes.iter().filter(|(_, change)| *change == Change::New) {
-            self.events.record(|| Event::AlertCreated(entry.alert()));
-        }
-        if self.events.takes_reposts() {
-            for entry in batch.iter().filter_map(|posted| self.alerts.get(posted.fingerprint)) {
-                self.dispatcher.report_repost(&entry);
-            }
-        }
+        self.record_events(batch, &outcome.changes);
+
         if !outcome.changes.is_empty() {
             self.changed(&outcome.changes, Origin::Sender, now);
             self.metrics
@@ -79,6 +74,7 @@ impl Intake {
                 .with_label_values(&["inhibitor"])
                 .inc_by(outcome.changes.len() as u64);
         }
+
         if outcome.refused > 0 {
             self.metrics.alerts_refused_total.inc_by(outcome.refused as u64);
             if is_new_minute(&self.last_refusal_minute, now) {
@@ -95,10 +91,23 @@ impl Intake {
         let shown = |name: String| quote(&name.chars().take(200).collect::<String>());
         let cause =
             largest.map(|name| format!(", and alertname {} takes the most of it", shown(name))).unwrap_or_default();
+
         let mebibytes = limit >> 20;
         format!(
             "new alerts were refused ({count}), all others accepted: the memory for alerts is full (--alerts.max-memory={mebibytes}MB){cause}"
         )
+    }
+
+    fn record_events(&self, batch: &[Posted<'_>], changes: &[(Arc<Entry>, Change)]) {
+        for (entry, _) in changes.iter().filter(|(_, change)| *change == Change::New) {
+            self.events.record(|| Event::AlertCreated(entry.alert()));
+        }
+
+        if self.events.takes_reposts() {
+            for entry in batch.iter().filter_map(|posted| self.alerts.get(posted.fingerprint)) {
+                self.dispatcher.report_repost(&entry);
+            }
+        }
     }
 
     fn report_limited(&self, names: &[Box<str>]) {
@@ -106,6 +115,7 @@ impl Intake {
             let labels: &[&str] = if self.metrics.options().alert_name { &[name] } else { &[] };
             self.metrics.alerts_limited_total.with_label_values(labels).inc();
         }
+
         if let Some(name) = names.first() {
             tracing::warn!(component = "provider", alertname = %name, dropped = names.len(), "Alerts dropped: limit per alertname reached");
         }
@@ -115,9 +125,14 @@ impl Intake {
     pub fn changed(&self, changes: &[(Arc<Entry>, Change)], origin: Origin, now: Time) {
         match origin {
             Origin::Sender => self.keeper.persist_changes(changes),
-            Origin::Peer => changes.iter().for_each(|(entry, change)| self.keeper.persist_merged(entry, *change)),
+            Origin::Peer => {
+                for (entry, change) in changes {
+                    self.keeper.persist_merged(entry, *change);
+                }
+            }
         }
         self.dispatcher.observe(changes);
+
         // An alert may have given way before it got here, and would stay in its groups for ever.
         let is_gone =
             |entry: &&Arc<Entry>| self.alerts.get(entry.fingerprint()).is_none_or(|held| !Arc::ptr_eq(&held, entry));
@@ -125,6 +140,7 @@ impl Intake {
             let gone: Vec<_> = changes.iter().map(|(entry, _)| entry).filter(is_gone).cloned().collect();
             self.remove_evicted(&gone);
         }
+
         self.keep_budget(now);
     }
 
@@ -135,6 +151,7 @@ impl Intake {
             if evicted.is_empty() {
                 return;
             }
+
             self.metrics.alerts_evicted_total.inc_by(evicted.len() as u64);
             self.remove_evicted(&evicted);
         }
@@ -144,7 +161,9 @@ impl Intake {
     pub fn removed(&self, gone: &[Fingerprint]) {
         self.keeper.remove(gone);
         self.dispatcher.forget(gone, |fingerprint| self.alerts.get(fingerprint));
-        gone.iter().for_each(|fingerprint| self.silences.forget(*fingerprint));
+        for fingerprint in gone {
+            self.silences.forget(*fingerprint);
+        }
     }
 
     fn remove_evicted(&self, evicted: &[Arc<Entry>]) {

@@ -102,8 +102,11 @@ impl GroupView {
         views.sort_by(|(a, _), (b, _)| {
             (&a.labels, &a.receiver.name, &a.key).cmp(&(&b.labels, &b.receiver.name, &b.key))
         });
+
         if views.len() == groups.len() {
-            views.iter().enumerate().for_each(|(place, (_, group))| group.place.store(place, Ordering::Relaxed));
+            for (place, (_, group)) in views.iter().enumerate() {
+                group.place.store(place, Ordering::Relaxed);
+            }
         }
         views.into_iter().map(|(view, _)| view).collect()
     }
@@ -118,12 +121,14 @@ impl GroupView {
         if state.removed {
             return None;
         }
+
         state.members.sort();
         let accepts = match select(&group.labels, &state.route.receiver) {
             Selection::None => return None,
             Selection::All => None,
             Selection::By(accepts) => Some(accepts),
         };
+
         let members: Vec<&Arc<Entry>> = state.members.iter().map(|member| &member.entry).collect();
         let members = Lookahead::new(members).prefetching(|few| {
             let few = few.iter().map(|entry| &***entry);
@@ -133,6 +138,7 @@ impl GroupView {
             }
         });
         let mut alerts: Vec<_> = members.map(|entry| (entry.fingerprint(), Arc::clone(entry))).collect();
+
         let view = GroupView {
             key: group.key.clone(),
             labels: group.labels.clone(),
@@ -142,7 +148,8 @@ impl GroupView {
             alerts: Vec::new(),
         };
         drop(state);
-        // Not under the lock: expressions may be slow.
+
+        // Regular expressions may be slow, so they do not run under the lock.
         if let Some(accepts) = accepts {
             alerts.retain(|(_, alert)| accepts(alert.labels()));
         }
@@ -162,6 +169,7 @@ impl GroupSnapshot {
         if state.removed {
             return None;
         }
+
         let snapshot = GroupSnapshot {
             key: group.key.clone(),
             route_index: state.route.index.0 as usize,
@@ -216,6 +224,7 @@ impl Inspector {
         let entry = self.nflog.peek(&key);
         let order = self.peer.order(&key, entry.as_deref().map_or(0, |entry| entry.log_count));
         let record = entry.as_deref().zip(alert).and_then(|(entry, alert)| entry.history(alert));
+
         IntegrationStatus {
             kind: integration.lane.kind,
             index: integration.lane.index,

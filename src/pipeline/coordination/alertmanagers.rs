@@ -50,8 +50,8 @@ impl Alertmanagers {
 
     /// How much longer the delay is for a group of theirs than for another.
     pub fn delay_to_go_last(&self, roster: &Roster) -> Duration {
-        self.view()
-            .map_or(Duration::ZERO, |view| delay(&view, roster, true).saturating_sub(delay(&view, roster, false)))
+        let Some(view) = self.view() else { return Duration::ZERO };
+        delay(&view, roster, true).saturating_sub(delay(&view, roster, false))
     }
 
     /// Whether there are live Alertmanagers, and the group is theirs.
@@ -63,6 +63,7 @@ impl Alertmanagers {
     pub fn insert_into(&self, order: &mut Vec<Name>, key: &LogKey) {
         let Some(view) = self.view() else { return };
         let go_first = self.is_their_group(key);
+
         for (index, member) in view.live_alertmanagers().enumerate() {
             let by_name = order.iter().position(|name| **name > *member.name).unwrap_or(order.len());
             order.insert(if go_first { index } else { by_name }, member.name.as_str().into());
@@ -85,15 +86,21 @@ impl Alertmanagers {
                 if let Some(PeerResponse::Read { silences, log }) =
                     self.membership.ask(reader, &request, READER_LIMIT).await
                 {
-                    silences.iter().for_each(|silence| _ = records.apply(Kind::Silence, &silence.0));
-                    log.iter().for_each(|entry| _ = records.apply(Kind::Log, &entry.0));
+                    for silence in &silences {
+                        records.apply(Kind::Silence, &silence.0);
+                    }
+                    for entry in &log {
+                        records.apply(Kind::Log, &entry.0);
+                    }
                     return;
                 }
             }
+
             if let Some(cluster) = self.membership.cluster() {
                 cluster.read_alertmanagers(reason).await;
             }
         };
+
         let limit = match reason {
             // The notification has to be done before the next Alertmanager's turn.
             ReadReason::Routine => READ_LIMIT.min(roster.patience / 4),
@@ -104,9 +111,11 @@ impl Alertmanagers {
 
     /// Reads on behalf of a peer. Returns false if this node does not reach every Alertmanager in time.
     pub async fn read_for_peer(&self, reason: ReadReason) -> bool {
-        let (Some(cluster), Some(view)) = (self.membership.cluster(), self.view()) else { return false };
-        view.live_alertmanagers().count() == view.alertmanagers.len()
-            && timeout(READ_FOR_PEER_LIMIT, cluster.read_alertmanagers(reason)).await.is_ok()
+        let Some(view) = self.view() else { return false };
+        let Some(cluster) = self.membership.cluster() else { return false };
+
+        let reaches_all = view.live_alertmanagers().count() == view.alertmanagers.len();
+        reaches_all && timeout(READ_FOR_PEER_LIMIT, cluster.read_alertmanagers(reason)).await.is_ok()
     }
 
     /// `None` unless the cluster has Alertmanagers.
@@ -128,6 +137,7 @@ impl Alertmanagers {
             groups.remove(&id);
             return false;
         };
+
         let is_last = entry.has_notification_by(Writer::UNKNOWN, entry.due_at);
         if is_last && groups.len() < THEIR_GROUPS_MAX {
             groups.insert(id);
@@ -143,10 +153,13 @@ fn delay(view: &View, roster: &Roster, goes_last: bool) -> Duration {
     let Some(last) = view.live_alertmanagers().filter(|member| is_before(&member.name)).last() else {
         return Duration::ZERO;
     };
+
     // They may take longer than this node to find a member dead. Counting it does no harm if none of them comes later.
     let none_follows = view.live_alertmanagers().all(|member| is_before(&member.name));
     let replaced = view.replaced.iter().filter(|name| none_follows && **name < last.name);
     let mut wait = replaced.fold(Duration::ZERO, |wait, _| wait.saturating_add(roster.patience));
+
+    // The turn among the Carillon nodes has a step for each one before this node, which must not count twice.
     let mut counted = Duration::ZERO;
     for (member, program) in view.all().into_iter().filter(|(member, _)| member.name <= last.name) {
         if member.is_live() || none_follows {
@@ -156,6 +169,7 @@ fn delay(view: &View, roster: &Roster, goes_last: bool) -> Duration {
             counted += roster.step;
         }
     }
+
     wait.saturating_sub(counted)
 }
 
@@ -182,6 +196,7 @@ mod tests {
             let list = if "Aa".contains(kind) { &mut view.alertmanagers } else { &mut view.members };
             list.push(member);
         }
+
         let me = members.find('*').unwrap().to_string().into();
         let step = Duration::from_secs(2);
         let roster = Roster { me, live: vec![], ready: vec![], step, patience: Duration::from_secs(15) };

@@ -32,6 +32,12 @@ pub(super) struct Answerer {
     pub alertmanagers: Arc<Alertmanagers>,
 }
 
+/// The room in one message of answers. Alerts have their own, so that they crowd out no log entry.
+struct Rooms {
+    log: Room,
+    alerts: Room,
+}
+
 fn key_of(ask: &Ask) -> LogKey {
     LogKey {
         group_key: ask.group_key.as_str().into(),
@@ -76,6 +82,7 @@ impl Handler for Answerer {
             }
             Some(PeerRequest::Groups(_)) | None => None,
         };
+
         Box::pin(std::future::ready(response.map(|response| message::encode(&response))))
     }
 
@@ -112,6 +119,7 @@ impl Answerer {
         let forwarded: Vec<Ask> = indexes.iter().filter_map(|index| asks.asks.get(*index)).cloned().collect();
         let keys: Vec<KeyId> = forwarded.iter().map(|ask| ask.claim.key).collect();
         let request = PeerRequest::Forwarded(from.to_string(), Asks { silences: asks.silences, asks: forwarded });
+
         if let Some(PeerResponse::Answers(answers)) = self.membership.ask(&rival, &request, FORWARD_LIMIT).await {
             for (key, answer) in keys.iter().zip(answers.answers) {
                 self.records.apply_answer(&answer);
@@ -124,45 +132,53 @@ impl Answerer {
         if !self.alertmanagers.read_for_peer(reason).await {
             return None;
         }
+
+        let silences = self.silences_for(&asks);
         let mut room = Room::new();
-        let log = asks.asks.iter().filter_map(|ask| {
+        let mut log = Vec::new();
+        for ask in &asks.asks {
             let key = key_of(ask);
-            let entry = self.records.log_entry(&key).filter(|entry| entry.content_hash() != ask.log)?;
-            Records::share_entry(&key, &entry, &mut room)
-        });
-        Some(message::encode(&PeerResponse::Read { silences: self.silences_for(&asks), log: log.collect() }))
+            if let Some(entry) = self.records.log_entry(&key)
+                && entry.content_hash() != ask.log
+            {
+                log.extend(Records::share_entry(&key, &entry, &mut room));
+            }
+        }
+
+        Some(message::encode(&PeerResponse::Read { silences, log }))
     }
 
     fn silences_for(&self, asks: &Asks) -> Vec<Blob> {
         if asks.silences == self.records.silences_sum() {
             return Vec::new();
         }
+
         let mut room = Room::new();
         self.records.recent_silences().into_iter().filter_map(|silence| room.fit(Blob(silence))).collect()
     }
 
     fn answer_all(&self, from: &Name, asks: &Asks) -> Answers {
-        // Alerts have their own room, so that they crowd out no log entry.
         let roster = self.membership.roster();
-        let mut rooms = (Room::new(), Room::new());
+        let mut rooms = Rooms { log: Room::new(), alerts: Room::new() };
         Answers {
             silences: self.silences_for(asks),
             answers: asks.asks.iter().map(|ask| self.answer(from, ask, &roster, &mut rooms)).collect(),
         }
     }
 
-    fn answer(&self, from: &Name, ask: &Ask, roster: &Arc<Roster>, (for_log, for_alerts): &mut (Room, Room)) -> Answer {
+    fn answer(&self, from: &Name, ask: &Ask, roster: &Arc<Roster>, rooms: &mut Rooms) -> Answer {
         let key = key_of(ask);
         let entry = self.records.log_entry(&key);
         let log_count = entry.as_ref().map_or(0, |entry| entry.log_count);
         let reply = self.claims.answer(from, &ask.claim, log_count, roster);
+
         let entry = entry.filter(|entry| entry.content_hash() != ask.log);
         Answer {
             yes: reply.yes,
             own: reply.own,
             others: reply.others,
-            log: entry.and_then(|entry| Records::share_entry(&key, &entry, for_log)),
-            alerts: self.records.alerts_for(ask, &key, for_alerts),
+            log: entry.and_then(|entry| Records::share_entry(&key, &entry, &mut rooms.log)),
+            alerts: self.records.alerts_for(ask, &key, &mut rooms.alerts),
         }
     }
 }

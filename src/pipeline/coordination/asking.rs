@@ -67,7 +67,8 @@ impl Questions {
         let (answers, answered) = oneshot::channel();
         self.waiting.lock().push(WaitingQuestion { question, answers });
         self.queued.notify_one();
-        // Fails only at shutdown.
+
+        // The channel is closed without an answer only at shutdown.
         Box::pin(async move { answered.await.unwrap_or(Answered::Few) })
     }
 }
@@ -77,10 +78,12 @@ impl Asker {
         loop {
             self.questions.queued.notified().await;
             tokio::time::sleep(WINDOW).await;
+
             let mut waiting = std::mem::take(&mut *self.questions.waiting.lock());
             while !waiting.is_empty() {
                 let rest = waiting.split_off(waiting.len().min(BATCH_MAX));
-                tokio::spawn(self.clone().ask_batch(std::mem::replace(&mut waiting, rest)));
+                tokio::spawn(self.clone().ask_batch(waiting));
+                waiting = rest;
             }
         }
     }
@@ -91,12 +94,12 @@ impl Asker {
         let began = self.clock.monotonic();
         let reason = self.alertmanagers.read_reason(batch.iter().map(|one| &one.question.key), &roster);
         let (asked, asks, peers) = self.prepare(batch, &roster, began);
+
         let Some(cluster) = self.membership.cluster() else { return };
-        let read = OptionFuture::from(
-            reason.map(|reason| self.alertmanagers.read(reason, asks.clone(), &roster, &self.records)),
-        );
+        let read = reason.map(|reason| self.alertmanagers.read(reason, asks.clone(), &roster, &self.records));
         let answers = cluster.call(peers, message::encode(&PeerRequest::Asks(asks)), QUESTION_LIMIT);
-        let (answered, _) = join(self.collect(answers, &asked, &roster), read).await;
+        let (answered, _) = join(self.collect(answers, &asked, &roster), OptionFuture::from(read)).await;
+
         let now = self.clock.monotonic();
         let answered =
             if self.membership.is_isolated(now) { Answered::Few } else { share_of(&cluster.view(), &answered) };
@@ -106,6 +109,7 @@ impl Asker {
         }
     }
 
+    /// Claims each key. Returns the questions as this node keeps them, their message, and the peers to send it to.
     fn prepare(
         &self,
         batch: Vec<WaitingQuestion>,
@@ -114,6 +118,7 @@ impl Asker {
     ) -> (Vec<Asked>, Asks, BTreeSet<String>) {
         let mut peers = BTreeSet::from_iter(self.membership.live_peers());
         peers.extend(self.membership.recently_lost(now));
+
         let mut asked = Vec::with_capacity(batch.len());
         let mut asks = Vec::with_capacity(batch.len());
         for WaitingQuestion { question, answers } in batch {
@@ -123,6 +128,7 @@ impl Asker {
             let (claim, holders) = self.claims.ask(key, log_count, question.limit, roster, now);
             peers.extend(holders.iter().map(ToString::to_string));
             tracing::trace!(component = "cluster", me = %roster.me, at = %self.clock.now(), ?claim, ?peers, "asking");
+
             asks.push(Ask {
                 claim,
                 group_key: question.key.group_key.to_string(),
@@ -136,6 +142,7 @@ impl Asker {
             });
             asked.push(Asked { key, log_count, answers });
         }
+
         (asked, Asks { silences: self.records.silences_sum(), asks }, peers)
     }
 
@@ -155,6 +162,7 @@ impl Asker {
         for silence in &answers.silences {
             self.records.apply(Kind::Silence, &silence.0);
         }
+
         let from = Name::from(from);
         for (one, answer) in asked.iter().zip(answers.answers) {
             self.apply_answer(&from, answer, one, roster);
@@ -163,6 +171,7 @@ impl Asker {
 
     fn apply_answer(&self, from: &Name, answer: Answer, one: &Asked, roster: &Roster) {
         self.records.apply_answer(&answer);
+
         tracing::trace!(
             component = "cluster", me = %roster.me, at = %self.clock.now(), key = ?one.key, %from, yes = answer.yes,
             own = ?answer.own, others = ?answer.others, "got answer"
@@ -170,6 +179,7 @@ impl Asker {
         if !answer.yes {
             tracing::debug!(component = "cluster", %from, log_count = one.log_count, "another node goes first");
         }
+
         self.claims.on_answer(from, one.key, answer, roster);
     }
 }

@@ -100,6 +100,7 @@ impl ClaimDriver {
     pub fn on_answer(&self, from: &Name, key: KeyId, answer: Answer, roster: &Roster) {
         let now = self.clock.monotonic();
         let mut protocol = self.protocol.lock();
+
         if let Some(claim) = answer.own.filter(|claim| claim.key == key) {
             protocol.receive(from, &claim, Duration::ZERO, now);
         }
@@ -107,6 +108,7 @@ impl ClaimDriver {
             let age = Duration::from_millis(age.min(86_400_000));
             protocol.receive_relayed(&holder.as_str().into(), &roster.me, &claim, age, now);
         }
+
         if !answer.yes {
             protocol.refused(key, now);
         }
@@ -122,8 +124,10 @@ impl ClaimDriver {
                 self.protocol.lock().invalidate_question(id, woke_at);
             }
         }
+
         let (is_allowed, claim) = self.protocol.lock().step(id, step, &roster, self.clock.monotonic());
         tracing::trace!(component = "cluster", me = %roster.me, at = %self.clock.now(), key = ?id, ?step, is_allowed, "claim");
+
         if step == Step::End(AttemptEnd::Notified) {
             self.on_log_entry(key);
         }
@@ -155,6 +159,7 @@ impl ClaimDriver {
         let now = self.clock.monotonic();
         let roster = self.membership.roster();
         let mut protocol = self.protocol.lock();
+
         let mut released = Vec::new();
         for (holder, claim) in updates.claims {
             let holder: Name = holder.as_deref().unwrap_or(from).into();
@@ -170,6 +175,7 @@ impl ClaimDriver {
         let Some(entry) = self.nflog.peek(key) else { return };
         let now = self.clock.now();
         let monotonic = self.clock.monotonic();
+
         self.protocol.lock().note_logged(KeyId::of(key), entry.log_count, |holder, began| {
             let began = self.pauses.earliest_sent(began);
             // Both clocks may be off, and the claim took time to get here.
@@ -211,6 +217,7 @@ impl ClaimDriver {
         for part in claims.chunks(RENEWALS_PER_PACKET) {
             self.send(part.to_vec(), Notice::Periodic);
         }
+
         let mut protocol = self.protocol.lock();
         protocol.sweep(now);
         self.limit_reached.inc_by(protocol.take_ignored());

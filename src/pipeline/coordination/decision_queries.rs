@@ -22,6 +22,7 @@ pub(super) fn ask_peers(membership: Arc<Membership>) -> AskPeers {
                 Subject::Decisions => PeerRequest::Decisions(Blob(question(name))),
                 Subject::SilenceActivity => PeerRequest::SilenceActivity(Blob(question(name))),
             };
+
             let answers = membership.ask_all(request, limit).await.into_iter();
             answers.map(|(node, response)| (node, response.and_then(|response| about(subject, response)))).collect()
         })
@@ -40,9 +41,10 @@ fn about(subject: Subject, response: PeerResponse) -> Option<Bytes> {
 pub(super) fn answer(reader: Reader, subject: Subject, question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
     Box::pin(async move {
         let answer = Blob(reader.answer(subject, question).await?);
-        Some(message::encode(&match subject {
+        let response = match subject {
             Subject::Decisions => PeerResponse::Decisions(answer),
             Subject::SilenceActivity => PeerResponse::SilenceActivity(answer),
-        }))
+        };
+        Some(message::encode(&response))
     })
 }

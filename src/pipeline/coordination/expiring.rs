@@ -9,7 +9,7 @@ use super::{
     records::{Records, Room, mark_of},
 };
 use crate::{
-    alert::{Fingerprint, Source},
+    alert::{Entry, Fingerprint, Source},
     base::{
         clock::{Clock, Time, delta},
         durations::{FETCH_BEFORE_END, ONE_POST, SHORT_LIFE},
@@ -32,8 +32,9 @@ pub(super) async fn run(clock: Clock, membership: Arc<Membership>, records: Arc<
         tokio::time::sleep(wait).await;
         let (ending, next) = ending(&records, clock.now());
         wait = next.clamp(SCAN_MIN, SCAN_MAX);
-        futures_util::future::join_all(ending.chunks(ASKED_MAX).map(|part| ask(&membership, &records, part.to_vec())))
-            .await;
+
+        let requests = ending.chunks(ASKED_MAX).map(|part| ask(&membership, &records, part.to_vec()));
+        futures_util::future::join_all(requests).await;
     }
 }
 
@@ -42,22 +43,27 @@ fn ending(records: &Records, now: Time) -> (Vec<(u64, u64, i64)>, Duration) {
     let margin = now + delta(FETCH_BEFORE_END);
     let mut next = SCAN_MAX;
     let mut ending = Vec::new();
+
     for entry in records.alerts().snapshot() {
         let alert = entry.lock();
         let Some(end) = alert.ends_at.filter(|end| *end > now && !alert.explicit) else { continue };
         next = next.min((end - margin).to_std().unwrap_or_default());
+
         // The node that gets a post shares it unasked if the life is long, or if it is a script's second one.
         let life = end - alert.updated_at;
         let mut is_stale = false;
         if life <= SHORT_LIFE && !alert.is_event() {
             next = next.min((life / 8).to_std().unwrap_or_default());
             // A copy from a peer is asked for one scan earlier, so that it always has half a life left.
-            is_stale = end - now < life / 8 * if entry.source() == Source::Sender { 4 } else { 5 };
+            let eighths = if entry.source() == Source::Sender { 4 } else { 5 };
+            is_stale = end - now < life / 8 * eighths;
         }
+
         if is_stale || end <= margin {
             ending.push((entry.fingerprint().0, alert.period, end.timestamp_millis()));
         }
     }
+
     (ending, next)
 }
 
@@ -67,6 +73,7 @@ async fn ask(membership: &Membership, records: &Records, ending: Vec<(u64, u64, 
     if peers.is_empty() {
         return;
     }
+
     let payload = message::encode(&PeerRequest::Expiring(ending));
     let mut answers = cluster.call(peers, payload, ASK_LIMIT);
     while let Some((_, bytes)) = answers.next().await {
@@ -80,16 +87,31 @@ async fn ask(membership: &Membership, records: &Records, ending: Vec<(u64, u64, 
 
 /// The records of the listed alerts for which this node has newer information.
 pub(super) fn answer(records: &Records, list: &[(u64, u64, i64)], now: Time) -> Vec<Blob> {
-    let later_by = ONE_POST.num_milliseconds();
-    let better = list.iter().take(ASKED_MAX).filter_map(|(alert, period, end)| {
-        let entry = records.alerts().get(Fingerprint(*alert))?;
-        let mark = mark_of(&entry, now);
-        let ends_at = entry.lock().ends_at;
-        let is_later = ends_at.is_none_or(|mine| mine.timestamp_millis() > end.saturating_add(later_by));
-        let is_better = mark.period > *period
-            || (mark.period == *period && (mark.state == Life::Ended || (mark.state == Life::Firing && is_later)));
-        is_better.then(|| records.share(&entry))
-    });
     let mut room = Room::new();
-    better.map_while(|record| room.fit(record)).collect()
+    let mut newer = Vec::new();
+    for &(alert, period, end) in list.iter().take(ASKED_MAX) {
+        let Some(entry) = records.alerts().get(Fingerprint(alert)) else { continue };
+        if is_newer(&entry, period, end, now) {
+            let Some(record) = room.fit(records.share(&entry)) else { break };
+            newer.push(record);
+        }
+    }
+    newer
+}
+
+/// Whether this copy is newer than a peer's firing one, which has this period and this end in Unix milliseconds.
+fn is_newer(entry: &Entry, period: u64, end: i64, now: Time) -> bool {
+    let mark = mark_of(entry, now);
+    if mark.period != period {
+        return mark.period > period;
+    }
+
+    match mark.state {
+        Life::Ended => true,
+        Life::Expired => false,
+        Life::Firing => {
+            let same_post_until = end.saturating_add(ONE_POST.num_milliseconds());
+            entry.lock().ends_at.is_none_or(|mine| mine.timestamp_millis() > same_post_until)
+        }
+    }
 }

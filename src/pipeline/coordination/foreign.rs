@@ -26,10 +26,13 @@ impl Foreign {
     /// An alert of `peer` was not taken.
     pub fn note(&self, peer: &str) {
         self.metrics.foreign_alerts_total.inc();
+
         let mut seen = self.seen.lock();
         let now = self.clock.monotonic();
         seen.retain(|_, at| now < *at + SHOWN_FOR);
-        if seen.insert(peer.to_owned(), now).is_none() {
+
+        let is_new = seen.insert(peer.to_owned(), now).is_none();
+        if is_new {
             tracing::warn!(
                 component = "cluster",
                 peer,

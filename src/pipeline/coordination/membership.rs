@@ -72,9 +72,11 @@ impl Membership {
         let alertmanagers = self.alertmanagers.lock().len();
         let before = roster.live.iter().filter(|name| **name < roster.me).count();
         let others = roster.live.len().saturating_sub(1) + alertmanagers;
+
         let dead = |view: Arc<View>| view.all().iter().filter(|(one, _)| !one.is_live()).count() + view.replaced.len();
         let place = if alertmanagers > 0 { others + 1 + self.view().map_or(0, dead) } else { before };
         let between = roster.ready.iter().filter(|name| **name < roster.me).count().saturating_sub(1);
+
         let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
         Position {
             wait: self.peer_timeout.saturating_mul(count(place)),
@@ -93,12 +95,15 @@ impl Membership {
 
     /// Returns whether the order of the nodes has changed.
     pub fn update_order(&self, own_name: &str, view: &View) -> bool {
-        let (live, ready): (Vec<_>, Vec<_>) = (view.live().map(name_of).collect(), view.ready().map(name_of).collect());
+        let live: Vec<_> = view.live().map(name_of).collect();
+        let ready: Vec<_> = view.ready().map(name_of).collect();
+
         let before = self.roster.load();
         let changed = before.live != live || before.ready != ready;
         if changed {
             self.roster.store(Arc::new(roster(own_name.into(), live, ready, self.peer_timeout)));
         }
+
         let alertmanagers: Vec<_> = view.live_alertmanagers().map(name_of).collect();
         let mut known = self.alertmanagers.lock();
         let changed = changed || *known != alertmanagers;
@@ -122,6 +127,7 @@ impl Membership {
             *known = view.live().map(|member| (name_of(member), member.generation)).collect();
         }
         drop(known);
+
         let mut lost = self.lost.lock();
         lost.retain(|(_, since)| now < *since + RECENTLY_LOST);
         lost.extend(gone.iter().map(|name| (name.clone(), now)));
@@ -147,6 +153,7 @@ impl Membership {
         if self.cluster.load().is_none() {
             return Vec::new();
         }
+
         let mut names = self.down();
         names.extend(self.saved.lock().iter().flat_map(|saved| saved.missing(now)));
         names.sort_unstable();
@@ -180,7 +187,8 @@ impl Membership {
 
     pub async fn ask(&self, peer: &str, request: &PeerRequest, limit: Duration) -> Option<PeerResponse> {
         let mut answers = self.cluster()?.call([peer.to_owned()], message::encode(request), limit);
-        message::decode(&answers.next().await?.1)
+        let (_, bytes) = answers.next().await?;
+        message::decode(&bytes)
     }
 }
 

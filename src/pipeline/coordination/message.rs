@@ -197,6 +197,7 @@ mod tests {
         let mine = [(1, Life::Firing), (2, Life::Firing), (3, Life::Ended), (4, Life::Firing), (5, Life::Firing)];
         let alerts = Marks::of(&theirs.map(|(alert, state)| mark(alert, 1, state)));
         let mine = mine.map(|(alert, state)| mark(alert, 1, state));
+
         let lacking = alerts.lacking(&mine);
         let sent: Vec<u64> = mine.iter().filter(|mark| lacking(mark)).map(|mark| mark.alert.0).collect();
         assert_eq!(sent, [2, 3, 4, 5]);
@@ -210,6 +211,7 @@ mod tests {
         mine[500].state = Life::Ended;
         let alerts = Marks::of(&theirs);
         assert!(matches!(alerts, Marks::Digest(_)));
+
         let lacking = alerts.lacking(&mine);
         assert!(lacking(&mine[500]) && mine.iter().filter(|mark| lacking(mark)).count() < 50);
     }
@@ -219,6 +221,7 @@ mod tests {
         let updates = ClaimUpdates { claims: Vec::new() };
         let mut bytes = encode(&updates).to_vec();
         assert!(decode::<ClaimUpdates>(&bytes).is_some());
+
         bytes[0] += 1;
         assert!(decode::<ClaimUpdates>(&bytes).is_none() && decode::<ClaimUpdates>(b"").is_none());
     }

@@ -123,6 +123,7 @@ impl Coordinator {
             replica.clone(),
             membership.clone(),
         ));
+
         Coordinator {
             claims: Arc::new(ClaimDriver::new(clock.clone(), membership.clone(), &replica, &parts.metrics)),
             alertmanagers: Arc::new(Alertmanagers::new(membership.clone(), replica.nflog.clone())),
@@ -159,10 +160,13 @@ impl Coordinator {
     pub async fn join(&self, config: ClusterConfig, parts: ClusterParts, intake: &Intake) -> Result<(), ClusterError> {
         let Coordinator { clock, publisher, claims, replica, foreign, .. } = self.clone();
         let records = Arc::new(Records { clock, replica, foreign, claims, publisher, intake: intake.clone() });
+
         let Coordinator { clock, decisions, membership, claims, alertmanagers, .. } = self.clone();
         let answerer = Answerer { clock, decisions, membership, claims, alertmanagers, records: records.clone() };
+
         let Coordinator { clock, membership, claims, alertmanagers, questions, .. } = self.clone();
         let asker = Arc::new(Asker { clock, membership, claims, alertmanagers, questions, records: records.clone() });
+
         let Coordinator { clock, correction, membership, claims, gate, .. } = self.clone();
         let monitor = Arc::new(Monitor {
             clock,
@@ -178,6 +182,7 @@ impl Coordinator {
         let cluster = Cluster::start(config, parts, records.clone(), Arc::new(answerer)).await?;
         self.membership.set_cluster(Some(cluster));
         monitor.apply_view();
+
         *self.tasks.lock() = vec![
             tokio::spawn(lasting("members", monitor.clone().watch_members())),
             tokio::spawn(lasting("cluster ticks", monitor.run_ticks())),
@@ -237,6 +242,7 @@ impl Coordinator {
     pub async fn leave(&self) {
         self.publisher.hand_over();
         self.claims.flush();
+
         if let Some(cluster) = self.membership.cluster() {
             cluster.leave().await;
         }
@@ -245,7 +251,9 @@ impl Coordinator {
 
     /// Stops without informing the peers.
     pub fn stop(&self) {
-        self.tasks.lock().drain(..).for_each(|task| task.abort());
+        for task in self.tasks.lock().drain(..) {
+            task.abort();
+        }
         self.membership.set_cluster(None);
     }
 

@@ -41,6 +41,7 @@ impl Monitor {
             let _ = tokio::time::timeout(HEARTBEAT, cluster.tick()).await;
             let now = self.clock.monotonic();
             self.records.alerts().pauses().beat();
+
             if now.saturating_duration_since(renewed) >= CLAIM_RENEWAL {
                 renewed = now;
                 self.claims.renew(now);
@@ -53,12 +54,16 @@ impl Monitor {
         let Some(cluster) = self.membership.cluster() else { return };
         let view = cluster.view();
         let now = self.clock.monotonic();
+
         for name in self.membership.take_lost(&view, now) {
             self.claims.on_peer_lost(&name, now);
         }
         if self.membership.update_order(cluster.name(), &view) {
-            self.claims.on_new_order().iter().for_each(|key| self.records.wake_group(key));
+            for key in self.claims.on_new_order() {
+                self.records.wake_group(&key);
+            }
         }
+
         self.correct_clock(&view);
         self.note_disputed_clock(&view);
         self.membership.save_peers(&view);
@@ -66,11 +71,12 @@ impl Monitor {
     }
 
     fn note_disputed_clock(&self, view: &View) {
-        let peer = view.disputed_clock(self.correction.get()).filter(|_| view.settled);
+        let peer = if view.settled { view.disputed_clock(self.correction.get()) } else { None };
         let lead = peer.and_then(|peer| peer.clock_offset).map(|offset| self.correction.get() - offset);
         self.records.alerts().set_clock_lead(lead.filter(|lead| *lead > CLOCK_LEAD_MIN).unwrap_or_default());
+
         let has_warned = self.clock_is_disputed.swap(peer.is_some(), Ordering::Relaxed);
-        if let Some(peer) = peer.filter(|_| !has_warned) {
+        if !has_warned && let Some(peer) = peer {
             tracing::warn!(
                 component = "cluster",
                 peer = peer.name,
@@ -87,14 +93,18 @@ impl Monitor {
         if !is_measured && view.members.len() > 1 {
             return;
         }
+
         // A pair drops the correction, since no majority can have made it.
         let is_pair = view.settled && view.members.len() + view.absent.len() < 3;
         let current = self.correction.get();
         let wanted = if is_pair { view.clock_correction() } else { view.clock_correction_after(current) };
         let wanted = if wanted.abs() < CLOCK_ERROR { TimeDelta::zero() } else { wanted };
-        if wanted == current || ((wanted - current).abs() < CLOCK_ERROR && !wanted.is_zero()) {
+
+        let is_noise = !wanted.is_zero() && (wanted - current).abs() < CLOCK_ERROR;
+        if wanted == current || is_noise {
             return;
         }
+
         if wanted.is_zero() {
             tracing::info!(component = "cluster", "this node goes by its own clock again");
         } else {

@@ -38,7 +38,7 @@ impl fmt::Debug for ClusterPeer {
 
 impl Neighbours for ClusterPeer {
     fn settling(&self) -> Option<BoxFuture<'_, ()>> {
-        (!self.gate.is_open()).then(|| self.gate.opened().boxed())
+        if self.gate.is_open() { None } else { Some(self.gate.opened().boxed()) }
     }
 
     fn position(&self) -> Position {
@@ -77,10 +77,11 @@ impl Neighbours for ClusterPeer {
             let Some(cluster) = self.membership.cluster() else { return Vec::new() };
             let request = message::encode(&PeerRequest::Groups(self.config_hash.content()));
             let mut answers = cluster.call(self.membership.live_peers(), request, GROUPS_LIMIT);
+
             while let Some((_, bytes)) = answers.next().await {
-                if let Some(PeerResponse::Groups(at, groups)) = message::decode(&bytes)
-                    && Duration::from_millis(at.abs_diff(self.clock.now().timestamp_millis())) <= GROUPS_LIMIT
-                {
+                let Some(PeerResponse::Groups(at, groups)) = message::decode(&bytes) else { continue };
+                let age = Duration::from_millis(at.abs_diff(self.clock.now().timestamp_millis()));
+                if age <= GROUPS_LIMIT {
                     return groups;
                 }
             }

@@ -58,7 +58,7 @@ impl Summary {
         Summary {
             period: alert.period,
             explicit: alert.explicit,
-            ended_at: alert.ends_at.filter(|_| alert.explicit).map(|end| end.timestamp_micros()),
+            ended_at: if alert.explicit { alert.ends_at.map(|end| end.timestamp_micros()) } else { None },
             text: AlertHash::of(&alert.annotations).0,
         }
     }
@@ -88,6 +88,7 @@ impl Publisher {
                 () = self.outbox.filled() => {}
                 () = due => {}
             }
+
             next = self.publish(false);
         }
     }
@@ -95,13 +96,19 @@ impl Publisher {
     /// Before this node leaves: sends everything that waits, and the ends that only refreshes have moved.
     pub fn hand_over(&self) {
         self.publish(true);
+
         let now = self.clock.now();
-        let has_peers = !self.membership.live_peers().is_empty();
+        if self.membership.live_peers().is_empty() {
+            return;
+        }
+
         let is_refreshed = |entry: &&Arc<Entry>| {
             let alert = entry.lock();
-            has_peers && !alert.resolved_at(now) && alert.updated_at > alert.accepted_at
+            !alert.resolved_at(now) && alert.updated_at > alert.accepted_at
         };
-        self.replica.alerts.snapshot().iter().filter(is_refreshed).for_each(|entry| self.broadcast_alert(entry));
+        for entry in self.replica.alerts.snapshot().iter().filter(is_refreshed) {
+            self.broadcast_alert(entry);
+        }
     }
 
     /// Cancels the delayed send of an alert that a peer has sent in the same state.
@@ -130,6 +137,7 @@ impl Publisher {
                 due.push(entry);
             }
         }
+
         shrink!(waiting.order);
         shrink!(waiting.alerts);
         (due, waiting.order.front().map(|(at, _)| *at))
@@ -147,6 +155,7 @@ impl Publisher {
             if deltas.is_empty() {
                 break;
             }
+
             let wait = self.alert_wait();
             for delta in deltas {
                 match delta {
@@ -156,8 +165,11 @@ impl Publisher {
                 }
             }
         }
+
         let (due, next) = self.take_due(now, all);
-        due.iter().for_each(|entry| self.broadcast_alert(entry));
+        for entry in &due {
+            self.broadcast_alert(entry);
+        }
         next
     }
 
@@ -173,6 +185,7 @@ impl Publisher {
 
     fn broadcast(&self, kind: Kind, key: &[u8], record: Vec<u8>) {
         let Some(cluster) = self.membership.cluster() else { return };
+
         // A log entry releases a claim, so peers are waiting for it.
         let urgency = if kind == Kind::Log { Urgency::AtOnce } else { Urgency::Normal };
         let version = self.clock.now().timestamp_nanos_opt().unwrap_or_default().max(0).cast_unsigned();

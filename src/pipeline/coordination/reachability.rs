@@ -75,6 +75,7 @@ pub(super) async fn collect(membership: &Membership, own: &ConfigHashes) -> Vec<
     let Some((view, me)) = membership.cluster().map(|cluster| (cluster.view(), cluster.name().to_owned())) else {
         return Vec::new();
     };
+
     let others = membership.ask_all(|_| PeerRequest::Reachability, ANSWER_LIMIT).await;
     let mut all: Vec<Reachability> = others
         .into_iter()
@@ -87,6 +88,7 @@ pub(super) async fn collect(membership: &Membership, own: &ConfigHashes) -> Vec<
             Reachability { node: (*node).to_owned(), sees, config_hash: config_hash.flatten() }
         })
         .collect();
+
     all.push(Reachability { node: me, sees: Some(seen_members(&view)), config_hash: Some(own.text()) });
     all.sort_by(|a, b| a.node.cmp(&b.node));
     all
@@ -122,34 +124,34 @@ fn write(seen_members: &[SeenMember], own: &ConfigHashes) -> Bytes {
         udp_microseconds: seen.udp_took.map(microseconds),
         tcp_microseconds: seen.tcp_took.map(microseconds),
     };
+
     let sees = seen_members.iter().map(message).collect();
-    ReachabilityMessage { sees, config_hash: Some(own.text()), content_hash: Some(own.content()) }
-        .encode_to_vec()
-        .into()
+    let message = ReachabilityMessage { sees, config_hash: Some(own.text()), content_hash: Some(own.content()) };
+    message.encode_to_vec().into()
 }
 
 /// `None` if malformed.
 fn read(bytes: &[u8], node: &str, own: &ConfigHashes) -> Option<(Vec<SeenMember>, Option<u64>)> {
     let message = ReachabilityMessage::decode(bytes).ok()?;
-    let seen_members = message.sees.into_iter().take(MEMBERS_MAX).filter(|seen| seen.name != node);
-    Some((
-        seen_members
-            .map(|seen| SeenMember {
-                state: match seen.state {
-                    1 => MemberState::Alive,
-                    3 => MemberState::Down,
-                    // Also any state added by a later release.
-                    _ => MemberState::Suspect,
-                },
-                name: seen.name,
-                udp: seen.udp,
-                tcp: seen.tcp,
-                udp_took: seen.udp_microseconds.map(Duration::from_micros),
-                tcp_took: seen.tcp_microseconds.map(Duration::from_micros),
-            })
-            .collect(),
-        if message.content_hash == Some(own.content()) { Some(own.text()) } else { message.config_hash },
-    ))
+
+    let member = |seen: SeenMessage| SeenMember {
+        state: match seen.state {
+            1 => MemberState::Alive,
+            3 => MemberState::Down,
+            // Also any state added by a later release.
+            _ => MemberState::Suspect,
+        },
+        name: seen.name,
+        udp: seen.udp,
+        tcp: seen.tcp,
+        udp_took: seen.udp_microseconds.map(Duration::from_micros),
+        tcp_took: seen.tcp_microseconds.map(Duration::from_micros),
+    };
+    let sees = message.sees.into_iter().take(MEMBERS_MAX).filter(|seen| seen.name != node).map(member).collect();
+
+    let has_same_content = message.content_hash == Some(own.content());
+    let config_hash = if has_same_content { Some(own.text()) } else { message.config_hash };
+    Some((sees, config_hash))
 }
 
 #[cfg(test)]
@@ -166,6 +168,7 @@ mod tests {
     fn configurations_are_compared_by_content_and_with_an_earlier_release_by_text() {
         let is_same = |bytes: &[u8]| read(bytes, "a", &hashes(7, 70)).unwrap().1 == Some(7);
         let earlier = |text| ReachabilityMessage { sees: Vec::new(), config_hash: Some(text), content_hash: None };
+
         assert!(is_same(&write(&[], &hashes(8, 70))) && !is_same(&write(&[], &hashes(8, 80))));
         assert!(is_same(&earlier(7).encode_to_vec()) && !is_same(&earlier(8).encode_to_vec()));
     }
@@ -185,6 +188,7 @@ mod tests {
             seen("c ü", MemberState::Suspect, None, Some(false)),
             seen("d", MemberState::Down, Some(false), Some(false)),
         ];
+
         let bytes = write(&seen_members, &hashes(7, 70));
         let own = hashes(8, 80);
         assert_eq!(read(&bytes, "a", &own), Some((seen_members.clone(), Some(7))));

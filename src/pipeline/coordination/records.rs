@@ -125,7 +125,10 @@ impl Records {
 
     /// The record of a log entry, if there is room.
     pub fn share_entry(key: &LogKey, entry: &LogEntry, room: &mut Room) -> Option<Blob> {
-        Nflog::is_one_record(entry).then(|| room.fit(Blob(Nflog::encode(key, entry).into())))?
+        if !Nflog::is_one_record(entry) {
+            return None;
+        }
+        room.fit(Blob(Nflog::encode(key, entry).into()))
     }
 
     /// Merges the records that came with an answer.
@@ -142,6 +145,7 @@ impl Records {
     pub fn apply(&self, kind: Kind, record: &[u8]) -> Option<Merged> {
         let merged =
             self.replica.merge(kind, record, self.clock.now(), |entry| self.intake.dispatcher.holds(entry)).ok()?;
+
         match &merged {
             Merged::Known | Merged::Silence | Merged::Foreign => {}
             Merged::Log(key) => self.on_log_entry(key),
@@ -175,6 +179,7 @@ impl Records {
         let horizon = self.clock.now() - delta(RECENT_SILENCE);
         let mut recent = self.replica.silences.all();
         recent.retain(|silence| silence.updated_at > horizon);
+
         recent.sort_unstable_by_key(|silence| std::cmp::Reverse(silence.updated_at));
         recent.iter().take(SILENCES_MAX).map(|silence| Silences::encode(silence).into()).collect()
     }
@@ -184,6 +189,7 @@ impl Records {
         let now = self.clock.now();
         let entries = self.entries_for(ask, key);
         let marks: Vec<Mark> = entries.iter().map(|entry| mark_of(entry, now)).collect();
+
         let lacking = ask.alerts.lacking(&marks);
         let sent = marks.iter().zip(&entries).filter(|(mark, _)| mark.state != Life::Expired && lacking(mark));
         sent.map_while(|(_, entry)| room.fit(self.share(entry))).collect()
@@ -195,6 +201,7 @@ impl Records {
         let route = usize::try_from(ask.route).unwrap_or(usize::MAX);
         let members = self.intake.dispatcher.members_of(route, group, key);
         let mut entries = members.unwrap_or_default();
+
         if let message::Marks::Listed(list) = &ask.alerts {
             let known = entries.len();
             for (alert, _) in list {

@@ -37,6 +37,7 @@ pub fn recall_addresses(disk: &dyn SmallFiles) -> Vec<Found> {
         let (address, name) = rest.split_once(' ')?;
         Some(Found { host: host.to_owned(), address: address.parse().ok()?, name: name.to_owned() })
     };
+
     let bytes = disk.read(ADDRESSES_FILE).ok().flatten().unwrap_or_default();
     String::from_utf8_lossy(&bytes).lines().filter_map(found).take(PEERS_MAX).collect()
 }
@@ -56,6 +57,7 @@ impl SavedPeers {
         let text = String::from_utf8_lossy(&bytes);
         let saved: BTreeSet<String> =
             text.lines().filter(|name| !name.is_empty()).take(PEERS_MAX).map(str::to_owned).collect();
+
         SavedPeers { addresses: recall_addresses(&*disk), disk, missing: saved.clone(), saved, since: now }
     }
 
@@ -69,11 +71,14 @@ impl SavedPeers {
             write(&*self.disk, ADDRESSES_FILE, &whole.map(line).collect::<String>());
             self.addresses.clone_from(&view.found);
         }
-        if (view.settled && !view.expects_peers) || view.live().any(|member| !member.is_self) {
+
+        let is_meant_to_be_alone = view.settled && !view.expects_peers;
+        if is_meant_to_be_alone || view.live().any(|member| !member.is_self) {
             self.missing.clear();
         } else if !self.missing.is_empty() {
             return;
         }
+
         let others = view.members.iter().filter(|member| !member.is_self && !member.name.contains('\n'));
         let wanted: BTreeSet<String> = others.map(|member| member.name.clone()).collect();
         if wanted != self.saved {
@@ -122,6 +127,7 @@ mod tests {
         let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
         let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
         let load = || SavedPeers::load(Arc::clone(&disk), now);
+
         let mut first = load();
         assert!(!first.are_missing(now), "a new node knows nobody");
         first.on_view(&view(&[("a", MemberState::Alive), ("b", MemberState::Down)]));
@@ -131,6 +137,7 @@ mod tests {
         again.on_view(&view(&[]));
         assert!(again.are_missing(now));
         assert!(load().are_missing(now), "a second start forgets nothing");
+
         again.on_view(&view(&[("a", MemberState::Alive)]));
         assert!(!again.are_missing(now), "the view has taken over");
         again.on_view(&view(&[]));
@@ -142,6 +149,7 @@ mod tests {
         let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
         let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
         SavedPeers::load(Arc::clone(&disk), now).on_view(&view(&[("a", MemberState::Alive)]));
+
         let again = SavedPeers::load(disk, now);
         assert!(again.are_missing(now) && !again.are_missing(now + GONE_AFTER));
     }
@@ -151,9 +159,11 @@ mod tests {
         let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
         let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
         SavedPeers::load(Arc::clone(&disk), now).on_view(&view(&[("a", MemberState::Alive)]));
+
         let mut again = SavedPeers::load(disk, now);
         again.on_view(&View { settled: true, ..view(&[]) });
         assert!(again.are_missing(now));
+
         again.on_view(&View { settled: true, expects_peers: false, ..view(&[]) });
         assert!(!again.are_missing(now));
     }
@@ -164,9 +174,11 @@ mod tests {
         let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
         let found =
             vec![Found { host: "am.svc".into(), address: "[fd00::1]:9094".parse().unwrap(), name: "a b".into() }];
+
         SavedPeers::load(Arc::clone(&disk), now).on_view(&View { found: found.clone(), ..view(&[]) });
         SavedPeers::load(Arc::clone(&disk), now).on_view(&view(&[]));
         assert_eq!(recall_addresses(&*disk), found);
+
         write(&*disk, ADDRESSES_FILE, "am.svc 10.0.0\nam.svc nowhere a\n\nam.svc [fd00::1]:9094 a b\r\n");
         assert_eq!(recall_addresses(&*disk), found);
     }

@@ -166,10 +166,10 @@ impl Request {
     pub fn new(content: &Content, sent: Time, began: Instant, episode: EpisodeChange) -> Self {
         let mut alerts: Vec<AlertHash> = content.firing().chain(content.resolved()).collect();
         alerts.sort_unstable();
-        let silence_ended = content.silence_ended.clone();
+
         Request {
             reason: content.reason,
-            silence_ended,
+            silence_ended: content.silence_ended.clone(),
             causes: content.causes.clone(),
             alerts,
             log_only: content.log_only,

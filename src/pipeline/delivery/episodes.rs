@@ -16,6 +16,7 @@ impl Episodes {
     pub fn begin_request(&mut self, group_interval: Duration, now: Instant) -> EpisodeChange {
         let previous = self.current.take_if(|episode| episode.is_over(now));
         let previous_failed = previous.filter(|episode| !episode.is_counted).map(|episode| episode.failure());
+
         let begins = self.current.is_none();
         self.current.get_or_insert_with(|| Episode::begin(now, group_interval)).attempts += 1;
         EpisodeChange { begins, previous_failed }
@@ -27,12 +28,17 @@ impl Episodes {
         if let Outcome::Failed(failure) = outcome {
             let error = &failure.error;
             let is_counted = self.current.as_ref().is_some_and(|episode| episode.is_counted);
-            episode_failed = ((!failure.is_retried() || error.counts_at_once) && !is_counted).then_some(error.reason);
+            let counts_now = !failure.is_retried() || error.counts_at_once;
+            if counts_now && !is_counted {
+                episode_failed = Some(error.reason);
+            }
+
             if let Some(episode) = &mut self.current {
                 episode.is_counted |= error.counts_at_once;
                 episode.last_reason = Some(error.reason);
             }
         }
+
         let requests = self.current.as_ref().map_or(1, |episode| episode.attempts);
         FollowUp { earlier_failures, requests, failing: None, episode_failed }
     }

@@ -17,7 +17,7 @@ use crate::{
     net::trace::Span,
     pipeline::{
         grouping::{
-            group::{Group, GroupState},
+            group::{Group, GroupState, Pending},
             logs::Candidate,
             members::{Members, Role},
             observer::Observer,
@@ -50,10 +50,14 @@ pub(crate) struct Bookkeeper {
 
 impl Bookkeeper {
     pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>, observer: Arc<dyn Observer>) -> Self {
-        let clock = parts.clock.clone();
-        let nflog = parts.nflog.clone();
-        let peer = parts.peer.clone();
-        Bookkeeper { clock, nflog, peer, composer: Composer::new(parts), deliveries, observer }
+        Bookkeeper {
+            clock: parts.clock.clone(),
+            nflog: parts.nflog.clone(),
+            peer: parts.peer.clone(),
+            composer: Composer::new(parts),
+            deliveries,
+            observer,
+        }
     }
 
     /// Notes the firings that are owed now, and starts or urges their delivery. Returns the attempt if it can start.
@@ -68,22 +72,20 @@ impl Bookkeeper {
         let Candidate { integration, key, entry } = candidate;
         let dedup = candidate.dedup(found.now);
         let new = found.facts.iter().filter(|fact| dedup.standing(fact).0 == Standing::NewFiring).map(|fact| fact.hash);
-        // The last Alertmanager of a cluster would try for so long.
-        let position = self.peer.position();
+        let until = self.end_of_retries(state, found.now);
         let interval = state.route.route.group_interval;
-        let spent = (found.now - state.flush().tick).to_std().unwrap_or_default();
-        let until = self.clock.monotonic()
-            + interval.max(EPISODE_MIN).saturating_sub(spent)
-            + position.peer_timeout * position.others;
         let has_live =
             state.members.iter().zip(&found.facts).any(|(member, fact)| !member.is_stored && !fact.phase.is_over());
+
         let pending = state.pending_mut(key);
         let has_news = pending.owed.add(new, entry.as_deref(), until);
         let last_call = pending.owed.first_deadline(entry.as_deref()).filter(|first| *first + interval / 2 < until);
-        let given_up = pending.owed.take_given_up(entry.as_deref(), self.clock.monotonic());
         let awaits_end = integration.send_resolved && entry.as_deref().is_some_and(LogEntry::is_open);
         pending.outlives_group = !has_live && !awaits_end;
+
+        let given_up = pending.owed.take_given_up(entry.as_deref(), self.clock.monotonic());
         self.observer.never_delivered(group, state, integration, &given_up);
+
         let target = Target {
             group: group.clone(),
             route: state.route.clone(),
@@ -92,11 +94,20 @@ impl Bookkeeper {
         };
         let is_over = found.facts.iter().all(|fact| fact.phase.is_over() || fact.is_muted());
         let mut attempt = self.deliveries.submit(target, has_news, last_call, is_over, span)?;
+
         attempt.flush = Some(state.flushes);
         if found.facts.len() <= PREPARED_ALERTS_MAX || state.route.integrations.len() == 1 {
             attempt.prepared = Some(self.composer.content(&attempt.target, state, found, entry.clone(), None));
         }
         Some(attempt)
+    }
+
+    /// Until when the last Alertmanager of a cluster would retry what the group's last flush has found.
+    fn end_of_retries(&self, state: &GroupState, now: Time) -> Instant {
+        let position = self.peer.position();
+        let spent = (now - state.flush().tick).to_std().unwrap_or_default();
+        let left = state.route.route.group_interval.max(EPISODE_MIN).saturating_sub(spent);
+        self.clock.monotonic() + left + position.peer_timeout * position.others
     }
 
     /// A flush has found nothing due for this integration, so a delivery that still waits decides again.
@@ -127,6 +138,7 @@ impl Bookkeeper {
             state.pending.swap_remove(place);
             state.pending.shrink_to_fit();
         }
+
         self.observer.never_delivered(group, state, integration, &given_up);
         true
     }
@@ -141,43 +153,62 @@ impl Bookkeeper {
     /// Books the end of an attempt in its group and in its delivery. It holds the group's lock, so that no flush comes
     /// between.
     pub fn conclude(&self, attempt: &Attempt, outcome: &Outcome) -> FollowUp {
-        let finish = |goes_on| self.deliveries.finish(attempt, outcome, goes_on);
         let Target { group, integration, key, .. } = &attempt.target;
-        let state = &mut *attempt.target.group.lock();
+        let state = &mut *group.lock();
         let entry = self.nflog.peek(key);
-        let has_flushed_since = !state.removed && attempt.flush.is_some_and(|flush| flush != state.flushes);
-        let Some(pending) = state.pending.iter_mut().find(|pending| pending.key == *key) else { return finish(false) };
-        let mut has_given_up = false;
-        if let (Outcome::Failed(failure), Some(request)) = (outcome, &attempt.request) {
-            let answer = match (failure.cut_off, failure.is_retried()) {
-                (Some(_), _) => FailureKind::None,
-                (None, true) => FailureKind::Error,
-                (None, false) => FailureKind::Refusal { peers_try_until: self.end_of_turns() },
-            };
-            has_given_up = pending.owed.failed(&request.alerts, request.began, answer);
-            pending.is_shortened &= failure.is_retried();
-        } else if matches!(outcome, Outcome::Wait(Wait { reason: WaitReason::PeerRetries, .. })) {
-            // The peer's failures stand for this node's, so both give a firing up at the same time.
-            has_given_up = pending.owed.failed(&[], self.clock.monotonic(), FailureKind::Error);
-        }
+        let Some(pending) = state.pending.iter_mut().find(|pending| pending.key == *key) else {
+            return self.deliveries.finish(attempt, outcome, false);
+        };
+
+        let has_given_up = self.book_failure(pending, attempt, outcome);
+
         // Example: a slow request with "firing" lasts from 0 to 70, and the flush at 60 finds the end. Alertmanager
         // sends it at 70.
         let has_ends_left = matches!(outcome, Outcome::Notified { .. })
             && integration.send_resolved
             && lacks_an_end(entry.as_deref(), &state.members, self.clock.now())
-            && std::mem::replace(&mut pending.followed_up, state.flushes) != state.flushes;
+            && pending.followed_up != state.flushes;
+        if has_ends_left {
+            pending.followed_up = state.flushes;
+        }
+
+        let has_flushed_since = !state.removed && attempt.flush.is_some_and(|flush| flush != state.flushes);
         let goes_on = has_ends_left || (has_flushed_since && pending.owed.first_deadline(entry.as_deref()).is_some());
+
         // In a group that has started over, what is owed waits for the first flush.
-        let is_done = !has_flushed_since && !goes_on && (state.schedule.flushed_at().is_some() || state.removed);
-        if matches!(outcome, Outcome::Notified { .. } | Outcome::NotDue(_)) && is_done {
+        let has_started_over = !state.removed && state.schedule.flushed_at().is_none();
+        let may_owe_more = goes_on || has_flushed_since || has_started_over;
+        if matches!(outcome, Outcome::Notified { .. } | Outcome::NotDue(_)) && !may_owe_more {
             self.settle(group, state, integration, key, entry.as_deref());
         }
-        let finished = finish(goes_on);
+
+        let follow_up = self.deliveries.finish(attempt, outcome, goes_on);
         if has_given_up {
-            // Nothing may be due any more, and the group must not outlive its last alert by a back-off.
+            // Perhaps nothing is due any more, and the group must not outlive its last alert by a back-off.
             self.deliveries.wake(key);
         }
-        finished
+        follow_up
+    }
+
+    /// Notes a failure of this node or of a peer, if the outcome is one. Returns whether a firing is given up by it.
+    fn book_failure(&self, pending: &mut Pending, attempt: &Attempt, outcome: &Outcome) -> bool {
+        match (outcome, &attempt.request) {
+            (Outcome::Failed(failure), Some(request)) => {
+                let answer = match failure.cut_off {
+                    Some(_) => FailureKind::None,
+                    None if failure.is_retried() => FailureKind::Error,
+                    None => FailureKind::Refusal { peers_try_until: self.end_of_turns() },
+                };
+                pending.is_shortened &= failure.is_retried();
+                pending.owed.failed(&request.alerts, request.began, answer)
+            }
+            // Only a failure ends the retries of a firing, and this node makes no request while a peer retries. So the
+            // wait counts as a failed request, and both nodes give the firing up at the same time.
+            (Outcome::Wait(Wait { reason: WaitReason::PeerRetries, .. }), _) => {
+                pending.owed.failed(&[], self.clock.monotonic(), FailureKind::Error)
+            }
+            _ => false,
+        }
     }
 }
 

@@ -89,9 +89,11 @@ struct Job {
 impl Job {
     fn begin_attempt(&mut self, target: Target, now: Instant) -> Attempt {
         self.delivery.on(Event::AttemptBegins, now);
-        (self.integration, self.cancel) = (target.integration.clone(), Arc::default());
+        self.integration = target.integration.clone();
+        self.cancel = Arc::default();
+
         let delivery = &self.delivery;
-        let failures = self.delivery.failures();
+        let failures = delivery.failures();
         Attempt {
             target,
             since: delivery.since(),
@@ -143,17 +145,19 @@ impl Deliveries {
     ) -> Option<Attempt> {
         let mut jobs = self.jobs.lock();
         let now = self.clock.monotonic();
+
         if let Some(job) = jobs.by_key.get_mut(&target.key) {
-            (job.group, job.is_over) = (target.group, is_over);
+            job.group = target.group;
+            job.is_over = is_over;
+
             let fires_again = !is_over && jobs.lanes.stop_sharing(&target.integration.lane, &target.key);
-            let urged = last_call.or((has_news || fires_again).then(|| now + self.peer.position().wait));
-            self.handle(
-                &mut jobs,
-                &target.key,
-                Event::Flushed { has_news, urged, group_interval: target.route.route.group_interval },
-            );
+            let own_turn = (has_news || fires_again).then(|| now + self.peer.position().wait);
+            let urged = last_call.or(own_turn);
+            let group_interval = target.route.route.group_interval;
+            self.handle(&mut jobs, &target.key, Event::Flushed { has_news, urged, group_interval });
             return None;
         }
+
         let floor = self.floor_from(now, &target.integration);
         let has_slot = self.take_slot(&mut jobs, &target, floor);
         let job = jobs.by_key.entry(target.key.clone()).or_insert(Job {
@@ -165,7 +169,11 @@ impl Deliveries {
             cancel: Arc::default(),
             trace: flush_span.context().cloned(),
         });
-        has_slot.then(|| Attempt { flush_span: flush_span.clone(), ..job.begin_attempt(target, now) })
+        if !has_slot {
+            return None;
+        }
+
+        Some(Attempt { flush_span: flush_span.clone(), ..job.begin_attempt(target, now) })
     }
 
     /// Passes the event to the key's delivery, and does what that says.
@@ -187,12 +195,17 @@ impl Deliveries {
             self.peer.end(key, AttemptEnd::NotDue);
             return None;
         };
+
         let mut jobs = self.jobs.lock();
         let floor = jobs.by_key.get(key)?.delivery.floor();
         let has_slot = self.take_slot(&mut jobs, &target, floor);
         let job = jobs.by_key.get_mut(key)?;
         job.delivery.on(Event::Resumed, self.clock.monotonic());
-        has_slot.then(|| job.begin_attempt(target, self.clock.monotonic()))
+        if !has_slot {
+            return None;
+        }
+
+        Some(job.begin_attempt(target, self.clock.monotonic()))
     }
 
     /// Handles a [`Timer::Floor`]: starts the delivery if it still waits in its lane.
@@ -201,6 +214,7 @@ impl Deliveries {
         let is_overdue = |job: &&Job| job.delivery.stage() == Stage::Queued && job.delivery.floor().at() <= now;
         let group = self.jobs.lock().by_key.get(key).filter(is_overdue)?.group.clone();
         let target = Target::find(group, key)?;
+
         let mut jobs = self.jobs.lock();
         if jobs.stopped || jobs.by_key.get(key)?.delivery.stage() != Stage::Queued {
             return None;
@@ -209,8 +223,10 @@ impl Deliveries {
             self.timers.set(now + LANE_WAIT_MAX, Timer::Floor(Box::new(key.clone())));
             return None;
         }
+
         self.count_running(&jobs);
-        Some(Attempt { is_forced: true, ..jobs.by_key.get_mut(key)?.begin_attempt(target, now) })
+        let job = jobs.by_key.get_mut(key)?;
+        Some(Attempt { is_forced: true, ..job.begin_attempt(target, now) })
     }
 
     /// The next queued delivery that the limits allow to start.
@@ -220,9 +236,11 @@ impl Deliveries {
             if jobs.stopped {
                 return None;
             }
+
             let (lane, key) = jobs.lanes.start_next(self.clock.monotonic())?;
             self.count_running(&jobs);
             let group = jobs.by_key.get(&key).map(|job| job.group.clone());
+
             // A group must not be locked under the lock of the jobs.
             drop(jobs);
             let target = group.and_then(|group| Target::find(group, &key));
@@ -230,6 +248,7 @@ impl Deliveries {
             if let (Some(target), Some(job)) = (target, jobs.by_key.get_mut(&key)) {
                 return Some(job.begin_attempt(target, self.clock.monotonic()));
             }
+
             jobs.remove(&key);
             self.peer.end(&key, AttemptEnd::NotDue);
             drop(jobs);
@@ -242,8 +261,10 @@ impl Deliveries {
         let mut jobs = self.jobs.lock();
         let job = jobs.by_key.get_mut(&target.key)?;
         let now = self.clock.monotonic();
+
         job.delivery.on(Event::RequestBegins, now);
-        Some((job.cancel.clone(), job.episodes.begin_request(target.route.route.group_interval, now)))
+        let episode = job.episodes.begin_request(target.route.route.group_interval, now);
+        Some((job.cancel.clone(), episode))
     }
 
     /// Ends the delivery or schedules its next attempt, and ends this node's claim. With `goes_on`, a flush during the
@@ -251,6 +272,7 @@ impl Deliveries {
     pub fn finish(&self, attempt: &Attempt, outcome: &Outcome, goes_on: bool) -> FollowUp {
         let target @ Target { key, integration, .. } = &attempt.target;
         let now = self.clock.monotonic();
+
         // The claim ends under the lock. Otherwise the key's next attempt could start first, and lose its claim.
         let jobs = &mut *self.jobs.lock();
         let mut follow_up = FollowUp::default();
@@ -258,6 +280,7 @@ impl Deliveries {
             delivery.on(Event::AttemptEnded { floor: attempt.floor, delay: attempt.delay }, now);
             follow_up = episodes.end_attempt(outcome, delivery.failures().count());
         }
+
         let end = match outcome {
             Outcome::Notified { .. } => {
                 for failed in jobs.lanes.succeeded(&integration.lane, key) {
@@ -278,7 +301,9 @@ impl Deliveries {
             Outcome::Abandoned => AttemptEnd::Failed(self.abandoned(key)),
         };
         self.peer.end(key, end);
-        match jobs.by_key.get_mut(key).filter(|job| !matches!(job.delivery.stage(), Stage::Asleep(_))) {
+
+        match jobs.by_key.get_mut(key) {
+            Some(job) if matches!(job.delivery.stage(), Stage::Asleep(_)) => {}
             Some(job) if goes_on => {
                 job.delivery = Delivery::new(now, self.floor_from(now, integration));
                 job.episodes = Episodes::default();
@@ -299,6 +324,7 @@ impl Deliveries {
     pub fn reloaded(&self, epoch: &Epoch) {
         let mut jobs = self.jobs.lock();
         jobs.lanes.reset();
+
         let settings: HashSet<_> = epoch.integrations().map(|one| (&one.lane, one.settings_hash)).collect();
         let has_changed = |old: &IntegrationInfo| !settings.contains(&(&old.lane, old.settings_hash));
         let all: Vec<_> = jobs.by_key.iter().map(|(key, job)| (key.clone(), has_changed(&job.integration))).collect();
@@ -324,8 +350,10 @@ impl Deliveries {
         if stale.is_empty() {
             return;
         }
+
         let name = |group: &Group| (group.key.clone(), group.lock().route.receiver.name.clone());
         let by_name: HashMap<_, _> = groups.all().into_iter().map(|group| (name(&group), group)).collect();
+
         let mut jobs = self.jobs.lock();
         for (key, _) in stale {
             let successor = by_name.get(&(key.group_key.clone(), key.receiver.clone()));
@@ -336,7 +364,9 @@ impl Deliveries {
     }
 
     pub fn status(&self, key: &LogKey) -> Option<DeliveryStatus> {
-        Some(self.jobs.lock().by_key.get(key)?.delivery.status(self.clock.now(), self.clock.monotonic()))
+        let jobs = self.jobs.lock();
+        let job = jobs.by_key.get(key)?;
+        Some(job.delivery.status(self.clock.now(), self.clock.monotonic()))
     }
 
     /// See [`crate::pipeline::dispatch::Dispatcher::failing_deliveries`].
@@ -344,13 +374,16 @@ impl Deliveries {
         fn integration(key: &LogKey) -> (&str, &str, u32) {
             (&key.receiver, &key.integration, key.index)
         }
+
         let now = self.clock.now();
         let instant = self.clock.monotonic();
         let mut jobs = self.jobs.lock();
         jobs.refusals.prune(instant, |key| self.notified_at(key));
+
         let all = || jobs.by_key.iter().map(|(key, job)| (key, &job.delivery));
         let failed = all().filter(|(_, delivery)| delivery.has_failed());
         let failed: HashSet<_> = failed.map(|(key, _)| integration(key)).collect();
+
         let waiting = all().filter(|(key, delivery)| {
             delivery.has_failed() || (delivery.stage() == Stage::Queued && failed.contains(&integration(key)))
         });
@@ -395,6 +428,7 @@ impl Deliveries {
         if jobs.stopped {
             return false;
         }
+
         let now = self.clock.monotonic();
         let has_slot = jobs.lanes.enter(&target.integration.lane, &target.key, now);
         if has_slot {
@@ -419,53 +453,65 @@ impl Deliveries {
         let now = self.clock.monotonic();
         let log_count = self.notifications_logged(key);
         let Job { delivery, is_over, .. } = jobs.by_key.get_mut(key)?;
+
         if !failure.is_retried() {
-            if !jobs.refusals.add(key, failure.error.message.clone(), self.notified_at(key), interval, now) {
+            let is_remembered =
+                jobs.refusals.add(key, failure.error.message.clone(), self.notified_at(key), interval, now);
+            if !is_remembered {
                 self.metrics.limit_reached_total.with_label_values(&["refusals"]).inc();
             }
+
             // This node waits for the next flush. The peers try one by one, and so outlast a short refusal.
-            let limit = delivery.failures().attempt_limit;
             return Some(Failing {
                 retry_at: now + self.peer.position().peer_timeout,
                 hand_over: HandOver::InTurn,
                 permanent: true,
                 is_takeover,
                 given_up: false,
-                limit,
+                limit: delivery.failures().attempt_limit,
                 log_count,
             });
         }
+
         let elsewhere = self.peer.outlook(key, log_count).failures;
         let longest = retry::longest_wait(interval);
         delivery.on(Event::Failed { failure, elsewhere, longest, random: self.random.unit_f64() }, now);
+
         let failures = delivery.failures();
-        let given_up = failure.cut_off == Some(CutOff::Outdated);
         let mut retry_at = failures.retry_at.unwrap_or(now);
         if *is_over && failures.count() >= FAILURES_UNTIL_SHARED {
             retry_at = jobs.lanes.share_probe(lane, key, retry_at);
         }
+
         // Nodes that all fail share one back-off, and take turns.
         let position = self.peer.position();
-        let floor = Floor::new(retry_at + position.wait + longest * position.others.min(2), target.integration.timeout);
+        let turns = position.wait + longest * position.others.min(2);
+        let floor = Floor::new(retry_at + turns, target.integration.timeout);
         jobs.lanes.failed(lane, key);
         self.handle(jobs, key, Event::Retries { failure, retry_at, floor });
+
         let may_be_own_path = failure.cut_off.is_some() || failure.error.progress == Progress::NotSent;
-        let hand_over = if may_be_own_path { HandOver::AtOnce } else { HandOver::AfterRetries };
-        let limit = jobs.by_key.get(key)?.delivery.failures().attempt_limit;
-        Some(Failing { retry_at, hand_over, permanent: false, is_takeover, given_up, limit, log_count })
+        Some(Failing {
+            retry_at,
+            hand_over: if may_be_own_path { HandOver::AtOnce } else { HandOver::AfterRetries },
+            permanent: false,
+            is_takeover,
+            given_up: failure.cut_off == Some(CutOff::Outdated),
+            limit: jobs.by_key.get(key)?.delivery.failures().attempt_limit,
+            log_count,
+        })
     }
 
     /// Lets the peers take over at once.
     fn abandoned(&self, key: &LogKey) -> Failing {
         let log_count = self.notifications_logged(key);
-        let limit = Failures::default().attempt_limit;
         Failing {
             retry_at: self.clock.monotonic(),
             hand_over: HandOver::AtOnce,
             permanent: false,
             is_takeover: false,
             given_up: true,
-            limit,
+            limit: Failures::default().attempt_limit,
             log_count,
         }
     }

@@ -40,13 +40,15 @@ impl Refusals {
         now: Instant,
     ) -> bool {
         let earlier = self.0.remove(key).filter(|earlier| earlier.until > now && earlier.notified_at == notified_at);
-        let (since, count) = earlier.map_or((now, 1), |earlier| (earlier.since, earlier.count.saturating_add(1)));
-        let has_room = self.0.len() < KEYS_MAX;
-        if has_room {
-            let until = now + group_interval + MARGIN;
-            self.0.insert(key.clone(), Refusal { since, until, count, error, notified_at });
+        if self.0.len() >= KEYS_MAX {
+            return false;
         }
-        has_room
+
+        let since = earlier.as_ref().map_or(now, |earlier| earlier.since);
+        let count = earlier.map_or(1, |earlier| earlier.count.saturating_add(1));
+        let until = now + group_interval + MARGIN;
+        self.0.insert(key.clone(), Refusal { since, until, count, error, notified_at });
+        true
     }
 
     /// Forgets notifications that have been delivered or are no longer tried.
@@ -85,6 +87,7 @@ mod tests {
         let mut refusals = Refusals::default();
         let start = Instant::now();
         let interval = Duration::from_secs(300);
+
         let mut add = |n, now| refusals.add(&key(n), "401".into(), None, interval, now);
         assert!((0..KEYS_MAX).all(|n| add(n, start)) && !add(KEYS_MAX, start));
         assert!(add(0, start + interval) && add(1, start + interval));

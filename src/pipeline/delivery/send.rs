@@ -80,13 +80,17 @@ impl Sender {
         if self.alerts.memory_used() < self.alerts.memory_max() / 8 {
             return None;
         }
+
         let bytes: usize = attempt.target.group.lock().members.iter().map(|member| member.entry.weight()).sum();
-        let units = u32::try_from(bytes / (self.alerts.memory_max() / ROOM_PARTS as usize).max(1))
-            .unwrap_or(u32::MAX)
-            .min(ROOM_PARTS);
+        let part_bytes = (self.alerts.memory_max() / ROOM_PARTS as usize).max(1);
+        let parts = u32::try_from(bytes / part_bytes).unwrap_or(u32::MAX).min(ROOM_PARTS);
+
         let waits_since = self.clock.monotonic();
-        let room = if bytes < LARGE_BYTES { None } else { self.room.acquire_many(units).await.ok() };
-        attempt.prepared.take_if(|_| self.clock.monotonic() > waits_since + SLOW_REQUEST);
+        let room = if bytes < LARGE_BYTES { None } else { self.room.acquire_many(parts).await.ok() };
+        if attempt.prepared.is_some() && self.clock.monotonic() > waits_since + SLOW_REQUEST {
+            attempt.prepared = None;
+        }
+
         room.map(|parts| RoomPermit { _parts: parts })
     }
 
@@ -97,7 +101,9 @@ impl Sender {
         if !content.notification.route_labels.is_empty() {
             target.group.lock().route_labels = content.notification.route_labels.clone();
         }
-        Some((Request::new(content, self.clock.now(), self.clock.monotonic(), episode), cancel))
+
+        let request = Request::new(content, self.clock.now(), self.clock.monotonic(), episode);
+        Some((request, cancel))
     }
 
     /// Calls the integration and waits for its answer, the permit's limit, `cancel` or the shutdown.
@@ -135,7 +141,7 @@ impl Sender {
         began: Instant,
         response: Response,
     ) -> Result<(Time, Receipt), Outcome> {
-        let mut failure = match response {
+        let failure = match response {
             Response::Accepted(receipt) => {
                 target.integration.pace.lock().add(self.clock.monotonic() - began);
                 return Ok((self.clock.now(), receipt));
@@ -143,20 +149,23 @@ impl Sender {
             Response::Failed(failure) => Some(failure),
             Response::Abandoned => None,
         };
+
         if failure.as_ref().is_none_or(|failure| failure.error.progress == Progress::Ambiguous) {
             // The receiver may have got these ends, so a later firing has to count as a new one.
             self.nflog.note_ends(&target.key, &content.ends);
         }
+        let Some(mut failure) = failure else { return Err(Outcome::Abandoned) };
+
         // Resolved and stored alerts must not make a page too large for its receiver, so it is tried once more without
         // them.
-        let has_both =
-            content.is_page() && (content.has_stored || (target.integration.send_resolved && !content.ends.is_empty()));
-        if let Some(failure) =
-            failure.as_mut().filter(|failure| has_both && failure.error.may_be_content && !failure.error.retry)
-        {
-            (failure.is_shortened, target.group.lock().pending_mut(&target.key).is_shortened) = (true, true);
+        let has_ends = target.integration.send_resolved && !content.ends.is_empty();
+        let can_be_shorter = content.is_page() && (content.has_stored || has_ends);
+        if can_be_shorter && failure.error.may_be_content && !failure.error.retry {
+            failure.is_shortened = true;
+            target.group.lock().pending_mut(&target.key).is_shortened = true;
         }
-        Err(failure.map_or(Outcome::Abandoned, Outcome::Failed))
+
+        Err(Outcome::Failed(failure))
     }
 }
 

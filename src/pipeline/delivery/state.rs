@@ -103,13 +103,12 @@ pub struct DeliveryStatus {
 
 impl Delivery {
     pub fn new(since: Instant, floor: Floor) -> Self {
-        let (failures, delay) = Default::default();
         Delivery {
             stage: Stage::Queued,
             since,
-            failures,
+            failures: Failures::default(),
             floor,
-            delay,
+            delay: Duration::ZERO,
             urged: None,
             asked_for: None,
             is_unanswered: false,
@@ -161,7 +160,10 @@ impl Delivery {
                 self.stage = Stage::Sending { began: now, lacks_news: false };
                 self.urged.take_if(|at| *at <= now);
             }
-            Event::AttemptEnded { floor, delay } => (self.floor, self.delay) = (floor, delay),
+            Event::AttemptEnded { floor, delay } => {
+                self.floor = floor;
+                self.delay = delay;
+            }
             Event::Failed { failure, elsewhere, longest, random } => {
                 self.failures.add(&failure.error, now, elsewhere, longest, random);
                 self.is_unanswered = failure.error.progress == Progress::Ambiguous;
@@ -171,6 +173,7 @@ impl Delivery {
             }
             Event::Woken | Event::ReceiverIsBack | Event::Waits(_) | Event::Retries { .. } => {}
         }
+
         self.react(event, now)
     }
 
@@ -180,6 +183,7 @@ impl Delivery {
             (Event::Flushed { has_news, group_interval, .. }, Stage::Sending { began, lacks_news }) => {
                 let lacks_news = lacks_news || has_news;
                 self.stage = Stage::Sending { began, lacks_news };
+
                 // The time doubles with each failure, so that a slow receiver gets through in the end.
                 let after = group_interval.max(CUT_OFF_AFTER_MIN).saturating_mul(1 << self.failures.count().min(10));
                 if lacks_news && now + CLOCK_DRIFT >= began + after { Action::CancelRequest } else { Action::None }
@@ -198,21 +202,30 @@ impl Delivery {
             }
             (Event::Waits(_), Stage::Asking { is_woken: true }) => self.sleep(now),
             (Event::Waits(until), _) => self.sleep(until),
-            (Event::Retries { failure, retry_at, floor }, _) => {
-                if failure.cut_off == Some(CutOff::AtLimit) {
-                    self.failures.double_limit();
-                }
-                (self.failures.retry_at, self.floor) = (Some(retry_at), floor);
-                self.asked_for = if failure.error.retry_after.is_some() || failure.cut_off == Some(CutOff::Outdated) {
-                    Some(retry_at)
-                } else {
-                    // After a request without an answer, the pause lets a peer with a working path ask first.
-                    (failure.error.progress == Progress::Ambiguous).then(|| retry_at.min(now + RETRY_PAUSE))
-                };
-                self.sleep(self.urged_at().map_or(retry_at, |at| at.clamp(now, retry_at.max(now))))
-            }
+            (Event::Retries { failure, retry_at, floor }, _) => self.retry(failure, retry_at, floor, now),
             _ => Action::None,
         }
+    }
+
+    /// Sleeps until `retry_at`, or less long if a flush has urged the delivery.
+    fn retry(&mut self, failure: &Failure, retry_at: Instant, floor: Floor, now: Instant) -> Action {
+        if failure.cut_off == Some(CutOff::AtLimit) {
+            self.failures.double_limit();
+        }
+        self.failures.retry_at = Some(retry_at);
+        self.floor = floor;
+
+        self.asked_for = if failure.error.retry_after.is_some() || failure.cut_off == Some(CutOff::Outdated) {
+            Some(retry_at)
+        } else if failure.error.progress == Progress::Ambiguous {
+            // After a request without an answer, the pause lets a peer with a working path ask first.
+            Some(retry_at.min(now + RETRY_PAUSE))
+        } else {
+            None
+        };
+
+        let until = self.urged_at().map_or(retry_at, |at| at.clamp(now, retry_at.max(now)));
+        self.sleep(until)
     }
 
     fn sleep(&mut self, until: Instant) -> Action {
@@ -224,7 +237,7 @@ impl Delivery {
         self.urged.map(|at| at.max(self.asked_for.unwrap_or(at)))
     }
 
-    /// The floor of a node that has not failed counts no back-off.
+    /// Ends the back-off at `at` at the latest. A node that has not failed has none, so its floor stays.
     fn end_back_off(&mut self, at: Instant) {
         if let Some(retry_at) = &mut self.failures.retry_at {
             *retry_at = at.min(*retry_at);
@@ -261,6 +274,7 @@ mod tests {
             let mut delivery = Delivery::new(now, floor);
             delivery.on(Event::RequestBegins, now);
             delivery.on(Event::Flushed { has_news: true, urged: Some(now), group_interval: minute }, now);
+
             let mut failure = Failure::new(retry::cut_off(minute), None);
             failure.error.progress = progress;
             let action = delivery.on(Event::Retries { failure: &failure, retry_at: now + minute, floor }, now);

@@ -15,7 +15,7 @@ use crate::{
         clock::{Clock, Time, delta},
         durations::{ATTEMPT_LIMIT, CLAIM_OVERDUE, QUESTION_LIMIT, SAME_FLUSH, TIMEOUT_MARGIN},
     },
-    net::trace::{self, Span},
+    net::trace,
     pipeline::{
         grouping::target::Target,
         notify::{
@@ -71,11 +71,13 @@ impl Arbiter {
         if self.peer.is_alone() {
             return self.agree(attempt).await;
         }
+
         loop {
             self.raise_floor(attempt);
-            let floor = attempt.floor.at();
             // An attempt that begins at its floor, such as one that slept until then, may still ask once.
-            let agreed = timeout_at(floor.max(self.clock.monotonic() + 2 * QUESTION_LIMIT), self.agree(attempt)).await;
+            let deadline = attempt.floor.at().max(self.clock.monotonic() + 2 * QUESTION_LIMIT);
+            let agreed = timeout_at(deadline, self.agree(attempt)).await;
+
             self.raise_floor(attempt);
             let floor = attempt.floor.at();
             let now = self.clock.monotonic();
@@ -94,7 +96,9 @@ impl Arbiter {
         if self.peer.is_alone() {
             return Outlook::default();
         }
-        self.peer.outlook(key, self.nflog.peek(key).map_or(0, |entry| entry.log_count))
+
+        let log_count = self.nflog.peek(key).map_or(0, |entry| entry.log_count);
+        self.peer.outlook(key, log_count)
     }
 
     /// Tells the floor of the few things that come before it.
@@ -118,6 +122,7 @@ impl Arbiter {
         if let Err(wait) = self.admit(attempt, &content).await {
             return Verdict::Wait(wait);
         }
+
         let log_count = content.log_count();
         let limit = self.believed(attempt, &content);
         self.peer.step(&attempt.target.key, Step::Force { log_count, limit });
@@ -127,31 +132,40 @@ impl Arbiter {
 
     /// Asks the peers, merges what they know, and claims the key if a notification is still due.
     async fn agree(&self, attempt: &mut Attempt) -> Verdict {
-        let prepared = attempt.prepared.take();
-        let settling = self.peer.settling();
-        let has_waited = settling.is_some();
-        if let Some(settling) = settling {
-            // A starved node never settles for long, and can still ask.
-            attempt.is_forced |= timeout_at(attempt.floor.asks_at().unwrap_or(attempt.since), settling).await.is_err();
+        let mut prepared = attempt.prepared.take();
+        if let Some(settling) = self.peer.settling() {
+            // A process that is paused again and again has to settle anew after each pause. Its floor gives it no time
+            // for that, so it asks its peers at once.
+            let deadline = attempt.floor.asks_at().unwrap_or(attempt.since);
+            if timeout_at(deadline, settling).await.is_err() {
+                attempt.is_forced = true;
+            }
+            prepared = None;
         }
-        let prepared = prepared.filter(|_| !has_waited);
+
         let Some(mut content) = prepared.or_else(|| self.content_now(attempt, Answered::All)) else {
             return without_content(attempt, self.clock.monotonic());
         };
+
         let mut asked = false;
         let mut rounds = 0;
-        let wait = loop {
+        loop {
             let situation = self.situation(attempt, &content, asked);
-            let key = &attempt.target.key;
-            match decide::decide(&situation, &mut attempt.floor) {
+            let (decision, floor) = decide::decide(&situation, attempt.floor);
+            attempt.floor = floor;
+
+            match decision {
                 Decision::Skip => return self.nothing_to_send(attempt, content),
-                Decision::Wait(wait) => break wait,
-                Decision::Send if self.peer.step(key, Step::Begin { log_count: content.log_count() }) => {
-                    return self.go(attempt, content);
-                }
+                Decision::Wait(wait) => return Verdict::Wait(wait),
                 Decision::Send => {
+                    let key = &attempt.target.key;
+                    let has_claim = self.peer.step(key, Step::Begin { log_count: content.log_count() });
+                    if has_claim {
+                        return self.go(attempt, content);
+                    }
+
                     if let Some(wait) = decide::after_lost_claim(rounds, situation.now) {
-                        break wait;
+                        return Verdict::Wait(wait);
                     }
                     self.peer.end(key, AttemptEnd::SteppedBack);
                     asked = false;
@@ -160,23 +174,30 @@ impl Arbiter {
                     if rounds == 0
                         && let Err(wait) = self.admit(attempt, &content).await
                     {
-                        break wait;
+                        return Verdict::Wait(wait);
                     }
-                    (asked, rounds) = (true, rounds + 1);
+
+                    asked = true;
+                    rounds += 1;
                     if self.peer.is_alone() {
                         continue;
                     }
-                    let limit = self.believed(attempt, &content);
-                    let question = permit::question(&attempt.target, &content, limit, self.clock.now());
-                    let answers = asking_span().enter(self.peer.ask(question)).await;
-                    match self.content_now(attempt, answers) {
+
+                    let answered = self.ask(attempt, &content).await;
+                    match self.content_now(attempt, answered) {
                         Some(merged) => content = merged,
                         None => return without_content(attempt, self.clock.monotonic()),
                     }
                 }
             }
-        };
-        Verdict::Wait(wait)
+        }
+    }
+
+    /// One round of asking the peers.
+    async fn ask(&self, attempt: &Attempt, content: &Content) -> Answered {
+        let limit = self.believed(attempt, content);
+        let question = permit::question(&attempt.target, content, limit, self.clock.now());
+        trace::child("notify.WaitStage.Exec").enter(self.peer.ask(question)).await
     }
 
     /// Asks a paced integration for room in its next message.
@@ -185,35 +206,50 @@ impl Arbiter {
         if !integration.notifier.is_paced() || content.log_only {
             return Ok(());
         }
+
         // Unreachable peers keep their share of the rate: they may be sending behind a partition.
-        let nodes =
-            self.peer.order(key, content.log_count()).nodes.len().max(1) + self.peer.members().unreachable.len();
+        let ready = self.peer.order(key, content.log_count()).nodes.len().max(1);
+        let nodes = ready + self.peer.members().unreachable.len();
         let Err(until) = integration.notifier.admit(&content.notification, nodes, attempt.failures > 0).await else {
             return Ok(());
         };
+
         attempt.floor.not_before(until);
         Err(Wait { until, reason: WaitReason::BackOff })
     }
 
-    /// Gathers the inputs of the decision. The peers' part depends on when the turns begin.
+    /// Gathers the inputs of the decision. The peers' part depends on when the turns begin, so this also updates the
+    /// attempt's floor and its wait for Alertmanagers.
     fn situation(&self, attempt: &mut Attempt, content: &Content, asked: bool) -> Situation {
         let Content { reason, log_only, is_takeover, .. } = *content;
         let task = Task { reason, since: attempt.since, retry_at: attempt.retry_at, log_only, is_takeover };
-        let Target { group, route, key, .. } = &attempt.target;
+        let Target { group, key, .. } = &attempt.target;
         let outlook = self.outlook(key);
-        let seen = content.seen.as_deref();
-        let precedence = match seen.filter(|_| outlook.follows_alertmanagers) {
-            Some(entry) => {
-                let own_flush = self.clock.now() - delta(self.clock.monotonic().saturating_duration_since(task.since));
-                Precedence::of_open_group(entry.due_at, own_flush, route.route.group_interval)
-            }
-            None => Precedence::of_other_group(&content.notification, self.started_at),
-        };
-        let begin = decide::turns_begin(&task, &self.peer.position(), &outlook, precedence, &mut attempt.floor);
+
+        let precedence = self.precedence(attempt, content, &outlook);
+        let (begin, floor) = decide::turns_begin(&task, &self.peer.position(), &outlook, precedence, attempt.floor);
+        attempt.floor = floor;
         attempt.delay = migration::delay(attempt.delay, outlook.delay);
+
         let others = self.peer.others(key, content.log_count(), begin, attempt.delay);
-        let owed_until = outlook.retried_until.and_then(|_| group.lock().pending(key)?.owed.first_deadline(seen));
+        let owed_until = if outlook.retried_until.is_some() {
+            group.lock().pending(key).and_then(|pending| pending.owed.first_deadline(content.seen.as_deref()))
+        } else {
+            None
+        };
+
         Situation { now: self.clock.monotonic(), task, outlook, others, owed_until, asked }
+    }
+
+    fn precedence(&self, attempt: &Attempt, content: &Content, outlook: &Outlook) -> Precedence {
+        if outlook.follows_alertmanagers
+            && let Some(entry) = &content.seen
+        {
+            let own_flush = self.clock.now() - delta(self.clock.monotonic().saturating_duration_since(attempt.since));
+            Precedence::of_open_group(entry.due_at, own_flush, attempt.target.route.route.group_interval)
+        } else {
+            Precedence::of_other_group(&content.notification, self.started_at)
+        }
     }
 
     fn nothing_to_send(&self, attempt: &mut Attempt, content: Content) -> Verdict {
@@ -221,6 +257,7 @@ impl Arbiter {
             attempt.floor.in_flight(until);
             return Verdict::Wait(Wait { until, reason: WaitReason::Claimed });
         }
+
         let held = content.held_until.map(|until| HeldEnds { until, peers: self.peer.members().unreachable });
         Verdict::NotDue(NotDue { entry: content.seen, held_ends: held.filter(|held| !held.peers.is_empty()) })
     }
@@ -241,9 +278,12 @@ impl Arbiter {
     fn limit(&self, attempt: &Attempt) -> Duration {
         let Target { integration, route, key, .. } = &attempt.target;
         let doubled = attempt.limit.max(self.outlook(key).limit.unwrap_or_default());
+
         let plausible = integration.pace.lock().plausible();
-        let limit =
-            plausible.map_or(doubled, |time| doubled.min(time.max(ATTEMPT_LIMIT).max(route.route.group_interval)));
+        let limit = match plausible {
+            Some(time) => doubled.min(time.max(ATTEMPT_LIMIT).max(route.route.group_interval)),
+            None => doubled,
+        };
         limit.max(integration.timeout + TIMEOUT_MARGIN)
     }
 
@@ -253,10 +293,15 @@ impl Arbiter {
     fn believed(&self, attempt: &Attempt, content: &Content) -> Duration {
         let integration = &attempt.target.integration;
         let limit = self.limit(attempt);
-        let plausible =
-            integration.pace.lock().plausible().filter(|_| content.is_page() && !integration.notifier.is_paced());
+        let plausible = integration.pace.lock().plausible();
         let least = self.peer.position().peer_timeout.max(integration.timeout);
-        plausible.map_or(limit, |time| time.max(least).saturating_sub(CLAIM_OVERDUE).min(limit))
+
+        match plausible {
+            Some(time) if content.is_page() && !integration.notifier.is_paced() => {
+                time.max(least).saturating_sub(CLAIM_OVERDUE).min(limit)
+            }
+            _ => limit,
+        }
     }
 
     /// The content of this moment; `None` if the group was removed, or has started over.
@@ -264,10 +309,13 @@ impl Arbiter {
         let target = &attempt.target;
         let absence = Absence { answered, ..self.alerts.absence() };
         let outlook = self.outlook(&target.key);
+
         let state = &mut *target.group.lock();
         attempt.flush = Some(state.flushes);
         // A group that has started over sends nothing before its first flush.
-        state.schedule.flushed_at().filter(|_| !state.removed)?;
+        if state.removed || state.schedule.flushed_at().is_none() {
+            return None;
+        }
 
         let mut found = mute::evaluate(state, &self.composer.silences, &absence, self.clock.now());
         let seen = self.nflog.peek(&target.key);
@@ -287,9 +335,4 @@ fn without_content(attempt: &mut Attempt, now: Instant) -> Verdict {
     let until = state.wake.max(now) + SAME_FLUSH.to_std().unwrap_or_default();
     attempt.floor.not_before(until);
     Verdict::Wait(Wait { until, reason: WaitReason::BackOff })
-}
-
-/// One round of asking the peers.
-fn asking_span() -> Span {
-    trace::child("notify.WaitStage.Exec")
 }

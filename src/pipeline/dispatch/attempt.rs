@@ -53,22 +53,26 @@ impl Courier {
 
     async fn notify(&self, attempt: &mut Attempt) -> Outcome {
         let _room = self.sender.room_for(attempt).await;
+
         // Wait, and dedup with what the peers knew.
         let (content, permit) = match self.arbiter.may_notify(attempt).await {
             Verdict::Go(content, permit) => (content, permit),
             Verdict::NotDue(not_due) => return Outcome::NotDue(not_due),
             Verdict::Wait(wait) => return Outcome::Wait(wait),
         };
+
         // Send.
         let (times, receipt) = match self.send(attempt, &content, permit).await {
             Ok(accepted) => accepted,
             Err(outcome) => return outcome,
         };
+
         // Gossip. It does not wait for the disk: a crash before the write causes a duplicate either way.
         let faults = content.notification.faults.text();
         let _span = report::log_write_span();
         let record = content.into_log_record(times, receipt.receiver_data, &attempt.target.route);
-        Outcome::Notified { entry: self.nflog.record(&attempt.target.key, &record).0, faults }
+        let (entry, _) = self.nflog.record(&attempt.target.key, &record);
+        Outcome::Notified { entry, faults }
     }
 
     /// Returns when the request began and when it was accepted, or else how the attempt ends.
@@ -82,12 +86,14 @@ impl Courier {
         if attempt.is_forced && !content.log_only {
             self.reporter.forced(target);
         }
+
         let (request, cancel) = self.sender.begin(target, content).ok_or(Outcome::NotDue(NotDue::default()))?;
         let request = &*attempt.request.insert(request);
         if content.log_only {
             Reporter::request_skipped(target, request);
             return Ok(((request.sent, request.sent), Receipt::default()));
         }
+
         let call = || self.sender.call(target, content, permit, &cancel, request.began);
         let response = self.reporter.request(target, request, content, call).await;
         let (done, receipt) = self.sender.end(target, content, request.began, response)?;

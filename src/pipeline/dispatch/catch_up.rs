@@ -11,7 +11,7 @@ use crate::{
     base::{blocking, clock::Clock, durations::CATCH_UP_SETTLE_MAX},
     pipeline::{
         delivery::queue::Deliveries,
-        grouping::{group::Group, groups::Groups, placement::Placer},
+        grouping::{groups::Groups, placement::Placer},
         notify::{Peer, peer::PeerGroup},
         parts::DispatcherParts,
         routing::{plan::Epoch, tree::RouteIndex},
@@ -35,10 +35,15 @@ pub(super) struct CatchUp {
 
 impl CatchUp {
     pub fn new(parts: &DispatcherParts, placer: Arc<Placer>, groups: Arc<Groups>, deliveries: Arc<Deliveries>) -> Self {
-        let clock = parts.clock.clone();
-        let peer = parts.peer.clone();
-        let alerts = parts.alerts.clone();
-        CatchUp { clock, peer, alerts, placer, groups, deliveries, done_at: Mutex::default() }
+        CatchUp {
+            clock: parts.clock.clone(),
+            peer: parts.peer.clone(),
+            alerts: parts.alerts.clone(),
+            placer,
+            groups,
+            deliveries,
+            done_at: Mutex::default(),
+        }
     }
 
     pub fn is_needed(&self) -> bool {
@@ -52,57 +57,78 @@ impl CatchUp {
             if let Some(settling) = self.peer.settling() {
                 let _ = timeout(CATCH_UP_SETTLE_MAX, settling).await;
             }
+
             let asked_in = blocking::read(epoch).number;
             let groups = self.peer.groups().await;
             let epoch = blocking::read(epoch);
             if epoch.number == asked_in {
-                groups.iter().for_each(|theirs| self.adopt(&epoch, theirs));
+                for theirs in &groups {
+                    self.adopt(&epoch, theirs);
+                }
             }
         }
+
         *self.done_at.lock() = Some(began);
     }
 
     /// The groups that have more than stored alerts; `None` while this node has to catch up itself.
     pub fn shared(&self) -> Option<Vec<PeerGroup>> {
         let now = self.clock.now();
+        if self.is_needed() {
+            return None;
+        }
+
+        let mut shared = Vec::new();
         let mut room = SHARED_MAX;
-        let share = |group: &Arc<Group>| {
+        for group in &self.groups.all() {
             let state = group.lock();
-            let confirmed = || state.members.iter().filter(|member| !member.is_stored);
-            confirmed().next()?;
-            let ends: Vec<_> = confirmed().filter_map(|member| member.shared(now)).collect();
-            room = room.checked_sub(1 + ends.len())?;
-            Some(PeerGroup {
+            if state.members.iter().all(|member| member.is_stored) {
+                continue;
+            }
+
+            let confirmed = state.members.iter().filter(|member| !member.is_stored);
+            let ends: Vec<_> = confirmed.filter_map(|member| member.shared(now)).collect();
+            let size = 1 + ends.len();
+            if size > room {
+                continue;
+            }
+
+            room -= size;
+            shared.push(PeerGroup {
                 id: (state.route.index.0, group.fingerprint.0),
                 times: state.schedule.shared(),
                 is_sending: state.pending.iter().any(|pending| self.deliveries.status(&pending.key).is_some()),
                 ends,
-            })
-        };
-        (!self.is_needed()).then(|| self.groups.all().iter().filter_map(share).collect())
+            });
+        }
+        Some(shared)
     }
 
     fn adopt(&self, epoch: &Epoch, theirs: &PeerGroup) {
-        let Some(route) = epoch.route(RouteIndex(theirs.id.0)) else { return };
+        let (route_index, fingerprint) = theirs.id;
+        let Some(route) = epoch.route(RouteIndex(route_index)) else { return };
         let ends: HashMap<Fingerprint, _> = theirs.ends.iter().map(|end| (Fingerprint(end.alert), *end)).collect();
         for entry in ends.keys().filter_map(|alert| self.alerts.get(*alert)) {
             self.placer.place_as_peer(epoch, route, &entry);
         }
-        let Some(group) = self.groups.get((route.index, Fingerprint(theirs.id.1))) else { return };
+
+        let Some(group) = self.groups.get((route.index, Fingerprint(fingerprint))) else { return };
         let state = &mut *group.lock();
         let now = self.clock.now();
-        let interval = route.route.group_interval;
         self.placer.drop_past_ends(&group, state, theirs.times.flushed_at, |alert| ends.contains_key(&alert));
         if state.removed {
             return;
         }
+
         for member in state.members.iter_mut() {
             if let Some(end) = ends.get(&member.entry.fingerprint()) {
                 member.adopt(*end, now);
             }
         }
+
+        let interval = route.route.group_interval;
         state.schedule.adopt(theirs.times, interval, interval.max(route.route.group_wait), now);
-        // This node has to find that message due too, or it could not take it over.
+        // If the peer is still sending, this node has to find that message due too, or it could not take it over.
         if theirs.is_sending && theirs.times.flushed_at.is_some() {
             state.schedule.add_flush(now);
         } else {

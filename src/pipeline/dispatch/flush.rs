@@ -67,16 +67,26 @@ impl Flusher {
         if state.removed || state.wake != at {
             return Vec::new();
         }
+
         let now = self.clock.now();
         let is_first = state.schedule.flushed_at().is_none();
         state.schedule.flushed(state.route.route.group_interval, now);
         state.flushes += 1;
+
         let found = mute::evaluate(state, &self.composer.silences, &absence, now);
-        state.members.iter_mut().zip(&found.facts).for_each(|(member, fact)| member.note_muting(fact));
+        for (member, fact) in state.members.iter_mut().zip(&found.facts) {
+            member.note_muting(fact);
+        }
         self.reporter.evaluated(state, &found);
+
         let candidates = logs::candidates(&self.nflog, group, state, &found.facts, now);
         let is_on_time = self.follower.follow_log(state, &candidates, &found.facts, is_first, now);
-        let attempts = if is_on_time { self.dispatch(group, state, &found, &candidates, &absence) } else { Vec::new() };
+        let mut attempts = Vec::new();
+        if is_on_time {
+            attempts = self.dispatch(group, state, &found, &candidates);
+            self.note_phases(group, state, &found, &candidates, &absence);
+        }
+
         if !state.removed {
             if let Some(until) = found.grace_until {
                 state.schedule.add_flush(until);
@@ -93,36 +103,59 @@ impl Flusher {
         state: &mut GroupState,
         found: &Evaluation,
         candidates: &[Candidate],
-        absence: &Absence,
     ) -> Vec<Attempt> {
-        let route = state.route.clone();
-        let now = found.now;
-        let terms = |candidate: &Candidate| content::terms(&route, &candidate.integration);
-        let (due, not_due): (Vec<_>, Vec<_>) = candidates.iter().partition(|one| {
-            let dedup = Dedup::new(one.entry.as_deref(), state.pending(&one.key).map(|pending| &pending.owed), now);
-            self.composer.reason(state, found, &dedup, terms(one)).0.is_some()
-        });
-        not_due.iter().for_each(|candidate| self.bookkeeper.withdraw(group, state, candidate));
+        let (due, not_due): (Vec<_>, Vec<_>) = candidates.iter().partition(|one| self.is_due(state, found, one));
+        for candidate in &not_due {
+            self.bookkeeper.withdraw(group, state, candidate);
+        }
+
         let not_due = not_due.iter().map(|candidate| (&candidate.integration, candidate.entry.as_deref()));
         let tick = state.flush().tick;
         let span = self.reporter.flush(group, state, found, tick, not_due);
-        let attempts = due
-            .into_iter()
-            .filter_map(|candidate| self.bookkeeper.submit(group, state, found, candidate, &span))
-            .collect();
 
+        let mut attempts = Vec::new();
+        for candidate in due {
+            attempts.extend(self.bookkeeper.submit(group, state, found, candidate, &span));
+        }
+        attempts
+    }
+
+    fn is_due(&self, state: &GroupState, found: &Evaluation, candidate: &Candidate) -> bool {
+        let owed = state.pending(&candidate.key).map(|pending| &pending.owed);
+        let dedup = Dedup::new(candidate.entry.as_deref(), owed, found.now);
+        let terms = content::terms(&state.route, &candidate.integration);
+
+        let (reason, _) = self.composer.reason(state, found, &dedup, terms);
+        reason.is_some()
+    }
+
+    /// Stores in each member what the flush has found, and removes the resolved ones that nothing waits for.
+    fn note_phases(
+        &self,
+        group: &Arc<Group>,
+        state: &mut GroupState,
+        found: &Evaluation,
+        candidates: &[Candidate],
+        absence: &Absence,
+    ) {
+        let now = found.now;
         let has_ends = found.facts.iter().any(|fact| fact.phase.is_over());
-        // If another node has made this flush already, what ended since then belongs to the next one.
-        let made = candidates.iter().filter(|_| has_ends);
-        let made_at = made.filter_map(|one| one.dedup(now).made_at(&found.facts, terms(one), state.flush())).max();
+        let made_at = |candidate: &Candidate| {
+            let terms = content::terms(&state.route, &candidate.integration);
+            candidate.dedup(now).made_at(&found.facts, terms, state.flush())
+        };
+        let made_at = if has_ends { candidates.iter().filter_map(made_at).max() } else { None };
+
         for (member, fact) in state.members.iter_mut().zip(&found.facts) {
-            if !fact.phase.is_over() || made_at.is_none_or(|at| fact.ends_at <= at) {
+            // If another node has made this flush already, what ended since then belongs to the next one.
+            let ended_later = fact.phase.is_over() && made_at.is_some_and(|at| fact.ends_at > at);
+            if !ended_later {
                 member.note_phase(fact, now);
             }
         }
+
         if has_ends {
             self.sweeper.sweep(group, state, absence, now);
         }
-        attempts
     }
 }

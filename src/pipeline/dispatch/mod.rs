@@ -87,11 +87,13 @@ impl Dispatcher {
     pub fn new(parts: DispatcherParts, plan: &Plan) -> Self {
         let epoch = Arc::new(RwLock::new(Epoch::new(plan, 1, &parts.metrics)));
         parts.alerts.set_routing(epoch.read().router.destinations());
+
         let timers = Arc::new(Timers::default());
         let groups = Arc::new(Groups::new(&parts, timers.clone()));
         let deliveries = Arc::new(Deliveries::new(&parts, timers.clone()));
         let reporter = Arc::new(Reporter::new(&parts));
         let placer = Arc::new(Placer::new(&parts, groups.clone(), reporter.clone()));
+
         Dispatcher(Arc::new(Inner {
             catch_up: Arc::new(CatchUp::new(&parts, placer.clone(), groups.clone(), deliveries.clone())),
             placer,
@@ -116,8 +118,10 @@ impl Dispatcher {
         let epoch = self.0.epoch.write();
         self.0.placer.load(&epoch, &alerts(), true);
         drop(epoch);
+
         if !self.0.started.swap(true, Ordering::Relaxed) {
-            tokio::spawn(lasting("flushes", self.0.runner.clone().run(self.0.epoch.clone(), self.0.catch_up.clone())));
+            let flushes = self.0.runner.clone().run(self.0.epoch.clone(), self.0.catch_up.clone());
+            tokio::spawn(lasting("flushes", flushes));
         }
     }
 
@@ -141,17 +145,20 @@ impl Dispatcher {
         for (entry, _) in changes {
             epoch.inhibitor.observe(entry);
         }
+
         let mut placed = 0u64;
         let mut span = trace::Span::default();
-        for (entry, change) in
-            changes.iter().filter(|(_, change)| !matches!(change, Change::Refreshed | Change::Extended))
-        {
+        for (entry, change) in changes {
+            if matches!(change, Change::Refreshed | Change::Extended) {
+                continue;
+            }
             if placed == 0 {
                 span = trace::child("dispatch.Dispatcher.routeAlert");
             }
             self.0.placer.place(&epoch, entry, *change);
             placed += 1;
         }
+
         if placed > 0 {
             self.0.change_count.fetch_add(placed, Ordering::Relaxed);
             span.set("alerting.alerts.count", usize::try_from(placed).unwrap_or(usize::MAX));
@@ -168,6 +175,7 @@ impl Dispatcher {
         new.inherit_paces(&epoch);
         self.0.alerts.set_routing(new.router.destinations());
         *epoch = new;
+
         self.0.placer.load(&epoch, &alerts(), false);
         self.0.deliveries.move_to_successors(&self.0.groups);
         self.0.deliveries.reloaded(&epoch);
@@ -179,6 +187,7 @@ impl Dispatcher {
         let epoch = blocking::read(&self.0.epoch);
         epoch.router.forget(fingerprints);
         self.0.groups.finished.forget(fingerprints);
+
         for fingerprint in fingerprints {
             epoch.inhibitor.forget(*fingerprint);
             if let Some(entry) = current(*fingerprint) {
@@ -224,6 +233,7 @@ impl Dispatcher {
         if group.key != key.group_key {
             return None;
         }
+
         let state = group.lock();
         Some(state.members.iter().map(|member| member.entry.clone()).collect())
     }
@@ -240,10 +250,17 @@ impl Dispatcher {
     pub fn reopen(&self, key: &LogKey, logged: &LogEntry, current: impl Fn(Fingerprint) -> Option<Arc<Entry>>) {
         // For an integration that takes no resolutions, a noted end is all that there is to do.
         let takes_ends = LazyCell::new(|| blocking::read(&self.0.epoch).sends_resolved(key));
-        let open = self.0.groups.finished.open_in(logged).into_iter();
-        let open = open.filter(|(_, has_end)| !has_end || *takes_ends).filter_map(|(alert, _)| current(alert));
-        for entry in open.filter(|entry| entry.lock().explicit) {
-            self.0.placer.place_if_due(&blocking::read(&self.0.epoch), &entry);
+
+        for (alert, has_end) in self.0.groups.finished.open_in(logged) {
+            if has_end && !*takes_ends {
+                continue;
+            }
+            let Some(entry) = current(alert) else { continue };
+
+            let is_explicit = entry.lock().explicit;
+            if is_explicit {
+                self.0.placer.place_if_due(&blocking::read(&self.0.epoch), &entry);
+            }
         }
     }
 

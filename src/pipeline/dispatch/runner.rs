@@ -63,6 +63,7 @@ impl Runner {
     ) -> Self {
         let bookkeeper = Arc::new(Bookkeeper::new(parts, deliveries.clone(), reporter.clone()));
         let sweeper = Arc::new(GroupSweeper::new(parts, groups.clone(), reporter.clone()));
+
         Runner {
             clock: parts.clock.clone(),
             pauses: parts.alerts.pauses().clone(),
@@ -86,6 +87,7 @@ impl Runner {
             if catch_up.is_needed() {
                 catch_up.run(&epoch).await;
             }
+
             match self.timers.next(self.clock.monotonic()) {
                 Next::Expired(at, timer) => {
                     self.handle(timer, at, &epoch);
@@ -97,17 +99,25 @@ impl Runner {
                 }
                 Next::Sleep(until) => {
                     in_a_row = 0;
-                    tokio::select! {
-                        biased;
-                        () = self.timers.sleep(until) => {}
-                        () = self.pauses.woken() => {}
-                    }
-                    if let Some(at) = self.pauses.woke_at().filter(|at| self.clock.monotonic() < *at + POSTS_FIRST) {
-                        tokio::time::sleep_until(at + POSTS_FIRST).await;
-                    }
+                    self.sleep(until).await;
                 }
                 Next::Stopped => return,
             }
+        }
+    }
+
+    /// Waits for the next timer. After a pause of the process, the posts that have queued up are read first.
+    async fn sleep(&self, until: Option<Instant>) {
+        tokio::select! {
+            biased;
+            () = self.timers.sleep(until) => {}
+            () = self.pauses.woken() => {}
+        }
+
+        if let Some(woke_at) = self.pauses.woke_at()
+            && self.clock.monotonic() < woke_at + POSTS_FIRST
+        {
+            tokio::time::sleep_until(woke_at + POSTS_FIRST).await;
         }
     }
 
@@ -117,6 +127,7 @@ impl Runner {
         loop {
             self.timers.interrupt();
             tokio::time::sleep(limit / CHECKS).await;
+
             if self.has_moved.swap(false, Ordering::Relaxed) {
                 if self.missed_checks.swap(0, Ordering::Relaxed) >= CHECKS {
                     tracing::info!(component = "dispatcher", "flushes move again");
@@ -139,6 +150,7 @@ impl Runner {
     pub async fn shutdown(&self, grace: Duration) {
         self.deliveries.stop();
         self.timers.stop();
+
         if timeout(grace, self.deliveries.until_idle()).await.is_err() {
             self.courier.sender.abandon_all();
             // Dropping a request takes no time; the limit is for a task that cannot be interrupted.
@@ -190,9 +202,11 @@ impl Runner {
         let span = self.reporter.attempt_span(attempt);
         let outcome = span.enter(self.courier.run(attempt)).await;
         let follow_up = self.bookkeeper.conclude(attempt, &outcome);
+
         let record = Record { attempt, outcome, follow_up };
         self.reporter.attempt(&record, &span);
-        // After the report, because the shutdown only waits for slots.
+
+        // The slot is released after the report, because the shutdown only waits for slots.
         self.deliveries.release_slot(&attempt.target.integration.lane);
         if matches!(record.outcome, Outcome::Notified { .. } | Outcome::NotDue(_)) {
             self.sweeper.delivered(&attempt.target.group);

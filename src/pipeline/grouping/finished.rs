@@ -22,10 +22,11 @@ impl Finished {
     /// Those that the receiver of this entry may believe to be firing, each with whether the entry has its end.
     pub fn open_in(&self, entry: &LogEntry) -> Vec<(Fingerprint, bool)> {
         let finished = self.0.lock();
-        let histories = entry.histories();
-        let open =
-            histories.filter(|(_, history)| matches!(history.last_status(), LastStatus::Fired(_) | LastStatus::Unsure));
-        open.filter_map(|(hash, history)| Some((*finished.get(&hash)?, history.has_ended_since()))).collect()
+        entry
+            .histories()
+            .filter(|(_, history)| matches!(history.last_status(), LastStatus::Fired(_) | LastStatus::Unsure))
+            .filter_map(|(hash, history)| Some((*finished.get(&hash)?, history.has_ended_since())))
+            .collect()
     }
 
     pub fn forget(&self, fingerprints: &[Fingerprint]) {

@@ -32,9 +32,11 @@ impl Follower {
         let interval = state.route.route.group_interval;
         let entries = candidates.iter().filter_map(|one| Some((one.entry.as_ref()?.due_at, one)));
         let newest = entries.filter(|(at, _)| state.flush().owns(*at)).max_by_key(|(at, _)| *at);
-        let Some((tick, candidate)) = newest.filter(|(at, _)| state.schedule.differs_from(*at, interval)) else {
+        let Some((tick, candidate)) = newest else { return true };
+        if !state.schedule.differs_from(tick, interval) {
             return true;
-        };
+        }
+
         // Example: the last message is from 30, and the only node is down from 50 to 70. Nobody has made the flush at
         // 60, so its first flush must not wait until 90. A peer that gave it the group's times has made that flush, and
         // so have Alertmanagers that have been notifying the group.
@@ -43,6 +45,7 @@ impl Follower {
         if is_current && candidate.dedup(now).continues(facts) {
             return state.schedule.peer_sent(tick, interval, is_first);
         }
+
         if is_first {
             state.schedule.disown(tick);
         }

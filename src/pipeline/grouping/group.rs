@@ -149,20 +149,24 @@ impl GroupState {
     pub fn marks(&self, logged: Option<&LogEntry>, now: Time) -> Vec<Mark> {
         let mark = |member: &Member| {
             let alert = member.entry.lock();
+
             // Peers send their copy of an alert that is marked as expired, so a doubtful one gets that mark.
             // Example: this copy ended at 50, and the log has "firing" from 70. A peer may have a later firing with
             // this number.
             let fired = || logged?.history(member.hash)?.fired.map(|fired| fired.sent);
             // Example: this copy fires by a post from 40, and the log has an end at 50. A peer has the ended record.
             let missed_end = || Fact::of(&alert, member.hash, now).with_missed_end(logged?.history(member.hash)?, now);
+
             let is_doubtful = if alert.explicit {
                 fired() > alert.ends_at
             } else {
                 member.entry.source() == Source::Disk || missed_end().is_some()
             };
+
             let state = if is_doubtful { Life::Expired } else { Life::of(&alert, now) };
             Mark { alert: member.entry.fingerprint(), period: alert.period, state }
         };
+
         self.members.iter().map(mark).collect()
     }
 }

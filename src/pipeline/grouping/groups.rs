@@ -14,7 +14,7 @@ use super::{
 use crate::{
     alert::Fingerprint,
     base::{
-        clock::{Clock, delta},
+        clock::{Clock, Time, delta},
         metrics::Metrics,
         shrink::shrink,
     },
@@ -39,11 +39,9 @@ pub(crate) struct Groups {
 
 impl Groups {
     pub fn new(parts: &DispatcherParts, timers: Arc<Timers>) -> Self {
-        let clock = parts.clock.clone();
-        let metrics = parts.metrics.clone();
         Groups {
-            clock,
-            metrics,
+            clock: parts.clock.clone(),
+            metrics: parts.metrics.clone(),
             timers,
             start_at: parts.start_at,
             by_id: Mutex::default(),
@@ -70,6 +68,7 @@ impl Groups {
         if by_id.contains_key(&id) {
             return false;
         }
+
         by_id.insert(id, group.clone());
         self.set_gauge(by_id.len());
         true
@@ -77,6 +76,7 @@ impl Groups {
 
     pub fn remove(&self, group: &Arc<Group>, state: &mut GroupState) {
         state.removed = true;
+
         let id = (state.route.index, group.fingerprint);
         let mut by_id = self.by_id.lock();
         if by_id.get(&id).is_some_and(|known| Arc::ptr_eq(known, group)) {
@@ -98,6 +98,7 @@ impl Groups {
             }
             stays
         });
+
         self.set_gauge(self.by_id.lock().len());
         groups
     }
@@ -108,8 +109,10 @@ impl Groups {
         state.wake = self.clock.instant_of(next);
         if state.wake < self.start_at {
             state.wake = self.start_at;
-            state.schedule.move_to(next.max(self.clock.now() + delta(self.start_at - self.clock.monotonic())));
+            let delay_ends = self.clock.now() + delta(self.start_at - self.clock.monotonic());
+            state.schedule.move_to(next.max(delay_ends));
         }
+
         self.timers.set(state.wake, Timer::Flush(group.clone()));
     }
 
@@ -123,18 +126,26 @@ impl Groups {
         if self.clock.monotonic() < self.start_at {
             return;
         }
+
         let now = self.clock.now();
-        let gauge = &self.metrics.alerts;
         if self.metrics.options().group_key {
-            gauge.reset();
-            for group in self.all() {
-                let counts = count(group.lock().members.iter().filter(|m| !m.entry.resolved_at(now)).map(|m| m.state));
-                for (state, count) in counts {
-                    gauge.with_label_values(&[&*group.key, state]).set(count);
-                }
-            }
-            return;
+            self.count_by_group(now);
+        } else {
+            self.count_by_state(now);
         }
+    }
+
+    fn count_by_group(&self, now: Time) {
+        self.metrics.alerts.reset();
+        for group in self.all() {
+            let counts = count(group.lock().members.iter().filter(|m| !m.entry.resolved_at(now)).map(|m| m.state));
+            for (state, count) in counts {
+                self.metrics.alerts.with_label_values(&[&*group.key, state]).set(count);
+            }
+        }
+    }
+
+    fn count_by_state(&self, now: Time) {
         // An alert may be in several groups: the greatest state counts.
         let mut by_alert: HashMap<Fingerprint, AlertState> = HashMap::new();
         for group in self.all() {
@@ -143,8 +154,9 @@ impl Groups {
                 *known = (*known).max(member.state);
             }
         }
+
         for (state, count) in count(by_alert.into_values()) {
-            gauge.with_label_values(&[state]).set(count);
+            self.metrics.alerts.with_label_values(&[state]).set(count);
         }
     }
 
@@ -155,6 +167,8 @@ impl Groups {
 
 fn count(states: impl Iterator<Item = AlertState>) -> [(&'static str, i64); 3] {
     let mut counts = [("unprocessed", 0), ("active", 0), ("suppressed", 0)];
-    states.for_each(|state| counts[state as usize].1 += 1);
+    for state in states {
+        counts[state as usize].1 += 1;
+    }
     counts
 }

@@ -95,9 +95,11 @@ impl Member {
 
     /// What a peer that was away has to know of it, if it is or was over.
     pub fn shared(&self, now: Time) -> Option<PeerEnd> {
-        let end =
-            PeerEnd { alert: self.entry.fingerprint().0, is_idle: self.role == Role::Idle, seen_over: self.seen_over };
-        (self.seen_over.is_some() || self.entry.resolved_at(now)).then_some(end)
+        if self.seen_over.is_none() && !self.entry.resolved_at(now) {
+            return None;
+        }
+
+        Some(PeerEnd { alert: self.entry.fingerprint().0, is_idle: self.role == Role::Idle, seen_over: self.seen_over })
     }
 
     /// Takes over what a peer's flushes have found. That peer would have got a later firing, so a stored end is in no
@@ -149,6 +151,7 @@ impl Member {
     pub fn note_phase(&mut self, fact: &Fact, at: Time) {
         // After the clock was set back, a flush in the future would make this a new firing at every flush.
         self.seen_over = self.seen_over.min(Some(at));
+
         // Example: the flush at 60 saw the end, and a peer gets the next firing at 119. If the flush at 120 noted the
         // end again, that firing would seem to be the old one. So an idle alert keeps the first time.
         let is_seen = self.role == Role::Idle && self.has_seen_end(fact);
@@ -157,7 +160,9 @@ impl Member {
             (Phase::Expired | Phase::Ended, _) => Role::Over,
             (Phase::Firing | Phase::Unconfirmed, _) => Role::Active,
         };
-        if !is_seen && (fact.phase.is_resolved() || (fact.phase.is_over() && !self.sender_may_have_restarted())) {
+
+        let has_ended = || fact.phase.is_resolved() || (fact.phase.is_over() && !self.sender_may_have_restarted());
+        if !is_seen && has_ended() {
             self.seen_over = Some(at);
         }
     }
@@ -202,8 +207,13 @@ impl Members {
     /// Whether Alertmanager's group would have any of them. Asked for each alert of a storm.
     pub fn has_active(&mut self) -> bool {
         let is_active = |member: &Member| member.role != Role::Idle && !member.is_stored;
-        self.list.get(self.active_at).is_some_and(is_active)
-            || self.list.iter().position(is_active).inspect(|place| self.active_at = *place).is_some()
+        if self.list.get(self.active_at).is_some_and(is_active) {
+            return true;
+        }
+
+        let Some(place) = self.list.iter().position(is_active) else { return false };
+        self.active_at = place;
+        true
     }
 
     pub fn contains(&self, fingerprint: Fingerprint) -> bool {
@@ -226,6 +236,7 @@ impl Members {
         }
         self.unsorted = !self.list.is_empty();
         self.list.push(member);
+
         match &mut self.index {
             Some(index) => {
                 index.0.insert(fingerprint, self.list.len() - 1);
@@ -241,48 +252,56 @@ impl Members {
         if !mem::take(&mut self.unsorted) {
             return;
         }
-        let order = {
-            let mut jobs = Column::new("job");
-            let mut instances = Column::new("instance");
-            let entries = Lookahead::new(self.list.iter().map(|member| &*member.entry).collect()).prefetching(|few| {
-                prefetch(few.iter().copied());
-                prefetch_labels(few.iter().copied());
-            });
-            let mut keys: Vec<_> = entries
-                .enumerate()
-                .map(|(place, entry)| {
-                    let labels = entry.labels();
-                    let job = jobs.get(labels);
-                    let instance = instances.get(labels);
-                    ((job.is_none(), job, instance.is_none(), instance, labels), place)
-                })
-                .collect();
-            // The stable sort is fast on nearly sorted input.
-            keys.sort();
-            keys.into_iter().map(|(_, place)| place).collect::<Vec<_>>()
-        };
+
+        let order = self.sorted_places();
         let mut taken: Vec<Option<Member>> = self.list.drain(..).map(Some).collect();
         self.list.extend(order.into_iter().filter_map(|place| taken.get_mut(place).and_then(Option::take)));
+
         if self.index.is_some() {
             self.reindex();
         }
+    }
+
+    /// The indices of the list, in the order of [`Members::sort`].
+    fn sorted_places(&self) -> Vec<usize> {
+        let mut jobs = Column::new("job");
+        let mut instances = Column::new("instance");
+        let entries = Lookahead::new(self.list.iter().map(|member| &*member.entry).collect()).prefetching(|few| {
+            prefetch(few.iter().copied());
+            prefetch_labels(few.iter().copied());
+        });
+
+        let mut keys: Vec<_> = entries
+            .enumerate()
+            .map(|(place, entry)| {
+                let labels = entry.labels();
+                let job = jobs.get(labels);
+                let instance = instances.get(labels);
+                ((job.is_none(), job, instance.is_none(), instance, labels), place)
+            })
+            .collect();
+
+        // The stable sort is fast on nearly sorted input.
+        keys.sort();
+        keys.into_iter().map(|(_, place)| place).collect()
     }
 
     /// Keeps the members that `keep` accepts; returns whether any was removed.
     pub fn retain(&mut self, keep: impl FnMut(&mut Member) -> bool) -> bool {
         let before = self.list.len();
         self.list.retain_mut(keep);
-        let changed = self.list.len() < before;
-        if changed {
-            self.index = None;
-            if self.list.len() >= INDEX_FROM {
-                self.reindex();
-            }
-            if self.list.len() * 4 < self.list.capacity() {
-                self.list.shrink_to(self.list.len() * 2);
-            }
+        if self.list.len() == before {
+            return false;
         }
-        changed
+
+        self.index = None;
+        if self.list.len() >= INDEX_FROM {
+            self.reindex();
+        }
+        if self.list.len() * 4 < self.list.capacity() {
+            self.list.shrink_to(self.list.len() * 2);
+        }
+        true
     }
 
     fn reindex(&mut self) {
@@ -323,12 +342,14 @@ mod tests {
             assert!(entries.iter().take(place + 1).all(|entry| members.contains(entry.fingerprint())), "{place}");
             assert!(entries.iter().skip(place + 1).all(|entry| !members.contains(entry.fingerprint())), "{place}");
         }
+
         for keep in [40, 10, 0] {
             members.retain(|member| entries.iter().take(keep).any(|e| Arc::ptr_eq(e, &member.entry)));
             let found = entries.iter().filter(|entry| members.contains(entry.fingerprint())).count();
             assert_eq!((members.len(), found, members.is_empty()), (keep, keep, keep == 0));
         }
     }
+
     #[test]
     fn readers_get_them_by_job_then_instance_then_the_rest() {
         let named = |pairs: &[(&str, &str)]| Alert { labels: pairs.iter().copied().collect(), ..entry(0).alert() };
@@ -341,12 +362,14 @@ mod tests {
             named(&[("alertname", "a"), ("instance", "1")]),
             named(&[("alertname", "a")]),
         ];
+
         let mut members = Members::default();
         for place in [3, 6, 0, 2, 5, 1, 4] {
             members.push(Member::new(Arc::new(Entry::new(sorted[place].clone())), 1));
             members.sort();
             assert!(members.iter().all(|member| members.contains(member.entry.fingerprint())));
         }
+
         let found: Vec<_> = members.iter().map(|member| member.entry.labels().clone()).collect();
         assert_eq!(found, sorted.map(|alert| alert.labels));
     }

@@ -63,34 +63,48 @@ impl GroupSweeper {
         };
         let candidates: Vec<Candidate> = route.integrations.iter().map(candidate).collect();
         let logs: Vec<_> = candidates.iter().map(|one| (one.integration.send_resolved, one.dedup(now))).collect();
+
         // Ended alerts must not cost a live one its place in memory.
         let kept_for =
             if self.alerts.is_nearly_full() { delta(route.route.group_interval.max(EPISODE_MIN)) } else { END_DUE_MAX };
+
         let mut ends = Vec::new();
         state.members.retain(|member| {
-            let Some(fact) = member.may_leave().then(|| member.fact(absence, now)).filter(|fact| fact.phase.is_over())
-            else {
+            if !member.may_leave() {
                 return true;
-            };
+            }
+            let fact = member.fact(absence, now);
+            if !fact.phase.is_over() {
+                return true;
+            }
+
             let is_awaited = |(takes_ends, log): &(bool, Dedup<'_>)| {
                 (*takes_ends || !fact.phase.is_resolved()) && matches!(log.told(&fact), Told::Firing | Told::Open)
             };
             if !is_settled || logs.iter().any(is_awaited) {
                 // The end itself may be any old date, or stale from the disk.
                 let since = fact.ends_at.max(fact.updated_at).max(absence.started_at.unwrap_or(Time::MIN_UTC));
-                if now - since <= if fact.phase.is_resolved() { kept_for + SAME_FLUSH } else { END_DUE_MAX } {
-                    member.role = if is_settled { Role::Idle } else { member.role };
+                let limit = if fact.phase.is_resolved() { kept_for + SAME_FLUSH } else { END_DUE_MAX };
+                if now - since <= limit {
+                    if is_settled {
+                        member.role = Role::Idle;
+                    }
                     return true;
                 }
                 self.observer.end_given_up();
             }
+
             self.observer.alert_resolved(group, &route, &member.entry);
             self.groups.finished.insert(member.hash, member.entry.fingerprint());
             ends.push(fact.end());
             false
         });
+
         // Where the receiver was not told, the log remembers the end, so that the next firing is a new one.
-        candidates.iter().for_each(|candidate| self.nflog.note_ends(&candidate.key, &ends));
+        for candidate in &candidates {
+            self.nflog.note_ends(&candidate.key, &ends);
+        }
+
         if state.members.is_empty() {
             self.groups.remove(group, state);
         }

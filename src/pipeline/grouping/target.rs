@@ -21,8 +21,12 @@ impl Target {
     pub fn find(group: Arc<Group>, key: &LogKey) -> Option<Self> {
         let route = {
             let state = group.lock();
-            (!state.removed).then(|| state.route.clone())?
+            if state.removed {
+                return None;
+            }
+            state.route.clone()
         };
+
         let has_key = |integration: &&Arc<IntegrationInfo>| {
             let lane = &integration.lane;
             *lane.receiver == *key.receiver

@@ -65,6 +65,7 @@ impl Timers {
         if state.stopped {
             return Next::Stopped;
         }
+
         match state.queue.pop_due(now) {
             Some((at, timer)) => Next::Expired(at, timer),
             None => Next::Sleep(state.queue.next_at()),
@@ -120,6 +121,7 @@ impl<T> Queue<T> {
         if self.next_at()? > now {
             return None;
         }
+
         shrink!(self.heap);
         self.heap.pop().map(|Reverse(slot)| (slot.at, slot.what))
     }
@@ -162,6 +164,7 @@ mod tests {
         let mut queue = Queue::default();
         let firsts: Vec<bool> = [(5, "c"), (3, "a"), (3, "b"), (9, "d")].map(|(ms, x)| queue.push(at(ms), x)).into();
         assert_eq!(firsts, [true, true, false, false]);
+
         let due: Vec<_> = std::iter::from_fn(|| queue.pop_due(at(5))).map(|(_, x)| x).collect();
         assert_eq!((due, queue.next_at()), (vec!["a", "b", "c"], Some(at(9))));
     }
@@ -170,7 +173,10 @@ mod tests {
     fn the_timers_of_a_storm_leave_no_memory_behind() {
         let now = crate::base::clock::Clock::system().monotonic();
         let mut queue = Queue::default();
-        (0..10_000).for_each(|timer| _ = queue.push(now, timer));
+        for timer in 0..10_000 {
+            queue.push(now, timer);
+        }
+
         assert!(std::iter::from_fn(|| queue.pop_due(now)).map(|(_, timer)| timer).eq(0..10_000));
         assert!(queue.heap.capacity() <= 1_024);
     }

@@ -23,6 +23,7 @@ impl Index {
     pub(super) fn new<'a>(rules: impl Iterator<Item = &'a [Matcher]>) -> Self {
         let rules: Vec<&[Matcher]> = rules.collect();
         let crowd = crowding(&rules);
+
         let mut index = Index::default();
         for (number, matchers) in rules.iter().enumerate() {
             match matchers.iter().filter(|m| requirement(m).is_some()).min_by_key(|m| cost(m, &crowd)) {
@@ -38,6 +39,7 @@ impl Index {
             self.by_name.push((matcher.name().into(), ByValue::new()));
             self.by_name.len() - 1
         });
+
         let Some((_, values)) = self.by_name.get_mut(place) else { return };
         for value in requirement(matcher).into_iter().flat_map(Literals::iter) {
             values.entry(value.into()).or_default().push(rule);
@@ -57,6 +59,7 @@ impl Index {
             lists.extend(values.get(labels.get(name).unwrap_or("")).map(Vec::as_slice));
         }
         lists.push(&self.everywhere);
+
         // A rule is in only one of these lists, so merging them visits each rule once, in order.
         while let Some(list) = lists.iter_mut().filter(|list| !list.is_empty()).min_by_key(|list| list[0]) {
             let rule = list[0];

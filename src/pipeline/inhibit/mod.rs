@@ -74,6 +74,7 @@ impl Inhibitor {
         let mut equals: Vec<Vec<String>> = rules.iter().map(sorted).collect();
         equals.sort_unstable();
         equals.dedup();
+
         let place_of = |rule: &InhibitRule| equals.binary_search(&sorted(rule)).unwrap_or_default();
         Inhibitor {
             by_source: Index::new(rules.iter().map(|rule| &*rule.source)),
@@ -102,7 +103,9 @@ impl Inhibitor {
             }
             true
         });
-        if (entry.was_restored() || entry.source() == Source::Disk) && self.by_target.count(labels) > 0 {
+
+        let is_from_before_start = entry.was_restored() || entry.source() == Source::Disk;
+        if is_from_before_start && self.by_target.count(labels) > 0 {
             self.restored.write().insert(entry.fingerprint(), entry.clone());
         }
         if !found.is_empty() {
@@ -123,16 +126,21 @@ impl Inhibitor {
         if self.rules.is_empty() {
             return None;
         }
+
         let mut lookup = Lookup { labels, now, untidy: Vec::new() };
         let found = self.find(&mut lookup);
         if lookup.untidy.is_empty() {
             return found;
         }
+
         let mut sources = self.write();
         for equal in &lookup.untidy {
-            sources.slots.get_mut(equal).into_iter().for_each(|slot| slot.tidy(now));
+            if let Some(slot) = sources.slots.get_mut(equal) {
+                slot.tidy(now);
+            }
         }
         drop(sources);
+
         self.find(&mut lookup)
     }
 
@@ -154,6 +162,7 @@ impl Inhibitor {
         if sources.is_empty() {
             return None;
         }
+
         let rules = self.by_target.count(labels);
         if self.equals.len() < rules {
             let slots = (0..self.equals.len()).filter_map(|equal| self.slot(&sources, equal, lookup));
@@ -163,6 +172,7 @@ impl Inhibitor {
                 return firsts.min_by_key(|(_, rule)| *rule);
             }
         }
+
         let mut found = None;
         self.by_target.for_each(labels, |index| {
             let Some(rule) = self.rules.get(index).filter(|rule| rule.target.matches(labels)) else { return true };
@@ -205,30 +215,39 @@ impl Inhibitor {
         let rule = self.rules.get(index)?;
         let labels = lookup.labels;
         let equal = self.equals.get(rule.equal)?;
+
         // The slot's key is a hash, so the values are compared as well.
         let is_equal =
             |source: &Labels| equal.iter().all(|name| source.get(name).unwrap_or("") == labels.get(name).unwrap_or(""));
+
+        // Example: a node restarts at 0 with source S on disk, which may have ended meanwhile. S inhibits what is only
+        // on disk too. Until its grace period ends at 120, it also inhibits what it did before, but nothing new.
         let target = LazyCell::new(|| self.restored.read().get(&labels.fingerprint()).cloned());
+        let reaches = |source: &Entry| {
+            !source.may_be_stale(lookup.now)
+                || target.as_ref().is_some_and(|target| {
+                    target.source() == Source::Disk || (target.was_restored() && source.is_in_grace(lookup.now))
+                })
+        };
+
         let mut passed = 0;
         let mut first = |is_target: bool| {
-            let mut firing = slot.of(index, is_target).filter(|source| {
-                let fires = source.may_fire(lookup.now);
-                passed += usize::from(!fires);
-                fires
-            });
-            // Example: a node restarts at 0 with source S on disk, which may have ended meanwhile. S inhibits what is
-            // only on disk too. Until its grace period ends at 120, it also inhibits what it did before, but nothing
-            // new.
-            let reaches = |source: &Entry| {
-                !source.may_be_stale(lookup.now)
-                    || target.as_ref().is_some_and(|target| {
-                        target.source() == Source::Disk || (target.was_restored() && source.is_in_grace(lookup.now))
-                    })
-            };
-            firing.find(|source| reaches(source) && is_equal(source.labels())).map(|source| source.fingerprint())
+            for source in slot.of(index, is_target) {
+                if !source.may_fire(lookup.now) {
+                    passed += 1;
+                } else if reaches(source) && is_equal(source.labels()) {
+                    return Some(source.fingerprint());
+                }
+            }
+            None
         };
+
+        // A source that matches both sides of the rule does not inhibit an alert that does so too.
         let may_be_of_both = slot.of(index, true).next().is_some() && !rule.source.matches(labels);
-        let found = first(false).into_iter().chain(may_be_of_both.then(|| first(true)).flatten()).min();
+        let of_one_side = first(false);
+        let of_both_sides = if may_be_of_both { first(true) } else { None };
+        let found = of_one_side.into_iter().chain(of_both_sides).min();
+
         if passed > PASSED_MAX {
             lookup.untidy.push(hash);
         }

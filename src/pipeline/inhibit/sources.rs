@@ -62,7 +62,8 @@ impl Slot {
     }
 
     pub fn needs_recheck(&self, now: Time) -> bool {
-        // A long listing asks about its beginning, while flushes ask about now.
+        // `now` may lie before the last check without a wrong clock: a long listing asks about the time at which it
+        // began, while flushes ask about the present.
         !self.aside.is_empty() && (now - self.checked_at > RECHECK_AFTER || self.checked_at - now > RECHECK_AFTER * 60)
     }
 
@@ -104,6 +105,7 @@ impl Sources {
                 self.slots.remove(&place.equal);
             }
         }
+
         shrink!(self.places);
         shrink!(self.slots);
     }

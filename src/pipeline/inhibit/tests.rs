@@ -59,6 +59,7 @@ fn an_active_source_inhibits_targets_with_equal_labels() {
     inhibitor.observe(&source);
     assert_eq!(inhibited(&inhibitor, "sev=warning cluster=a", 50), Some((source.fingerprint(), 0)));
     assert_eq!(inhibited(&inhibitor, "sev=info cluster=a", 50), Some((source.fingerprint(), 0)));
+
     for (target, now) in [
         ("sev=warning cluster=b", 50),
         ("sev=warning cluster=a zone=z", 50),
@@ -86,6 +87,7 @@ fn an_alert_on_both_sides_is_inhibited_only_by_pure_sources() {
     assert_eq!(inhibited(&inhibitor, "s=1 t=1 c=x", 50), None);
     assert_eq!(inhibited(&inhibitor, "s=1 t=1 c=x o=1", 50), None);
     assert_eq!(inhibited(&inhibitor, "t=1 c=x", 50), Some((both.fingerprint(), 0)));
+
     // Another source of the same slot is tried.
     let pure = alert("s=1 c=x", 90);
     inhibitor.observe(&pure);
@@ -98,7 +100,9 @@ fn the_choice_does_not_depend_on_the_order_of_arrival() {
     let least = sources.iter().map(|source| source.fingerprint()).min().unwrap();
     for order in [[0, 1, 2], [2, 1, 0], [1, 2, 0]] {
         let inhibitor = Inhibitor::new(&[rule("s=1", "t=1", &[])]);
-        order.into_iter().for_each(|i| inhibitor.observe(&sources[i]));
+        for i in order {
+            inhibitor.observe(&sources[i]);
+        }
         assert_eq!(inhibited(&inhibitor, "t=1", 50), Some((least, 0)));
     }
 }
@@ -115,8 +119,10 @@ fn the_first_rule_that_inhibits_wins() {
     let inhibitor = Inhibitor::new(&rules);
     let one = alert("s=1 u=a", 100);
     let two = alert("s=2 u=b", 100);
+
     inhibitor.observe(&one);
     assert_eq!(inhibited(&inhibitor, "t=1", 50), Some((one.fingerprint(), 2)));
+
     inhibitor.observe(&two);
     assert_eq!(inhibited(&inhibitor, "t=1", 50), Some((two.fingerprint(), 1)));
     assert_eq!(inhibited(&inhibitor, "t=1 x=1", 50), Some((one.fingerprint(), 2)));
@@ -130,6 +136,7 @@ fn a_removed_source_stops_inhibiting() {
     let source = alert("s=1 c=x", 100);
     inhibitor.observe(&source);
     inhibitor.observe(&source);
+
     inhibitor.forget(source.fingerprint());
     assert_eq!((inhibited(&inhibitor, "t=1", 50), inhibited(&inhibitor, "t=2 c=x", 50)), (None, None));
     assert!(inhibitor.read().slots.is_empty() && inhibitor.read().is_empty());
@@ -139,13 +146,17 @@ fn a_removed_source_stops_inhibiting() {
 fn many_sources_that_ran_out_are_passed_over_once_and_come_back() {
     let inhibitor = Inhibitor::new(&[rule("s=1", "t=1", &[])]);
     let sources: Vec<_> = (0..100).map(|number| alert(&format!("s=1 n={number}"), 100)).collect();
-    sources.iter().for_each(|source| inhibitor.observe(source));
+    for source in &sources {
+        inhibitor.observe(source);
+    }
     assert_eq!(inhibited(&inhibitor, "t=1", 200), None);
     assert_eq!(inhibitor.read().slots.values().map(Slot::len).sum::<usize>(), 0);
+
     // A post is observed, and counts at once.
     sources[7].lock().ends_at = Some(at(210));
     inhibitor.observe(&sources[7]);
     assert_eq!(inhibited(&inhibitor, "t=1", 200), Some((sources[7].fingerprint(), 0)));
+
     // A grace period is not.
     sources[8].set_grace(Some(at(300)));
     assert_eq!(inhibited(&inhibitor, "t=1", 220), Some((sources[8].fingerprint(), 0)));
@@ -159,6 +170,7 @@ fn only_rules_indexed_under_an_alerts_values_are_candidates() {
         })
         .collect();
     let index = Index::new(rules.iter().map(|rule| &*rule.target));
+
     let candidates = |text: &str| {
         let mut found = Vec::new();
         index.for_each(&labels(text), |rule| {
@@ -167,6 +179,7 @@ fn only_rules_indexed_under_an_alerts_values_are_candidates() {
         });
         found
     };
+
     assert_eq!(candidates("sev=warning team=t3").len(), 25);
     assert!(candidates("sev=warning team=t3").is_sorted());
     assert!(candidates("sev=warning").is_empty());
@@ -209,14 +222,17 @@ proptest! {
             inhibitor.forget(fingerprint);
             held.remove(&fingerprint);
         }
+
         for target in (1..27).map(|number| labels(&numbered(number))) {
             let inhibits = |rule: &InhibitRule, source: &Entry| {
-                let (source, is_active) = (source.labels(), !source.resolved_at(at(50)));
+                let is_active = !source.resolved_at(at(50));
+                let source = source.labels();
                 let both_sides = |labels| rule.source.matches(labels) && rule.target.matches(labels);
                 let is_equal = rule.equal.iter().all(|name| source.get(name) == target.get(name));
                 let fits = rule.source.matches(source) && rule.target.matches(&target);
                 is_active && fits && is_equal && !(both_sides(source) && both_sides(&target))
             };
+
             let first_of = |rule| held.values().find(|source| inhibits(rule, source)).map(|source| source.fingerprint());
             let expected = rules.iter().zip(0..).find_map(|(rule, index)| Some((first_of(rule)?, index)));
             prop_assert_eq!(inhibitor.inhibited_by(&target, at(50)), expected);

@@ -73,63 +73,82 @@ pub enum WaitReason {
 impl Task {
     /// What is only logged waits for no back-off, because its group cannot close before it.
     fn back_off_until(&self) -> Option<Instant> {
-        self.retry_at.filter(|_| !self.log_only)
+        if self.log_only { None } else { self.retry_at }
     }
 }
 
-/// The instant from which the nodes' turns count. If that is later than the flush, the floor moves with it.
+/// Returns the instant from which the nodes' turns count, and the new floor. If that instant is later than the flush,
+/// the floor moves with it.
+#[must_use]
 pub fn turns_begin(
     task: &Task,
     position: &Position,
     outlook: &Outlook,
     precedence: Precedence,
-    floor: &mut Floor,
-) -> Instant {
+    mut floor: Floor,
+) -> (Instant, Floor) {
     if let Some(until) = task.back_off_until() {
-        return until;
+        return (until, floor);
     }
+
     let is_page = matches!(task.reason, Some(Reason::FirstNotification | Reason::NewAlertsAdded));
-    // The nodes that got the post go first, because their receiver of this name may be somebody else.
+    let peer_has_failed = outlook.failures > 0;
     let usual = if task.is_takeover {
+        // The nodes that got the post go first. Their configuration may send this receiver's messages elsewhere.
         task.since + position.takeover
-    } else if is_page && outlook.failures == 0 {
+    } else if is_page && !peer_has_failed {
         task.since.checked_sub(position.head_start).unwrap_or(task.since)
     } else {
         task.since
     };
     let begin = precedence.turns_begin(task.since, usual, position);
+
     if begin > task.since {
         floor.not_before(begin + position.wait);
     }
     // Example: only the last node got the post, and was refused. The first node's turn has to come after that one's.
-    if task.is_takeover && outlook.failures > 0 {
+    if task.is_takeover && peer_has_failed {
         floor.not_before(task.since + position.wait + position.peer_timeout);
     }
-    begin
+
+    (begin, floor)
 }
 
-/// The first rule that applies wins. Only the retries of a peer that got the post move the floor.
-pub fn decide(situation: &Situation, floor: &mut Floor) -> Decision {
+/// Returns what to do, and the new floor. The first rule that applies wins. Only the retries of a peer that got the
+/// post move the floor.
+#[must_use]
+pub fn decide(situation: &Situation, mut floor: Floor) -> (Decision, Floor) {
     let Situation { now, task, outlook, others, owed_until, asked } = *situation;
     let wait = |until, reason| Decision::Wait(Wait { until, reason });
+
     if task.reason.is_none() {
-        return Decision::Skip;
+        return (Decision::Skip, floor);
     }
-    // The receiver of this name may be somebody else here, so the peer keeps the message for as long as it retries.
-    if let Some(until) = outlook.retried_until.filter(|_| task.is_takeover && !task.log_only) {
-        floor.not_before(until);
-        return wait(owed_until.map_or(until, |deadline| deadline.min(until)), WaitReason::PeerRetries);
+
+    // If the configurations differ, this node's receiver of the same name may page other people than the sender meant.
+    // So a node that did not get the post leaves the message to a peer that did, for as long as that peer retries.
+    if task.is_takeover
+        && !task.log_only
+        && let Some(retried_until) = outlook.retried_until
+    {
+        floor.not_before(retried_until);
+        let until = owed_until.map_or(retried_until, |deadline| deadline.min(retried_until));
+        return (wait(until, WaitReason::PeerRetries), floor);
     }
-    // The turn includes the back-off of the peers, which what is only logged skips too.
-    let turn = others.turn.min(if task.log_only && outlook.failures > 0 { task.since } else { floor.moment() });
+
+    // After a peer has failed, this node's turn includes the peer's back-off. What is only logged does not wait for it.
+    let latest_turn = if task.log_only && outlook.failures > 0 { task.since } else { floor.moment() };
+    let turn = others.turn.min(latest_turn);
+
     let barriers = [Some(task.since), task.back_off_until(), others.claim_until, Some(turn)];
-    match barriers.into_iter().flatten().find(|until| *until > now) {
+    let decision = match barriers.into_iter().flatten().find(|until| *until > now) {
         Some(until) if others.claim_until == Some(until) => wait(until, WaitReason::Claimed),
         Some(until) if task.back_off_until() == Some(until) => wait(until, WaitReason::BackOff),
         Some(until) => wait(until, WaitReason::Position),
         None if asked => Decision::Send,
         None => Decision::Ask,
-    }
+    };
+    (decision, floor)
 }
 
 /// A peer has got the claim, after this node has asked so many times. `None` means that this node decides again at
@@ -163,7 +182,22 @@ mod tests {
 
     /// The floor is too far away to matter.
     fn decide(s: &Situation) -> Decision {
-        super::decide(s, &mut Floor::new(moment(s.now, 1_000_000), Duration::ZERO))
+        let (decision, _) = super::decide(s, Floor::new(moment(s.now, 1_000_000), Duration::ZERO));
+        decision
+    }
+
+    #[test]
+    fn the_floor_moves_to_the_end_of_a_peers_retries_only_for_a_takeover() {
+        let now = base();
+        let until = moment(now, 60_000);
+        let floor = Floor::new(now, Duration::ZERO);
+        let mut s = due(now, now, None, Others { claim_until: None, turn: now });
+        s.outlook.retried_until = Some(until);
+        assert_eq!(super::decide(&s, floor), (Decision::Ask, floor));
+
+        s.task.is_takeover = true;
+        let (_, moved) = super::decide(&s, floor);
+        assert_eq!(moved.moment(), until);
     }
 
     #[test]
@@ -173,8 +207,10 @@ mod tests {
         let mut s = due(now, now, None, Others { claim_until: None, turn: now });
         s.outlook.retried_until = Some(until);
         assert_eq!(decide(&s), Decision::Ask);
+
         s.task.is_takeover = true;
         assert_eq!(decide(&s), Decision::Wait(Wait { until, reason: WaitReason::PeerRetries }));
+
         s.task.log_only = true;
         assert_eq!(decide(&s), Decision::Ask);
     }
@@ -194,6 +230,7 @@ mod tests {
             let others = Others { claim_until: claim.map(|ms| moment(base, ms)), turn: moment(base, turn) };
             let mut s = due(moment(base, now), moment(base, tick), retry.map(|ms| moment(base, ms)), others);
             let last = [tick, retry.unwrap_or(0), claim.unwrap_or(0), turn, now].into_iter().max().unwrap_or(0);
+
             let mut steps = 0;
             loop {
                 steps += 1;
@@ -208,6 +245,7 @@ mod tests {
                     Decision::Skip => prop_assert!(false, "skipped a due notification"),
                 }
             }
+
             prop_assert_eq!(s.now, moment(base, last));
         }
     }
@@ -219,6 +257,7 @@ mod tests {
         let others = Others { claim_until: Some(later), turn: later };
         let mut s = due(now, later, Some(later), others);
         s.task.reason = None;
+
         assert_eq!(decide(&s), Decision::Skip);
     }
 
@@ -227,6 +266,7 @@ mod tests {
         let now = base();
         let others = Others { claim_until: None, turn: now };
         let s = due(now, now, None, others);
+
         assert_eq!(decide(&s), Decision::Ask);
         assert_eq!(decide(&Situation { asked: true, ..s }), Decision::Send);
     }

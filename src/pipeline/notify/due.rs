@@ -69,6 +69,8 @@ pub enum Standing {
 }
 
 impl Standing {
+    const COUNT: usize = Standing::LeftOut as usize + 1;
+
     #[must_use]
     pub fn is_firing(self) -> bool {
         matches!(self, Standing::NewFiring | Standing::Firing | Standing::QuietFiring)
@@ -116,14 +118,17 @@ impl<'a> Dedup<'a> {
     #[inline]
     pub fn standing(&self, fact: &Fact) -> (Standing, Fact) {
         use Phase::{Awaited, Ended, Expired, Firing, Held, Unconfirmed};
+
         let history = self.history(fact.hash);
         let missed_end = history.and_then(|history| fact.with_missed_end(history, self.now));
         let fact = missed_end.unwrap_or(*fact);
         let told = history.map_or(Told::Nothing, |history| fact.told(history, |done| self.is_in_last(done)));
+
         // Example: quiet hours begin at 50, and the page from 30 is still owed at the flush at 60. If the receiver has
         // failed, its retries end there, as in Alertmanager. If it has only waited for a peer, it is still sent.
         let owed = self.owed.filter(|owed| !owed.got_error() || fact.muting != Muting::Interval);
         let is_owed = || owed.is_some_and(|owed| owed.has(fact.hash, self.entry));
+
         let was_closed_after = |at: Time| history.and_then(|history| history.resolved).is_some_and(|end| end.done > at);
         // Example: a script gives all its firings the same dates. "Resolved" was sent at 60, and the next firing comes
         // at 70 and is over at 95. By its dates the receiver has its end, but no "resolved" was sent after that, so it
@@ -132,6 +137,7 @@ impl<'a> Dedup<'a> {
             let ended_at = fact.accepted_at.max(fact.ends_at.min(fact.updated_at));
             told == Told::Over && fact.phase.is_over() && (missed_end.is_some() || was_closed_after(ended_at))
         };
+
         let standing = match (fact.muting, fact.phase, told) {
             (Muting::None | Muting::Interval, ..) if is_owed() && !is_closed() => Standing::NewFiring,
             (Muting::Suppressed | Muting::Interval, ..) | (_, Awaited | Held | Expired | Ended, Told::Over) => {
@@ -167,20 +173,48 @@ impl<'a> Dedup<'a> {
         flush: Flush,
         lifted: Option<&dyn Fn(usize, Time) -> bool>,
     ) -> Option<Reason> {
+        let made_at = self.made_at(facts, terms, flush);
+        let found = self.standings(facts, terms, flush, made_at);
+        let has = |standing| found[standing as usize];
+        let is_open = || self.entry.is_some_and(says_firing);
+
+        if has(Standing::NewFiring) {
+            return Some(if is_open() { Reason::NewAlertsAdded } else { Reason::FirstNotification });
+        }
+
+        if !has(Standing::Firing) && !has(Standing::QuietFiring) {
+            let has_other_end = has(Standing::UnknownEnd) || has(Standing::QuietEnd);
+            let closes = has(Standing::End) || (has_other_end && is_open());
+            return (closes && !has(Standing::Awaited)).then_some(Reason::AllAlertsResolved);
+        }
+
+        if terms.send_resolved && (has(Standing::End) || has(Standing::UnknownEnd)) {
+            return Some(Reason::SomeAlertsResolved);
+        }
+
+        let is_repeat =
+            has(Standing::Firing) && made_at.is_none() && self.is_repeat_due(facts, terms, flush.tick, lifted);
+        is_repeat.then_some(Reason::RepeatIntervalElapsed)
+    }
+
+    /// Which standings count for this flush, indexed by [`Standing`]. `made_at` is from [`Dedup::made_at`].
+    fn standings(&self, facts: &[Fact], terms: Terms, flush: Flush, made_at: Option<Time>) -> [bool; Standing::COUNT] {
         // Example: a peer has sent this flush's message at 30. An alert from 32 waits for the next flush, as on one
         // node. One from 20 that the message lacked is still due: the peer did not have it, or held its end.
-        let made_at = self.made_at(facts, terms, flush);
         let is_later = |change: Time| made_at.is_some_and(|at| change > at);
+
         // Example: two sites with different files have one group key, and each message lacks the other site's alerts.
         // They would page in turns at every flush. The other site's "resolved" does count, since it may close this
         // incident.
         let own_sent = LazyCell::new(|| self.last_sent_of_group(facts));
         let is_still_told = |fact: &Fact| {
             let is_current = |done| flush.tick < plus(done, terms.repeat_interval) && Some(done) >= *own_sent;
-            (fact.phase, self.told(fact)) == (Phase::Firing, Told::Open)
+            fact.phase == Phase::Firing
+                && self.told(fact) == Told::Open
                 && self.history(fact.hash).is_some_and(|history| fact.told(history, is_current) == Told::Firing)
         };
-        let mut found = [false; Standing::LeftOut as usize + 1];
+
+        let mut found = [false; Standing::COUNT];
         for fact in facts {
             let standing = match self.standing(fact) {
                 // Example: an acknowledged alert ends at 60 and fires again at 70. Without `send_resolved` the receiver
@@ -196,19 +230,7 @@ impl<'a> Dedup<'a> {
             };
             found[standing as usize] = true;
         }
-        let has = |standing| found[standing as usize];
-        let is_open = || self.entry.is_some_and(says_firing);
-        let is_repeat = || made_at.is_none() && self.is_repeat_due(facts, terms, flush.tick, lifted);
-        if has(Standing::NewFiring) {
-            Some(if is_open() { Reason::NewAlertsAdded } else { Reason::FirstNotification })
-        } else if !has(Standing::Firing) && !has(Standing::QuietFiring) {
-            let closes = has(Standing::End) || ((has(Standing::UnknownEnd) || has(Standing::QuietEnd)) && is_open());
-            (closes && !has(Standing::Awaited)).then_some(Reason::AllAlertsResolved)
-        } else if terms.send_resolved && (has(Standing::End) || has(Standing::UnknownEnd)) {
-            Some(Reason::SomeAlertsResolved)
-        } else {
-            (has(Standing::Firing) && is_repeat()).then_some(Reason::RepeatIntervalElapsed)
-        }
+        found
     }
 
     /// When the last message was sent, without another node's messages that had only firing alerts which this group
@@ -216,17 +238,15 @@ impl<'a> Dedup<'a> {
     fn last_sent_of_group(&self, facts: &[Fact]) -> Option<Time> {
         let members: HashSet<AlertHash> = facts.iter().map(|fact| fact.hash).collect();
         let own = facts.iter().filter_map(|fact| self.history(fact.hash)?.fired).max_by_key(|fired| fired.sent)?;
-        let sent = |(alert, history): (AlertHash, &History)| match history.last_status() {
-            LastStatus::Fired(fired)
-                if fired.writer != own.writer
-                    && !members.contains(&alert)
-                    && history.known.is_none_or(|end| end.ends_at < fired.sent) =>
-            {
-                None
-            }
-            _ => history.last_begun(),
+
+        let is_foreign = |alert: AlertHash, history: &History| {
+            let LastStatus::Fired(fired) = history.last_status() else { return false };
+            let has_ended_since = history.known.is_some_and(|end| end.ends_at >= fired.sent);
+            fired.writer != own.writer && !members.contains(&alert) && !has_ended_since
         };
-        self.entry?.histories().filter_map(sent).max()
+
+        let histories = self.entry?.histories().filter(|(alert, history)| !is_foreign(*alert, history));
+        histories.filter_map(|(_, history)| history.last_begun()).max()
     }
 
     /// The flush time of the last message, if some node has sent that less than `group_interval` before this flush and
@@ -235,10 +255,12 @@ impl<'a> Dedup<'a> {
     pub fn made_at(&self, facts: &[Fact], terms: Terms, flush: Flush) -> Option<Time> {
         let entry = self.entry?;
         let interval = terms.group_interval;
+
         // Example: a peer's message is of its flush at 30.002. This node's flush at 330.001 is the next one.
         let is_before_next = flush.tick + tick_tolerance(interval) < plus(entry.due_at, interval);
         let is_within = is_before_next && entry.due_at <= plus(flush.tick, interval);
-        (is_within && flush.owns(entry.due_at) && self.continues(facts)).then_some(entry.due_at)
+        let stands_for_flush = is_within && flush.owns(entry.due_at) && self.continues(facts);
+        stands_for_flush.then_some(entry.due_at)
     }
 
     /// Whether the last message had one of these firings. A node with another configuration has the same keys.
@@ -257,10 +279,12 @@ impl<'a> Dedup<'a> {
         let Some(entry) = self.entry else { return false };
         let outlasts_silence = |lifted: &dyn Fn(usize, Time) -> bool| {
             facts.iter().enumerate().any(|(place, fact)| {
-                (fact.muting, fact.phase) == (Muting::None, Phase::Firing)
+                fact.muting == Muting::None
+                    && fact.phase == Phase::Firing
                     && matches!(entry.status(fact.hash), LastStatus::Fired(status) if lifted(place, status.sent))
             })
         };
+
         let tick = tick + tick_tolerance(terms.group_interval);
         // The first test spares idle groups a pass over the entry.
         let is_over = plus(entry.due_at, terms.repeat_interval) <= tick
@@ -276,7 +300,9 @@ pub fn repeat_at(entry: &LogEntry, group_interval: Duration, repeat_interval: Du
     // No repeat follows a message sooner than half a `group_interval` before its time.
     let on_time = delta(ON_TIME).min(delta(group_interval / 2) - tick_tolerance(group_interval));
     let late = last_sent(entry).and_then(|sent| sent.checked_sub_signed(on_time));
-    plus(late.map_or(entry.due_at, |late| late.max(entry.due_at)), repeat_interval)
+
+    let counts_from = late.map_or(entry.due_at, |late| late.max(entry.due_at));
+    plus(counts_from, repeat_interval)
 }
 
 /// Each node takes its flush times from its own reading of the first post, so they may differ by this much.

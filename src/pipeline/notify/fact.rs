@@ -68,6 +68,8 @@ impl Fact {
     #[inline]
     pub fn in_phase(alert: &Alert, hash: AlertHash, phase: Phase) -> Self {
         let start = alert.newest_start();
+        let starts_ahead = clock::is_after(start, alert.updated_at, NETWORK_DELAY);
+
         Fact {
             hash,
             phase,
@@ -75,11 +77,7 @@ impl Fact {
             period: alert.period,
             accepted_at: alert.accepted_at,
             updated_at: alert.updated_at,
-            newest_start: if clock::is_after(start, alert.updated_at, NETWORK_DELAY) {
-                alert.accepted_at
-            } else {
-                start
-            },
+            newest_start: if starts_ahead { alert.accepted_at } else { start },
             ends_at: alert.ends_at.unwrap_or(Time::MAX_UTC),
             seen_over: None,
         }
@@ -107,8 +105,9 @@ impl Fact {
     }
 
     /// This fact with an explicit end that the log has and this copy has missed.
-    /// Example: this node's last post is from 40, and a peer
-    /// has notified "resolved at 50". A post after 50 would show that the alert fires again.
+    ///
+    /// Example: this node's last post is from 40, and a peer has notified "resolved at 50". A post after 50 would show
+    /// that the alert fires again.
     #[must_use]
     #[inline]
     pub fn with_missed_end(&self, history: &History, now: Time) -> Option<Fact> {
@@ -120,14 +119,15 @@ impl Fact {
             }
             _ => end.explicit && !matches!(history.last_status(), LastStatus::Fired(_)),
         });
-        let end =
-            history.known.filter(|end| end.explicit).map(|end| end.ends_at).max(notified.map(|end| end.ends_at))?;
-        let is_later = !self.began_after(end) && !clock::is_after(self.updated_at, end, NETWORK_DELAY);
-        (is_later && !clock::is_after(end, now, NETWORK_DELAY)).then_some(Fact {
-            phase: self.phase.after_logged_end()?,
-            ends_at: end,
-            ..*self
-        })
+        let noted = history.known.filter(|end| end.explicit);
+        let end = noted.map(|end| end.ends_at).max(notified.map(|end| end.ends_at))?;
+
+        let fires_again = self.began_after(end) || clock::is_after(self.updated_at, end, NETWORK_DELAY);
+        if fires_again || clock::is_after(end, now, NETWORK_DELAY) {
+            return None;
+        }
+
+        Some(Fact { phase: self.phase.after_logged_end()?, ends_at: end, ..*self })
     }
 
     /// `is_in_last` says whether what was answered at a time belongs to the last message.
@@ -138,22 +138,28 @@ impl Fact {
             LastStatus::Unsure => Told::Open,
             LastStatus::Fired(fired) if self.phase.is_over() && self.is_older_than(fired) => Told::Over,
             LastStatus::Fired(fired) => {
-                // Example: "firing" is sent at 30, the flush at 60 finds the alert resolved, and it fires again at 70.
-                let is_between = |end: Time| fired.sent < end && self.began_after(end);
-                // Had it fired again at 60.1, the message of that flush would have had it as firing, and it is no
-                // other. That still holds when the second server of a Prometheus pair gives it a start at 120. The
-                // acceptance is the earliest on any node, so it may be at 59.9 although this node read the post at
-                // 60.1.
-                let overtook =
-                    |at: Time| !self.began_after(at + CLOCK_ERROR) || (self.accepted_at - at).abs() <= CLOCK_ERROR;
-                let is_another = self.seen_over.is_some_and(|at| is_between(at) && !overtook(at))
-                    || history.known.is_some_and(|end| is_between(end.ends_at));
+                let is_another = self.is_another_firing(history, fired);
                 if is_in_last(fired.done) && !is_another { Told::Firing } else { Told::Open }
             }
             LastStatus::Resolved(end) if self.is_ended_by(end) => Told::Over,
             LastStatus::Resolved(end) if is_in_last(end.done) => Told::EarlierEnd,
             LastStatus::Resolved(_) => Told::Nothing,
         }
+    }
+
+    /// Whether the alert has ended and fired again since `fired` was sent.
+    #[inline]
+    fn is_another_firing(&self, history: &History, fired: &Fired) -> bool {
+        // Example: "firing" is sent at 30, the flush at 60 finds the alert resolved, and it fires again at 70.
+        let is_between = |end: Time| fired.sent < end && self.began_after(end);
+
+        // Had it fired again at 60.1, the message of that flush would have had it as firing, so it is the same firing.
+        // That still holds when the second server of a Prometheus pair gives it a start at 120. The acceptance is the
+        // earliest on any node, so it may be at 59.9 although this node read the post at 60.1.
+        let overtook = |at: Time| !self.began_after(at + CLOCK_ERROR) || (self.accepted_at - at).abs() <= CLOCK_ERROR;
+
+        self.seen_over.is_some_and(|at| is_between(at) && !overtook(at))
+            || history.known.is_some_and(|end| is_between(end.ends_at))
     }
 
     fn is_ended_by(&self, end: &Resolved) -> bool {
@@ -165,6 +171,7 @@ impl Fact {
         if fired.writer == Writer::UNKNOWN {
             return self.phase == Phase::Ended && firings::precedes_alertmanagers(self.updated_at, fired.sent);
         }
+
         let end = Dated { period: self.period, at: self.accepted_at.max(self.ends_at) };
         firings::precedes_notified(end, Dated { period: fired.period, at: fired.done })
     }

@@ -55,7 +55,8 @@ impl Floor {
     /// The group's back-off or the service's rate limit allows no attempt before `at`.
     pub fn not_before(&mut self, at: Instant) {
         let delay = at.saturating_duration_since(self.moment);
-        (self.moment, self.bound) = (self.moment + delay, self.bound + delay);
+        self.moment += delay;
+        self.bound += delay;
     }
 
     /// The receiver works again, so no node's back-off counts any more.
@@ -67,7 +68,8 @@ impl Floor {
     /// and none if it is paused again and again.
     pub fn woke(&mut self, at: Instant, is_starved: bool) {
         self.is_starved |= is_starved;
-        if at > self.moment && !self.is_starved && !std::mem::replace(&mut self.was_paused, true) {
+        if at > self.moment && !self.is_starved && !self.was_paused {
+            self.was_paused = true;
             self.not_before(at);
         }
     }
@@ -83,14 +85,20 @@ mod tests {
         let at = |seconds| start + Duration::from_secs(seconds);
         let mut floor = Floor::new(at(15), Duration::ZERO);
         assert_eq!(floor.at(), at(21));
-        [10, 100, 200].into_iter().for_each(|second| floor.woke(at(second), false));
+
+        for second in [10, 100, 200] {
+            floor.woke(at(second), false);
+        }
         assert_eq!(floor.at(), at(106), "one pause counts");
+
         floor.in_flight(at(150));
         assert_eq!(floor.at(), at(156));
         floor.in_flight(at(9000));
         assert_eq!(floor.at(), at(706), "ten minutes at most");
+
         floor.not_before(at(9000));
         assert_eq!(floor.at(), at(9006));
+
         floor.woke(at(9002), true);
         assert_eq!((floor.asks_at(), floor.at()), (None, at(9001)), "a starved process waits for one answer");
     }

@@ -47,6 +47,7 @@ impl Counters {
         let degraded = |kind: Degradation| {
             (kind, metrics.notifications_degraded_total.with_label_values(&[&labels[..], &[kind.as_str()]].concat()))
         };
+
         Counters {
             degraded: Degradation::ALL.map(degraded),
             notifications: metrics.notifications_total.with_label_values(&labels),
@@ -59,7 +60,11 @@ impl Counters {
 
     /// A notification with these faults was accepted.
     pub fn count_faults(&self, faults: &Faults) {
-        self.degraded.iter().filter(|(kind, _)| faults.has(*kind)).for_each(|(_, counter)| counter.inc());
+        for (kind, counter) in &self.degraded {
+            if faults.has(*kind) {
+                counter.inc();
+            }
+        }
     }
 
     /// One notification ended without success.

@@ -84,8 +84,13 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
     #[must_use]
     pub fn new(open_files_max: Option<u64>) -> Self {
         let third = open_files_max.map_or(usize::MAX, |max| usize::try_from(max / 3).unwrap_or(usize::MAX));
-        let (states, rotation, waiting) = Default::default();
-        Lanes { states, rotation, waiting, running: 0, running_max: third.min(RUNNING_MAX) }
+        Lanes {
+            states: HashMap::new(),
+            rotation: VecDeque::new(),
+            waiting: HashSet::new(),
+            running: 0,
+            running_max: third.min(RUNNING_MAX),
+        }
     }
 
     /// The number of running attempts.
@@ -94,21 +99,24 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
         self.running
     }
 
-    /// Retries leave half of all slots to first attempts.
-    fn has_room(&self, is_retry: bool) -> bool {
-        self.running < if is_retry { self.running_max / 2 } else { self.running_max }
+    /// Whether there is room for a first attempt, and for a retry. Retries leave half of all slots to first attempts.
+    fn room(&self) -> [bool; 2] {
+        [self.running < self.running_max, self.running < self.running_max / 2]
     }
 
     /// Returns whether `job` may start at once; otherwise queues it.
     pub fn enter(&mut self, lane: &Lane, job: &J, now: Instant) -> bool {
-        let room = [false, true].map(|is_retry| self.has_room(is_retry));
+        let room = self.room();
         let state = self.states.entry(lane.clone()).or_default();
         let queue = usize::from(state.failing.contains_key(job));
-        if room[queue] && state.running < RUNNING_PER_LANE && state.queues[..=queue].iter().all(VecDeque::is_empty) {
+
+        let is_next = state.queues[..=queue].iter().all(VecDeque::is_empty);
+        if is_next && room[queue] && state.running < RUNNING_PER_LANE {
             state.running += 1;
             self.running += 1;
             return true;
         }
+
         if !state.has_queue() {
             self.rotation.push_back(lane.clone());
         }
@@ -121,10 +129,14 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
     /// one.
     pub fn force(&mut self, lane: &Lane, job: &J) -> bool {
         let state = self.states.entry(lane.clone()).or_default();
-        let starts = (self.running < self.running_max + RESERVE || state.running == 0) && self.waiting.remove(job);
-        state.running += usize::from(starts);
-        self.running += usize::from(starts);
-        starts
+        let has_room = self.running < self.running_max + RESERVE || state.running == 0;
+        if !has_room || !self.waiting.remove(job) {
+            return false;
+        }
+
+        state.running += 1;
+        self.running += 1;
+        true
     }
 
     /// A job of this lane has ended.
@@ -140,18 +152,21 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
 
     /// The next waiting job that may start now, and its lane; it counts as running from here on.
     pub fn start_next(&mut self, now: Instant) -> Option<(Lane, J)> {
-        let room = [false, true].map(|is_retry| self.has_room(is_retry));
+        let room = self.room();
         for _ in 0..self.rotation.len() {
             let lane = self.rotation.pop_front()?;
             let Some(state) = self.states.get_mut(&lane) else { continue };
+
             let has_slot = state.running < RUNNING_PER_LANE;
             let mut job = None;
             for (queue, has_room) in state.queues.iter_mut().zip(room) {
+                // A job that was started out of turn is still in its queue.
                 while queue.pop_front_if(|(job, _)| !self.waiting.contains(job)).is_some() {}
-                job = job.or_else(|| {
-                    queue.pop_front_if(|(_, since)| has_room && (has_slot || *since + LANE_WAIT_MAX <= now))
-                });
+                if job.is_none() && has_room {
+                    job = queue.pop_front_if(|(_, since)| has_slot || *since + LANE_WAIT_MAX <= now);
+                }
             }
+
             if state.has_queue() {
                 self.rotation.push_back(lane.clone());
             }
@@ -174,9 +189,14 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
     /// gets few requests, and the first that succeeds releases all.
     pub fn share_probe(&mut self, lane: &Lane, job: &J, at: Instant) -> Instant {
         let state = self.states.entry(lane.clone()).or_default();
-        let last = state.last_probe.filter(|_| !state.probing.is_empty());
+        let turn = match state.last_probe {
+            Some(last) if !state.probing.is_empty() => at.max(last + PROBE_GAP),
+            _ => at,
+        };
+
         state.probing.insert(job.clone());
-        *state.last_probe.insert(last.map_or(at, |last| at.max(last + PROBE_GAP)))
+        state.last_probe = Some(turn);
+        turn
     }
 
     /// Returns whether the job shared probes.
@@ -189,16 +209,22 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
         let Some(state) = self.states.get_mut(lane).filter(|state| !state.failing.is_empty()) else {
             return Vec::new();
         };
+
         state.failing.remove(job);
         let is_probe = state.probing.remove(job);
+
         let mut woken = Vec::new();
         for (job, was_retried) in &mut state.failing {
-            if !std::mem::replace(was_retried, true) || (is_probe && state.probing.contains(job)) {
+            if !*was_retried || (is_probe && state.probing.contains(job)) {
+                *was_retried = true;
                 state.probing.remove(job);
                 woken.push(job.clone());
             }
         }
-        state.last_probe = state.last_probe.filter(|_| woken.is_empty());
+
+        if !woken.is_empty() {
+            state.last_probe = None;
+        }
         woken
     }
 
@@ -217,7 +243,9 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
     pub fn shrink(&mut self) {
         shrink!(self.waiting);
         for state in self.states.values_mut() {
-            state.queues.iter_mut().for_each(|queue| shrink!(*queue));
+            for queue in &mut state.queues {
+                shrink!(*queue);
+            }
             shrink!(state.failing);
             shrink!(state.probing);
         }
@@ -258,6 +286,7 @@ mod tests {
         let mut lanes = Lanes::new(None);
         let at = now();
         assert_eq!((enter(&mut lanes, "a", 0..67, at), enter(&mut lanes, "b", 100..101, at)), (64, 1));
+
         lanes.leave(&lane("a"));
         assert_eq!(started(&mut lanes, at), [64]);
         assert_eq!(started(&mut lanes, at + LANE_WAIT_MAX), [65, 66]);
@@ -271,9 +300,15 @@ mod tests {
         assert_eq!(enter(&mut lanes, "a", 0..4, at), 4);
         assert_eq!(enter(&mut lanes, "a", 9..12, at) + enter(&mut lanes, "b", 20..22, at), 0);
         assert!(started(&mut lanes, at + LANE_WAIT_MAX).is_empty());
-        (0..4).for_each(|_| lanes.leave(&lane("a")));
+
+        for _ in 0..4 {
+            lanes.leave(&lane("a"));
+        }
         assert_eq!(started(&mut lanes, at), [10, 20, 11, 21]);
-        ["a", "b", "b"].into_iter().for_each(|name| lanes.leave(&lane(name)));
+
+        for name in ["a", "b", "b"] {
+            lanes.leave(&lane(name));
+        }
         assert_eq!(started(&mut lanes, at), [9]);
     }
 
@@ -283,6 +318,7 @@ mod tests {
         let at = now();
         assert_eq!(enter(&mut lanes, "a", 0..100, at), 0);
         assert_eq!((0..100).filter(|job| lanes.force(&lane("a"), job)).count(), RESERVE);
+
         lanes.leave(&lane("a"));
         assert!(!lanes.force(&lane("a"), &0) && lanes.force(&lane("a"), &99));
     }
@@ -293,6 +329,7 @@ mod tests {
         let a = lane("a");
         lanes.failed(&a, &1);
         assert_eq!((lanes.succeeded(&a, &2), lanes.succeeded(&a, &3)), (vec![1], vec![]));
+
         lanes.forget(&a, &1);
         assert!(lanes.states.is_empty());
     }

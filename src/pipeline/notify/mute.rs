@@ -66,7 +66,9 @@ impl Mute {
             Mute::Interval(stage) => *stage as u64,
             Mute::Silenced(ids, _) => {
                 let mut hash = xxhash_rust::xxh64::Xxh64::new(0);
-                ids.iter().for_each(|id| hash.write(id.as_str().as_bytes()));
+                for id in ids {
+                    hash.write(id.as_str().as_bytes());
+                }
                 hash.finish()
             }
         }
@@ -100,9 +102,12 @@ impl Intervals {
         let names = |intervals: &[(Arc<str>, Arc<TimeInterval>)], wanted: &dyn Fn(&TimeInterval) -> bool| {
             intervals.iter().filter(|(_, i)| wanted(i)).map(|(name, _)| name.clone()).collect::<Vec<_>>()
         };
-        if !self.active.is_empty() && !self.active.iter().any(|(_, interval)| interval.contains(at)) {
+
+        let is_active = self.active.is_empty() || self.active.iter().any(|(_, interval)| interval.contains(at));
+        if !is_active {
             return Some((Suppression::ActiveTimeInterval, names(&self.active, &|_| true)));
         }
+
         let muting = names(&self.mute, &|interval| interval.contains(at));
         if muting.is_empty() { None } else { Some((Suppression::MuteTimeInterval, muting)) }
     }
@@ -127,6 +132,7 @@ impl MuteStages<'_> {
         if let Some(stage) = self.interval {
             return Some(Mute::Interval(stage));
         }
+
         let (silences, acknowledged_at) = self.silences.silencing(fingerprint, labels, self.now);
         (!silences.is_empty()).then_some(Mute::Silenced(silences, acknowledged_at))
     }

@@ -69,19 +69,24 @@ impl Owed {
     pub fn add(&mut self, alerts: impl Iterator<Item = AlertHash>, entry: Option<&LogEntry>, until: Instant) -> bool {
         self.firings.retain(|firing| firing.is_undelivered(entry));
         let before = self.firings.len();
+
         let term = Arc::new(Term::RetriedUntil(until));
         self.firings.extend(alerts.map(|alert| Firing { alert, logged: logged(entry, alert), term: term.clone() }));
+
+        // An alert that was owed already keeps its latest deadline.
         self.firings.sort_unstable_by_key(|firing| (firing.alert, std::cmp::Reverse(firing.retried_until())));
         self.firings.dedup_by_key(|firing| firing.alert);
         self.firings.shrink_to_fit();
+
         self.firings.len() > before
     }
 
     #[must_use]
     pub fn has(&self, alert: AlertHash, entry: Option<&LogEntry>) -> bool {
-        let found =
-            self.firings.binary_search_by_key(&alert, |firing| firing.alert).ok().and_then(|at| self.firings.get(at));
-        found.is_some_and(|firing| firing.retried_until().is_some() && firing.is_undelivered(entry))
+        let Ok(place) = self.firings.binary_search_by_key(&alert, |firing| firing.alert) else { return false };
+
+        let firing = &self.firings[place];
+        firing.retried_until().is_some() && firing.is_undelivered(entry)
     }
 
     /// When the retries of the oldest undelivered firing end.

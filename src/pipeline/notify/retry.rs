@@ -32,7 +32,10 @@ impl Pace {
     /// How long a request may plausibly take; `None` if there is too little to go by.
     #[must_use]
     pub fn plausible(&self) -> Option<Duration> {
-        self.0.iter().max().filter(|_| self.0.len() >= ANSWERS_MIN).map(|longest| *longest * 4)
+        if self.0.len() < ANSWERS_MIN {
+            return None;
+        }
+        self.0.iter().max().map(|longest| *longest * 4)
     }
 }
 
@@ -74,10 +77,12 @@ impl Failures {
     /// failure, however long the attempt took. It grows with the failures `elsewhere` too, and is at most `longest`.
     pub fn add(&mut self, error: &NotifyError, now: Instant, elsewhere: u32, longest: Duration, random: f64) {
         self.count = self.count.saturating_add(1);
+
         let back_off = back_off(self.count.saturating_add(elsewhere), random).min(longest);
         let believed = if error.reason == FailureReason::RateLimited { RETRY_AFTER_MAX } else { LONGEST_WAIT.start };
         let asked_for = error.retry_after.unwrap_or_default().min(believed);
         self.retry_at = Some(now + back_off.max(asked_for));
+
         if self.last_text.as_deref() != Some(error.message.as_str()) {
             self.last_text = Some(error.message.clone());
         }
@@ -202,6 +207,7 @@ mod tests {
         let now = now();
         failures.add(&error("x", None), now, 0, LONGEST_WAIT.end, 0.5);
         assert_eq!(failures.retry_at, Some(now + FIRST_BACK_OFF));
+
         failures.skip_back_off(now);
         assert_eq!((failures.retry_at, failures.count()), (Some(now + RETRY_PAUSE), 1));
     }
@@ -214,6 +220,7 @@ mod tests {
             failures.add(&NotifyError { reason, ..error("x", Some(asked)) }, failed_at, 0, LONGEST_WAIT.start, 0.5);
             failures.retry_at.map(|at| (at - failed_at).as_secs())
         };
+
         assert_eq!([30, 600].map(|asked| after(asked, FailureReason::RateLimited)), [Some(30), Some(60)]);
         assert_eq!(after(600, FailureReason::from_status(503)), Some(8));
     }
@@ -226,6 +233,7 @@ mod tests {
             failures.add(&error("x", None), failed_at, elsewhere, longest_wait(Duration::from_secs(interval)), 0.5);
             failures.retry_at.map(|at| (at - failed_at).as_millis())
         };
+
         assert_eq!((wait(0, 10), wait(2, 10)), (Some(500), Some(1125)));
         assert_eq!((wait(50, 1), wait(50, 20), wait(50, 300)), (Some(8_000), Some(16_000), Some(30_000)));
     }
@@ -247,6 +255,7 @@ mod tests {
         let start = now();
         let short = Episode::begin(start, Duration::from_secs(1));
         assert!(!short.is_over(start + Duration::from_millis(9_999)) && short.is_over(start + Duration::from_secs(10)));
+
         let long = Episode::begin(start, Duration::from_secs(300));
         assert!(!long.is_over(start + Duration::from_secs(299)));
         assert_eq!(long.failure(), FailureReason::ContextDeadlineExceeded);

@@ -47,13 +47,17 @@ pub fn expected_alerts(config: &Config, alerts: &Alerts, now: Time) -> Vec<Expec
     let expectations = Expectations::of(&config.route);
     let heartbeats = Heartbeat::all(&expectations, alerts, now);
     let mut list: Vec<ExpectedAlert> = heartbeats.iter().filter_map(|heartbeat| heartbeat.shown(now)).collect();
+
     for name in expectations.names() {
         if !list.iter().any(|known| known.name == name) {
-            let name = name.to_owned();
-            let labels = Labels::default();
-            list.push(ExpectedAlert { name, labels, state: ExpectedState::NeverReceived });
+            list.push(ExpectedAlert {
+                name: name.to_owned(),
+                labels: Labels::default(),
+                state: ExpectedState::NeverReceived,
+            });
         }
     }
+
     list.sort_by(|a, b| (&a.name, &a.labels).cmp(&(&b.name, &b.labels)));
     list
 }
@@ -86,23 +90,23 @@ impl Heartbeat {
         if expectations.is_empty() {
             return Vec::new();
         }
+
         let mut all = BTreeMap::new();
         for entry in alerts.snapshot() {
             let Some(labels) = expectations.alarm_labels(entry.labels()) else { continue };
             let heartbeat = all.entry(labels.clone()).or_insert(Heartbeat { labels, sources: Vec::new(), alarm: None });
+
             let alert = entry.alert();
             if alert.name() != MISSING_ALERT {
                 heartbeat.sources.push(Sighting { entry, alert });
             } else if alert.resolved_at(now) || is_raised_by_sweep(&alert) {
                 // It may have run out only because no sweep could refresh it.
-                let ends_at = if alert.explicit {
-                    alert.ends_at
-                } else {
-                    alert.ends_at.max(entry.grace_until().filter(|_| entry.is_in_grace(now)))
-                };
+                let is_in_doubt = !alert.explicit && entry.is_in_grace(now);
+                let ends_at = if is_in_doubt { alert.ends_at.max(entry.grace_until()) } else { alert.ends_at };
                 heartbeat.alarm = Some(Alert { ends_at, ..alert });
             }
         }
+
         all.into_values().collect()
     }
 
@@ -113,27 +117,38 @@ impl Heartbeat {
 
     /// An alarm fires for `retention` at most.
     pub fn action(&self, retention: TimeDelta, now: Time) -> Option<AlarmPost> {
-        if let Some(alarm) = self.firing_alarm(now) {
-            let post = |ends_at| self.post(&alarm.annotations, &alarm.generator_url, alarm.starts_at, ends_at);
-            if self.is_back(alarm, now) || now - alarm.starts_at >= retention {
-                return Some(AlarmPost::Resolve(post(now.max(alarm.starts_at))));
-            }
-            let is_due = end(alarm) - now <= ALARM_LIFE - ALARM_REFRESH;
-            return is_due.then(|| AlarmPost::Refresh(post(now + ALARM_LIFE)));
+        match self.firing_alarm(now) {
+            Some(alarm) => self.refresh_or_resolve(alarm, retention, now),
+            None => self.raise(retention, now),
         }
-        let source = self.latest().filter(|_| !self.sources.iter().any(|source| source.entry.may_fire(now)))?;
-        let resolved = self.alarm.as_ref().filter(|alarm| alarm.explicit);
-        if now - end(&source.alert) >= retention || resolved.is_some_and(|alarm| !source.has_fired_since(alarm)) {
+    }
+
+    fn refresh_or_resolve(&self, alarm: &Alert, retention: TimeDelta, now: Time) -> Option<AlarmPost> {
+        let post = |ends_at| self.post(&alarm.annotations, &alarm.generator_url, alarm.starts_at, ends_at);
+        if self.is_back(alarm, now) || now - alarm.starts_at >= retention {
+            return Some(AlarmPost::Resolve(post(now.max(alarm.starts_at))));
+        }
+
+        let is_due = end(alarm) - now <= ALARM_LIFE - ALARM_REFRESH;
+        is_due.then(|| AlarmPost::Refresh(post(now + ALARM_LIFE)))
+    }
+
+    fn raise(&self, retention: TimeDelta, now: Time) -> Option<AlarmPost> {
+        let source = self.latest()?;
+        if self.sources.iter().any(|source| source.entry.may_fire(now)) {
             return None;
         }
+
+        let resolved = self.alarm.as_ref().filter(|alarm| alarm.explicit);
+        let was_raised_already = resolved.is_some_and(|alarm| !source.has_fired_since(alarm));
+        if was_raised_already || now - end(&source.alert) >= retention {
+            return None;
+        }
+
         // A start before the end of the last alarm would count as a late post of that one.
         let starts_at = end(&source.alert).max(resolved.map_or(Time::MIN_UTC, end)).min(now);
-        Some(AlarmPost::Raise(self.post(
-            &source.annotations(),
-            &source.alert.generator_url,
-            starts_at,
-            now + ALARM_LIFE,
-        )))
+        let post = self.post(&source.annotations(), &source.alert.generator_url, starts_at, now + ALARM_LIFE);
+        Some(AlarmPost::Raise(post))
     }
 
     fn firing_alarm(&self, now: Time) -> Option<&Alert> {
@@ -154,6 +169,7 @@ impl Heartbeat {
     fn post(&self, annotations: &Labels, link: &str, starts_at: Time, ends_at: Time) -> Posted<'static> {
         let owned = |text: &str| Cow::Owned(text.to_owned());
         let pairs = |labels: &Labels| labels.iter().map(|(name, value)| (owned(name), owned(value))).collect();
+
         Posted {
             fingerprint: self.labels.fingerprint(),
             labels: pairs(&self.labels),
@@ -175,6 +191,7 @@ impl Heartbeat {
             }
             (_, source) => ExpectedState::Received { at: source?.last_post() },
         };
+
         let labels = self.labels.restricted(|name| !["alertname", EXPECTED_LABEL, "severity"].contains(&name));
         Some(ExpectedAlert { name: self.name().to_owned(), labels, state })
     }
@@ -203,6 +220,7 @@ impl Sighting {
             "The expected alert {} {how}. If its sender is down or cut off, its other alerts do not arrive either.",
             label_set(&self.alert.labels)
         );
+
         let summary = format!("{} {NOT_RECEIVED} {since}", self.alert.name());
         Labels::from_sorted(&[("description", description), ("summary", summary)])
     }

@@ -78,11 +78,13 @@ impl Sweeper {
             if let Some(settling) = peer.settling() {
                 settling.await;
             }
-            // Begins the grace periods after a pause.
+
+            // Asking for the absence begins the grace periods after a pause.
             let _ = intake.alerts.absence();
             let now = clock.now();
             self.watch_expected(now);
             intake.silences.renew(now, || self.firing(now));
+
             tokio::time::sleep_until(clock.coarse(clock.monotonic() + INTERVAL)).await;
         }
     }
@@ -100,7 +102,8 @@ impl Sweeper {
     fn state(&self) -> MutexGuard<'_, BetweenSweeps> {
         let mut state = crate::base::blocking::lock(&self.state);
         let loaded = self.parts.config.load();
-        if state.config_hash.replace(loaded.hash) != Some(loaded.hash) {
+        if state.config_hash != Some(loaded.hash) {
+            state.config_hash = Some(loaded.hash);
             state.expect(Expectations::of(&loaded.config.route), self.parts.clock.monotonic());
         }
         state
@@ -117,6 +120,7 @@ impl Sweeper {
         let heartbeats = Heartbeat::all(&state.expectations, &intake.alerts, now);
         state.warn_of_unknown(&heartbeats, clock.monotonic());
         let unsaved = state.take_unsaved(&heartbeats, now);
+
         state.released.clear();
         let mut posts = Vec::new();
         for heartbeat in &heartbeats {
@@ -127,6 +131,7 @@ impl Sweeper {
             }
         }
         drop(state);
+
         if !unsaved.is_empty() {
             intake.keeper.persist_changes(&unsaved);
         }
@@ -157,8 +162,10 @@ impl BetweenSweeps {
                 *at = None;
             }
         }
+
         for (name, at) in &mut self.warn_at {
-            if at.take_if(|at| *at <= now).is_some() {
+            if at.is_some_and(|at| at <= now) {
+                *at = None;
                 tracing::warn!(
                     alertname = %name,
                     "an expected alert has never been received; it is watched only after its first arrival"
@@ -172,6 +179,7 @@ impl BetweenSweeps {
     fn take_unsaved(&mut self, heartbeats: &[Heartbeat], now: Time) -> Vec<(Arc<Entry>, Change)> {
         let before = std::mem::take(&mut self.saved);
         let sources = heartbeats.iter().flat_map(|heartbeat| &heartbeat.sources);
+
         let mut unsaved = Vec::new();
         for source in sources.filter(|source| source.outlasts_grace(now)) {
             let fingerprint = source.entry.fingerprint();
@@ -190,6 +198,7 @@ impl BetweenSweeps {
         let alarm = heartbeat.alarm.iter().filter(|alarm| {
             sources().all(|source| !source.resolved_at(now) && source.updated_at > alarm.newest_start())
         });
+
         let over = heartbeat.sources.iter().filter(|source| !source.entry.may_fire(now)).map(|source| &source.alert);
         let resolved = over.chain(alarm).filter(|alert| alert.resolved_at(now));
         self.released.extend(resolved.map(|alert| (alert.fingerprint(), alert.ends_at)));

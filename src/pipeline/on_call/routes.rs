@@ -57,7 +57,9 @@ impl Expectations {
         for name in names(route).unwrap_or_default() {
             self.0.entry(name.to_owned()).or_default().push(route.matchers.clone());
         }
-        route.routes.iter().for_each(|child| self.add(child));
+        for child in &route.routes {
+            self.add(child);
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -78,6 +80,7 @@ impl Expectations {
             let replaced = [("alertname", MISSING_ALERT), (EXPECTED_LABEL, name), ("severity", SEVERITY)];
             (self.0.get(name)?, Labels::from_pairs(labels.iter().chain(replaced)))
         };
+
         routes.iter().any(|matchers| matchers.matches(&alarm)).then_some(alarm)
     }
 }
@@ -88,10 +91,12 @@ fn names(route: &Route) -> Result<Vec<&str>, RouteFault> {
     if !on("alertname").any(|matcher| matcher.op() == MatchOp::Equal && matcher.value() == MISSING_ALERT) {
         return Ok(Vec::new());
     }
+
     let accepts = |label, value: &str| on(label).all(|matcher| matcher.matches_value(value));
     if !accepts("severity", SEVERITY) {
         return Err(RouteFault::Severity);
     }
+
     let listed = on(EXPECTED_LABEL).find_map(Matcher::literals).into_iter().flat_map(Literals::iter);
     let names: Vec<&str> =
         listed.filter(|name| !["", MISSING_ALERT].contains(name) && accepts(EXPECTED_LABEL, name)).collect();

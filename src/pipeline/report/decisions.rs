@@ -15,6 +15,7 @@ use crate::{
         delivery::attempt::{self, Record, Request},
         grouping::{
             group::{Group, GroupState},
+            members::Member,
             target::Target,
         },
         notify::{
@@ -79,11 +80,13 @@ impl DecisionWriter {
         if !self.decisions.is_on() || facts.is_empty() {
             return;
         }
+
         let is_muted = facts.iter().all(|fact| fact.is_muted());
         let mut not_due = not_due.peekable();
         if !is_muted && not_due.peek().is_none() {
             return;
         }
+
         let signature = signature_of(found);
         let route = state.route.clone();
         if is_muted {
@@ -96,6 +99,7 @@ impl DecisionWriter {
             *state.run(None) = run;
             return;
         }
+
         for (integration, entry) in not_due {
             let place = place_of(&route, integration);
             let mut run = mem::take(state.run(place));
@@ -126,7 +130,7 @@ impl DecisionWriter {
                 fingerprint: alert.fingerprint(),
                 labels: Some(alert.labels.clone()),
                 status: Status::Resolved,
-                starts_at: Some(if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at }),
+                starts_at: Some(shown_start(alert)),
                 ends_at: alert.ends_at,
                 notified: false,
                 muted: None,
@@ -139,6 +143,7 @@ impl DecisionWriter {
         if !self.decisions.is_on() {
             return;
         }
+
         let moment = Moment { now: self.clock.now(), instant: self.clock.monotonic() };
         let mut decision = self.decision_of(record, moment);
         let request = record.attempt.request.as_ref();
@@ -146,6 +151,7 @@ impl DecisionWriter {
             decision.silence_ended = request.silence_ended.as_ref().map(|id| id.as_str().into());
             decision.attempt = Some(describe_request(record, request, moment));
         }
+
         let sent = request.map_or(&[][..], |request| &request.alerts);
         let signature = repeatable(record, &decision, sent);
 
@@ -153,28 +159,39 @@ impl DecisionWriter {
         let place = place_of(route, integration);
         let mut state = group.lock();
         let mut run = mem::take(state.run(place));
-        let (entry, is_witnessed) = match &record.outcome {
-            attempt::Outcome::Notified { entry, .. } => (Some(&**entry), false),
-            attempt::Outcome::NotDue(not_due) => {
-                (None, self.witness(group, &state, integration, not_due.entry.as_deref(), &mut run))
+        let mut entry = None;
+        let mut is_witnessed = false;
+        match &record.outcome {
+            attempt::Outcome::Notified { entry: logged, .. } => {
+                // The run remembers this notification, so that no later flush records it again.
+                run.is_new(logged.notified_at);
+                entry = Some(&**logged);
             }
-            _ => (None, false),
-        };
-        entry.inspect(|entry| _ = run.is_new(entry.notified_at));
+            attempt::Outcome::NotDue(not_due) => {
+                is_witnessed = self.witness(group, &state, integration, not_due.entry.as_deref(), &mut run);
+            }
+            _ => {}
+        }
+
         // An alert may have changed while the request was in flight.
-        let sent_as = |hash, now| {
-            sent.binary_search(&hash).ok().map(|_| match entry.map(|entry| entry.status(hash)) {
-                Some(LastStatus::Fired(_)) => Status::Firing,
-                Some(LastStatus::Resolved(_)) => Status::Resolved,
-                _ => now,
-            })
+        let sent_as = |hash, current| {
+            if sent.binary_search(&hash).is_err() {
+                return None;
+            }
+            match entry.map(|entry| entry.status(hash)) {
+                Some(LastStatus::Fired(_)) => Some(Status::Firing),
+                Some(LastStatus::Resolved(_)) => Some(Status::Resolved),
+                _ => Some(current),
+            }
         };
-        let make =
-            || self.with_alerts(decision, &state, moment.now, request.map_or(&[], |request| &request.causes), &sent_as);
-        match signature {
-            _ if is_witnessed => {}
-            Some(signature) => self.decisions.note(&mut run, signature, moment.now, make),
-            None => self.decisions.record(&mut run, make),
+
+        if !is_witnessed {
+            let causes = request.map_or(&[][..], |request| &request.causes);
+            let make = || self.with_alerts(decision, &state, moment.now, causes, &sent_as);
+            match signature {
+                Some(signature) => self.decisions.note(&mut run, signature, moment.now, make),
+                None => self.decisions.record(&mut run, make),
+            }
         }
         *state.run(place) = run;
     }
@@ -189,18 +206,28 @@ impl DecisionWriter {
         entry: Option<&LogEntry>,
         run: &mut Run,
     ) -> bool {
-        let Some(entry) = entry.filter(|entry| run.is_new(entry.notified_at)) else { return false };
+        let Some(entry) = entry else { return false };
+        if !run.is_new(entry.notified_at) {
+            return false;
+        }
+
         let sent_as = |hash, _| {
             let history = entry.history(hash)?;
             let is_last = |done: Time| entry.notified_at - done < ONE_NOTIFICATION;
-            let resolved = history.resolved.filter(|resolved| integration.send_resolved && is_last(resolved.done));
-            let fired = history.fired.filter(|fired| is_last(fired.done)).map(|_| Status::Firing);
-            fired.or(resolved.map(|_| Status::Resolved))
+            if history.fired.is_some_and(|fired| is_last(fired.done)) {
+                Some(Status::Firing)
+            } else if integration.send_resolved && history.resolved.is_some_and(|resolved| is_last(resolved.done)) {
+                Some(Status::Resolved)
+            } else {
+                None
+            }
         };
         let was_sent = state.members.iter().any(|member| sent_as(member.hash, Status::Firing).is_some());
-        let Some(holder) = was_sent.then(|| self.notified_by_peer(Some(entry), entry.notified_at)).flatten() else {
+        if !was_sent {
             return false;
-        };
+        }
+        let Some(holder) = self.notified_by_peer(Some(entry), entry.notified_at) else { return false };
+
         self.decisions.record(run, || {
             let mut decision =
                 decision(Outcome::Deferred, Why::NotifiedElsewhere, group, &state.route, Some(integration));
@@ -218,6 +245,7 @@ impl DecisionWriter {
         let request = record.attempt.request.as_ref();
         let tick = moment.time_of(record.attempt.since);
         let why_due = request.and_then(|request| request.reason).map_or(Why::NothingNew, why);
+
         let mut until = None;
         let mut claim = None;
         let mut log = None;
@@ -259,9 +287,13 @@ impl DecisionWriter {
                 }
             }
         };
+
         let mut decision = decision(outcome, why, group, route, Some(integration));
-        (decision.tick, decision.until) = (Some(tick), until);
-        (decision.claim, decision.log, decision.order) = (claim, log, order);
+        decision.tick = Some(tick);
+        decision.until = until;
+        decision.claim = claim;
+        decision.log = log;
+        decision.order = order;
         decision
     }
 
@@ -279,47 +311,39 @@ impl DecisionWriter {
         let stage = interval.as_ref().map(|(stage, _)| *stage);
         let stages = MuteStages { inhibitor: &route.inhibitor, silences: &self.silences, interval: stage, now };
         let names = interval.map(|(_, names)| names).unwrap_or_default();
+
+        // Consecutive alerts that are muted for the same cause share its description.
         let mut last: Option<(Mute, Arc<Muted>)> = None;
+        let mut describe = |mute: Mute| match &last {
+            Some((same, muted)) if *same == mute => muted.clone(),
+            _ => {
+                let muted = Arc::new(describe_mute(&mute, &names, route));
+                last = Some((mute, muted.clone()));
+                muted
+            }
+        };
+
         decision.alerts.reserve_exact(state.members.len().min(ALERTS_MAX));
-        let mut members: Vec<_> = state.members.iter().collect();
-        if members.len() > ALERTS_MAX {
-            // Only the first are listed: the causes of the message, then the other sent alerts, the newest first.
-            let causes: BTreeSet<_> = causes.iter().collect();
-            members.sort_by_cached_key(|member| {
-                let is_sent = sent_as(member.hash, Status::Firing).is_some();
-                Reverse((
-                    causes.contains(&member.hash),
-                    is_sent,
-                    !member.muted,
-                    member.entry.lock().accepted_at.timestamp(),
-                ))
-            });
-        }
+        let members = in_listed_order(state, causes, sent_as);
         let absence = self.alerts.absence();
         for member in members {
-            // The end of an alert from disk may be stale, so one that is in doubt is not recorded.
             let entry = &member.entry;
             let is_resolved = member.fact(&absence, now).phase.is_resolved();
-            let (starts_at, ends_at) = {
-                let alert = entry.lock();
-                // A post with only `endsAt` gets that as its start.
-                let starts_at = if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at };
-                (starts_at, alert.ends_at.filter(|_| is_resolved))
-            };
+            let alert = entry.lock();
+            let starts_at = shown_start(&alert);
+            // The end of an alert from disk may be stale, so one that is in doubt is not recorded.
+            let ends_at = if is_resolved { alert.ends_at } else { None };
+            drop(alert);
+
             let status = if ends_at.is_some() { Status::Resolved } else { Status::Firing };
             count(&mut decision.totals, status, member.muted);
             if decision.alerts.len() == ALERTS_MAX {
                 continue;
             }
+
             let mute = if member.muted { stages.mute(entry.fingerprint(), entry.labels()) } else { None };
-            let muted = mute.map(|mute| match &last {
-                Some((same, muted)) if *same == mute => muted.clone(),
-                _ => {
-                    let muted = Arc::new(describe_mute(&mute, &names, route));
-                    last = Some((mute, muted.clone()));
-                    muted
-                }
-            });
+            let muted = mute.map(&mut describe);
+
             let sent_as = sent_as(member.hash, status);
             decision.alerts.push(Alert {
                 fingerprint: entry.fingerprint(),
@@ -349,10 +373,15 @@ impl DecisionWriter {
     /// The peer that has notified since `tick`, if any.
     fn notified_by_peer(&self, entry: Option<&LogEntry>, tick: Time) -> Option<Arc<str>> {
         let entry = entry.filter(|entry| entry.notified_at >= tick - CLOCK_NOISE)?;
+
         let writer = last_writer(entry);
         let own = self.decisions.node().map(Writer::named);
-        let name = || self.peer.members().known.into_iter().find(|name| Writer::named(name) == writer);
-        (own != Some(writer)).then(|| name().unwrap_or_else(|| "another node".into()))
+        if own == Some(writer) {
+            return None;
+        }
+
+        let name = self.peer.members().known.into_iter().find(|name| Writer::named(name) == writer);
+        Some(name.unwrap_or_else(|| "another node".into()))
     }
 }
 
@@ -377,6 +406,32 @@ impl Moment {
     }
 }
 
+/// Of a large group only the first members are listed: the causes of the message, then the other sent alerts, the
+/// newest first.
+fn in_listed_order<'a>(
+    state: &'a GroupState,
+    causes: &[AlertHash],
+    sent_as: &dyn Fn(AlertHash, Status) -> Option<Status>,
+) -> Vec<&'a Member> {
+    let mut members: Vec<_> = state.members.iter().collect();
+    if members.len() <= ALERTS_MAX {
+        return members;
+    }
+
+    let causes: BTreeSet<_> = causes.iter().collect();
+    members.sort_by_cached_key(|member| {
+        let is_sent = sent_as(member.hash, Status::Firing).is_some();
+        let accepted_at = member.entry.lock().accepted_at.timestamp();
+        Reverse((causes.contains(&member.hash), is_sent, !member.muted, accepted_at))
+    });
+    members
+}
+
+/// A post with only `endsAt` gets that as its start, so its acceptance is shown instead.
+fn shown_start(alert: &crate::alert::Alert) -> Time {
+    if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at }
+}
+
 fn describe_request(record: &Record<'_>, request: &Request, moment: Moment) -> Attempt {
     let (error, kind) = match &record.outcome {
         attempt::Outcome::Failed(failure) => {
@@ -385,6 +440,7 @@ fn describe_request(record: &Record<'_>, request: &Request, moment: Moment) -> A
         attempt::Outcome::Notified { faults, .. } => (faults.clone(), None),
         _ => (None, None),
     };
+
     Attempt {
         number: record.follow_up.earlier_failures.saturating_add(1),
         sent: request.sent,
@@ -399,10 +455,14 @@ fn describe_request(record: &Record<'_>, request: &Request, moment: Moment) -> A
 fn repeatable(record: &Record<'_>, decision: &Decision, sent: &[AlertHash]) -> Option<Signature> {
     let holder = decision.claim.as_ref().map_or("", |claim| &claim.holder);
     let signature = Signature::new().with_text(decision.why.as_str()).with_text(holder);
+
     match &record.outcome {
         attempt::Outcome::Notified { .. } | attempt::Outcome::Abandoned => None,
-        attempt::Outcome::Failed(failure) => (record.follow_up.earlier_failures >= FAILURES_LISTED)
-            .then(|| sent.iter().fold(signature.with_text(&failure.error.message), |s, hash| s.with(hash.0))),
+        attempt::Outcome::Failed(_) if record.follow_up.earlier_failures < FAILURES_LISTED => None,
+        attempt::Outcome::Failed(failure) => {
+            let signature = signature.with_text(&failure.error.message);
+            Some(sent.iter().fold(signature, |signature, hash| signature.with(hash.0)))
+        }
         attempt::Outcome::NotDue(_) | attempt::Outcome::Wait(_) => Some(signature),
     }
 }
@@ -413,6 +473,7 @@ fn signature_of(found: &Evaluation) -> Signature {
     for name in &found.muted_by {
         signature = signature.with_text(name);
     }
+
     found.facts.iter().fold(signature, |signature, fact| {
         let flags = fact.period << 2 | u64::from(fact.phase.is_resolved()) << 1 | u64::from(fact.is_muted());
         signature.with(fact.hash.0.wrapping_add(flags))
@@ -435,6 +496,7 @@ fn decision(
         kind: integration.kind().clone(),
         index: u32::try_from(integration.lane.index).unwrap_or(u32::MAX),
     };
+
     let mut decision = Box::new(Decision::new(outcome, why, route.receiver.name.clone(), named(group, route)));
     decision.integration = integration.map(slot);
     decision

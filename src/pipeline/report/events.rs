@@ -55,6 +55,7 @@ impl EventWriter {
         if !self.events.is_recording() {
             return;
         }
+
         let inhibitor = &state.route.inhibitor;
         let stages = MuteStages { inhibitor, silences: &self.silences, interval: None, now };
         for entry in state.members.iter().filter(|member| member.muted).map(|member| &member.entry) {
@@ -87,9 +88,11 @@ impl EventWriter {
         if !self.events.is_recording() {
             return None;
         }
+
         let Target { group, route, integration, .. } = target;
         let firing = content.firing().collect();
         let resolved = content.resolved().collect();
+
         let state = group.lock();
         Some(Event::Notification(Box::new(Notification {
             group: named(group, route),
@@ -126,8 +129,8 @@ fn named(group: &Group, route: &RouteInfo) -> Arc<event_recorder::Group> {
 
 /// The group's muted alerts as a notification would have them: firing ones have no end.
 fn muted_alerts(state: &GroupState, now: Time) -> Vec<Alert> {
-    let alerts = state.members.iter().filter(|member| member.muted).map(|member| member.entry.alert());
-    alerts.map(|alert| Alert { ends_at: alert.ends_at.filter(|_| alert.resolved_at(now)), ..alert }).collect()
+    let as_notified = |alert: Alert| if alert.resolved_at(now) { alert } else { Alert { ends_at: None, ..alert } };
+    state.members.iter().filter(|member| member.muted).map(|member| as_notified(member.entry.alert())).collect()
 }
 
 fn reason(reason: Reason) -> event_recorder::Reason {

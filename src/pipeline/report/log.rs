@@ -54,6 +54,7 @@ impl LogWriter {
     pub fn attempt(&self, record: &Record<'_>) {
         let target = &record.attempt.target;
         let attempts = record.follow_up.requests;
+
         match &record.outcome {
             Outcome::Notified { .. } => {
                 if record.attempt.request.as_ref().is_some_and(|request| !request.log_only) {
@@ -107,8 +108,9 @@ impl LogWriter {
 
     fn failure(&self, target: &Target, failure: &Failure, attempts: u32) {
         let Some(failures) = self.failures.lock().add(&target.integration.lane, self.clock.monotonic()) else { return };
+
         let error = &failure.error;
-        let reason = failure.error.reason.as_str();
+        let reason = error.reason.as_str();
         if failure.is_retried() {
             log!(warn, target, attempts, failures, reason, err = %error, "Notify attempt failed, will retry later");
         } else {

@@ -103,6 +103,7 @@ impl Reporter {
         let counters = &target.integration.counters;
         count_episode(target, request);
         counters.requests.inc();
+
         // Built now: the group may change while the request is in flight.
         let event = self.events.notification_event(target, content);
         let span = spans::request(&self.tracer, target, content);
@@ -145,6 +146,7 @@ impl Reporter {
     pub fn failing(&self, epoch: &Epoch, failing: &[(LogKey, DeliveryStatus)]) {
         let metrics = &self.metrics;
         let now = self.clock.now();
+
         let configured =
             epoch.integrations().map(|one| (metrics.integration_labels(one.lane.kind, &one.lane.receiver), 0));
         let mut ages: BTreeMap<Vec<&str>, i64> = configured.collect();
@@ -153,8 +155,11 @@ impl Reporter {
                 *age = (now - status.since).num_seconds().max(*age);
             }
         }
+
         metrics.notification_failing_seconds.reset();
-        ages.iter().for_each(|(labels, age)| metrics.notification_failing_seconds.with_label_values(labels).set(*age));
+        for (labels, age) in &ages {
+            metrics.notification_failing_seconds.with_label_values(labels).set(*age);
+        }
     }
 
     /// What the last attempt that held back expired alerts reported.
@@ -195,10 +200,12 @@ impl Observer for Reporter {
         if failed.is_empty() {
             return;
         }
+
         let now = self.clock.now();
         let members = state.members.iter().filter(|member| failed.binary_search(&member.hash).is_ok());
         let lost: Vec<Alert> =
             members.map(|member| member.entry.alert()).filter(|alert| alert.resolved_at(now)).collect();
+
         if let Some(first) = lost.first() {
             self.metrics.alerts_undelivered_total.inc_by(lost.len() as u64);
             self.log.never_delivered(group, integration, first, lost.len());

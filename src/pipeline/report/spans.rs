@@ -33,6 +33,7 @@ pub(super) fn attempt(tracer: &Tracer, attempt: &Attempt) -> Span {
     if !tracer.is_on() {
         return Span::default();
     }
+
     let span = tracer.child_of(attempt.trace.as_ref(), "notify.RetryStage.Exec");
     if span.is_recording() {
         let lane = &attempt.target.integration.lane;
@@ -73,6 +74,7 @@ pub(super) fn request_ended(span: &Span, response: &Response, took: Duration) {
     if !span.is_recording() {
         return;
     }
+
     let fail = |error: &NotifyError| {
         span.set("alerting.notify.error.recoverable", error.retry);
         span.set("alerting.notify.error.reason", error.reason.as_str());

@@ -25,10 +25,12 @@ impl Throttle {
             self.0.insert(lane.clone(), Streak { since: now, logged_at: now, unlogged: 0 });
             return Some(1);
         };
+
         streak.unlogged += 1;
         if now < streak.logged_at + INTERVAL {
             return None;
         }
+
         streak.logged_at = now;
         Some(std::mem::take(&mut streak.unlogged))
     }
@@ -39,7 +41,12 @@ impl Throttle {
         if self.0.is_empty() {
             return None;
         }
-        let since = self.0.get(lane).filter(|streak| now >= streak.logged_at + INTERVAL).map(|streak| streak.since)?;
+
+        let Streak { since, logged_at, .. } = *self.0.get(lane)?;
+        if now < logged_at + INTERVAL {
+            return None;
+        }
+
         self.0.remove(lane);
         Some(now.saturating_duration_since(since))
     }
@@ -61,6 +68,7 @@ mod tests {
         let mut throttle = Throttle::default();
         let lines: Vec<u64> = (0..150).filter_map(|s| throttle.add(&lane, start + Duration::from_secs(s))).collect();
         assert_eq!(lines, [1, 60, 60]);
+
         let at = |seconds| start + Duration::from_secs(seconds);
         assert_eq!(throttle.end(&lane, at(150)), None, "the last line is young");
         assert_eq!(throttle.end(&lane, at(200)), Some(Duration::from_secs(200)));

@@ -116,17 +116,20 @@ impl Epoch {
         let router = Arc::new(Router::new(&plan.route));
         let used = used_receivers(plan, &router);
         count(plan, &used, metrics);
+
         let mut by_receiver: HashMap<Arc<str>, Arc<[Arc<IntegrationInfo>]>> = HashMap::new();
         for receiver in &used {
             let integrations = plan.integrations.get(&receiver.name).map_or(&[][..], Vec::as_slice);
             let made = integrations.iter().map(|i| Arc::new(IntegrationInfo::new(i, receiver, metrics)));
             by_receiver.insert(receiver.name.clone(), made.collect());
         }
+
         let by_name: HashMap<&str, &Arc<Receiver>> = used.iter().map(|r| (&*r.name, r)).collect();
         let mut names: HashMap<(&str, &str), usize> = HashMap::new();
         for route in router.routes() {
             *names.entry((&route.key, &route.receiver)).or_default() += 1;
         }
+
         let info = |(index, route): (usize, &Arc<Route>)| {
             // The configuration was checked: every route has a receiver that exists.
             let receiver =
@@ -142,6 +145,7 @@ impl Epoch {
                 templates: plan.templates.clone(),
             })
         };
+
         let routes = router.routes().iter().enumerate().map(info).collect();
         Epoch { number, router, routes, inhibitor: plan.inhibitor.clone() }
     }
@@ -158,7 +162,9 @@ impl Epoch {
             let goes_by_place = new.shares_name || old.shares_name;
             let new = &new.route;
             let old = &old.route;
-            (if goes_by_place { new.id == old.id } else { new.key == old.key })
+
+            let is_same_route = if goes_by_place { new.id == old.id } else { new.key == old.key };
+            is_same_route
                 && new.receiver == old.receiver
                 && new.group_by_all == old.group_by_all
                 && new.group_by == old.group_by
@@ -174,6 +180,7 @@ fn used_receivers(plan: &Plan, router: &Router) -> Vec<Arc<Receiver>> {
 fn count(plan: &Plan, used: &[Arc<Receiver>], metrics: &Metrics) {
     let of = |receiver: &Arc<Receiver>| plan.integrations.get(&receiver.name).map_or(&[][..], Vec::as_slice);
     let integrations: usize = used.iter().map(|receiver| of(receiver).len()).sum();
+
     metrics.receivers.set(i64::try_from(used.len()).unwrap_or(i64::MAX));
     metrics.integrations.set(i64::try_from(integrations).unwrap_or(i64::MAX));
     metrics.reset_notifications(used.iter().flat_map(|r| of(r).iter().map(|i| (i.kind, &*r.name))));
@@ -186,8 +193,7 @@ fn empty_receiver(name: &Arc<str>) -> Arc<Receiver> {
 
 impl IntegrationInfo {
     fn new(integration: &Integration, receiver: &Receiver, metrics: &Metrics) -> Self {
-        let kind = integration.kind;
-        let index = integration.index;
+        let Integration { kind, index, .. } = *integration;
         IntegrationInfo {
             counters: Counters::new(metrics, kind, &receiver.name),
             lane: Lane { receiver: receiver.name.clone(), kind, index },

@@ -90,8 +90,10 @@ impl Router {
         if let Some(paths) = self.lock().by_alert.get(&fingerprint) {
             return paths.clone();
         }
-        // Matching may be slow (regular expressions): not under the lock.
+
+        // Regular expressions may be slow, so the tree is not walked under the lock.
         let routes: Box<[RouteIndex]> = self.walk(labels).into();
+
         let mut known = self.lock();
         let paths = known.answers.get(&routes).cloned().unwrap_or_else(|| {
             let paths = Arc::new(self.paths(routes.clone()));
@@ -159,6 +161,7 @@ impl Node {
     fn new(route: &Arc<Route>, routes: &mut Vec<Arc<Route>>) -> Self {
         let index = RouteIndex(u32::try_from(routes.len()).unwrap_or(u32::MAX));
         routes.push(route.clone());
+
         let children: Vec<Node> = route.routes.iter().map(|child| Node::new(child, routes)).collect();
         let by_value = ChildrenByValue::new(&children);
         Node { index, matchers: route.matchers.clone(), continue_: route.continue_, children, by_value }
@@ -169,6 +172,7 @@ impl Node {
         if !self.matchers.matches(labels) {
             return false;
         }
+
         let before = found.len();
         match &self.by_value {
             None => {
@@ -186,6 +190,7 @@ impl Node {
                 }
             }
         }
+
         if found.len() == before {
             found.push(self.index);
         }
@@ -199,6 +204,7 @@ impl ChildrenByValue {
         if children.len() < INDEX_FROM {
             return None;
         }
+
         let mut uses: BTreeMap<&str, usize> = BTreeMap::new();
         for child in children {
             let mut names: Vec<&str> =
@@ -208,12 +214,13 @@ impl ChildrenByValue {
                 *uses.entry(name).or_default() += 1;
             }
         }
+
         let (label, count) = uses.into_iter().max_by_key(|(_, count)| *count)?;
         if count < INDEX_FROM {
             return None;
         }
-        let label: Box<str> = label.into();
-        let mut index = ChildrenByValue { label, places: HashMap::new(), rest: Vec::new() };
+
+        let mut index = ChildrenByValue { label: label.into(), places: HashMap::new(), rest: Vec::new() };
         for (place, child) in children.iter().enumerate() {
             index.add(place, child);
         }
@@ -226,6 +233,7 @@ impl ChildrenByValue {
             self.rest.push(place);
             return;
         };
+
         for value in values.iter() {
             self.places.entry(value.into()).or_default().push(place);
         }
@@ -235,6 +243,7 @@ impl ChildrenByValue {
     fn candidates(&self, labels: &Labels) -> impl Iterator<Item = usize> {
         let value = labels.get(&self.label).unwrap_or("");
         let named: &[usize] = self.places.get(value).map_or(&[], Vec::as_slice);
+
         let mut named = named.iter().copied().peekable();
         let mut rest = self.rest.iter().copied().peekable();
         std::iter::from_fn(move || match (named.peek(), rest.peek()) {
@@ -308,6 +317,7 @@ mod tests {
         let a = Sketch(r#"a="1""#, true, vec![Sketch(r#"b="1""#, true, vec![]), leaf(r#"c="1""#), leaf(r#"c="1""#)]);
         let rest = [r#"a="1",d="1""#, r#"a=~"1|2""#, r#"e="""#, r#"f!="x""#].map(leaf);
         let router = Router::new(&build("", &Sketch("", false, std::iter::once(a).chain(rest).collect())));
+
         let table = [
             ("a=1", "0 2"),
             ("a=1 b=1", "0.0 2"),
@@ -330,6 +340,7 @@ mod tests {
         let router = Router::new(&build("", &leaf("")));
         let labels: Labels = [("a", "1")].into_iter().collect();
         router.paths_of(labels.fingerprint(), &labels);
+
         router.forget(&[labels.fingerprint()]);
         assert!(router.lock().by_alert.is_empty() && router.lock().answers.is_empty());
     }
@@ -357,6 +368,7 @@ mod tests {
             let mut router = Router::new(&build("", &Sketch("", false, sketches)));
             let pairs = [("a", a), ("b", b)].into_iter().filter_map(|(n, v)| v.map(|v| (n, v)));
             let labels: Labels = pairs.collect();
+
             let indexed = router.walk(&labels);
             router.root.by_value = None;
             prop_assert_eq!(indexed, router.walk(&labels));

@@ -89,13 +89,14 @@ impl Composer {
         let silence = RefCell::new(None);
         let lifted = |place: usize, since: Time| {
             let labels = state.members.iter().nth(place).map(|member| member.entry.labels());
-            silence.replace(
-                labels.and_then(|labels| self.silences.lifted(labels, since, terms.group_interval, found.now)),
-            );
+            let ended = labels.and_then(|labels| self.silences.lifted(labels, since, terms.group_interval, found.now));
+            silence.replace(ended);
             silence.borrow().is_some()
         };
         let lifted: Option<&dyn Fn(usize, Time) -> bool> = self.silences.may_be_lifted(found.now).then_some(&lifted);
-        (dedup.reason(&found.facts, terms, state.flush(), lifted), silence.take())
+
+        let reason = dedup.reason(&found.facts, terms, state.flush(), lifted);
+        (reason, silence.take())
     }
 
     /// Compares the group with the log entry `seen`, and builds the message. Until `ends_wait_until`, it has no
@@ -112,14 +113,14 @@ impl Composer {
         let terms = terms(&state.route, &target.integration);
         let dedup = Dedup::new(seen.as_deref(), pending.map(|pending| &pending.owed), found.now);
         let (due, silence_ended) = self.reason(state, found, &dedup, terms);
+
         let is_shortened = pending.is_some_and(|pending| pending.is_shortened);
         let omits_ends = ends_wait_until.is_some() || is_shortened;
-        let reason =
-            due.filter(|due| !omits_ends || !matches!(due, Reason::SomeAlertsResolved | Reason::AllAlertsResolved));
-        let held = found
-            .facts
-            .iter()
-            .filter(|fact| fact.phase == Phase::Held && matches!(dedup.told(fact), Told::Firing | Told::Open));
+        let reason = match due {
+            Some(Reason::SomeAlertsResolved | Reason::AllAlertsResolved) if omits_ends => None,
+            _ => due,
+        };
+
         let mut content = Content {
             reason,
             silence_ended,
@@ -128,16 +129,14 @@ impl Composer {
             log_only: false,
             has_stored: false,
             is_takeover: reason.is_some(),
-            ends_wait_until: ends_wait_until.filter(|_| due.is_some()),
-            held_until: held
-                .filter_map(|fact| fact.ends_at.checked_add_signed(delta(HOLD)))
-                .filter(|until| *until > found.now)
-                .min(),
+            ends_wait_until: if due.is_some() { ends_wait_until } else { None },
+            held_until: held_until(found, &dedup),
             seen: seen.clone(),
             ends: Vec::new(),
             firing: Vec::new(),
             due: state.flush().tick,
         };
+
         if reason.is_some() {
             content.fill(state, found, &dedup, omits_ends, is_shortened && content.is_page());
             content.finish(&state.route, terms);
@@ -156,6 +155,7 @@ impl Composer {
             None | Some(Reason::FirstNotification) => ReceiverData::new(),
             Some(_) => seen.map(|entry| entry.receiver_data.clone()).unwrap_or_default(),
         };
+
         Notification {
             group_key: target.group.key.clone(),
             receiver: target.integration.lane.receiver.clone(),
@@ -178,6 +178,7 @@ impl Composer {
 }
 
 impl Content {
+    /// Adds the alerts that the message lists.
     fn fill(
         &mut self,
         state: &GroupState,
@@ -187,12 +188,14 @@ impl Content {
         omits_stored: bool,
     ) {
         self.notification.alerts.reserve(found.facts.len());
+
         // Stored alerts, and owed firings that are over, come last. A limit such as `max_alerts` cuts them off before a
         // live one.
         let mut last = Vec::new();
         for (member, fact) in state.members.iter().zip(&found.facts) {
             let (standing, fact @ Fact { hash, phase, .. }) = dedup.standing(fact);
             tracing::trace!(at = %found.now, reason = ?self.reason, labels = ?member.entry.labels(), ?standing, ?fact, "due");
+
             let is_known = member.is_stored && standing != Standing::NewFiring;
             // The status is fixed here: the alert must not turn resolved while the message is rendered and sent.
             let ends_at = if standing.is_firing() && !(is_known && omits_stored) {
@@ -205,15 +208,15 @@ impl Content {
             } else {
                 continue;
             };
-            let is_cause = match self.reason {
-                Some(Reason::FirstNotification | Reason::NewAlertsAdded) => standing == Standing::NewFiring,
-                Some(Reason::RepeatIntervalElapsed) => standing == Standing::Firing,
-                _ => standing.is_end(),
-            };
+
+            let is_cause = self.is_caused_by(standing);
             if is_cause && found.facts.len() > ALERTS_MAX && self.causes.len() < ALERTS_MAX {
                 self.causes.push(hash);
             }
-            self.is_takeover &= !is_cause || member.entry.source() == Source::Peer;
+            if is_cause && member.entry.source() != Source::Peer {
+                self.is_takeover = false;
+            }
+
             let alert = Alert { ends_at, explicit: ends_at.is_some() && phase == Phase::Ended, ..member.entry.alert() };
             if member.is_stored || (ends_at.is_none() && phase.is_over()) {
                 last.push((!is_cause, alert));
@@ -222,24 +225,27 @@ impl Content {
                 self.notification.fingerprints.push(member.entry.fingerprint());
             }
         }
+
         last.sort_by_key(|(is_no_cause, _)| *is_no_cause);
         self.notification.fingerprints.extend(last.iter().map(|(_, alert)| alert.fingerprint()));
         self.notification.alerts.extend(last.into_iter().map(|(_, alert)| alert));
     }
 
+    /// Whether an alert of this standing is one of those that have made the message due.
+    fn is_caused_by(&self, standing: Standing) -> bool {
+        match self.reason {
+            Some(Reason::FirstNotification | Reason::NewAlertsAdded) => standing == Standing::NewFiring,
+            Some(Reason::RepeatIntervalElapsed) => standing == Standing::Firing,
+            _ => standing.is_end(),
+        }
+    }
+
     /// Renders the route's labels over all alerts, and then removes those that the integration does not take.
     fn finish(&mut self, route: &RouteInfo, terms: Terms) {
         if !route.route.labels.is_empty() {
-            let whole = Notification { reason: Reason::Unknown, ..self.notification.clone() };
-            let configured: Vec<(&str, &str)> =
-                route.route.labels.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
-            let (labels, errors) = route.templates.route_labels(&configured, &whole.template_data());
-            for (name, error) in errors {
-                tracing::error!(component = "dispatcher", route = %route.route.id, label = name, err = %error,
-                    "route label cannot be rendered");
-            }
-            self.notification.route_labels = labels;
+            self.notification.route_labels = route_labels(route, &self.notification);
         }
+
         let Notification { alerts, fingerprints, .. } = &mut self.notification;
         if !terms.send_resolved {
             let mut fires = alerts.iter().map(|alert| alert.ends_at.is_none());
@@ -287,4 +293,29 @@ impl Content {
             repeat_interval: route.route.repeat_interval,
         }
     }
+}
+
+/// See [`Content::held_until`].
+fn held_until(found: &Evaluation, dedup: &Dedup<'_>) -> Option<Time> {
+    found
+        .facts
+        .iter()
+        .filter(|fact| fact.phase == Phase::Held && matches!(dedup.told(fact), Told::Firing | Told::Open))
+        .filter_map(|fact| fact.ends_at.checked_add_signed(delta(HOLD)))
+        .filter(|until| *until > found.now)
+        .min()
+}
+
+/// Renders the route's labels, and logs those that fail.
+fn route_labels(route: &RouteInfo, notification: &Notification) -> Labels {
+    let whole = Notification { reason: Reason::Unknown, ..notification.clone() };
+    let configured: Vec<(&str, &str)> =
+        route.route.labels.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
+
+    let (labels, errors) = route.templates.route_labels(&configured, &whole.template_data());
+    for (name, error) in errors {
+        tracing::error!(component = "dispatcher", route = %route.route.id, label = name, err = %error,
+            "route label cannot be rendered");
+    }
+    labels
 }

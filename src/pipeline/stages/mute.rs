@@ -45,21 +45,31 @@ pub(crate) fn evaluate(state: &mut GroupState, silences: &Silences, absence: &Ab
     state.members.sort();
     let route = &state.route;
     let members = &state.members;
+
     let flushed_at = state.schedule.flushed_at().unwrap_or(now);
     let (interval, muted_by) = route.intervals.muting(flushed_at).unzip();
-    let begun = interval.or_else(|| (flushed_at < now).then(|| route.intervals.muting(now))?.map(|(stage, _)| stage));
-    let stages = mute::MuteStages { inhibitor: &route.inhibitor, silences, interval, now };
-    let facts = Vec::with_capacity(members.len());
-    let muted_by = muted_by.unwrap_or_default();
-    let mut found = Evaluation { now, facts, suppressed: Suppressed::default(), muted_by, grace_until: None };
-    // A pass of its own, so that the cache misses overlap.
+    let interval_now = match interval {
+        None if flushed_at < now => route.intervals.muting(now).map(|(stage, _)| stage),
+        _ => interval,
+    };
+
+    let mut found = Evaluation {
+        now,
+        facts: Vec::with_capacity(members.len()),
+        suppressed: Suppressed::default(),
+        muted_by: muted_by.unwrap_or_default(),
+        grace_until: None,
+    };
+
+    // The fingerprints are read in a pass of their own, so that the cache misses overlap.
     let fingerprints: Vec<Fingerprint> = members.iter().map(|member| member.entry.fingerprint()).collect();
     for (member, fingerprint) in members.iter().zip(fingerprints) {
         let mut fact = member.fact(absence, now);
         let labels = member.entry.labels();
-        let stages =
-            mute::MuteStages { interval: if fact.accepted_at > flushed_at { begun } else { interval }, ..stages };
+        let interval = if fact.accepted_at > flushed_at { interval_now } else { interval };
+        let stages = mute::MuteStages { inhibitor: &route.inhibitor, silences, interval, now };
         let mute = stages.mute(fingerprint, labels);
+
         let mut waits_until = member.waits_until(fact.phase);
         // An owed firing outlasts the start of a time interval, but not that of a silence.
         let is_owed_and_silenced =
@@ -74,13 +84,19 @@ pub(crate) fn evaluate(state: &mut GroupState, silences: &Silences, absence: &Ab
             Some(Mute::Interval(_)) => Muting::Interval,
             Some(Mute::Silenced(_, acknowledged)) => acknowledged.map_or(Muting::Suppressed, Muting::Acknowledged),
         };
-        if let Some(mute) = mute.filter(|_| fact.is_muted()) {
+
+        if let Some(mute) = mute
+            && fact.is_muted()
+        {
             found.suppressed.add(&mute);
         }
-        if let Some(until) = waits_until.filter(|until| now < *until) {
+        if let Some(until) = waits_until
+            && now < until
+        {
             found.grace_until = Some(found.grace_until.map_or(until, |first| first.min(until)));
         }
         found.facts.push(fact);
     }
+
     found
 }

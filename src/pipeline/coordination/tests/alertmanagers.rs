@@ -10,10 +10,12 @@ use crate::{
 async fn mixed_cluster() -> (World, Arc<Alertmanager>) {
     let elsewhere = World::new([0; 3]).await;
     elsewhere.silence(0, "Disk").await;
+
     let world = World::new([0; 3]).await;
     let theirs = Alertmanager::start(&world.net, "z", 4).await;
     theirs.announce(&world.net, SocketAddr::new(ip(1), PORT)).await;
     world.pass(10.0).await;
+
     theirs.records.lock().insert(Silences::encode(&elsewhere.node(0).silences.all()[0]));
     (world, theirs)
 }

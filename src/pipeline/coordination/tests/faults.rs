@@ -12,6 +12,7 @@ async fn three_nodes_that_got_the_same_alert_notify_firing_and_resolved_once() {
     world.pass(60.0).await;
     world.resolve(&ALL, "a");
     world.pass(120.0).await;
+
     assert_eq!(world.messages(), ["a/", "/a"]);
     assert!(world.received().iter().all(|line| line.contains(" n0:")), "{:?}", world.received());
     for node in world.alive() {
@@ -23,13 +24,17 @@ async fn three_nodes_that_got_the_same_alert_notify_firing_and_resolved_once() {
 async fn many_groups_due_at_once_are_notified_once_each() {
     let world = World::new([0; 3]).await;
     let names: Vec<String> = (0..500).map(|number| format!("a{number}")).collect();
-    names.iter().for_each(|name| world.fire(&ALL, name));
+    for name in &names {
+        world.fire(&ALL, name);
+    }
     let before = world.net.traffic().datagrams;
     world.pass(20.0).await;
+
     let mut messages = world.messages();
     messages.sort();
     messages.dedup();
     assert_eq!((messages.len(), world.received().len()), (500, 500));
+
     let datagrams = world.net.traffic().datagrams - before;
     assert!(datagrams < 10_000, "{datagrams} datagrams");
 }
@@ -43,6 +48,7 @@ async fn a_slow_receiver_is_notified_once() {
         world.pass(15.0).await;
         world.fire(&ALL, "a");
     }
+
     assert_eq!((world.messages(), *world.pager.attempts.lock().unwrap()), (vec!["a/".to_owned()], 1));
 }
 
@@ -52,6 +58,7 @@ async fn a_receiver_that_refuses_is_tried_by_one_node_only_and_notified_once() {
     world.set(Behaviour::Refuse);
     world.fire(&ALL, "a");
     world.pass(40.0).await;
+
     world.set(Behaviour::Take);
     world.fire(&ALL, "a");
     world.pass(50.0).await;
@@ -64,12 +71,15 @@ async fn when_a_receiver_is_back_no_group_waits_for_the_back_off_of_a_peer() {
     let world = World::new([0; 3]).await;
     world.set(Behaviour::Refuse);
     for step in 0..10 {
-        (0..20).for_each(|number| world.fire(&ALL, &format!("a{number}")));
+        for number in 0..20 {
+            world.fire(&ALL, &format!("a{number}"));
+        }
         if step == 6 {
             world.set(Behaviour::Take);
         }
         world.pass(10.0).await;
     }
+
     let received = world.received();
     let seconds: Vec<u32> = received.iter().map(|line| line.split(' ').next().unwrap().parse().unwrap()).collect();
     assert!(seconds.len() == 20 && seconds[19] - seconds[0] <= 1, "{received:?}");
@@ -83,10 +93,12 @@ async fn when_the_first_node_is_killed_before_its_turn_the_next_notifies_within_
     world.pass(9.9).await;
     world.kill(0).await;
     world.pass(15.0).await;
+
     let received = world.received();
     assert_eq!(world.messages(), ["a/"]);
     let at: f64 = received[0].split(' ').next().unwrap().parse().unwrap();
     assert!(at <= due + 5.0, "{received:?}, due {due}");
+
     world.restart(0).await;
     world.fire(&ALL, "a");
     world.pass(60.0).await;
@@ -99,6 +111,7 @@ async fn when_the_sender_is_killed_another_node_notifies_again() {
     world.set(Behaviour::TakeAfter(20.0));
     world.fire(&ALL, "a");
     world.pass(12.0).await;
+
     world.kill(0).await;
     world.pass(30.0).await;
     world.fire(&[1, 2], "a");
@@ -113,6 +126,7 @@ async fn a_node_that_is_stopped_hands_over_what_it_is_sending() {
     world.set(Behaviour::TakeAfter(30.0));
     world.fire(&ALL, "a");
     world.pass(12.0).await;
+
     world.set(Behaviour::Take);
     world.end(0, secs(1.0)).await;
     world.pass(3.0).await;
@@ -124,18 +138,21 @@ async fn in_a_split_each_side_notifies_and_after_it_nothing_is_notified_again() 
     let world = World::new([0; 3]).await;
     world.net.partition(&[&[ip(0)], &[ip(1), ip(2)]]);
     world.pass(20.0).await;
+
     world.fire(&ALL, "a");
     for _ in 0..3 {
         world.pass(20.0).await;
         world.fire(&ALL, "a");
     }
     assert_eq!(world.messages(), ["a/", "a/"]);
+
     world.net.heal();
     for _ in 0..8 {
         world.pass(20.0).await;
         world.fire(&ALL, "a");
     }
     assert!(world.messages().len() <= 3, "{:?}", world.received());
+
     let before = world.messages().len();
     world.resolve(&ALL, "a");
     world.pass(60.0).await;
@@ -151,6 +168,7 @@ async fn an_alert_that_is_posted_to_one_node_at_a_time_goes_on_firing_until_nobo
         world.pass(40.0).await;
     }
     assert_eq!(world.messages(), ["a/"]);
+
     world.pass(120.0).await;
     assert_eq!(world.messages(), ["a/", "/a"]);
 }
@@ -169,6 +187,7 @@ async fn an_expired_alert_is_not_resolved_while_the_peer_that_got_its_posts_is_u
     let world = World::new([0; 3]).await;
     world.fire(&[0], "a");
     world.pass(15.0).await;
+
     world.net.partition(&[&[ip(0)], &[ip(1), ip(2)]]);
     for _ in 0..10 {
         world.pass(40.0).await;
@@ -185,6 +204,7 @@ async fn a_silence_of_one_node_holds_on_all_within_a_moment() {
     for node in world.alive() {
         assert_eq!(node.silences.counts(node.clock.now()).active, 1);
     }
+
     world.fire(&ALL, "a");
     world.pass(60.0).await;
     assert!(world.messages().is_empty());
@@ -194,10 +214,12 @@ async fn a_silence_of_one_node_holds_on_all_within_a_moment() {
 async fn a_clock_two_minutes_ahead_changes_nothing() {
     let world = World::new([120, 0, 0]).await;
     assert!((world.node(0).clock.now() - world.clock.now()).num_milliseconds().abs() < 100);
+
     for _ in 0..6 {
         world.fire(&ALL, "a");
         world.pass(30.0).await;
     }
+
     world.resolve(&ALL, "a");
     world.pass(60.0).await;
     assert_eq!(world.messages(), ["a/", "/a"]);
@@ -211,6 +233,7 @@ async fn an_end_that_was_notified_while_a_node_was_down_is_not_undone_by_its_ret
     world.end(2, secs(1.0)).await;
     world.pass(180.0).await;
     assert_eq!(world.messages(), ["a/", "/a"]);
+
     world.restart(2).await;
     world.pass(300.0).await;
     assert_eq!(world.messages(), ["a/", "/a"]);
@@ -226,6 +249,7 @@ async fn every_node_knows_what_all_of_them_decided_and_who_does_not_answer() {
     let mut world = World::new([0; 3]).await;
     world.fire(&ALL, "a");
     world.pass(20.0).await;
+
     let page = world.node(2).reader.everywhere(&Query::default()).await;
     let lines = decided(&page);
     assert_eq!(lines.iter().filter(|line| line.contains("told: first notification")).count(), 1, "{lines:?}");
@@ -234,6 +258,7 @@ async fn every_node_knows_what_all_of_them_decided_and_who_does_not_answer() {
             assert!(lines.contains(&format!("{node} left: {why}")), "{node} {why}: {lines:?}");
         }
     }
+
     let elsewhere = page.decisions.iter().find(|d| d.why == Why::NotifiedElsewhere).unwrap();
     assert_eq!(elsewhere.claim.as_ref().map(|claim| (&*claim.holder, claim.phase)), Some(("n0", Phase::Notified)));
     let first = page.decisions.iter().find(|d| d.why == Why::EarlierPosition && &*d.node == "n2").unwrap();
@@ -257,6 +282,7 @@ async fn while_one_node_sends_the_others_say_whose_claim_stands() {
     world.set(Behaviour::TakeAfter(20.0));
     world.fire(&ALL, "a");
     world.pass(25.0).await;
+
     let page = world.node(1).reader.local(&Query::default()).await;
     let claimed = page.decisions.iter().find(|d| d.why == Why::Claimed).unwrap_or_else(|| panic!("{page:?}"));
     assert_eq!(claimed.claim.as_ref().map(|claim| (&*claim.holder, claim.phase)), Some(("n0", Phase::Sending)));
@@ -268,10 +294,12 @@ async fn a_node_that_came_back_replicates_posts_that_only_it_gets() {
     let mut world = World::new([0; 3]).await;
     world.fire(&ALL, "a");
     world.pass(15.0).await;
+
     world.kill(0).await;
     world.pass(30.0).await;
     world.fire(&[1, 2], "a");
     world.pass(30.0).await;
+
     // On its disk the alert has expired. The peers' copies expire soon too.
     world.restart(0).await;
     for _ in 0..12 {
@@ -289,6 +317,7 @@ async fn two_nodes_that_see_each_other_through_a_third_only_notify_once() {
         world.set(Behaviour::TakeAfter(5.0));
         world.net.cut(ip(0), ip(1));
         world.pass(10.0).await;
+
         let now = world.clock.now();
         let starts_at = now - delta(secs(20.0));
         let ends_at = now + delta(secs(60.0));

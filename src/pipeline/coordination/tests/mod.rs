@@ -79,8 +79,10 @@ impl Notifier for PagerClient {
         };
         let at = self.pager.clock.monotonic().duration_since(self.pager.began).as_secs_f64();
         let line = format!("{at:.0} n{}: {}/{}", self.node, names(false), names(true));
+
         let behaviour = *self.pager.behaviour.lock().unwrap();
         *self.pager.attempts.lock().unwrap() += 1;
+
         Box::pin(async move {
             if let Behaviour::TakeAfter(seconds) = behaviour {
                 tokio::time::sleep(secs(seconds)).await;
@@ -93,6 +95,7 @@ impl Notifier for PagerClient {
                 tokio::time::sleep(secs(0.3)).await;
                 return Ok(Receipt::default());
             }
+
             let is_closed = matches!(behaviour, Behaviour::ClosedFor(node) if node == self.node);
             if is_closed || matches!(behaviour, Behaviour::Refuse | Behaviour::RefuseForGood) {
                 return Err(NotifyError {
@@ -105,6 +108,7 @@ impl Notifier for PagerClient {
                     may_be_content: false,
                 });
             }
+
             self.pager.received.lock().unwrap().push(line);
             Ok(Receipt::default())
         })
@@ -156,6 +160,7 @@ impl World {
             received: Mutex::default(),
             attempts: Mutex::default(),
         });
+
         let mut world = World {
             net: SimNet::new(7),
             clock,
@@ -167,6 +172,7 @@ impl World {
             names,
             config,
         };
+
         world.nodes = futures_util::future::join_all((0..3).map(|node| world.boot(node))).await;
         world.pass(10.0).await;
         for node in world.alive() {
@@ -184,12 +190,14 @@ impl World {
             notifiers: Arc::new(move |_, _, _| Ok(Arc::new(PagerClient { node: index, pager: pager.clone() }))),
             ..Machine::in_memory(clock, index as u64 + 1, self.disks[index].clone(), move || config.to_owned())
         };
+
         let peers = (0..3).filter(|other| *other != index).map(|other| format!(" --cluster.peer={}:{PORT}", ip(other)));
         let peers: String = peers.collect();
         let flags =
             format!("--cluster.peer-name={} --cluster.listen-address={}:{PORT}{peers}", self.names[index], ip(index));
         let whole = app::Node::open(Options::of_line(&flags).unwrap(), machine, "http://am").unwrap();
         let whole = whole.start().await.unwrap();
+
         let api = &whole.api;
         Some(Node {
             clock: api.clock.clone(),
@@ -277,6 +285,7 @@ impl World {
             start_given: true,
             zones: Default::default(),
         };
+
         for index in indexes {
             let Some(node) = &self.nodes[*index] else { continue };
             node.alerts.note_post();

@@ -54,6 +54,7 @@ async fn a_node_that_hangs_is_waited_for_a_second_at_most() {
     let world = World::new([0; 3]).await;
     world.pass(60.0).await;
     world.node(0).coordinator.stall(secs(5.0));
+
     let began = world.clock.monotonic();
     let reachability = world.node(2).coordinator.reachability().await;
     assert!(world.clock.monotonic() - began < secs(1.1));
@@ -71,10 +72,12 @@ fn a_release_that_does_not_know_a_question_has_no_answer_to_it() {
         Forwarded,
         Decisions(Blob),
     }
+
     let blob = || Blob(vec![1, 2].into());
     for question in [PeerRequest::Reachability, PeerRequest::SilenceActivity(blob())] {
         assert!(message::decode::<Earlier>(&message::encode(&question)).is_none());
     }
+
     let known = message::decode::<Earlier>(&message::encode(&PeerRequest::Decisions(blob())));
     assert!(matches!(known, Some(Earlier::Decisions(found)) if found == blob()));
     let indexes = [Earlier::Asks, Earlier::Expiring, Earlier::Forwarded].map(|kind| message::encode(&kind)[1]);
@@ -90,12 +93,14 @@ async fn silence_activity_is_collected_from_all_nodes() {
     let mut world = World::new([0; 3]).await;
     world.silence(2, "a").await;
     world.pass(1.0).await;
+
     let id: Arc<str> = {
         let all = world.node(2).silences.query(&crate::state::silence::Query::default());
         all[0].0.id.as_str().into()
     };
     let ids = [id.clone(), "none".into()];
     assert_eq!(world.node(1).reader.silence_activity(&ids).await.get(&id), None, "nothing was there to keep quiet");
+
     // It fires for a minute: flushes at 10 and 40 s, and one that finds it resolved.
     world.fire(&ALL, "a");
     world.pass(45.0).await;

@@ -26,6 +26,7 @@ async fn at_flush(config: &'static str, nodes: &[usize], behaviour: Behaviour) -
 async fn assert_one_page_within(world: &World, seconds: f64, case: &str) {
     world.pass(seconds).await;
     assert_eq!(world.messages(), ["a/"], "{case}");
+
     world.pass(60.0).await;
     assert_eq!(world.messages(), ["a/"], "{case}, later");
 }

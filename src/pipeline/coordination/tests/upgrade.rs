@@ -25,7 +25,9 @@ fn payload<T: DeserializeOwned>(message: &[u8]) -> T {
 
 #[test]
 fn released_questions_answers_and_claims_are_read_and_written_unchanged() {
-    [recorded::FIRST, recorded::SECOND, recorded::THIRD, recorded::FOURTH].iter().for_each(read_and_write);
+    for recording in [recorded::FIRST, recorded::SECOND, recorded::THIRD, recorded::FOURTH] {
+        read_and_write(&recording);
+    }
 }
 
 fn read_and_write(recording: &recorded::Recording) {
@@ -34,6 +36,7 @@ fn read_and_write(recording: &recorded::Recording) {
         assert_eq!(message::encode(&decoded), bytes, "{decoded:?}");
         format!("{decoded:?}")
     }
+
     let mut seen = Vec::new();
     for message in recording.traffic().iter().filter_map(recorded::Sent::message) {
         match message[0] {
@@ -43,6 +46,7 @@ fn read_and_write(recording: &recorded::Recording) {
             _ => {}
         }
     }
+
     for name in ["Asks", "Answers", "ClaimUpdates", "Expiring", "Reachability", "Decisions"] {
         assert!(seen.iter().any(|text| text.starts_with(name)), "no {name} in the recording");
     }
@@ -75,6 +79,7 @@ async fn replay(recording: &recorded::Recording, config: &'static str) {
     let old = world.net.host(ip(9));
     let to = SocketAddr::new(ip(0), PORT);
     let udp = old.bind(SocketAddr::new(ip(9), PORT)).await.unwrap();
+
     let mut streams = BTreeMap::new();
     for sent in recording.traffic().iter().filter(|sent| sent.section == "notify") {
         match sent.sender {

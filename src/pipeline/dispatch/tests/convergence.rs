@@ -50,6 +50,7 @@ async fn history(seed: u64) {
     let dice = Dice(Random::seeded(seed));
     let setup = Setup { hooks: vec![true, false], ..Setup::new(2.0, 10.0, 1e6) };
     let mut w = World::new(setup.clone());
+
     let mut firing: HashSet<&str> = HashSet::new();
     let mut now = 0.0;
     for _ in 0..60 {
@@ -72,10 +73,12 @@ async fn history(seed: u64) {
             _ => w = w.restarted().await,
         }
     }
+
     w.hook(0).script([]);
     w.hook(1).script([]);
     // A hanging attempt is cut off after a minute, a doubled limit later.
     w.at(now + 3000.0).await;
+
     let all = last_states(&w.hook(0));
     let firing_only = last_states(&w.hook(1));
     for name in NAMES {
@@ -86,6 +89,7 @@ async fn history(seed: u64) {
             assert_ne!(all.get(name), Some(&true), "seed {seed}: {name} is over and the receiver does not know");
         }
     }
+
     for (_, alert) in w.shown().iter().flat_map(|group| &group.alerts) {
         let name = alert.alert().name().to_owned();
         assert!(firing.contains(&*name), "seed {seed}: {name} is resolved and notified, and still held");

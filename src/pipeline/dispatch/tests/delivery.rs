@@ -18,6 +18,7 @@ async fn the_whole_back_off_is_waited_after_a_slow_failure() {
     w.hook(0).script(std::iter::repeat_n(Answer::FailAfter(5.0), 3));
     w.fire(&["a"]);
     w.at(30.0).await;
+
     for (pair, nominal) in starts::<4>(&w).windows(2).zip([0.5, 0.75, 1.125]) {
         assert_back_off(pair[1] - pair[0] - 5.0, nominal);
     }
@@ -29,6 +30,7 @@ async fn a_server_error_is_retried_until_it_succeeds_as_one_notification() {
     w.hook(0).script([Answer::Status(500), Answer::Status(503)]);
     w.fire(&["a"]);
     w.at(4.0).await;
+
     let received = w.hook(0).requests();
     assert_eq!(received.len(), 3);
     assert!((0.25..0.76).contains(&received[1].at), "{received:?}");
@@ -43,11 +45,13 @@ async fn an_outage_ends_an_episode_after_ten_seconds_and_goes_on_with_the_next()
     w.hook(0).script(std::iter::repeat_n(Answer::Status(503), 10));
     w.fire(&["a"]);
     w.at(300.0).await;
+
     let received = w.hook(0).requests();
     assert_eq!(received.len(), 11);
     let [total, requests, failed_requests, failed] = w.counts("serverError");
     assert_eq!((requests, failed_requests), (11, 10));
     assert!(failed >= 2 && total == failed + 1, "{total} {failed}");
+
     let waits: Vec<f64> = received.windows(2).map(|pair| pair[1].at - pair[0].at).collect();
     assert!(waits[9] > waits[0] && waits[9] > 7.9, "the back-off is counted over episodes: {waits:?}");
 }
@@ -60,6 +64,7 @@ async fn a_client_error_waits_for_the_next_tick() {
     w.at(5.9).await;
     assert_eq!(w.hook(0).requests().len(), 2);
     assert_eq!(w.counts("clientError"), [2, 2, 2, 2]);
+
     w.at(7.0).await;
     assert_eq!(w.hook(0).accepted(), ["6.0 first notification: a"]);
     assert_eq!(w.counts("clientError"), [3, 3, 2, 2]);
@@ -70,9 +75,11 @@ async fn an_end_that_cannot_be_notified_is_tried_at_every_tick() {
     let w = World::new(Setup::new(0.0, 0.5, 3600.0));
     w.fire(&["a"]);
     w.at(0.2).await;
+
     w.hook(0).script(std::iter::repeat_n(Answer::Status(400), 4));
     w.resolve(&["a"]);
     w.at(6.0).await;
+
     assert_eq!(w.hook(0).requests().len(), 6);
     assert_eq!(w.hook(0).accepted()[1], "2.5 all alerts resolved:  / a");
     assert_eq!(w.groups(), 0);
@@ -94,6 +101,7 @@ async fn an_attempt_that_hangs_is_cut_off_after_a_minute_then_after_two() {
     w.hook(0).script([Answer::Hang, Answer::Hang]);
     w.fire(&["a"]);
     w.at(200.0).await;
+
     let [first, second, third] = starts(&w);
     assert!(first < 0.01);
     assert_back_off(second - first - 60.0, 0.5);
@@ -109,6 +117,7 @@ async fn a_receiver_that_has_the_message_gets_ten_minutes_to_confirm_it() {
     w.at(3500.0).await;
     assert_eq!(w.hook(0).accepted(), ["0.0 first notification: a"]);
     assert_eq!(w.counts("contextDeadlineExceeded"), [1, 1, 0, 0]);
+
     w.fire(&["b"]);
     w.at(4300.0).await;
     let [first, second, third] = starts(&w);
@@ -132,6 +141,7 @@ async fn a_retry_says_what_is_true_then() {
     w.fire(&["a"]);
     w.at(1.0).await;
     w.fire(&["b"]);
+
     w.at(2.0).await;
     super::fixtures::silence(&w.silences, "alertname=a", w.time(100.0)).await;
     w.at(9.0).await;
@@ -141,11 +151,15 @@ async fn a_retry_says_what_is_true_then() {
 #[tokio::test(start_paused = true)]
 async fn what_fired_and_ended_while_the_receiver_was_down_is_notified_as_firing_and_then_as_resolved() {
     let w = World::new(Setup { hooks: vec![true, false], ..Setup::new(0.0, 10.0, 3600.0) });
-    [0, 1].into_iter().for_each(|hook| w.hook(hook).script(std::iter::repeat_n(Answer::RetryAfter(8), 3)));
+    for hook in [0, 1] {
+        w.hook(hook).script(std::iter::repeat_n(Answer::RetryAfter(8), 3));
+    }
+
     w.fire(&["a"]);
     w.at(14.0).await;
     w.resolve(&["a"]);
     w.at(60.0).await;
+
     let said = |hook| -> Vec<String> { w.hook(hook).accepted().iter().map(|line| line[5..].to_owned()).collect() };
     assert_eq!(said(0), ["first notification: a", "all alerts resolved:  / a"]);
     assert_eq!(said(1), ["first notification: a"]);
@@ -158,15 +172,20 @@ async fn a_second_firing_within_an_outage_is_notified_if_ends_are_not_and_a_refu
         let w = World::new(Setup { hooks: vec![true, false], ..Setup::new(0.0, 10.0, 20.0) });
         w.fire(&["a", "b"]);
         w.at(5.0).await;
-        [0, 1].into_iter().for_each(|hook| w.hook(hook).refuse_until(49.0));
+
+        for hook in [0, 1] {
+            w.hook(hook).refuse_until(49.0);
+        }
         if fires_again {
             w.resolve(&["a"]);
             w.at(25.0).await;
             w.fire(&["a"]);
         }
+
         w.at(45.0).await;
         w.resolve(&["a", "b"]);
         w.at(120.0).await;
+
         for hook in [0, 1] {
             let later = w.hook(hook).requests().into_iter().filter(|request| request.accepted && request.at > 5.0);
             let firing: Vec<String> = later.flat_map(|request| request.firing).collect();
@@ -185,6 +204,7 @@ async fn of_two_integrations_the_failing_one_does_not_touch_the_other() {
     w.at(3.5).await;
     w.resolve(&["a"]);
     w.at(120.0).await;
+
     assert_eq!(w.hook(0).accepted(), ["0.0 first notification: a", "4.0 all alerts resolved:  / a"]);
     assert_eq!(w.hook(1).requests().len(), 8);
     assert!(w.hook(1).accepted()[0].ends_with("first notification: a"));
@@ -197,9 +217,11 @@ async fn an_end_that_one_integration_has_received_is_not_repeated_to_it_while_th
     let w = World::new(Setup { hooks: vec![true, true], ..Setup::new(0.0, 1.0, 3600.0) });
     w.fire(&["a", "b"]);
     w.at(0.5).await;
+
     w.hook(1).script(std::iter::repeat_n(Answer::Status(500), 20));
     w.resolve(&["a"]);
     w.at(5.5).await;
+
     w.fire(&["c"]);
     w.at(7.0).await;
     assert_eq!(w.hook(0).accepted()[2], "6.0 new alerts added: b c");
@@ -212,11 +234,13 @@ async fn hanging_receivers_do_not_starve_another() {
     for name in ["h0", "h1", "h2", "h3", "h4", "h5"] {
         w.hook_of(name, 0).script(std::iter::repeat_n(Answer::Hang, 500));
     }
+
     let names: Vec<String> = (0..200).map(|n| format!("n{n}")).collect();
     let labels: Vec<[(&str, &str); 2]> =
         names.iter().map(|name| [("alertname", name.as_str()), ("to", "h0,h1,h2,h3,h4,h5,good")]).collect();
     w.put(&labels.iter().map(|labels| w.posted(labels, None, None)).collect::<Vec<_>>());
     w.at(1.0).await;
+
     assert_eq!(w.hook_of("good", 0).accepted().len(), 200);
     assert!(w.hook_of("h0", 0).most_at_once() <= 64);
     assert_eq!(w.metric("notifications_in_flight"), 6 * 64);
@@ -230,6 +254,7 @@ async fn many_groups_at_once_are_sent_within_the_limit() {
     let names: Vec<String> = (0..2000).map(|n| format!("n{n}")).collect();
     w.fire(&names.iter().map(String::as_str).collect::<Vec<_>>());
     w.at(5.0).await;
+
     assert_eq!(w.hook(0).accepted().len(), 2000);
     assert_eq!(w.hook(0).most_at_once(), 64);
     assert_eq!(w.metric("notifications_in_flight"), 0);
@@ -252,6 +277,7 @@ async fn one_flush_is_one_query_of_the_log() {
     w.fire(&["a"]);
     w.at(1.0).await;
     assert_eq!(w.metric("nflog_queries_total") - before, 1);
+
     w.fire(&["b"]);
     w.at(61.0).await;
     assert_eq!(w.hook(0).accepted()[1], "60.0 new alerts added: a b");
@@ -264,10 +290,12 @@ async fn an_end_that_a_receiver_never_takes_is_given_up_after_five_days() {
     let w = World::new(Setup::new(0.0, HOUR, 1e9));
     w.fire(&["a"]);
     w.at(10.0).await;
+
     w.hook(0).script(std::iter::repeat_n(Answer::Status(404), 1000));
     w.resolve(&["a"]);
     w.hop(119).await;
     assert_eq!(w.groups(), 1);
+
     w.hop(11).await;
     assert_eq!(w.groups(), 0);
     assert_eq!(w.metric("limit_reached_total{limit=\"untold_resolution_age\"}"), 1);
@@ -280,8 +308,10 @@ async fn when_a_receiver_is_back_all_that_waits_for_it_goes() {
     let names: Vec<String> = (0..20).map(|n| format!("n{n}")).collect();
     w.fire(&names.iter().map(String::as_str).collect::<Vec<_>>());
     w.at(59.0).await;
+
     let tried = w.hook(0).requests().len();
     assert!((20 * 5..20 * 15).contains(&tried), "each backs off: {tried} attempts");
+
     w.at(91.0).await;
     let accepted: Vec<f64> =
         w.hook(0).requests().iter().filter(|received| received.accepted).map(|received| received.at).collect();
@@ -295,15 +325,18 @@ async fn a_new_group_does_not_wait_for_those_that_are_refused() {
     w.hook(0).refuse(&["bad1", "bad2"]);
     w.fire(&["bad1", "bad2"]);
     w.at(100.0).await;
+
     w.fire(&["good"]);
     w.at(102.0).await;
     assert_eq!(w.hook(0).accepted().len(), 1);
+
     w.at(103.0).await;
     let before = w.hook(0).requests().len();
     for second in 0..100 {
         w.fire(&[&format!("good{second}")]);
         w.at(103.0 + f64::from(second)).await;
     }
+
     let tries = w.hook(0).requests().len() - before - 100;
     assert!(tries < 14, "what is refused is not tried with each success of others: {tries}");
 }
@@ -316,6 +349,7 @@ async fn a_request_that_is_never_answered_is_cut_off_for_a_new_alert() {
     w.at(1.0).await;
     w.fire(&["b"]);
     w.at(15.0).await;
+
     assert_eq!(w.hook(0).accepted().len(), 1, "{:?}", w.hook(0).requests());
     assert_eq!(w.hook(0).accepted(), ["10.1 first notification: a b"], "without a back-off");
 }
@@ -328,6 +362,7 @@ async fn a_slow_receiver_gets_through_in_spite_of_new_alerts() {
         w.fire(&[&format!("a{number}")]);
         w.at(10.0 * f64::from(number + 1) - 1.0).await;
     }
+
     assert!(!w.hook(0).accepted().is_empty());
 }
 
@@ -336,17 +371,22 @@ async fn groups_that_are_over_share_probes_until_one_succeeds_or_fires_again() {
     let w = World::new(Setup { group_by: vec!["alertname"], ..Setup::new(0.0, 10.0, 36000.0) });
     let names: Vec<String> = (0..400).map(|n| format!("n{n}")).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
+
     w.fire(&names);
     w.at(1.0).await;
+
     w.hook(0).refuse_until(100.0);
     w.resolve(&names);
     w.at(60.0).await;
+
     w.fire(&["n7"]);
     w.at(99.0).await;
+
     let requests = w.hook(0).requests();
     let tries = |from: f64, to: f64| requests.iter().filter(move |request| (from..to).contains(&request.at));
     assert!((55..=61).contains(&tries(30.0, 60.0).count()), "{}", tries(30.0, 60.0).count());
     assert!(tries(60.0, 99.0).filter(|request| request.firing == ["n7"]).count() >= 3);
+
     w.at(101.0).await;
     assert_eq!(w.hook(0).accepted().iter().filter(|line| line.contains("all alerts resolved")).count(), 399);
 }
@@ -360,6 +400,7 @@ async fn a_firing_is_given_up_and_counted_when_the_retries_of_its_flush_have_fai
         w.at(5.0).await;
         w.resolve(&["a"]);
         w.at(200.0).await;
+
         assert_eq!((w.hook(0).accepted().len(), w.groups()), (messages, 0), "back at {back_at}");
         assert_eq!(w.metric("alerts_undelivered_total") == 1, messages == 0);
     }
@@ -383,6 +424,7 @@ async fn an_end_that_a_flush_finds_during_a_slow_request_follows_that_request() 
         w.at(ends_at).await;
         w.resolve(&["a"]);
         w.at(60.0).await;
+
         assert_eq!(w.hook(0).accepted()[1..], [expected]);
     }
 }
@@ -395,8 +437,10 @@ async fn retries_of_a_firing_that_is_over_do_not_delay_the_next_alert_at_another
     w.at(2.0).await;
     w.resolve(&["a"]);
     w.at(7.5).await;
+
     w.fire(&["b"]);
     w.at(30.0).await;
+
     assert_eq!(w.hook(0).accepted()[1..], ["6.0 all alerts resolved:  / a", "8.5 first notification: b"]);
     assert_eq!(w.hook(1).accepted(), ["8.5 first notification: b a"]);
 }

@@ -21,6 +21,7 @@ pub async fn silence(silences: &Silences, matcher: &str, until: Time) {
         comment: String::new(),
         annotations: BTreeMap::new(),
     };
+
     silences.set(draft, &Default::default()).await.unwrap();
 }
 

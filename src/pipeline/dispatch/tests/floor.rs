@@ -27,6 +27,7 @@ async fn whatever_says_wait_the_page_comes_six_seconds_after_alertmanagers() {
     let healthy = Scripted::default();
     assert_eq!(page(healthy, 100.0).await, at("30.0", 0));
     assert_eq!(page(Scripted { never_settles: true, ..healthy }, 100.0).await, at("47.0", 1));
+
     for broken in [
         Scripted { never_answers: true, ..healthy },
         Scripted { never_consents: true, ..healthy },
@@ -47,6 +48,7 @@ async fn a_request_in_flight_comes_first_but_not_for_ever() {
         let in_flight_until = Some(now() + Duration::from_secs(seconds));
         Scripted { always_claims: true, in_flight_until, ..Scripted::default() }
     };
+
     assert_eq!(page(in_flight(70), 100.0).await, at("76.0", 1));
     assert_eq!(page(in_flight(9000), 700.0).await, at("651.0", 1));
 }
@@ -74,10 +76,12 @@ async fn a_wait_for_alertmanagers_ends_early_only_when_the_last_one_is_gone() {
         alertmanagers_until: seconds.map(|seconds| Some(now() + Duration::from_secs(seconds))),
         ..Scripted::default()
     };
+
     for (seconds, sent) in [([29, 900], "35.0"), ([32, 900], "40.0"), ([32, 33], "36.0")] {
         let w = World::new(Setup { peer: leaving(seconds).peer(), ..Setup::new(30.0, 300.0, 3600.0) });
         w.fire(&["a"]);
         w.at(36.0).await;
+
         let key =
             LogKey { group_key: "{}:{}".into(), receiver: "team".into(), integration: "webhook".into(), index: 0 };
         w.dispatcher.reconsider(&key);

@@ -13,16 +13,19 @@ async fn ends_wait_for_it_and_what_fires_does_not() {
     let w = World::new(Setup { peer, ..Setup::new(1.0, 10.0, 3600.0) });
     w.fire(&["a", "b"]);
     w.at(5.0).await;
+
     // One is ended, the other runs out.
     w.resolve(&["a"]);
     w.put(&[w.posted(&[("alertname", "b")], Some(w.time(0.0)), Some(w.time(9.0)))]);
     w.at(12.0).await;
+
     w.fire(&["c"]);
     w.at(22.0).await;
     w.fire(&["a", "b"]);
     w.at(35.0).await;
     w.resolve(&["c"]);
     w.at(60.0).await;
+
     let expected = [
         "1.0 first notification: a b",
         "21.0 new alerts added: c",
@@ -40,5 +43,6 @@ async fn an_end_that_a_page_left_out_is_sent_although_no_log_has_its_firing() {
     w.at(1.0).await;
     w.resolve(&["a"]);
     w.at(60.0).await;
+
     assert_eq!(w.hook(0).accepted(), ["2.0 first notification: b", "45.0 some alerts resolved: b / a"]);
 }

@@ -11,6 +11,7 @@ async fn thirty_days_of_ever_new_alerts_leave_the_record_as_it_was_on_the_first(
     for send_resolved in [true, false] {
         let setup = Setup { hooks: vec![send_resolved], resolve_timeout: 7200.0, ..Setup::new(1.0, 1.0, 86_400.0) };
         let w = World::new(Setup { group_by: Vec::new(), ..setup });
+
         let mut sizes = Vec::new();
         for hour in 0..30 * 24 {
             let names: Vec<String> = (0..5).map(|number| format!("a{hour}-{number}")).collect();
@@ -18,14 +19,18 @@ async fn thirty_days_of_ever_new_alerts_leave_the_record_as_it_was_on_the_first(
             w.fire(&[&["standing"], &names[..]].concat());
             tokio::time::sleep(Duration::from_secs(2)).await;
             sizes.extend(w.nflog.all().iter().map(|(key, entry)| Nflog::encode(key, entry).len()));
+
             w.resolve(&names);
             w.hop(1).await;
             // Posts right after a pause may be from its backlog.
             tokio::time::sleep(Duration::from_secs(5)).await;
         }
+
         let firing = w.hook(0).requests().iter().filter(|request| request.firing.len() == 6).count();
         assert_eq!((sizes.len(), firing), (720, 720));
-        let [first, all] = [&sizes[..24], &sizes[..]].map(|sizes| *sizes.iter().max().unwrap());
+
+        let first = *sizes[..24].iter().max().unwrap();
+        let all = *sizes.iter().max().unwrap();
         println!("send_resolved {send_resolved}: at most {first} bytes on the first day, {all} on any");
         assert!(all <= first + first / 50 && all < 8000, "{first} bytes on the first day, {all} later");
     }

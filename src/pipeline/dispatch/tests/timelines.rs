@@ -15,6 +15,7 @@ async fn repeats_come_at_every_tick_until_the_end_is_notified_once() {
     w.at(3.5).await;
     w.resolve(&["a"]);
     w.at(9.0).await;
+
     assert_eq!(
         w.hook(0).accepted(),
         ["2.0 first notification: a", "3.0 repeat interval elapsed: a", "4.0 all alerts resolved:  / a"]
@@ -37,6 +38,7 @@ async fn a_slow_receiver_does_not_shift_the_repeats() {
     w.hook(0).script([Answer::AcceptAfter(0.5), Answer::AcceptAfter(0.5), Answer::AcceptAfter(0.5)]);
     w.fire(&["a"]);
     w.at(12.0).await;
+
     let starts: Vec<f64> = w.hook(0).requests().iter().map(|received| (received.at * 10.0).round() / 10.0).collect();
     assert_eq!(starts, [1.0, 5.0, 9.0]);
 }
@@ -51,6 +53,7 @@ async fn a_new_alert_in_a_notified_group_is_sent_with_the_others() {
     w.at(3.3).await;
     w.fire(&["c", "d", "e"]);
     w.at(9.5).await;
+
     assert_eq!(
         w.hook(0).accepted(),
         ["2.0 first notification: a b", "4.0 new alerts added: a b c d e", "9.0 repeat interval elapsed: a b c d e"]
@@ -63,6 +66,7 @@ async fn an_alert_that_nobody_posts_again_resolves_by_itself() {
     w.at(1.0).await;
     w.fire(&["a", "b", "c"]);
     w.at(20.0).await;
+
     let accepted = w.hook(0).accepted();
     assert_eq!(accepted, ["2.0 first notification: a b c", "12.0 all alerts resolved:  / a b c"]);
     assert_eq!(w.hook(0).requests()[1].alerts[0].ends_at, Some(w.time(11.0)));
@@ -79,6 +83,7 @@ async fn with_and_without_send_resolved_side_by_side() {
     w.at(8.0).await;
     w.fire(&["v3"]);
     w.at(15.0).await;
+
     assert_eq!(
         w.hook(0).accepted(),
         ["2.0 first notification: v1 v2", "7.0 new alerts added: v2 v3 / v1", "12.0 some alerts resolved: v3 / v2"]
@@ -95,6 +100,7 @@ async fn without_send_resolved_an_end_is_only_logged_and_counted() {
     w.at(3.0).await;
     assert_eq!(w.hook(0).requests().len(), 1);
     assert_eq!(w.counts("other"), [2, 1, 0, 0]);
+
     w.fire(&["a"]);
     w.at(4.0).await;
     assert_eq!(w.hook(0).accepted()[1], "3.0 first notification: a");
@@ -110,6 +116,7 @@ async fn a_source_takes_its_target_out_of_the_batch_while_it_fires() {
     let w = World::new(Setup { inhibit, ..Setup::new(1.0, 1.0, 1.0) });
     let job = [("job", "j"), ("zone", "z")];
     let labels = |name: &'static str| [("alertname", name), job[0], job[1]];
+
     w.at(1.0).await;
     w.put(&[w.posted(&labels("InstanceDown"), None, None)]);
     w.at(2.2).await;
@@ -117,6 +124,7 @@ async fn a_source_takes_its_target_out_of_the_batch_while_it_fires() {
     w.at(3.6).await;
     w.put(&[w.posted(&labels("JobDown"), Some(w.time(2.2)), Some(w.time(3.6)))]);
     w.at(4.5).await;
+
     assert_eq!(
         w.hook(0).accepted(),
         [
@@ -136,6 +144,7 @@ async fn a_target_that_was_always_inhibited_is_in_the_batch_that_notifies_the_en
     w.at(2.6).await;
     w.resolve(&["source", "target"]);
     w.at(6.0).await;
+
     let accepted = w.hook(0).accepted();
     assert_eq!(accepted, ["2.0 first notification: source", "3.0 all alerts resolved:  / source target"]);
     assert_eq!(w.groups(), 0);
@@ -149,6 +158,7 @@ async fn a_silence_takes_one_of_two_alerts_out_as_long_as_it_lasts() {
     w.at(2.5).await;
     fixtures::silence(&w.silences, "alertname=a", w.time(4.5)).await;
     w.at(5.5).await;
+
     assert_eq!(
         w.hook(0).accepted(),
         [
@@ -170,6 +180,7 @@ async fn when_a_silence_is_taken_away_its_alerts_are_notified_at_the_next_tick()
     fixtures::silence(&w.silences, "alertname=~.+", w.time(1000.0)).await;
     w.at(3.5).await;
     assert!(w.hook(0).requests().is_empty());
+
     fixtures::expire_all(&w.silences).await;
     w.at(4.5).await;
     assert_eq!(w.hook(0).accepted(), ["4.0 first notification: a b"]);
@@ -183,9 +194,11 @@ async fn the_start_delay_holds_groups_back_and_the_grid_begins_with_it() {
     w.put(&[w.posted(&[("alertname", "old")], Some(w.time(-100.0 + 100.0)), None)]);
     w.at(2.0).await;
     w.fire(&["new"]);
+
     w.at(4.9).await;
     w.dispatcher.count_alerts();
     assert_eq!(w.metric("alerts{state=\"unprocessed\"}"), 0, "no series before groups run");
+
     w.at(5.0).await;
     w.reload(setup);
     w.at(6.0).await;
@@ -193,6 +206,7 @@ async fn the_start_delay_holds_groups_back_and_the_grid_begins_with_it() {
     w.at(7.0).await;
     w.fire(&["z"]);
     w.at(12.0).await;
+
     assert_eq!(w.hook(0).accepted(), ["5.0 first notification: new old", "11.0 new alerts added: new old third z"]);
 }
 
@@ -202,11 +216,13 @@ async fn a_reload_leaves_an_unchanged_group_its_schedule() {
     let mut w = World::new(setup.clone());
     w.at(1.0).await;
     w.fire(&["a"]);
+
     w.at(3.0).await;
     w.reload(setup);
     w.at(4.0).await;
     w.fire(&["b"]);
     w.at(12.0).await;
+
     assert_eq!(w.hook(0).accepted(), ["2.0 first notification: a", "8.0 new alerts added: a b"]);
 }
 
@@ -216,10 +232,12 @@ async fn at_a_reload_an_alert_that_fires_longer_than_group_wait_waits_no_longer(
     let mut w = World::new(setup.clone());
     w.at(100.0).await;
     w.put(&[w.posted(&[("alertname", "a")], Some(w.time(70.0)), None)]);
+
     w.at(120.0).await;
     w.reload(setup.clone());
     w.at(135.0).await;
     assert!(w.hook(0).requests().is_empty(), "it burns for less");
+
     w.reload(setup);
     w.at(140.0).await;
     assert_eq!(w.hook(0).accepted(), ["135.0 first notification: a"]);
@@ -261,6 +279,7 @@ async fn firing_again_after_its_end_was_notified_is_a_first_notification_after_g
     w.resolve(&["a"]);
     w.at(6.5).await;
     assert_eq!(w.groups(), 0);
+
     w.fire(&["a"]);
     w.at(8.0).await;
     assert_eq!(
@@ -280,6 +299,7 @@ async fn an_alert_that_fired_and_ended_between_two_flushes_is_notified_as_resolv
     w.at(40.0).await;
     w.resolve(&["long"]);
     w.at(320.0).await;
+
     assert_eq!(w.hook(0).accepted(), ["10.0 first notification: a", "310.0 some alerts resolved: a / long short"]);
 }
 
@@ -290,10 +310,12 @@ async fn what_fired_and_ended_inside_a_mute_interval_is_never_notified() {
     w.fire(&["a", "b"]);
     w.at(10.0).await;
     assert_eq!(w.shown()[0].muted_by, ["mute".into()] as [std::sync::Arc<str>; 1]);
+
     w.resolve(&["a"]);
     w.at(12.5).await;
     w.reload(Setup { mute: None, ..setup });
     w.at(15.0).await;
+
     assert_eq!(w.hook(0).accepted(), ["12.5 first notification: b"]);
     assert!(w.metric("notifications_suppressed_total{reason=\"mute_time_interval\"}") >= 20);
 }
@@ -309,6 +331,7 @@ async fn a_mute_interval_that_begins_during_retries_counts_from_the_next_flush()
         w.at(61.0).await;
         w.fire(&["later"]);
         w.at(200.0).await;
+
         let accepted = w.hook(0).accepted();
         assert_eq!(accepted.iter().map(|text| text.split_once(' ').unwrap().1).collect::<Vec<_>>(), expected);
     }
@@ -324,6 +347,7 @@ async fn the_end_of_a_notified_alert_is_notified_when_nothing_mutes_it_any_more(
     w.resolve(&["a"]);
     w.at(29.0).await;
     assert_eq!(w.hook(0).requests().len(), 1);
+
     w.at(31.0).await;
     assert_eq!(w.hook(0).accepted()[1], "30.0 all alerts resolved:  / a");
     assert_eq!(w.groups(), 0);
@@ -336,6 +360,7 @@ async fn alerts_are_counted_by_what_the_last_flush_found() {
     w.fire(&["a", "b", "s"]);
     w.at(2.0).await;
     w.fire(&["new"]);
+
     w.dispatcher.count_alerts();
     let state = |state: &str| w.metric(&format!("alerts{{state=\"{state}\"}}"));
     assert_eq!((state("active"), state("suppressed"), state("unprocessed")), (2, 1, 1));
@@ -345,6 +370,7 @@ async fn alerts_are_counted_by_what_the_last_flush_found() {
 async fn a_flapping_alert_is_notified_once() {
     let w = World::new(Setup::new(0.0, 10.0, 3600.0));
     w.fire(&["steady"]);
+
     for flap in 0..6 {
         let begin = 10.0 * f64::from(flap);
         w.at(begin + 8.0).await;
@@ -354,6 +380,7 @@ async fn a_flapping_alert_is_notified_once() {
         w.at(begin + 13.0).await;
         w.fire(&["flaps"]);
     }
+
     w.at(90.0).await;
     assert_eq!(w.hook(0).accepted(), ["0.0 first notification: steady", "10.0 new alerts added: flaps steady"]);
 }
@@ -367,6 +394,7 @@ async fn without_send_resolved_a_firing_after_an_end_that_a_flush_has_seen_is_no
     w.at(12.0).await;
     w.fire(&["a"]);
     w.at(60.0).await;
+
     assert_eq!(w.hook(0).accepted(), ["0.0 first notification: a steady", "20.0 new alerts added: a steady"]);
 }
 
@@ -380,6 +408,7 @@ async fn an_end_that_is_posted_again_and_again_is_notified_once() {
         let now = w.clock.now();
         w.put(&[w.posted(&[("alertname", "a")], Some(now), Some(now))]);
     }
+
     assert_eq!(w.hook(0).accepted(), ["0.0 first notification: a", "5.0 all alerts resolved:  / a"]);
 }
 
@@ -388,14 +417,17 @@ async fn a_muted_end_does_not_hold_up_a_new_alert_of_its_group() {
     let w = World::new(Setup::new(1.0, 60.0, 3600.0));
     w.fire(&["old"]);
     w.at(2.0).await;
+
     fixtures::silence(&w.silences, "alertname=old", w.time(1000.0)).await;
     w.resolve(&["old"]);
     w.at(70.0).await;
+
     w.fire(&["new"]);
     w.at(70.5).await;
     w.fire(&["newer"]);
     w.at(100.0).await;
     assert_eq!(w.hook(0).accepted(), ["1.0 first notification: old", "71.0 new alerts added: new newer"]);
+
     let w = w.restarted().await;
     w.resolve(&["new", "newer"]);
     w.at(200.0).await;
@@ -414,18 +446,22 @@ async fn what_still_fires_when_its_silence_ends_is_notified_again_once() {
     w.at(2.0).await;
     fixtures::silence(&w.silences, "alertname=~a", w.time(45.0)).await;
     w.at(200.0).await;
+
     let expected = ["0.0 first notification: a", "50.0 repeat interval elapsed: a"];
     assert_eq!(w.hook(0).accepted(), expected, "when the longer of two has run out");
+
     fixtures::silence(&w.silences, "alertname=a", w.time(9999.0)).await;
     w.at(204.0).await;
     fixtures::expire_all(&w.silences).await;
     w.at(300.0).await;
     assert_eq!(w.hook(0).accepted().len(), 2, "it was undone at once");
+
     fixtures::silence(&w.silences, "alertname=a", w.time(9999.0)).await;
     w.at(333.0).await;
     fixtures::expire_all(&w.silences).await;
     w.at(500.0).await;
     assert_eq!(w.hook(0).accepted()[2..], ["340.0 repeat interval elapsed: a"], "by hand");
+
     fixtures::silence(&w.silences, "alertname=a", w.time(9999.0)).await;
     w.at(505.0).await;
     w.resolve(&["a"]);
@@ -451,6 +487,7 @@ async fn a_restart_does_not_forget_that_a_silence_is_about_to_end() {
     w.at(1.0).await;
     fixtures::silence(&w.silences, "alertname=a", w.time(45.0)).await;
     w.at(42.0).await;
+
     let w = w.restarted().await;
     w.fire(&["a"]);
     w.at(200.0).await;
@@ -461,6 +498,7 @@ async fn a_restart_does_not_forget_that_a_silence_is_about_to_end() {
 async fn the_end_of_a_flapping_alert_that_was_silenced_is_notified_when_the_silence_is_over() {
     let w = World::new(Setup { hooks: vec![true, false], ..Setup::new(0.4, 5.0, 3600.0) });
     w.fire(&["a"]);
+
     for (ends, fires) in [(1.5, 3.0), (4.5, 5.4), (6.4, 7.4), (9.4, 11.0), (12.0, 13.0)] {
         w.at(ends).await;
         w.resolve(&["a"]);
@@ -470,6 +508,7 @@ async fn the_end_of_a_flapping_alert_that_was_silenced_is_notified_when_the_sile
         w.at(fires).await;
         w.fire(&["a"]);
     }
+
     w.at(15.0).await;
     w.resolve(&["a"]);
     w.at(60.0).await;
@@ -482,6 +521,7 @@ async fn muted_by_follows_the_clock_between_flushes() {
     let w =
         World::new(Setup { has_interval: true, mute: Some(("08:01", "08:02")), ..Setup::new(90.0, 3600.0, 36000.0) });
     w.fire(&["a"]);
+
     for (second, expected) in [(59.0, ""), (60.0, "mute"), (119.0, "mute"), (120.0, "")] {
         w.at(second).await;
         assert_eq!(w.shown()[0].muted_by.join(","), expected, "at {second} s");
@@ -500,9 +540,11 @@ async fn moving_to_a_schedule_that_is_less_than_a_millisecond_later_skips_no_flu
 
 async fn flush_after_another_node_has_notified(own_flush: f64, their_flush: f64) {
     use crate::state::nflog::{ListedBatch, LogEntry, Nflog};
+
     let w = World::new(Setup::new(own_flush, 10.0, 1e6));
     w.fire(&["a"]);
     w.at(2.0).await;
+
     let (key, entry) = w.nflog.all().remove(0);
     let (firing, resolved) = entry.listed();
     let batch = ListedBatch {
@@ -513,10 +555,12 @@ async fn flush_after_another_node_has_notified(own_flush: f64, their_flush: f64)
         receiver_data: entry.receiver_data.clone(),
     };
     w.nflog.merge(&Nflog::encode(&key, &LogEntry::from_alertmanager(&batch, None))).unwrap();
+
     w.fire(&["b"]);
     w.at(5.0).await;
     w.resolve(&["a", "b"]);
     w.at(12.0).await;
+
     let last = w.hook(0).requests().remove(1);
     assert_eq!((last.at > their_flush + 9.9, last.resolved.len(), w.groups()), (true, 2, 0));
 }

@@ -25,24 +25,28 @@ async fn a_flush_is_a_trace_with_a_part_for_each_integration() {
     w.at(2.0).await;
     let mut spans = recorder.take();
     assert!(named(&spans, "dispatch.AggregationGroup.flush").is_empty(), "one integration is still sending");
+
     w.at(10.0).await;
     spans.extend(recorder.take());
     let [flush] = named(&spans, "dispatch.AggregationGroup.flush").try_into().unwrap();
     assert_eq!((flush.took, flush.parent.len(), flush.failure.as_deref()), (3.0, 0, None));
     assert_eq!(flush.attribute("alerting.aggregation_group.key"), "{}:{}");
     assert_eq!(flush.attribute("alerting.alerts.count"), "2");
+
     let attempts: [&RecordedSpan; 2] = named(&spans, "notify.RetryStage.Exec").try_into().unwrap();
     for (place, attempt) in attempts.into_iter().enumerate() {
         assert!(attempt.is_child_of(flush));
         assert_eq!(attempt.attribute("alerting.group.name"), "team");
         assert_eq!(attempt.attribute("alerting.integration.name"), "webhook");
         assert_eq!(attempt.attribute("alerting.integration.index"), place.to_string());
+
         let calls = named(&spans, "notify.Integration.Notify");
         let [call] = calls.into_iter().filter(|call| call.is_child_of(attempt)).collect::<Vec<_>>().try_into().unwrap();
         assert_eq!((call.took, call.kind, call.failure.as_deref()), ([0.0, 3.0][place], 3, None));
         assert_eq!(call.attribute("alerting.notify.receiver.name"), "team");
         assert_eq!(call.attribute("alerting.notify.reason"), "first notification");
         assert_eq!(call.attribute("alerting.alerts.count"), "2");
+
         let logged = named(&spans, "notify.SetNotifiesStage.Exec");
         assert_eq!(logged.into_iter().filter(|logged| logged.is_child_of(attempt)).count(), 1);
     }
@@ -54,9 +58,11 @@ async fn a_failure_is_traced_with_its_reason_and_later_attempts_belong_to_the_sa
     w.hook(0).script([Answer::Status(503), Answer::Status(400)]);
     w.fire(&["a"]);
     w.at(60.0).await;
+
     let spans = recorder.take();
     let [flush] = named(&spans, "dispatch.AggregationGroup.flush").try_into().unwrap();
     assert_eq!((flush.took, flush.failure.as_deref()), (0.0, Some("notification failed")));
+
     let attempts: [&RecordedSpan; 2] = named(&spans, "notify.RetryStage.Exec").try_into().unwrap();
     let calls: [&RecordedSpan; 2] = named(&spans, "notify.Integration.Notify").try_into().unwrap();
     for (number, (status, recoverable, reason)) in
@@ -65,6 +71,7 @@ async fn a_failure_is_traced_with_its_reason_and_later_attempts_belong_to_the_sa
         let attempt = attempts[number];
         let call = calls[number];
         assert!(attempt.is_child_of(flush) && call.is_child_of(attempt));
+
         let why = format!("unexpected status code {status}");
         assert_eq!((attempt.failure.as_deref(), call.failure.as_deref()), (Some(&*why), Some(&*why)));
         assert_eq!(call.events, ["exception"]);
@@ -80,10 +87,12 @@ async fn a_receiver_that_hangs_or_panics_ends_its_spans() {
     w.hook(0).script([Answer::Hang, Answer::Panic]);
     w.fire(&["a"]);
     w.at(700.0).await;
+
     let spans = recorder.take();
     let calls = named(&spans, "notify.Integration.Notify");
     assert_eq!(calls.len(), 3);
     assert_eq!((calls[0].took, calls[0].attribute("alerting.notify.error.reason")), (60.0, "contextDeadlineExceeded"));
+
     let attempts = named(&spans, "notify.RetryStage.Exec");
     assert_eq!(attempts[1].failure.as_deref(), Some("the integration panicked (this is a bug)"));
     assert_eq!(attempts[2].failure, None);
@@ -94,6 +103,7 @@ async fn every_flush_is_a_trace_of_its_own_also_if_nothing_is_due() {
     let (w, recorder) = traced(Setup::new(0.0, 10.0, 3600.0), 1.0);
     w.fire(&["a"]);
     w.at(25.0).await;
+
     let spans = recorder.take();
     let flushes = named(&spans, "dispatch.AggregationGroup.flush");
     assert_eq!(flushes.len(), 3);

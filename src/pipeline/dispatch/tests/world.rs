@@ -136,23 +136,27 @@ impl Notifier for Hook {
             accepted: false,
             alerts: n.alerts.clone(),
         };
+
         let refuses = self.refuses(&received);
         let place = {
             let mut all = self.requests.lock().unwrap();
             all.push(received);
             all.len() - 1
         };
+
         let answer = self.script.lock().unwrap().pop_front().unwrap_or(Answer::Accept);
         let answer = if refuses { Answer::Status(503) } else { answer };
         if matches!(answer, Answer::ConfirmAfter(_)) {
             n.handed_over.set();
         }
+
         Box::pin(async move {
             {
                 let mut in_flight = self.in_flight.lock().unwrap();
                 in_flight.0 += 1;
                 in_flight.1 = in_flight.1.max(in_flight.0);
             }
+
             let result = self.answer(answer).await;
             self.in_flight.lock().unwrap().0 -= 1;
             self.requests.lock().unwrap()[place].accepted = result.is_ok();
@@ -243,13 +247,16 @@ impl Setup {
             json!({"name": name, "webhook_configs": hooks.iter().map(hook).collect::<Vec<_>>()})
         };
         let others = self.others.iter().filter(|name| **name != "team").map(|name| receiver(name, &[true]));
+
         let child =
             |name: &&str| json!({"receiver": name, "matchers": [format!("to=~\".*{name}.*\"")], "continue": true});
         let mut routes: Vec<Value> = self.others.iter().map(child).collect();
         // The root cannot be muted.
-        routes.extend(
-            self.has_interval.then(|| json!({"mute_time_intervals": self.mute.map_or(vec![], |_| vec!["mute"])})),
-        );
+        if self.has_interval {
+            let intervals = if self.mute.is_some() { vec!["mute"] } else { vec![] };
+            routes.push(json!({"mute_time_intervals": intervals}));
+        }
+
         let (start, end) = self.mute.unwrap_or(("00:00", "24:00"));
         let file = json!({
             "route": {
@@ -314,14 +321,20 @@ fn at_once<T>(work: impl Future<Output = T>) -> T {
 impl World {
     pub fn new(setup: Setup) -> Self {
         let clock = Clock::simulated(Time::from_timestamp(1_800_000_000, 0).unwrap());
-        let began = clock.monotonic();
-        let start = clock.now();
-        let disk = MemoryDisk::new();
-        Self::boot(setup, Outside { clock, began, start, disk, file: Arc::default(), hooks: Arc::default() }, &[])
+        let outside = Outside {
+            began: clock.monotonic(),
+            start: clock.now(),
+            clock,
+            disk: MemoryDisk::new(),
+            file: Arc::default(),
+            hooks: Arc::default(),
+        };
+        Self::boot(setup, outside, &[])
     }
 
     fn boot(setup: Setup, outside: Outside, posts: &[Posted<'_>]) -> Self {
         *outside.file.lock().unwrap() = setup.text();
+
         let Outside { clock, began, start, disk, file, .. } = outside.clone();
         let hooks = outside.clone();
         let peer = setup.peer.clone();
@@ -332,18 +345,27 @@ impl World {
             peer: Arc::new(move |_| peer.clone()),
             ..Machine::in_memory(clock.clone(), 1, disk, move || file.lock().unwrap().clone())
         };
+
         let flags =
             format!("--cluster.listen-address= --data.retention=240h --dispatch.start-delay={}s", setup.start_delay);
         let node = Node::open(Options::of_line(&flags).unwrap(), machine, "http://am").unwrap();
         node.api.alerts.put(posts, clock.now());
         let node = at_once(node.start()).unwrap();
+
         let api = &node.api;
-        let nflog = node.opened.state.nflog.clone();
-        let metrics = api.metrics.clone();
-        let alerts = api.alerts.clone();
-        let silences = api.silences.clone();
-        let dispatcher = api.dispatcher.clone();
-        World { clock, began, start, setup, metrics, alerts, nflog, silences, dispatcher, node, outside }
+        World {
+            clock,
+            began,
+            start,
+            setup,
+            metrics: api.metrics.clone(),
+            alerts: api.alerts.clone(),
+            nflog: node.opened.state.nflog.clone(),
+            silences: api.silences.clone(),
+            dispatcher: api.dispatcher.clone(),
+            node,
+            outside,
+        }
     }
 
     /// A new process over the same disk.
@@ -360,6 +382,7 @@ impl World {
     /// A new process over a disk that Alertmanager wrote: it keeps no alerts.
     pub async fn restarted_without_alerts(self) -> Self {
         self.stop().await;
+
         let disk = MemoryDisk::new();
         for file in ["nflog", "silences"] {
             disk.set_file(file, self.outside.disk.read(file).unwrap().unwrap());
@@ -430,6 +453,7 @@ impl World {
         let mut labels: Vec<(Cow<'a, str>, Cow<'a, str>)> =
             labels.iter().map(|(n, v)| (Cow::Borrowed(*n), Cow::Borrowed(*v))).collect();
         sort_pairs(&mut labels);
+
         let now = self.clock.now();
         Posted {
             fingerprint: fingerprint_of(labels.iter().map(|(n, v)| (&**n, &**v))),

@@ -77,11 +77,14 @@ fn entries_of_alertmanager_are_compared_by_time() {
         };
         LogEntry::from_alertmanager(&batch, None)
     };
+
     let second_firing = Fact { period: 2, ..fact(1, None) };
     let mut entry = listed(30, vec![1], vec![]);
     assert_eq!(standing_in(Some(&entry), &Fact { seen_over: Some(at(-1)), ..second_firing }), Standing::Firing);
+
     let after_firing_at = |second| standing_in(Some(&listed(second, vec![1], vec![])), &fact(1, Some(0)));
     assert_eq!([30, 600].map(after_firing_at), [Standing::End, Standing::LeftOut]);
+
     entry.join(&listed(60, vec![], vec![1]));
     for (case, fact, expected) in [
         ("missed the end", second_firing, Standing::LeftOut),
@@ -108,6 +111,7 @@ fn reasons_are_those_of_alertmanager() {
     let both = history(&[(30, &[a, b])]);
     let closed = history(&[(30, &[a]), (60, &[a_over])]);
     let again = Fact { period: 2, accepted_at: at(70), ..a };
+
     type Row<'a> = (Option<&'a LogEntry>, &'a [Fact], bool, Option<Reason>);
     let table: [Row<'_>; 12] = [
         (None, &[a], true, Some(Reason::FirstNotification)),
@@ -123,6 +127,7 @@ fn reasons_are_those_of_alertmanager() {
         (Some(&both), &[a], true, None),
         (Some(&both), &[], true, None),
     ];
+
     for (entry, facts, send_resolved, want) in table {
         assert_eq!(reason(entry, facts, send_resolved, 330), want, "{facts:?}");
     }
@@ -154,6 +159,7 @@ fn an_end_that_was_flushed_at_its_acceptance_still_makes_the_next_start_a_new_fi
     let again = Fact { accepted_at: at(330), newest_start: at(390), seen_over: Some(at(330)), ..fact(1, None) };
     let notified = history(&[(30, &[fact(1, None)]), (330, &[ended])]);
     assert_eq!(standing_in(Some(&notified), &again), Standing::NewFiring);
+
     let end = Known { period: 1, explicit: true, ends_at: at(330) };
     let noted = LogEntry::noted(Some(&history(&[(30, &[fact(1, None)])])), &[(AlertHash(1), end)], at(330), WAIT);
     assert_eq!(standing_in(Some(&noted), &again), Standing::NewFiring, "without `send_resolved`");
@@ -175,6 +181,7 @@ fn sites_that_share_a_group_key_do_not_page_in_turns() {
         let entry = written_by("other", Some(history(&[(30, &[ours])])), &[(60, &[message])]);
         reason(Some(&entry), group, true, tick).is_some()
     };
+
     assert!(!is_due(theirs, &[ours], 330));
     assert!(is_due(theirs, &[ours], 3630), "the repeat counts from this site's message");
     assert!(is_due(fact(2, Some(50)), &[ours], 330), "the incident may be closed");
@@ -190,6 +197,7 @@ fn the_repeat_counts_from_the_tick_unless_the_notification_left_long_after_it() 
         entry.due_at = at(30);
         dedup(Some(&entry)).reason(&[a], terms, flush(tick), None).is_some()
     };
+
     assert!(due_at(34, 3630) && !due_at(34, 3629), "a question and a turn");
     assert!(!due_at(290, 3630) && due_at(290, 3930), "the receiver was out");
 }
@@ -200,6 +208,7 @@ fn the_repeat_is_due_at_the_tick_itself() {
     let open = history(&[(30, &[a])]);
     assert_eq!(reason(Some(&open), &[a], true, 3629), None);
     assert_eq!(reason(Some(&open), &[a], true, 3630), Some(Reason::RepeatIntervalElapsed));
+
     let over = history(&[(30, &[a]), (60, &[fact(1, Some(50))])]);
     assert_eq!(reason(Some(&over), &[fact(1, Some(50))], true, 99_999), None);
 }
@@ -216,6 +225,7 @@ fn an_end_that_others_know_ends_a_firing_of_before_it_however_it_is_numbered_her
     let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
     let waited = Fact { period: 2, accepted_at: at(45), newest_start: at(48), ..fact(1, None) };
     assert_eq!(standing_in(Some(&closed), &waited), Standing::LeftOut);
+
     let later = Fact { newest_start: at(55), ..waited };
     assert_eq!(standing_in(Some(&closed), &later), Standing::NewFiring);
 }
@@ -226,6 +236,7 @@ fn a_logged_end_does_not_outlast_later_posts() {
     let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(150))])]);
     let next = Fact { period: 2, accepted_at: at(70), newest_start: at(70), updated_at: at(160), ..fact(1, None) };
     assert_eq!(standing_in(Some(&closed), &next), Standing::NewFiring);
+
     let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
     let posted_at = |second| standing_in(Some(&closed), &Fact { updated_at: at(second), ..fact(1, None) });
     assert_eq!([45, 55].map(posted_at), [Standing::LeftOut, Standing::NewFiring]);
@@ -236,8 +247,10 @@ fn a_firing_that_one_sender_ended_and_another_still_sees_is_notified_once() {
     let notified_firing = history(&[(30, &[fact(1, None)])]);
     let goes_on = Fact { period: 2, accepted_at: at(90), newest_start: at(10), ..fact(1, None) };
     assert_eq!(standing_in(Some(&notified_firing), &goes_on), Standing::Firing);
+
     let over = Fact { ends_at: at(100), phase: Phase::Ended, ..goes_on };
     assert_eq!(standing_in(Some(&notified_firing), &over), Standing::End);
+
     let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
     assert_eq!(standing_in(Some(&closed), &goes_on), Standing::NewFiring, "its end was told, and is not true");
 }
@@ -247,8 +260,10 @@ fn a_firing_that_began_after_the_notified_end_counts_as_new_though_its_period_is
     let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
     let again = Fact { newest_start: at(55), ..fact(1, None) };
     assert_eq!(standing_in(Some(&closed), &again), Standing::NewFiring);
+
     let over = Fact { newest_start: at(55), ..fact(1, Some(100)) };
     assert_eq!(standing_in(Some(&closed), &over), Standing::QuietEnd, "nobody heard that it fired again");
+
     let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))]), (90, &[again]), (120, &[over])]);
     assert_eq!(standing_in(Some(&closed), &again), Standing::LeftOut);
     assert_eq!(standing_in(Some(&closed), &over), Standing::LeftOut);
@@ -266,6 +281,7 @@ fn an_end_that_its_sender_dates_before_the_start_is_known_as_the_end_of_that_fir
 fn a_copy_older_than_the_notified_end_is_left_out() {
     let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(50))])]);
     assert_eq!(standing_in(Some(&closed), &fact(1, None)), Standing::LeftOut);
+
     let first = Fact { period: 1, ..fact(1, None) };
     let second = history(&[(30, &[Fact { period: 2, ..first }])]);
     assert_eq!(standing_in(Some(&second), &fact(1, Some(20))), Standing::LeftOut);
@@ -285,9 +301,11 @@ fn an_alert_whose_numbering_was_forgotten_is_notified_to_its_end() {
     let earlier_over = Fact { period: 3, ..fact(1, Some(50)) };
     let reborn = Fact { accepted_at: at(100), newest_start: at(100), ..fact(1, None) };
     let over = Fact { accepted_at: at(100), newest_start: at(100), ..fact(1, Some(150)) };
+
     let open = history(&[(30, &[earlier]), (60, &[earlier_over]), (130, &[reborn])]);
     assert_eq!(standing_in(Some(&open), &reborn), Standing::Firing);
     assert_eq!(standing_in(Some(&open), &over), Standing::End);
+
     let closed = history(&[(30, &[earlier]), (60, &[earlier_over]), (130, &[reborn]), (160, &[over])]);
     assert_eq!(standing_in(Some(&closed), &over), Standing::LeftOut);
     assert_eq!(standing_in(Some(&closed), &reborn), Standing::LeftOut, "an old copy");
@@ -307,6 +325,7 @@ fn a_somewhat_later_end_that_has_passed_too_is_no_sign_of_life_though_somebody_d
     let closed = history(&[(30, &[fact(1, None)]), (60, &[expired])]);
     let held = Fact { ends_at: at(51), phase: Phase::Held, ..expired };
     assert_eq!(standing_in(Some(&closed), &held), Standing::LeftOut);
+
     let open = history(&[(30, &[fact(1, None)])]);
     assert_eq!(standing_in(Some(&open), &held), Standing::LeftOut, "and nothing is concluded from it");
 }
@@ -318,6 +337,7 @@ fn an_expired_alert_that_may_have_been_notified_as_resolved_does_not_fire_while_
     let writer = Writer::named("other");
     concurrent.fired = Some(Fired { done: at(60), writer, sent: at(60), period: 1, saw: None });
     assert_eq!(concurrent.last_status(), LastStatus::Unsure);
+
     let held = Fact { phase: Phase::Held, ..expired };
     let entry = LogEntry::new(2, at(60), at(9000), Default::default(), [(expired.hash, concurrent)]);
     let found = [held, expired, fact(1, None)].map(|fact| standing_in(Some(&entry), &fact));
@@ -348,10 +368,12 @@ fn firing_again_is_news_only_if_a_flush_has_seen_the_end() {
     let again = Fact { period: 2, accepted_at: at(90), newest_start: at(89), ..fact(1, None) };
     assert_eq!(standing_in(Some(&open), &again), Standing::Firing, "it flaps");
     assert_eq!(standing_in(Some(&open), &Fact { seen_over: Some(at(60)), ..again }), Standing::NewFiring);
+
     let end = Known { period: 1, explicit: true, ends_at: at(50) };
     let seen = LogEntry::noted(Some(&open), &[(AlertHash(1), end)], at(60), WAIT);
     assert_eq!(standing_in(Some(&seen), &again), Standing::NewFiring);
     assert!(says_firing(&seen) && seen.due_at == open.due_at, "nobody was notified");
+
     let delivered = Delivered {
         seen: None,
         due: at(90),
@@ -370,6 +392,7 @@ fn firing_again_is_news_only_if_a_flush_has_seen_the_end() {
 fn what_only_the_disk_knows_is_news_when_a_sender_confirms_it() {
     let doubtful = Fact { phase: Phase::Unconfirmed, ..fact(1, None) };
     assert_eq!(standing_in(None, &doubtful), Standing::LeftOut);
+
     let open = history(&[(30, &[fact(1, None)])]);
     assert_eq!(standing_in(Some(&open), &doubtful), Standing::QuietFiring, "the receiver knows of it");
     assert_eq!(reason(Some(&open), &[doubtful], true, 99_999), None, "and is not told again");
@@ -383,6 +406,7 @@ fn what_still_fires_when_its_silence_ends_is_notified_again() {
     let reason = |facts: &[Fact]| {
         dedup(Some(&open)).reason(facts, terms(true), flush(330), Some(&|place, since| place == 1 && since == at(30)))
     };
+
     assert_eq!(reason(&[a, b]), Some(Reason::RepeatIntervalElapsed));
     assert_eq!(reason(&[a, Fact { muting: Muting::Suppressed, ..b }]), None);
     assert_eq!(reason(&[a, fact(2, Some(50))]), Some(Reason::SomeAlertsResolved));
@@ -397,6 +421,7 @@ fn a_flush_that_a_peer_has_made_sends_only_what_that_peer_lacked() {
         let b = Fact { accepted_at: at(accepted), ..fact(2, None) };
         dedup(Some(&open)).reason(&[a, b], terms, Flush { tick: at(40), since, shares_entry: false }, None).is_some()
     };
+
     assert!(is_due(20, None) && !is_due(32, None));
     assert!(is_due(32, Some(at(40))), "the group has begun anew");
 }
@@ -407,6 +432,7 @@ fn a_flush_that_is_an_instant_before_the_next_one_of_a_peer_is_that_next_one() {
     let terms = Terms { group_interval: Duration::from_secs(300), ..terms(true) };
     let open = history(&[(30, &[a])]);
     let b = Fact { accepted_at: at(100), ..fact(2, None) };
+
     for facts in [&[a, b][..], &[fact(1, Some(100))]] {
         let is_due = |early| {
             let flush = Flush { tick: at(330) - TimeDelta::milliseconds(early), ..flush(330) };
@@ -438,11 +464,13 @@ async fn an_owed_firing_lasts_until_it_is_delivered_or_fails_at_the_end_of_its_f
     let mut owed = Owed::default();
     let standing =
         |owed: &Owed, entry: Option<&LogEntry>, fact: Fact| Dedup::new(entry, Some(owed), at(50)).standing(&fact).0;
+
     assert!(owed.add([over.hash].into_iter(), None, began + WAIT));
     owed.failed(&[over.hash], began, FailureKind::Error);
     assert_eq!(standing(&owed, None, over), Standing::NewFiring);
     assert_eq!(standing(&owed, None, Fact { muting: Muting::Suppressed, ..over }), Standing::LeftOut);
     assert_eq!(standing(&owed, Some(&history(&[(35, &[fact(1, None)])])), over), Standing::End);
+
     owed.failed(&[over.hash], began + WAIT, FailureKind::Error);
     assert_eq!(standing(&owed, None, over), Standing::UnknownEnd);
     assert_eq!(owed.take_given_up(None, began + WAIT), [over.hash]);
@@ -454,6 +482,7 @@ fn a_time_interval_ends_the_retries_of_a_failed_firing_but_not_its_wait() {
     let mut owed = Owed::default();
     let began = crate::base::clock::Clock::system().monotonic();
     owed.add([muted.hash].into_iter(), None, began + WAIT);
+
     for (answer, expected) in [(FailureKind::None, Standing::NewFiring), (FailureKind::Error, Standing::LeftOut)] {
         owed.failed(&[muted.hash], began, answer);
         assert_eq!(Dedup::new(None, Some(&owed), at(50)).standing(&muted).0, expected);
@@ -466,6 +495,7 @@ fn a_refusal_ends_the_retries_of_the_firings_in_its_request() {
     let flushed = crate::base::clock::Clock::system().monotonic();
     let mut owed = Owed::default();
     owed.add(alerts.into_iter(), None, flushed + WAIT);
+
     owed.failed(&alerts[..1], flushed, FailureKind::Refusal { peers_try_until: flushed + WAIT });
     assert!(!owed.has(alerts[0], None) && owed.has(alerts[1], None));
     assert_eq!(owed.take_given_up(None, flushed), [], "a peer may still deliver it");

@@ -16,9 +16,7 @@ use super::{
 };
 use crate::{
     base::{
-        durations::{
-            ASK_UNREACHABLE_FOR, ATTEMPT_LIMIT, CLAIM_AGE_MAX, CLAIM_OVERDUE, FAILURE_KEPT, SAME_ATTEMPT, WAIT_AFTER_NO,
-        },
+        durations::{ASK_UNREACHABLE_FOR, ATTEMPT_LIMIT, CLAIM_AGE_MAX, CLAIM_OVERDUE, FAILURE_KEPT, WAIT_AFTER_NO},
         shrink::shrink,
     },
     state::nflog::LogKey,
@@ -62,11 +60,13 @@ impl Claims {
             }
             return Others { claim_until: None, turn };
         }
+
         let state = self.keys.entry(id).or_default();
         let claim_until = state.valid_until(log_count, roster, now);
         let base = state.base(log_count, base, roster);
         let rank = |name| state.rank_of(name, log_count, roster);
         let turn = base + turn_of(roster, rank);
+
         let other_wait = state.orphans.until(now).max(state.retried_until(log_count, roster, now));
         if claim_until.is_some() || turn > now || other_wait.is_some() {
             state.waiting = Some(key.clone());
@@ -81,6 +81,7 @@ impl Claims {
         // An earlier cancelled request is not part of this attempt.
         let failing = state.own.as_ref().and_then(|own| own.failing).map(|failed| Failed { given_up: false, ..failed });
         let own = OwnClaim { phase: ClaimPhase::Asking, started: now, log_count, limit, yielded: false, failing };
+
         state.waiting = None;
         state.own = Some(own.clone());
         self.next_claim(key, &own, now)
@@ -127,10 +128,14 @@ impl Claims {
         let Some(state) = self.keys.get_mut(&key) else { return false };
         let is_claimed = state.valid_until(log_count, roster, now).is_some();
         let Some(own) = state.own.as_mut().filter(|own| own.phase == ClaimPhase::Asking) else { return false };
+
         if own.yielded || is_claimed || log_count > own.log_count {
             return false;
         }
-        (own.phase, own.log_count, own.started) = (ClaimPhase::Sending, log_count, now);
+
+        own.phase = ClaimPhase::Sending;
+        own.log_count = log_count;
+        own.started = now;
         self.sending += 1;
         true
     }
@@ -139,6 +144,7 @@ impl Claims {
     pub(super) fn force(&mut self, key: KeyId, log_count: u64, limit: Duration, now: Instant) {
         let failing = self.take_own(key).and_then(|own| own.failing).map(|failed| Failed { given_up: false, ..failed });
         let own = OwnClaim { phase: ClaimPhase::Sending, started: now, log_count, limit, yielded: false, failing };
+
         self.keys.entry(key).or_default().own = Some(own);
         self.sending += 1;
     }
@@ -163,13 +169,8 @@ impl Claims {
 
     /// The longest time limit that a failing peer has announced.
     pub(super) fn limit(&self, key: KeyId) -> Option<Duration> {
-        self.keys
-            .get(&key)?
-            .others
-            .iter()
-            .filter(|remote| remote.phase == ClaimPhase::Failing)
-            .map(|remote| remote.limit)
-            .max()
+        let failing = self.keys.get(&key)?.others.iter().filter(|remote| remote.phase == ClaimPhase::Failing);
+        failing.map(|remote| remote.limit).max()
     }
 
     /// Raises the total time limit of the running attempt. Peers learn it with the next renewal.
@@ -184,22 +185,31 @@ impl Claims {
         if let Some(state) = self.keys.get_mut(&key) {
             state.waiting = None;
         }
+
         let own = self.take_own(key)?;
+        if !announce || !own_is_announced(own.phase) {
+            return None;
+        }
+
         // Only the end of a question names its start, which tells earlier releases that no request followed it.
         let started = if own.phase == ClaimPhase::Asking { own.started } else { now };
         let released = OwnClaim { phase: ClaimPhase::None, failing: None, started, ..own };
-        (announce && own_is_announced(own.phase)).then(|| self.next_claim(key, &released, now))
+        Some(self.next_claim(key, &released, now))
     }
 
     /// Withdraws the own claim for now. Keeps the record of failures, and the waiting delivery.
     pub(super) fn step_back(&mut self, key: KeyId, now: Instant) -> Option<Claim> {
         let mut own = self.take_own(key)?;
-        let was = own.phase;
-        own.phase = if own.failing.is_some() { ClaimPhase::Failing } else { ClaimPhase::None };
+        let was_announced = own_is_announced(own.phase);
+
         if own.failing.is_some() {
+            own.phase = ClaimPhase::Failing;
             self.keys.entry(key).or_default().own = Some(own.clone());
+        } else {
+            own.phase = ClaimPhase::None;
         }
-        own_is_announced(was).then(|| self.next_claim(key, &own, now))
+
+        if was_announced { Some(self.next_claim(key, &own, now)) } else { None }
     }
 
     /// Records a failed or cancelled attempt. Returns the claim to broadcast.
@@ -209,10 +219,11 @@ impl Claims {
     pub(super) fn fail(&mut self, key: KeyId, failing: Failing, roster: &Roster, now: Instant) -> Claim {
         let own = self.take_own(key);
         let began = own.as_ref().map_or(now, |own| own.started);
-        let started = if failing.given_up { began } else { now };
         let before = own.and_then(|own| own.failing);
+        let refusals = before.map_or(1, |failed| failed.refusals.saturating_add(1));
+        let since = before.map_or(began, |failed| failed.since);
+
         let state = self.keys.entry(key).or_default();
-        let (refusals, since) = before.map_or((1, began), |failed| (failed.refusals.saturating_add(1), failed.since));
         let has_tried_enough = refusals >= REFUSALS_MAX || now >= since + roster.patience;
         let hands_over = failing.hand_over != HandOver::AfterRetries
             || has_tried_enough
@@ -220,6 +231,7 @@ impl Claims {
         let is_next_free =
             hands_over && failing.hand_over != HandOver::InTurn && state.has_untried(failing.log_count, roster);
         let hand_overs = before.map_or(0, |failed| failed.hand_overs);
+
         let failed = Failed {
             retry_at: failing.retry_at,
             hand_overs: if hands_over { hand_overs.saturating_add(1) } else { hand_overs },
@@ -230,15 +242,16 @@ impl Claims {
             refusals,
             since,
         };
+
         let own = OwnClaim {
             phase: ClaimPhase::Failing,
-            started,
+            started: if failing.given_up { began } else { now },
             log_count: failing.log_count,
             limit: failing.limit,
             yielded: false,
             failing: Some(failed),
         };
-        self.keys.entry(key).or_default().own = Some(own.clone());
+        state.own = Some(own.clone());
         self.next_claim(key, &own, now)
     }
 
@@ -252,20 +265,25 @@ impl Claims {
 
     fn next_claim(&mut self, key: KeyId, own: &OwnClaim, now: Instant) -> Claim {
         self.seq += 1;
+
         let failed = own.failing;
         // A failed request is no longer in flight, but a cancelled one may be.
         let is_over = own.phase == ClaimPhase::Failing && failed.is_none_or(|failed| !failed.given_up);
         let began = if is_over { now } else { own.started };
+        let is_open_to_all = is_over && failed.is_some_and(|failed| failed.is_open_to_all);
+        let retry_in = match failed {
+            Some(failed) if !failed.is_next_free => failed.retry_at.saturating_duration_since(now),
+            _ => Duration::ZERO,
+        };
+
         Claim {
             key,
             seq: self.seq,
             phase: own.phase,
             log_count: own.log_count,
             age: millis(now.saturating_duration_since(began)),
-            limit: if is_over && failed.is_some_and(|failed| failed.is_open_to_all) { 0 } else { millis(own.limit) },
-            retry_in: failed
-                .filter(|failed| !failed.is_next_free)
-                .map_or(0, |failed| millis(failed.retry_at.saturating_duration_since(now))),
+            limit: if is_open_to_all { 0 } else { millis(own.limit) },
+            retry_in: millis(retry_in),
             hand_overs: failed.map_or(0, |failed| failed.hand_overs),
             incumbent: failed.is_some_and(|failed| failed.incumbent),
         }
@@ -277,6 +295,7 @@ impl Claims {
         let Some(state) = self.keys.get_mut(&claim.key) else {
             return Reply { yes: true, own: None, others: Vec::new() };
         };
+
         let theirs: Rank<'_> = (!claim.incumbent, claim.hand_overs, asker);
         let yes = match &mut state.own {
             Some(own) if own.phase == ClaimPhase::Sending => now >= own.started + own.limit + CLAIM_OVERDUE,
@@ -286,10 +305,10 @@ impl Claims {
             }
             _ => !has_rivals,
         };
-        let mut others = Vec::new();
+
         // A recently started node does not know the orphaned requests, not even its own.
-        others
-            .extend(state.orphans.claims(claim.key, now).map(|(holder, claim)| (holder, claim, millis(CLAIM_AGE_MAX))));
+        let orphans = state.orphans.claims(claim.key, now);
+        let mut others: Vec<_> = orphans.map(|(holder, claim)| (holder, claim, millis(CLAIM_AGE_MAX))).collect();
         for remote in &mut state.others {
             if remote.holder == *asker {
                 remote.agreed = yes;
@@ -300,6 +319,7 @@ impl Claims {
                 others.push((remote.holder.to_string(), remote.claim(claim.key), millis(age)));
             }
         }
+
         let own = state.own.clone().filter(|own| own.phase != ClaimPhase::None);
         let own = own.map(|own| self.next_claim(claim.key, &own, now));
         Reply { yes, own, others }
@@ -311,6 +331,7 @@ impl Claims {
         self.receive(asker, claim, Duration::ZERO, now);
         let theirs: Rank<'_> = (!claim.incumbent, claim.hand_overs, asker);
         let Some(state) = self.keys.get(&claim.key) else { return Vec::new() };
+
         let is_rival = |remote: &&PeerClaim| {
             remote.phase == ClaimPhase::Asking
                 && remote.agreed
@@ -327,6 +348,7 @@ impl Claims {
         if let Some(claim) = own.filter(|claim| claim.key == key) {
             self.receive(holder, claim, Duration::ZERO, now);
         }
+
         let remote = self.keys.get_mut(&key).and_then(|state| state.others.iter_mut().find(|h| h.holder == *holder));
         if let Some(remote) = remote {
             remote.agreed = false;
@@ -352,58 +374,39 @@ impl Claims {
         if self.is_full_for(claim.key) {
             return None;
         }
+
         let state = self.keys.entry(claim.key).or_default();
-        let at = now.checked_sub(age).unwrap_or(now);
-        let began = Duration::from_millis(claim.age.min(86_400_000)) + age;
-        let remote = PeerClaim {
-            holder: holder.clone(),
-            seq: claim.seq,
-            phase: claim.phase,
-            log_count: claim.log_count,
-            at,
-            started: now.checked_sub(began).unwrap_or(at),
-            limit: span(claim.limit),
-            retry_at: at + span(claim.retry_in),
-            hand_overs: claim.hand_overs,
-            incumbent: claim.incumbent,
-            agreed: false,
-            is_logged: false,
-            concurrent_count: 0,
-        };
+        let remote = PeerClaim::received(holder, claim, age, now);
+
         if remote.phase == ClaimPhase::Failing && remote.started < remote.at {
             state.orphans.adopt(holder, remote.started, remote.limit, now);
         }
+
         match state.others.iter_mut().find(|other| other.holder == *holder) {
             Some(before) if before.seq > remote.seq => return None,
             Some(before) if before.seq == remote.seq => {
                 before.at = before.at.max(remote.at);
                 return None;
             }
-            Some(before) => {
-                // A retry time in the past is sent as 0. Receiving it again must not move it, or the delays that count
-                // from it would never end.
-                let is_same = (before.hand_overs, before.incumbent) == (remote.hand_overs, remote.incumbent);
-                let has_passed = claim.retry_in == 0 && is_same;
-                let retry_at = if has_passed { before.retry_at.min(remote.retry_at) } else { remote.retry_at };
-                let agreed = before.agreed && remote.phase == ClaimPhase::Asking;
-                let is_same_attempt = remote.started < before.started + SAME_ATTEMPT;
-                let is_logged = before.is_logged && is_same_attempt;
-                let concurrent_count = if is_same_attempt { before.concurrent_count } else { 0 };
-                *before = PeerClaim { agreed, is_logged, concurrent_count, retry_at, ..remote };
-            }
+            Some(before) => *before = remote.succeeding(before),
             None => {
                 // Most keys have one claim, and a push would make room for four.
                 state.others.reserve_exact(1);
                 state.others.push(remote);
             }
         }
-        let yields = matches!(claim.phase, ClaimPhase::None | ClaimPhase::Failing);
-        yields.then(|| state.waiting.take()).flatten()
+
+        match claim.phase {
+            ClaimPhase::None | ClaimPhase::Failing => state.waiting.take(),
+            ClaimPhase::Asking | ClaimPhase::Sending => None,
+        }
     }
 
     fn is_full_for(&mut self, key: KeyId) -> bool {
         let is_full = self.keys.len() >= KEYS_MAX && !self.keys.contains_key(&key);
-        self.ignored += u64::from(is_full);
+        if is_full {
+            self.ignored += 1;
+        }
         is_full
     }
 
@@ -440,12 +443,14 @@ impl Claims {
     /// given instant. Other senders keep their claims: two nodes may both have begun during a partition.
     pub fn note_logged(&mut self, key: KeyId, log_count: u64, wrote: impl Fn(&str, Instant) -> bool) {
         let Some(state) = self.keys.get_mut(&key) else { return };
+
         for remote in state.others.iter_mut().filter(|remote| remote.is_open()) {
             remote.is_logged |= wrote(&remote.holder, remote.started);
             if remote.phase == ClaimPhase::Sending && !remote.is_logged {
                 remote.concurrent_count = log_count;
             }
         }
+
         if let Some(own) = state.own.as_mut().filter(|own| own.phase == ClaimPhase::Sending) {
             own.log_count = own.log_count.max(log_count);
         }
@@ -457,10 +462,11 @@ impl Claims {
     #[must_use]
     pub(super) fn orphaned_until(&self, key: KeyId, now: Instant) -> Option<Instant> {
         let state = self.keys.get(&key)?;
-        let overdue = state
-            .others
-            .iter()
-            .filter(|remote| remote.phase == ClaimPhase::Sending && !remote.is_logged && remote.overdue_at() <= now);
+        let is_overdue = |remote: &&PeerClaim| {
+            remote.phase == ClaimPhase::Sending && !remote.is_logged && remote.overdue_at() <= now
+        };
+
+        let overdue = state.others.iter().filter(is_overdue);
         let renewed = overdue.map(|remote| (remote.at + CLAIM_AGE_MAX).min(remote.started + ATTEMPT_LIMIT));
         renewed.filter(|until| now < *until).chain(state.orphans.until(now)).max()
     }
@@ -513,6 +519,7 @@ impl Claims {
         if self.sending == 0 {
             return Vec::new();
         }
+
         let sending = |(key, state): (&KeyId, &KeyState)| {
             state.own.clone().filter(|own| own.phase == ClaimPhase::Sending).map(|own| (*key, own))
         };
@@ -531,7 +538,10 @@ impl Claims {
             });
             state.refused_until = state.refused_until.filter(|until| *until > now);
             state.orphans.expire(now);
-            state.waiting.take_if(|_| state.waits_until.is_none_or(|until| until + WAITING_KEPT <= now));
+            if state.waits_until.is_none_or(|until| until + WAITING_KEPT <= now) {
+                state.waiting = None;
+            }
+
             let is_idle = state.own.is_none() && state.refused_until.is_none() && state.waiting.is_none();
             !is_idle || !state.others.is_empty() || !state.orphans.is_empty()
         });

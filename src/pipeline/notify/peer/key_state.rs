@@ -5,11 +5,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{
-    claim::{Claim, ClaimPhase, KeyId, Name, Roster, millis},
+    claim::{Claim, ClaimPhase, KeyId, Name, Roster, millis, span},
     orphaned_requests::Orphans,
 };
 use crate::{
-    base::durations::{ASK_UNREACHABLE_FOR, CLAIM_AGE_MAX, CLAIM_OVERDUE, FAILURE_KEPT, RETRIES_WITHIN},
+    base::durations::{ASK_UNREACHABLE_FOR, CLAIM_AGE_MAX, CLAIM_OVERDUE, FAILURE_KEPT, RETRIES_WITHIN, SAME_ATTEMPT},
     state::nflog::LogKey,
 };
 
@@ -78,6 +78,44 @@ pub struct KeyState {
 pub type Rank<'a> = (bool, u32, &'a str);
 
 impl PeerClaim {
+    /// The claim that `holder` made `age` ago.
+    pub fn received(holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Self {
+        let at = now.checked_sub(age).unwrap_or(now);
+        PeerClaim {
+            holder: holder.clone(),
+            seq: claim.seq,
+            phase: claim.phase,
+            log_count: claim.log_count,
+            at,
+            started: now.checked_sub(span(claim.age) + age).unwrap_or(at),
+            limit: span(claim.limit),
+            retry_at: at + span(claim.retry_in),
+            hand_overs: claim.hand_overs,
+            incumbent: claim.incumbent,
+            agreed: false,
+            is_logged: false,
+            concurrent_count: 0,
+        }
+    }
+
+    /// This newly received claim, with what still holds of its holder's claim `before`.
+    pub fn succeeding(self, before: &PeerClaim) -> Self {
+        // A retry time in the past is sent as 0. Receiving it again must not move it, or the delays that count from it
+        // would never end.
+        let has_passed = self.retry_at == self.at;
+        let is_same_failure = before.hand_overs == self.hand_overs && before.incumbent == self.incumbent;
+        let retry_at = if has_passed && is_same_failure { before.retry_at.min(self.retry_at) } else { self.retry_at };
+
+        let is_same_attempt = self.started < before.started + SAME_ATTEMPT;
+        PeerClaim {
+            agreed: before.agreed && self.phase == ClaimPhase::Asking,
+            is_logged: before.is_logged && is_same_attempt,
+            concurrent_count: if is_same_attempt { before.concurrent_count } else { 0 },
+            retry_at,
+            ..self
+        }
+    }
+
     pub fn rank(&self) -> Rank<'_> {
         (!self.incumbent, self.hand_overs, &self.holder)
     }
@@ -103,7 +141,8 @@ impl PeerClaim {
     /// When it expires unless it is renewed; `None` if it is not valid.
     pub fn valid_until(&self, log_count: u64, now: Instant) -> Option<Instant> {
         let expires = (self.at + CLAIM_AGE_MAX).min(self.overdue_at());
-        (self.is_active() && !self.is_released(log_count) && now < expires).then_some(expires)
+        let is_valid = self.is_active() && !self.is_released(log_count) && now < expires;
+        is_valid.then_some(expires)
     }
 
     /// The claim for relaying. Its count includes concurrent notifications, or a node that has those would consider it
@@ -121,30 +160,21 @@ impl PeerClaim {
             incumbent: self.incumbent,
         }
     }
+
+    pub fn is_needed(&self, now: Instant) -> bool {
+        match self.phase {
+            ClaimPhase::None => now < self.at + CLAIM_AGE_MAX,
+            // It is kept a little longer, so that a packet that was overtaken is not taken for a new claim.
+            ClaimPhase::Asking | ClaimPhase::Sending if self.is_logged => now < self.at + 2 * CLAIM_AGE_MAX,
+            ClaimPhase::Asking | ClaimPhase::Sending => now < self.at + ASK_UNREACHABLE_FOR,
+            ClaimPhase::Failing => now < self.retry_at + FAILURE_KEPT,
+        }
+    }
 }
 
 impl OwnClaim {
     pub fn rank<'a>(&self, me: &'a str) -> Rank<'a> {
         rank_of(self.failing, me)
-    }
-}
-
-pub fn rank_of(failing: Option<Failed>, me: &str) -> Rank<'_> {
-    match failing {
-        Some(failed) => (!failed.incumbent, failed.hand_overs, me),
-        None => (true, 0, me),
-    }
-}
-
-impl PeerClaim {
-    pub fn is_needed(&self, now: Instant) -> bool {
-        match self.phase {
-            ClaimPhase::None => now < self.at + CLAIM_AGE_MAX,
-            // Only so that a packet that was overtaken is not taken for a new claim.
-            ClaimPhase::Asking | ClaimPhase::Sending if self.is_logged => now < self.at + 2 * CLAIM_AGE_MAX,
-            ClaimPhase::Asking | ClaimPhase::Sending => now < self.at + ASK_UNREACHABLE_FOR,
-            ClaimPhase::Failing => now < self.retry_at + FAILURE_KEPT,
-        }
     }
 }
 
@@ -154,6 +184,7 @@ impl KeyState {
         let mine = asking.map(|own| own.rank(&roster.me));
         let comes_later =
             |remote: &PeerClaim| remote.phase == ClaimPhase::Asking && mine.is_some_and(|mine| remote.rank() > mine);
+
         let valid = self.others.iter().filter(|remote| !comes_later(remote));
         let claim = valid.filter_map(|remote| remote.valid_until(log_count, now)).max();
         claim.max(self.refused_until.filter(|until| *until > now))
@@ -196,8 +227,16 @@ impl KeyState {
         if name == &*roster.me {
             return rank_of(self.own.as_ref().and_then(|own| own.failing), name);
         }
+
         let remote = self.others.iter().find(|remote| &*remote.holder == name && !remote.is_released(log_count));
         remote.map_or((true, 0, name), |remote| (!remote.incumbent, remote.hand_overs, name))
+    }
+}
+
+pub fn rank_of(failing: Option<Failed>, me: &str) -> Rank<'_> {
+    match failing {
+        Some(failed) => (!failed.incumbent, failed.hand_overs, me),
+        None => (true, 0, me),
     }
 }
 

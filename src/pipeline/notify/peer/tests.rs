@@ -26,6 +26,19 @@ fn roster(me: &str) -> Roster {
     Roster { me: me.into(), live: all.clone(), ready: all, step: secs(2.0), patience: secs(15.0) }
 }
 
+/// A failure that is handed over at once.
+fn failing(retry_at: Instant) -> Failing {
+    Failing {
+        retry_at,
+        hand_over: HandOver::AtOnce,
+        permanent: false,
+        is_takeover: false,
+        given_up: false,
+        limit: MINUTE,
+        log_count: 0,
+    }
+}
+
 /// Three nodes' claims.
 struct Three(Vec<(Roster, Claims)>);
 
@@ -68,6 +81,7 @@ fn of_two_that_ask_at_once_the_earlier_name_sends() {
     let mut three = Three::new();
     let a = three.ask(0, now);
     let b = three.ask(1, now);
+
     assert!(!three.answer(0, "b", &b, now).yes, "a asks and comes first");
     assert!(three.answer(1, "a", &a, now).yes, "b yields");
     assert!(three.answer(2, "a", &a, now).yes && three.answer(2, "b", &b, now).yes);
@@ -81,6 +95,7 @@ fn a_question_from_before_the_log_moved_on_has_to_be_asked_again() {
     three.ask(0, now);
     let (roster, claims) = &mut three.0[0];
     assert!(!claims.begin(id(), 1, roster, now), "peers with the entry consider the question closed");
+
     claims.step_back(id(), now);
     claims.ask(id(), 1, MINUTE, now);
     assert!(claims.begin(id(), 1, roster, now));
@@ -90,19 +105,11 @@ fn a_question_from_before_the_log_moved_on_has_to_be_asked_again() {
 fn turns_after_a_failure_count_from_one_moment_however_often_it_is_announced() {
     let now = now();
     let mut three = Three::new();
-    let failing = |retry_at| Failing {
-        retry_at,
-        hand_over: HandOver::AtOnce,
-        permanent: false,
-        is_takeover: false,
-        given_up: false,
-        limit: MINUTE,
-        log_count: 0,
-    };
     three.ask(1, now);
     let failed = three.0[1].1.fail(id(), failing(now), &roster("b"), now);
     three.0[2].1.receive(&"b".into(), &failed, Duration::ZERO, now);
     let turn = three.others(2, now, now).turn;
+
     for second in 1..10 {
         let at = now + secs(f64::from(second));
         let question = three.0[2].1.ask(id(), 0, MINUTE, at);
@@ -118,9 +125,11 @@ fn a_relayed_question_of_a_later_node_does_not_block() {
     let mut three = Three::new();
     let a = three.ask(0, now);
     let b = three.ask(1, now);
+
     three.answer(2, "b", &b, now);
     three.answer(1, "a", &a, now);
     three.0[2].1.consulted(&"b".into(), id(), None, now);
+
     let reply = three.answer(2, "a", &a, now);
     let (holder, claim, age) = &reply.others[0];
     three.0[0].1.receive(&Name::from(&**holder), claim, Duration::from_millis(*age), now);
@@ -136,17 +145,21 @@ fn a_node_between_two_that_do_not_see_each_other_passes_the_question_on_before_i
         let (roster, claims) = &mut three.0[2];
         claims.rivals(&"a".into(), claim, log_count, roster, now)
     };
+
     let b = three.ask(1, now);
     assert!(three.answer(2, "b", &b, now).yes);
     // b has a second without a to answer it, and is sending by then.
     assert!(three.begin(1, now));
+
     let a = three.ask(0, now);
     assert_eq!(rivals(&mut three, &a, 0), [Name::from("b")]);
     assert!(rivals(&mut three, &a, 1).is_empty(), "the log shows that b is done");
     assert!(!three.answer(2, "a", &a, now).yes, "b has not answered");
+
     let reply = three.answer(1, "a", &a, now);
     assert!(!reply.yes);
     three.0[2].1.consulted(&"b".into(), id(), reply.own.as_ref(), now);
+
     let reply = three.answer(2, "a", &a, now);
     let (holder, claim, age) = &reply.others[0];
     three.0[0].1.receive(&Name::from(&**holder), claim, Duration::from_millis(*age), now);
@@ -159,6 +172,7 @@ fn a_sender_says_no_until_it_is_overdue() {
     let mut three = Three::new();
     three.ask(0, start);
     assert!(three.begin(0, start));
+
     for (at, yes) in [(2.0, false), (69.0, false), (70.0, true)] {
         let now = start + secs(at);
         let b = three.ask(1, now);
@@ -174,11 +188,13 @@ fn a_claim_expires_four_seconds_after_it_was_last_received() {
     let a = three.ask(0, start);
     three.answer(1, "a", &a, start);
     assert_eq!(three.others(1, start, start).claim_until, Some(start + secs(4.0)));
+
     assert!(three.begin(0, start));
     let renewal = three.0[0].1.renewals(start + secs(1.0))[0];
     three.0[1].1.receive(&"a".into(), &renewal, Duration::ZERO, start + secs(1.0));
     assert_eq!(three.others(1, start, start + secs(2.0)).claim_until, Some(start + secs(5.0)));
     assert_eq!(three.others(1, start, start + secs(5.0)).claim_until, None);
+
     // A relayed claim keeps its age.
     three.0[2].1.receive(&"a".into(), &renewal, secs(3.5), start + secs(4.5));
     assert_eq!(three.others(2, start, start + secs(4.5)).claim_until, Some(start + secs(5.0)));
@@ -190,6 +206,7 @@ fn the_log_entry_releases_the_claim() {
     let mut three = Three::new();
     let a = three.ask(0, now);
     three.answer(1, "a", &a, now);
+
     let (roster, claims) = &mut three.0[1];
     assert!(claims.others(&key(), 0, now, roster, now).claim_until.is_some());
     assert!(claims.others(&key(), 1, now, roster, now).claim_until.is_none());
@@ -201,6 +218,7 @@ fn an_old_claim_does_not_overtake_a_newer_one() {
     let mut three = Three::new();
     let asking = three.ask(0, now);
     let dropped = three.0[0].1.step_back(id(), now).unwrap();
+
     three.0[1].1.receive(&"a".into(), &dropped, Duration::ZERO, now);
     three.0[1].1.receive(&"a".into(), &asking, Duration::ZERO, now);
     assert_eq!(three.others(1, now, now).claim_until, None);
@@ -211,19 +229,13 @@ fn an_incumbent_retries_and_others_wait_for_its_retry() {
     let now = now();
     let mut three = Three::new();
     three.ask(1, now);
-    let failing = Failing {
-        retry_at: now + secs(5.0),
-        hand_over: HandOver::AfterRetries,
-        permanent: false,
-        is_takeover: false,
-        given_up: false,
-        limit: MINUTE,
-        log_count: 0,
-    };
+
+    let failing = Failing { hand_over: HandOver::AfterRetries, ..failing(now + secs(5.0)) };
     let claim = three.0[1].1.fail(id(), failing, &roster("b"), now);
     three.0[0].1.receive(&"b".into(), &claim, Duration::ZERO, now);
     assert_eq!(three.others(0, now, now).turn, now + secs(7.0));
     assert_eq!(three.others(1, now + secs(5.0), now).turn, now + secs(5.0));
+
     // While it is unreachable it delays no other node.
     three.0[0].0.live.retain(|name| &**name != "b");
     three.0[0].0.ready.retain(|name| &**name != "b");
@@ -247,15 +259,8 @@ fn what_is_handed_over_goes_to_the_next_at_once_and_takes_the_longer_limit_along
     let asking = three.ask(0, now);
     assert_eq!(three.0[1].1.receive(&"a".into(), &asking, Duration::ZERO, now), None);
     assert!(three.others(1, now, now).claim_until.is_some());
-    let failing = Failing {
-        retry_at: now + secs(9.0),
-        hand_over: HandOver::AtOnce,
-        permanent: false,
-        is_takeover: false,
-        given_up: false,
-        limit: 2 * MINUTE,
-        log_count: 0,
-    };
+
+    let failing = Failing { limit: 2 * MINUTE, ..failing(now + secs(9.0)) };
     let claim = three.0[0].1.fail(id(), failing, &roster("a"), now);
     assert_eq!(three.0[1].1.receive(&"a".into(), &claim, Duration::ZERO, now), Some(key()), "it waited and is woken");
     assert_eq!(three.others(1, now, now), Others { claim_until: None, turn: now });
@@ -269,6 +274,7 @@ fn an_unreachable_holder_is_asked_for_a_minute() {
     let mut three = Three::new();
     let a = three.ask(0, now);
     three.answer(1, "a", &a, now);
+
     let (roster, claims) = &mut three.0[1];
     roster.live.remove(0);
     let unseen = |after: f64| claims.unreachable_holders(id(), 0, roster, now + secs(after)).len();
@@ -282,12 +288,15 @@ fn what_a_dead_node_sent_may_arrive_for_a_minute() {
     let mut three = Three::new();
     let a = three.ask(0, now);
     three.0[1].1.receive(&"a".into(), &Claim { phase: ClaimPhase::Sending, ..a }, Duration::ZERO, now);
+
     let at = now + secs(3.0);
     let until = |claims: &Claims| claims.orphaned_until(id(), at);
     let (roster, claims) = &mut three.0[1];
     assert_eq!(until(claims), None, "it lives");
+
     claims.peer_lost(&"a".into(), at);
     assert_eq!(until(claims), Some(now + MINUTE));
+
     // A node that started later learns of it by asking, even the sender itself.
     for asker in ["a", "c"] {
         let mut started = Claims::new(100);
@@ -297,6 +306,7 @@ fn what_a_dead_node_sent_may_arrive_for_a_minute() {
         }
         assert_eq!(until(&started), Some(now + MINUTE), "{asker}");
     }
+
     // It was delivered after all; the log entry only arrived after the node was found dead.
     claims.note_logged(id(), 1, |holder, began| holder == "a" && began == now);
     assert_eq!(until(claims), None);
@@ -308,6 +318,7 @@ fn what_the_log_has_of_a_dead_node_is_not_in_flight() {
     let mut three = Three::new();
     let a = three.ask(0, now);
     three.answer(1, "a", &a, now);
+
     let claims = &mut three.0[1].1;
     claims.note_logged(id(), 1, |holder, _| holder == "a");
     claims.peer_lost(&"a".into(), now);
@@ -321,6 +332,7 @@ fn a_claim_is_soon_forgotten_only_if_its_notification_is_in_the_log() {
         let mut three = Three::new();
         let question = three.ask(0, now);
         three.answer(1, "a", &question, now);
+
         let claims = &mut three.0[1].1;
         claims.note_logged(id(), 1, |_, _| is_logged);
         claims.sweep(now + secs(10.0));
@@ -336,18 +348,21 @@ fn a_claim_outlasts_a_concurrent_senders_log_entry() {
     let b = three.ask(1, now);
     assert!(three.begin(1, now));
     three.answer(0, "b", &b, now);
+
     let at = now + secs(1.0);
     let sends = three.0[1].1.renewals(now + secs(1.0));
     let (roster, a) = &mut three.0[0];
     a.receive(&"b".into(), &sends[0], Duration::ZERO, at);
     a.note_logged(id(), 1, |holder, _| holder == "c");
     assert!(a.others(&key(), 1, at, roster, at).claim_until.is_some());
+
     // Also on a node that receives the claim only now.
     three.0[1].1.note_logged(id(), 1, |holder, _| holder == "c");
     let sends = three.0[1].1.renewals(at);
     let (roster, c) = &mut three.0[2];
     c.receive(&"b".into(), &sends[0], Duration::ZERO, at);
     assert!(c.others(&key(), 1, at, roster, at).claim_until.is_some());
+
     // Its own entry ends it.
     c.note_logged(id(), 2, |holder, _| holder == "b");
     assert!(c.others(&key(), 2, at, roster, at).claim_until.is_none());
@@ -361,12 +376,14 @@ fn a_relayed_claim_outlasts_a_concurrent_senders_log_entry() {
     three.ask(1, now);
     assert!(three.begin(1, now));
     let sends = three.0[1].1.renewals(now);
+
     let (roster, c) = &mut three.0[2];
     let at = now + secs(1.0);
     c.note_logged(id(), 1, |holder, _| holder == "a");
     c.receive_relayed(&"b".into(), &"c".into(), &sends[0], secs(1.0), at);
     c.note_logged(id(), 1, |holder, _| holder == "a");
     assert!(c.others(&key(), 1, at, roster, at).claim_until.is_some());
+
     // The relayed claim has a count that the same entry does not release.
     let asks = three.0[0].1.ask(id(), 1, MINUTE, at);
     let relayed = three.0[2].1.answer(&"a".into(), &asks, 1, &self::roster("c"), at).others;
@@ -383,17 +400,11 @@ fn a_request_that_was_given_up_may_arrive_and_one_that_failed_does_not() {
         let mut three = Three::new();
         three.ask(0, now);
         assert!(three.begin(0, now));
+
         let at = now + secs(20.0);
-        let failing = Failing {
-            retry_at: at,
-            hand_over: HandOver::AtOnce,
-            permanent: false,
-            is_takeover: false,
-            given_up,
-            limit: MINUTE,
-            log_count: 0,
-        };
+        let failing = Failing { given_up, ..failing(at) };
         three.0[0].1.fail(id(), failing, &roster("a"), at);
+
         // Announced again a while later, in an answer.
         let later = at + secs(5.0);
         let question = three.ask(1, later);
@@ -401,6 +412,7 @@ fn a_request_that_was_given_up_may_arrive_and_one_that_failed_does_not() {
         let claims = &mut three.0[1].1;
         claims.receive(&"a".into(), &own, Duration::ZERO, later);
         assert_eq!(claims.orphaned_until(id(), later), given_up.then_some(now + MINUTE));
+
         // Another question is no request.
         let much_later = now + secs(70.0);
         three.ask(0, much_later);
@@ -436,6 +448,7 @@ fn nothing_is_kept_for_ever() {
     let a = three.ask(0, now);
     three.answer(1, "a", &a, now);
     three.0[0].1.release(id(), false, now);
+
     for (_, claims) in &mut three.0 {
         claims.sweep(now + secs(120.0));
         assert!(claims.is_empty());
@@ -449,36 +462,22 @@ fn a_node_that_waits_for_its_turn_is_woken_when_the_one_before_fails() {
     assert!(three.others(1, now, now).turn > now, "before any claim for the key was received");
     three.0[1].1.step_back(id(), now);
     three.0[1].1.sweep(now + secs(1.0));
-    let failing = Failing {
-        retry_at: now + secs(9.0),
-        hand_over: HandOver::AtOnce,
-        permanent: false,
-        is_takeover: false,
-        given_up: false,
-        limit: MINUTE,
-        log_count: 0,
-    };
+
     three.ask(0, now);
-    let claim = three.0[0].1.fail(id(), failing, &roster("a"), now);
+    let claim = three.0[0].1.fail(id(), failing(now + secs(9.0)), &roster("a"), now);
     assert_eq!(three.0[1].1.receive(&"a".into(), &claim, Duration::ZERO, now), Some(key()));
 }
 
 /// A refusal of node `place` at `now`, which it would follow up 5 s later; the others receive its claim.
 fn refuse(three: &mut Three, place: usize, permanent: bool, now: Instant) -> Claim {
-    let retry_at = now + secs(5.0);
-    let failing = Failing {
-        is_takeover: false,
-        retry_at,
-        hand_over: if permanent { HandOver::InTurn } else { HandOver::AfterRetries },
-        permanent,
-        given_up: false,
-        limit: MINUTE,
-        log_count: 0,
-    };
+    let hand_over = if permanent { HandOver::InTurn } else { HandOver::AfterRetries };
+    let failing = Failing { hand_over, permanent, ..failing(now + secs(5.0)) };
+
     three.ask(place, now);
     let (roster, claims) = &mut three.0[place];
     let name = roster.me.clone();
     let claim = claims.fail(id(), failing, roster, now);
+
     for other in (0..3).filter(|other| *other != place) {
         three.0[other].1.receive(&name, &claim, Duration::ZERO, now);
     }
@@ -491,16 +490,8 @@ fn the_time_of_its_first_request_counts_towards_the_patience_with_a_refused_node
         let now = now();
         let mut three = Three::new();
         let failed_at = now + secs(took);
-        let retry_at = now + secs(took + 1.0);
-        let failing = Failing {
-            retry_at,
-            hand_over: HandOver::AfterRetries,
-            permanent: false,
-            is_takeover: false,
-            given_up: false,
-            limit: MINUTE,
-            log_count: 0,
-        };
+        let failing = Failing { hand_over: HandOver::AfterRetries, ..failing(now + secs(took + 1.0)) };
+
         three.ask(0, now);
         assert!(three.begin(0, now));
         let (roster, claims) = &mut three.0[0];
@@ -515,15 +506,19 @@ fn a_node_that_is_refused_three_times_lets_the_others_try() {
     assert!(refuse(&mut three, 0, false, now).incumbent);
     assert!(refuse(&mut three, 0, false, now).incumbent);
     assert_eq!(three.others(1, now, now).turn, now + secs(7.0), "they stand back at first");
+
     assert!(!refuse(&mut three, 0, false, now).incumbent);
     assert_eq!(three.others(1, now, now).turn, now);
+
     let later = now + secs(0.1);
     refuse(&mut three, 1, false, later);
     assert_eq!(three.others(2, now, later).turn, later, "one attempt each");
+
     refuse(&mut three, 2, false, later);
     // The receiver itself is down: one attempt after each back-off, by turns.
     assert_eq!(three.others(0, now, later).turn, later + secs(5.0));
     assert_eq!(three.others(1, now, later).turn, later + secs(7.0));
+
     let round = later + secs(5.0);
     refuse(&mut three, 0, false, round);
     assert_eq!(three.others(1, now, round).turn, round + secs(5.0));
@@ -542,6 +537,7 @@ fn a_node_that_is_refused_for_longer_than_the_peer_timeout_lets_the_others_try()
 fn what_is_refused_permanently_is_tried_by_each_node_in_turn() {
     let first = now();
     let mut three = Three::new();
+
     for flush in [first, first + secs(20.0)] {
         for place in 0..3 {
             let turn = flush + secs(5.0 * place as f64);
@@ -557,16 +553,9 @@ fn the_answer_of_a_failed_node_includes_its_failure() {
     let now = now();
     let mut three = Three::new();
     let log_count = 7;
-    let failing = Failing {
-        retry_at: now,
-        hand_over: HandOver::AtOnce,
-        permanent: false,
-        is_takeover: false,
-        given_up: false,
-        limit: MINUTE,
-        log_count,
-    };
+    let failing = Failing { log_count, ..failing(now) };
     three.0[0].1.fail(id(), failing, &roster("a"), now);
+
     let question = three.0[1].1.ask(id(), log_count, MINUTE, now);
     let own = three.0[0].1.answer(&"b".into(), &question, log_count, &roster("a"), now).own.unwrap();
     three.0[1].1.receive(&"a".into(), &own, Duration::ZERO, now);
@@ -578,6 +567,7 @@ fn a_permanent_refusal_is_forgotten_although_nothing_releases_it() {
     let now = now();
     let mut three = Three::new();
     refuse(&mut three, 0, true, now);
+
     for (_, claims) in &mut three.0 {
         claims.sweep(now + secs(119.0));
         assert_eq!(claims.len(), 1);
@@ -594,6 +584,7 @@ fn a_wait_whose_delivery_is_gone_is_forgotten() {
     let claims = &mut three.0[1].1;
     claims.sweep(turn);
     assert_eq!(claims.len(), 1, "however long the wait is");
+
     claims.sweep(turn + secs(120.0));
     assert!(claims.is_empty());
 }
@@ -604,6 +595,7 @@ fn claims_beyond_the_limit_are_ignored_and_counted() {
     let mut claims = Claims::new(0);
     let holder = Name::from("a");
     let claim = Claims::new(0).ask(id(), 0, MINUTE, now);
+
     for index in (0..).take(KEYS_MAX + 3) {
         let key = KeyId::of(&LogKey { index, ..key() });
         claims.receive(&holder, &Claim { key, ..claim }, Duration::ZERO, now);
@@ -617,20 +609,14 @@ fn only_a_live_node_that_got_the_post_and_retries_keeps_its_message() {
     for (permanent, is_takeover, keeps) in [(false, false, true), (true, false, false), (false, true, false)] {
         let now = now();
         let mut three = Three::new();
-        let failing = Failing {
-            retry_at: now,
-            hand_over: HandOver::AtOnce,
-            permanent,
-            is_takeover,
-            given_up: false,
-            limit: MINUTE,
-            log_count: 0,
-        };
+        let failing = Failing { permanent, is_takeover, ..failing(now) };
         let claim = three.0[0].1.fail(id(), failing, &roster("a"), now);
+
         let (roster, claims) = &mut three.0[1];
         claims.receive(&"a".into(), &claim, Duration::ZERO, now);
         assert_eq!(claims.outlook(id(), 0, roster, now + MINUTE).retried_until.is_some(), keeps);
         assert_eq!(claims.outlook(id(), 0, roster, now + 2 * MINUTE).retried_until, None, "it has stopped retrying");
+
         roster.live.remove(0);
         assert_eq!(claims.outlook(id(), 0, roster, now).retried_until, None, "it is dead");
     }
