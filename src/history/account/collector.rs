@@ -49,6 +49,7 @@ impl Collector {
         if decision.last.max(at) < self.account.from || at > self.account.until || !is_for_it {
             return;
         }
+
         let is_wanted = |alert: &&Alert| {
             self.query.fingerprint.is_none_or(|wanted| wanted == alert.fingerprint)
                 && self.query.matches(alert.labels.as_ref().unwrap_or(&decision.group.labels))
@@ -58,31 +59,17 @@ impl Collector {
         if may_be_unlisted && !self.account.gaps.contains(&Gap::Unlisted) {
             self.account.gaps.push(Gap::Unlisted);
         }
-        alerts.iter().for_each(|alert| self.add_alert(decision, alert));
-        if decision.why == Why::NeverDelivered
-            && let Some(target) = self.target(decision)
-        {
-            self.bytes += alerts.len() * size_of::<NeverDelivered>();
-            self.account.never_delivered.extend(alerts.iter().map(|alert| NeverDelivered {
-                at,
-                target: Arc::clone(&target),
-                alert: alert.fingerprint,
-                start: alert.starts_at.unwrap_or(at),
-            }));
+
+        for alert in &alerts {
+            self.add_alert(decision, alert);
         }
-        let sent_as = |status| {
-            alerts.iter().filter(move |alert| alert.notified && alert.status == status).map(|alert| alert.fingerprint)
-        };
-        let (firing, resolved): (Box<[_]>, Box<[_]>) = match decision.outcome {
-            Outcome::Notified | Outcome::Failed => {
-                (sent_as(Status::Firing).collect(), sent_as(Status::Resolved).collect())
-            }
-            _ if decision.is_witnessed() => (sent_as(Status::Firing).collect(), sent_as(Status::Resolved).collect()),
-            _ => Default::default(),
-        };
-        if !firing.is_empty() || !resolved.is_empty() {
-            self.add_attempt(decision, at, firing, resolved);
+        if decision.why == Why::NeverDelivered {
+            self.add_never_delivered(decision, at, &alerts);
         }
+        if matches!(decision.outcome, Outcome::Notified | Outcome::Failed) || decision.is_witnessed() {
+            self.add_attempt(decision, at, &alerts);
+        }
+
         if self.bytes > BYTES_MAX {
             self.cut();
         }
@@ -100,10 +87,12 @@ impl Collector {
                 receivers: Vec::with_capacity(1),
             }
         });
+
         match past.receivers.iter_mut().find(|(receiver, _)| *receiver == decision.receiver) {
             Some((_, last)) => *last = decision.last.max(*last),
             None => past.receivers.push((Arc::clone(&decision.receiver), decision.last)),
         }
+
         let is_exact = alert.starts_at.is_some();
         let end = if is_exact { alert.ends_at } else { (alert.status == Status::Resolved).then_some(decision.at) };
         let firing = Firing { start: alert.starts_at.unwrap_or(decision.at), end, seen: decision.last, is_exact };
@@ -114,11 +103,22 @@ impl Collector {
                 past.firings.insert(index, firing);
             }
         }
-        if self.query.fingerprint.is_some() && end.is_none() && alert.muted.is_none() && !alert.notified {
-            self.bytes += size_of::<Unsent>();
-            past.unsent.push(Unsent { at: decision.at, receiver: Arc::clone(&decision.receiver), why: decision.why });
+
+        if end.is_some() || alert.notified {
+            return;
         }
-        let Some(by) = alert.muted.as_ref().filter(|_| end.is_none() && !alert.notified) else { return };
+        let Some(by) = &alert.muted else {
+            if self.query.fingerprint.is_some() {
+                self.bytes += size_of::<Unsent>();
+                past.unsent.push(Unsent {
+                    at: decision.at,
+                    receiver: Arc::clone(&decision.receiver),
+                    why: decision.why,
+                });
+            }
+            return;
+        };
+
         let is_same = |mute: &&mut Mute| {
             mute.receiver == decision.receiver
                 && mute.by == *by
@@ -126,7 +126,8 @@ impl Collector {
                 && decision.at <= mute.last + PAUSE
         };
         if let Some(mute) = past.mutes.iter_mut().rev().find(is_same) {
-            (mute.from, mute.last) = (mute.from.min(decision.at), mute.last.max(decision.last));
+            mute.from = mute.from.min(decision.at);
+            mute.last = mute.last.max(decision.last);
         } else {
             self.bytes += 2 * size_of::<Mute>();
             past.mutes.push(Mute {
@@ -145,60 +146,88 @@ impl Collector {
             integration,
             group_key: Arc::clone(&decision.group.key),
         };
-        let target = self.targets.get(&target).cloned().unwrap_or_else(|| {
-            self.bytes += 2 * size_of::<Target>() + target.group_key.len();
-            let target = Arc::new(target);
-            self.targets.insert(Arc::clone(&target));
-            target
-        });
+
+        if let Some(known) = self.targets.get(&target) {
+            return Some(Arc::clone(known));
+        }
+
+        self.bytes += 2 * size_of::<Target>() + target.group_key.len();
+        let target = Arc::new(target);
+        self.targets.insert(Arc::clone(&target));
         Some(target)
     }
 
-    fn add_attempt(&mut self, decision: &Decision, at: Time, firing: Box<[Fingerprint]>, resolved: Box<[Fingerprint]>) {
+    fn add_never_delivered(&mut self, decision: &Decision, at: Time, alerts: &[&Alert]) {
+        let Some(target) = self.target(decision) else { return };
+
+        self.bytes += alerts.len() * size_of::<NeverDelivered>();
+        self.account.never_delivered.extend(alerts.iter().map(|alert| NeverDelivered {
+            at,
+            target: Arc::clone(&target),
+            alert: alert.fingerprint,
+            start: alert.starts_at.unwrap_or(at),
+        }));
+    }
+
+    /// Adds a notification or a failure, if one of these alerts was in it.
+    fn add_attempt(&mut self, decision: &Decision, at: Time, alerts: &[&Alert]) {
+        let sent_as = |status| -> Box<[Fingerprint]> {
+            let sent = alerts.iter().filter(|alert| alert.notified && alert.status == status);
+            sent.map(|alert| alert.fingerprint).collect()
+        };
+        let firing = sent_as(Status::Firing);
+        let resolved = sent_as(Status::Resolved);
+        if firing.is_empty() && resolved.is_empty() {
+            return;
+        }
+
         let Some(target) = self.target(decision) else { return };
         let error = decision.attempt.as_ref().and_then(|attempt| attempt.error.as_deref()).map(Box::<str>::from);
         self.bytes +=
             size_of::<Notified>() + 8 * (firing.len() + resolved.len()) + error.as_ref().map_or(0, |text| text.len());
+
         if decision.outcome == Outcome::Failed {
-            let error = error.unwrap_or_else(|| "no answer".into());
-            let alerts = [firing, resolved].concat();
-            let last = decision.last;
-            let attempts = decision.count;
-            return self.account.failures.push(Failure {
+            self.account.failures.push(Failure {
                 from: at,
-                last,
+                last: decision.last,
                 target,
-                attempts,
-                error,
-                alerts,
+                attempts: decision.count,
+                error: error.unwrap_or_else(|| "no answer".into()),
+                alerts: [firing, resolved].concat(),
                 delivered_at: None,
             });
+            return;
         }
-        let sender = decision.claim.as_ref().filter(|_| decision.is_witnessed()).map(|claim| &claim.holder);
+
+        let sender = if decision.is_witnessed() { decision.claim.as_ref().map(|claim| &claim.holder) } else { None };
         let is_unfiltered =
             self.query.fingerprint.is_none() && self.query.matchers.is_empty() && self.query.words.is_empty();
+        let unlisted_may_fire = is_unfiltered && decision.omitted() > 0 && decision.totals.firing > 0;
         let notified = Notified {
             at,
-            target: Arc::clone(&target),
+            target,
             node: Arc::clone(sender.unwrap_or(&decision.node)),
             why: decision.why,
-            is_firing: !firing.is_empty() || (is_unfiltered && decision.omitted() > 0 && decision.totals.firing > 0),
+            is_firing: !firing.is_empty() || unlisted_may_fire,
             firing,
             resolved,
             took: decision.attempt.as_ref().map(|attempt| attempt.took),
             fault: error,
             silence_ended: decision.silence_ended.clone(),
         };
+
         match sender {
-            Some(_) => {
-                // Witnesses differ in the alerts that they still had, and come in any order.
-                let key = (target, at);
-                let size = |seen: &Notified| (seen.firing.len(), seen.resolved.len());
-                if self.witnessed.get(&key).is_none_or(|known| size(known) < size(&notified)) {
-                    self.witnessed.insert(key, notified);
-                }
-            }
+            Some(_) => self.add_witnessed(notified),
             None => self.account.notifications.push(notified),
+        }
+    }
+
+    /// Keeps the fullest record: witnesses differ in the alerts that they still had, and come in any order.
+    fn add_witnessed(&mut self, notified: Notified) {
+        let key = (Arc::clone(&notified.target), notified.at);
+        let size = |seen: &Notified| (seen.firing.len(), seen.resolved.len());
+        if self.witnessed.get(&key).is_none_or(|known| size(known) < size(&notified)) {
+            self.witnessed.insert(key, notified);
         }
     }
 
@@ -213,6 +242,7 @@ impl Collector {
             times.sort_unstable();
             let Some(middle) = times.get(times.len() / 2) else { break };
             let from = *middle + TimeDelta::microseconds(1);
+
             account.notifications.retain(|notified| notified.at >= from);
             account.failures.retain(|failure| failure.last >= from);
             account.never_delivered.retain(|lost| lost.at >= from);
@@ -224,8 +254,11 @@ impl Collector {
                 !past.firings.is_empty()
             });
             self.targets.retain(|target| Arc::strong_count(target) > 1);
-            (account.from, self.bytes) = (from.max(account.from), self.bytes / 2);
+
+            account.from = from.max(account.from);
+            self.bytes /= 2;
         }
+
         if !account.gaps.contains(&Gap::TooLarge) {
             account.gaps.push(Gap::TooLarge);
         }
@@ -239,21 +272,27 @@ impl Collector {
             witnessed.remove(&(Arc::clone(&notified.target), notified.at));
         }
         account.note_gaps(nodes, witnessed.keys().map(|(_, at)| *at));
-        account.alerts.values_mut().for_each(|past| past.firings = joined(&past.firings));
+
+        for past in account.alerts.values_mut() {
+            past.firings = joined(&past.firings);
+        }
+
         account.notifications.extend(witnessed.into_values());
         account.notifications.retain(|notified| notified.at >= account.from);
         account.notifications.sort_by(|a, b| a.order().cmp(&b.order()));
+
         let mut by_target: HashMap<*const Target, Vec<usize>> = HashMap::new();
         for index in 0..account.notifications.len() {
-            let earlier = by_target.entry(Arc::as_ptr(&account.notifications[index].target)).or_default();
-            if earlier
-                .last()
-                .is_some_and(|before| account.notifications[index].repeats(&account.notifications[*before], &account))
+            let notified = &account.notifications[index];
+            let earlier = by_target.entry(Arc::as_ptr(&notified.target)).or_default();
+            if let Some(&before) = earlier.last()
+                && notified.repeats(&account.notifications[before], &account)
             {
                 account.notifications[index].why = Why::RepeatIntervalElapsed;
             }
             earlier.push(index);
         }
+
         account.failures = runs(std::mem::take(&mut account.failures), &account.notifications, &by_target);
         account.never_delivered = each_once(std::mem::take(&mut account.never_delivered), &account, &by_target);
         account
@@ -268,12 +307,10 @@ impl Notified {
     /// For a notification whose sender's record is missing.
     fn repeats(&self, before: &Notified, account: &Account) -> bool {
         let is_same_firing = |past: &Past| past.firing_at(self.at) == past.firing_at(before.at);
-        self.why == Why::NotifiedElsewhere
-            && self.resolved.is_empty()
-            && self
-                .firing
-                .iter()
-                .all(|alert| before.firing.contains(alert) && account.alerts.get(alert).is_none_or(is_same_firing))
+        let was_sent_before =
+            |alert: &Fingerprint| before.firing.contains(alert) && account.alerts.get(alert).is_none_or(is_same_firing);
+
+        self.why == Why::NotifiedElsewhere && self.resolved.is_empty() && self.firing.iter().all(was_sent_before)
     }
 }
 
@@ -294,11 +331,13 @@ fn joined(sorted: &[Firing]) -> Vec<Firing> {
         match all.last_mut() {
             Some(last) if firing.is_exact && firing.start < last.end.unwrap_or(last.seen) => last.absorb(*firing),
             Some(last) if !firing.is_exact && (last.end.is_none() || firing.end.is_some()) => {
-                (last.end, last.seen) = (last.end.or(firing.end), firing.seen);
+                last.end = last.end.or(firing.end);
+                last.seen = firing.seen;
             }
             _ => all.push(*firing),
         }
     }
+
     all
 }
 
@@ -309,17 +348,20 @@ fn each_once(
     by_target: &HashMap<*const Target, Vec<usize>>,
 ) -> Vec<NeverDelivered> {
     all.sort_by_key(|lost| lost.at);
+
     let mut seen = HashSet::new();
     all.retain_mut(|lost| {
         let Some(past) = account.alerts.get(&lost.alert) else { return false };
         let Some(firing) = past.firing_at(lost.start) else { return false };
         lost.start = firing.start;
+
         let indices = by_target.get(&Arc::as_ptr(&lost.target)).map(Vec::as_slice).unwrap_or_default();
         let first = indices.partition_point(|index| account.notifications[*index].at < firing.start);
         let later = indices[first..].iter().map(|index| &account.notifications[*index]);
         let mut during = later.take_while(|sent| sent.at <= lost.at + STALE && past.firing_at(sent.at) == Some(firing));
-        seen.insert((Arc::as_ptr(&lost.target), lost.alert, lost.start))
-            && !during.any(|sent| sent.firing.contains(&lost.alert))
+
+        let is_first = seen.insert((Arc::as_ptr(&lost.target), lost.alert, lost.start));
+        is_first && !during.any(|sent| sent.firing.contains(&lost.alert))
     });
     all
 }
@@ -333,28 +375,30 @@ fn runs(
     failures.sort_by_key(|failure| failure.from);
     let next = |failure: &Failure| {
         let indices = by_target.get(&Arc::as_ptr(&failure.target))?;
-        Some(&notifications[*indices.get(indices.partition_point(|index| notifications[*index].at < failure.from))?])
+        let first = indices.partition_point(|index| notifications[*index].at < failure.from);
+        indices.get(first).map(|index| &notifications[*index])
     };
+
     let mut all = Vec::<Failure>::new();
     let mut open = HashMap::new();
     for failure in failures {
         let before = open.get(&Arc::as_ptr(&failure.target)).and_then(|index: &usize| all.get_mut(*index));
-        match before
-            .filter(|run| failure.from - run.last < PAUSE && next(run).is_none_or(|next| next.at >= failure.from))
+        if let Some(run) = before
+            && failure.from - run.last < PAUSE
+            && next(run).is_none_or(|next| next.at >= failure.from)
         {
-            Some(run) => {
-                (run.last, run.attempts, run.error) =
-                    (run.last.max(failure.last), run.attempts.saturating_add(failure.attempts), failure.error);
-                run.alerts.extend(failure.alerts);
-                run.alerts.sort_unstable();
-                run.alerts.dedup();
-            }
-            None => {
-                open.insert(Arc::as_ptr(&failure.target), all.len());
-                all.push(failure);
-            }
+            run.last = run.last.max(failure.last);
+            run.attempts = run.attempts.saturating_add(failure.attempts);
+            run.error = failure.error;
+            run.alerts.extend(failure.alerts);
+            run.alerts.sort_unstable();
+            run.alerts.dedup();
+        } else {
+            open.insert(Arc::as_ptr(&failure.target), all.len());
+            all.push(failure);
         }
     }
+
     for run in &mut all {
         let has_them =
             |next: &&Notified| next.firing.iter().chain(&next.resolved).any(|alert| run.alerts.contains(alert));

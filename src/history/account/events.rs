@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Account, Failure, Firing, Mute, NeverDelivered, Notified};
+use super::{Account, Failure, Firing, Mute, NeverDelivered, Notified, Past};
 use crate::{
     alert::Fingerprint,
     base::clock::Time,
@@ -37,12 +37,25 @@ impl Account {
         let Some(past) = self.alerts.get(&alert) else { return Vec::new() };
         let mut events = Vec::new();
         let mut add = |at: Time, what| events.push(Event { at, what });
+
         for firing in &past.firings {
             add(firing.start, What::Fired(firing));
-            firing.end.inspect(|end| add(*end, What::Resolved(firing)));
+            if let Some(end) = firing.end {
+                add(end, What::Resolved(firing));
+            }
         }
+        self.muting_events(past, silences, &mut add);
+        self.delivery_events(alert, &mut add);
+
+        events.sort_by_key(|event| event.at);
+        events
+    }
+
+    /// The starts and ends of silences, and the mutes that none of these silences explains.
+    fn muting_events<'a>(&self, past: &'a Past, silences: &'a [Arc<Silence>], mut add: impl FnMut(Time, What<'a>)) {
         let is_last = |firing: &Firing| past.firings.last() == Some(firing);
         let end = |firing: &Firing| firing.end.unwrap_or(if is_last(firing) { self.until } else { firing.seen });
+
         for silence in silences.iter().filter(|silence| silence.starts_at < silence.ends_at) {
             // The log has ends in whole seconds. Within the last second, only a flush shows that the silence came
             // first.
@@ -53,21 +66,27 @@ impl Account {
                 if has_muted { chrono::SubsecRound::trunc_subsecs(silence.starts_at, 0) } else { silence.starts_at };
             let covered = |firing: &&Firing| firing.start < silence.ends_at && from <= end(firing);
             let Some(first) = past.firings.iter().find(covered) else { continue };
+
             add(silence.starts_at.min(end(first)).max(first.start), What::Silenced(silence));
             if past.firings.iter().filter(covered).any(|firing| silence.ends_at <= end(firing)) {
                 add(silence.ends_at, What::SilenceEnded(silence));
             }
         }
+
         let is_told = |id: &Arc<str>| silences.iter().any(|silence| silence.id.as_str() == &**id);
         for mute in &past.mutes {
             if !matches!(&*mute.by, Muted::Silences(ids) if ids.iter().any(is_told)) {
                 add(mute.from, What::Muted(mute));
             }
         }
+    }
+
+    fn delivery_events<'a>(&'a self, alert: Fingerprint, mut add: impl FnMut(Time, What<'a>)) {
         let failures: Vec<&Failure> = self.failures.iter().filter(|failure| failure.alerts.contains(&alert)).collect();
         for failure in failures.iter().filter(|failure| failure.delivered_at.is_none()) {
             add(failure.from, What::Failed(failure));
         }
+
         for notified in &self.notifications {
             let lists = [(&notified.firing, Status::Firing), (&notified.resolved, Status::Resolved)];
             let Some((_, status)) = lists.into_iter().find(|(list, _)| list.contains(&alert)) else { continue };
@@ -76,10 +95,9 @@ impl Account {
                 .find(|failure| failure.delivered_at == Some(notified.at) && failure.target == notified.target);
             add(notified.at, What::Notified(notified, status, retried.copied()));
         }
+
         for lost in self.never_delivered.iter().filter(|lost| lost.alert == alert) {
             add(lost.at, What::NeverDelivered(lost));
         }
-        events.sort_by_key(|event| event.at);
-        events
     }
 }

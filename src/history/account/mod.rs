@@ -153,6 +153,7 @@ impl Account {
         // A node may record a peer's notification only at its own next flush.
         let wider = Query { until: query.until.map(|until| until + TimeDelta::minutes(15)), ..query.clone() };
         let nodes = reader.all(&wider, |decision| collector.add(&decision)).await;
+
         let is_large = collector.is_large();
         let finish = move || collector.finish(&nodes);
         if is_large { blocking::run(finish) } else { finish() }
@@ -166,6 +167,7 @@ impl Account {
         let is_heartbeat = |sent: &mut Notified| {
             has_heartbeat_name(&sent.target.receiver) || sent.firing.iter().chain(&sent.resolved).all(is_named)
         };
+
         self.notifications.extract_if(.., is_heartbeat).filter(|sent| sent.is_firing).count()
     }
 
@@ -180,11 +182,13 @@ impl Account {
             self.gaps.retain(|gap| *gap != Gap::TooLarge);
             self.gaps.push(Gap::Short);
         }
+
         if let Some(first) = witnessed.filter(|at| *at >= self.from).min() {
             let younger =
                 nodes.iter().filter(|node| node.state == Answered::Yes && node.oldest.is_none_or(|at| at > first));
             self.gaps.extend(younger.map(|node| Gap::Node(Arc::clone(&node.node), node.state)));
         }
+
         let missing = nodes.iter().filter(|node| node.state != Answered::Yes);
         self.gaps.extend(missing.map(|node| Gap::Node(Arc::clone(&node.node), node.state)));
     }

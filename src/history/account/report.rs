@@ -11,7 +11,7 @@ use std::{
 use chrono::{NaiveTime, TimeDelta};
 use serde::{Deserialize, Serialize};
 
-use super::{Account, FLAPPING_FROM, Gap, Notified, Past};
+use super::{Account, FLAPPING_FROM, Failure, Gap, NeverDelivered, Notified, Past};
 use crate::{
     alert::{Fingerprint, Labels},
     base::{clock::Time, time_zones::Tz},
@@ -111,6 +111,7 @@ impl Terms {
         let default = Terms::default();
         let named =
             |zone: &str| zone.parse().map_err(|_| ("time zone", format!("{zone:?} is no name like Europe/Berlin")));
+
         Ok(Terms {
             by: by.map_or(default.by, str::to_owned),
             night: night.map_or(Ok(default.night), str::parse).map_err(|why| ("night", why))?,
@@ -177,9 +178,14 @@ impl Tally {
         alerts: impl Iterator<Item = (Fingerprint, &'a Past)>,
     ) {
         let row = &mut self.row;
-        *(if is_firing { &mut row.firing } else { &mut row.resolved }) += 1;
-        row.at_night += usize::from(is_firing && is_night);
-        row.repeats += usize::from(is_firing && notified.why == Why::RepeatIntervalElapsed);
+        if is_firing {
+            row.firing += 1;
+            row.at_night += usize::from(is_night);
+            row.repeats += usize::from(notified.why == Why::RepeatIntervalElapsed);
+        } else {
+            row.resolved += 1;
+        }
+
         for (alert, firing) in alerts.filter_map(|(alert, past)| Some((alert, past.firing_at(notified.at)?))) {
             self.firings.entry((alert, firing.start)).or_insert(notified.at);
         }
@@ -187,25 +193,33 @@ impl Tally {
 
     /// `acknowledgements` are sorted by start.
     fn row(self, account: &Account, acknowledgements: &[&Silence]) -> Row {
-        let (mut row, mut by_alert, mut waits) = (self.row, HashMap::<Fingerprint, Vec<Time>>::new(), Vec::new());
+        let mut row = self.row;
+        let mut by_alert = HashMap::<Fingerprint, Vec<Time>>::new();
+        let mut waits = Vec::new();
+
         for (&(alert, start), &notified_at) in &self.firings {
             by_alert.entry(alert).or_default().push(start);
-            let Some((past, firing)) = account.alerts.get(&alert).and_then(|past| Some((past, past.firing_at(start)?)))
-            else {
-                continue;
-            };
+            let Some(past) = account.alerts.get(&alert) else { continue };
+            let Some(firing) = past.firing_at(start) else { continue };
             row.short_firings += usize::from(firing.end.is_some_and(|end| end - start <= SHORT));
+
             let later = &acknowledgements[acknowledgements.partition_point(|each| each.starts_at < notified_at)..];
             let end =
                 firing.end.unwrap_or(if past.firings.last() == Some(firing) { account.until } else { firing.seen });
             let first = later.iter().take_while(|each| each.starts_at <= end).find(|each| each.matches(&past.labels));
-            waits.extend(first.map(|first| (first.starts_at - notified_at).num_seconds()));
+            if let Some(first) = first {
+                waits.push((first.starts_at - notified_at).num_seconds());
+            }
         }
+
         waits.sort_unstable();
-        by_alert.values_mut().for_each(|starts| starts.sort_unstable());
+        for starts in by_alert.values_mut() {
+            starts.sort_unstable();
+        }
         let flaps = |starts: &&Vec<Time>| {
             starts.windows(FLAPPING_FROM).any(|some| some[FLAPPING_FROM - 1] - some[0] < TimeDelta::days(1))
         };
+
         Row {
             firings: self.firings.len(),
             never_delivered: self.never_delivered.len(),
@@ -218,63 +232,98 @@ impl Tally {
     }
 }
 
+/// The subject that each alert counts for.
+struct Values(HashMap<Fingerprint, String>);
+
+impl Values {
+    fn of(&self, alert: Fingerprint) -> &str {
+        self.0.get(&alert).map_or("", String::as_str)
+    }
+
+    fn distinct<'a>(&self, alerts: impl Iterator<Item = &'a Fingerprint>) -> BTreeSet<&str> {
+        alerts.map(|alert| self.of(*alert)).collect()
+    }
+}
+
+/// All rows of a report while they are counted.
+#[derive(Default)]
+struct Tallies<'a> {
+    total: Tally,
+    receivers: BTreeMap<(&'a str, &'a Slot), Tally>,
+    /// By value, receiver and integration.
+    subjects: HashMap<(&'a str, &'a str, &'a Slot), Tally>,
+}
+
+impl<'a> Tallies<'a> {
+    fn count_notification(&mut self, notified: &'a Notified, is_night: bool, account: &Account, values: &'a Values) {
+        let receiver = &*notified.target.receiver;
+        let slot = &notified.target.integration;
+        let firing: Vec<(Fingerprint, &Past)> =
+            notified.firing.iter().filter_map(|alert| Some((*alert, account.alerts.get(alert)?))).collect();
+
+        for tally in [&mut self.total, self.receivers.entry((receiver, slot)).or_default()] {
+            tally.count(notified, notified.is_firing, is_night, firing.iter().copied());
+        }
+
+        for subject in values.distinct(notified.firing.iter().chain(&notified.resolved)) {
+            let own = || firing.iter().copied().filter(|(alert, _)| values.of(*alert) == subject);
+            let tally = self.subjects.entry((subject, receiver, slot)).or_default();
+            tally.count(notified, own().next().is_some(), is_night, own());
+        }
+    }
+
+    fn count_failure(&mut self, failure: &'a Failure, values: &'a Values) {
+        let receiver = &*failure.target.receiver;
+        let slot = &failure.target.integration;
+        let count = |tally: &mut Tally| {
+            tally.row.failed_attempts = tally.row.failed_attempts.saturating_add(failure.attempts);
+            tally.row.undelivered += usize::from(failure.delivered_at.is_none());
+        };
+
+        count(&mut self.total);
+        count(self.receivers.entry((receiver, slot)).or_default());
+        for subject in values.distinct(failure.alerts.iter()) {
+            count(self.subjects.entry((subject, receiver, slot)).or_default());
+        }
+    }
+
+    /// The subject only gets a row here, because its figure spans all integrations of the receiver.
+    fn count_never_delivered(&mut self, lost: &'a NeverDelivered, subject: &'a str) {
+        let receiver = &*lost.target.receiver;
+        let slot = &lost.target.integration;
+        let firing = (lost.alert, lost.start);
+
+        self.total.never_delivered.insert(firing);
+        self.receivers.entry((receiver, slot)).or_default().never_delivered.insert(firing);
+        self.subjects.entry((subject, receiver, slot)).or_default();
+    }
+}
+
 impl Report {
     /// Of the account's period from `from` on. `silences` are all that are kept, which they are since `kept_from`.
     #[must_use]
     pub fn of(account: &Account, from: Time, terms: &Terms, silences: &[Arc<Silence>], kept_from: Time) -> Self {
-        let mut total = Tally::default();
-        let mut receivers: BTreeMap<(&str, &Slot), Tally> = BTreeMap::new();
-        let mut subjects: HashMap<(&str, &str, &Slot), Tally> = HashMap::new();
-        let known = |list: &'_ [Fingerprint]| -> Vec<(Fingerprint, &Past)> {
-            list.iter().filter_map(|alert| Some((*alert, account.alerts.get(alert)?))).collect()
-        };
-        let values: HashMap<Fingerprint, String> =
-            account.alerts.iter().map(|(alert, past)| (*alert, terms.value(&past.labels))).collect();
-        let value = |alert: &Fingerprint| values.get(alert).map_or("", String::as_str);
+        let mut tallies = Tallies::default();
+        let values = Values(account.alerts.iter().map(|(alert, past)| (*alert, terms.value(&past.labels))).collect());
         for notified in account.notifications.iter().filter(|notified| notified.at >= from) {
-            let firing = known(&notified.firing);
-            let is_night = terms.is_night(notified.at);
-            let receiver = &*notified.target.receiver;
-            let slot = &notified.target.integration;
-            for tally in [&mut total, receivers.entry((receiver, slot)).or_default()] {
-                tally.count(notified, notified.is_firing, is_night, firing.iter().copied());
-            }
-            for subject in notified.firing.iter().chain(&notified.resolved).map(value).collect::<BTreeSet<_>>() {
-                let own = || firing.iter().copied().filter(|(alert, _)| value(alert) == subject);
-                subjects.entry((subject, receiver, slot)).or_default().count(
-                    notified,
-                    own().next().is_some(),
-                    is_night,
-                    own(),
-                );
-            }
+            tallies.count_notification(notified, terms.is_night(notified.at), account, &values);
         }
         for failure in account.failures.iter().filter(|failure| failure.last >= from) {
-            let receiver = &*failure.target.receiver;
-            let slot = &failure.target.integration;
-            let count = |tally: &mut Tally| {
-                tally.row.failed_attempts = tally.row.failed_attempts.saturating_add(failure.attempts);
-                tally.row.undelivered += usize::from(failure.delivered_at.is_none());
-            };
-            count(&mut total);
-            count(receivers.entry((receiver, slot)).or_default());
-            for subject in failure.alerts.iter().map(value).collect::<BTreeSet<_>>() {
-                count(subjects.entry((subject, receiver, slot)).or_default());
-            }
+            tallies.count_failure(failure, &values);
         }
+
         let mut lost_by_subject: HashMap<(&str, &str), HashSet<_>> = HashMap::new();
         for lost in account.never_delivered.iter().filter(|lost| lost.at >= from) {
-            let receiver = &*lost.target.receiver;
-            let slot = &lost.target.integration;
-            let firing = (lost.alert, lost.start);
-            total.never_delivered.insert(firing);
-            receivers.entry((receiver, slot)).or_default().never_delivered.insert(firing);
-            subjects.entry((value(&lost.alert), receiver, slot)).or_default();
-            lost_by_subject.entry((value(&lost.alert), receiver)).or_default().insert(firing);
+            let subject = values.of(lost.alert);
+            tallies.count_never_delivered(lost, subject);
+            lost_by_subject.entry((subject, &lost.target.receiver)).or_default().insert((lost.alert, lost.start));
         }
+
         let mut acknowledgements: Vec<&Silence> =
             silences.iter().map(Arc::as_ref).filter(|each| each.acknowledgement().is_some()).collect();
         acknowledgements.sort_by_key(|each| each.starts_at);
+
+        let Tallies { total, receivers, subjects } = tallies;
         let row = |tally: Tally, receiver: &str| Row {
             receiver: receiver.to_owned(),
             ..tally.row(account, &acknowledgements)
@@ -287,6 +336,7 @@ impl Report {
             never_delivered: lost_by_subject.get(&(value, receiver)).map_or(0, HashSet::len),
             ..row(tally, receiver)
         });
+
         let is_cut = |gap: &&Gap| matches!(gap, Gap::Short | Gap::TooLarge);
         let gaps = account.gaps.iter().filter(|gap| !is_cut(gap) || account.from > from);
         Report {
@@ -295,7 +345,7 @@ impl Report {
             time_zone: terms.zone.name().to_owned(),
             night: terms.night.to_string(),
             gaps: gaps.map(|gap| gap.text(&terms.time(account.from))).collect(),
-            acknowledgements_from: Some(kept_from).filter(|kept_from| *kept_from > from.max(account.from)),
+            acknowledgements_from: (kept_from > from.max(account.from)).then_some(kept_from),
             heartbeats_left_out: 0,
             shadow: None,
             total: row(total, ""),
@@ -312,9 +362,13 @@ impl Report {
             "by,value,receiver,integration,firing,at_night,repeats,resolved,failed_attempts,undelivered,firings,short_firings,\
              flapping,acknowledged,seconds_to_acknowledge,from,until,gaps,never_delivered\r\n",
         );
+
         let rows =
             self.receivers.iter().map(|row| ("", row)).chain(self.subjects.iter().map(|row| (self.by.as_str(), row)));
-        let [from, until] = [self.from, self.until].map(|at| at.format("%Y-%m-%dT%H:%M:%SZ"));
+        let time = |at: Time| at.format("%Y-%m-%dT%H:%M:%SZ");
+        let from = time(self.from);
+        let until = time(self.until);
+
         for (by, row) in rows {
             let texts =
                 [by, row.value.as_deref().unwrap_or_default(), &row.receiver, &row.integration].map(cell).join(",");
@@ -332,6 +386,7 @@ impl Report {
                 ..
             } = row;
             let wait = row.seconds_to_acknowledge.map(|seconds| seconds.to_string()).unwrap_or_default();
+
             out +=
                 &format!("{texts},{firing},{at_night},{repeats},{resolved},{failed_attempts},{undelivered},{firings},");
             out += &format!(
@@ -340,6 +395,7 @@ impl Report {
                 row.never_delivered
             );
         }
+
         out
     }
 }
@@ -349,14 +405,16 @@ fn busiest(mut rows: Vec<Row>) -> Vec<Row> {
     rows.sort_by_cached_key(|row| {
         (row.value.clone(), row.receiver.clone(), Reverse((row.firing, row.resolved, row.at_night)))
     });
+
     rows.dedup_by(|other, kept| {
-        let is_same = (&other.value, &other.receiver) == (&kept.value, &kept.receiver);
+        let is_same = other.value == kept.value && other.receiver == kept.receiver;
         if is_same {
             kept.failed_attempts = kept.failed_attempts.saturating_add(other.failed_attempts);
             kept.undelivered += other.undelivered;
         }
         is_same
     });
+
     rows.sort_by_key(|row| Reverse((row.firing, row.at_night)));
     rows
 }

@@ -27,6 +27,7 @@ fn sent(node: &str, minute: i64, name: &str, start: i64, end: Option<i64>) -> De
         muted: None,
     };
     let group = Arc::new(Group { key: name.into(), labels, route: "{}".into() });
+
     Decision {
         node: node.into(),
         at: at(minute),
@@ -57,7 +58,9 @@ fn failed(node: &str, minute: i64, name: &str) -> Decision {
 
 fn account(decisions: &[Decision], nodes: &[NodeAnswer]) -> Account {
     let mut collector = Collector::new(&Query { since: Some(at(0)), ..Query::default() }, at(1440));
-    decisions.iter().for_each(|decision| collector.add(decision));
+    for decision in decisions {
+        collector.add(decision);
+    }
     collector.finish(nodes)
 }
 
@@ -82,6 +85,7 @@ fn story(account: &Account, name: &str) -> Vec<String> {
         What::NeverDelivered(_) => "never delivered".to_owned(),
         _ => "other".to_owned(),
     };
+
     events.iter().map(|event| format!("{} {}", (event.at - at(0)).num_minutes(), text(event))).collect()
 }
 
@@ -91,6 +95,7 @@ fn each_notification_counts_once_with_or_without_its_sender_in_any_order() {
     let own = [sent("a", 1, "A", 0, None), repeat, sent("a", 490, "A", 0, Some(488))];
     let seen: Vec<_> = own.iter().flat_map(|decision| ["b", "c"].map(|node| seen_by(node, decision))).collect();
     let all = [&own[..], &seen].concat();
+
     for decisions in [all.clone(), all.into_iter().rev().collect(), seen, own.to_vec()] {
         let account = account(&decisions, &[]);
         assert_eq!(
@@ -117,6 +122,7 @@ fn a_retry_that_succeeded_is_no_failure() {
         failed("a", 10, "A"),
     ];
     let account = account(&decisions, &[]);
+
     assert_eq!(story(&account, "A"), ["0 fired", "3 c sent firing after 2", "9 failed 2"]);
     let total = report(&account).total;
     assert_eq!((total.failed_attempts, total.undelivered), (4, 1));
@@ -127,12 +133,15 @@ fn flapping_shows_with_and_without_the_times_of_alerts() {
     let flaps = (0..4)
         .flat_map(|n| [sent("a", n * 20 + 1, "A", n * 20, None), sent("a", n * 20 + 6, "A", n * 20, Some(n * 20 + 4))]);
     let mut decisions: Vec<_> = flaps.collect();
+
     for _ in 0..2 {
         let row = report(&account(&decisions, &[])).subjects.remove(0);
         assert_eq!((row.firings, row.short_firings, row.flapping, row.most_firings), (4, 4, 1, 4));
-        decisions
-            .iter_mut()
-            .for_each(|decision| (decision.alerts[0].starts_at, decision.alerts[0].ends_at) = (None, None));
+
+        for decision in &mut decisions {
+            decision.alerts[0].starts_at = None;
+            decision.alerts[0].ends_at = None;
+        }
     }
 }
 
@@ -144,8 +153,10 @@ fn a_part_of_the_period_is_never_shown_as_the_whole() {
         oldest: oldest.map(at),
         newest: None,
     };
+
     let whole = report(&account(&[], &[node("a", Answered::Yes, Some(600)), node("b", Answered::Yes, Some(-5))]));
     assert_eq!((whole.from, whole.gaps.len()), (at(0), 0));
+
     let part = report(&account(&[], &[node("a", Answered::Yes, Some(600)), node("b", Answered::No, None)]));
     assert_eq!((part.from, &*part.gaps[0]), (at(600), "The record begins only at Sun 22 Nov 10:00."));
     assert!(part.gaps[1].starts_with("b did not answer"));
@@ -155,6 +166,7 @@ fn a_part_of_the_period_is_never_shown_as_the_whole() {
 fn too_much_cuts_the_period_and_says_so() {
     let decisions: Vec<_> = (0..1200).map(|n| sent("a", n, &format!("{n}{}", "x".repeat(30_000)), n, None)).collect();
     let account = account(&decisions, &[]);
+
     assert_eq!(account.gaps, [Gap::TooLarge]);
     let later = decisions.iter().filter(|decision| decision.at >= account.from).count();
     assert_eq!((account.notifications.len(), later > 300), (later, true));
@@ -179,9 +191,11 @@ fn a_firing_that_was_never_delivered_counts_once_for_all_nodes_and_integrations(
         story(&account(&decisions, &[]), "A"),
         ["0 fired", "4 resolved", "6 never delivered", "20 fired", "24 resolved", "26 never delivered"]
     );
+
     let integration = Some(Slot { kind: "webhook".into(), index: 1 });
     decisions.push(Decision { integration, ..given_up("a", 6, 0, 4) });
     let report = report(&account(&decisions, &[]));
+
     let rows = [&report.total].into_iter().chain(&report.receivers).chain(&report.subjects);
     assert_eq!(rows.map(|row| row.never_delivered).collect::<Vec<_>>(), [2, 2, 1, 2]);
     assert_eq!(serde_json::json!(report)["total"]["neverDelivered"], 2);
@@ -199,10 +213,12 @@ fn only_a_delivery_of_the_same_firing_makes_up_for_giving_up() {
 fn a_silence_from_an_alerts_last_second_is_shown_only_if_it_muted_a_flush() {
     let start = at(5) + TimeDelta::milliseconds(300);
     let silences = [Arc::new(Silence::with_matchers("late", Vec::new(), start, at(60), start))];
+
     let mut muted = Decision { outcome: Outcome::Muted, log: None, ..sent("a", 5, "A", 0, None) };
     muted.alerts[0].notified = false;
     muted.alerts[0].muted = Some(Muted::Silences(vec!["late".into()]).into());
     let alert = muted.alerts[0].fingerprint;
+
     let silenced_at = |flushes: &[Decision]| {
         let account =
             account(&[&[sent("a", 1, "A", 0, None)], flushes, &[sent("a", 61, "A", 0, Some(5))]].concat(), &[]);
@@ -212,6 +228,7 @@ fn a_silence_from_an_alerts_last_second_is_shown_only_if_it_muted_a_flush() {
             .find(|event| matches!(event.what, What::Silenced(_)))
             .map(|event| event.at)
     };
+
     assert_eq!(silenced_at(&[muted]), Some(at(5)));
     assert_eq!(silenced_at(&[]), None);
 }

@@ -70,12 +70,14 @@ impl Groups {
         let spread = (Arc::as_ptr(group).addr() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
         let slot = usize::try_from(spread).unwrap_or(0) & (self.slots.len() - 1);
         let Some(slot) = self.slots.get_mut(slot) else { return (number_of(group, receiver), true) };
+
         if let Some(known) = slot
             && Arc::ptr_eq(&known.group, group)
             && Arc::ptr_eq(&known.receiver, receiver)
         {
             return (known.number, false);
         }
+
         let number = number_of(group, receiver);
         *slot = Some(Known { group: Arc::clone(group), receiver: Arc::clone(receiver), number });
         (number, true)
@@ -133,12 +135,14 @@ impl Written {
         if let Some((_, number)) = self.recent.iter().rev().find(|(known, _)| known.shares_names(labels)) {
             return (*number, false);
         }
+
         let mut hash = Xxh64::new(0);
         for name in labels.names() {
             hash.update(name.as_bytes());
             hash.update(&[0xFF]);
         }
         let number = hash.digest();
+
         if self.recent.len() == RECENT {
             self.recent.remove(0);
         }
@@ -157,10 +161,12 @@ mod tests {
         let sets = [0, 1].map(Fingerprint);
         assert_eq!(sets.map(|set| written.is_new_set(set)), [true; 2]);
         assert_eq!(sets.map(|set| written.is_new_set(set)), [false; 2]);
+
         let group = group("key", "route");
         let receiver = Arc::from("receiver");
         let (number, is_new) = written.group(&group, &receiver);
         assert!(is_new && written.group(&group, &receiver) == (number, false));
+
         written.clear();
         assert!(written.is_new_set(sets[0]) && written.group(&group, &receiver) == (number, true));
     }
@@ -174,6 +180,7 @@ mod tests {
         let was_ended = Arc::downgrade(&ended);
         written.group(&ended, &receiver);
         written.group(&open, &receiver);
+
         drop(ended);
         written.forget_ended_groups();
         assert!(was_ended.upgrade().is_none() && !written.group(&open, &receiver).1);
@@ -188,10 +195,12 @@ mod tests {
         let mut written = Written::default();
         let receiver: Arc<str> = "r".into();
         let (number, _) = written.group(&group("k", "{}"), &receiver);
+
         // The same texts in another allocation, as after a reload: written again with the same number.
         let again = group("k", "{}");
         assert_eq!(written.group(&again, &receiver), (number, true));
         assert_eq!(written.group(&again, &receiver), (number, false));
+
         // A difference in any text makes another group.
         let others =
             [(group("other", "{}"), "r"), (group("k", "other"), "r"), (again, "other"), (group("kr", "{}"), "")];
@@ -216,10 +225,12 @@ mod tests {
         assert!(is_new);
         assert_eq!(written.names(&set(&["a", "bc"])), (number, false));
         assert!(written.names(&set(&["ab", "c"])).1 && written.names(&set(&["a"])).1 && written.names(&set(&[])).1);
+
         for other in 0..2 * RECENT {
             written.names(&set(&[&*format!("n{other}")]));
         }
         assert_eq!(written.names(&set(&["a", "bc"])), (number, false));
+
         written.clear_names();
         assert_eq!(written.names(&set(&["a", "bc"])), (number, true));
     }

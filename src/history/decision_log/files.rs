@@ -91,6 +91,7 @@ impl Files {
         if let Some(last) = self.list.back().filter(|last| begins.is_none() || last.bytes == 0) {
             return last.clone();
         }
+
         let number = self.list.back().map_or(1, |last| last.number + 1);
         let file = File { number, began: begins.unwrap_or(now).timestamp_millis(), bytes: 0 };
         self.list.push_back(file.clone());
@@ -108,18 +109,20 @@ impl Files {
     /// Returns the files to remove, oldest first, so that `room` more bytes fit. The last file stays.
     pub fn expire(&mut self, room: u64, now: Time) -> Vec<File> {
         let mut gone = Vec::new();
-        while let (Some(_), Some(second)) = (self.list.front(), self.list.get(1)) {
+        while let Some(second) = self.list.get(1) {
             let too_much = self.bytes + room > self.bounds.bytes;
             // The decisions in the first are older than the beginning of the second.
             let too_old = now - second.began() > self.bounds.age;
             if !too_much && !too_old {
                 break;
             }
+
             if let Some(first) = self.list.pop_front() {
                 self.bytes -= first.bytes;
                 gone.push(first);
             }
         }
+
         gone
     }
 
@@ -168,6 +171,7 @@ mod tests {
             ("readme".to_owned(), 9),
             ("x-y".to_owned(), 9),
         ];
+
         let files = Files::of(listing, BOUNDS);
         assert_eq!(files.newest_first().map(|file| file.number).collect::<Vec<_>>(), [7, 3]);
         assert_eq!((files.bytes(), files.oldest().map(|file| file.number)), (6, Some(3)));
@@ -182,6 +186,7 @@ mod tests {
         assert_eq!(write(&mut files, 1, at(61)), (0, 3), "full");
         assert_eq!(write(&mut files, 1, at(61)), (0, 3));
         assert!(files.is_full_with(FILE_BYTES_MIN, at(61)));
+
         let begun = |files: &mut Files| files.last_or_new(Some(at(62)), at(62)).number;
         assert_eq!((begun(&mut files), begun(&mut files)), (4, 4), "nothing came into it");
     }

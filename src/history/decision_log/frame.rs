@@ -23,6 +23,7 @@ pub fn end(out: &mut [u8], head: usize) {
     let Some((head, content)) = out.get_mut(head..).and_then(|block| block.split_at_mut_checked(HEAD_BYTES)) else {
         return;
     };
+
     let length = u32::try_from(content.len()).unwrap_or(u32::MAX);
     let sum = xxh64(content, u64::from(length));
     head.copy_from_slice(&[&MAGIC[..], &length.to_le_bytes(), &sum.to_le_bytes()].concat());
@@ -42,6 +43,7 @@ pub fn find(bytes: &[u8]) -> Found<'_> {
     let mut found = Found::default();
     let mut rest = bytes;
     let mut false_heads = 0;
+
     while !rest.is_empty() {
         match content_of(rest) {
             Some(content) => {
@@ -50,12 +52,14 @@ pub fn find(bytes: &[u8]) -> Found<'_> {
             }
             None => {
                 false_heads += usize::from(rest.starts_with(&MAGIC));
-                let skipped = next_head(rest).filter(|_| false_heads < FALSE_HEADS_MAX).unwrap_or(rest.len());
+                let next = if false_heads < FALSE_HEADS_MAX { next_head(rest) } else { None };
+                let skipped = next.unwrap_or(rest.len());
                 found.damaged += skipped;
                 rest = rest.get(skipped..).unwrap_or_default();
             }
         }
     }
+
     found
 }
 
@@ -64,6 +68,7 @@ fn content_of(bytes: &[u8]) -> Option<&[u8]> {
     let length = u32::from_le_bytes(*head.get(4..)?.first_chunk::<4>()?);
     let sum = u64::from_le_bytes(*head.get(8..)?.first_chunk::<8>()?);
     let content = rest.get(..usize::try_from(length).ok()?)?;
+
     let is_whole =
         head.starts_with(&MAGIC) && content.len() <= CONTENT_BYTES_MAX && xxh64(content, u64::from(length)) == sum;
     is_whole.then_some(content)
@@ -88,7 +93,9 @@ mod tests {
 
     fn file(contents: &[&[u8]]) -> Vec<u8> {
         let mut out = Vec::new();
-        contents.iter().for_each(|content| push(&mut out, content));
+        for content in contents {
+            push(&mut out, content);
+        }
         out
     }
 
@@ -136,6 +143,7 @@ mod tests {
             let mut bytes = before;
             push(&mut bytes, &content);
             bytes.extend_from_slice(&after);
+
             let found = find(&bytes);
             prop_assert!(found.contents.iter().any(|c| *c == content));
             let whole: usize = found.contents.iter().map(|c| c.len() + HEAD_BYTES).sum();

@@ -15,6 +15,7 @@ pub fn write(labels: &Labels, out: &mut Vec<u8>) -> bool {
             out.truncate(start);
             return false;
         }
+
         push(out, name);
         push(out, value);
     }
@@ -51,9 +52,11 @@ impl<'a> Iterator for Pairs<'a> {
 
     fn next(&mut self) -> Option<Self::Item> {
         let mut behind = *self;
-        let pair = (behind.text()?, behind.text()?);
+        let name = behind.text()?;
+        let value = behind.text()?;
+
         *self = behind;
-        Some(pair)
+        Some((name, value))
     }
 }
 

@@ -43,10 +43,16 @@ impl Log {
             tracing::warn!(component = "decisions", err = %error, "cannot list the files of the decision log");
             Vec::new()
         });
-        let files = Files::of(listing, bounds);
-        let bytes_max = bounds.bytes;
-        let log =
-            Log { disk, metrics, bytes_max, files, summaries: HashMap::new(), failing: false, said_damage: false };
+
+        let log = Log {
+            disk,
+            metrics,
+            bytes_max: bounds.bytes,
+            files: Files::of(listing, bounds),
+            summaries: HashMap::new(),
+            failing: false,
+            said_damage: false,
+        };
         log.show_size();
         log
     }
@@ -72,11 +78,13 @@ impl Log {
     pub fn read(&mut self, file: &File) -> Option<Records> {
         let bytes = self.disk.read(&file.name()).ok().flatten()?;
         let found = frame::find(&bytes);
+
         let mut records = Records::default();
         let mut is_damaged = found.damaged > 0;
         for content in found.contents {
             is_damaged |= records.read(content).is_err();
         }
+
         if is_damaged && !self.said_damage {
             self.said_damage = true;
             tracing::warn!(
@@ -97,9 +105,11 @@ impl Log {
             records.repeats.clone_from(&summary.repeats);
             return Some(records);
         }
+
         let records = self.read(file)?;
         let first = records.decisions.iter().map(|(_, message)| message.id).min().unwrap_or(u64::MAX);
         let repeats: Vec<Repeat> = records.repeats.iter().filter(|repeat| repeat.id < first).copied().collect();
+
         let is_finished = self.files.newest_first().skip(1).any(|other| other.name() == file.name());
         if is_finished && repeats.len() <= SUMMARY_REPEATS_MAX {
             self.summaries.insert(file.name(), Summary { first, repeats });
@@ -121,6 +131,7 @@ impl Log {
             self.metrics.limit_reached_total.with_label_values(&["decision_size"]).inc();
             return false;
         }
+
         self.make_room(bytes, now);
         let written = self.disk.append(&file.name(), blocks);
         match &written {
@@ -137,6 +148,7 @@ impl Log {
                 self.failing = true;
             }
         }
+
         self.show_size();
         written.is_ok()
     }

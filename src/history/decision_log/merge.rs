@@ -88,20 +88,23 @@ pub fn merge(streams: Vec<Stream>, before: Option<&Cursor>, limit: usize) -> (Ve
         if heads.iter().any(|head| head.next.is_none() && head.more) {
             break;
         }
+
         let newest = heads.iter_mut().filter(|head| head.next.is_some()).max_by(|a, b| a.order().cmp(&b.order()));
         let Some(decision) = newest.and_then(Head::take) else { break };
         page.push(decision);
     }
+
     let goes_on = heads.iter().any(|head| head.next.is_some() || head.more);
-    let cursor = goes_on.then(|| {
-        let until = page.last().map(|last| last.at).or(before.map(|cursor| cursor.until));
-        let mut below = before.map(|cursor| cursor.below.clone()).unwrap_or_default();
-        for head in heads {
-            below.insert(head.node, head.below);
-        }
-        Cursor { below, until: until.unwrap_or(Time::UNIX_EPOCH) }
-    });
-    (page, cursor)
+    if !goes_on {
+        return (page, None);
+    }
+
+    let until = page.last().map(|last| last.at).or(before.map(|cursor| cursor.until));
+    let mut below = before.map(|cursor| cursor.below.clone()).unwrap_or_default();
+    for head in heads {
+        below.insert(head.node, head.below);
+    }
+    (page, Some(Cursor { below, until: until.unwrap_or(Time::UNIX_EPOCH) }))
 }
 
 struct Head {
@@ -157,6 +160,7 @@ mod tests {
             .filter(|decision| below.is_none_or(|below| decision.id < below))
             .filter(|decision| until.is_none_or(|until| decision.at <= until))
             .collect();
+
         let more = wanted.len() > most;
         wanted.truncate(most);
         Stream { node: node.into(), decisions: wanted, more }
@@ -172,6 +176,7 @@ mod tests {
         let (page, next) = merge(streams, None, 10);
         assert_eq!(names(&page), [("a".to_owned(), 3), ("b".to_owned(), 3)]);
         assert_eq!(next.as_ref().map(|next| (next.of("a").0, next.of("b").0)), Some((Some(3), Some(3))));
+
         let (last, end) = merge(vec![answer("a", &[1], None, 10)], None, 10);
         assert_eq!((last.len(), end), (1, None));
     }
@@ -207,6 +212,7 @@ mod tests {
                     break;
                 }
             }
+
             prop_assert_eq!(&cursor, &None);
             for (node, held) in held.iter().enumerate() {
                 let ids: Vec<u64> = seen.iter().filter(|(n, _)| *n == format!("n{node}")).map(|(_, id)| *id).collect();

@@ -165,6 +165,7 @@ impl Queue {
             self.open = Some(frame::begin(&mut self.blocks));
             self.dictionary.begin(&mut self.blocks, node);
         }
+
         if self.blocks.len() > BURST_BYTES {
             // Once for the whole burst, since each growth copies everything.
             self.blocks.reserve_exact(SPARE_MAX.saturating_sub(self.blocks.len()));
@@ -207,17 +208,18 @@ impl Decisions {
         if config.bytes_max == 0 || age_max.is_zero() {
             return Decisions::off();
         }
+
         let bounds = Bounds { bytes: config.bytes_max, age: age_max };
-        let node: Arc<str> = node.into();
         let mut log = Log::open(Arc::clone(disk), Arc::clone(metrics), bounds);
         log.expire(clock.now());
         let (id, newest) = log.newest().map_or((0, None), |(id, at)| (id, Some(at)));
         // A new record is complete from now on, not only from its first decision.
         let began = log.oldest().is_none().then(|| clock.now());
+
         let inner = Arc::new(Inner {
             clock: clock.clone(),
             metrics: Arc::clone(metrics),
-            node,
+            node: node.into(),
             mode,
             age_max,
             queue: Mutex::new(Queue { id, newest, began, begins_file: began.is_some(), ..Queue::default() }),
@@ -229,6 +231,7 @@ impl Decisions {
             searches: Semaphore::new(SEARCHES_MAX),
             outlet: OnceLock::new(),
         });
+
         match mode {
             WriterMode::Task => inner.read_indexes(),
             WriterMode::Thread => {
@@ -268,7 +271,11 @@ impl Decisions {
     /// Records a decision, or only counts it if it equals the one before. Then `make` is not called.
     #[inline]
     pub fn note(&self, run: &mut Run, signature: Signature, now: Time, make: impl FnOnce() -> Box<Decision>) {
-        let Some(inner) = self.0.as_ref().filter(|_| !run.repeats(signature, now)) else { return };
+        let Some(inner) = &self.0 else { return };
+        if run.repeats(signature, now) {
+            return;
+        }
+
         run.end();
         if inner.runs.lock().is_full() {
             inner.metrics.limit_reached_total.with_label_values(&["decision_runs"]).inc();
@@ -321,34 +328,42 @@ impl Inner {
     /// Queues a decision. Returns its number and the silences that muted alerts; `None` if the queue is full.
     fn push(&self, mut decision: Box<Decision>) -> Option<(u64, Vec<Silenced>)> {
         let now = self.clock.now();
-        (decision.at, decision.last) = (now, now);
+        decision.at = now;
+        decision.last = now;
+
         let mut queue = self.queue.lock();
         if queue.blocks.len() > QUEUE_BYTES_MAX {
             drop(queue);
             self.metrics.limit_reached_total.with_label_values(&["decisions"]).inc();
             return None;
         }
+
         queue.id += 1;
         queue.newest = Some(now);
         queue.began.get_or_insert(now);
         let id = queue.id;
         decision.id = id;
+
         if let Some(outlet) = self.outlet.get() {
             drop(queue);
             outlet(decision);
-            // Removes the runs that have ended.
+            // Nothing was queued, but the writer still has to remove the runs that have ended.
             self.after_push(0);
             return Some((id, Vec::new()));
         }
+
         let (block, dictionary) = queue.block(&self.node);
         dictionary.write_decision(block, &decision);
         let bytes = queue.blocks.len();
         drop(queue);
+
         self.metrics.decisions_recorded_total.inc();
         self.after_push(bytes);
+
         let ended =
             decision.alerts.iter().filter_map(|alert| Some((alert.fingerprint, alert.starts_at?, alert.ends_at?)));
         self.note_ended(ended, now);
+
         let silenced = silence_activity::silenced_in(&decision);
         if !silenced.is_empty() {
             self.activity.lock().note(&silenced, now);
@@ -369,6 +384,7 @@ impl Inner {
         let files = self.log.lock().files();
         let mut repeats = HashMap::new();
         let mut since = None;
+
         for file in files {
             // Locked for one file at a time, as in a search.
             let Some(records) = self.log.lock().read(&file) else { continue };
@@ -376,6 +392,7 @@ impl Inner {
             self.note_ended(records.decisions.iter().flat_map(|(_, message)| message.ended()), self.clock.now());
             since = Some(file.began());
         }
+
         self.activity.lock().reaches_back(since);
     }
 
@@ -383,12 +400,14 @@ impl Inner {
         if repeats.is_empty() {
             return;
         }
+
         let mut queue = self.queue.lock();
         for repeat in repeats {
             Dictionary::write_repeat(queue.block(&self.node).0, *repeat);
         }
         let bytes = queue.blocks.len();
         drop(queue);
+
         self.after_push(bytes);
     }
 
@@ -397,6 +416,7 @@ impl Inner {
             self.write();
             return;
         }
+
         self.wake.queued.notify_one();
         if bytes > BATCH_BYTES {
             self.wake.write_now.notify_one();
@@ -407,26 +427,16 @@ impl Inner {
     fn write(&self) {
         let now = self.clock.now();
         if self.is_clean_up_due(now) {
-            let repeats = {
-                let mut runs = self.runs.lock();
-                let mut activity = self.activity.lock();
-                activity.forget_before(now - self.age_max);
-                runs.sweep(now, &mut activity)
-            };
-            let mut queue = self.queue.lock();
-            for repeat in repeats {
-                Dictionary::write_repeat(queue.block(&self.node).0, repeat);
-            }
-            drop(queue);
-            self.recent.lock().forget_old(now);
-            self.log.lock().expire(now);
+            self.clean_up(now);
         }
-        // Taken first, so that blocks are written in their order.
+
+        // The log is locked before the blocks are taken, so that they are written in their order.
         let mut log = self.log.lock();
         let (blocks, begins) = self.take(&log, now);
         if blocks.is_empty() {
             return;
         }
+
         if !log.append(&blocks, begins, now) {
             // Later decisions may refer to labels in the lost blocks, so labels are written again, into a new file.
             let mut queue = self.queue.lock();
@@ -434,6 +444,25 @@ impl Inner {
             queue.begins_file = true;
         }
         self.reuse(blocks);
+    }
+
+    /// Queues the counts of runs that are due, and forgets what is too old.
+    fn clean_up(&self, now: Time) {
+        let repeats = {
+            let mut runs = self.runs.lock();
+            let mut activity = self.activity.lock();
+            activity.forget_before(now - self.age_max);
+            runs.sweep(now, &mut activity)
+        };
+
+        let mut queue = self.queue.lock();
+        for repeat in repeats {
+            Dictionary::write_repeat(queue.block(&self.node).0, repeat);
+        }
+        drop(queue);
+
+        self.recent.lock().forget_old(now);
+        self.log.lock().expire(now);
     }
 
     /// Keeps the memory for the next decisions if there were many of them, and frees it otherwise.
@@ -454,6 +483,7 @@ impl Inner {
         if blocks.is_empty() {
             return (blocks, None);
         }
+
         let began = queue.began.take().unwrap_or(now);
         queue.dictionary.forget_ended_groups();
         let begins = queue.begins_file.then_some(began);
@@ -471,6 +501,7 @@ impl Inner {
     fn is_clean_up_due(&self, now: Time) -> bool {
         let interval = delta(self.clean_up_interval());
         let mut queue = self.queue.lock();
+
         let is_due = queue.cleaned_up.is_none_or(|at| now - at >= interval || now < at);
         if is_due {
             queue.cleaned_up = Some(now);
@@ -480,23 +511,28 @@ impl Inner {
 
     fn find(&self, query: &Query, below: Option<u64>, bytes_max: usize) -> Findings {
         self.write();
-        let mut query = query.clone();
+
         let shown_from = self.clock.now() - self.age_max;
-        query.since = Some(query.since.map_or(shown_from, |since| since.max(shown_from)));
-        let since = query.since.unwrap_or(shown_from);
+        let since = query.since.map_or(shown_from, |since| since.max(shown_from));
+        let query = Query { since: Some(since), ..query.clone() };
+
         let open: Vec<Repeat> = self.runs.lock().all().collect();
         let below = below.unwrap_or(u64::MAX);
         let mut search = Search::new(&query, below, bytes_max, open.into_iter());
-        let (files, oldest) = {
-            let log = self.log.lock();
-            (log.files(), log.oldest().map(|oldest| oldest.max(shown_from)))
-        };
+
+        let log = self.log.lock();
+        let files = log.files();
+        let oldest = log.oldest().map(|oldest| oldest.max(shown_from));
+        drop(log);
+
         // A file ends when the next newer one begins. Its decisions may have been repeated for RUN_MAX after that.
         let mut ended: Option<Time> = None;
         for file in files {
-            if search.is_over() || below == 0 || ended.is_some_and(|ended| ended + RUN_MAX < since) {
+            let is_too_old = || ended.is_some_and(|ended| ended + RUN_MAX < since);
+            if search.is_over() || below == 0 || is_too_old() {
                 break;
             }
+
             ended = Some(file.began());
             // Locked for one file at a time, so that a long search does not block the writer.
             let records = self.log.lock().read_below(&file, below);
@@ -504,6 +540,7 @@ impl Inner {
                 search.search_file(&mut records);
             }
         }
+
         let Search { found, more, .. } = search;
         Findings { decisions: found, more, oldest, newest: self.queue.lock().newest }
     }
@@ -528,6 +565,7 @@ async fn write_in_batches(inner: Weak<Inner>, wake: Arc<Wake>) {
         let interval = inner.upgrade().map_or(CLEAN_UP_INTERVAL, |inner| inner.clean_up_interval());
         let _ = tokio::time::timeout(interval, wake.queued.notified()).await;
         let _ = tokio::time::timeout(WRITE_DELAY, wake.write_now.notified()).await;
+
         let Some(inner) = inner.upgrade() else { return };
         inner.run_blocking(Inner::write).await;
     }

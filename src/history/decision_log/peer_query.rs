@@ -76,6 +76,7 @@ struct AnswerMessage {
 pub(super) fn write_query(query: &Query, to: &str) -> Vec<u8> {
     let (below, until) = query.cursor.as_ref().map_or((None, None), |cursor| cursor.of(to));
     let until = [until, query.until].into_iter().flatten().min();
+
     let matcher = |matcher: &Matcher| MatcherMessage {
         name: matcher.name().to_owned(),
         value: matcher.value().to_owned(),
@@ -83,6 +84,7 @@ pub(super) fn write_query(query: &Query, to: &str) -> Vec<u8> {
         is_negative: !matcher.op().is_equal(),
     };
     let labels = query.labels.iter().flat_map(|labels| labels.iter().flat_map(|(name, value)| [name, value]));
+
     QueryMessage {
         matchers: query.matchers.iter().map(matcher).collect(),
         fingerprint: query.fingerprint.map(|fingerprint| fingerprint.0),
@@ -104,11 +106,13 @@ pub(super) fn read_query(bytes: &[u8]) -> Option<(Query, Option<u64>)> {
     if message.matchers.len() + message.words.len() + message.outcomes.len() > CONDITIONS_MAX {
         return None;
     }
+
     let matcher = |matcher: MatcherMessage| {
         let op = MatchOp::from_flags(matcher.is_regex, !matcher.is_negative);
         Matcher::new(op, matcher.name, matcher.value).ok()
     };
     let pairs = message.labels.chunks_exact(2).filter_map(|pair| Some((pair.first()?, pair.get(1)?)));
+
     let query = Query {
         matchers: message.matchers.into_iter().map(matcher).collect::<Option<_>>()?,
         fingerprint: message.fingerprint.map(Fingerprint),
@@ -129,15 +133,19 @@ pub(super) fn write_answer(findings: Option<&Findings>) -> Vec<u8> {
     let Some(findings) = findings else {
         return AnswerMessage { off: true, ..AnswerMessage::default() }.encode_to_vec();
     };
+
     let mut dictionary = Dictionary::default();
     let of_one_name = findings.decisions.chunk_by(|a, b| a.node == b.node);
     let block = |decisions: &[Decision]| {
         let node = decisions.first().map_or("", |first| &first.node);
         let mut bytes = Vec::new();
         dictionary.begin(&mut bytes, node);
-        decisions.iter().for_each(|decision| dictionary.write_decision(&mut bytes, decision));
+        for decision in decisions {
+            dictionary.write_decision(&mut bytes, decision);
+        }
         bytes
     };
+
     AnswerMessage {
         off: false,
         more: findings.more,
@@ -154,10 +162,12 @@ pub(super) fn read_answer(bytes: &[u8]) -> Result<Option<Findings>, prost::Decod
     if message.off {
         return Ok(None);
     }
+
     let mut records = Records::default();
     for block in &message.blocks {
         records.read(block)?;
     }
+
     let decisions = records.decisions.iter().filter_map(|(node, message)| records.decision(node, message));
     Ok(Some(Findings {
         decisions: decisions.collect(),

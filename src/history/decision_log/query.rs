@@ -98,13 +98,16 @@ impl Query {
         if self.fingerprint.is_none() && any_labels {
             return true;
         }
+
         let fits = |fingerprint: Fingerprint| {
             self.fingerprint.is_none_or(|wanted| wanted == fingerprint)
                 && (any_labels || self.fits_set(fingerprint, records))
         };
-        message.alerts().any(fits)
-            || (message.totals().all() as usize > message.alerts().len()
-                && self.may_be_in(&records.group(message).1.labels))
+        if message.alerts().any(fits) {
+            return true;
+        }
+
+        message.has_more() && self.may_be_in(&records.group(message).1.labels)
     }
 
     fn fits_set(&self, fingerprint: Fingerprint, records: &Records) -> bool {
@@ -121,6 +124,7 @@ impl Query {
             (Some(_), None) => false,
             (Some(_), Some(labels)) => group.iter().all(|(name, value)| labels.get(name).unwrap_or("") == value),
         };
+
         is_there && self.matchers.iter().all(fits)
     }
 }
@@ -163,6 +167,7 @@ impl<'q> Search<'q> {
                 *known = *repeat;
             }
         }
+
         let mut decisions = std::mem::take(&mut records.decisions);
         for (node, message) in decisions.iter_mut().rev().filter(|(_, message)| message.id < self.below) {
             if let Some(repeat) = self.repeats.get(&message.id) {
@@ -171,12 +176,15 @@ impl<'q> Search<'q> {
             if !self.query.wants(message, records) {
                 continue;
             }
+
             let Some(decision) = records.decision(node, message) else { continue };
             let bytes = weight(&decision);
-            if self.found.len() >= self.limit || (bytes > self.bytes_left && !self.found.is_empty()) {
+            let is_full = self.found.len() >= self.limit || (bytes > self.bytes_left && !self.found.is_empty());
+            if is_full {
                 self.more = true;
                 return;
             }
+
             self.bytes_left = self.bytes_left.saturating_sub(bytes);
             self.found.push(decision);
         }

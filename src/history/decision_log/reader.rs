@@ -124,14 +124,16 @@ impl Reader {
     /// Decisions of all nodes that answer in time.
     pub async fn everywhere(&self, query: &Query) -> Page {
         let Some(peers) = &self.peers else { return self.local(query).await };
+
         let asked = query.clone();
         let question = Arc::new(move |name: &str| Bytes::from(peer_query::write_query(&asked, name)));
         let (own, others) = tokio::join!(self.own(query), peers(Subject::Decisions, question, ANSWER_TIMEOUT));
+
         let mut answers = vec![own];
-        answers.extend(others.into_iter().map(|(node, bytes)| {
+        for (node, bytes) in others {
             let (state, found) = read(bytes);
-            (node, state, found)
-        }));
+            answers.push((node, state, found));
+        }
         page(query, answers)
     }
 
@@ -140,21 +142,27 @@ impl Reader {
     /// outcomes.
     pub async fn all(&self, query: &Query, each: impl FnMut(Decision)) -> Vec<NodeAnswer> {
         const ATTEMPTS: [Outcome; 2] = [Outcome::Notified, Outcome::Failed];
+
         let _turn = self.turns.acquire().await;
         let query = Query { limit: LIMIT_BULK, ..query.clone() };
         let each = Mutex::new(each);
         let each = |decision| each.lock()(decision);
+
         let attempts = Query { outcomes: ATTEMPTS.into(), ..query.clone() };
         let (own, mut others) = tokio::join!(self.all_own(&query, &each), self.all_of_peers(attempts, &each));
+
         let begins = |node: &NodeAnswer| node.oldest.map_or(Time::MAX_UTC, |at| at.max(query.since.unwrap_or(at)));
         // Every node then reads the same decisions, and so gives the same figures.
         if others.iter().any(|peer| peer.state != Answered::Yes || begins(peer) != begins(&own)) {
             let outcomes = Outcome::ALL.into_iter().filter(|outcome| !ATTEMPTS.contains(outcome)).collect();
             let again = self.all_of_peers(Query { outcomes, ..query }, &each).await;
-            let has_failed =
-                |peer: &&mut NodeAnswer| again.iter().any(|it| it.node == peer.node && it.state == Answered::No);
-            others.iter_mut().filter(has_failed).for_each(|peer| peer.state = Answered::No);
+            for peer in &mut others {
+                if again.iter().any(|it| it.node == peer.node && it.state == Answered::No) {
+                    peer.state = Answered::No;
+                }
+            }
         }
+
         std::iter::once(own).chain(others).collect()
     }
 
@@ -165,8 +173,11 @@ impl Reader {
             let Some(found) = self.local.search(query.clone(), below, OWN_PAGE_BYTES).await else {
                 return NodeAnswer { node, state: Answered::Off, oldest: None, newest: None };
             };
-            below = found.decisions.last().map(|last| last.id).filter(|_| found.more);
-            found.decisions.into_iter().for_each(each);
+
+            below = if found.more { found.decisions.last().map(|last| last.id) } else { None };
+            for decision in found.decisions {
+                each(decision);
+            }
             if below.is_none() {
                 return NodeAnswer { node, state: Answered::Yes, oldest: found.oldest, newest: found.newest };
             }
@@ -175,24 +186,39 @@ impl Reader {
 
     async fn all_of_peers(&self, mut query: Query, each: &impl Fn(Decision)) -> Vec<NodeAnswer> {
         let Some(peers) = &self.peers else { return Vec::new() };
-        let (mut nodes, mut unfinished) = (BTreeMap::new(), BTreeMap::<Arc<str>, u64>::new());
+        let mut nodes = BTreeMap::new();
+        let mut unfinished = BTreeMap::<Arc<str>, u64>::new();
+
         loop {
             let asked = query.clone();
             let is_first = query.cursor.is_none();
             let question = Arc::new(move |name: &str| Bytes::from(peer_query::write_query(&asked, name)));
+
             let before = std::mem::take(&mut unfinished);
             for node in before.keys() {
                 nodes.entry(Arc::clone(node)).and_modify(|known: &mut NodeAnswer| known.state = Answered::No);
             }
+
             for (node, bytes) in peers(Subject::Decisions, question, ANSWER_TIMEOUT).await {
-                let below = before.get(&node).copied().or(is_first.then_some(u64::MAX));
-                let Some(below) = below else { continue };
+                let below = match before.get(&node) {
+                    Some(below) => *below,
+                    None if is_first => u64::MAX,
+                    None => continue,
+                };
+
                 let (state, Findings { decisions, more, oldest, newest }) = read(bytes);
-                let next = decisions.last().map(|last| last.id).filter(|id| more && *id < below);
-                unfinished.extend(next.map(|id| (Arc::clone(&node), id)));
-                decisions.into_iter().for_each(each);
+                if more
+                    && let Some(last) = decisions.last()
+                    && last.id < below
+                {
+                    unfinished.insert(Arc::clone(&node), last.id);
+                }
+                for decision in decisions {
+                    each(decision);
+                }
                 nodes.insert(Arc::clone(&node), NodeAnswer { node, state, oldest, newest });
             }
+
             if unfinished.is_empty() {
                 return nodes.into_values().collect();
             }
@@ -211,6 +237,7 @@ impl Reader {
         let node = Arc::clone(&self.node);
         let (below, until) = query.cursor.as_ref().map_or((None, None), |cursor| cursor.of(&node));
         let until = [until, query.until].into_iter().flatten().min();
+
         match self.local.search(Query { until, ..query.clone() }, below, ANSWER_BYTES_MAX).await {
             Some(found) => (node, Answered::Yes, found),
             None => (node, Answered::Off, Findings::default()),
@@ -235,7 +262,8 @@ impl Reader {
     /// When these silences last muted alerts, according to all nodes that answer in time.
     pub async fn silence_activity(&self, ids: &[Arc<str>]) -> SilenceActivity {
         let mut found = SilenceActivity::of(self.local.silence_activity(ids), ids);
-        let Some(peers) = self.peers.as_ref().filter(|_| !ids.is_empty()) else { return found };
+        let Some(peers) = &self.peers else { return found };
+
         for part in ids.chunks(silence_activity::IDS_MAX) {
             let question = Bytes::from(silence_activity::write_question(part));
             let answers = peers(Subject::SilenceActivity, Arc::new(move |_| question.clone()), ACTIVITY_TIMEOUT).await;
@@ -265,6 +293,7 @@ fn page(query: &Query, answers: Vec<(Arc<str>, Answered, Findings)>) -> Page {
             streams.push(Stream { node, decisions, more });
         }
     }
+
     let (decisions, next) = merge::merge(streams, query.cursor.as_ref(), query.page_size());
     Page { decisions, next, nodes }
 }

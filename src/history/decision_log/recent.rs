@@ -23,11 +23,13 @@ impl RecentFirings {
         if self.0.len() >= ALERTS_MAX && !self.0.contains_key(&alert) {
             return false;
         }
+
         let firings = self.0.entry(alert).or_default();
         match firings.binary_search_by_key(&start.timestamp(), |(start, _)| start.timestamp()) {
             Ok(index) => firings[index].1 = end.max(firings[index].1),
             Err(index) => firings.insert(index, (start, end)),
         }
+
         let surplus = firings.len().saturating_sub(FIRINGS_MAX);
         firings.drain(..surplus);
         true

@@ -98,6 +98,7 @@ impl Run {
         if *before != signature || at - counter.began >= RUN_MAX.num_microseconds().unwrap_or(i64::MAX) {
             return false;
         }
+
         counter.count.fetch_add(1, Ordering::Relaxed);
         counter.last.store(at, Ordering::Relaxed);
         true
@@ -158,6 +159,7 @@ impl Runs {
         if !silenced.is_empty() {
             self.silenced.insert(id);
         }
+
         let counter = Arc::new(Counter {
             id,
             silenced: silenced.into(),
@@ -167,6 +169,7 @@ impl Runs {
             written: AtomicU64::new(1),
             written_at: AtomicI64::new(at),
         });
+
         self.counters.insert(id, Arc::clone(&counter));
         run.current = Some((signature, counter));
     }
@@ -182,6 +185,7 @@ impl Runs {
             if has_ended && silenced.remove(id) {
                 counter.add_to(activity);
             }
+
             if has_ended || counter.is_due(now) {
                 rest.extend(counter.take_unwritten(now));
             }
@@ -202,7 +206,9 @@ impl Runs {
 
     /// Adds the silences of current runs to `activity`.
     pub fn add_activity(&self, activity: &mut ActivityIndex) {
-        self.silenced.iter().filter_map(|id| self.counters.get(id)).for_each(|counter| counter.add_to(activity));
+        for counter in self.silenced.iter().filter_map(|id| self.counters.get(id)) {
+            counter.add_to(activity);
+        }
     }
 }
 
@@ -231,9 +237,11 @@ mod tests {
         let run = begun(&mut runs, 7);
         assert!(run.repeats(signature(1), at(5)));
         assert_eq!(runs.sweep(at(30), &mut ActivityIndex::default()), []);
+
         assert!(run.repeats(signature(1), at(60)));
         assert_eq!(runs.sweep(at(60), &mut ActivityIndex::default()), [Repeat { id: 7, count: 3, last: at(60) }]);
         assert_eq!(runs.sweep(at(180), &mut ActivityIndex::default()), [], "nothing new");
+
         assert!(run.repeats(signature(1), at(181)));
         assert_eq!(runs.all().collect::<Vec<_>>(), [Repeat { id: 7, count: 4, last: at(181) }]);
     }
@@ -244,6 +252,7 @@ mod tests {
         let mut run = begun(&mut runs, 7);
         let alone = begun(&mut runs, 8);
         assert!(run.repeats(signature(1), at(5)) && !run.repeats(signature(2), at(6)));
+
         run.end();
         drop(alone);
         assert_eq!(runs.all().count(), 1, "readers see it until then");
@@ -265,6 +274,7 @@ mod tests {
         let first = begun(&mut runs, 1);
         let second = begun(&mut runs, 2);
         assert!(first.repeats(signature(1), at(1)) && second.repeats(signature(1), at(2)));
+
         let ids: Vec<u64> = runs.take_all_unwritten(at(3)).iter().map(|repeat| repeat.id).collect();
         assert_eq!((ids, runs.take_all_unwritten(at(4)).len()), (vec![1, 2], 0));
     }

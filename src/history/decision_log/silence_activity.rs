@@ -74,6 +74,7 @@ pub fn silenced_in(decision: &Decision) -> Vec<Silenced> {
     if decision.totals.muted == 0 {
         return found;
     }
+
     let or_more = decision.omitted() > 0;
     // For most resolved alerts no notification would have been due anyway.
     for alert in decision.alerts.iter().filter(|alert| alert.status == Status::Firing) {
@@ -85,6 +86,7 @@ pub fn silenced_in(decision: &Decision) -> Vec<Silenced> {
             }
         }
     }
+
     found
 }
 
@@ -123,6 +125,7 @@ impl ActivityIndex {
                 *known = *repeat;
             }
         }
+
         for (_, message) in &records.decisions {
             let mut silenced: Vec<(&str, u32)> = Vec::new();
             for (id, alerts) in message.silenced() {
@@ -131,6 +134,7 @@ impl ActivityIndex {
                     None => silenced.push((id, alerts)),
                 }
             }
+
             let repeated = repeats.get(&message.id).map(|repeat| repeat.last);
             let at = repeated.map_or(message.last(), |last| last.max(message.last()));
             for (id, alerts) in silenced {
@@ -187,6 +191,7 @@ impl SilenceActivity {
 
     fn take(&mut self, known: Option<NodeActivity>, ids: &[Arc<str>]) {
         let Some(known) = known else { return };
+
         self.since = self.since.max(Some(known.since));
         for (id, last) in ids.iter().zip(known.last) {
             let Some(last) = last else { continue };
@@ -237,7 +242,11 @@ pub fn write_question(ids: &[Arc<str>]) -> Vec<u8> {
 
 /// `None` if it is invalid.
 pub fn read_question(bytes: &[u8]) -> Option<Vec<Arc<str>>> {
-    let message = QuestionMessage::decode(bytes).ok().filter(|message| message.ids.len() <= IDS_MAX)?;
+    let message = QuestionMessage::decode(bytes).ok()?;
+    if message.ids.len() > IDS_MAX {
+        return None;
+    }
+
     Some(message.ids.iter().map(|id| id.as_str().into()).collect())
 }
 
@@ -246,6 +255,7 @@ pub fn write_answer(known: Option<&NodeActivity>) -> Vec<u8> {
     let Some(known) = known else {
         return AnswerMessage { off: true, ..AnswerMessage::default() }.encode_to_vec();
     };
+
     let last = known.last.iter().zip(0..).filter_map(|(last, place)| {
         let Activity { at, alerts, or_more } = (*last)?;
         Some(ActivityMessage { place, at: at.timestamp_micros(), alerts, or_more })
@@ -260,11 +270,13 @@ pub fn read_answer(bytes: &[u8], ids: &[Arc<str>]) -> Option<Option<NodeActivity
     if message.off {
         return Some(None);
     }
+
     let mut last = vec![None; ids.len()];
     for ActivityMessage { place, at, alerts, or_more } in message.last {
         if let Some(slot) = usize::try_from(place).ok().and_then(|place| last.get_mut(place)) {
             *slot = Time::from_timestamp_micros(at).map(|at| Activity { at, alerts, or_more });
         }
     }
+
     Some(Some(NodeActivity { last, since: Time::from_timestamp_micros(message.since)? }))
 }

@@ -97,6 +97,7 @@ fn sent(name: &str) -> Decision {
         muted: None,
     };
     let at = Time::from_timestamp(1_800_000_000, 0).unwrap();
+
     Decision {
         integration: Some(Slot { kind: "webhook".into(), index: 0 }),
         alerts: vec![alert],
@@ -131,12 +132,14 @@ async fn decisions_are_found_newest_first_also_after_a_restart() {
     node.pass(5).await;
     node.notify("b");
     assert_eq!(node.all().await, ["told b", "told a"]);
+
     let node = node.restarted();
     node.notify("c");
     let page = node.reader.local(&Query::default()).await;
     assert_eq!(names(&page), ["told c", "told b", "told a"]);
     let ids: Vec<u64> = page.decisions.iter().map(|decision| decision.id).collect();
     assert_eq!(ids, [3, 2, 1]);
+
     let b = &page.decisions[1];
     let at = Time::from_timestamp(1_800_000_005, 0).unwrap();
     assert_eq!(*b, Decision { node: "n1".into(), id: 2, at, last: at, ..sent("b") });
@@ -153,6 +156,7 @@ async fn repeated_decisions_do_not_fill_the_log() {
         }
         node.pass(300).await;
     }
+
     let page = node.reader.local(&Query { limit: 500, ..Query::default() }).await;
     assert_eq!(page.decisions.len(), 200);
     assert!(page.decisions.iter().all(|decision| decision.count == 36));
@@ -171,6 +175,7 @@ async fn counts_survive_a_clean_stop_and_otherwise_up_to_the_last_hour() {
         // Counts are written together with other decisions, or every ten minutes.
         node.notify("z");
     }
+
     let node = node.restarted();
     let of_a = Query { fingerprint: Some(labels("a").fingerprint()), ..Query::default() };
     assert_eq!(
@@ -178,6 +183,7 @@ async fn counts_survive_a_clean_stop_and_otherwise_up_to_the_last_hour() {
         ["not_due a x12"],
         "as of one hour after the first, when the count was written"
     );
+
     node.idle("b");
     node.idle("b");
     node.decisions.close().await;
@@ -205,17 +211,22 @@ async fn filters_select_by_alert_receiver_outcome_and_time() {
         node.idle(name);
         node.pass(60).await;
     }
+
     let matchers = |text: &str| vec![parse_matcher(ParseMode::Utf8, text).unwrap()];
     let with = |matcher: &str| Query { matchers: matchers(matcher), ..Query::default() };
     assert_eq!(node.find(with("alertname=\"a\"")).await, ["not_due a", "told a"]);
     assert_eq!(node.find(with("alertname=~\"a|c\"")).await, ["not_due c", "told c", "not_due a", "told a"]);
     assert_eq!(node.find(with("none!=\"\"")).await, [""; 0]);
+
     let fingerprint = Some(labels("b").fingerprint());
     assert_eq!(node.find(Query { fingerprint, ..Query::default() }).await, ["not_due b", "told b"]);
+
     let outcomes = vec![Outcome::Notified];
     assert_eq!(node.find(Query { outcomes, ..Query::default() }).await, ["told c", "told b", "told a"]);
+
     let receiver = |text: &str| Query { receiver: Some(Pattern::new(text).unwrap()), ..Query::default() };
     assert_eq!((node.find(receiver("te.m")).await.len(), node.find(receiver("te")).await.len()), (6, 0));
+
     let at = |seconds: i64| Time::from_timestamp(1_800_000_000 + seconds, 0);
     let between = Query { since: at(100), until: at(190), ..Query::default() };
     assert_eq!(node.find(between).await, ["not_due b", "told b"]);
@@ -228,6 +239,7 @@ async fn a_repeated_decision_is_found_by_its_last_time() {
         node.idle("a");
         node.pass(600).await;
     }
+
     let since = Some(node.clock.now() - TimeDelta::minutes(15));
     assert_eq!(node.find(Query { since, ..Query::default() }).await, ["not_due a x20"]);
     let since = Some(node.clock.now() - TimeDelta::minutes(5));
@@ -241,6 +253,7 @@ async fn pages_have_no_gaps_while_decisions_are_added() {
         node.notify(&format!("g{number}"));
         node.pass(1).await;
     }
+
     let mut seen = Vec::new();
     let mut cursor = None;
     loop {
@@ -252,6 +265,7 @@ async fn pages_have_no_gaps_while_decisions_are_added() {
             break;
         }
     }
+
     let want: Vec<String> = (0..25).rev().map(|number| format!("told g{number}")).collect();
     assert_eq!(seen, want);
 }
@@ -262,6 +276,7 @@ async fn alerts_that_are_only_counted_are_found_by_the_labels_of_the_group() {
     let decision = sent("a");
     let totals = Totals { firing: 1_000, ..Totals::default() };
     node.decisions.record(&mut Run::default(), || Box::new(Decision { totals, ..decision }));
+
     let hidden: Labels = [("alertname", "a"), ("job", "hidden")].into_iter().collect();
     let query = |labels: &Labels| Query {
         fingerprint: Some(labels.fingerprint()),
@@ -269,6 +284,7 @@ async fn alerts_that_are_only_counted_are_found_by_the_labels_of_the_group() {
         ..Query::default()
     };
     assert_eq!(node.find(query(&hidden)).await.len(), 1);
+
     let other: Labels = [("alertname", "b"), ("job", "hidden")].into_iter().collect();
     assert_eq!(node.find(query(&other)).await.len(), 0);
     let unknown = Query { fingerprint: Some(Fingerprint(1)), ..Query::default() };
@@ -284,8 +300,10 @@ async fn the_log_stays_within_its_size_and_the_oldest_is_removed_first() {
         let size: u64 = node.files().iter().map(|(_, bytes)| bytes).sum();
         assert!(size <= 1 << 20, "{size} bytes after {number}");
     }
+
     let page = node.reader.local(&Query::default()).await;
     assert_eq!(names(&page)[0], "told g19999");
+
     let outcomes = vec![Outcome::Notified];
     let oldest =
         Query { matchers: vec![parse_matcher(ParseMode::Utf8, "alertname=g0").unwrap()], outcomes, ..Query::default() };
@@ -300,6 +318,7 @@ async fn the_log_stays_within_its_age() {
         node.notify(&format!("h{hour}"));
         node.pass(3600).await;
     }
+
     let all = node.all().await;
     assert_eq!((all.first().unwrap().as_str(), all.last().unwrap().as_str()), ("told h29", "told h14"));
     assert!(node.files().len() <= 18, "{:?}", node.files());
@@ -311,6 +330,7 @@ async fn a_damaged_file_loses_only_its_damaged_part() {
     for name in ["a", "b", "c"] {
         node.notify(name);
     }
+
     let [(file, _)] = node.files().try_into().unwrap();
     let name = format!("decisions/{file}");
     let whole = node.disk.read(&name).unwrap().unwrap();
@@ -320,17 +340,20 @@ async fn a_damaged_file_loses_only_its_damaged_part() {
         bytes[place] ^= 0xFF;
         bytes
     };
+
     for (place, want) in
         [(10, ["told c", "told b"]), (third + 10, ["told c", "told a"]), (2 * third + 30, ["told b", "told a"])]
     {
         node.disk.set_file(&name, damaged(place));
         assert_eq!(node.all().await, want, "{place}");
     }
+
     // Cut off in the last block, and continued after a restart.
     node.disk.set_file(&name, whole[..whole.len() - 5].to_vec());
     let node = node.restarted();
     node.notify("d");
     assert_eq!(node.all().await, ["told d", "told b", "told a"]);
+
     node.disk.set_file(&name, vec![0xCA; 100_000]);
     assert_eq!(node.restarted().all().await, [""; 0]);
 }
@@ -339,10 +362,12 @@ async fn a_damaged_file_loses_only_its_damaged_part() {
 async fn a_failing_disk_only_loses_decisions() {
     let node = TestNode::new(CONFIG);
     node.notify("a");
+
     node.disk.fail(Some(ErrorKind::StorageFull), 0);
     node.notify("b");
     node.notify("c");
     assert_eq!(node.metrics.decisions_write_errors_total.get(), 2);
+
     node.disk.fail(None, 0);
     node.notify("d");
     assert_eq!(node.all().await, ["told d", "told a"]);
@@ -354,9 +379,11 @@ async fn a_log_that_is_off_keeps_nothing() {
     let node = TestNode::new(DecisionsConfig { bytes_max: 0, ..CONFIG });
     node.notify("a");
     node.idle("a");
+
     let page = node.reader.local(&Query::default()).await;
     assert!(page.decisions.is_empty() && !node.reader.is_on() && node.files().is_empty());
     assert_eq!(page.nodes[0].state, Answered::Off);
+
     let never = DecisionsConfig { age_max: Duration::ZERO, ..CONFIG };
     assert!(!TestNode::new(never).reader.is_on());
 }
@@ -386,11 +413,13 @@ async fn answers_of_all_nodes_are_merged_and_missing_ones_reported() {
     let own = TestNode::on(MemoryDisk::new(), clock.clone(), CONFIG);
     let other = TestNode::on(MemoryDisk::new(), clock.clone(), CONFIG);
     let off = TestNode::on(MemoryDisk::new(), clock, DecisionsConfig { bytes_max: 0, ..CONFIG });
+
     for number in 0..20 {
         let node = if number % 3 == 0 { &own } else { &other };
         node.notify(&format!("g{number}"));
         own.pass(1).await;
     }
+
     let peers = vec![("n2", Some(other.reader.clone())), ("n3", None), ("n4", Some(off.reader.clone()))];
     let reader = reader_among(&own, peers);
     let mut seen = Vec::new();
@@ -405,6 +434,7 @@ async fn answers_of_all_nodes_are_merged_and_missing_ones_reported() {
             break;
         }
     }
+
     let want: Vec<String> = (0..20).rev().map(|number| format!("told g{number}")).collect();
     assert_eq!(seen, want);
     assert_eq!(names(&reader.local(&Query::default()).await).len(), 7);
@@ -416,6 +446,7 @@ async fn a_query_is_the_same_after_decoding() {
     node.notify("a");
     node.idle("a");
     node.notify("b");
+
     let matchers = ["alertname=~\"a|b\"", "job!=\"x\"", "nothing!~\".+\""];
     let query = Query {
         matchers: matchers.map(|text| parse_matcher(ParseMode::Utf8, text).unwrap()).to_vec(),
@@ -429,10 +460,12 @@ async fn a_query_is_the_same_after_decoding() {
         cursor: None,
         words: vec!["alertn".to_owned()],
     };
+
     let bytes = peer_query::write_query(&query, "n1");
     let (read, below) = peer_query::read_query(&bytes).unwrap();
     assert_eq!((&read.matchers, &read.labels, read.since, below), (&query.matchers, &query.labels, query.since, None));
     assert_eq!(peer_query::write_query(&read, "n1"), bytes);
+
     assert_eq!(names(&node.reader.local(&read).await), ["told a"]);
     assert_eq!(read.words, query.words);
     assert_eq!(node.find(Query { words: vec!["absent".to_owned()], ..read }).await.len(), 0);
@@ -443,15 +476,19 @@ async fn on_a_real_disk_decisions_are_written_in_the_background() {
     let directory = tempfile::tempdir().unwrap();
     let disk: Arc<dyn Disk> = Arc::new(Directory::create(directory.path()).unwrap());
     let open = || Decisions::open(CONFIG, "n1", &disk, &Clock::system(), &metrics(), WriterMode::Thread);
+
     let decisions = open();
     for number in 0..2_000 {
         decisions.record(&mut Run::default(), || Box::new(sent(&format!("g{number}"))));
     }
+
     let reader = Reader::new(decisions.clone(), "n1", None);
     let page = reader.local(&Query { limit: 500, ..Query::default() }).await;
     assert_eq!((page.decisions.len(), names(&page)[0].as_str()), (500, "told g1999"));
+
     decisions.close().await;
     assert!(directory.path().join("decisions").is_dir());
+
     let reader = Reader::new(open(), "n1", None);
     let page = reader.local(&Query::default()).await;
     assert_eq!((page.decisions[0].id, names(&page)[0].as_str()), (2_000, "told g1999"));
@@ -469,6 +506,7 @@ fn muted(name: &str, alerts: &[(&str, &[&str], bool)]) -> Decision {
         notified: false,
         muted: Some(Arc::new(Muted::Silences(silences.iter().map(|id| (*id).into()).collect()))),
     };
+
     Decision {
         outcome: Outcome::Muted,
         why: Why::Muted,
@@ -511,21 +549,25 @@ async fn the_last_activity_of_a_silence_survives_repeats_and_restarts() {
         [("a", &["s1"], true), ("b", &["s1", "s2"], true), ("c", &["s1"], true), ("d", &["s1"], false)];
     node.mute("g", &alerts);
     assert_eq!([node.activity("s1").await, node.activity("s2").await], [Some((0, 3, false)), Some((0, 1, false))]);
+
     // A repetition is only counted, but updates the time.
     node.pass(30).await;
     node.mute("g", &alerts);
     node.pass(5).await;
     assert_eq!([node.activity("s1").await, node.activity("s3").await], [Some((5, 3, false)), None]);
+
     // A flush of another group, and one without silences.
     node.mute("h", &[("x", &["s1"], true)]);
     node.pass(5).await;
     node.notify("i");
     assert_eq!([node.activity("s1").await, node.activity("s2").await], [Some((5, 1, false)), Some((10, 1, false))]);
+
     // The run of `g` ends and is removed, but its silences are kept.
     node.decide("g", 2, || sent("g"));
     node.pass(601).await;
     node.notify("i");
     assert_eq!([node.activity("s1").await, node.activity("s2").await], [Some((606, 1, false)), Some((611, 1, false))]);
+
     node.decisions.close().await;
     let node = node.restarted();
     assert_eq!([node.activity("s1").await, node.activity("s2").await], [Some((606, 1, false)), Some((611, 1, false))]);
@@ -549,9 +591,11 @@ async fn activity_older_than_the_log_is_removed() {
     node.mute("g", &[("a", &["s"], true)]);
     node.notify("b");
     node.runs.lock().clear();
+
     node.pass(119 * 3600).await;
     node.notify("b");
     assert_eq!(node.activity("s").await, Some((119 * 3600, 1, false)));
+
     node.pass(2 * 3600).await;
     node.notify("b");
     assert_eq!((node.activity("s").await, node.known_since().await), (None, 120 * 3600));
@@ -563,21 +607,26 @@ async fn the_newest_activity_of_all_nodes_counts() {
     let own = TestNode::on(MemoryDisk::new(), clock.clone(), CONFIG);
     own.mute("g", &[("a", &["s1"], true)]);
     own.pass(10).await;
+
     let other = TestNode::on(MemoryDisk::new(), clock.clone(), CONFIG);
     other.mute("g", &[("a", &["s1", "s2"], true), ("b", &["s1"], true)]);
     let off = TestNode::on(MemoryDisk::new(), clock, DecisionsConfig { bytes_max: 0, ..CONFIG });
     own.pass(1).await;
+
     let peers = vec![("n2", Some(other.reader.clone())), ("n3", None), ("n4", Some(off.reader.clone()))];
     let reader = reader_among(&own, peers);
+
     // More than fit into one question.
     let mut ids: Vec<Arc<str>> = (0..2_500).map(|number| format!("none-{number}").into()).collect();
     ids.extend(["s1".into(), "s2".into()]);
     let found = reader.silence_activity(&ids).await;
+
     let s1 = found.get("s1").unwrap();
     let s2 = found.get("s2").unwrap();
     assert_eq!(((s1.at, s1.alerts), (s2.at, s2.alerts)), ((s2.at, 2), (own.clock.now() - TimeDelta::seconds(1), 1)));
     assert_eq!(found.get("none-1"), None);
     assert_eq!(found.unanswered.iter().map(|name| &**name).collect::<Vec<_>>(), ["n3"]);
+
     // n2 knows nothing from before its start.
     assert_eq!(found.since, Some(own.clock.now() - TimeDelta::seconds(1)));
     assert_eq!(off.reader.silence_activity(&ids).await, SilenceActivity::default());
@@ -587,6 +636,7 @@ async fn the_newest_activity_of_all_nodes_counts() {
 fn invalid_questions_and_answers_about_silences_are_ignored() {
     let ids: Vec<Arc<str>> = vec!["a".into(), "b".into()];
     assert_eq!(silence_activity::read_question(&silence_activity::write_question(&ids)), Some(ids.clone()));
+
     let many: Vec<Arc<str>> = vec!["a".into(); silence_activity::IDS_MAX + 1];
     assert_eq!(
         (
@@ -595,10 +645,12 @@ fn invalid_questions_and_answers_about_silences_are_ignored() {
         ),
         (None, None)
     );
+
     let at = Time::from_timestamp(1_800_000_000, 0).unwrap();
     let known = NodeActivity { last: vec![None, Some(Activity { at, alerts: 3, or_more: true })], since: at };
     let bytes = silence_activity::write_answer(Some(&known));
     assert_eq!(silence_activity::read_answer(&bytes, &ids), Some(Some(known)));
+
     // Indexes beyond the question are ignored.
     assert_eq!(
         silence_activity::read_answer(&bytes, &ids[..1]),
@@ -620,6 +672,7 @@ fn a_block_of_the_first_release_is_read_and_written_unchanged() {
         "922d1703cf20027001a20106080118a09c01a80101",
     ))
     .unwrap();
+
     let at = Time::from_timestamp(1_800_000_000, 0).unwrap();
     let mut decision = Decision { node: "n1".into(), id: 7, at, last: at, ..sent("A") };
     let source = labels("B");

@@ -161,11 +161,14 @@ struct AlertMessage {
 const RESOLVED: u32 = 1;
 const NOTIFIED: u32 = 2;
 
+/// Values of [`MutedMessage::stage`].
 const SILENCES: u32 = 1;
+const INHIBITED: u32 = 2;
+const MUTE_INTERVALS: u32 = 3;
+const OUTSIDE_ACTIVE_INTERVALS: u32 = 4;
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct MutedMessage {
-    /// [`SILENCES`], 2: inhibited, 3: mute intervals, 4: outside of active intervals.
     #[prost(uint32, tag = "1")]
     stage: u32,
     #[prost(string, repeated, tag = "2")]
@@ -239,6 +242,7 @@ impl Dictionary {
         let mut message = mem::take(&mut self.message);
         message.fill(decision);
         message.group = self.write_group(out, decision);
+
         let mut before: Option<(&Arc<Muted>, u32)> = None;
         for alert in &decision.alerts {
             self.write_labels(out, alert.fingerprint, alert.labels.as_ref());
@@ -251,12 +255,19 @@ impl Dictionary {
                     index
                 }
             };
+
             let resolved = if alert.status == Status::Resolved { RESOLVED } else { 0 };
-            let flags = resolved | if alert.notified { NOTIFIED } else { 0 };
-            let [started, ended] =
-                [alert.starts_at, alert.ends_at].map(|at| Some(decision.at.timestamp() - at?.timestamp()));
-            message.alerts.push(AlertMessage { fingerprint: alert.fingerprint.0, flags, muted_by, started, ended });
+            let notified = if alert.notified { NOTIFIED } else { 0 };
+            let seconds_ago = |at: Time| decision.at.timestamp() - at.timestamp();
+            message.alerts.push(AlertMessage {
+                fingerprint: alert.fingerprint.0,
+                flags: resolved | notified,
+                muted_by,
+                started: alert.starts_at.map(seconds_ago),
+                ended: alert.ends_at.map(seconds_ago),
+            });
         }
+
         // The length comes first: encoding into a buffer is cheaper than computing it in advance.
         self.scratch.clear();
         message.encode_raw(&mut self.scratch);
@@ -273,6 +284,7 @@ impl Dictionary {
         {
             return;
         }
+
         let names = self.write_names(out, labels);
         let values = labels.values_text().to_owned();
         self.sets_bytes += values.len();
@@ -312,13 +324,16 @@ impl Dictionary {
             Muted::Silences(ids) => MutedMessage { stage: SILENCES, names: names(ids), ..MutedMessage::default() },
             Muted::Inhibited { source, labels, rule } => {
                 self.write_labels(out, *source, labels.as_ref());
-                MutedMessage { stage: 2, source: source.0, rule: *rule, names: Vec::new() }
+                MutedMessage { stage: INHIBITED, source: source.0, rule: *rule, names: Vec::new() }
             }
-            Muted::MuteIntervals(list) => MutedMessage { stage: 3, names: names(list), ..MutedMessage::default() },
+            Muted::MuteIntervals(list) => {
+                MutedMessage { stage: MUTE_INTERVALS, names: names(list), ..MutedMessage::default() }
+            }
             Muted::OutsideActiveIntervals(list) => {
-                MutedMessage { stage: 4, names: names(list), ..MutedMessage::default() }
+                MutedMessage { stage: OUTSIDE_ACTIVE_INTERVALS, names: names(list), ..MutedMessage::default() }
             }
         };
+
         let index = list.iter().position(|known| *known == message).unwrap_or_else(|| {
             list.push(message);
             list.len() - 1
@@ -332,24 +347,34 @@ impl DecisionMessage {
     fn fill(&mut self, decision: &Decision) {
         let at = micros(decision.at);
         let since = |time: Time| micros(time).saturating_sub(at);
+
         self.alerts.clear();
         self.muted_by.clear();
         self.order.clear();
         self.kind.clear();
-        (self.id, self.at, self.last) = (decision.id, at, since(decision.last));
+
+        self.id = decision.id;
+        self.at = at;
+        self.last = since(decision.last);
         self.repeated = decision.count.saturating_sub(1);
         self.outcome = index_of(&Outcome::ALL, &decision.outcome);
         self.why = index_of(&Why::ALL, &decision.why);
+
         if let Some(slot) = &decision.integration {
             self.kind.push_str(&slot.kind);
         }
         self.index = decision.integration.as_ref().map_or(0, |slot| slot.index);
-        (self.tick, self.until) = (decision.tick.map(since), decision.until.map(since));
-        let Totals { firing, resolved, muted } = decision.totals;
-        (self.firing, self.resolved, self.muted) = (firing, resolved, muted);
+        self.tick = decision.tick.map(since);
+        self.until = decision.until.map(since);
+
+        self.firing = decision.totals.firing;
+        self.resolved = decision.totals.resolved;
+        self.muted = decision.totals.muted;
+
         self.holder = decision.claim.as_ref().map(|claim| claim.holder.to_string());
         self.phase = decision.claim.as_ref().map_or(0, |claim| index_of(&Phase::ALL, &claim.phase));
         self.order.extend(decision.order.iter().map(ToString::to_string));
+
         self.attempt = decision.attempt.as_ref().map(|attempt| AttemptMessage::of(attempt, at));
         self.notifications = decision.log.map(|log| log.notifications);
         self.logged = decision.log.map_or(0, |log| since(log.at));
@@ -459,13 +484,13 @@ impl Records {
         self.names.extend(block.names.into_iter().map(|names| (names.number, names.names)));
         let sets = block.labels.into_iter().map(|set| (Fingerprint(set.fingerprint), (set.names, set.values)));
         self.labels.extend(sets);
-        for group in block.groups {
-            let number = group.number;
-            let receiver = group.receiver.into();
-            let labels = Pairs(&group.labels).labels().unwrap_or_default();
-            let group = Group { key: group.key.into(), labels, route: group.route.into() };
-            self.groups.insert(number, (receiver, Arc::new(group)));
+
+        for GroupMessage { number, key, receiver, route, labels } in block.groups {
+            let labels = Pairs(&labels).labels().unwrap_or_default();
+            let group = Group { key: key.into(), labels, route: route.into() };
+            self.groups.insert(number, (receiver.into(), Arc::new(group)));
         }
+
         let node: Arc<str> = block.node.into();
         self.decisions.extend(block.decisions.into_iter().map(|message| (Arc::clone(&node), message)));
         self.repeats.extend(block.repeats.iter().map(|r| Repeat { id: r.id, count: r.count, last: time(r.last) }));
@@ -497,6 +522,7 @@ impl Records {
     pub fn decision(&self, node: &Arc<str>, message: &DecisionMessage) -> Option<Decision> {
         let at = message.at;
         let since = |offset: i64| time(at.saturating_add(offset));
+
         let muted: Vec<Option<Arc<Muted>>> =
             message.muted_by.iter().map(|muted| self.muted(muted).map(Arc::new)).collect();
         let alert = |alert: &AlertMessage| Alert {
@@ -508,9 +534,11 @@ impl Records {
             notified: alert.flags & NOTIFIED != 0,
             muted: (alert.muted_by as usize).checked_sub(1).and_then(|index| muted.get(index).cloned().flatten()),
         };
+
         let (receiver, group) = self.group(message);
         let phase = Phase::ALL.get(message.phase as usize).copied();
         let slot = || Slot { kind: message.kind.as_str().into(), index: message.index };
+
         Some(Decision {
             node: Arc::clone(node),
             id: message.id,
@@ -537,11 +565,12 @@ impl Records {
     fn muted(&self, message: &MutedMessage) -> Option<Muted> {
         let names = || message.names.iter().map(|name| name.as_str().into()).collect();
         let source = Fingerprint(message.source);
+
         Some(match message.stage {
             SILENCES => Muted::Silences(names()),
-            2 => Muted::Inhibited { source, labels: self.labels(source), rule: message.rule },
-            3 => Muted::MuteIntervals(names()),
-            4 => Muted::OutsideActiveIntervals(names()),
+            INHIBITED => Muted::Inhibited { source, labels: self.labels(source), rule: message.rule },
+            MUTE_INTERVALS => Muted::MuteIntervals(names()),
+            OUTSIDE_ACTIVE_INTERVALS => Muted::OutsideActiveIntervals(names()),
             _ => return None,
         })
     }

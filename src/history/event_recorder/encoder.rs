@@ -63,14 +63,16 @@ impl Json {
 
     fn array<T>(&mut self, name: &str, items: impl IntoIterator<Item = T>, write: impl Fn(&mut Self, T)) {
         let mut items = items.into_iter().peekable();
-        if items.peek().is_some() {
-            self.key(name).0.push(b'[');
-            for item in items {
-                self.separate();
-                write(self, item);
-            }
-            self.0.push(b']');
+        if items.peek().is_none() {
+            return;
         }
+
+        self.key(name).0.push(b'[');
+        for item in items {
+            self.separate();
+            write(self, item);
+        }
+        self.0.push(b']');
     }
 }
 
@@ -91,9 +93,15 @@ impl Encoder for Json {
 
     fn map<'a>(&mut self, field: Field, entries: impl Iterator<Item = (&'a str, &'a str)>) {
         let mut entries = entries.peekable();
-        if entries.peek().is_some() {
-            self.message(field, |out| entries.for_each(|(key, value)| out.key(key).quoted(value)));
+        if entries.peek().is_none() {
+            return;
         }
+
+        self.message(field, |out| {
+            for (key, value) in entries {
+                out.key(key).quoted(value);
+            }
+        });
     }
 
     fn string(&mut self, (_, name): Field, value: &str) {
@@ -211,7 +219,9 @@ impl Encoder for Binary {
     }
 
     fn strings(&mut self, (number, _): Field, values: &[&str]) {
-        values.iter().for_each(|value| self.bytes(number, value.as_bytes()));
+        for value in values {
+            self.bytes(number, value.as_bytes());
+        }
     }
 
     fn bool(&mut self, field: Field, value: bool) {

@@ -44,6 +44,7 @@ impl FileOutput {
         if !self.is_in_place() {
             self.file = None;
         }
+
         let file = match &mut self.file {
             Some(file) => file,
             none => none.insert(append(&self.path)?),
@@ -53,7 +54,9 @@ impl FileOutput {
 
     fn is_in_place(&self) -> bool {
         let Some(file) = &self.file else { return false };
-        let (Ok(own), Ok(there)) = (file.metadata(), std::fs::metadata(&self.path)) else { return false };
+        let Ok(own) = file.metadata() else { return false };
+        let Ok(there) = std::fs::metadata(&self.path) else { return false };
+
         (own.dev(), own.ino()) == (there.dev(), there.ino())
     }
 }
@@ -72,11 +75,14 @@ mod tests {
         let path = directory.path().join("events.jsonl");
         let mut output = LineOutput::File(FileOutput::open(&path).unwrap());
         output.write(b"1\n").unwrap();
+
         std::fs::rename(&path, directory.path().join("old")).unwrap();
         output.write(b"2\n").unwrap();
         output.write(b"3\n").unwrap();
+
         std::fs::remove_file(&path).unwrap();
         output.write(b"4\n").unwrap();
+
         let read = |name: &str| std::fs::read_to_string(directory.path().join(name)).unwrap();
         assert_eq!((read("old").as_str(), read("events.jsonl").as_str()), ("1\n", "4\n"));
     }

@@ -97,9 +97,11 @@ impl EventMetrics {
             registry.register(Box::new(counter.clone())).expect("a metric of a new name");
             counter
         };
+
         let queue_length = IntGauge::new("alertmanager_event_recorder_queue_length", "Events that wait to be written.");
         let queue_length = queue_length.expect("a valid metric");
         registry.register(Box::new(queue_length.clone())).expect("a metric of a new name");
+
         let of_output = &["event_type", "output"][..];
         EventMetrics {
             recorded: counter(
@@ -151,6 +153,7 @@ impl Events {
             position: OnceLock::new(),
             writer: Mutex::default(),
         });
+
         let handle = tokio::spawn(vital("event recorder", write_events(items, instance.to_owned(), metrics)));
         if let Ok(mut slot) = inner.writer.try_lock() {
             *slot = Some(handle);
@@ -180,15 +183,25 @@ impl Events {
 
     /// Queues an event, or drops and counts it if the queue is full.
     pub fn record(&self, make: impl FnOnce() -> Event) {
-        let Some(inner) = self.0.as_ref().filter(|_| self.is_recording()) else { return };
+        let Some(inner) = &self.0 else { return };
+        if !self.is_recording() {
+            return;
+        }
+
         let event = make();
         let kind = event.kind();
         let position = inner.position.get().map_or(0, |position| position());
+
         // Reposts come in thousands, and must not displace the events that report a change.
         let is_excess = matches!(event, Event::AlertReposted { .. }) && inner.queue.capacity() < QUEUE_MAX / 2;
-        if is_excess
-            || inner.queue.try_send(Item::Event(Box::new(Record { event, at: inner.clock.now(), position }))).is_err()
-        {
+        let is_dropped = if is_excess {
+            true
+        } else {
+            let record = Record { event, at: inner.clock.now(), position };
+            inner.queue.try_send(Item::Event(Box::new(record))).is_err()
+        };
+
+        if is_dropped {
             inner.metrics.dropped.with_label_values(&[kind]).inc();
         }
         inner.show_length();
@@ -206,6 +219,7 @@ impl Events {
                 error.output_type()
             );
         }
+
         inner.replace(outputs).await;
     }
 
@@ -221,25 +235,26 @@ impl Events {
     ) -> Result<(), OutputError> {
         let Some(inner) = &self.0 else { return Ok(()) };
         let (outputs, errors) = Outputs::open(config, &inner.instance, options, &inner.metrics);
-        match errors.into_iter().next() {
-            Some(error) => Err(error),
-            None => {
-                inner.replace(outputs).await;
-                Ok(())
-            }
+        if let Some(error) = errors.into_iter().next() {
+            return Err(error);
         }
+
+        inner.replace(outputs).await;
+        Ok(())
     }
 
     /// Writes the queued events, and waits for webhooks and Kafka at most for `limit`. Later events are dropped.
     pub async fn close(&self, limit: Duration) {
         let Some(inner) = &self.0 else { return };
         inner.has_outputs.store(false, Ordering::Relaxed);
+
         let (done, replaced) = oneshot::channel();
         if inner.queue.send(Item::Outputs(Outputs::default(), done)).await.is_ok()
             && let Ok(old) = replaced.await
         {
             old.close(limit).await;
         }
+
         if let Some(writer) = inner.writer.lock().await.take() {
             writer.abort();
         }
@@ -250,6 +265,7 @@ impl Inner {
     async fn replace(&self, outputs: Outputs) {
         let has_outputs = !outputs.is_empty();
         let takes_reposts = outputs.take_reposts();
+
         let (done, replaced) = oneshot::channel();
         // An error means that the writer has ended, which it does only when the program stops.
         if self.queue.send(Item::Outputs(outputs, done)).await.is_ok()
@@ -273,6 +289,7 @@ async fn write_events(mut items: mpsc::Receiver<Item>, instance: String, metrics
     let mut batch = Vec::with_capacity(BATCH_MAX);
     while items.recv_many(&mut batch, BATCH_MAX).await > 0 {
         metrics.queue_length.set(i64::try_from(items.len()).unwrap_or(i64::MAX));
+
         let mut records = Vec::new();
         for item in batch.drain(..) {
             match item {
@@ -284,6 +301,7 @@ async fn write_events(mut items: mpsc::Receiver<Item>, instance: String, metrics
                 }
             }
         }
+
         outputs.write(records, &instance, &metrics).await;
         // Let the outputs' workers run, or a burst would overflow their queues.
         tokio::task::yield_now().await;

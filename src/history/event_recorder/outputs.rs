@@ -118,6 +118,7 @@ impl Outputs {
         let mut outputs = Outputs::default();
         let mut errors = Vec::new();
         let Some(config) = config else { return (outputs, errors) };
+
         for output in &config.files {
             let path = output.path.display().to_string();
             match FileOutput::open(&output.path) {
@@ -126,6 +127,7 @@ impl Outputs {
             }
         }
         outputs.local.extend(config.stdouts.iter().map(|name| (Identity::new("stdout", name, ""), LineOutput::Stdout)));
+
         let mut add_remote = |identity: Identity, encoding, started| match started {
             Ok(workers) => {
                 let drops = metrics.output_drops.with_label_values(&[&identity.label]);
@@ -141,12 +143,10 @@ impl Outputs {
         for output in &config.kafkas {
             let identity = Identity::new("kafka", &output.name, &kafka::target(output));
             let started = kafka::start(output, &identity.label, instance, &options.clock, &metrics.kafka_errors);
-            add_remote(
-                identity,
-                if output.format == "protobuf" { Encoding::Protobuf } else { Encoding::Json },
-                started,
-            );
+            let encoding = if output.format == "protobuf" { Encoding::Protobuf } else { Encoding::Json };
+            add_remote(identity, encoding, started);
         }
+
         (outputs, errors)
     }
 
@@ -165,6 +165,7 @@ impl Outputs {
         if records.is_empty() {
             return;
         }
+
         let mut batch = Batch { records, instance: instance.to_owned(), encoded: HashMap::new() };
         for remote in &self.remote {
             remote.enqueue(batch.encoded(remote.identity.schema, remote.encoding), metrics);
@@ -172,6 +173,7 @@ impl Outputs {
         if self.local.is_empty() {
             return;
         }
+
         let mut local = std::mem::take(&mut self.local);
         let metrics = metrics.clone();
         let written = tokio::task::spawn_blocking(move || {
@@ -203,6 +205,7 @@ impl Batch {
     fn encoded(&mut self, schema: Schema, encoding: Encoding) -> &[Encoded] {
         let encode = |record: &Record| (record.event.kind(), record.encode(&self.instance, schema, encoding).into());
         let is_taken = |record: &&Record| schema == Schema::V2 || !matches!(record.event, Event::AlertReposted { .. });
+
         self.encoded
             .entry((schema, encoding))
             .or_insert_with(|| self.records.iter().filter(is_taken).map(encode).collect())
@@ -229,9 +232,12 @@ impl Remote {
         let Identity { kind, label, .. } = &self.identity;
         let mut dropped = 0;
         for (event_type, bytes) in events {
-            dropped += u64::from(!self.offer(bytes));
+            if !self.offer(bytes) {
+                dropped += 1;
+            }
             metrics.count(event_type, label, true, bytes.len());
         }
+
         if dropped > 0 {
             self.drops.inc_by(dropped);
             let queue = if *kind == "kafka" { "Kafka event recorder buffer" } else { "Event recorder webhook queue" };
@@ -243,7 +249,9 @@ impl Remote {
         let Identity { kind, label, .. } = self.identity;
         let Workers { queue, mut tasks } = self.workers;
         drop(queue);
-        if timeout(limit, async { while tasks.join_next().await.is_some() {} }).await.is_err() {
+
+        let all_done = async { while tasks.join_next().await.is_some() {} };
+        if timeout(limit, all_done).await.is_err() {
             tracing::warn!(
                 component = "eventrecorder",
                 output = label,
@@ -259,6 +267,7 @@ fn write_lines(output: &mut LineOutput, label: &str, events: &[Encoded], metrics
         text.extend_from_slice(line);
         text.push(b'\n');
     }
+
     let written = output.write(&text);
     for (event_type, line) in events {
         metrics.count(event_type, label, written.is_ok(), line.len() + 1);
@@ -280,6 +289,7 @@ mod tests {
         let remote = Remote::new(Identity::new("webhook", "", ""), Encoding::Json, workers, drops);
         let half = Bytes::from(vec![1; QUEUE_BYTES_MIN / 2]);
         let huge = Bytes::from(vec![2; QUEUE_BYTES_MIN + 1]);
+
         assert_eq!([&half, &half, &half].map(|event| remote.offer(event)), [true, true, false]);
         assert!(events.try_recv().unwrap() == half);
         assert!(!remote.offer(&huge));

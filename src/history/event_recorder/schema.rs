@@ -139,6 +139,7 @@ impl Messages {
             out.messages((5, "matchers"), &notification.matchers, matcher);
             out.string((6, "groupUuid"), &notification.group_uuid);
         });
+
         out.duration((6, "repeatInterval"), notification.repeat_interval);
         out.variant((7, "reason"), reason(notification.reason));
         out.uint64((8, "flushId"), notification.flush);
@@ -152,6 +153,7 @@ impl Messages {
     fn notified_alerts(&self, out: &mut impl Encoder, notification: &Notification) {
         let Notification { alerts, firing, resolved, muted, .. } = notification;
         let states = [((2, "firingAlerts"), firing), ((3, "resolvedAlerts"), resolved)];
+
         match self.schema {
             Schema::V1 => {
                 out.messages((1, "alerts"), alerts, |out, alert| self.grouped_alert(out, alert));
@@ -165,12 +167,14 @@ impl Messages {
                 // An alert that was muted at the flush may have been sent by a later attempt.
                 let unsent = muted.iter().filter(|alert| !by_hash.contains_key(&AlertHash::of(&alert.labels)));
                 out.messages((1, "alerts"), alerts.iter().chain(unsent), |out, alert| self.grouped_alert(out, alert));
+
                 for (field, hashes) in states {
                     let alerts = hashes.iter().filter_map(|hash| by_hash.get(hash));
                     out.messages(field, alerts, |out, alert| self.alert_id(out, alert));
                 }
             }
         }
+
         out.messages((4, "mutedAlerts"), muted, |out, alert| self.alert_id(out, alert));
     }
 
@@ -180,6 +184,7 @@ impl Messages {
         if self.schema == Schema::V2 {
             out.map((3, "annotations"), silence.annotations.iter().map(|(key, value)| (&**key, &**value)));
         }
+
         out.time((4, "startsAt"), silence.starts_at);
         out.time((5, "endsAt"), silence.ends_at);
         out.time((6, "updatedAt"), silence.updated_at);
@@ -236,6 +241,7 @@ fn matcher(out: &mut impl Encoder, matcher: &Matcher) {
         MatchOp::NotEqual => (3, "TYPE_NOT_EQUAL"),
         MatchOp::NotRegex => (4, "TYPE_NOT_REGEXP"),
     };
+
     out.variant((1, "type"), kind);
     out.string((2, "name"), matcher.name());
     out.string((3, "pattern"), matcher.value());
@@ -245,6 +251,7 @@ fn matcher(out: &mut impl Encoder, matcher: &Matcher) {
 fn inhibit_rule(out: &mut impl Encoder, rule: &InhibitRule) {
     let mut equal: Vec<&str> = rule.equal.iter().map(String::as_str).collect();
     equal.sort_unstable();
+
     out.messages((1, "sourceMatchers"), rule.source.iter(), matcher);
     out.messages((2, "targetMatchers"), rule.target.iter(), matcher);
     out.strings((3, "equalLabels"), &equal);

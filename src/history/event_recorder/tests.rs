@@ -91,9 +91,11 @@ fn alerts_and_silences_are_written_as_by_alertmanager() {
     let firing = alert(Some("2026-11-24T13:12:55.725248373Z"));
     let grouped =
         format!(r#"{{"alert":{{"hash":"17903433668815329364","details":{details}}},"groupInfo":{{{info}}}}}"#);
+
     assert_eq!(data(&Event::AlertCreated(firing.clone())), format!(r#"{{"alertCreated":{{"alert":{details}}}}}"#));
     let event = Event::AlertGrouped { alert: firing, group: group() };
     assert_eq!(data(&event), format!(r#"{{"alertGrouped":{grouped}}}"#));
+
     let over = alert(Some("2026-11-24T13:07:56Z"));
     let event = Event::AlertResolved { alert: over, group: group() };
     let resolved = grouped
@@ -109,6 +111,7 @@ fn alerts_and_silences_are_written_as_by_alertmanager() {
         data(&Event::SilenceUpdated(silence())),
         format!(r#"{{"silenceUpdated":{{"silence":{silence_json}}}}}"#)
     );
+
     let labels: Labels = [("alertname", "Q")].into_iter().collect();
     let event = Event::SilenceMutedAlert { silence: Arc::new(silence()), alert: labels.fingerprint(), labels };
     let muted =
@@ -131,6 +134,7 @@ fn inhibitions_notifications_startup_and_shutdown_are_written_as_by_alertmanager
         data(&event),
         r#"{"inhibitionMutedAlert":{"inhibitRules":[{"sourceMatchers":[{"type":"TYPE_EQUAL","name":"kind","pattern":"host","rendered":"kind=\"host\""}],"targetMatchers":[{"type":"TYPE_REGEXP","name":"kind","pattern":"vm|x","rendered":"kind=~\"vm|x\""}],"equalLabels":["rack"]}],"mutedAlert":{"labels":{"labels":[{"key":"alertname","value":"Vm"},{"key":"kind","value":"vm"},{"key":"rack","value":"1"}]},"fingerprint":"9821379043757126760"},"inhibitingFingerprints":["5288437431493462260"]}}"#
     );
+
     let sent = alert(None);
     let hash = crate::state::nflog::AlertHash::of(&sent.labels);
     let notification = Notification {
@@ -150,9 +154,11 @@ fn inhibitions_notifications_startup_and_shutdown_are_written_as_by_alertmanager
         data(&Event::Notification(Box::new(notification))),
         r#"{"notification":{"alerts":[{"hash":"17903433668815329364","details":{"fingerprint":"11583389509607969619","name":"A","labels":{"labels":[{"key":"alertname","value":"A"},{"key":"team","value":"a"}]},"annotations":{"labels":[{"key":"summary","value":"s <x>"}]},"startsAt":"2026-11-24T13:07:55.725248373Z","endsAt":"0001-01-01T00:00:00Z"}}],"firingAlerts":[{"hash":"17903433668815329364"}],"groupInfo":{"groupKey":"{}/{team=\"a\"}:{alertname=\"A\"}","groupLabels":{"labels":[{"key":"alertname","value":"A"}]},"groupId":"7ea14f7fb13028817050f14fe2ba1ef6a1b13b55ec4c4db17cafa62cf4525425","receiverName":"hook","matchers":[{"type":"TYPE_EQUAL","name":"team","pattern":"a","rendered":"team=\"a\""}],"groupUuid":"eeb39805-b6ed-4746-82ff-8e7fffb5a499"},"repeatInterval":"14400s","reason":"NOTIFY_REASON_FIRST_NOTIFICATION","flushId":"1","integration":{"name":"webhook"}}}"#
     );
+
     let startup = Event::Startup { version: "0.34.0", build_context: "(x)".to_owned() };
     assert_eq!(data(&startup), r#"{"alertmanagerStartupEvent":{"version":"0.34.0","buildContext":"(x)"}}"#);
     assert_eq!(data(&Event::Shutdown), r#"{"alertmanagerShutdownEvent":{}}"#);
+
     let line = Record { event: Event::Shutdown, at: time("2026-11-24T13:07:57.5Z"), position: 2 }.encode(
         "",
         Schema::V1,
@@ -186,6 +192,7 @@ fn the_new_schema_has_maps_fingerprints_and_the_details_of_muted_alerts() {
         flush: 2,
         integration: ("slack", 1),
     })));
+
     let data = &data["notification"];
     let sent = "11583389509607969619";
     let muted = "15172890767718971831";
@@ -216,6 +223,7 @@ fn protobuf_has_the_field_numbers_of_each_schema() {
     let labels = Labels::from_pairs([("k", "v")]);
     let event = Event::InhibitionMutedAlert { rule: Arc::new(rule), alert, labels, source };
     let record = Record { event, at: time("1970-01-01T00:00:09.000000003Z"), position: 2 };
+
     let pair = [nested(1, b"k"), nested(2, b"v")].concat();
     for (schema, labels) in [(Schema::V1, nested(1, &nested(1, &pair))), (Schema::V2, nested(1, &pair))] {
         let rule = nested(1, &[nested(3, b"e"), nested(4, b"r")].concat());
@@ -251,9 +259,11 @@ async fn the_name_of_an_output_selects_its_schema_and_its_label() {
     let directory = tempfile::tempdir().unwrap();
     let loaded = load("file_outputs: [{path: old}, {name: audit, path: new}]", directory.path()).unwrap();
     let (events, metrics) = recorder();
+
     events.begin(loaded.config.event_recorder.as_ref(), &support::options()).await;
     events.record(|| Event::AlertCreated(alert(None)));
     events.close(Duration::from_secs(5)).await;
+
     let read = |name: &str| std::fs::read_to_string(directory.path().join(name)).unwrap();
     assert!(read("old").contains(r#""labels":{"labels":[{"key":"alertname","value":"A"},"#));
     assert!(read("new").contains(r#""labels":{"alertname":"A","team":"a"}"#));
@@ -277,16 +287,21 @@ async fn a_reload_replaces_outputs_and_without_any_no_event_is_created() {
     let read = |name: &str| std::fs::read_to_string(path(name)).unwrap().lines().count();
     let (events, metrics) = recorder();
     let options = support::options();
+
     events.record(|| unreachable!("there are no outputs"));
     assert!(!events.is_recording());
+
     events.begin(Some(&files(&[path("a"), "/nowhere/b".into()])), &options).await;
     events.record(|| Event::Shutdown);
     events.record(|| Event::Shutdown);
+
     events.apply(Some(&files(&[path("c")])), &options).await.unwrap();
     events.record(|| Event::Shutdown);
+
     let refused = events.apply(Some(&files(&[path("d"), "/nowhere/b".into()])), &options).await.unwrap_err();
     assert!(refused.to_string().starts_with("file /nowhere/b: "), "{refused}");
     events.record(|| Event::Shutdown);
+
     events.close(Duration::from_secs(5)).await;
     assert_eq!((read("a"), read("c")), (2, 2));
     let name = format!("file:{}", path("c").display());
@@ -317,11 +332,13 @@ async fn a_webhook_is_retried_and_gets_single_events_or_an_array() {
         _ => Answer::ok(),
     });
     let server = server.await;
+
     let (events, _) = recorder();
     events.begin(Some(&webhook(&server.url("/?token=hidden"), None)), &support::options()).await;
     events.record(|| Event::Shutdown);
     events.record(|| Event::Shutdown);
     events.close(Duration::from_secs(5)).await;
+
     let bodies: Vec<serde_json::Value> =
         server.seen().iter().map(|request| serde_json::from_str(&request.body).unwrap()).collect();
     assert_eq!(bodies.len(), 3, "one of them was refused");
@@ -335,6 +352,7 @@ async fn a_webhook_is_retried_and_gets_single_events_or_an_array() {
     events.record(|| Event::Shutdown);
     events.record(|| Event::Shutdown);
     events.close(Duration::from_secs(5)).await;
+
     let requests = server.seen();
     let body: serde_json::Value = serde_json::from_str(&requests[0].body).unwrap();
     assert_eq!((requests.len(), body.as_array().map(Vec::len)), (1, Some(2)));

@@ -43,6 +43,7 @@ pub fn start(config: &EventWebhookOutput, name: &str, options: &ClientOptions) -
         attempts: config.max_retries.max(1),
         backoff: config.retry_backoff,
     });
+
     let (queue, events) = mpsc::channel(QUEUE_MAX);
     let mut workers = JoinSet::new();
     let work = match config.batch {
@@ -53,6 +54,7 @@ pub fn start(config: &EventWebhookOutput, name: &str, options: &ClientOptions) -
             work
         }
     };
+
     let work: Work = Arc::new(Mutex::new(work));
     for _ in 0..count {
         workers.spawn(deliver(Arc::clone(&post), Arc::clone(&work)));
@@ -80,11 +82,13 @@ impl Post {
                 err = error,
                 "Event recorder webhook POST failed"
             );
+
             if attempt < self.attempts {
                 tokio::time::sleep(backoff.min(BACKOFF_MAX)).await;
                 backoff = backoff.saturating_mul(2);
             }
         }
+
         tracing::error!(
             component = "eventrecorder",
             output = self.name,
@@ -111,6 +115,7 @@ async fn batch_events(batch: EventBatch, mut events: mpsc::Receiver<Bytes>, bodi
         };
         let is_over = matches!(next, Ok(None));
         let event = next.ok().flatten();
+
         let has_no_room = event.as_ref().is_some_and(|event| !array.has_room(event.len(), batch));
         if event.is_none() || has_no_room {
             due = None;
@@ -121,6 +126,7 @@ async fn batch_events(batch: EventBatch, mut events: mpsc::Receiver<Bytes>, bodi
                 return;
             }
         }
+
         if let Some(event) = event {
             array.push(&event);
             due = due.or_else(|| Some(clock.monotonic() + batch.flush_interval));
@@ -171,8 +177,10 @@ impl Array {
 /// Keeps scheme, host and port only, since the path is a secret for many services.
 pub fn without_secrets(url: &str) -> String {
     let Ok(mut url) = url::Url::parse(url) else { return "<invalid>".to_owned() };
+
     // Fails only for URLs without a host, which have neither.
-    let _ = (url.set_username(""), url.set_password(None));
+    let _ = url.set_username("");
+    let _ = url.set_password(None);
     url.set_path("");
     url.set_query(None);
     url.set_fragment(None);
@@ -200,13 +208,16 @@ mod tests {
                 queue.send(Bytes::from_static(text.as_bytes())).await.unwrap();
             }
         };
+
         send(&["1", "2", "3", "4"]).await;
         assert_eq!(work.recv().await.unwrap(), "[1,2,3]");
         assert_eq!(work.recv().await.unwrap(), "[4]");
+
         send(&["1234567890", "1234567890", "123456789012345678901234567890", "1"]).await;
         for want in ["[1234567890]", "[1234567890]", "[123456789012345678901234567890]", "[1]"] {
             assert_eq!(work.recv().await.unwrap(), want);
         }
+
         send(&["5"]).await;
         drop(queue);
         assert_eq!(work.recv().await.unwrap(), "[5]");

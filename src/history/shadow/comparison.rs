@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Line, Notices, Reading, SeenFiring};
 use crate::{
-    alert::Labels,
+    alert::{Fingerprint, Labels},
     base::clock::Time,
     history::{account::report::Terms, decision_log::Query},
 };
@@ -72,6 +72,32 @@ struct Gap {
     trouble: Option<String>,
 }
 
+/// The firings of a period, by their start and their alert.
+type Firings = BTreeMap<(Time, Fingerprint), SeenFiring>;
+
+/// The worst verdict on one firing among the integrations of one receiver.
+struct Judged<'a> {
+    verdict: Verdict,
+    fingerprint: Fingerprint,
+    firing: &'a SeenFiring,
+    receiver: &'a str,
+    notices: &'a Notices,
+    integration: &'a str,
+}
+
+impl Judged<'_> {
+    fn difference(&self) -> Difference {
+        Difference {
+            fingerprint: self.fingerprint.to_string(),
+            labels: self.firing.labels.clone(),
+            receiver: self.receiver.to_owned(),
+            integration: self.integration.to_owned(),
+            alertmanager: self.notices.alertmanager.get(self.integration).copied(),
+            carillon: self.notices.carillon.get(self.integration).copied(),
+        }
+    }
+}
+
 impl Tally {
     pub const HEADS: [&str; 6] =
         ["Both", "Only Alertmanager", "Only Carillon", "Over a flush apart", "Short", "Undecided"];
@@ -83,14 +109,15 @@ impl Tally {
     }
 
     fn add(&mut self, verdict: Verdict) {
-        *match verdict {
+        let count = match verdict {
             Verdict::Both => &mut self.both,
             Verdict::OnlyAlertmanager => &mut self.only_alertmanager,
             Verdict::OnlyCarillon => &mut self.only_carillon,
             Verdict::Apart => &mut self.apart,
             Verdict::Short => &mut self.short,
             Verdict::Undecided => &mut self.undecided,
-        } += 1;
+        };
+        *count += 1;
     }
 }
 
@@ -108,10 +135,11 @@ impl Difference {
 
 impl Comparison {
     pub(super) fn new(lines: impl Iterator<Item = Line>, query: &Query, terms: &Terms, now: Time) -> Self {
-        let mut readings = Vec::new();
-        let mut firings = BTreeMap::new();
         let since = query.since.unwrap_or_default();
         let until = query.until.unwrap_or(now);
+
+        let mut readings = Vec::new();
+        let mut firings = Firings::new();
         for line in lines {
             match line {
                 Line::Reading(reading) => readings.push(reading),
@@ -123,109 +151,117 @@ impl Comparison {
                 }
             }
         }
+
         let mut gaps = gaps(&readings, now);
-        let (mut tallies, mut differences) = (BTreeMap::<&str, Tally>::new(), Vec::new());
-        for ((_, fingerprint), firing) in firings.iter().rev() {
-            let is_wanted = |name: &str| query.receiver.as_ref().is_none_or(|wanted| wanted.is_match(name));
-            for (receiver, notices) in firing.receivers.iter().filter(|(name, _)| is_wanted(name)) {
-                let integrations = notices.alertmanager.keys().chain(notices.carillon.keys());
-                let Some((verdict, name)) =
-                    integrations.map(|name| (judge(firing, notices, name, &gaps, now), name)).min()
-                else {
-                    continue;
-                };
-                tallies.entry(receiver).or_default().add(verdict);
-                differences.extend((verdict < Verdict::Undecided).then_some((
-                    verdict,
-                    fingerprint,
-                    firing,
-                    receiver,
-                    notices,
-                    name,
-                )));
-            }
-        }
-        differences.sort_by_key(|(verdict, ..)| *verdict);
-        let differences =
-            differences.into_iter().take(DIFFERENCES_MAX).map(|(_, fingerprint, firing, receiver, notices, name)| {
-                Difference {
-                    fingerprint: fingerprint.to_string(),
-                    labels: firing.labels.clone(),
-                    receiver: receiver.clone(),
-                    integration: name.clone(),
-                    alertmanager: notices.alertmanager.get(name).copied(),
-                    carillon: notices.carillon.get(name).copied(),
-                }
-            });
+        let (receivers, differences) = judge_all(&firings, query, &gaps, now);
+
         gaps.retain(|gap| since <= gap.until && gap.from <= until);
         let began = readings.first().map_or(now, |first| first.at);
         let blind: i64 =
             gaps.iter().map(|gap| (gap.until.min(until) - gap.from.max(since)).num_milliseconds() + 1).sum();
+
         Comparison {
             of: String::new(),
             compared: blind < (until.min(now) - began.max(since)).num_milliseconds(),
-            receivers: tallies.into_iter().map(|(name, tally)| Tally { receiver: name.to_owned(), ..tally }).collect(),
-            differences: differences.collect(),
-            gaps: texts(Some(began).filter(|began| *began > since), &gaps, terms),
+            receivers,
+            differences,
+            gaps: texts((began > since).then_some(began), &gaps, terms),
         }
     }
 
     /// The answer to "would Carillon have missed a page?"
     #[must_use]
     pub fn headline(&self) -> String {
+        if !self.compared {
+            return "Nothing was compared: Alertmanager's notification log was not read in this period.".to_owned();
+        }
+
         let sum = |of: fn(&Tally) -> usize| self.receivers.iter().map(of).sum::<usize>();
-        match (sum(|it| it.only_alertmanager), sum(|it| it.only_alertmanager + it.both + it.apart)) {
-            _ if !self.compared => {
-                "Nothing was compared: Alertmanager's notification log was not read in this period.".to_owned()
-            }
-            (_, 0) => "Alertmanager has sent no page that could be compared.".to_owned(),
-            (missed, all) => format!("Of Alertmanager's pages, Carillon would have missed {missed} of {all}."),
+        let missed = sum(|it| it.only_alertmanager);
+        match sum(|it| it.only_alertmanager + it.both + it.apart) {
+            0 => "Alertmanager has sent no page that could be compared.".to_owned(),
+            all => format!("Of Alertmanager's pages, Carillon would have missed {missed} of {all}."),
         }
     }
 }
 
+/// The tally of each receiver that the query asks for, and the worst differences.
+fn judge_all(firings: &Firings, query: &Query, gaps: &[Gap], now: Time) -> (Vec<Tally>, Vec<Difference>) {
+    let is_wanted = |name: &str| query.receiver.as_ref().is_none_or(|wanted| wanted.is_match(name));
+    let mut tallies = BTreeMap::<&str, Tally>::new();
+    let mut different = Vec::new();
+
+    for (&(_, fingerprint), firing) in firings.iter().rev() {
+        for (receiver, notices) in firing.receivers.iter().filter(|(name, _)| is_wanted(name)) {
+            let integrations = notices.alertmanager.keys().chain(notices.carillon.keys());
+            let worst = integrations.map(|name| (judge(firing, notices, name, gaps, now), name)).min();
+            let Some((verdict, integration)) = worst else { continue };
+
+            tallies.entry(receiver).or_default().add(verdict);
+            if verdict < Verdict::Undecided {
+                different.push(Judged { verdict, fingerprint, firing, receiver, notices, integration });
+            }
+        }
+    }
+
+    different.sort_by_key(|judged| judged.verdict);
+    let differences = different.iter().take(DIFFERENCES_MAX).map(Judged::difference).collect();
+    let tallies = tallies.into_iter().map(|(name, tally)| Tally { receiver: name.to_owned(), ..tally }).collect();
+    (tallies, differences)
+}
+
 fn texts(began: Option<Time>, gaps: &[Gap], terms: &Terms) -> Vec<String> {
-    let began = began.map(|at| format!("Firings that began before {} are not compared.", terms.time(at)));
+    let mut texts = Vec::new();
+    if let Some(at) = began {
+        texts.push(format!("Firings that began before {} are not compared.", terms.time(at)));
+    }
+
     let older = gaps.len().saturating_sub(GAPS_MAX);
-    let newest = gaps.iter().skip(older).map(|gap| {
-        format!(
-            "From {} to {}, {}.",
-            terms.time(gap.from),
-            terms.time(gap.until),
-            gap.trouble.as_deref().unwrap_or("the shadow did not run")
-        )
-    });
-    began
-        .into_iter()
-        .chain((older > 0).then(|| format!("Earlier gaps are not listed: {older}.")))
-        .chain(newest)
-        .collect()
+    if older > 0 {
+        texts.push(format!("Earlier gaps are not listed: {older}."));
+    }
+
+    for gap in gaps.iter().skip(older) {
+        let trouble = gap.trouble.as_deref().unwrap_or("the shadow did not run");
+        texts.push(format!("From {} to {}, {trouble}.", terms.time(gap.from), terms.time(gap.until)));
+    }
+    texts
 }
 
 fn gaps(readings: &[Reading], now: Time) -> Vec<Gap> {
     let mut all: Vec<Gap> = Vec::new();
     for (index, reading) in readings.iter().enumerate() {
-        let (until, was_down) = readings.get(index + 1).map_or((now, false), |next| (next.at, next.is_first));
-        let trouble = reading.trouble.clone().filter(|_| !was_down);
+        let next = readings.get(index + 1);
+        let was_down = next.is_some_and(|next| next.is_first);
+        if !was_down && reading.trouble.is_none() {
+            continue;
+        }
+
+        let until = next.map_or(now, |next| next.at);
+        let trouble = if was_down { None } else { reading.trouble.clone() };
         match all.last_mut() {
-            _ if trouble.is_none() && !was_down => {}
             Some(last) if last.until == reading.at && trouble.is_some() && last.trouble.is_some() => last.until = until,
             _ => all.push(Gap { from: reading.at, until, trouble }),
         }
     }
+
     all
 }
 
 fn judge(firing: &SeenFiring, notices: &Notices, integration: &str, gaps: &[Gap], now: Time) -> Verdict {
-    let [theirs, ours] = [&notices.alertmanager, &notices.carillon].map(|side| side.get(integration).copied());
+    let theirs = notices.alertmanager.get(integration).copied();
+    let ours = notices.carillon.get(integration).copied();
     let is_within_flush = |from: Time, to: Time| (to - from).num_seconds() <= notices.flush_seconds;
+
     // A shadow that starts again does not go on with the firings of its last run.
     let stop = gaps.iter().find(|gap| gap.trouble.is_none() && gap.until > firing.from).map(|gap| gap.from);
     let watched_until = stop.unwrap_or(now);
+
     let last = theirs.max(ours).unwrap_or(firing.from);
     let active =
         firing.active_since.map_or(0, |since| (watched_until - since).num_seconds()).max(firing.active_seconds);
     let has_gap = gaps.iter().any(|gap| gap.until >= firing.from && is_within_flush(last, gap.from));
+
     match (theirs, ours) {
         _ if firing.until.is_some_and(|until| is_within_flush(firing.from, until)) => Verdict::Short,
         (Some(theirs), Some(ours)) if is_within_flush(theirs.min(ours), last) => Verdict::Both,
@@ -268,6 +304,7 @@ mod tests {
             let firing =
                 SeenFiring { from: at(100), until: Some(at(until)), active_seconds: active, ..SeenFiring::default() };
             let gaps = gap.map(|(from, until)| Gap { from: at(from), until: at(until), trouble: Some(String::new()) });
+
             assert_eq!(
                 judge(&firing, &notices, "", gaps.as_slice(), at(1000)),
                 wanted,

@@ -92,6 +92,7 @@ impl ShadowLog {
             serde_json::to_writer(&mut bytes, line)?;
         }
         self.disk.append(&format!("{DIRECTORY}/{}", file_of(now)), &bytes)?;
+
         let oldest = file_of(now.checked_sub_signed(delta(self.limits.age_max)).unwrap_or_default());
         let mut total = 0;
         for (name, size) in self.files()?.into_iter().rev() {
@@ -115,25 +116,35 @@ impl ShadowLog {
     pub fn compare(&self, query: &Query, terms: &Terms, now: Time) -> Comparison {
         let first =
             file_of(query.since.and_then(|since| since.checked_sub_signed(TimeDelta::hours(1))).unwrap_or_default());
+
         blocking::run(|| {
             let mut is_damaged = false;
             let files = self.files().unwrap_or_default().into_iter().filter(|(name, _)| *name >= first);
-            let lines = files.flat_map(|(name, _)| {
-                let bytes = self
-                    .disk
-                    .read(&format!("{DIRECTORY}/{name}"))
-                    .inspect_err(|_| is_damaged = true)
-                    .ok()
-                    .flatten()
-                    .unwrap_or_default();
-                let lines = bytes.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
-                Vec::from_iter(
-                    lines.filter_map(|line| serde_json::from_slice(line).inspect_err(|_| is_damaged = true).ok()),
-                )
-            });
+            let lines = files.flat_map(|(name, _)| self.read_lines(&name, &mut is_damaged));
+
             let mut comparison = Comparison { of: self.of.clone(), ..Comparison::new(lines, query, terms, now) };
-            comparison.gaps.extend(is_damaged.then(|| "A part of the shadow's record cannot be read.".to_owned()));
+            if is_damaged {
+                comparison.gaps.push("A part of the shadow's record cannot be read.".to_owned());
+            }
             comparison
         })
+    }
+
+    /// The lines of a file that can be read. Sets `is_damaged` if there are others.
+    fn read_lines(&self, name: &str, is_damaged: &mut bool) -> Vec<Line> {
+        let Ok(file) = self.disk.read(&format!("{DIRECTORY}/{name}")) else {
+            *is_damaged = true;
+            return Vec::new();
+        };
+        let bytes = file.unwrap_or_default();
+
+        let mut lines = Vec::new();
+        for text in bytes.split(|byte| *byte == b'\n').filter(|text| !text.is_empty()) {
+            match serde_json::from_slice(text) {
+                Ok(line) => lines.push(line),
+                Err(_) => *is_damaged = true,
+            }
+        }
+        lines
     }
 }

@@ -47,25 +47,25 @@ impl Connector {
         let host = broker.host.clone();
         let port = broker.port;
         let dial = |progress| async move { dialer.dial(&host, port, &progress).await };
-        let tcp = self
-            .dialer
-            .limits
-            .run(&format!("{}:{port}", broker.host), dial)
-            .await
-            .map_err(|late| io::Error::other(late.text))?;
+
+        let tcp = self.dialer.limits.run(&format!("{}:{port}", broker.host), dial).await;
+        let tcp = tcp.map_err(|late| io::Error::other(late.text))?;
         let tcp = tcp.map_err(|(_, reason)| io::Error::other(reason))?;
+
         let stream: Box<dyn Stream> = match self.tls.clone() {
             None => Box::new(tcp),
             Some(tls) => {
                 let name = if tls.server_name.is_empty() { &broker.host } else { &tls.server_name };
                 let name = ServerName::new(name)
                     .ok_or_else(|| io::Error::other(format!("{name:?} is no valid server name")))?;
+
                 // The files are read for each connection, so that renewed certificates need no reload.
                 let config = tokio::task::spawn_blocking(move || client_config(&tls)).await;
                 let config = config.map_err(io::Error::other)?.map_err(io::Error::other)?;
                 Box::new(in_time(config.connect(&name, tcp)).await?)
             }
         };
+
         Ok(Connection { stream, client_id: self.client_id.clone(), correlation_id: 0 })
     }
 }
@@ -86,10 +86,15 @@ impl Connection {
     /// The body of the response to the last request.
     pub async fn receive(&mut self) -> Result<Vec<u8>, Error> {
         let length = in_time(self.stream.read_u32()).await? as usize;
-        if !(4..=RESPONSE_BYTES_MAX).contains(&length) || in_time(self.stream.read_i32()).await? != self.correlation_id
-        {
+        if !(4..=RESPONSE_BYTES_MAX).contains(&length) {
             return Err(Error::Malformed);
         }
+
+        let correlation_id = in_time(self.stream.read_i32()).await?;
+        if correlation_id != self.correlation_id {
+            return Err(Error::Malformed);
+        }
+
         let mut body = vec![0; length - 4];
         in_time(self.stream.read_exact(&mut body)).await?;
         Ok(body)

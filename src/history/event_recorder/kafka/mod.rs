@@ -97,6 +97,7 @@ pub fn start(
     if let Some(tls) = &config.tls {
         client_config(tls).map_err(OutputError::KafkaTls)?;
     }
+
     let brokers: Result<_, _> = config.brokers.iter().map(|broker| address(broker)).collect();
     let brokers: Vec<HostPort> = brokers.map_err(OutputError::KafkaBroker)?;
     let producer = Producer {
@@ -127,6 +128,7 @@ pub fn start(
         errors: errors.clone(),
         leader: None,
     };
+
     let (queue, events) = mpsc::channel(config.buffer_size.saturating_add(CLIENT_BUFFER).min(Semaphore::MAX_PERMITS));
     Ok(Workers { queue, tasks: JoinSet::from_iter([producer.run(events)]) })
 }
@@ -149,6 +151,7 @@ impl Producer {
                 size += event.len();
                 batch.push(event);
             }
+
             self.deliver(&batch).await;
         }
     }
@@ -172,18 +175,21 @@ impl Producer {
         if events.iter().any(|event| event.len() > EVENT_BYTES_MAX) {
             return Err(Error::Oversized);
         }
+
         let key = self.key.clone();
         let events = events.to_vec();
         let compression = self.compression;
         let time_ms = self.clock.now().timestamp_millis();
         let batch = tokio::task::spawn_blocking(move || wire::record_batch(&key, &events, time_ms, compression));
         let batch = batch.await.map_err(io::Error::other).flatten().map_err(Error::Encoding)?;
+
         let mut backoff = BACKOFF_MIN;
         loop {
             match self.produce(&batch).await {
                 Err(error) if !error.is_final() => self.report(&error, 0),
                 result => return result,
             }
+
             self.brokers.rotate_left(1);
             sleep(backoff).await;
             backoff = (backoff * 2).min(BACKOFF_MAX);
@@ -195,18 +201,21 @@ impl Producer {
         if self.clock.monotonic() < self.throttled_until {
             sleep_until(self.throttled_until).await;
         }
+
         let now = self.clock.monotonic();
         self.leader.take_if(|leader| now >= leader.valid_until || !leader.connection.is_idle());
         let mut leader = match self.leader.take() {
             Some(leader) => leader,
             None => self.connect_to_leader().await?,
         };
+
         leader.connection.send(&Request::produce(&self.topic, leader.partition, self.acks, batch)).await?;
         if self.acks != Acks::None {
             let (code, throttle) = wire::read_produced(&leader.connection.receive().await?)?;
             self.throttled_until = self.clock.monotonic() + throttle.min(THROTTLE_MAX);
             Error::check(code)?;
         }
+
         self.leader = Some(leader);
         Ok(())
     }
@@ -217,6 +226,7 @@ impl Producer {
         connection.send(&Request::metadata(&self.topic)).await?;
         let metadata = connection.receive().await?;
         self.learn(wire::read_brokers(&metadata)?);
+
         let (partition, leader) = wire::read_leader(&metadata, &self.key)?;
         if leader != broker {
             connection = self.connector.connect(&leader).await?;
@@ -230,6 +240,7 @@ impl Producer {
         if !named.is_empty() {
             self.brokers.retain(|broker| self.configured.contains(broker) || named.contains(broker));
         }
+
         named.retain(|broker| !self.brokers.contains(broker));
         self.brokers.append(&mut named);
     }

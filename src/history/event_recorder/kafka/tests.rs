@@ -55,6 +55,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         let length = tokio::time::timeout(Duration::from_secs(30), self.stream.read_u32()).await;
         let mut frame = vec![0; length.unwrap().unwrap() as usize];
         self.stream.read_exact(&mut frame).await.unwrap();
+
         let mut frame = &frame[..];
         assert_eq!((frame.get_i16(), frame.get_i16()), (api_key, version));
         self.correlation_id = frame.get_i32();
@@ -81,6 +82,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         assert_eq!(wire::string(&mut body).unwrap(), "t");
         assert_eq!((body.get_i32(), body.get_i32()), (1, wire::key_hash(b"host") % 5));
         assert_eq!(body.get_i32() as usize, body.len());
+
         let expected = wire::record_batch(b"host", &values(events), 0, Compression::None).unwrap();
         assert_eq!(body[HEADER_BYTES..], expected[HEADER_BYTES..], "{events}");
     }
@@ -107,6 +109,7 @@ fn metadata(port: u16) -> Vec<u8> {
     wire::put_string(&mut body, "127.0.0.1");
     body.extend(numbers(&[port.into(), -1, 7, 1]));
     body.extend(b"\0\0\0\x01t\0\0\0\0\x05");
+
     for partition in (0..5).rev() {
         body.put_i16(0);
         body.extend(numbers(&[partition, 7, 1, 7, 1, 7]));
@@ -130,9 +133,12 @@ fn producer(brokers: &[&Broker], acks: &str, tls: Option<TlsConfig>, events: &st
         buffer_size: usize::MAX,
         tls,
     };
+
     let errors = EventMetrics::new(&prometheus::Registry::new()).kafka_errors;
     let workers = start(&config, "k", "host", &Clock::system(), &errors).unwrap();
-    values(events).into_iter().for_each(|event| workers.queue.try_send(event).unwrap());
+    for event in values(events) {
+        workers.queue.try_send(event).unwrap();
+    }
     (workers, errors)
 }
 
@@ -147,15 +153,18 @@ async fn a_batch_passes_a_broken_broker_and_follows_the_leader() {
     let old = Broker::start().await;
     let new = Broker::start().await;
     let (workers, errors) = producer(&[&broken, &old], "all", None, "ab");
+
     let mut client = broken.accept().await;
     client.stream.write_all(b"HTTP/1.1 400 Bad Request\r\n").await.unwrap();
     old.accept_as_leader().await.answer_batch(-1, "ab", 6).await;
     workers.queue.try_send("c".into()).unwrap();
+
     // Its metadata was stale, so another broker is asked.
     broken.accept().await.answer_metadata(&new).await;
     let mut client = new.accept().await;
     client.answer_batch(-1, "ab", 0).await;
     client.answer_batch(-1, "c", 0).await;
+
     finish(workers).await;
     assert_eq!(["unknown", "broker"].map(|kind| errors.with_label_values(&["k", kind]).get()), [1, 1]);
 }
@@ -167,6 +176,7 @@ async fn a_broker_that_the_metadata_named_is_asked_when_the_configured_one_is_go
     let (workers, _) = producer(&[&seed], "leader", None, "a");
     seed.accept().await.answer_metadata(&leader).await;
     leader.accept().await.answer_batch(1, "a", 0).await;
+
     drop(seed);
     workers.queue.try_send("b".into()).unwrap();
     leader.accept_as_leader().await.answer_batch(1, "b", 0).await;
@@ -179,6 +189,7 @@ async fn nothing_is_sent_while_the_broker_throttles() {
     let (workers, _) = producer(&[&broker], "leader", None, "a");
     let mut client = broker.accept_as_leader().await;
     client.expect_batch(1, "a").await;
+
     let began = Clock::system().monotonic();
     client.respond(&produced(0, 300)).await;
     workers.queue.try_send("b".into()).unwrap();
@@ -194,6 +205,7 @@ async fn only_the_event_that_is_too_large_is_dropped() {
     for (events, error) in [("Xab", 10), ("X", 10), ("ab", 0)] {
         broker.accept_as_leader().await.answer_batch(1, events, error).await;
     }
+
     finish(workers).await;
     assert_eq!(errors.with_label_values(&["k", "broker"]).get(), 1);
 }
@@ -204,6 +216,7 @@ async fn without_acks_no_response_is_awaited() {
     let (workers, _) = producer(&[&broker], "none", None, "a");
     let mut client = broker.accept_as_leader().await;
     client.expect_batch(0, "a").await;
+
     workers.queue.try_send("b".into()).unwrap();
     client.expect_batch(0, "b").await;
     finish(workers).await;
@@ -219,6 +232,7 @@ async fn the_brokers_certificate_must_have_the_server_name() {
         let acceptor = tokio_rustls::TlsAcceptor::from(server_config(&authority.identity(name), None));
         acceptor.accept(broker.accept().await.stream).await
     };
+
     assert!(accept_as("other.example").await.is_err());
     let mut client = Client { stream: accept_as("kafka.example").await.unwrap(), correlation_id: 0 };
     client.answer_metadata(&broker).await;
@@ -234,6 +248,7 @@ fn batches_and_hashes_are_those_of_another_client() {
         format!("{:x}", Bytes::from(batch).slice(16..)),
         "02b5f2bf820000000000010000018bcfe568000000018bcfe56800ffffffffffffffffffffffffffff000000021600000008686f73740261001600000208686f7374026200"
     );
+
     let hashes = ["", "a", "vm", "am0", "host", "alertmanager-ü"].map(|key| wire::key_hash(key.as_bytes()));
     assert_eq!(hashes, [275_646_681, 584_102_524, 1_035_517_433, 1_237_955_319, 1_822_929_102, 251_066_045]);
 }
@@ -246,11 +261,13 @@ fn compressed_batches_hold_the_same_records() {
         io::Cursor::new(batch[HEADER_BYTES..].to_vec())
     };
     let plain = records(Compression::None, 0).into_inner();
+
     let decoders: [Box<dyn Read>; 3] = [
         Box::new(flate2::read::GzDecoder::new(records(Compression::Gzip, 1))),
         Box::new(lz4_flex::frame::FrameDecoder::new(records(Compression::Lz4, 3))),
         Box::new(ruzstd::decoding::StreamingDecoder::new(records(Compression::Zstd, 4)).unwrap()),
     ];
+
     for mut decoder in decoders {
         let mut decoded = Vec::new();
         decoder.read_to_end(&mut decoded).unwrap();

@@ -58,6 +58,7 @@ impl Request {
         body.put_i16(-1); // no transactional id
         body.put_i16(acks as i16);
         body.put_i32(REPLICATION_TIMEOUT_MS);
+
         body.put_i32(1); // topics
         put_string(&mut body, topic);
         body.put_i32(1); // partitions
@@ -74,6 +75,7 @@ impl Request {
         header.put_i16(self.version);
         header.put_i32(correlation_id);
         put_string(&mut header, client_id);
+
         let length = (header.len() + self.body.len()) as i32;
         [&length.to_be_bytes()[..], &header, &self.body].concat()
     }
@@ -101,10 +103,12 @@ pub fn read_leader(mut body: &[u8], key: &[u8]) -> Result<(i32, HostPort), Error
     let brokers = brokers(body)?;
     let _cluster = string(body)?;
     let _controller = body.try_get_i32()?;
+
     let _topics = body.try_get_i32()?;
     Error::check(body.try_get_i16()?)?;
     let _topic = string(body)?;
     let _is_internal = body.try_get_u8()?;
+
     let partitions = array(body, |body| {
         // The error may be about a replica; only the leader matters.
         let _error = body.try_get_i16()?;
@@ -115,6 +119,7 @@ pub fn read_leader(mut body: &[u8], key: &[u8]) -> Result<(i32, HostPort), Error
         let _in_sync = ids()?;
         Ok((index, leader))
     })?;
+
     let partition = key_hash(key).checked_rem(partitions.len() as i32).ok_or(Error::NO_LEADER)?;
     let (_, leader) = partitions.into_iter().find(|(index, _)| *index == partition).ok_or(Error::NO_LEADER)?;
     let (_, address) = brokers.into_iter().find(|(id, _)| *id == leader).ok_or(Error::NO_LEADER)?;
@@ -127,10 +132,12 @@ pub fn read_produced(mut body: &[u8]) -> Result<(i16, Duration), Error> {
     let _topic = string(&mut body)?;
     let _partitions = body.try_get_i32()?;
     let _partition = body.try_get_i32()?;
+
     let code = body.try_get_i16()?;
     let _offset = body.try_get_i64()?;
     let _appended_at = body.try_get_i64()?;
     let _first_offset = body.try_get_i64()?;
+
     Ok((code, Duration::from_millis(body.try_get_i32()?.try_into().unwrap_or(0))))
 }
 
@@ -146,9 +153,11 @@ pub fn record_batch(key: &[u8], values: &[Bytes], time_ms: i64, compression: Com
             record.put_slice(bytes);
         }
         record.put_u8(0); // headers
+
         put_varint(&mut records, record.len());
         records.append(&mut record);
     }
+
     let mut checked = Vec::new();
     checked.put_i16(compression as i16);
     checked.put_i32(values.len() as i32 - 1); // last offset
@@ -173,6 +182,7 @@ pub fn record_batch(key: &[u8], values: &[Bytes], time_ms: i64, compression: Com
 fn compress(records: Vec<u8>, compression: Compression) -> io::Result<Vec<u8>> {
     use lz4_flex::frame::{BlockSize, FrameEncoder, FrameInfo};
     use ruzstd::encoding::{CompressionLevel, compress_to_vec};
+
     Ok(match compression {
         Compression::None => records,
         Compression::Gzip => {
@@ -195,6 +205,7 @@ fn compress(records: Vec<u8>, compression: Compression) -> io::Result<Vec<u8>> {
 /// that Alertmanager used.
 pub fn key_hash(key: &[u8]) -> i32 {
     const FACTOR: u32 = 0x5bd1_e995;
+
     let (words, rest) = key.as_chunks::<4>();
     let mut hash = 0x9747_b28c ^ key.len() as u32;
     for word in words {
@@ -205,6 +216,7 @@ pub fn key_hash(key: &[u8]) -> i32 {
         let word = rest.iter().rev().fold(0, |word, byte| (word << 8) | u32::from(*byte));
         hash = (hash ^ word).wrapping_mul(FACTOR);
     }
+
     hash = (hash ^ (hash >> 13)).wrapping_mul(FACTOR);
     (hash ^ (hash >> 15)).cast_signed() & i32::MAX
 }
