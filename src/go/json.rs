@@ -56,10 +56,12 @@ pub fn push_inner(out: &mut impl Buffer, text: &str) {
 #[must_use]
 pub fn is_plain(text: &[u8]) -> bool {
     let Some(last) = text.last_chunk() else { return !text.iter().any(|byte| SPECIAL[usize::from(*byte)]) };
+
     let mut found = [0; 16];
     for block in text.as_chunks().0 {
         mark_special(block, &mut found);
     }
+
     // The last block may overlap the one before.
     mark_special(last, &mut found);
     found == [0; 16]
@@ -96,6 +98,7 @@ fn push_escaping(out: &mut impl Buffer, text: &str, escape_html: bool) {
     while let Some(at) = rest.bytes().position(|byte| SPECIAL[usize::from(byte)]) {
         let (plain, special) = rest.split_at(at);
         out.put(plain);
+
         let mut chars = special.chars();
         if let Some(c) = chars.next() {
             push_char(out, c, escape_html);
@@ -121,7 +124,8 @@ fn push_char(out: &mut impl Buffer, c: char, escape_html: bool) {
         '\u{2029}' => out.put("\\u2029"),
         '\0'..='\x1f' => {
             out.put(if c < '\x10' { "\\u000" } else { "\\u001" });
-            out.put(char::from_digit(u32::from(c) % 16, 16).unwrap_or('0').encode_utf8(&mut [0; 4]));
+            let digit = char::from_digit(u32::from(c) % 16, 16).unwrap_or('0');
+            out.put(digit.encode_utf8(&mut [0; 4]));
         }
         other => out.put(other.encode_utf8(&mut [0; 4])),
     }
@@ -134,6 +138,7 @@ pub fn escape_html(json: &str) -> Cow<'_, str> {
     if !json.contains(HTML_UNSAFE) {
         return Cow::Borrowed(json);
     }
+
     let mut out = String::with_capacity(json.len() + json.len() / 8);
     for c in json.chars() {
         if HTML_UNSAFE.contains(&c) {
@@ -151,6 +156,7 @@ pub fn escape_html(json: &str) -> Cow<'_, str> {
 /// The position and cause of a syntax error.
 pub fn push_embedded(out: &mut String, json: &str) -> Result<(), String> {
     let valid: &RawValue = serde_json::from_str(json).map_err(|error| error.to_string())?;
+
     let mut in_text = false;
     let mut escaped = false;
     for c in valid.get().chars() {
@@ -159,6 +165,7 @@ pub fn push_embedded(out: &mut String, json: &str) -> Result<(), String> {
             _ if HTML_UNSAFE.contains(&c) => push_char(out, c, true),
             other => out.push(other),
         }
+
         in_text ^= c == '"' && !escaped;
         escaped = in_text && c == '\\' && !escaped;
     }
@@ -171,21 +178,26 @@ pub fn push_embedded(out: &mut String, json: &str) -> Result<(), String> {
 /// Go's message for infinities and NaN, which JSON does not have.
 pub fn push_float(out: &mut String, value: f64) -> Result<(), String> {
     if !value.is_finite() {
-        let name = if value.is_nan() { "NaN" } else { ["+Inf", "-Inf"][usize::from(value < 0.0)] };
+        let name = match value {
+            f64::INFINITY => "+Inf",
+            f64::NEG_INFINITY => "-Inf",
+            _ => "NaN",
+        };
         return Err(format!("json: unsupported value: {name}"));
     }
+
     let size = value.abs();
     let written = if size != 0.0 && !(1e-6..1e21).contains(&size) {
         let text = format!("{value:e}");
         // Go keeps the sign of the exponent: 1e21 is 1e+21.
-        let positive = text.split_once('e').filter(|(_, exponent)| !exponent.starts_with('-'));
-        match positive {
-            Some((digits, exponent)) => write!(out, "{digits}e+{exponent}"),
-            None => out.write_str(&text),
+        match text.split_once('e') {
+            Some((digits, exponent)) if !exponent.starts_with('-') => write!(out, "{digits}e+{exponent}"),
+            _ => out.write_str(&text),
         }
     } else {
         write!(out, "{value}")
     };
+
     // Writing to a String cannot fail.
     let _ = written;
     Ok(())
@@ -231,6 +243,7 @@ mod tests {
         for (value, expected) in cases {
             assert_eq!(float(value), expected);
         }
+
         assert_eq!(push_float(&mut String::new(), f64::NEG_INFINITY).unwrap_err(), "json: unsupported value: -Inf");
     }
 
@@ -239,6 +252,7 @@ mod tests {
         let mut out = String::new();
         push_embedded(&mut out, " { \"a b\" : [1.50, \"<\\\\\", \"x \\\" y&\"],\n \"c\": null }\n").unwrap();
         assert_eq!(out, r#"{"a b":[1.50,"\u003c\\","x \" y\u0026"],"c":null}"#);
+
         for wrong in ["", "plain", "{\"a\":}", "[1] 2"] {
             assert!(push_embedded(&mut String::new(), wrong).is_err(), "{wrong}");
         }

@@ -32,9 +32,12 @@ impl<'a> Parts<'a> {
         let (scheme, rest) = split_scheme(text);
         let (path, query) = cut(rest, '?');
         let parts = Parts { scheme, path, query, fragment, ..Parts::default() };
-        let Some(rest) = path.strip_prefix("//").filter(|rest| !scheme.is_empty() || !rest.starts_with('/')) else {
+
+        let Some(rest) = path.strip_prefix("//") else { return parts };
+        if scheme.is_empty() && rest.starts_with('/') {
             return parts;
-        };
+        }
+
         let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
         match authority.rsplit_once('@') {
             Some((user, host)) => Parts { user: Some(cut(user, ':')), host: Some(host), path, ..parts },
@@ -52,12 +55,14 @@ impl<'a> Parts<'a> {
         if self.is_opaque() {
             return Ok(());
         }
+
         if self.path.starts_with(':') {
             return Err(UrlError::MissingScheme);
         }
         if cut(self.path, '/').0.contains(':') {
             return Err(UrlError::ColonInFirstSegment);
         }
+
         if let Some((user, password)) = self.user {
             validate_user(user, password.unwrap_or_default())?;
         }
@@ -79,11 +84,15 @@ impl fmt::Display for Parts<'_> {
             (None, Some(host)) => write!(f, "//{host}")?,
             (_, None) => {}
         }
+
         f.write_str(self.path)?;
         if let Some(query) = self.query {
             write!(f, "?{query}")?;
         }
-        self.fragment.map_or(Ok(()), |fragment| write!(f, "#{fragment}"))
+        if let Some(fragment) = self.fragment {
+            write!(f, "#{fragment}")?;
+        }
+        Ok(())
     }
 }
 
@@ -130,19 +139,18 @@ impl UrlError {
     /// The message with the invalid text, for URLs that are not secret. User and password are left out.
     #[must_use]
     pub fn with_text(&self, text: &str) -> String {
-        match self {
-            UrlError::Scheme(_) | UrlError::MissingHost => self.to_string(),
-            _ => {
-                let shown = match text.rsplit_once('@') {
-                    Some((before, after)) => {
-                        let scheme = before.split_once("//").map_or("", |(scheme, _)| scheme);
-                        format!("{scheme}//<secret>@{after}")
-                    }
-                    None => text.to_owned(),
-                };
-                format!("parse {}: {self}", quote(&shown))
-            }
+        if matches!(self, UrlError::Scheme(_) | UrlError::MissingHost) {
+            return self.to_string();
         }
+
+        let shown = match text.rsplit_once('@') {
+            Some((before, after)) => {
+                let scheme = before.split_once("//").map_or("", |(scheme, _)| scheme);
+                format!("{scheme}//<secret>@{after}")
+            }
+            None => text.to_owned(),
+        };
+        format!("parse {}: {self}", quote(&shown))
     }
 }
 
@@ -155,13 +163,16 @@ impl Url {
         if has_control_character(text) {
             return Err(UrlError::ControlCharacter);
         }
+
         let parts = Parts::split(text);
         parts.validate()?;
+
         let scheme = parts.scheme.to_ascii_lowercase();
         let query = parts.query.map(str::to_owned);
         if parts.is_opaque() {
             return Ok(Url { scheme, path: parts.path.to_owned(), query, ..Url::default() });
         }
+
         let credential = |text| normalize(text, Component::User);
         Ok(Url {
             scheme,
@@ -185,6 +196,7 @@ impl Url {
         if url.host.as_deref().is_none_or(str::is_empty) {
             return Err(UrlError::MissingHost);
         }
+
         Ok(url)
     }
 
@@ -197,7 +209,7 @@ impl Url {
             host: self.host.as_deref(),
             path: &self.path,
             query: self.query.as_deref(),
-            fragment: Some(self.fragment.as_str()).filter(|fragment| !fragment.is_empty()),
+            fragment: if self.fragment.is_empty() { None } else { Some(&self.fragment) },
         }
     }
 
@@ -225,6 +237,7 @@ impl Url {
             Some((name, value)) if !value.is_empty() && names_secret(name) => format!("{name}=xxxxx"),
             _ => pair.to_owned(),
         };
+
         let query = self.query.as_ref().map(|query| query.split('&').map(masked).collect::<Vec<_>>().join("&"));
         Url { query, ..self.clone() }.redacted()
     }
@@ -258,10 +271,12 @@ pub fn is_request_uri(text: &str) -> bool {
     if has_control_character(text) {
         return false;
     }
+
     let (text, _fragment) = cut(text, '#');
     if text.starts_with('/') {
         return validate_escapes(cut(text, '?').0).is_ok();
     }
+
     let parts = Parts::split(text);
     text == "*" || (!parts.scheme.is_empty() && parts.validate().is_ok())
 }
@@ -282,6 +297,7 @@ pub fn split_port(host: &str) -> Result<(&str, &str), UrlError> {
         Some(inner) => inner.rsplit_once(']').ok_or(UrlError::Bracket)?,
         None => host.split_at(host.rfind(':').unwrap_or(host.len())),
     };
+
     match rest.strip_prefix(':') {
         Some(port) if port.bytes().all(|byte| byte.is_ascii_digit()) => Ok((name, port)),
         None if rest.is_empty() => Ok((name, "")),
@@ -305,6 +321,7 @@ pub fn query_unescape(text: &str) -> Result<Cow<'_, str>, UrlError> {
     if !text.contains(['%', '+']) {
         return Ok(Cow::Borrowed(text));
     }
+
     validate_escapes(text)?;
     Ok(Cow::Owned(percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned()))
 }
@@ -348,6 +365,7 @@ fn validate_user(user: &str, password: &str) -> Result<(), UrlError> {
     if !user.bytes().chain(password.bytes()).all(valid) {
         return Err(UrlError::UserInfo);
     }
+
     validate_escapes(user)?;
     validate_escapes(password)
 }
@@ -357,6 +375,7 @@ fn validate_host(host: &str) -> Result<(), UrlError> {
     if !in_brackets && host.contains('[') {
         return Err(UrlError::IpLiteral);
     }
+
     let (name, _) = split_port(host)?;
     if in_brackets {
         let address = name.split_once("%25").map_or(name, |(address, _zone)| address);
@@ -364,17 +383,19 @@ fn validate_host(host: &str) -> Result<(), UrlError> {
             return Err(UrlError::IpLiteral);
         }
     }
+
     // ASCII may be escaped only in the zone of an IPv6 address.
     let zone = if in_brackets { host.find("%25") } else { None };
     for (at, byte) in host.bytes().enumerate() {
         if byte == b'%' {
-            let fits_zone =
-                |value| zone.is_some_and(|zone| at > zone) && (value == b' ' || Component::Host.allows(value));
+            let in_zone = zone.is_some_and(|zone| at > zone);
+            let fits_zone = |value| in_zone && (value == b' ' || Component::Host.allows(value));
             validate_escape(&host.as_bytes()[at..], |value| !value.is_ascii() || value == b'%' || fits_zone(value))?;
         } else if byte.is_ascii() && !Component::Host.allows(byte) {
             return Err(UrlError::Host(char::from(byte).to_string()));
         }
     }
+
     Ok(())
 }
 
@@ -495,6 +516,7 @@ mod tests {
     #[test]
     fn a_password_is_hidden() {
         assert_eq!(Url::parse("http://u:p@x:1/").unwrap().redacted(), "http://u:xxxxx@x:1/");
+
         let url = Url::parse("http://u:p@x/a?team=a&access_token=t&empty=&key=").unwrap();
         assert_eq!(url.masked(), "http://u:xxxxx@x/a?team=a&access_token=xxxxx&empty=&key=");
         assert_eq!(

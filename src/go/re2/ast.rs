@@ -164,7 +164,11 @@ impl Printer {
             }
             Node::Group { kind, node } => self.group(kind, node),
             Node::Repeat { node, min, max, lazy } => self.repeat(node, *min, *max, *lazy),
-            Node::Concat(nodes) => nodes.iter().for_each(|node| self.node(node)),
+            Node::Concat(nodes) => {
+                for node in nodes {
+                    self.node(node);
+                }
+            }
             Node::Alternate(nodes) => {
                 for (i, node) in nodes.iter().enumerate() {
                     if i > 0 {
@@ -209,6 +213,7 @@ impl Printer {
                 self.out.push(':');
             }
         }
+
         self.node(node);
         self.out.push(')');
     }
@@ -223,6 +228,7 @@ impl Printer {
         if !bare {
             self.out.push(')');
         }
+
         match (min, max) {
             (0, None) => self.out.push('*'),
             (1, None) => self.out.push('+'),
@@ -237,6 +243,7 @@ impl Printer {
 
     fn class(&mut self, class: &Class) {
         self.out.push_str(if class.negated { "[^" } else { "[" });
+
         let before = self.out.len();
         for item in &class.items {
             self.class_item(item);
@@ -245,6 +252,7 @@ impl Printer {
             // The empty set, in a form that the crate takes.
             self.out.push_str(r"[^\x00-\x{10FFFF}]");
         }
+
         self.out.push(']');
     }
 

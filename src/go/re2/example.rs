@@ -13,7 +13,9 @@ const BYTES_MAX: usize = 1024;
 /// There may be none for an exotic pattern.
 #[must_use]
 pub fn examples(pattern: &str) -> Vec<String> {
-    let (Ok(node), Ok(test)) = (parse::parse(pattern), Anchored::new(pattern)) else { return Vec::new() };
+    let Ok(node) = parse::parse(pattern) else { return Vec::new() };
+    let Ok(test) = Anchored::new(pattern) else { return Vec::new() };
+
     let mut found: Vec<String> = Vec::new();
     for text in [1, 0].into_iter().flat_map(|more| texts(&node, more)) {
         if test.is_match(&text) && !found.contains(&text) {
@@ -32,18 +34,22 @@ fn texts(node: &Node, more: u32) -> Vec<String> {
         Node::Group { node, .. } => texts(node, more),
         Node::Repeat { node, min, max, .. } => {
             let times = (*min).max(more).min(max.unwrap_or(u32::MAX)) as usize;
+            if times == 0 {
+                return vec![String::new()];
+            }
+
             let fits = |text: &&String| text.len().saturating_mul(times) <= BYTES_MAX;
-            let repeated = |all: Vec<String>| all.iter().filter(fits).map(|text| text.repeat(times)).collect();
-            if times == 0 { vec![String::new()] } else { repeated(texts(node, more)) }
+            texts(node, more).iter().filter(fits).map(|text| text.repeat(times)).collect()
         }
         Node::Alternate(nodes) => nodes.iter().flat_map(|node| texts(node, more)).take(EXAMPLES_MAX).collect(),
         Node::Concat(nodes) => nodes.iter().fold(vec![String::new()], |starts, node| {
             let ends = texts(node, more);
-            // Each start and each end once, not every pair.
+            // It is enough that each start and each end occurs once. All pairs would be too many.
             let count = if ends.is_empty() { 0 } else { starts.len().max(ends.len()) };
             starts.iter().cycle().zip(ends.iter().cycle()).take(count).map(|(a, b)| format!("{a}{b}")).collect()
         }),
     };
+
     found.retain(|text| text.len() <= BYTES_MAX);
     found
 }
@@ -59,6 +65,7 @@ fn member(class: &Class) -> Option<char> {
             ClassItem::Nothing { negated } => *negated,
         })
     };
+
     let firsts = class.items.iter().filter_map(|item| if let ClassItem::Range(c, _) = item { Some(*c) } else { None });
     "x1X-".chars().chain(firsts).chain(' '..='~').find(|letter| has(*letter) != class.negated)
 }

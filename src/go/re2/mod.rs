@@ -43,6 +43,7 @@ pub fn compile(pattern: &str) -> Result<Regex, RegexError> {
     if node.steps().saturating_mul(node.captures()) > PLACES_MAX {
         return Err(RegexError::new(TOO_LARGE, pattern));
     }
+
     build(pattern, &node, ast::print, false)
 }
 
@@ -71,12 +72,14 @@ fn build(
     if node.steps() > STEPS_MAX {
         return Err(RegexError::new(TOO_LARGE, pattern));
     }
+
     let mut builder = RegexBuilder::new(&print(node));
     builder
         .dot_matches_new_line(dot_is_any)
         .nest_limit(NEST_MAX)
         .size_limit(PROGRAM_BYTES_MAX)
         .dfa_size_limit(CACHE_BYTES_MAX);
+
     blocking::run_metered(node.steps() * COMPILE_COST, || builder.build())
         .map_err(|_| RegexError::new(TOO_LARGE, pattern))
 }
@@ -99,10 +102,13 @@ impl Anchored {
     pub fn new(pattern: &str) -> Result<Self, RegexError> {
         let source = format!("^(?:{pattern})$");
         let node = parse::parse(&source)?;
-        match shape::of(&node) {
-            Some(shape) => Ok(Anchored(Test::Shape(Arc::new(shape)))),
-            None => Ok(Anchored(Test::Program(program(&source, &node)?, node.steps().try_into().unwrap_or(u32::MAX)))),
+        if let Some(shape) = shape::of(&node) {
+            return Ok(Anchored(Test::Shape(Arc::new(shape))));
         }
+
+        let program = program(&source, &node)?;
+        let steps = node.steps().try_into().unwrap_or(u32::MAX);
+        Ok(Anchored(Test::Program(program, steps)))
     }
 
     #[must_use]
@@ -148,16 +154,18 @@ struct Programs {
 const SWEEP_AT_LEAST: usize = 64;
 
 fn program(source: &str, node: &ast::Node) -> Result<Arc<Regex>, RegexError> {
-    let lock = || PROGRAMS.lock();
-    if let Some(program) = lock().by_source.get(source).and_then(Weak::upgrade) {
+    if let Some(program) = PROGRAMS.lock().by_source.get(source).and_then(Weak::upgrade) {
         return Ok(program);
     }
+
     let program = Arc::new(build(source, node, ast::print_without_captures, true)?);
-    let mut programs = lock();
+
+    let mut programs = PROGRAMS.lock();
     if programs.by_source.len() >= programs.sweep_at {
         programs.by_source.retain(|_, program| program.strong_count() > 0);
         programs.sweep_at = SWEEP_AT_LEAST.max(2 * programs.by_source.len());
     }
+
     programs.by_source.insert(source.into(), Arc::downgrade(&program));
     Ok(program)
 }

@@ -72,6 +72,7 @@ fn gather(mut pieces: Vec<Piece>, join: fn(Vec<Node>) -> Node) -> Piece {
     {
         return piece;
     }
+
     Piece {
         weight: pieces.iter().map(|piece| piece.weight).max().unwrap_or(1),
         depth: pieces.iter().map(|piece| piece.depth).max().unwrap_or(0) + 1,
@@ -90,10 +91,14 @@ impl<'a> Parser<'a> {
             let repeated = self.construct(c)?;
             self.last_repeat = repeated.then_some(before);
         }
-        let (Some(frame), true) = (self.open.pop(), self.open.is_empty()) else {
-            return Err(RegexError::new("missing closing )", self.whole));
-        };
-        Ok(frame.finish().1.node)
+
+        match self.open.pop() {
+            Some(frame) if self.open.is_empty() => {
+                let (_, whole) = frame.finish();
+                Ok(whole.node)
+            }
+            _ => Err(RegexError::new("missing closing )", self.whole)),
+        }
     }
 
     /// Reads what begins with `c`. Returns whether it was a repetition operator.
@@ -108,7 +113,10 @@ impl<'a> Parser<'a> {
             '*' | '+' | '?' => {
                 let before = self.rest;
                 self.skip(1);
-                self.repeat(before, u32::from(c == '+'), (c == '?').then_some(1))?;
+
+                let min = u32::from(c == '+');
+                let max = (c == '?').then_some(1);
+                self.repeat(before, min, max)?;
                 return Ok(true);
             }
             '{' => {
@@ -129,6 +137,7 @@ impl<'a> Parser<'a> {
             '\\' => self.escaped()?,
             c => self.literal(c),
         }
+
         Ok(false)
     }
 
@@ -145,6 +154,7 @@ impl<'a> Parser<'a> {
             }
             _ => None,
         };
+
         if let Some(look) = look {
             self.leaf(2, Node::Look(look));
         } else if let Some(item) = self.class_escape()? {
@@ -161,6 +171,7 @@ impl<'a> Parser<'a> {
         self.skip(2);
         let (text, rest) = self.rest.split_once("\\E").unwrap_or((self.rest, ""));
         self.rest = rest;
+
         for c in text.chars() {
             self.push(Node::Literal(c));
         }
@@ -200,11 +211,13 @@ impl<'a> Parser<'a> {
         if self.open.len() > DEPTH_MAX {
             return Err(RegexError::new("expression nests too deeply", self.whole));
         }
+
         if !self.rest.starts_with("(?") {
             self.skip(1);
             self.open.push(Frame::new(Some(GroupKind::Capture(None))));
             return Ok(());
         }
+
         for opening in ["(?P<", "(?<"] {
             if let Some(after) = self.rest.strip_prefix(opening) {
                 return self.open_named_group(after);
@@ -220,9 +233,11 @@ impl<'a> Parser<'a> {
             return Err(RegexError::new("invalid named capture", before));
         };
         self.rest = rest;
+
         if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_') {
             return Err(RegexError::new("invalid named capture", self.read_since(before)));
         }
+
         self.open.push(Frame::new(Some(GroupKind::Capture(Some(name.into())))));
         Ok(())
     }
@@ -231,6 +246,7 @@ impl<'a> Parser<'a> {
     fn open_flag_group(&mut self) -> Result<(), RegexError> {
         let before = self.rest;
         self.skip(2);
+
         let mut flags = Flags::default();
         let mut negative = false;
         let mut bare_minus = false;
@@ -243,7 +259,10 @@ impl<'a> Parser<'a> {
                     flags.off.retain(|known| known != c);
                     if negative { flags.off.push(c) } else { flags.on.push(c) }
                 }
-                '-' if !negative => (negative, bare_minus) = (true, true),
+                '-' if !negative => {
+                    negative = true;
+                    bare_minus = true;
+                }
                 ')' if !bare_minus => {
                     self.push(Node::Flags(flags));
                     return Ok(());
@@ -255,6 +274,7 @@ impl<'a> Parser<'a> {
                 _ => break,
             }
         }
+
         Err(RegexError::new("invalid or unsupported Perl syntax", self.read_since(before)))
     }
 
@@ -262,6 +282,7 @@ impl<'a> Parser<'a> {
         if self.open.len() < 2 {
             return Err(RegexError::new("unexpected )", self.whole));
         }
+
         self.skip(1);
         if let Some((Some(kind), piece)) = self.open.pop().map(Frame::finish) {
             let node = Node::Group { kind, node: Box::new(piece.node) };
@@ -274,6 +295,7 @@ impl<'a> Parser<'a> {
         if piece.depth > DEPTH_MAX {
             return Err(RegexError::new("expression nests too deeply", self.whole));
         }
+
         self.frame().current.push(piece);
         Ok(())
     }
@@ -286,6 +308,7 @@ impl<'a> Parser<'a> {
             Some((min, "")) => (count(min)?, None),
             Some((min, max)) => (count(min)?, Some(count(max)?)),
         };
+
         self.rest = rest;
         Some((min, max))
     }
@@ -293,6 +316,7 @@ impl<'a> Parser<'a> {
     fn repeat_counted(&mut self, before: &'a str, min: u64, max: Option<u64>) -> Result<(), RegexError> {
         let small = |count: u64| u32::try_from(count).ok().filter(|count| *count <= REPEAT_MAX);
         let refused = RegexError::new("invalid repeat count", self.read_since(before));
+
         let Some(least) = small(min) else { return Err(refused) };
         let most = match max {
             None => None,
@@ -301,6 +325,7 @@ impl<'a> Parser<'a> {
                 _ => return Err(refused),
             },
         };
+
         self.repeat(before, least, most)
     }
 
@@ -310,29 +335,35 @@ impl<'a> Parser<'a> {
         if lazy {
             self.skip(1);
         }
+
         let operator = self.read_since(before);
         if let Some(last) = self.last_repeat {
             return Err(RegexError::new("invalid nested repetition operator", self.read_since(last)));
         }
+
         // Flags cannot be repeated, so the operator applies to the construct before them.
         let current = &mut self.frame().current;
         let Some(place) = current.iter().rposition(|piece| !matches!(piece.node, Node::Flags(_))) else {
             return Err(RegexError::new("missing argument to repetition operator", operator));
         };
         let piece = current.remove(place);
+
         let counted = before.starts_with('{');
         let weight = match max.unwrap_or(min) {
             0 => 1,
             times if counted => piece.weight.saturating_mul(times),
             _ => piece.weight,
         };
-        if counted && (min > 1 || max > Some(1)) && weight > REPEAT_MAX {
+        let multiplies = counted && (min > 1 || max > Some(1));
+        if multiplies && weight > REPEAT_MAX {
             return Err(RegexError::new("invalid repeat count", operator));
         }
+
         let depth = piece.depth + 1;
         if depth > DEPTH_MAX {
             return Err(RegexError::new("expression nests too deeply", self.whole));
         }
+
         let node = Node::Repeat { node: Box::new(piece.node), min, max, lazy };
         self.frame().current.insert(place, Piece { node, weight, depth });
         Ok(())
@@ -341,9 +372,11 @@ impl<'a> Parser<'a> {
 
 /// An unsigned count without leading zeros. Counts that are too large are rejected later.
 fn count(digits: &str) -> Option<u64> {
-    if digits.is_empty() || !digits.bytes().all(|b| b.is_ascii_digit()) || (digits.len() > 1 && digits.starts_with('0'))
-    {
+    let is_number = !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit());
+    let has_leading_zero = digits.len() > 1 && digits.starts_with('0');
+    if !is_number || has_leading_zero {
         return None;
     }
+
     Some(digits.parse().unwrap_or(u64::MAX))
 }

@@ -56,6 +56,7 @@ fn matches_gaps(mut rest: &str, gaps: &[Gap]) -> bool {
             }
             rest = chars.as_str();
         }
+
         if i + 1 == gaps.len() {
             return rest.ends_with(&*gap.text);
         }
@@ -64,20 +65,18 @@ fn matches_gaps(mut rest: &str, gaps: &[Gap]) -> bool {
             None => return false,
         }
     }
+
     rest.is_empty()
 }
 
 /// The shape of an anchored pattern, if it has one.
 pub(super) fn of(node: &Node) -> Option<Shape> {
     let inner = without_anchors(node)?;
-    match texts(inner) {
-        Some(mut texts) => {
-            texts.sort();
-            texts.dedup();
-            Some(Shape::Texts(texts.into_iter().map(String::into_boxed_str).collect()))
-        }
-        None => gaps(inner),
-    }
+    let Some(mut texts) = texts(inner) else { return gaps(inner) };
+
+    texts.sort();
+    texts.dedup();
+    Some(Shape::Texts(texts.into_iter().map(String::into_boxed_str).collect()))
 }
 
 /// The pattern between `^` and `$`, without redundant groups and anchors. `None` unless it is anchored at both ends.
@@ -87,6 +86,7 @@ fn without_anchors(node: &Node) -> Option<&Node> {
     else {
         return None;
     };
+
     let inner = ungrouped(inner)?;
     Some(without_anchors(inner).unwrap_or(inner))
 }
@@ -119,9 +119,14 @@ fn texts(node: &Node) -> Option<Vec<String>> {
             let mut found = vec![String::new()];
             for node in nodes {
                 match node {
-                    Node::Literal(c) => found.iter_mut().for_each(|text| text.push(*c)),
+                    Node::Literal(c) => {
+                        for text in &mut found {
+                            text.push(*c);
+                        }
+                    }
                     node => append(&mut found, &texts(node)?)?,
                 }
+
                 if found.len() > 1 && found.iter().map(String::len).sum::<usize>() > TEXTS_BYTES_MAX {
                     return None;
                 }
@@ -137,13 +142,18 @@ fn texts(node: &Node) -> Option<Vec<String>> {
         }
         Node::Dot | Node::Look(_) | Node::Flags(_) | Node::Repeat { .. } => return None,
     };
+
     (found.len() <= TEXTS_MAX).then_some(found)
 }
 
 /// Replaces `heads` with every combination of a head and a tail. `None` if there are too many.
 fn append(heads: &mut Vec<String>, tails: &[String]) -> Option<()> {
     match tails {
-        [tail] => heads.iter_mut().for_each(|head| head.push_str(tail)),
+        [tail] => {
+            for head in heads {
+                head.push_str(tail);
+            }
+        }
         _ if heads.len() * tails.len() > TEXTS_MAX => return None,
         tails => *heads = heads.iter().flat_map(|head| tails.iter().map(move |tail| format!("{head}{tail}"))).collect(),
     }
@@ -154,8 +164,9 @@ fn append(heads: &mut Vec<String>, tails: &[String]) -> Option<()> {
 fn class_texts(class: &Class) -> Option<Vec<String>> {
     let mut found = Vec::new();
     for item in &class.items {
-        let (ClassItem::Range(low, high), false) = (item, class.negated) else { return None };
-        if u32::from(*high) - u32::from(*low) > 16 || found.len() > 64 {
+        let ClassItem::Range(low, high) = item else { return None };
+        let is_too_large = u32::from(*high) - u32::from(*low) > 16 || found.len() > 64;
+        if class.negated || is_too_large {
             return None;
         }
         found.extend((*low..=*high).map(String::from));
@@ -166,6 +177,7 @@ fn class_texts(class: &Class) -> Option<Vec<String>> {
 fn gaps(node: &Node) -> Option<Shape> {
     let single = std::slice::from_ref(node);
     let nodes = if let Node::Concat(nodes) = node { nodes.as_slice() } else { single };
+
     let mut start = String::new();
     let mut gaps: Vec<(bool, String)> = Vec::new();
     for node in nodes {
@@ -184,6 +196,7 @@ fn gaps(node: &Node) -> Option<Shape> {
             _ => return None,
         }
     }
+
     let gaps = gaps.into_iter().map(|(some, text)| Gap { some, text: text.into() }).collect();
     Some(Shape::Gaps { start: start.into(), gaps })
 }

@@ -304,6 +304,7 @@ fn patterns_match_what_they_match_in_go() {
     for (pattern, yes, no) in MATCHING {
         let quick = Anchored::new(pattern).unwrap();
         let program = matcher_program(pattern).unwrap();
+
         for (texts, wanted) in [(yes, true), (no, false)] {
             for text in *texts {
                 assert_eq!(quick.is_match(text), wanted, "{pattern:?} on {text:?}");
@@ -318,10 +319,12 @@ fn the_texts_of_plain_alternatives_are_known() {
     let literals = |pattern: &str| {
         Anchored::new(pattern).unwrap().literals().map(|texts| texts.iter().map(|t| t.to_string()).collect::<Vec<_>>())
     };
+
     assert_eq!(literals("b|a|b"), Some(vec!["a".to_owned(), "b".to_owned()]));
     assert_eq!(literals("^(?:warning|info)$"), Some(vec!["info".to_owned(), "warning".to_owned()]));
     assert_eq!(literals("x(1|2)?"), Some(vec!["x".to_owned(), "x1".to_owned(), "x2".to_owned()]));
     assert_eq!(literals(""), Some(vec![String::new()]));
+
     for other in ["a.*", "(?i)a", "a+", "[^a]", r"\d", "a^b", "(?i:a)|b", "[a-z]"] {
         assert_eq!(literals(other), None, "{other}");
     }
@@ -331,7 +334,9 @@ fn the_texts_of_plain_alternatives_are_known() {
 fn equal_patterns_share_one_program() {
     let a = Anchored::new("shared-[0-9]+").unwrap();
     let b = Anchored::new("shared-[0-9]+").unwrap();
-    let (Test::Program(a, _), Test::Program(b, _)) = (a.0, b.0) else { panic!("both need a program") };
+
+    let Test::Program(a, _) = a.0 else { panic!("the first needs a program") };
+    let Test::Program(b, _) = b.0 else { panic!("the second needs a program") };
     assert!(Arc::ptr_eq(&a, &b));
 }
 

@@ -74,6 +74,7 @@ fn parse_go(text: &str, unit_of: impl Fn(&str) -> Option<u64>) -> Result<TimeDel
     if rest.is_empty() {
         return Err(invalid());
     }
+
     let mut total: u128 = 0;
     while !rest.is_empty() {
         let (whole, after) = split_digits(rest);
@@ -84,6 +85,7 @@ fn parse_go(text: &str, unit_of: impl Fn(&str) -> Option<u64>) -> Result<TimeDel
         if whole.is_empty() && fraction.is_empty() {
             return Err(invalid());
         }
+
         let unit_len = after_fraction.find(|c: char| c == '.' || c.is_ascii_digit()).unwrap_or(after_fraction.len());
         let (unit_text, next) = after_fraction.split_at(unit_len);
         if unit_text.is_empty() {
@@ -91,6 +93,7 @@ fn parse_go(text: &str, unit_of: impl Fn(&str) -> Option<u64>) -> Result<TimeDel
         }
         let unit = unit_of(unit_text)
             .ok_or_else(|| DurationError::GoUnknownUnit { unit: unit_text.to_owned(), text: text.to_owned() })?;
+
         total = total.saturating_add(part(whole, fraction, unit).ok_or_else(invalid)?);
         // Go's durations are 64-bit nanoseconds.
         if total > u128::from(i64::MAX.unsigned_abs()) + u128::from(negative) {
@@ -98,6 +101,7 @@ fn parse_go(text: &str, unit_of: impl Fn(&str) -> Option<u64>) -> Result<TimeDel
         }
         rest = next;
     }
+
     let nanos = i128::try_from(total).map_err(|_| invalid())?;
     let signed = i64::try_from(if negative { -nanos } else { nanos }).map_err(|_| invalid())?;
     Ok(TimeDelta::nanoseconds(signed))
@@ -110,6 +114,7 @@ fn split_digits(text: &str) -> (&str, &str) {
 /// `whole.fraction` units, truncated to nanoseconds.
 fn part(whole: &str, fraction: &str, unit: u64) -> Option<u128> {
     let whole: u64 = if whole.is_empty() { 0 } else { whole.parse().ok()? };
+
     // 18 digits resolve a nanosecond even in weeks, and do not overflow.
     let digits = &fraction[..fraction.len().min(18)];
     let numerator: u128 = if digits.is_empty() { 0 } else { digits.parse().ok()? };
@@ -123,19 +128,22 @@ pub fn format_go_duration(duration: TimeDelta) -> String {
     let nanos = i128::from(duration.num_seconds()) * i128::from(SECOND) + i128::from(duration.subsec_nanos());
     let sign = if nanos < 0 { "-" } else { "" };
     let nanos = nanos.unsigned_abs();
-    let second = u128::from(SECOND);
     if nanos == 0 {
         return "0s".to_owned();
     }
+
     let small = [(MICROSECOND, NANOSECOND, "ns"), (MILLISECOND, MICROSECOND, "µs"), (SECOND, MILLISECOND, "ms")];
     for (limit, unit, name) in small {
         if nanos < u128::from(limit) {
             return format!("{sign}{}{name}", decimal(nanos, u128::from(unit)));
         }
     }
+
+    let second = u128::from(SECOND);
     let hours = nanos / second / 3600;
     let minutes = nanos / second / 60 % 60;
     let seconds = decimal(nanos % (60 * second), second);
+
     match (hours, minutes) {
         (0, 0) => format!("{sign}{seconds}s"),
         (0, _) => format!("{sign}{minutes}m{seconds}s"),
@@ -150,6 +158,7 @@ fn decimal(value: u128, unit: u128) -> String {
     if rest == 0 {
         return whole.to_string();
     }
+
     let width = unit.to_string().len() - 1;
     let digits = format!("{rest:0width$}");
     format!("{whole}.{}", digits.trim_end_matches('0'))
@@ -173,15 +182,18 @@ pub fn parse_prometheus_duration(text: &str) -> Result<Duration, DurationError> 
         "0" => return Ok(Duration::ZERO),
         _ => {}
     }
+
     let invalid = || DurationError::Invalid(text.to_owned());
     let mut rest = text;
     let mut units_left = &PROMETHEUS_UNITS[..];
     let mut total_ms = 0u64;
+
     while !rest.is_empty() {
         let (digits, after) = split_digits(rest);
         if digits.is_empty() {
             return Err(invalid());
         }
+
         let unit_len = after.find(|c: char| c.is_ascii_digit()).unwrap_or(after.len());
         let (unit, next) = after.split_at(unit_len);
         if unit.is_empty() {
@@ -191,12 +203,15 @@ pub fn parse_prometheus_duration(text: &str) -> Result<Duration, DurationError> 
             return Err(DurationError::UnknownUnit { unit: unit.to_owned(), text: text.to_owned() });
         }
         let place = units_left.iter().position(|(name, ..)| *name == unit).ok_or_else(invalid)?;
+
         let value: u64 = digits.parse().map_err(|_| DurationError::OutOfRange)?;
         let ms = value.checked_mul(units_left[place].1).ok_or(DurationError::OutOfRange)?;
         total_ms = total_ms.checked_add(ms).ok_or(DurationError::OutOfRange)?;
+
         units_left = &units_left[place + 1..];
         rest = next;
     }
+
     // What Go's 64-bit nanoseconds hold: about 292 years.
     if total_ms > i64::MAX.unsigned_abs() / MILLISECOND {
         return Err(DurationError::OutOfRange);
@@ -211,6 +226,7 @@ pub fn format_prometheus_duration(duration: Duration) -> String {
     if rest == 0 {
         return "0s".to_owned();
     }
+
     let mut out = String::new();
     for (name, unit, exactly) in PROMETHEUS_UNITS {
         if rest >= unit && !(exactly && rest % unit != 0) {

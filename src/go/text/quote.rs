@@ -42,6 +42,7 @@ pub fn push_quoted(out: &mut String, text: &str) {
 pub fn is_printable(c: char) -> bool {
     static PRINTABLE: LazyLock<Regex> =
         LazyLock::new(|| Regex::new(r"^[\pL\pM\pN\pP\pS]").expect("the pattern is well-formed"));
+
     if c.is_ascii() {
         return matches!(c, ' '..='~');
     }
@@ -60,6 +61,7 @@ pub enum UnquoteError {
 /// The value of a double-quoted Go string literal (`strconv.Unquote`).
 pub fn unquote(literal: &str) -> Result<String, UnquoteError> {
     let inner = literal.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).ok_or(UnquoteError::Syntax)?;
+
     let mut bytes = Vec::with_capacity(inner.len());
     let mut rest = inner.chars();
     while let Some(c) = rest.next() {
@@ -69,6 +71,7 @@ pub fn unquote(literal: &str) -> Result<String, UnquoteError> {
             c => bytes.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
         }
     }
+
     String::from_utf8(bytes).map_err(|_| UnquoteError::NotUtf8)
 }
 
@@ -90,6 +93,7 @@ fn unescape(rest: &mut std::str::Chars<'_>, out: &mut Vec<u8>) -> Result<(), Unq
         'U' => return push_char(number(rest, 0, 8, 16)?, out),
         _ => return Err(UnquoteError::Syntax),
     };
+
     out.push(byte);
     Ok(())
 }
@@ -165,6 +169,7 @@ mod tests {
         ] {
             assert_eq!(unquote(literal), Err(UnquoteError::Syntax), "{literal}");
         }
+
         assert_eq!(unquote(r#""\xff""#), Err(UnquoteError::NotUtf8));
     }
 

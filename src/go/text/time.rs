@@ -33,20 +33,24 @@ fn read_time(text: &str) -> Option<(Time, i16)> {
     input.byte(b'-')?;
     let month = input.digits(2)?;
     input.byte(b'-')?;
-    let date = NaiveDate::from_ymd_opt(year, month, input.digits(2)?)?;
+    let day = input.digits(2)?;
+    let date = NaiveDate::from_ymd_opt(year, month, day)?;
     if input.is_done() {
         return Some((date.and_time(NaiveTime::MIN).and_utc(), 0));
     }
+
     let spaced = input.byte(b' ').is_some();
     if !spaced {
         input.byte(b'T')?;
     }
+
     let hour = input.digits(2)?;
     input.byte(b':')?;
     let minute = input.digits(2)?;
     let seconds = input.byte(b':').is_some();
     let (second, nanos) = if seconds { (input.digits(2)?, input.fraction()?) } else { (0, 0) };
     let local = date.and_time(NaiveTime::from_hms_nano_opt(hour, minute, second, nanos)?);
+
     let offset = match (spaced, seconds) {
         (true, true) => 0,
         (true, false) => return None,
@@ -56,9 +60,13 @@ fn read_time(text: &str) -> Option<(Time, i16)> {
             0
         }
     };
-    input.is_done().then_some(())?;
+    if !input.is_done() {
+        return None;
+    }
+
     let minutes = i16::try_from(offset / 60).ok().filter(|minutes| minutes.abs() < 24 * 60).unwrap_or(0);
-    Some((NaiveDateTime::checked_sub_signed(local, TimeDelta::seconds(offset))?.and_utc(), minutes))
+    let utc = NaiveDateTime::checked_sub_signed(local, TimeDelta::seconds(offset))?.and_utc();
+    Some((utc, minutes))
 }
 
 /// What is left of the text.
@@ -71,7 +79,12 @@ impl Input<'_> {
 
     fn byte(&mut self, wanted: u8) -> Option<()> {
         let (first, rest) = self.0.split_first()?;
-        (*first == wanted).then(|| self.0 = rest)
+        if *first != wanted {
+            return None;
+        }
+
+        self.0 = rest;
+        Some(())
     }
 
     fn digits(&mut self, count: usize) -> Option<u32> {
@@ -80,6 +93,7 @@ impl Input<'_> {
         for digit in digits {
             value = value * 10 + char::from(*digit).to_digit(10)?;
         }
+
         self.0 = rest;
         Some(value)
     }
@@ -89,9 +103,11 @@ impl Input<'_> {
         if self.byte(b'.').is_none() && self.byte(b',').is_none() {
             return Some(0);
         }
+
         let count = self.0.iter().take_while(|b| b.is_ascii_digit()).count();
         let (digits, rest) = self.0.split_at(count);
         self.0 = rest;
+
         let mut nanos = 0;
         for place in 0..9 {
             nanos = nanos * 10 + digits.get(place).map_or(0, |digit| u32::from(digit - b'0'));
@@ -104,12 +120,14 @@ impl Input<'_> {
         if self.is_done() || self.byte(b'Z').is_some() {
             return Some(0);
         }
+
         let sign = if self.byte(b'+').is_some() {
             1
         } else {
             self.byte(b'-')?;
             -1
         };
+
         let hours = self.digits(2)?;
         let _colon = self.byte(b':');
         let minutes = self.digits(2)?;
@@ -128,6 +146,7 @@ pub fn is_go_zero(time: Time) -> bool {
 pub fn format_api_time(time: Time) -> String {
     let mut out = String::with_capacity(24);
     push_seconds(&mut out, time);
+
     // A leap second is kept by chrono as a fraction above one second; it cannot be parsed in, only computed.
     let ms = (time.nanosecond() / 1_000_000).min(999);
     out.push('.');
@@ -139,26 +158,31 @@ pub fn format_api_time(time: Time) -> String {
 /// Appends Go's `RFC3339Nano` form: no trailing zeros, no fraction if it is zero.
 pub fn push_rfc3339_nano(out: &mut String, time: Time) {
     push_seconds(out, time);
+
     let nanos = time.nanosecond().min(999_999_999);
     if nanos > 0 {
         out.push('.');
         push_padded(out, nanos, 9);
         out.truncate(out.trim_end_matches('0').len());
     }
+
     out.push('Z');
 }
 
 /// The same in a zone that is so many seconds east of UTC.
 pub fn push_rfc3339_nano_at(out: &mut String, time: Time, offset: i32) {
-    let local = time.checked_add_signed(TimeDelta::seconds(offset.into())).filter(|_| offset != 0);
-    push_rfc3339_nano(out, local.unwrap_or(time));
-    if local.is_some() {
-        out.pop();
-        out.push(if offset < 0 { '-' } else { '+' });
-        push_padded(out, offset.unsigned_abs() / 3600, 2);
-        out.push(':');
-        push_padded(out, offset.unsigned_abs() / 60 % 60, 2);
-    }
+    let local = match time.checked_add_signed(TimeDelta::seconds(offset.into())) {
+        Some(local) if offset != 0 => local,
+        _ => return push_rfc3339_nano(out, time),
+    };
+    push_rfc3339_nano(out, local);
+
+    // The offset takes the place of the `Z`.
+    out.pop();
+    out.push(if offset < 0 { '-' } else { '+' });
+    push_padded(out, offset.unsigned_abs() / 3600, 2);
+    out.push(':');
+    push_padded(out, offset.unsigned_abs() / 60 % 60, 2);
 }
 
 /// `2024-05-06T07:08:09`. By hand, since alerts are written by the hundred thousand.
@@ -169,6 +193,7 @@ fn push_seconds(out: &mut String, time: Time) {
         Ok(year) if year <= 9999 => push_padded(out, year, 4),
         _ => out.push_str(&format!("{:04}", time.year())),
     }
+
     let parts =
         [('-', time.month()), ('-', time.day()), ('T', time.hour()), (':', time.minute()), (':', time.second())];
     for (separator, part) in parts {

@@ -87,7 +87,7 @@ impl Default for Context<'_> {
 
 /// Something that is read from a node. `self` holds what was there before: a default.
 pub trait Decode {
-    /// `Ok(false)`: it could not be, an issue was noted.
+    /// Returns `Ok(false)` if the node could not be read and an issue was noted.
     ///
     /// # Errors
     /// A check failed.
@@ -197,6 +197,7 @@ impl<'t> Decoder<'t> {
 
     fn key_issue(&mut self, line: u32, key: &str, reason: String, allowed: &[&'static str]) {
         self.issues.push(format!("line {line}: {reason}"));
+
         let mut path = self.path.clone();
         if !key.is_empty() {
             push_step(&mut path, key);
@@ -212,7 +213,9 @@ impl<'t> Decoder<'t> {
 
     /// For a structure's `check` that can find several faults: each result counts as if `check` had returned it.
     pub fn check_key(&mut self, key: &str, result: Result<(), Stop>) {
-        self.key_checks.extend(result.err().map(|stop| stop.at_key(key)));
+        if let Err(stop) = result {
+            self.key_checks.push(stop.at_key(key));
+        }
     }
 
     fn record(&mut self, fault: Fault) {
@@ -241,6 +244,7 @@ impl<'t> Decoder<'t> {
     ) -> Result<bool, Stop> {
         let length = self.path.len();
         push_step(&mut self.path, step);
+
         let result = match read(self) {
             Err(stop) if !stop.is_fatal => {
                 self.fail(stop);
@@ -248,6 +252,7 @@ impl<'t> Decoder<'t> {
             }
             result => result,
         };
+
         self.path.truncate(length);
         result
     }
@@ -267,10 +272,12 @@ impl<'t> Decoder<'t> {
                 *into = T::default();
                 return Ok(true);
             }
+
             *into = T::initial();
             let before = decoder.fault_count;
             decoder.structure(&view, line, into)?;
             let is_complete = decoder.fault_count == before;
+
             let failed = check(into, decoder).err();
             for mut stop in std::mem::take(&mut decoder.key_checks).into_iter().chain(failed) {
                 stop.line.get_or_insert(line);
@@ -284,6 +291,7 @@ impl<'t> Decoder<'t> {
                     }
                 }
             }
+
             Ok(decoder.fault_count == before)
         })
     }
@@ -306,6 +314,7 @@ impl<'t> Decoder<'t> {
         while let Kind::Alias(target) = self.tree.kind(id) {
             id = *target;
         }
+
         match self.tree.kind(id) {
             Kind::Scalar { text, plain, tag } => scalar::resolve(text, *plain, *tag) == Ok(Scalar::Null),
             _ => false,
@@ -324,6 +333,7 @@ impl<'t> Decoder<'t> {
         let tree = self.tree;
         let line = tree.line(id);
         self.spend(line)?;
+
         let view = match tree.kind(id) {
             Kind::Alias(target) => {
                 self.alias_depth += 1;
@@ -334,6 +344,7 @@ impl<'t> Decoder<'t> {
             }
             other => Self::view(other, line)?,
         };
+
         self.depth += 1;
         let result = read(self, view, line);
         self.depth -= 1;
@@ -348,6 +359,7 @@ impl<'t> Decoder<'t> {
         let line = self.tree.line(id);
         self.spend(line)?;
         let view = Self::view(self.tree.kind(id), line)?;
+
         self.depth += 1;
         let result = read(self, view, line);
         self.depth -= 1;
@@ -371,10 +383,13 @@ impl<'t> Decoder<'t> {
     fn spend(&mut self, line: u32) -> Result<(), Stop> {
         self.steps += 1;
         self.alias_steps += u64::from(self.alias_depth > 0);
+
         if self.depth > DEPTH_MAX {
             return Err(Stop::fatal(line, "yaml: exceeded max depth"));
         }
-        if self.alias_steps > 100 && self.steps > 1000 && self.alias_ratio() > allowed_alias_ratio(self.steps) {
+
+        let is_large = self.alias_steps > 100 && self.steps > 1000;
+        if is_large && self.alias_ratio() > allowed_alias_ratio(self.steps) {
             return Err(Stop::fatal(line, "yaml: document contains excessive aliasing"));
         }
         Ok(())
@@ -399,6 +414,7 @@ impl<'t> Decoder<'t> {
     /// As [`mismatch`](Self::mismatch) for numbers and booleans, which are no secrets: shows what was written.
     pub fn mismatch_shown(&mut self, view: &View<'_>, line: u32, wanted: &str) -> bool {
         let View::Scalar { text, scalar } = view else { return self.mismatch(view, line, wanted) };
+
         let short = if text.chars().count() > 10 {
             text.chars().take(7).chain("...".chars()).collect()
         } else {
@@ -414,6 +430,7 @@ impl<'t> Decoder<'t> {
     /// A check failed.
     pub fn structure<T: Structure>(&mut self, view: &View<'t>, line: u32, into: &mut T) -> Result<bool, Stop> {
         let View::Map(entries) = view else { return Ok(self.mismatch(view, line, T::LABEL)) };
+
         let keys = T::keys();
         let mut seen = vec![false; keys.len()];
         for (key, value) in *entries {
@@ -422,6 +439,7 @@ impl<'t> Decoder<'t> {
                 self.merge(*value, |decoder, view, line| decoder.structure(&view, line, into))?;
                 continue;
             }
+
             let mut name = String::new();
             if !name.decode(self, *key)? {
                 continue;
@@ -430,6 +448,7 @@ impl<'t> Decoder<'t> {
                 self.key_issue(key_line, &name, format!("field {name} not found in type {}", T::LABEL), &keys);
                 continue;
             };
+
             match seen.get_mut(index) {
                 Some(seen) if !*seen => *seen = true,
                 _ => {
@@ -437,8 +456,10 @@ impl<'t> Decoder<'t> {
                     continue;
                 }
             }
+
             self.within(&name, |decoder| into.decode_field(&name, decoder, *value))?;
         }
+
         Ok(true)
     }
 
@@ -460,12 +481,15 @@ impl<'t> Decoder<'t> {
         let not_a_map = |line| Stop::fatal(line, "yaml: map merge requires map or sequence of maps as the value");
         self.enter(id, |decoder, view, line| match view {
             View::Map(_) => read(decoder, view, line).map(drop),
-            View::List(items) => items.iter().rev().try_for_each(|item| {
-                decoder.enter(*item, |decoder, view, line| match view {
-                    View::Map(_) => read(decoder, view, line).map(drop),
-                    _ => Err(not_a_map(line)),
-                })
-            }),
+            View::List(items) => {
+                for item in items.iter().rev() {
+                    decoder.enter(*item, |decoder, view, line| match view {
+                        View::Map(_) => read(decoder, view, line).map(drop),
+                        _ => Err(not_a_map(line)),
+                    })?;
+                }
+                Ok(())
+            }
             View::Scalar { .. } => Err(not_a_map(line)),
         })
     }

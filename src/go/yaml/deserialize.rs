@@ -83,6 +83,7 @@ impl<'t> Node<'t> {
         if self.steps.get() > STEPS_MAX || self.depth > DEPTH_MAX {
             return Err(self.error("the document is too large or too deep"));
         }
+
         Ok(Node { id, depth: self.depth + 1, ..self })
     }
 
@@ -101,6 +102,7 @@ impl<'t> Node<'t> {
             _ if self.is_null() => &[],
             _ => return Err(self.error("expected a map")),
         };
+
         let mut entries = Vec::new();
         let mut merged = Vec::new();
         let mut seen = HashSet::new();
@@ -114,11 +116,16 @@ impl<'t> Node<'t> {
                 _ => entries.push((key, value)),
             }
         }
+
         for map in merged {
-            entries.extend(
-                map.entries()?.into_iter().filter(|(key, _)| key.scalar().is_none_or(|(name, _)| seen.insert(name))),
-            );
+            for (key, value) in map.entries()? {
+                let is_new = key.scalar().is_none_or(|(name, _)| seen.insert(name));
+                if is_new {
+                    entries.push((key, value));
+                }
+            }
         }
+
         Ok(entries)
     }
 
@@ -150,7 +157,8 @@ impl<'t> Node<'t> {
 
     /// Where a number or a boolean is expected, quotes and case do not matter.
     fn visit_unquoted<'de, V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, SyntaxError> {
-        self.visit(self.scalar().map(|(text, _)| scalar::untagged(&text.trim().to_lowercase())), visitor)
+        let scalar = self.scalar().map(|(text, _)| scalar::untagged(&text.trim().to_lowercase()));
+        self.visit(scalar, visitor)
     }
 }
 
@@ -243,6 +251,7 @@ mod tests {
                 "{text}"
             );
         }
+
         assert!(["", "# nothing", "---", "names:"].iter().all(|text| from_str(text) == Ok(File::default())));
     }
 

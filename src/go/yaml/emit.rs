@@ -64,6 +64,7 @@ fn write_map(out: &mut String, entries: &[(Doc, Doc)], indent: usize, inline: bo
         }
         write_inline(out, key, indent, Place::Key);
         out.push(':');
+
         match value {
             Doc::Map(entries) if !entries.is_empty() => {
                 out.push('\n');
@@ -89,6 +90,7 @@ fn write_list(out: &mut String, items: &[Doc], indent: usize, inline: bool) {
             push_indent(out, indent);
         }
         out.push_str("- ");
+
         match item {
             Doc::Map(entries) if !entries.is_empty() => write_map(out, entries, indent + 2, true),
             Doc::List(items) if !items.is_empty() => write_list(out, items, indent + 2, true),
@@ -139,6 +141,7 @@ fn float(value: f64) -> String {
     if value.is_infinite() {
         return if value > 0.0 { ".inf" } else { "-.inf" }.to_owned();
     }
+
     let magnitude = value.abs();
     if magnitude != 0.0 && !(1e-4..1e21).contains(&magnitude) {
         let text = format!("{value:e}");
@@ -146,6 +149,7 @@ fn float(value: f64) -> String {
         let (sign, digits) = exponent.strip_prefix('-').map_or(('+', exponent), |digits| ('-', digits));
         return format!("{mantissa}e{sign}{digits:0>2}");
     }
+
     format!("{value}")
 }
 
@@ -159,9 +163,11 @@ fn write_text(out: &mut String, text: &str, indent: usize, place: Place) {
         }
         return;
     }
+
     if scalar::untagged(text) != Scalar::Text || is_sexagesimal(text) {
         return write_double_quoted(out, text);
     }
+
     let plain = if place == Place::Flow { shape.flow_plain } else { shape.block_plain };
     if plain {
         out.push_str(text);
@@ -181,9 +187,11 @@ fn is_sexagesimal(text: &str) -> bool {
     let first_fits = parts.next().is_some_and(|first| {
         first.starts_with(|c: char| c.is_ascii_digit()) && first.bytes().all(|b| b.is_ascii_digit() || b == b'_')
     });
+
     let rest: Vec<&str> = parts.collect();
     let Some((last, middle)) = rest.split_last() else { return false };
     let (last, fraction) = last.split_once('.').unwrap_or((last, ""));
+
     let sixty = |part: &str| match part.as_bytes() {
         [one] => one.is_ascii_digit(),
         [ten, one] => (b'0'..=b'5').contains(ten) && one.is_ascii_digit(),
@@ -204,17 +212,39 @@ struct Shape {
 }
 
 impl Shape {
+    const ONLY_DOUBLE_QUOTED: Shape =
+        Shape { block_plain: false, flow_plain: false, single_quoted: false, block: false };
+
     fn of(text: &str) -> Self {
-        let mut shape = Shape { block_plain: true, flow_plain: true, single_quoted: true, block: true };
-        if text.is_empty() {
-            return Shape { block_plain: false, flow_plain: false, single_quoted: false, block: false };
+        if text.is_empty() || text.contains(" \n") || !text.chars().all(is_printable) {
+            return Shape::ONLY_DOUBLE_QUOTED;
         }
-        let mut block_indicator = text.starts_with("---") || text.starts_with("...");
-        let mut flow_indicator = false;
+
+        let indicators = Indicators::of(text);
+        let has_outer_space = text.starts_with(' ') || text.ends_with(' ');
+        let block_plain = !has_outer_space && !text.contains(is_break) && !indicators.in_block;
+
+        Shape {
+            block_plain,
+            flow_plain: block_plain && !indicators.in_flow,
+            single_quoted: !text.contains("\n "),
+            block: !text.ends_with(' ') && !text.contains(['\r', '\u{85}', '\u{2028}', '\u{2029}']),
+        }
+    }
+}
+
+/// Where a text without quotes would be read as YAML's own syntax.
+struct Indicators {
+    in_block: bool,
+    in_flow: bool,
+}
+
+impl Indicators {
+    fn of(text: &str) -> Self {
+        let mut in_block = text.starts_with("---") || text.starts_with("...");
+        let mut in_flow = false;
+
         let mut before = None::<char>;
-        let mut special = false;
-        let mut space_break = false;
-        let mut break_space = false;
         let mut chars = text.chars().peekable();
         while let Some(c) = chars.next() {
             let followed_by_blank = chars.peek().is_none_or(|next| is_blank(*next));
@@ -223,41 +253,21 @@ impl Shape {
                     None,
                     '#' | ',' | '[' | ']' | '{' | '}' | '&' | '*' | '!' | '|' | '>' | '\'' | '"' | '%' | '@' | '`',
                 ) => {
-                    block_indicator = true;
+                    in_block = true;
                 }
                 (None, '?' | ':') | (_, ':') => {
-                    flow_indicator = true;
-                    block_indicator |= followed_by_blank;
+                    in_flow = true;
+                    in_block |= followed_by_blank;
                 }
-                (None, '-') => block_indicator |= followed_by_blank,
-                (_, ',' | '?' | '[' | ']' | '{' | '}') => flow_indicator = true,
-                (Some(before), '#') => block_indicator |= is_blank(before),
-                _ => {}
-            }
-            special |= !is_printable(c);
-            match (before, c) {
-                (Some(' '), '\n') => space_break = true,
-                (Some('\n'), ' ') => break_space = true,
+                (None, '-') => in_block |= followed_by_blank,
+                (_, ',' | '?' | '[' | ']' | '{' | '}') => in_flow = true,
+                (Some(before), '#') => in_block |= is_blank(before),
                 _ => {}
             }
             before = Some(c);
         }
-        let edge = |c: Option<char>| c.is_some_and(|c| c == ' ' || is_break(c));
-        if edge(text.chars().next()) || edge(text.chars().last()) || text.contains(is_break) {
-            (shape.block_plain, shape.flow_plain) = (false, false);
-        }
-        if text.ends_with(' ') || text.contains(['\r', '\u{85}', '\u{2028}', '\u{2029}']) {
-            shape.block = false;
-        }
-        if break_space {
-            (shape.block_plain, shape.flow_plain, shape.single_quoted) = (false, false, false);
-        }
-        if space_break || special {
-            return Shape { block_plain: false, flow_plain: false, single_quoted: false, block: false };
-        }
-        shape.flow_plain &= !flow_indicator && !block_indicator;
-        shape.block_plain &= !block_indicator;
-        shape
+
+        Indicators { in_block, in_flow }
     }
 }
 
@@ -279,12 +289,14 @@ fn write_literal(out: &mut String, text: &str, indent: usize) {
     if text.starts_with([' ', '\n']) {
         out.push('2');
     }
+
     let body = text.trim_end_matches('\n');
     match text.len() - body.len() {
         0 => out.push('-'),
         1 if !body.is_empty() => {}
         _ => out.push('+'),
     }
+
     for line in text.strip_suffix('\n').unwrap_or(text).split('\n') {
         out.push('\n');
         if !line.is_empty() {
@@ -341,6 +353,7 @@ mod tests {
         if let Some(root) = tree.root() {
             assert!(doc.decode(&mut decoder, root).unwrap());
         }
+
         assert_eq!(decoder.issues(), &[] as &[String], "{text}");
         doc
     }
@@ -379,6 +392,7 @@ mod tests {
             (-1e30..1e30f64).prop_map(Doc::Float),
             text.prop_map(Doc::Text),
         ];
+
         leaf.prop_recursive(4, 24, 4, |inner| {
             prop_oneof![
                 prop::collection::vec(inner.clone(), 0..4).prop_map(Doc::List),

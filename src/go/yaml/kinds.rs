@@ -13,13 +13,9 @@ use crate::go::text::quote;
 impl Decode for String {
     fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
         decoder.enter(id, |decoder, view, line| {
-            Ok(match decoder.text(&view, line)? {
-                Some(text) => {
-                    *self = text;
-                    true
-                }
-                None => false,
-            })
+            let Some(text) = decoder.text(&view, line)? else { return Ok(false) };
+            *self = text;
+            Ok(true)
         })
     }
 }
@@ -93,6 +89,7 @@ impl<T: Decode + Default> Decode for Option<T> {
             *self = None;
             return Ok(true);
         }
+
         self.get_or_insert_with(T::default).decode(decoder, id)
     }
 }
@@ -112,6 +109,7 @@ impl<T: Decode + Default> Decode for Vec<T> {
                 _ if view.is_null() => return Ok(true),
                 _ => return Ok(decoder.mismatch(&view, line, "a list")),
             };
+
             // Items with faults are kept, so that later checks see every item at its index.
             let mut is_complete = true;
             for (index, item) in items.iter().enumerate() {
@@ -143,16 +141,19 @@ fn decode_text_map<'t, T: Decode + Default>(
     line: u32,
 ) -> Result<bool, Stop> {
     let View::Map(entries) = view else { return Ok(decoder.mismatch(view, line, "a map")) };
+
     for (key, value) in *entries {
         if decoder.is_merge(*key) {
             decoder.merge(*value, |decoder, view, line| decode_text_map(map, decoder, &view, line))?;
             continue;
         }
+
         let mut name = String::new();
         let mut item = T::default();
         if !name.decode(decoder, *key)? || !decoder.within(&name, |decoder| item.decode(decoder, *value))? {
             continue;
         }
+
         if map.contains_key(&name) {
             let line = decoder.line(*value);
             decoder.issue(line, format_args!("key {} already set in map", quote(&name)));
@@ -160,6 +161,7 @@ fn decode_text_map<'t, T: Decode + Default>(
         }
         map.insert(name, item);
     }
+
     Ok(true)
 }
 
@@ -212,6 +214,7 @@ fn compare_keys(a: &Doc, b: &Doc) -> std::cmp::Ordering {
         Doc::Text(text) => text.clone(),
         _ => String::new(),
     };
+
     let (a_kind, a_value) = place(a);
     let (b_kind, b_value) = place(b);
     a_kind.cmp(&b_kind).then(a_value.total_cmp(&b_value)).then_with(|| text(a).cmp(&text(b)))
@@ -246,8 +249,8 @@ impl FreeMap {
                 })?;
                 continue;
             }
+
             let mut key = Doc::Null;
-            let mut value = Doc::Null;
             if !key.decode(decoder, *key_id)? {
                 continue;
             }
@@ -255,9 +258,12 @@ impl FreeMap {
             if matches!(key, Doc::List(_) | Doc::Map(_)) {
                 return Err(Stop::fatal(key_line, "yaml: invalid map key"));
             }
+
+            let mut value = Doc::Null;
             if !value.decode(decoder, *value_id)? {
                 continue;
             }
+
             if !self.seen.insert(format!("{key:?}")) {
                 let line = decoder.line(*value_id);
                 let shown = match &key {
@@ -268,6 +274,7 @@ impl FreeMap {
             }
             self.entries.push((key, value));
         }
+
         Ok(())
     }
 }

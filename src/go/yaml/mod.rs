@@ -64,9 +64,11 @@ fn escaped_json(text: &str) -> Option<String> {
 #[must_use]
 pub fn documents(text: &str) -> Vec<(usize, &str)> {
     let mut found = Vec::new();
-    let mut start = (0, 0);
-    let mut at = 0;
+    let mut start = 0;
+    let mut lines_before = 0;
     let mut has_content = false;
+
+    let mut at = 0;
     let mut lines = 0;
     for line in text.split_inclusive(['\n', '\r']) {
         let after = |marker| {
@@ -74,15 +76,24 @@ pub fn documents(text: &str) -> Vec<(usize, &str)> {
         };
         let rest = after("---").or_else(|| after("..."));
         if rest.is_some() {
-            found.extend(has_content.then(|| (start.0, &text[start.1..at])));
-            (start, has_content) = ((lines, if line.starts_with('.') { at + 3 } else { at }), false);
+            if has_content {
+                found.push((lines_before, &text[start..at]));
+            }
+            start = if line.starts_with('.') { at + 3 } else { at };
+            lines_before = lines;
+            has_content = false;
         }
-        has_content |=
-            rest.unwrap_or(line).trim_start_matches('\u{feff}').trim_start().starts_with(|c| c != '#' && c != '%');
+
+        let content = rest.unwrap_or(line).trim_start_matches('\u{feff}').trim_start();
+        has_content |= content.starts_with(|c| c != '#' && c != '%');
+
         at += line.len();
         lines += usize::from(line.ends_with('\n') || !text[at..].starts_with('\n'));
     }
-    found.extend(has_content.then(|| (start.0, &text[start.1..])));
+
+    if has_content {
+        found.push((lines_before, &text[start..]));
+    }
     found
 }
 
@@ -91,6 +102,7 @@ pub fn documents(text: &str) -> Vec<(usize, &str)> {
 pub fn document(text: &str) -> Option<Doc> {
     let tree = Tree::parse(text).ok()?;
     let Some(root) = tree.root() else { return Some(Doc::Null) };
+
     let mut decoder = Decoder::new(&tree, Context::default());
     let mut doc = Doc::Null;
     matches!(doc.decode(&mut decoder, root), Ok(true)).then_some(doc)

@@ -89,6 +89,7 @@ fn number(text: &str) -> Scalar {
     if looks_like_time(text) {
         return Scalar::Timestamp;
     }
+
     let digits = text.replace('_', "");
     if let Some(scalar) = integer(&digits) {
         return scalar;
@@ -103,6 +104,7 @@ fn integer(text: &str) -> Option<Scalar> {
         b'+' => (false, &text[1..]),
         _ => (false, text),
     };
+
     let lower = unsigned.to_ascii_lowercase();
     let (digits, radix) = if let Some(digits) = lower.strip_prefix("0x") {
         (digits, 16)
@@ -118,6 +120,7 @@ fn integer(text: &str) -> Option<Scalar> {
     if !digits.starts_with(|c: char| c.is_ascii_alphanumeric()) {
         return None;
     }
+
     let magnitude = u64::from_str_radix(digits, radix).ok()?;
     if negative {
         return 0i64.checked_sub_unsigned(magnitude).map(Scalar::Int);
@@ -133,28 +136,32 @@ fn float(text: &str) -> Option<f64> {
         None => (unsigned, None),
     };
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+
     let digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
     let well_formed = digits(whole)
         && digits(fraction)
         && !(whole.is_empty() && fraction.is_empty())
         && exponent.is_none_or(|exponent| !exponent.is_empty() && digits(exponent));
-    // Out of range is no number.
+
+    // A value that is out of range does not count as a number.
     if well_formed { text.parse().ok().filter(|value: &f64| value.is_finite()) } else { None }
 }
 
 /// `2001-12-14`, `2001-12-14 21:59:43`, `2001-12-14t21:59:43.10-05:00`: four digits, a dash, then a date and perhaps a
 /// time.
 fn looks_like_time(text: &str) -> bool {
-    let Some((date, time)) = split_date(text) else { return false };
-    if chrono::NaiveDate::from_ymd_opt(date.0, date.1, date.2).is_none() {
-        return false;
-    }
-    let Some(time) = time else { return true };
+    let Some(((year, month, day), time)) = split_date(text) else { return false };
+    chrono::NaiveDate::from_ymd_opt(year, month, day).is_some() && time.is_none_or(is_time_of_day)
+}
+
+/// What may follow a date: a space and a time, or a `T` and a time with its zone.
+fn is_time_of_day(time: &str) -> bool {
     let (clock, zoned) = match time.as_bytes().first() {
         Some(b'T' | b't') => (&time[1..], true),
         Some(b' ') => (&time[1..], false),
         _ => return false,
     };
+
     let end = clock.find(|c: char| !(c.is_ascii_digit() || c == ':' || c == '.')).unwrap_or(clock.len());
     let (clock, zone) = clock.split_at(end);
     let zone_fits = match zone {
@@ -162,10 +169,12 @@ fn looks_like_time(text: &str) -> bool {
         "Z" => zoned,
         _ => zoned && chrono::NaiveTime::parse_from_str(zone.get(1..).unwrap_or(""), "%H:%M").is_ok(),
     };
+
     let parts: Vec<&str> = clock.split(':').collect();
     let [hour, minute, second] = parts[..] else { return false };
-    let below = |part: &str, limit: u32| part.len() <= 2 && part.parse::<u32>().is_ok_and(|value| value < limit);
     let (second, fraction) = second.split_once('.').unwrap_or((second, "0"));
+
+    let below = |part: &str, limit: u32| part.len() <= 2 && part.parse::<u32>().is_ok_and(|value| value < limit);
     zone_fits
         && below(hour, 24)
         && below(minute, 60)
@@ -181,13 +190,17 @@ fn split_date(text: &str) -> Option<(Date, Option<&str>)> {
     let (month, rest) = rest.split_once('-')?;
     let end = rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len());
     let (day, time) = rest.split_at(end);
+
     let digits = |part: &str, len: std::ops::RangeInclusive<usize>| {
         len.contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_digit())
     };
     if !(digits(year, 4..=4) && digits(month, 1..=2) && digits(day, 1..=2)) {
         return None;
     }
-    Some(((year.parse().ok()?, month.parse().ok()?, day.parse().ok()?), (!time.is_empty()).then_some(time)))
+
+    let date = (year.parse().ok()?, month.parse().ok()?, day.parse().ok()?);
+    let time = if time.is_empty() { None } else { Some(time) };
+    Some((date, time))
 }
 
 #[cfg(test)]
@@ -210,6 +223,7 @@ mod tests {
         ] {
             assert_eq!(untagged(text), Scalar::Int(value), "{text}");
         }
+
         assert_eq!(untagged("18446744073709551615"), Scalar::UInt(u64::MAX));
         assert_eq!(untagged("1.5"), Scalar::Float(1.5));
         assert_eq!(untagged("1e3"), Scalar::Float(1000.0));
@@ -230,6 +244,7 @@ mod tests {
         {
             assert_eq!(untagged(text), Scalar::Timestamp, "{text}");
         }
+
         for text in ["2001-13-14", "2001-12-14x", "2001-12-14 25:00:00", "2001-12-14T21:59", "2001-12"] {
             assert_eq!(untagged(text), Scalar::Text, "{text}");
         }

@@ -79,6 +79,7 @@ macro_rules! structure {
                     if keys.iter().any(|(known, ..)| *known == key) {
                         return;
                     }
+
                     let default = (!$crate::go::yaml::decode::Dump::is_zero(&initial.$field)).then(|| initial.$field.dump());
                     keys.push((key, stringify!($type), default.unwrap_or_default()));
                     <$type>::describe(blocks);
@@ -96,6 +97,7 @@ macro_rules! structure {
                         ));
                     }
                 )*
+
                 $( entries.extend($crate::go::yaml::decode::Dump::dump(&self.$included).into_entries()); )?
                 $crate::go::yaml::emit::Doc::Map(entries)
             }

@@ -97,6 +97,7 @@ impl Tree {
             emit_comments: false,
             block_scalar_eof_without_line_feed: true,
         };
+
         let mut builder = Builder::default();
         for event in Parser::new_from_str_with_options(text, options) {
             let (event, span) = event.map_err(|error| Refusal::of(&error, text))?;
@@ -104,6 +105,7 @@ impl Tree {
                 break;
             }
         }
+
         Ok(Tree { nodes: builder.nodes, root: builder.root })
     }
 
@@ -116,6 +118,7 @@ impl Tree {
         });
         let behind_alias = |id: NodeId| if let Kind::Alias(target) = self.kind(id) { *target } else { id };
         let keys: HashSet<NodeId> = keys.map(|(key, _)| behind_alias(*key)).collect();
+
         for (id, node) in (0..).map(NodeId).zip(&mut self.nodes) {
             if let Kind::Scalar { text, plain, .. } = &mut node.kind
                 && !keys.contains(&id)
@@ -160,6 +163,7 @@ impl Refusal {
     fn of(error: &ScanError, text: &str) -> Self {
         let place = *error.marker();
         let said = SyntaxError { line: line_of(place.line()), reason: error.info() };
+
         match (error.kind(), place.byte_offset()) {
             (ErrorKind::CommentNotSeparated, Some(at)) => Refusal::GluedComment { at, error: said },
             (ErrorKind::UnknownAnchor, Some(at)) => {
@@ -190,6 +194,7 @@ fn without_old_breaks(text: &str) -> Cow<'_, str> {
     if !text.contains(OLD_BREAKS) {
         return text.into();
     }
+
     let lines: Vec<_> = text.split('\n').map(|line| line.trim_end_matches(OLD_BREAKS)).collect();
     lines.join("\n").into()
 }
@@ -242,11 +247,13 @@ impl Builder {
                 if self.open.iter().any(|open| open.id == target) {
                     return Err(error("anchor value contains itself"));
                 }
+
                 self.add(Kind::Alias(target), 0, line)?;
             }
             Event::DocumentEnd => return Ok(Next::Stop),
             _ => {}
         }
+
         Ok(Next::Go)
     }
 
@@ -254,11 +261,13 @@ impl Builder {
         if self.nodes.len() >= NODES_MAX {
             return Err(SyntaxError { line, reason: "document is too large".to_owned() });
         }
+
         let id = NodeId(u32::try_from(self.nodes.len()).unwrap_or(u32::MAX));
         self.nodes.push(Node { line, kind });
         if anchor != 0 {
             self.anchors.insert(anchor, id);
         }
+
         let Some(parent) = self.open.last_mut() else {
             self.root = Some(id);
             return Ok(id);
@@ -271,6 +280,7 @@ impl Builder {
             },
             _ => {}
         }
+
         Ok(id)
     }
 }

@@ -33,17 +33,19 @@ impl<'a> Parser<'a> {
         if negated {
             self.skip(1);
         }
+
         let mut items = Vec::new();
         while items.is_empty() || !self.rest.starts_with(']') {
-            let item = match self.named_class()? {
-                Some(item) => item,
-                None => match self.class_escape()? {
-                    Some(item) => item,
-                    None => self.range(before)?,
-                },
+            let item = if let Some(named) = self.named_class()? {
+                named
+            } else if let Some(escaped) = self.class_escape()? {
+                escaped
+            } else {
+                self.range(before)?
             };
             items.push(item);
         }
+
         self.skip(1);
         Ok(Class { negated, items })
     }
@@ -55,6 +57,7 @@ impl<'a> Parser<'a> {
             return Ok(None);
         };
         self.rest = rest;
+
         let (negated, plain) = match name.strip_prefix('^') {
             Some(plain) => (true, plain),
             None => (false, name),
@@ -69,11 +72,14 @@ impl<'a> Parser<'a> {
     fn range(&mut self, class: &'a str) -> Result<ClassItem, RegexError> {
         let before = self.rest;
         let low = self.class_char(class)?;
+
         let mut high = low;
-        if self.rest.len() >= 2 && self.rest.starts_with('-') && !self.rest.starts_with("-]") {
+        let has_upper_end = self.rest.len() >= 2 && self.rest.starts_with('-') && !self.rest.starts_with("-]");
+        if has_upper_end {
             self.skip(1);
             high = self.class_char(class)?;
         }
+
         if high < low {
             return Err(RegexError::new("invalid character class range", self.read_since(before)));
         }

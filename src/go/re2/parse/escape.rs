@@ -21,6 +21,7 @@ impl Parser<'_> {
             [b'\\', b'P', ..] => return self.property(true).map(Some),
             _ => return Ok(None),
         };
+
         self.skip(2);
         Ok(Some(ClassItem::Ascii { ranges, negated }))
     }
@@ -28,6 +29,7 @@ impl Parser<'_> {
     fn property(&mut self, negated: bool) -> Result<ClassItem, RegexError> {
         let before = self.rest;
         self.skip(2);
+
         let name = if self.rest.starts_with('{') {
             let Some((name, rest)) = self.rest[1..].split_once('}') else {
                 return Err(RegexError::new("invalid character class range", before));
@@ -35,10 +37,12 @@ impl Parser<'_> {
             self.rest = rest;
             name
         } else {
-            let name = &self.rest[..self.rest.chars().next().map_or(0, char::len_utf8)];
+            let length = self.rest.chars().next().map_or(0, char::len_utf8);
+            let name = &self.rest[..length];
             self.skip(name.len());
             name
         };
+
         let (name, negated) = match name.strip_prefix('^') {
             Some(name) => (name, !negated),
             None => (name, negated),
@@ -55,6 +59,7 @@ impl Parser<'_> {
             return Err(RegexError::new("trailing backslash at end of expression", ""));
         };
         self.skip(c.len_utf8());
+
         let value = match c {
             '1'..='7' if !self.rest.starts_with(|c: char| c.is_digit(8)) => None,
             '0'..='7' => self.octal(c),
@@ -88,6 +93,7 @@ impl Parser<'_> {
             self.skip(1);
             return self.hex_in_braces();
         }
+
         let high = self.next_char();
         let low = self.next_char();
         char::from_u32(high?.to_digit(16)? * 16 + low?.to_digit(16)?)
@@ -101,6 +107,7 @@ impl Parser<'_> {
             if c == '}' {
                 return (digits > 0).then(|| char::from_u32(value).unwrap_or(char::REPLACEMENT_CHARACTER));
             }
+
             value = value * 16 + c.to_digit(16)?;
             digits += 1;
             if value > u32::from(char::MAX) {
@@ -125,20 +132,24 @@ fn property_item(name: &str, negated: bool) -> Option<ClassItem> {
     if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | ' ' | '-')) {
         return None;
     }
+
     let loose: String = name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect();
     if matches!(loose.as_str(), "cs" | "surrogate") {
         return Some(ClassItem::Nothing { negated });
     }
+    if loose.starts_with("is") {
+        return None;
+    }
+
     let known = |kind: &str| {
         let property = format!("{kind}={loose}");
         regex::Regex::new(&format!("\\p{{{property}}}")).is_ok().then_some(property)
     };
     let is_code = loose.len() == 4 && !SHORT_SCRIPTS.contains(&loose.as_str());
     let property = match known("gc") {
-        _ if loose.starts_with("is") => None,
-        Some(category) => Some(category),
-        None if is_code => None,
-        None => known("sc"),
-    }?;
+        Some(category) => category,
+        None if is_code => return None,
+        None => known("sc")?,
+    };
     Some(ClassItem::Property { name: property, negated })
 }
