@@ -97,6 +97,7 @@ pub fn client_options(version: &str, clock: &Clock, random: &Random, metrics: &M
         closed: metrics.conntrack_closed_total.clone(),
         failed: metrics.conntrack_failed_total.clone(),
     };
+
     ClientOptions {
         user_agent: format!("Alertmanager/{version}"),
         clock: clock.clone(),

@@ -154,7 +154,12 @@ impl Faults {
     #[must_use]
     pub fn text(&self) -> Option<String> {
         let faults = self.0.lock();
-        (!faults.is_empty()).then(|| faults.iter().map(|(_, text)| text.as_str()).collect::<Vec<_>>().join("; "))
+        if faults.is_empty() {
+            return None;
+        }
+
+        let texts: Vec<&str> = faults.iter().map(|(_, text)| text.as_str()).collect();
+        Some(texts.join("; "))
     }
 }
 
@@ -194,6 +199,7 @@ impl Notification {
     pub fn id(&self, origin: &str) -> String {
         let accepted = || self.alerts.iter().map(|alert| alert.accepted_at.timestamp()).min();
         let since = self.logged_at.map(|at| at.timestamp_millis()).or_else(accepted).unwrap_or_default();
+
         let mut key = format!("{origin}\n{}\n{}\n{} {since}", self.receiver, self.group_key, self.log_count);
         for (fingerprint, alert) in self.fingerprinted() {
             key += &format!("\n{fingerprint} {} {}", alert.period, alert.resolved_at(self.now));

@@ -25,21 +25,22 @@ impl Plainer {
             Err(error) if error.may_be_content => error,
             outcome => return outcome,
         };
+
         for form in [Form::Plain, Form::Subject] {
             match self.notifier.notify(&Notification { form, ..notification.clone() }).await {
                 Err(error) if error.may_be_content => {}
                 Err(error) => return Err(error),
                 Ok(receipt) => {
                     let integration = self.integration;
-                    notification
-                        .faults
-                        .note(Degradation::Plainer, format!("{integration} refuses the text: {refusal}"));
+                    let fault = format!("{integration} refuses the text: {refusal}");
+                    notification.faults.note(Degradation::Plainer, fault);
                     tracing::warn!(receiver = &*notification.receiver, integration, err = %refusal,
                         "Text refused, sent a plainer one");
                     return Ok(receipt);
                 }
             }
         }
+
         Err(refusal)
     }
 }

@@ -150,7 +150,9 @@ macro_rules! integrations {
 
                 /// See [`Settings::complete_if_routed`].
                 pub fn complete_if_routed(&mut self) {
-                    $(self.$name.iter_mut().flatten().for_each(|entry| entry.complete_if_routed());)*
+                    $(for entry in self.$name.iter_mut().flatten() {
+                        entry.complete_if_routed();
+                    })*
                 }
 
                 /// All entries, in the order of the list.

@@ -43,6 +43,7 @@ impl Trial<'_> {
             zones: Default::default(),
             bounds: None,
         };
+
         Notification {
             group_key: format!("{{}}:{{alertname={name:?}}}").into(),
             receiver: self.receiver.into(),
@@ -84,6 +85,7 @@ pub fn integration(
         proxy_environment: ProxyEnvironment::from_process(),
         dry_run,
     };
+
     let context =
         BuildContext { templates: Arc::clone(templates), http, clock: clock.clone(), random: random.clone(), pacers };
     super::build(config, &context).map_err(|error| error.to_string())

@@ -88,6 +88,7 @@ impl Mentions {
             all.dedup();
             all
         };
+
         let all = parts.iter().any(|part| part.mentions.all);
         Mentions { all, users: union(|mentions| &mentions.users), mobiles: union(|mentions| &mentions.mobiles) }
     }
@@ -95,7 +96,8 @@ impl Mentions {
     /// A `tag` for each id. `everybody` is the id for all members, if the chat needs one in the text.
     pub fn tags(&self, everybody: Option<&str>, tag: impl Fn(&str) -> String) -> String {
         let ids = self.users.iter().chain(&self.mobiles).map(String::as_str);
-        join(ids.chain(everybody.filter(|_| self.all)).map(tag), " ")
+        let everybody = if self.all { everybody } else { None };
+        join(ids.chain(everybody).map(tag), " ")
     }
 }
 
@@ -123,11 +125,13 @@ impl<'a> Composer<'a> {
             mentions: Mentions::default(),
             warnings: Vec::new(),
         };
+
         if part.is_firing {
             part.mentions.users = self.mentioned("mention_users", &self.options.keys.mention_users, &mut part);
             part.mentions.mobiles = self.mentioned("mention_mobiles", &self.options.mention_mobiles, &mut part);
         }
         self.data.at_mobiles = (self.service.name() == "dingtalk").then(|| part.mentions.mobiles.as_slice().into());
+
         part.text = self.fitted_text(&mut part);
         // Chats refuse empty messages.
         if part.text.is_empty() {
@@ -140,6 +144,7 @@ impl<'a> Composer<'a> {
     fn mentioned(&self, field: &str, sources: &[String], part: &mut Part) -> Vec<String> {
         let rendered = join(sources.iter().map(|source| self.field(field, source)), " ");
         let is_valid = |id: &str| id.chars().all(|c| c.is_ascii_alphanumeric() || "_-.@:+=/$".contains(c));
+
         let mut ids = Vec::new();
         let mut bytes = 0;
         let mut left_out = None;
@@ -153,7 +158,10 @@ impl<'a> Composer<'a> {
                 _ => ids.push(id.to_owned()),
             }
         }
-        part.warnings.extend(left_out.map(|why| format!("Left out an entry of {field}: {why}")));
+
+        if let Some(why) = left_out {
+            part.warnings.push(format!("Left out an entry of {field}: {why}"));
+        }
         ids
     }
 
@@ -165,6 +173,7 @@ impl<'a> Composer<'a> {
             let text = self.service.markup().escape(&plain);
             return if fits(&text) { text } else { self.truncated(&text, 0, &fits, part) };
         }
+
         if self.templates.is_default(&self.options.text) {
             self.default_text(&fits, part)
         } else {
@@ -177,7 +186,10 @@ impl<'a> Composer<'a> {
         let alerts = self.notification.alerts.len();
         let most = self.alerts_wanted().min(ALERTS_MAX);
         let text = |count| self.text_or_fallback(&self.data.with_first(count)).text;
-        let listing = |count| Some(text(count) + &self.more(alerts - count)).filter(|text| fits(text));
+        let listing = |count| {
+            let text = text(count) + &self.more(alerts - count);
+            fits(&text).then_some(text)
+        };
 
         if let Some(text) = listing(most) {
             return text;
@@ -231,7 +243,11 @@ impl<'a> Composer<'a> {
         part.warnings.push("Truncated text".to_owned());
         let syntax = Syntax::Chat(self.service.markup());
         let footer = if left_out == 0 { syntax.note("Alerts", &self.alerts_url()) } else { self.more(left_out) };
-        let beginning = |bytes| Some(syntax.before(text, bytes) + &footer).filter(|text| fits(text));
+
+        let beginning = |bytes| {
+            let text = syntax.before(text, bytes) + &footer;
+            fits(&text).then_some(text)
+        };
         largest(text.len().min(TEXT_BYTES_MAX), beginning).map(|(text, _)| text).unwrap_or_default()
     }
 
@@ -263,14 +279,17 @@ impl<'a> Composer<'a> {
     }
 
     fn field(&self, field: &str, source: &str) -> String {
-        let configured = || {
-            self.templates
-                .text_within(source, &self.data, FIELD_BYTES_MAX)
-                .map_or_else(|error| self.fallback(field, &error), |rendered| rendered.text)
-        };
-        // The configured title has the robot's keyword, if it needs one.
-        let is_replaced = self.notification.form == Form::Subject;
-        Fallback::of(field).in_form(self.notification).filter(|_| is_replaced).unwrap_or_else(configured)
+        // The configured title has the robot's keyword, if it needs one, so only the last form replaces it.
+        if self.notification.form == Form::Subject
+            && let Some(plainer) = Fallback::of(field).in_form(self.notification)
+        {
+            return plainer;
+        }
+
+        match self.templates.text_within(source, &self.data, FIELD_BYTES_MAX) {
+            Ok(rendered) => rendered.text,
+            Err(error) => self.fallback(field, &error),
+        }
     }
 
     fn fallback(&self, field: &str, error: &TemplateError) -> String {
@@ -311,7 +330,7 @@ fn one_line(text: &str) -> String {
     truncate_bytes(&text.split_whitespace().collect::<Vec<_>>().join(" "), TITLE_BYTES_MAX).0
 }
 
-/// For users' own templates, which may not escape values.
+/// Disables the mentions in labels and annotations, because users' own templates may not escape values.
 fn without_mentions(notification: &Notification) -> Notification {
     let disable =
         |text: &str| MENTION_TAGS.iter().fold(text.to_owned(), |text, (tag, disabled)| text.replace(tag, disabled));
@@ -320,6 +339,7 @@ fn without_mentions(notification: &Notification) -> Notification {
             *labels = Labels::from_pairs(labels.iter().map(|(name, value)| (disable(name), disable(value))));
         }
     };
+
     let mut copy = Notification { fingerprints: Vec::new(), ..notification.clone() };
     disable_all(&mut copy.group_labels);
     disable_all(&mut copy.route_labels);
@@ -328,5 +348,6 @@ fn without_mentions(notification: &Notification) -> Notification {
         disable_all(&mut alert.annotations);
         alert.generator_url = disable(&alert.generator_url).into();
     }
+
     copy
 }

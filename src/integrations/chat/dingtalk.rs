@@ -87,6 +87,7 @@ impl DingTalk {
         let text = join(parts.iter().map(|part| self.section(part)), "\n\n");
         let Mentions { all, users, mobiles } = Mentions::of(parts);
         let at = json!({"atMobiles": mobiles, "atUserIds": users, "isAtAll": all});
+
         if self.is_text {
             json!({"msgtype": "text", "text": {"content": text}, "at": at})
         } else {
@@ -97,11 +98,14 @@ impl DingTalk {
     fn section(&self, part: &Part) -> String {
         // A mention works only if the text has it too.
         let is_in_text = |tag: &String| part.text.split(|c: char| !c.is_ascii_graphic()).any(|word| word == tag);
-        let mentions =
-            part.mentions.tags(None, |id| Some(format!("@{id}")).filter(|tag| !is_in_text(tag)).unwrap_or_default());
+        let mentions = part.mentions.tags(None, |id| {
+            let tag = format!("@{id}");
+            if is_in_text(&tag) { String::new() } else { tag }
+        });
         if self.is_text {
             return join([part.heading(Markup::Text, "", ""), part.text.clone(), mentions], "\n");
         }
+
         let heading =
             if part.text.starts_with('#') { String::new() } else { part.heading(Markup::DingTalk, "#### ", "") };
         join([heading, part.text.clone(), mentions], "\n\n")
@@ -134,6 +138,7 @@ impl Service for DingTalk {
                 url = address::with_parameter(&url, "timestamp", &timestamp.to_string());
                 url = address::with_parameter(&url, "sign", sign);
             }
+
             let sent = robot::send(sender, post(url, &self.body(parts)), cause).await;
             // A signature is valid for any message, for an hour.
             sent.map_err(|refusal| refusal.hiding(sender, sign.as_slice()))

@@ -116,6 +116,7 @@ impl Service for Feishu {
                 body["timestamp"] = timestamp.to_string().into();
                 body["sign"] = sign.as_str().into();
             }
+
             let sent = robot::send(sender, post(to.url.clone(), &body), cause).await;
             // A signature is valid for any message, for an hour.
             sent.map_err(|refusal| refusal.hiding(sender, sign.as_slice()))
@@ -135,14 +136,17 @@ fn card(parts: &[Arc<Part>]) -> Value {
     let section = |part: &Arc<Part>| {
         let header_suffices = parts.len() == 1 && !part.text.is_empty();
         let heading = if header_suffices { String::new() } else { part.heading(Markup::Feishu, "**", "**") };
-        join([heading, part.text.clone(), part.mentions.tags(Some("all"), |id| format!("<at id={id}></at>"))], "\n")
+        let mentions = part.mentions.tags(Some("all"), |id| format!("<at id={id}></at>"));
+        join([heading, part.text.clone(), mentions], "\n")
     };
     let content = join(parts.iter().map(section), "\n\n");
+
     let mut card = json!({"config": {"wide_screen_mode": true}, "elements": [{"tag": "markdown", "content": content}]});
     if parts.iter().any(|part| !part.title.is_empty()) {
         let colour = if parts.iter().any(|part| part.is_firing) { "red" } else { "green" };
         card["header"] = json!({"template": colour, "title": {"tag": "plain_text", "content": subject(parts)}});
     }
+
     json!({"msg_type": "interactive", "card": card})
 }
 

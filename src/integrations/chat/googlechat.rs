@@ -93,15 +93,18 @@ impl Service for GoogleChat {
             let id = message_id(parts);
             let mut body = body(parts);
             let mut url = address::with_parameter(&to.url, "requestId", &id);
+
             let thread = to.uses_threads.then(|| to.thread.clone().unwrap_or(id));
             if let Some(key) = &thread {
                 url = address::with_parameter(&url, "messageReplyOption", "REPLY_MESSAGE_FALLBACK_TO_NEW_THREAD");
                 body["thread"] = json!({"threadKey": key});
             }
+
             let mut request = post(url, &body);
             request.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json; charset=UTF-8"));
             let response = sender.exchange(request).await?;
             http_status::check(&response, &[429], sender.now())?;
+
             // The response repeats the text several times, and may be longer than what the client reads.
             let is_truncated = !response.body_complete && response.body.starts_with(b"{");
             if !is_truncated && !json_of(&response)["name"].is_string() {

@@ -58,16 +58,19 @@ structure! {
 impl MatrixConfig {
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
         required(self.homeserver_url.is_some(), "missing homeserver_url on matrix_config")?;
+
         // Without quotes, YAML reads an id as a tag and an alias as a comment.
         required(
             self.room_id.starts_with(['!', '#']) || self.room_id.contains("{{"),
             "room_id on matrix_config must be '!id:server' or '#alias:server', in quotes",
         )
         .map_err(|stop| stop.at_key("room_id"))?;
+
         exactly_one([
             ("access_token", !self.access_token.is_empty()),
             ("access_token_file", !self.access_token_file.is_empty()),
         ])?;
+
         required(
             matches!(self.message_type.as_str(), "m.text" | "m.notice"),
             "unknown message_type on matrix_config, must be m.text or m.notice",
@@ -146,17 +149,25 @@ impl Account<'_> {
         content["msgtype"] = self.to.message_type.as_str().into();
         if let Some(root) = &self.to.thread {
             // Clients without threads show it as a reply.
-            content["m.relates_to"] = json!({"rel_type": "m.thread", "event_id": root, "is_falling_back": true, "m.in_reply_to": {"event_id": root}});
+            content["m.relates_to"] = json!({
+                "rel_type": "m.thread",
+                "event_id": root,
+                "is_falling_back": true,
+                "m.in_reply_to": {"event_id": root},
+            });
         }
+
         let room = self.room_id().await?;
         let url = self.url("rooms", &room, &format!("send/m.room.message/{}", message_id(parts)));
         let request = Request { method: Method::PUT, ..post(url, &content) };
+
         let mut response = self.exchange(request.clone()).await?;
         if response.status == 403 {
             let joined = self.exchange(post(self.url("join", &self.to.room, ""), &json!({}))).await?;
             self.field(&joined, "room_id").map_err(NotifyError::not_of_text)?;
             response = self.exchange(request).await?;
         }
+
         // The thread's first event may have been purged.
         let remedy = (response.status == 400 && self.to.thread.is_some()).then_some(Remedy::NewThread);
         let event = self.field(&response, "event_id").map_err(|error| Refusal { error, remedy })?;
@@ -168,6 +179,7 @@ impl Account<'_> {
         if !self.to.room.starts_with('#') || self.sender.is_dry_run() {
             return Ok(self.to.room.clone());
         }
+
         let response = self.exchange(Request::get(self.url("directory/room", &self.to.room, ""))).await?;
         self.field(&response, "room_id").map_err(NotifyError::not_of_text)
     }
@@ -196,6 +208,7 @@ impl Account<'_> {
             };
             return Err(error);
         }
+
         body[name].as_str().map(str::to_owned).ok_or_else(|| unconfirmed(response, name))
     }
 }
@@ -206,11 +219,18 @@ fn content(parts: &[Arc<Part>]) -> Value {
         join([part.heading(Markup::Matrix, "<b>", "</b>"), part.text.clone(), mentions], "<br>")
     };
     let html = join(parts.iter().map(section), "<br><br>");
+
     let Mentions { all, users, .. } = Mentions::of(parts);
     // Without `m.mentions`, any name in the text is a mention.
     let mut mentions = json!({"user_ids": users});
     if all {
         mentions["room"] = true.into();
     }
-    json!({"body": plain_text(&html), "format": "org.matrix.custom.html", "formatted_body": html, "m.mentions": mentions})
+
+    json!({
+        "body": plain_text(&html),
+        "format": "org.matrix.custom.html",
+        "formatted_body": html,
+        "m.mentions": mentions,
+    })
 }

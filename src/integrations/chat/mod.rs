@@ -122,10 +122,14 @@ impl Notifier for Arc<Chat> {
     ) -> BoxFuture<'a, Result<(), Instant>> {
         Box::pin(async move {
             let last_pacer = self.last_pacer.lock().clone();
-            last_pacer.map_or(Ok(()), |pacer| pacer.check_open(is_retry))?;
+            if let Some(pacer) = last_pacer {
+                pacer.check_open(is_retry)?;
+            }
+
             // The attempt will report the error.
             let Ok(destination) = self.destination(notification).await else { return Ok(()) };
             let Some(pacer) = self.pacer(&destination) else { return Ok(()) };
+
             let part = || self.compose(notification);
             pacer.admit(&*self.service, destination, compose::origin(&self.options, notification), nodes, part)
         })
@@ -134,11 +138,12 @@ impl Notifier for Arc<Chat> {
 
 impl Chat {
     async fn deliver(self: &Arc<Self>, notification: &Notification) -> Result<Receipt, NotifyError> {
-        // First, so that check-config finds failing templates where the secret files are missing.
+        // Templates come first, so that check-config finds failing ones even where the secret files are missing.
         let part = self.compose(notification);
         for warning in &part.warnings {
             tracing::warn!(receiver = &*notification.receiver, integration = self.service.name(), "{warning}");
         }
+
         let destination = self.destination(notification).await?;
         let thread = match self.pacer(&destination) {
             Some(pacer) => {
@@ -150,11 +155,15 @@ impl Chat {
             }
             None => self.request(&destination, &[part]).await.map_err(|refusal| refusal.error)?,
         };
-        let remember = |thread| {
-            let pairs = [(THREAD, thread), (ROOM, destination.room)];
-            ReceiverData::from(pairs.map(|(key, value)| (key.to_owned(), ReceiverValue::Text(value))))
-        };
-        Ok(Receipt { receiver_data: Some(thread.filter(|_| self.options.thread).map(remember).unwrap_or_default()) })
+
+        let mut remembered = ReceiverData::new();
+        if self.options.thread
+            && let Some(thread) = thread
+        {
+            remembered.insert(THREAD.to_owned(), ReceiverValue::Text(thread));
+            remembered.insert(ROOM.to_owned(), ReceiverValue::Text(destination.room));
+        }
+        Ok(Receipt { receiver_data: Some(remembered) })
     }
 
     fn compose(&self, notification: &Notification) -> Arc<Part> {
@@ -168,10 +177,13 @@ impl Chat {
         if room.is_empty() && !options.room_id.is_empty() {
             return Err(http_status::unsendable("room_id is empty after templating"));
         }
+
         let remembered = |key: &str| match notification.receiver_data.get(key) {
             Some(ReceiverValue::Text(text)) => Some(text),
             _ => None,
         };
+        let continues_thread = options.thread && remembered(ROOM) == Some(&room);
+
         Ok(Destination {
             url: render.url("webhook_url_file", &options.url).await?,
             secret: match &options.secret {
@@ -181,7 +193,7 @@ impl Chat {
             http: Arc::clone(&self.http),
             message_type: options.message_type.clone(),
             uses_threads: options.thread,
-            thread: remembered(THREAD).filter(|_| options.thread && remembered(ROOM) == Some(&room)).cloned(),
+            thread: if continues_thread { remembered(THREAD).cloned() } else { None },
             room,
         })
     }
@@ -191,6 +203,7 @@ impl Chat {
         if self.sender.is_dry_run() {
             return None;
         }
+
         let pacer = self.pacers.get(&*self.service, destination, &self.clock);
         *self.last_pacer.lock() = Some(Arc::clone(&pacer));
         Some(pacer)
@@ -202,6 +215,7 @@ impl Chat {
             Ok(thread) => return Ok(thread),
             Err(refusal) => refusal,
         };
+
         let (parts, without) = match (remedy, parts) {
             (Some(Remedy::NewThread), _) => (parts.to_vec(), "thread"),
             (Some(Remedy::NoMentions), [part]) if !part.mentions.is_empty() => {
@@ -214,11 +228,11 @@ impl Chat {
             }
             _ => return Err(error),
         };
+
         tracing::warn!(integration = self.service.name(), err = %error, "Message refused, sending it without its {without}");
         pacer.next_request().await?;
-        self.request(&Destination { thread: None, ..destination.clone() }, &parts)
-            .await
-            .map_err(|refusal| refusal.error)
+        let without_thread = Destination { thread: None, ..destination.clone() };
+        self.request(&without_thread, &parts).await.map_err(|refusal| refusal.error)
     }
 
     async fn request(&self, destination: &Destination, parts: &[Arc<Part>]) -> Result<Option<String>, Refusal> {

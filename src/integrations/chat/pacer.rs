@@ -113,8 +113,10 @@ impl Pacers {
         if let Some(pacer) = pacers.get(&address) {
             return Arc::clone(pacer);
         }
+
         let now = clock.monotonic();
         pacers.retain(|_, pacer| Arc::strong_count(pacer) > 1 || pacer.state.lock().next_request_at > now);
+
         let pacer = Arc::new(Pacer::new(service, clock));
         pacers.insert(address, Arc::clone(&pacer));
         pacer
@@ -137,6 +139,7 @@ impl Pacer {
             halves: HashMap::new(),
             splits: 0,
         };
+
         Pacer {
             clock: clock.clone(),
             messages_per_minute,
@@ -151,6 +154,7 @@ impl Pacer {
         let mut state = self.state.lock();
         let now = self.clock.monotonic();
         let from = state.next_round_at + if is_retry { ROUND / 2 } else { Duration::ZERO };
+
         match state.current_round(now) {
             Ok(Some(_)) => Ok(()),
             _ if now < from => Err(from),
@@ -171,13 +175,16 @@ impl Pacer {
         state.learned.take_if(|(_, until)| *until <= self.clock.monotonic());
         let learned = state.learned.map_or(Duration::ZERO, |(interval, _)| interval);
         state.interval = interval(self.messages_per_minute, nodes).max(learned);
+
         let key = state.merge_key(destination, origin);
         if state.current_round(self.clock.monotonic())?.is_some_and(|round| round.key != key) {
             return Err(state.next_round_at);
         }
-        // Templates may take long.
+
+        // Templates may take long, so they are rendered without the lock.
         drop(state);
         let part = part();
+
         let mut state = self.state.lock();
         let now = self.clock.monotonic();
         match state.current_round(now)? {
@@ -195,6 +202,7 @@ impl Pacer {
             }
             Some(_) => {}
         }
+
         Err(state.next_round_at)
     }
 
@@ -211,6 +219,7 @@ impl Pacer {
             let now = self.clock.monotonic();
             let key = state.merge_key(destination, part.origin);
             state.open.retain(|message| message.parts.iter().any(|part| part.strong_count() > 0));
+
             let mut same_key = state.open.iter_mut().filter(|message| message.key == key);
             if let Some(sent) = same_key.find_map(|message| message.join(service, &part)) {
                 sent
@@ -221,6 +230,7 @@ impl Pacer {
                 sent
             }
         };
+
         sent.await
     }
 
@@ -237,6 +247,7 @@ impl Pacer {
         if state.halves.len() >= HALVES_MAX {
             state.halves.clear();
         }
+
         state.splits += 1;
         for (index, part) in parts.iter().enumerate() {
             let half = 2 * state.splits + u64::from(index < parts.len() / 2);
@@ -246,30 +257,44 @@ impl Pacer {
 
     async fn send_at(self: Arc<Self>, at: Instant, send: impl FnOnce(Vec<Arc<Part>>) -> SentFuture) -> Sent {
         sleep_until(at).await;
+
         let message = self.state.lock().open.extract_if(.., |message| message.at == at).next();
         let mut parts = message.map(|message| message.live_parts()).unwrap_or_default();
         parts.sort_by(|a, b| (!a.is_firing, &a.title, &a.id).cmp(&(!b.is_firing, &b.title, &b.id)));
+
         self.check_not_paused()?;
         let sent = send(parts.clone()).await;
+        self.record_outcome(&sent, &parts);
+        sent
+    }
+
+    /// Forgets the splits of delivered parts, or pauses for as long as the service demands.
+    fn record_outcome(&self, sent: &Sent, parts: &[Arc<Part>]) {
         let mut state = self.state.lock();
         let now = self.clock.monotonic();
-        match &sent {
+
+        match sent {
             Ok(_) => {
                 state.accepted_at = Some(now);
-                parts.iter().for_each(|part| _ = state.halves.remove(&part.origin));
+                for part in parts {
+                    state.halves.remove(&part.origin);
+                }
             }
             Err(NotifyError { reason: FailureReason::RateLimited, retry_after: Some(pause), .. }) => {
                 let until = now + PAUSE_MAX.min(*pause);
                 state.pause(until);
+
                 // The server wants this much time between the message that it took last and the next.
                 let demanded = state.accepted_at.map(|accepted| until.saturating_duration_since(accepted));
-                if let Some(interval) = demanded.filter(|interval| self.has_own_limit && *interval <= LEARNED_MAX) {
+                if self.has_own_limit
+                    && let Some(interval) = demanded
+                    && interval <= LEARNED_MAX
+                {
                     state.learned = Some((interval, now + LEARNED_FOR));
                 }
             }
             Err(_) => {}
         }
-        sent
     }
 
     fn check_not_paused(&self) -> Result<(), NotifyError> {
@@ -295,6 +320,7 @@ impl State {
         if at > earliest + WAIT_MAX {
             return Err(rate_limited(at - earliest));
         }
+
         self.next_request_at = at + self.interval;
         if self.next_request_at > self.next_round_at + LAG_MAX {
             self.next_round_at = self.next_request_at - GATHER;
@@ -317,9 +343,14 @@ impl OpenMessage {
 
     /// `None` if the part does not fit.
     fn join(&mut self, service: &dyn Service, part: &Arc<Part>) -> Option<Shared<SentFuture>> {
+        let sent = self.sent.as_ref()?;
         let mut parts = self.live_parts();
         parts.push(Arc::clone(part));
-        let sent = self.sent.as_ref().filter(|_| fits(service, &parts))?.upgrade()?;
+        if !fits(service, &parts) {
+            return None;
+        }
+
+        let sent = sent.upgrade()?;
         self.parts.push(Arc::downgrade(part));
         Some(sent)
     }

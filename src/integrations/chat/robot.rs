@@ -14,7 +14,10 @@ use crate::{
         common::{http_status, sender::Sender},
         registry::default_template,
     },
-    net::{http_client::Request, settings::required},
+    net::{
+        http_client::{Request, Response},
+        settings::required,
+    },
 };
 
 /// The names of the code and its message: DingTalk's and WeCom's, Feishu's, and Feishu's older ones.
@@ -48,6 +51,7 @@ pub(super) fn check_type(name: &str, message_type: &str, allowed: &[&str], text:
     if message_type == "text" && *text == format!("{{{{ template \"{name}.default.text\" . }}}}") {
         *text = default_template!("chat.default.text");
     }
+
     let reason = format!("unknown message_type {message_type:?} on {name}_config, must be {}", allowed.join(" or "));
     required(allowed.contains(&message_type), &reason).map_err(|stop| stop.at_key("message_type"))
 }
@@ -67,6 +71,7 @@ pub(super) async fn send(
 ) -> Result<Option<String>, Refusal> {
     let response = sender.exchange(request).await?;
     let status = http_status::check(&response, &[429], sender.now());
+
     let body = json_of(&response);
     let found = CODE_FIELDS.iter().find_map(|(code, message)| Some((body[code].as_i64()?, body[message].as_str())));
     let (code, message) = match found {
@@ -74,12 +79,18 @@ pub(super) async fn send(
         Some((code, message)) => (code, message.unwrap_or_default()),
         None => return Err(status.err().unwrap_or_else(|| unconfirmed(&response, "result code")).into()),
     };
-    let error = http_status::refused(&format!("error code {code}: {message}"));
+
     let words = message.to_lowercase();
     let cause = match cause(code, &words) {
         Cause::Other if RATE_LIMIT_WORDS.iter().any(|word| words.contains(word)) => Cause::RateLimited(MINUTE),
         known => known,
     };
+    let error = http_status::refused(&format!("error code {code}: {message}"));
+    Err(refusal(cause, error, &response, status.err()))
+}
+
+/// Adds to `error` what follows from its cause. If the cause is unknown, an error of the HTTP status takes its place.
+fn refusal(cause: Cause, error: NotifyError, response: &Response, status_error: Option<NotifyError>) -> Refusal {
     let error = match cause {
         Cause::Busy => NotifyError { retry: true, reason: FailureReason::ServerError, ..error },
         Cause::RateLimited(usual) => {
@@ -99,12 +110,9 @@ pub(super) async fn send(
             NotifyError { message: format!("{error} ({advice})"), reason: FailureReason::AuthError, ..error }
         }
         Cause::MaybeMentions => {
-            return Err(Refusal {
-                error: NotifyError { may_be_content: true, ..error },
-                remedy: Some(Remedy::NoMentions),
-            });
+            return Refusal { error: NotifyError { may_be_content: true, ..error }, remedy: Some(Remedy::NoMentions) };
         }
-        Cause::Other => status.err().unwrap_or(NotifyError { may_be_content: true, ..error }),
+        Cause::Other => status_error.unwrap_or(NotifyError { may_be_content: true, ..error }),
     };
-    Err(error.into())
+    error.into()
 }

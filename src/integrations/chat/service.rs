@@ -88,8 +88,9 @@ impl Destination {
     /// What errors must not show.
     pub fn secrets(&self) -> Vec<String> {
         let url = Parts::split(&self.url);
-        let mut secrets = address::secrets(&self.url);
         let query = form_urlencoded::parse(url.query.unwrap_or_default().as_bytes());
+
+        let mut secrets = address::secrets(&self.url);
         secrets.extend(query.map(|(_, value)| value.into_owned()));
         secrets.extend(url.path.rsplit_once("/hook/").map(|(_, token)| token.to_owned()));
         secrets.push(self.secret.clone());

@@ -50,12 +50,15 @@ impl WeComConfig {
         if self.message_type == "text" {
             return Ok(());
         }
+
         required(self.mention_mobiles.is_empty(), "mention_mobiles on wecom_config needs message_type text")
             .map_err(|stop| stop.at_key("mention_mobiles"))?;
+
         let users = &self.chat.mention_users;
         let has_all = users.iter().any(|id| id == "all" || id == "@all");
         required(!has_all, "all in mention_users on wecom_config needs message_type text")
             .map_err(|stop| stop.at_key("mention_users"))?;
+
         let can_mention = self.message_type == "markdown";
         required(can_mention || users.is_empty(), "mention_users on wecom_config needs message_type markdown or text")
             .map_err(|stop| stop.at_key("mention_users"))
@@ -77,6 +80,7 @@ impl Settings for WeComConfig {
             mention_mobiles: self.mention_mobiles.clone(),
             ..Options::new(&self.chat, url, &self.text)
         };
+
         let service = match self.message_type.as_str() {
             "text" => WeCom::Text,
             "markdown_v2" => WeCom::MarkdownV2,
@@ -109,7 +113,9 @@ impl WeCom {
                 part.heading(Markup::WeCom, &format!("#### <font color=\"{colour}\">"), "</font>")
             }
         };
-        join([heading, part.text.clone(), part.mentions.tags(None, |id| format!("<@{id}>"))], "\n")
+
+        let mentions = part.mentions.tags(None, |id| format!("<@{id}>"));
+        join([heading, part.text.clone(), mentions], "\n")
     }
 }
 
@@ -127,7 +133,8 @@ impl Service for WeCom {
     }
 
     fn fits(&self, parts: &[Arc<Part>]) -> bool {
-        self.content(parts).len() <= if *self == WeCom::Text { TEXT_BYTES_MAX } else { MARKDOWN_BYTES_MAX }
+        let bytes_max = if *self == WeCom::Text { TEXT_BYTES_MAX } else { MARKDOWN_BYTES_MAX };
+        self.content(parts).len() <= bytes_max
     }
 
     fn can_mention_all(&self) -> bool {
@@ -138,10 +145,13 @@ impl Service for WeCom {
         let mut message = json!({"content": self.content(parts)});
         if *self == WeCom::Text {
             let Mentions { all, mut users, mobiles } = Mentions::of(parts);
-            users.extend(all.then(|| "@all".to_owned()));
+            if all {
+                users.push("@all".to_owned());
+            }
             message["mentioned_list"] = users.into();
             message["mentioned_mobile_list"] = mobiles.into();
         }
+
         let body = json!({"msgtype": to.message_type, &to.message_type: message});
         Box::pin(robot::send(sender, post(to.url.clone(), &body), cause))
     }

@@ -32,9 +32,11 @@ pub fn append(base: &str, path: &str) -> String {
 pub fn with_parameter(url: &str, name: &str, value: &str) -> String {
     let url = Parts::split(url);
     let query = url.query.unwrap_or_default();
+
     let mut parameters: Vec<_> = form_urlencoded::parse(query.as_bytes()).filter(|(own, _)| own != name).collect();
     parameters.push((name.into(), value.into()));
     parameters.sort_by(|(one, _), (other, _)| one.cmp(other));
+
     let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(parameters).finish();
     Parts { query: Some(&query), fragment: None, ..url }.to_string()
 }
@@ -52,6 +54,7 @@ pub fn secrets(url: &str) -> Vec<String> {
     // Not `Parts::split`: the secrets of a URL with a missing or malformed scheme must be found too.
     let after_scheme = url.split_once("://").map_or(url, |(_, rest)| rest);
     let (authority, path) = after_scheme.split_at(after_scheme.find(['/', '?', '#']).unwrap_or(after_scheme.len()));
+
     let mut secrets = vec![url.to_owned()];
     if path.len() > TOKEN_BYTES_MIN {
         secrets.push(path.to_owned());
@@ -59,6 +62,7 @@ pub fn secrets(url: &str) -> Vec<String> {
     if let Some((_, password)) = authority.rsplit_once('@').and_then(|(user_info, _)| user_info.split_once(':')) {
         secrets.push(password.to_owned());
     }
+
     for part in path.split(['/', '?', '#', '&', '=']).filter(|part| part.len() >= TOKEN_BYTES_MIN) {
         secrets.push(part.to_owned());
         secrets.push(percent_decode_str(part).decode_utf8_lossy().into_owned());

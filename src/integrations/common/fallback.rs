@@ -79,10 +79,9 @@ impl Fallback {
 
     /// Records the template error for the log and the decision log.
     pub fn note(self, notification: &Notification, integration: &str, field: &str, error: &TemplateError) {
-        if notification
-            .faults
-            .note(Degradation::Template, format!("the template of {integration} {field} fails: {error}"))
-        {
+        let fault = format!("the template of {integration} {field} fails: {error}");
+        let is_new = notification.faults.note(Degradation::Template, fault);
+        if is_new {
             tracing::warn!(component = "dispatcher", receiver = &*notification.receiver, integration, field, err = %error,
                 "Template failed, sending a fallback text");
         }
@@ -104,9 +103,15 @@ impl Fallback {
 pub fn subject(notification: &Notification) -> String {
     let firing = notification.alerts.iter().filter(|alert| !alert.resolved_at(notification.now)).count();
     let mut out = if firing == 0 { "[RESOLVED]".to_owned() } else { format!("[FIRING:{firing}]") };
-    let group = notification.group_labels.iter().map(|(_, value)| value);
-    let name = notification.alerts.first().map(Alert::name).filter(|_| notification.group_labels.is_empty());
-    group.chain(name).for_each(|value| out.extend([" ", value]));
+
+    for (_, value) in notification.group_labels.iter() {
+        out.extend([" ", value]);
+    }
+    if notification.group_labels.is_empty()
+        && let Some(name) = notification.alerts.first().map(Alert::name)
+    {
+        out.extend([" ", name]);
+    }
     out
 }
 
@@ -119,11 +124,13 @@ fn alerts(notification: &Notification) -> String {
             // Writing to a String does not fail.
             let _ = write!(out, " {name}={value}");
         }
+
         if let Some(sentence) = SENTENCES.iter().find_map(|name| alert.annotations.get(name)) {
             out.extend([": ", sentence]);
         }
         out.push('\n');
     }
+
     if notification.alerts.len() > ALERTS_MAX {
         let _ = writeln!(out, "and {} more", notification.alerts.len() - ALERTS_MAX);
     }

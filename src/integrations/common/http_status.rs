@@ -39,30 +39,32 @@ pub fn check_with(
     detail: impl FnOnce(&Response) -> String,
 ) -> Result<(), NotifyError> {
     let status = response.status;
-    if let (200..300, Some(place)) = (status, &response.lost_at) {
+    if (200..300).contains(&status) {
+        let Some(place) = &response.lost_at else { return Ok(()) };
         return Err(refused(&format!(
             "the receiver redirects to {place} in a way that loses the message: set the address to where it leads"
         )));
     }
-    if (200..300).contains(&status) {
-        return Ok(());
-    }
-    let is_rate_limited = status == 429;
+
     let mut message = format!("unexpected status code {status}");
     let detail = detail(response);
     if !detail.is_empty() {
         message.push_str(": ");
         message.push_str(shortened(&detail));
     }
+
+    let is_rate_limited = status == 429;
+    let mut wait = retry_after(response, now);
+    if is_rate_limited {
+        wait = Some(wait.unwrap_or_default().max(RATE_LIMIT_WAIT_MIN));
+    }
+
     Err(NotifyError {
         message,
         retry: (500..600).contains(&status) || is_rate_limited || retry_codes.contains(&status),
         reason: FailureReason::from_status(status),
         progress: Progress::Refused,
-        retry_after: match retry_after(response, now) {
-            None if is_rate_limited => Some(RATE_LIMIT_WAIT_MIN),
-            wait => wait.map(|wait| if is_rate_limited { wait.max(RATE_LIMIT_WAIT_MIN) } else { wait }),
-        },
+        retry_after: wait,
         counts_at_once: is_rate_limited && !retry_codes.contains(&status),
         may_be_content: matches!(status, 400 | 413 | 422),
     })
@@ -183,6 +185,7 @@ mod tests {
         let retry = |status, codes: &[u16]| check(&answer(status, "no"), codes, now()).unwrap_err().retry;
         assert!(retry(503, &[]) && retry(429, &[429]));
         assert!(retry(429, &[]) && !retry(400, &[429]));
+
         let limited = check(&answer(429, ""), &[], now()).unwrap_err();
         assert!(limited.counts_at_once && limited.retry_after == Some(RATE_LIMIT_WAIT_MIN));
         assert!(!check(&answer(429, ""), &[429], now()).unwrap_err().counts_at_once);
@@ -196,6 +199,7 @@ mod tests {
             response.headers.insert(RETRY_AFTER, HeaderValue::from_static(value));
             retry_after(&response, now())
         };
+
         assert_eq!(with("120"), Some(Duration::from_secs(120)));
         assert_eq!(with("Wed, 21 Oct 2015 07:28:00 GMT"), Some(Duration::from_secs(60)));
         assert_eq!(with("Wed, 21 Oct 2015 07:26:00 GMT"), None);

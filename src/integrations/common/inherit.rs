@@ -44,6 +44,7 @@ pub fn inherit_base(own: &mut Option<HttpUrl>, global: &mut Option<HttpUrl>, mis
     {
         global.0.end_with_slash();
     }
+
     inherit_url(own, global, missing)?;
     if let Some(own) = own {
         own.0.end_with_slash();
@@ -61,9 +62,12 @@ pub fn inherit_text(own: &mut String, global: &String) {
 /// A secret as a pair of inline value and file. An own secret in either form excludes both global ones: otherwise
 /// notifications could go to another account. Returns whether there is a secret now.
 pub fn inherit_secret(own: (&mut SecretText, &mut String), global: (&SecretText, &String)) -> bool {
-    if own.0.is_empty() && own.1.is_empty() {
-        own.0.clone_from(global.0);
-        own.1.clone_from(global.1);
+    let (secret, file) = own;
+    let (global_secret, global_file) = global;
+    if secret.is_empty() && file.is_empty() {
+        secret.clone_from(global_secret);
+        file.clone_from(global_file);
     }
-    !own.0.is_empty() || !own.1.is_empty()
+
+    !secret.is_empty() || !file.is_empty()
 }

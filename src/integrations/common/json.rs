@@ -176,15 +176,23 @@ pub fn push_payload(out: &mut String, value: &Payload) -> Result<(), String> {
         }
         Payload::List(items) => {
             let mut list = array(out);
-            return items.iter().try_for_each(|item| push_payload(list.element(), item));
+            for item in items {
+                push_payload(list.element(), item)?;
+            }
+            return Ok(());
         }
         Payload::Map(entries) => {
             let sorted: std::collections::BTreeMap<&str, &Payload> =
                 entries.iter().map(|(key, value)| (key.as_str(), value)).collect();
             let mut map = object(out);
-            return sorted.into_iter().try_for_each(|(key, value)| push_payload(map.key(key), value));
+            for (key, value) in sorted {
+                push_payload(map.key(key), value)?;
+            }
+            return Ok(());
         }
     };
+
+    // Writing to a String cannot fail.
     let _ = written;
     Ok(())
 }
@@ -199,14 +207,17 @@ mod tests {
         let mut root = object(&mut out);
         root.text("b", "1");
         root.text_unless_empty("gone", "");
+
         let mut list = root.array("a");
         list.text("x");
         list.object().integer("n", 3);
         list.end();
+
         root.object("empty").end();
         root.boolean("yes", true);
         root.null("none");
         root.end();
+
         assert_eq!(out, r#"{"b":"1","a":["x",{"n":3}],"empty":{},"yes":true,"none":null}"#);
     }
 
@@ -217,6 +228,7 @@ mod tests {
             ("a".into(), Payload::List(vec![Payload::Null, Payload::Float(1.5)])),
             ("b".into(), Payload::Bool(true)),
         ]);
+
         let mut out = String::new();
         push_payload(&mut out, &map).unwrap();
         assert_eq!(out, r#"{"a":[null,1.5],"b":true}"#);

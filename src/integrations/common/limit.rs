@@ -79,8 +79,12 @@ impl Limit {
             Limit::JsonBytes(limit) => cut_json(text, limit),
             Limit::Html(limit) => cut_html(text, limit),
             Limit::StrictHtml { runes, .. } => {
-                let longest =
-                    |text: &str| largest(runes, |limit| Some(cut_html(text, limit)).filter(|cut| self.holds(cut)));
+                let attempt = |text: &str, limit| {
+                    let cut = cut_html(text, limit);
+                    self.holds(&cut).then_some(cut)
+                };
+                let longest = |text: &str| largest(runes, |limit| attempt(text, limit));
+
                 // The first tag alone may be too long.
                 let found = longest(text).or_else(|| longest(&html_escaped(&without_markup(text))));
                 found.map(|(cut, _)| cut).unwrap_or_default()
@@ -107,12 +111,15 @@ impl Limit {
 
 fn cut_json(text: &str, limit: usize) -> String {
     let Some(room) = limit.checked_sub(MARK.len()) else { return String::new() };
+
     let mut used = 0;
-    let end = text.char_indices().find(|(_, c)| {
+    for (at, c) in text.char_indices() {
         used += Limit::JsonBytes(limit).length(c.encode_utf8(&mut [0; 4]));
-        used > room
-    });
-    end.and_then(|(at, _)| text.get(..at)).unwrap_or(text).to_owned() + MARK
+        if used > room {
+            return text[..at].to_owned() + MARK;
+        }
+    }
+    text.to_owned() + MARK
 }
 
 /// Binary search for the largest count from 1 to `most` for which `fits` returns a value. Returns value and count.
@@ -120,6 +127,7 @@ pub fn largest<T>(most: usize, fits: impl Fn(usize) -> Option<T>) -> Option<(T, 
     let mut few = 1;
     let mut many = most;
     let mut found = None;
+
     while few <= many {
         let count = few + (many - few) / 2;
         match fits(count) {
@@ -137,7 +145,8 @@ pub fn largest<T>(most: usize, fits: impl Fn(usize) -> Option<T>) -> Option<(T, 
 pub fn largest_of_few<T>(most: usize, fits: impl Fn(usize) -> Option<T>) -> Option<(T, usize)> {
     let mut counts =
         std::iter::successors(Some(16_usize), |count| count.checked_mul(4)).take_while(|count| *count < most);
-    largest(counts.find(|count| fits(*count).is_none()).map_or(most, |count| count - 1), fits)
+    let too_large = counts.find(|count| fits(*count).is_none());
+    largest(too_large.map_or(most, |count| count - 1), fits)
 }
 
 /// A tag, an entity, or a character.
@@ -167,6 +176,7 @@ fn pieces(text: &str) -> impl Iterator<Item = Piece<'_>> {
             '&' => rest.find(';').filter(entity).map(|end| end + 1),
             _ => None,
         };
+
         let (piece, after) = rest.split_at(length.unwrap_or(first.len_utf8()));
         rest = after;
         Some(Piece(piece))
@@ -181,7 +191,10 @@ fn strict_length(text: &str) -> Option<usize> {
         match (piece.tag(), piece.0) {
             (Some(tag), _) => match tag.strip_prefix('/') {
                 Some(name) => {
-                    open.pop().filter(|opened| opened.eq_ignore_ascii_case(name))?;
+                    let opened = open.pop()?;
+                    if !opened.eq_ignore_ascii_case(name) {
+                        return None;
+                    }
                 }
                 None => open.push(tag),
             },
@@ -191,6 +204,7 @@ fn strict_length(text: &str) -> Option<usize> {
             (None, other) => length += other.chars().count(),
         }
     }
+
     open.is_empty().then_some(length)
 }
 
@@ -239,8 +253,9 @@ fn cut_html(text: &str, limit: usize) -> String {
     let mut out = String::new();
     let mut seen = 0;
     let mut open = Vec::new();
+
     for piece in pieces(text) {
-        match piece.tag().filter(|_| piece.is_tag()) {
+        match piece.tag() {
             Some(tag) if tag.starts_with('/') => {
                 open.pop();
             }
@@ -254,7 +269,10 @@ fn cut_html(text: &str, limit: usize) -> String {
         }
         out.push_str(piece.0);
     }
-    open.iter().rev().for_each(|tag| out.extend(["</", tag, ">"]));
+
+    for tag in open.iter().rev() {
+        out.extend(["</", tag, ">"]);
+    }
     out
 }
 
@@ -300,22 +318,23 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn the_largest_that_fits_is_found(most in 0..70usize, limit in 0..70usize) {
-            let found = largest(most, |count| (count <= limit).then_some(()));
-            prop_assert_eq!(found.map(|((), count)| count), Some(most.min(limit)).filter(|count| *count > 0));
-        }
+            #[test]
+            fn the_largest_that_fits_is_found(most in 0..70usize, limit in 0..70usize) {
+                let found = largest(most, |count| (count <= limit).then_some(()));
+    let wanted = most.min(limit);
+    prop_assert_eq!(found.map(|((), count)| count), (wanted > 0).then_some(wanted));
+            }
 
-        #[test]
-        fn what_is_cut_fits_and_is_a_beginning(text in "[a<>&;/é🔥\n\"b= ]{0,40}", limit in 4..30usize) {
-            for room in [Limit::Runes(limit), Limit::Bytes(limit), Limit::JsonBytes(limit), Limit::Html(limit)] {
-                if !room.holds(&text) {
-                    let cut = room.cut(&text);
-                    prop_assert!(room.holds(&cut), "{room:?} {cut:?}");
-                    let kept = cut.split('…').next().unwrap();
-                    prop_assert!(text.starts_with(kept), "{room:?} {cut:?}");
+            #[test]
+            fn what_is_cut_fits_and_is_a_beginning(text in "[a<>&;/é🔥\n\"b= ]{0,40}", limit in 4..30usize) {
+                for room in [Limit::Runes(limit), Limit::Bytes(limit), Limit::JsonBytes(limit), Limit::Html(limit)] {
+                    if !room.holds(&text) {
+                        let cut = room.cut(&text);
+                        prop_assert!(room.holds(&cut), "{room:?} {cut:?}");
+                        let kept = cut.split('…').next().unwrap();
+                        prop_assert!(text.starts_with(kept), "{room:?} {cut:?}");
+                    }
                 }
             }
         }
-    }
 }

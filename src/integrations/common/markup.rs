@@ -9,7 +9,7 @@ use crate::{
 
 /// Invisible, and breaks up the markup.
 const ZERO_WIDTH_SPACE: char = '\u{200b}';
-/// Of one value; keeps the time linear.
+/// Only so many URLs of one value are looked at, which keeps the time linear.
 const URLS_MAX: usize = 32;
 /// Mentions that notify a whole channel.
 const MENTIONS: [&str; 4] = ["all", "channel", "everyone", "here"];
@@ -22,13 +22,15 @@ pub fn escaped(notification: &Notification) -> Option<Notification> {
     if !notification.alerts.iter().flat_map(sets).any(|labels| is_markup(&labels)) {
         return None;
     }
+
     let mut escaped = notification.clone();
     for alert in &mut escaped.alerts {
         alert.labels = escape_labels(&alert.labels);
         alert.annotations = escape_labels(&alert.annotations);
     }
     escaped.group_labels = escape_labels(&escaped.group_labels);
-    // They no longer match the labels.
+
+    // The fingerprints no longer match the labels.
     escaped.fingerprints.clear();
     Some(escaped)
 }
@@ -41,9 +43,10 @@ fn escape_labels(labels: &Labels) -> Labels {
 }
 
 fn escape_text(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
     let urls: Vec<_> =
         text.match_indices("http").take(URLS_MAX).map(|(at, _)| at..at + url_length(&text[at..])).collect();
+
+    let mut out = String::with_capacity(text.len());
     let mut done = 0;
     for at in places(text) {
         out.push_str(text.get(done..at).unwrap_or_default());
@@ -56,6 +59,7 @@ fn escape_text(text: &str) -> String {
         }
         done = at;
     }
+
     out + text.get(done..).unwrap_or_default()
 }
 
@@ -67,8 +71,8 @@ fn places(text: &str) -> impl Iterator<Item = usize> {
             '<' => rest.starts_with(['!', '@', '#']) || rest.starts_with("http") || rest.starts_with("mailto:"),
             ']' => rest.starts_with('('),
             '@' => MENTIONS.iter().any(|name| {
-                let after = rest.get(..name.len()).filter(|start| start.eq_ignore_ascii_case(name));
-                after.is_some() && !rest[name.len()..].starts_with(|c: char| c.is_alphanumeric())
+                let has_name = rest.get(..name.len()).is_some_and(|start| start.eq_ignore_ascii_case(name));
+                has_name && !rest[name.len()..].starts_with(|c: char| c.is_alphanumeric())
             }),
             _ => false,
         };
@@ -91,6 +95,7 @@ mod tests {
         ] {
             assert_eq!(escape_text(text), wanted);
         }
+
         for text in ["a@example.org", "x <b> & y", "@alloy", "a[0] (b)", "é@", "<", "http://x/?a=<1>"] {
             assert_eq!(escape_text(text), text);
         }

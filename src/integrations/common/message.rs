@@ -36,10 +36,12 @@ pub fn generic_listing(
     let (alerts, truncated) = first_alerts(&notification.alerts, max_alerts);
     let listed = alerts.len().min(listed);
     let size: usize = alerts.iter().take(listed).map(size_of).sum();
+
     json::body(2048 + size, |out| {
         let mut root = json::object(out);
         root.text("receiver", &quote_meta(&notification.receiver));
         root.text("status", status(alerts, notification.now));
+
         let mut list = root.array("alerts");
         let mut writer = AlertWriter::default();
         for (place, (fingerprint, alert)) in notification.fingerprinted().take(listed).enumerate() {
@@ -49,11 +51,13 @@ pub fn generic_listing(
             writer.push(list.element(), alert, fingerprint, notification.now);
         }
         list.end();
+
         root.text("notification_reason", notification.reason.as_str());
         root.labels("groupLabels", &notification.group_labels);
         push_common(root.key("commonLabels"), alerts, |alert| &alert.labels);
         push_common(root.key("commonAnnotations"), alerts, |alert| &alert.annotations);
         root.labels("routeLabels", &notification.route_labels);
+
         root.text("externalURL", &notification.external_url);
         root.text("version", version);
         root.text("groupKey", &notification.group_key);
@@ -96,6 +100,7 @@ fn status(alerts: &[Alert], now: Time) -> &'static str {
 fn size_of(alert: &Alert) -> usize {
     const FRAME: usize = 224;
     const QUOTES: usize = 8;
+
     let pairs = |labels: &Labels| labels.size() + QUOTES * labels.len();
     FRAME + pairs(&alert.labels) + pairs(&alert.annotations) + alert.generator_url.len() * 9 / 8
 }
@@ -120,8 +125,9 @@ struct Origin<'a> {
 
 impl<'a> AlertWriter<'a> {
     fn push(&mut self, out: &mut String, alert: &'a Alert, fingerprint: Fingerprint, now: Time) {
-        let ends_at = alert.ends_at.filter(|_| alert.resolved_at(now));
+        let ends_at = if alert.resolved_at(now) { alert.ends_at } else { None };
         let is_over = ends_at.is_some();
+
         out.push_str(if is_over { r#"{"status":"resolved","labels":"# } else { r#"{"status":"firing","labels":"# });
         self.labels.push(out, &alert.labels);
         out.push_str(r#","annotations":"#);
@@ -144,6 +150,7 @@ impl<'a> AlertWriter<'a> {
             out.extend_from_within(origin.written.clone());
             return;
         }
+
         let start = out.len();
         out.push_str(r#","startsAt":"#);
         push_time(out, Some(starts_at), alert.zones.start);
@@ -152,6 +159,7 @@ impl<'a> AlertWriter<'a> {
         out.push_str(r#","generatorURL":"#);
         push_text(out, generator_url);
         out.push_str(r#","fingerprint":"#);
+
         self.origin = Some(Origin { zones: alert.zones, starts_at, ends_at, generator_url, written: start..out.len() });
     }
 }
@@ -170,10 +178,12 @@ impl<'a> Pairs<'a> {
             out.push_str("{}");
             return;
         }
+
         if !self.known.is_some_and(|known| known.shares_names(labels)) {
             self.known = Some(labels);
             self.heads = labels.names().enumerate().map(|(place, name)| head(place, name)).collect();
         }
+
         // Checked together: single values are mostly too short for the vectorised scan.
         let is_plain = json::is_plain(labels.joined_values().as_bytes());
         for (head, value) in self.heads.iter().zip(labels.values()) {
@@ -196,18 +206,12 @@ fn head(place: usize, name: &str) -> String {
 }
 
 fn push_time(out: &mut String, time: Option<Time>, zone: Zone) {
-    match time {
-        Some(time) => {
-            out.push('"');
-            push_rfc3339_nano_at(
-                out,
-                time,
-                zone.seconds().unwrap_or_else(|| crate::base::time_zones::local_seconds(time)),
-            );
-            out.push('"');
-        }
-        None => push_text(out, ZERO_TIME),
-    }
+    let Some(time) = time else { return push_text(out, ZERO_TIME) };
+    let offset = zone.seconds().unwrap_or_else(|| crate::base::time_zones::local_seconds(time));
+
+    out.push('"');
+    push_rfc3339_nano_at(out, time, offset);
+    out.push('"');
 }
 
 fn push_fingerprint(out: &mut String, fingerprint: Fingerprint) {
@@ -220,6 +224,7 @@ fn push_common(out: &mut String, alerts: &[Alert], of: impl Fn(&Alert) -> &Label
         out.push_str("{}");
         return;
     };
+
     let labels = of(first);
     let mut common: Vec<(usize, (&str, &str))> = labels.iter().enumerate().collect();
     for other in others.iter().map(of) {
@@ -230,6 +235,7 @@ fn push_common(out: &mut String, alerts: &[Alert], of: impl Fn(&Alert) -> &Label
             theirs.unwrap_or("") == *value
         });
     }
+
     push_pairs(out, common.into_iter().map(|(_, pair)| pair));
 }
 
@@ -278,6 +284,7 @@ mod tests {
             memory_budget: usize::MAX,
             faults: Default::default(),
         };
+
         let message: Value = serde_json::from_str(&generic(&notification, 0, "4")).unwrap();
         message["alerts"].as_array().unwrap().clone()
     }
@@ -296,9 +303,11 @@ mod tests {
             (&[("a", "1"), ("b", "2")], here, None),
         ];
         let alerts = alerts.map(|(labels, url, ends_at)| alert(&mut texts, labels, url, ends_at));
+
         let alone: Vec<Value> = alerts.iter().flat_map(|alert| listed(std::slice::from_ref(alert))).collect();
         assert_eq!(listed(&alerts), alone);
         assert_eq!((&alone[0]["labels"]["a"], &alone[0]["generatorURL"]), (&"\"1\"".into(), &"http://p/?a&b".into()));
+
         // As in Alertmanager, no alert is resolved before its end.
         let ended = Alert { explicit: true, ..alerts[4].clone() };
         assert_eq!(listed(&[ended])[0]["status"], "firing");

@@ -37,6 +37,7 @@ fn read(text: String) -> Payload {
     if is_plain_word(&text) || text.trim().is_empty() {
         return Payload::Text(text);
     }
+
     match yaml::value(&text) {
         None | Some(Payload::Text(_)) => Payload::Text(serde_json::from_str(&text).unwrap_or(text)),
         Some(value) if has_unwritable_number(&value) || is_prose(&text, &value) => Payload::Text(text),
@@ -51,6 +52,7 @@ fn read(text: String) -> Payload {
 /// The first error of `render_text`.
 pub fn render_body<E>(value: &Doc, render_text: &mut impl FnMut(&str) -> Result<String, E>) -> Result<Payload, E> {
     let Doc::Text(source) = value else { return render(value, render_text) };
+
     let text = render_text(source)?;
     match yaml::value(&text) {
         Some(structure @ (Payload::Map(_) | Payload::List(_))) => Ok(structure),
@@ -58,8 +60,8 @@ pub fn render_body<E>(value: &Doc, render_text: &mut impl FnMut(&str) -> Result<
     }
 }
 
-/// Lines such as `Host: a` for each alert are a map only by chance, which would keep one alert. Braces and merges are
-/// meant.
+/// Lines such as `Host: a` for each alert are a map only by chance, which would keep one alert. A text with braces or a
+/// merge is meant to be a map.
 fn is_prose(text: &str, value: &Payload) -> bool {
     repeats_a_key(value) && !text.trim_start().starts_with('{') && !text.contains("<<:")
 }
@@ -168,6 +170,7 @@ mod tests {
             calls += 1;
             Ok::<_, Infallible>(r#"{"a": "{{ .Boom }}", "b": "", "c": "value1:"}"#.to_owned())
         });
+
         let mut out = String::new();
         push_payload(&mut out, &rendered.unwrap()).unwrap();
         assert_eq!((calls, out.as_str()), (1, r#"{"a":"{{ .Boom }}","b":"","c":"value1:"}"#));
@@ -180,6 +183,7 @@ mod tests {
             ("l".into(), Doc::List(vec![Doc::Bool(true), Doc::Text("3".to_owned())])),
         ]);
         let rendered = render(&value, &mut |text: &str| Ok::<_, Infallible>(text.to_uppercase())).unwrap();
+
         let mut out = String::new();
         push_payload(&mut out, &rendered).unwrap();
         assert_eq!(out, r#"{"K":7,"L":[true,3]}"#);
@@ -197,6 +201,7 @@ mod tests {
             assert!(is_plain_word(text));
             assert!(matches!(yaml::value(text), None | Some(Payload::Text(_))), "{text}");
         }
+
         for text in ["yes", "null", "1", "a: b", "", "~", "a #b"] {
             assert!(!is_plain_word(text), "{text}");
         }

@@ -196,10 +196,11 @@ impl Sender {
         if let Ok(response) = &answer {
             self.remember_secrets(&response.sent_secrets);
         }
+
         answer.map_err(|error| {
             let timed_out = error.kind == ErrorKind::Timeout;
             let mut error = http_status::no_answer(error);
-            if let (true, Some(limit)) = (timed_out, limit) {
+            if timed_out && let Some(limit) = limit {
                 let limit = format_go_duration(delta(limit));
                 error.message += &format!(": configured {} timeout reached ({limit})", self.integration);
             }
@@ -211,12 +212,14 @@ impl Sender {
         if values.is_empty() {
             return;
         }
+
         let mut sent_secrets = self.sent_secrets.lock();
         for form in values.iter().flat_map(forms_of) {
             if !sent_secrets.contains(&form) {
                 sent_secrets.push(form);
             }
         }
+
         let surplus = sent_secrets.len().saturating_sub(SENT_SECRETS_MAX);
         sent_secrets.drain(..surplus);
     }
@@ -237,6 +240,7 @@ fn hide(secrets: &[String], sent_secrets: &[String], error: NotifyError) -> Noti
     let mut secrets: Vec<&str> = known.filter(|secret| secret.len() >= HIDDEN_BYTES_MIN).collect();
     // The longest first, since one may be part of another.
     secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
+
     let mut message = error.message;
     for secret in secrets {
         let escaped: String = form_urlencoded::byte_serialize(secret.as_bytes()).collect();
@@ -246,6 +250,7 @@ fn hide(secrets: &[String], sent_secrets: &[String], error: NotifyError) -> Noti
             }
         }
     }
+
     NotifyError { message, ..error }
 }
 
@@ -316,6 +321,7 @@ impl Render<'_> {
                 Err(error) => self.instead(field, &error)?,
             },
         };
+
         Ok(Rendered::whole(if is_html { html_escaped(&text) } else { text }))
     }
 
@@ -423,13 +429,20 @@ impl Render<'_> {
         if self.is_offline {
             return;
         }
+
         let (value, _) = truncate_runes(value, VALUE_RUNES_MAX);
         self.note_fault(format!("{} does not take {value:?} as {field}", self.integration));
     }
 
     /// For a field in [`Sender::requiring`] that this message can do without: its error only degrades the delivery.
     pub fn optional<T>(&self, field: Result<T, NotifyError>) -> Option<T> {
-        field.map_err(|error| self.note_fault(error.message)).ok()
+        match field {
+            Ok(value) => Some(value),
+            Err(error) => {
+                self.note_fault(error.message);
+                None
+            }
+        }
     }
 
     fn note_fault(&self, fault: String) {
@@ -460,7 +473,11 @@ impl Render<'_> {
     /// At most `limit` code points of a text that is rendered already.
     #[must_use]
     pub fn cut(&self, field: &str, text: &str, limit: usize) -> String {
-        self.note_cut(field, limit, truncate_runes(text, limit))
+        let (text, is_cut) = truncate_runes(text, limit);
+        if is_cut {
+            tracing::warn!(integration = self.integration, field, limit, "Truncated {field}");
+        }
+        text
     }
 
     /// A free-form value whose texts are templates.
@@ -523,6 +540,7 @@ impl Render<'_> {
         if !template.contains("{{") {
             return Ok(template);
         }
+
         let failed = |_| http_status::unsendable(format!("failed to template {} {field}", self.integration));
         let secret = self.templates.text(&template, self.data()).map_err(failed)?;
         self.add_secrets([secret.clone()]);
@@ -548,6 +566,7 @@ impl Render<'_> {
         if url.is_empty() {
             return Err(NotifyError { retry: true, ..http_status::unsendable(format!("{field} is empty")) });
         }
+
         self.add_secrets(address::secrets(&url));
         Ok(url)
     }
@@ -572,6 +591,7 @@ impl Render<'_> {
         if is_html || !self.rules.escapes_markup || !self.templates.is_default(source) {
             return self.data();
         }
+
         let escaped = || markup::escaped(self.notification).map(|notification| notification.template_data());
         self.escaped_data.get_or_init(escaped).as_ref().unwrap_or_else(|| self.data())
     }
@@ -580,6 +600,7 @@ impl Render<'_> {
         if self.rules.required.contains(&field) {
             return Err(self.failed(field, error));
         }
+
         let fallback = self.fallback(field);
         fallback.note(self.notification, self.integration, field, error);
         Ok(fallback.text(&self.for_fallback(), field, error))
@@ -597,7 +618,11 @@ impl Render<'_> {
 
     fn plainer(&self, field: &str, source: &str) -> Option<String> {
         let is_replaced = self.replaces_texts() && !source.is_empty() && !self.rules.required.contains(&field);
-        is_replaced.then(|| self.fallback(field).in_form(&self.for_fallback()))?
+        if !is_replaced {
+            return None;
+        }
+
+        self.fallback(field).in_form(&self.for_fallback())
     }
 
     fn fallback(&self, field: &str) -> Fallback {
@@ -605,8 +630,12 @@ impl Render<'_> {
     }
 
     fn for_fallback(&self) -> Cow<'_, Notification> {
-        let escaped = self.rules.escapes_markup.then(|| markup::escaped(self.notification)).flatten();
-        escaped.map_or(Cow::Borrowed(self.notification), Cow::Owned)
+        if self.rules.escapes_markup
+            && let Some(escaped) = markup::escaped(self.notification)
+        {
+            return Cow::Owned(escaped);
+        }
+        Cow::Borrowed(self.notification)
     }
 
     async fn read(&self, field: &str, source: &SecretSource) -> Result<String, NotifyError> {
@@ -614,13 +643,6 @@ impl Render<'_> {
             return Ok(DryRun::STAND_IN.to_owned());
         }
         read_secret(source).await.map_err(|error| http_status::unsendable(format!("read {field}: {error}")))
-    }
-
-    fn note_cut(&self, field: &str, limit: usize, (text, cut): (String, bool)) -> String {
-        if cut {
-            tracing::warn!(integration = self.integration, field, limit, "Truncated {field}");
-        }
-        text
     }
 
     fn failed(&self, field: &str, error: &TemplateError) -> NotifyError {

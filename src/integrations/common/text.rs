@@ -20,6 +20,7 @@ pub fn truncate_runes(text: &str, limit: usize) -> (String, bool) {
     if limit <= 3 {
         return (text.get(..end).unwrap_or(text).to_owned(), true);
     }
+
     let end = text.char_indices().nth(limit - 1).map_or(end, |(at, _)| at);
     (text.get(..end).unwrap_or(text).to_owned() + MARK, true)
 }
@@ -31,6 +32,7 @@ pub fn truncate_bytes(text: &str, limit: usize) -> (String, bool) {
     if text.len() <= limit {
         return (text.to_owned(), false);
     }
+
     let (room, mark) = match limit.checked_sub(MARK.len()) {
         Some(room) => (room, MARK),
         None => (limit, ""),
@@ -46,6 +48,7 @@ pub fn quote_meta(text: &str) -> std::borrow::Cow<'_, str> {
     if !text.contains(special) {
         return text.into();
     }
+
     let mut out = String::with_capacity(text.len() + 4);
     for c in text.chars() {
         if special(c) {

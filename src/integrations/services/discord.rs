@@ -65,6 +65,7 @@ impl Settings for DiscordConfig {
             tracing::warn!(integration = "discord", avatar_url = config.avatar_url, "Ignoring invalid avatar_url");
             config.avatar_url.clear();
         }
+
         let sender = Sender::new("discord", self.http_config.as_deref(), context)?.escaping_markup();
         Ok(Box::new(Discord {
             sender,
@@ -98,6 +99,7 @@ impl Discord {
         json::try_body(1024, |out| {
             let mut root = json::object(out);
             root.text("content", &render.runes("content", &config.content, CONTENT_RUNES_MAX)?);
+
             let mut embeds = root.array("embeds");
             let mut embed = embeds.object();
             embed.text("title", &render.runes("title", &config.title, TITLE_RUNES_MAX)?);
@@ -105,6 +107,7 @@ impl Discord {
             embed.integer("color", if notification.is_firing() { RED } else { GREEN });
             embed.end();
             embeds.end();
+
             if !render.is_last_form() {
                 root.text_unless_empty("username", &config.username);
                 root.text_unless_empty("avatar_url", &config.avatar_url);

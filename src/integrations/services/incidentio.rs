@@ -53,6 +53,7 @@ impl IncidentIoConfig {
         let token = !self.alert_source_token.is_empty();
         let file = !self.alert_source_token_file.is_empty();
         at_most_one(&[("alert_source_token", token), ("alert_source_token_file", file)])?;
+
         let Some(http) = &self.http_config else { return Ok(()) };
         match (http.authorization.is_some(), token || file) {
             (true, true) => Err(Stop::because(
@@ -83,6 +84,7 @@ impl Settings for IncidentIoConfig {
         let source = self.alert_source_token.or_file(&self.alert_source_token_file);
         let token = source.map(|source| secret_at_build("alert_source_token_file", &source, context)).transpose()?;
         let header = |token: &String| secret_header("alert_source_token", &format!("Bearer {token}"));
+
         let sender = Sender::new("incidentio", self.http_config.as_deref(), context)?
             .with_timeout(self.timeout())
             .requiring(&["metadata"]);
@@ -122,10 +124,12 @@ impl IncidentIo {
                 metadata.push((name.as_str(), value));
             }
         }
+
         let mut request = Request::post_json(url, self.message(notification, &metadata));
         if let Some(authorization) = &self.authorization {
             request.headers.insert(AUTHORIZATION, authorization.clone());
         }
+
         let response = self.sender.exchange(request).await?;
         http_status::check_with(&response, RETRY_CODES, self.sender.now(), error_detail)?;
         Ok(Receipt::default())
@@ -134,22 +138,12 @@ impl IncidentIo {
     /// A message that is too large keeps only its first alert.
     fn message(&self, notification: &Notification, metadata: &[(&str, String)]) -> String {
         let max_alerts = self.config.max_alerts;
-        // The list ends with the alert that is certain to make it too long.
-        let mut bytes = 0;
-        let beyond = notification.alerts.iter().position(|alert| {
-            bytes += 100 + alert.labels.joined_values().len() + alert.annotations.joined_values().len();
-            bytes > MESSAGE_BYTES_MAX
-        });
-        let whole = message::generic_listing(
-            notification,
-            max_alerts,
-            beyond.map_or(usize::MAX, |last| last + 1),
-            MESSAGE_VERSION,
-            metadata,
-        );
+        let listed = alerts_worth_writing(notification);
+        let whole = message::generic_listing(notification, max_alerts, listed, MESSAGE_VERSION, metadata);
         if whole.len() <= MESSAGE_BYTES_MAX {
             return whole;
         }
+
         let shortened = message::generic_listing(notification, max_alerts, 1, MESSAGE_VERSION, metadata);
         let bytes = shortened.len();
         let limit = MESSAGE_BYTES_MAX;
@@ -168,11 +162,24 @@ impl IncidentIo {
     }
 }
 
+/// The list ends with the alert that is certain to make the message too long.
+fn alerts_worth_writing(notification: &Notification) -> usize {
+    let mut bytes = 0;
+    for (index, alert) in notification.alerts.iter().enumerate() {
+        bytes += 100 + alert.labels.joined_values().len() + alert.annotations.joined_values().len();
+        if bytes > MESSAGE_BYTES_MAX {
+            return index + 1;
+        }
+    }
+    notification.alerts.len()
+}
+
 /// The fields `message`, `error` and `errors` of an error response.
 fn error_detail(response: &Response) -> String {
     let Ok(Value::Object(fields)) = serde_json::from_slice::<Value>(&response.body) else {
         return String::from_utf8_lossy(&response.body).into_owned();
     };
+
     let texts = ["message", "error", "errors"].into_iter().filter_map(|name| match fields.get(name)? {
         Value::Null => None,
         Value::String(text) => Some(text.clone()),
@@ -210,6 +217,7 @@ mod tests {
                 lost_at: None,
             })
         };
+
         assert_eq!(said(r#"{"message":"m","error":"e","errors":["a"]}"#), r#"m: e: ["a"]"#);
         assert_eq!(said(r#"{"message":"","error":null,"errors":"x"}"#), "x");
         assert_eq!(said("gone"), "gone");

@@ -121,6 +121,7 @@ impl Decode for JiraField {
         if is_map {
             return decoder.enter(id, |decoder, view, line| decoder.structure(&view, line, &mut self.0));
         }
+
         if decoder.is_null(id) {
             self.0 = JiraText::default();
             return Ok(true);
@@ -168,6 +169,7 @@ impl Settings for JiraConfig {
         let path = api_url.split(['?', '#']).next().unwrap_or_default();
         let sender =
             Sender::new("jira", self.http_config.as_deref(), context)?.requiring(&["fields", "project", "issue_type"]);
+
         Ok(Box::new(Jira {
             sender,
             config: self.clone(),
@@ -259,15 +261,20 @@ impl Jira {
             label: format!("ALERT{{{}}}", key_hash(&notification.group_key)),
             firing: notification.is_firing(),
         };
+
         let found = match Preparation::of(self.search(&group)).await.map_err(NotifyError::not_of_text)? {
             None => self.remembered(&notification.receiver_data).await,
             found => found,
         };
         let Some(issue) = found else {
             let key = if group.firing { self.create(render, &group).await? } else { String::new() };
-            let receiver_data = ReceiverData::from([(ISSUE.to_owned(), ReceiverValue::Text(key.clone()))]);
-            return Ok(Receipt { receiver_data: (!key.is_empty()).then_some(receiver_data) });
+            if key.is_empty() {
+                return Ok(Receipt::default());
+            }
+            let receiver_data = ReceiverData::from([(ISSUE.to_owned(), ReceiverValue::Text(key))]);
+            return Ok(Receipt { receiver_data: Some(receiver_data) });
         };
+
         // The issue has a text that was accepted, and a plainer form would overwrite it.
         self.update(render, &group, &issue, notification.form == Form::Configured).await?;
         self.transition(&group, &issue).await.map_err(NotifyError::not_of_text)?;
@@ -279,9 +286,13 @@ impl Jira {
         let Some(ReceiverValue::Text(key)) = receiver_data.get(ISSUE) else { return None };
         let url = address::join(&self.api_url, &format!("issue/{}", address::escape_segment(key)));
         let url = address::with_parameter(&url, "fields", "status");
+
         let what = "failed to look up the issue of the group";
-        let issue: Issue = read(what, &self.call(what, Method::GET, url, None).await.ok()?).ok()?;
-        Some(issue).filter(|issue| issue.status_category().is_some_and(|category| category != DONE))
+        let response = self.call(what, Method::GET, url, None).await.ok()?;
+        let issue: Issue = read(what, &response).ok()?;
+
+        let is_open = issue.status_category().is_some_and(|category| category != DONE);
+        is_open.then_some(issue)
     }
 
     async fn search(&self, group: &Group) -> Result<Option<Issue>, NotifyError> {
@@ -292,11 +303,13 @@ impl Jira {
             root.text("jql", &self.query(group));
             root.integer("maxResults", 2);
         });
+
         let response = self.call(what, Method::POST, self.search_url.clone(), Some(body)).await?;
         // Nothing was written so far.
         let reply: SearchReply =
             read(what, &response).map_err(|error| NotifyError { progress: Progress::NotSent, ..error })?;
-        let mut issues = reply.issues.unwrap_or_default();
+
+        let issues = reply.issues.unwrap_or_default();
         if issues.len() > 1 {
             tracing::warn!(
                 integration = "jira",
@@ -304,7 +317,7 @@ impl Jira {
                 "more than one issue of the group: the first is used"
             );
         }
-        Ok((!issues.is_empty()).then(|| issues.swap_remove(0)))
+        Ok(issues.into_iter().next())
     }
 
     fn query(&self, group: &Group) -> String {
@@ -314,12 +327,15 @@ impl Jira {
             let resolution = quote(&config.wont_fix_resolution);
             query.push_str(&format!("(resolution is EMPTY or resolution != {resolution}) and "));
         }
+
         let reopen_minutes = config.reopen_duration.0.as_secs() / 60;
-        if group.firing && !config.reopen_transition.is_empty() && reopen_minutes > 0 {
+        let may_reopen = group.firing && !config.reopen_transition.is_empty() && reopen_minutes > 0;
+        if may_reopen {
             query.push_str(&format!("(resolutiondate is EMPTY OR resolutiondate >= -{reopen_minutes}m) and "));
         } else {
             query.push_str("statusCategory != Done and ");
         }
+
         let project = quote(&group.project);
         let label = quote(&group.label);
         query.push_str(&format!("project={project} and labels={label} order by status ASC,resolutiondate DESC"));
@@ -343,6 +359,7 @@ impl Jira {
     ) -> Result<(), NotifyError> {
         let written = |field: &JiraField| with_texts && field.0.enable_update.unwrap_or(true);
         let fields = self.fields(render, group, written)?;
+
         let what = format!("failed to update issue {}", issue.key);
         let updated = self.write(&what, Method::PUT, self.issue_url(issue, ""), fields, render, group).await.map(drop);
         if written(&self.config.summary) || written(&self.config.description) {
@@ -395,6 +412,7 @@ impl Jira {
         if name.is_empty() {
             return Ok(());
         }
+
         let what = format!("failed to move issue {}", issue.key);
         let url = self.issue_url(issue, "/transitions");
         let reply: TransitionsReply = read(&what, &self.call(&what, Method::GET, url.clone(), None).await?)?;
@@ -403,6 +421,7 @@ impl Jira {
             let message = format!("can't find transition {name} for issue {}", issue.key);
             return Err(NotifyError { reason: FailureReason::Other, ..http_status::refused(&message) });
         };
+
         let body = json::body(64, |out| json::object(out).object("transition").text("id", &transition.id));
         self.call(&what, Method::POST, url, Some(body)).await.map(drop)
     }
@@ -419,10 +438,12 @@ impl Jira {
         fields.insert("project", named("key", &group.project));
         fields.insert("issuetype", named("name", &render.text("issue_type", &config.issue_type)?));
         fields.insert("labels", self.labels(render, group)?);
+
         let priority = render.text("priority", &config.priority)?;
         if !priority.is_empty() && !render.is_last_form() {
             fields.insert("priority", named("name", &priority));
         }
+
         if written(&config.summary) {
             // Jira refuses a summary of several lines.
             let summary = render.text("summary", &config.summary.0.template)?;
@@ -434,6 +455,7 @@ impl Jira {
         {
             fields.insert("description", description);
         }
+
         for (name, value) in &config.fields {
             let Some(value) = render.optional(render.payload("fields", value)) else { continue };
             let mut out = String::new();
@@ -446,26 +468,33 @@ impl Jira {
     fn labels(&self, render: &Render<'_>, group: &Group) -> Result<String, NotifyError> {
         let configured = self.config.labels.iter().map(|source| render.text("labels", source));
         let configured = configured.collect::<Result<Vec<_>, _>>()?;
+
         // Jira refuses labels with spaces.
         let mut labels: Vec<String> = configured.iter().map(|label| label.replace(char::is_whitespace, "_")).collect();
         labels.push(group.label.clone());
         labels.sort_unstable();
+
         let mut out = String::new();
         let mut list = json::array(&mut out);
-        labels.iter().for_each(|label| list.text(label));
+        for label in &labels {
+            list.text(label);
+        }
         list.end();
         Ok(out)
     }
 
     fn description(&self, render: &Render<'_>) -> Result<Option<String>, NotifyError> {
+        // In version 3 it has to be a JSON document, which a fallback text is not.
+        if self.is_version_3 && render.replaces_texts() {
+            return Ok(None);
+        }
+
         let template = &self.config.description.0.template;
-        let description = match self.is_version_3 {
-            // It has to be a JSON document.
-            true if render.replaces_texts() => return Ok(None),
-            true => render.fitted("description", template, Limit::Runes(DESCRIPTION_RUNES_MAX))?,
-            false => {
-                render.fitted_as(Syntax::JiraWiki, "description", template, Limit::Runes(DESCRIPTION_RUNES_MAX))?
-            }
+        let room = Limit::Runes(DESCRIPTION_RUNES_MAX);
+        let description = if self.is_version_3 {
+            render.fitted("description", template, room)?
+        } else {
+            render.fitted_as(Syntax::JiraWiki, "description", template, room)?
         };
         if description.is_empty() {
             return Ok(None);
@@ -473,6 +502,7 @@ impl Jira {
         if !self.is_version_3 {
             return Ok(Some(text(&description)));
         }
+
         let mut out = String::with_capacity(description.len());
         if push_embedded(&mut out, &description).is_err() {
             render.note_invalid("description", &description);
@@ -511,6 +541,7 @@ impl Jira {
         ]);
         let body = body.unwrap_or_default().into();
         let request = Request { method, url, headers, body, timeout: None, body_wanted: true };
+
         let response = self.sender.exchange(request).await;
         response.map_err(|error| prefixed(what, NotifyError { retry: false, ..error }))
     }
@@ -537,6 +568,7 @@ fn search_url(api_url: &str, api_type: &str) -> String {
             host.ends_with("atlassian.net") || host == "api.atlassian.com"
         }
     };
+
     if is_cloud {
         address::join(api_url, "search/jql").replacen("/rest/api/2/", "/rest/api/3/", 1)
     } else {
@@ -552,7 +584,9 @@ fn issue_body(fields: &Fields<'_>) -> String {
     json::body(1024, |out| {
         let mut root = json::object(out);
         let mut object = root.object("fields");
-        fields.iter().for_each(|(name, value)| object.key(name).push_str(value));
+        for (name, value) in fields {
+            object.key(name).push_str(value);
+        }
     })
 }
 

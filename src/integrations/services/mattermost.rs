@@ -144,6 +144,7 @@ impl Settings for MattermostConfig {
             self.webhook_url.clone_from(&global.mattermost_webhook_url);
             self.webhook_url_file.clone_from(&global.mattermost_webhook_url_file);
         }
+
         required(
             self.webhook_url.is_some() || !self.webhook_url_file.is_empty(),
             "missing webhook_url or webhook_url_file on mattermost_config",
@@ -155,6 +156,7 @@ impl Settings for MattermostConfig {
         if attachments.is_empty() {
             attachments.push(flat_attachment(self));
         }
+
         let sender = Sender::new("mattermost", self.http_config.as_deref(), context)?.escaping_markup();
         Ok(Box::new(Mattermost {
             sender,
@@ -209,16 +211,26 @@ impl Mattermost {
             root.text_unless_empty("username", &render.text("username", &config.username)?);
             root.text_unless_empty("icon_url", &render.text("icon_url", &config.icon_url)?);
             root.text_unless_empty("icon_emoji", &render.text("icon_emoji", &config.icon_emoji)?);
+
             let mut list = root.array("attachments");
-            self.attachments.iter().try_for_each(|attachment| push_attachment(render, attachment, list.object()))?;
-            list.end();
-            root.text_unless_empty("type", &render.text("type", &config.kind)?);
-            let card = config.props.as_ref().and_then(|props| props.card.as_deref());
-            let card = card.map(|source| render.text("card", source)).transpose()?;
-            if let Some(card) = card.filter(|card| !card.is_empty()) {
-                root.object("props").text("card", &card);
+            for attachment in &self.attachments {
+                push_attachment(render, attachment, list.object())?;
             }
-            config.priority.iter().try_for_each(|priority| push_priority(render, priority, &mut root))
+            list.end();
+
+            root.text_unless_empty("type", &render.text("type", &config.kind)?);
+            if let Some(props) = &config.props
+                && let Some(source) = &props.card
+            {
+                let card = render.text("card", source)?;
+                if !card.is_empty() {
+                    root.object("props").text("card", &card);
+                }
+            }
+            if let Some(priority) = &config.priority {
+                push_priority(render, priority, &mut root)?;
+            }
+            Ok(())
         })
     }
 }
@@ -249,11 +261,12 @@ fn push_attachment(
     mut out: Object<'_>,
 ) -> Result<(), NotifyError> {
     let push = |out: &mut Object<'_>, texts: &[(&str, &String)]| {
-        texts.iter().try_for_each(|(name, source)| {
+        for (name, source) in texts {
             out.text_unless_empty(name, &render.text(name, source)?);
-            Ok(())
-        })
+        }
+        Ok::<_, NotifyError>(())
     };
+
     push(
         &mut out,
         &[("fallback", &attachment.fallback), ("color", &attachment.color), ("pretext", &attachment.pretext)],
@@ -269,6 +282,7 @@ fn push_attachment(
             ("title_link", &attachment.title_link),
         ],
     )?;
+
     push_fields(render, &attachment.fields, &mut out)?;
     push(
         &mut out,
@@ -289,6 +303,7 @@ fn push_fields(
     if fields.iter().all(Option::is_none) || render.is_last_form() {
         return Ok(());
     }
+
     let mut list = out.array("fields");
     for field in fields.iter().flatten() {
         let mut out = list.object();

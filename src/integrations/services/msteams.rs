@@ -68,7 +68,11 @@ impl Settings for MsTeamsConfig {
 
     fn deprecation(&self) -> Option<&'static str> {
         let url = self.webhook_url.as_ref()?.0.to_string();
-        (url.contains("webhook.office.com") || url.contains("outlook.office.com")).then_some("Microsoft has retired the connectors of Office 365: make a workflow, and give its URL to msteamsv2_configs")
+        let is_connector = url.contains("webhook.office.com") || url.contains("outlook.office.com");
+        is_connector.then_some(
+            "Microsoft has retired the connectors of Office 365: \
+             make a workflow, and give its URL to msteamsv2_configs",
+        )
     }
 }
 
@@ -90,14 +94,15 @@ impl MsTeams {
         let request = Request { body_wanted: true, ..Request::post_json(url, self.card(render, notification)?) };
         let response = self.sender.exchange(request).await?;
         http_status::check(&response, &[], self.sender.now())?;
+
         let body = String::from_utf8_lossy(&response.body);
-        match FAILURES.iter().any(|words| body.to_lowercase().contains(&words.to_lowercase())) {
-            true => {
-                let retry = body.contains("429");
-                Err(NotifyError { retry, may_be_content: !retry, ..http_status::refused(&format!("Teams: {body}")) })
-            }
-            false => Ok(Receipt::default()),
+        let has_failed = FAILURES.iter().any(|words| body.to_lowercase().contains(&words.to_lowercase()));
+        if !has_failed {
+            return Ok(Receipt::default());
         }
+
+        let retry = body.contains("429");
+        Err(NotifyError { retry, may_be_content: !retry, ..http_status::refused(&format!("Teams: {body}")) })
     }
 
     fn card(&self, render: &Render<'_>, notification: &Notification) -> Result<String, NotifyError> {

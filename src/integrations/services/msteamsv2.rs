@@ -105,9 +105,11 @@ impl MsTeamsV2 {
         let title = title.trim_start_matches(['\r', '\n']);
         let room = Limit::JsonBytes(TEXTS_BYTES_MAX).beside(title);
         let text = render.fitted("text", &self.config.text, room)?;
+
         Ok(json::body(1024, |out| {
             let mut root = json::object(out);
             root.text("type", "message");
+
             let mut attachments = root.array("attachments");
             let mut attachment = attachments.object();
             attachment.text("contentType", CARD_TYPE);
@@ -121,6 +123,7 @@ fn push_card(mut card: json::Object<'_>, title: &str, text: &str, firing: bool) 
     card.text("$schema", CARD_SCHEMA);
     card.text("type", "AdaptiveCard");
     card.text("version", CARD_VERSION);
+
     let mut body = card.array("body");
     let mut block = body.object();
     block.text("type", "TextBlock");
@@ -131,12 +134,14 @@ fn push_card(mut card: json::Object<'_>, title: &str, text: &str, firing: bool) 
     block.text("style", "heading");
     block.text("color", if firing { RED } else { GREEN });
     block.end();
+
     let mut block = body.object();
     block.text("type", "TextBlock");
     block.text("text", text);
     block.boolean("wrap", true);
     block.end();
     body.end();
+
     card.object("msteams").text("width", "full");
 }
 

@@ -86,9 +86,11 @@ impl OpsGenieResponder {
             let OpsGenieResponder { id, name, username, kind } = self;
             Stop::because(format!("opsGenieConfig responder {{{id} {name} {username} {kind}}} {reason}"))
         };
+
         if self.id.is_empty() && self.name.is_empty() && self.username.is_empty() {
             return Err(refused("has to have at least one of id, username or name specified"));
         }
+
         if self.kind.contains("{{") {
             return crate::template::check_builtin_syntax(&self.kind)
                 .map_err(|error| refused(&format!("type contains invalid template syntax: {error}")));
@@ -123,6 +125,7 @@ impl Settings for OpsGenieConfig {
     fn inherit(&mut self, global: &mut OpsGenieGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
         shared.inherit_http(&mut self.http_config);
         inherit_base(&mut self.api_url, &mut global.opsgenie_api_url, "no global OpsGenie URL set")?;
+
         let is_given = inherit_secret(
             (&mut self.api_key, &mut self.api_key_file),
             (&global.opsgenie_api_key, &global.opsgenie_api_key_file),
@@ -171,6 +174,7 @@ impl OpsGenie {
     async fn send_all(&self, render: &mut Render<'_>, notification: &Notification) -> Result<(), NotifyError> {
         let calls = self.calls(render, notification)?;
         let key = render.secret("api_key", &self.config.api_key.source(&self.config.api_key_file)).await?;
+
         let mut progress = Progress::NotSent;
         for call in calls {
             let is_creation = !call.by_alias;
@@ -189,15 +193,18 @@ impl OpsGenie {
             let path = format!("v2/alerts/{alias}/{what}");
             Call { method, path, by_alias: true, body }
         };
+
         if notification.status() == "resolved" {
             let source = render.text("source", &config.source)?;
             let body = json::body(64, |out| json::object(out).text("source", &source));
             return Ok(vec![by_alias(Method::POST, "close", body)]);
         }
+
         let message = render.runes("message", &config.message, MESSAGE_RUNES_MAX)?;
         let description = render.fitted("description", &config.description, Limit::Runes(DESCRIPTION_RUNES_MAX))?;
         let body = self.creation(render, &alias, &message, &description)?;
         let mut calls = vec![Call { method: Method::POST, path: "v2/alerts".to_owned(), by_alias: false, body }];
+
         // A plainer form must not overwrite the text of an alert that exists.
         if config.update_alerts && !render.replaces_texts() {
             for (name, text) in [("message", &message), ("description", &description)] {
@@ -224,6 +231,7 @@ impl OpsGenie {
             self.write_details(render, &mut root)?;
             root.text("source", &render.text("source", &config.source)?);
             self.write_responders(render, &mut root)?;
+
             write_list(&mut root, "tags", &render.text("tags", &config.tags)?);
             root.text_unless_empty("note", &render.text("note", &config.note)?);
             let priority = render.choice("priority", &config.priority, &PRIORITIES)?;
@@ -241,6 +249,7 @@ impl OpsGenie {
         for (name, source) in &self.config.details {
             details.insert(name, render.text("details", source)?);
         }
+
         json::push_pairs(root.key("details"), details.iter().map(|(name, value)| (*name, value.as_str())));
         Ok(())
     }
@@ -250,6 +259,7 @@ impl OpsGenie {
         for configured in &self.config.responders {
             add_responders(render, configured, &mut responders)?;
         }
+
         if !responders.is_empty() {
             let mut list = root.array("responders");
             for OpsGenieResponder { id, name, username, kind } in &responders {
@@ -268,9 +278,11 @@ impl OpsGenie {
         if call.by_alias {
             url = address::with_parameter(&url, "identifierType", "alias");
         }
+
         let mut authorization = HeaderValue::from_str(&format!("GenieKey {key}"))
             .map_err(|_| http_status::unsendable("api_key holds characters that no HTTP header may have"))?;
         authorization.set_sensitive(true);
+
         let mut request = Request { method: call.method, ..Request::post_json(url, call.body) };
         request.headers.insert(AUTHORIZATION, authorization);
         Ok(request)
@@ -343,7 +355,9 @@ fn write_list(root: &mut json::Object<'_>, name: &str, list: &str) {
     let mut pieces = pieces(list).peekable();
     if pieces.peek().is_some() {
         let mut out = root.array(name);
-        pieces.for_each(|piece| out.text(piece));
+        for piece in pieces {
+            out.text(piece);
+        }
     }
 }
 

@@ -102,12 +102,14 @@ impl PagerDutyConfig {
             [("routing_key", !self.routing_key.is_empty()), ("routing_key_file", !self.routing_key_file.is_empty())];
         let service =
             [("service_key", !self.service_key.is_empty()), ("service_key_file", !self.service_key_file.is_empty())];
+
         required(
             routing.iter().chain(&service).any(|(_, given)| *given),
             "missing service or routing key in PagerDuty config",
         )?;
         at_most_one(&routing)?;
         at_most_one(&service)?;
+
         if self.source.is_empty() {
             self.source.clone_from(&self.client);
         }
@@ -171,6 +173,7 @@ impl PagerDuty {
         let mut render = self.sender.render(notification);
         let service_key = self.config.service_key.or_file(&self.config.service_key_file);
         let routing_key = self.config.routing_key.or_file(&self.config.routing_key_file);
+
         let outcome = match (&service_key, &routing_key) {
             (Some(key), _) => self.send_v1(&mut render, key, notification).await,
             (None, Some(key)) => self.send_v2(&mut render, key, notification).await,
@@ -205,23 +208,31 @@ impl PagerDuty {
 
     fn event(&self, render: &Render<'_>, key: String, notification: &Notification) -> Result<Event, NotifyError> {
         let config = &self.config;
-        let details = config
-            .details
-            .iter()
-            .map(|(name, value)| Ok(render.bounded_payload("details", value)?.map(|value| (name.clone(), value))));
+        let mut summary = render.runes("description", &config.description, SUMMARY_RUNES_MAX)?;
+        // The API refuses an event without a summary.
+        if summary.trim().is_empty() {
+            summary = fallback::subject(notification);
+        }
+
         Ok(Event {
             key,
             incident: key_hash(&notification.group_key),
             action: if notification.status() == "firing" { "trigger" } else { "resolve" },
-            summary: match render.runes("description", &config.description, SUMMARY_RUNES_MAX)? {
-                // The API refuses an event without a summary.
-                summary if summary.trim().is_empty() => fallback::subject(notification),
-                summary => summary,
-            },
+            summary,
             client: render.text("client", &config.client)?,
             client_url: render.text("client_url", &config.client_url)?,
-            details: details.collect::<Result<Option<_>, NotifyError>>()?.map_or_else(dropped_details, Payload::Map),
+            details: self.details(render)?,
         })
+    }
+
+    /// One value that is too large drops all of them.
+    fn details(&self, render: &Render<'_>) -> Result<Payload, NotifyError> {
+        let mut details = Vec::new();
+        for (name, value) in &self.config.details {
+            let Some(value) = render.bounded_payload("details", value)? else { return Ok(dropped_details()) };
+            details.push((name.clone(), value));
+        }
+        Ok(Payload::Map(details))
     }
 
     fn write_v2(&self, render: &Render<'_>, event: &Event) -> Result<String, NotifyError> {
@@ -231,6 +242,7 @@ impl PagerDuty {
             root.text_unless_empty("routing_key", &event.key);
             root.text_unless_empty("dedup_key", &event.incident);
             root.text("event_action", event.action);
+
             let mut payload = root.object("payload");
             payload.text("summary", &event.summary);
             let source = render.text("source", &config.source)?;
@@ -241,6 +253,7 @@ impl PagerDuty {
             payload.text_unless_empty("group", &render.text("group", &config.group)?);
             event.write_details(payload.key("custom_details"))?;
             payload.end();
+
             root.text_unless_empty("client", &event.client);
             root.text_unless_empty("client_url", &event.client_url);
             self.write_images(render, &mut root)?;
@@ -266,6 +279,7 @@ impl PagerDuty {
                 images.push((src, render.text("image alt", &image.alt)?, render.text("image href", &image.href)?));
             }
         }
+
         if !images.is_empty() {
             let mut list = root.array("images");
             for (src, alt, href) in &images {
@@ -287,6 +301,7 @@ impl PagerDuty {
                 links.push((href, render.text("link text", &link.text)?));
             }
         }
+
         if !links.is_empty() {
             let mut list = root.array("links");
             for (href, text) in &links {
@@ -326,6 +341,7 @@ impl Event {
         if body.len() <= EVENT_BYTES_MAX {
             return Ok(body);
         }
+
         self.details = dropped_details();
         write(&self)
     }
@@ -337,6 +353,7 @@ impl Event {
             root.text_unless_empty("incident_key", &self.incident);
             root.text("event_type", self.action);
             root.text_unless_empty("description", &self.summary);
+
             // Alertmanager writes v1 and v2 from one structure, in which these two always show.
             root.text("event_action", "");
             root.null("payload");
@@ -370,6 +387,7 @@ fn error_detail(response: &Response) -> String {
         #[serde(default)]
         errors: Vec<String>,
     }
+
     if response.status != 400 {
         return String::new();
     }

@@ -104,6 +104,7 @@ impl Pushover {
         if response.status == URL_TOO_LONG {
             response = self.sender.exchange(self.form(query)).await?;
         }
+
         // 429 means that the monthly quota is used up.
         let outcome = http_status::check(&response, &[], self.sender.now());
         let is_final = |error: &NotifyError| error.reason == FailureReason::RateLimited;
@@ -121,6 +122,7 @@ impl Pushover {
     fn request(&self, query: &str) -> Request {
         let mut headers = HeaderMap::with_capacity(4);
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain"));
+
         Request {
             method: Method::POST,
             url: format!("{URL}?{query}"),
@@ -136,6 +138,7 @@ impl Pushover {
         let config = &self.config;
         let user = render.secret("user_key", &config.user_key.source(&config.user_key_file)).await?;
         let token = render.secret("token", &config.token.source(&config.token_file)).await?;
+
         let mut query = Serializer::new(String::new());
         query.append_pair("device", &render.text("device", &config.device)?);
         query.append_pair("expire", &config.expire.0.whole_seconds().to_string());
@@ -146,6 +149,7 @@ impl Pushover {
         if config.monospace {
             query.append_pair("monospace", "1");
         }
+
         if let Some(priority) = render.choice("priority", &config.priority, &PRIORITIES)? {
             query.append_pair("priority", priority);
         }
@@ -153,6 +157,7 @@ impl Pushover {
         query.append_pair("sound", &render.text("sound", &config.sound)?);
         query.append_pair("title", &render.runes("title", &config.title, TITLE_RUNES_MAX)?);
         query.append_pair("token", &token);
+
         let ttl = config.ttl.0.whole_seconds();
         if ttl > 0 {
             query.append_pair("ttl", &ttl.to_string());
@@ -164,12 +169,13 @@ impl Pushover {
     }
 
     fn message(&self, render: &Render<'_>) -> Result<String, NotifyError> {
-        let text = match self.config.html {
-            true => {
-                render.fitted_as(Syntax::InlineHtml, "message", &self.config.message, Limit::Html(MESSAGE_RUNES_MAX))?
-            }
-            false => render.fitted("message", &self.config.message, Limit::Runes(MESSAGE_RUNES_MAX))?,
+        let source = &self.config.message;
+        let text = if self.config.html {
+            render.fitted_as(Syntax::InlineHtml, "message", source, Limit::Html(MESSAGE_RUNES_MAX))?
+        } else {
+            render.fitted("message", source, Limit::Runes(MESSAGE_RUNES_MAX))?
         };
+
         match text.trim() {
             "" => Ok(NO_MESSAGE.to_owned()),
             trimmed => Ok(trimmed.to_owned()),

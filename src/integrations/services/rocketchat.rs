@@ -118,22 +118,26 @@ impl Settings for RocketChatConfig {
 
     fn inherit(&mut self, global: &mut RocketChatGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
         shared.inherit_http(&mut self.http_config);
+
         let is_given = inherit_secret(
             (&mut self.token_id, &mut self.token_id_file),
             (&global.rocketchat_token_id, &global.rocketchat_token_id_file),
         );
         required(is_given, "no global Rocketchat TokenID set either inline or in a file")?;
+
         let is_given = inherit_secret(
             (&mut self.token, &mut self.token_file),
             (&global.rocketchat_token, &global.rocketchat_token_file),
         );
         required(is_given, "no global Rocketchat Token set either inline or in a file")?;
+
         inherit_url(&mut self.api_url, &global.rocketchat_api_url, "no global Rocketchat URL set")
     }
 
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
         let token = secret_at_build("token_file", &self.token.source(&self.token_file), context)?;
         let token_id = secret_at_build("token_id_file", &self.token_id.source(&self.token_id_file), context)?;
+
         let sender =
             Sender::new("rocketchat", self.http_config.as_deref(), context)?.escaping_markup().requiring(&["channel"]);
         Ok(Box::new(RocketChat {
@@ -176,6 +180,7 @@ impl RocketChat {
     async fn post(&self, render: &Render<'_>) -> Result<Receipt, NotifyError> {
         let mut request = Request::post_json(self.url.clone(), self.message(render)?);
         request.headers.extend(self.credentials());
+
         let response = self.sender.exchange(Request { body_wanted: true, ..request }).await?;
         http_status::check(&response, &[], self.sender.now())?;
         check_response(&response)?;
@@ -211,6 +216,7 @@ impl RocketChat {
         {
             out.text_unless_empty(name, &render.text(name, source)?);
         }
+
         if config.fields.iter().any(Option::is_some) && !render.is_last_form() {
             let mut fields = out.array("fields");
             for field in config.fields.iter().flatten() {
@@ -220,9 +226,12 @@ impl RocketChat {
                 out.text_unless_empty("value", &render.text("field value", &field.value)?);
             }
         }
+
         if config.actions.iter().any(Option::is_some) && !render.is_last_form() {
             let mut actions = out.array("actions");
-            config.actions.iter().flatten().try_for_each(|action| push_action(render, action, actions.object()))?;
+            for action in config.actions.iter().flatten() {
+                push_action(render, action, actions.object())?;
+            }
         }
         Ok(())
     }

@@ -115,15 +115,38 @@ impl SlackConfig {
         !self.app_token.is_empty() || !self.app_token_file.is_empty()
     }
 
+    fn has_url(&self) -> bool {
+        self.api_url.is_some() || !self.api_url_file.is_empty()
+    }
+
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
         let url = self.api_url.is_some();
         let file = !self.api_url_file.is_empty();
         at_most_one(&[("api_url", url), ("api_url_file", file)])?;
         inline_or_file("app_token", &self.app_token, &self.app_token_file)?;
         at_most_one(&[("api_url/api_url_file", url || file), ("app_token/app_token_file", self.has_token())])?;
+
         let authorized = self.http_config.as_ref().is_some_and(|http| http.authorization.is_some());
         required(!(self.has_token() && authorized), "http authorization can't be set when using Slack App tokens")
             .map_err(|stop| stop.at_key("http_config.authorization"))
+    }
+
+    /// An app's token becomes the `authorization` of the `http_config`, and messages go to the app's URL.
+    fn use_app_token(&mut self, shared: &Shared<'_>) -> Result<(), Stop> {
+        let http = self.http_config.get_or_insert_with(|| Box::new(Http::initial()));
+        required(http.authorization.is_none(), "http authorization can't be set when using Slack App tokens")?;
+
+        let mut credentials_file = self.app_token_file.clone();
+        paths::join(shared.dir, &mut credentials_file);
+        http.authorization = Some(Authorization {
+            kind: "Bearer".to_owned(),
+            credentials: self.app_token.clone(),
+            credentials_file,
+            credentials_ref: String::new(),
+        });
+
+        self.api_url = self.app_url.as_ref().map(|url| SecretUrl(url.0.clone()));
+        Ok(())
     }
 }
 
@@ -161,6 +184,7 @@ impl SlackAction {
         if self.url.is_empty() {
             return required(!self.name.is_empty(), "missing name or url in Slack action configuration");
         }
+
         // A link has none of a button's parts.
         self.name.clear();
         self.value.clear();
@@ -204,6 +228,7 @@ impl GlobalKeys for SlackGlobal {
             ("slack_api_url_file", !self.slack_api_url_file.is_empty()),
         ])?;
         inline_or_file("slack_app_token", &self.slack_app_token, &self.slack_app_token_file)?;
+
         let has_token = self.slack_app_token.or_file(&self.slack_app_token_file).is_some();
         let has_url = self.slack_api_url.is_some() || !self.slack_api_url_file.is_empty();
         // Both are allowed during a migration from one to the other, if the URLs are equal.
@@ -222,32 +247,22 @@ impl Settings for SlackConfig {
     fn inherit(&mut self, global: &mut SlackGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
         inherit_url(&mut self.app_url, &global.slack_app_url, "no global Slack App URL set")?;
         let authorized = self.http_config.as_ref().is_some_and(|http| http.authorization.is_some());
-        if !self.has_token() && !authorized && self.api_url.is_none() && self.api_url_file.is_empty() {
+        if !self.has_token() && !authorized && !self.has_url() {
             self.app_token.clone_from(&global.slack_app_token);
             self.app_token_file.clone_from(&global.slack_app_token_file);
         }
+
         shared.inherit_http(&mut self.http_config);
         if self.has_token() {
-            let http = self.http_config.get_or_insert_with(|| Box::new(Http::initial()));
-            required(http.authorization.is_none(), "http authorization can't be set when using Slack App tokens")?;
-            let mut credentials_file = self.app_token_file.clone();
-            paths::join(shared.dir, &mut credentials_file);
-            http.authorization = Some(Authorization {
-                kind: "Bearer".to_owned(),
-                credentials: self.app_token.clone(),
-                credentials_file,
-                credentials_ref: String::new(),
-            });
-            self.api_url = self.app_url.as_ref().map(|url| SecretUrl(url.0.clone()));
+            self.use_app_token(shared)?;
         }
-        if self.api_url.is_none() && self.api_url_file.is_empty() {
+
+        if !self.has_url() {
             self.api_url.clone_from(&global.slack_api_url);
             self.api_url_file.clone_from(&global.slack_api_url_file);
         }
-        required(
-            self.api_url.is_some() || !self.api_url_file.is_empty(),
-            "no Slack API URL nor App token set either inline or in a file",
-        )?;
+        required(self.has_url(), "no Slack API URL nor App token set either inline or in a file")?;
+
         let is_bot = self.api_url.as_ref().is_some_and(|url| url.0.to_string() == POST_URL);
         for (key, is_on) in
             [("update_message", self.update_message), ("post_updates_to_thread", self.post_updates_to_thread)]
@@ -310,17 +325,20 @@ struct Reply {
 }
 
 /// Why a message was not taken.
-enum Refusal {
-    /// The first message is gone.
-    Lost(NotifyError),
-    Final(NotifyError),
+struct Refusal {
+    error: NotifyError,
+    /// The group's first message can no longer be edited or replied to.
+    is_first_lost: bool,
+    is_too_long: bool,
+    /// The channel that the message names cannot be posted to.
+    is_of_channel: bool,
 }
 
 impl Slack {
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
         let outcome = self.post_or_update(&mut render, notification).await;
-        outcome.map_err(|(Refusal::Lost(error) | Refusal::Final(error))| render.hide(error))
+        outcome.map_err(|refusal| render.hide(refusal.error))
     }
 
     async fn post_or_update(&self, render: &mut Render<'_>, notification: &Notification) -> Result<Receipt, Refusal> {
@@ -328,17 +346,19 @@ impl Slack {
         if keeps_first && let Some(first) = FirstMessage::of(&notification.receiver_data) {
             match self.update(render, first).await {
                 Ok(()) => return Ok(Receipt { receiver_data: Some(notification.receiver_data.clone()) }),
-                Err(Refusal::Lost(error)) => {
+                Err(Refusal { error, is_first_lost: true, .. }) => {
                     tracing::warn!(integration = "slack", receiver = &*notification.receiver, err = %render.hide(error),
                         "The group's first message is gone, posting a new one");
                 }
                 Err(refusal) => return Err(refusal),
             }
         }
+
         let reply = self.post_or_shorten(render, Target::New).await?;
         if !keeps_first || reply.ts.is_empty() || reply.channel.is_empty() {
             return Ok(Receipt::default());
         }
+
         let mut receiver_data = notification.receiver_data.clone();
         receiver_data.insert(THREAD.to_owned(), ReceiverValue::Text(reply.ts));
         receiver_data.insert(CHANNEL.to_owned(), ReceiverValue::Text(reply.channel));
@@ -350,10 +370,11 @@ impl Slack {
         if self.config.update_message {
             self.post_or_shorten(render, Target::Edit(first)).await?;
         }
+
         if self.config.post_updates_to_thread {
             match self.post_or_shorten(render, Target::Thread(first)).await {
-                Err(Refusal::Final(error)) if self.config.update_message => {
-                    return Err(Refusal::Final(error.not_of_text()));
+                Err(refusal) if self.config.update_message => {
+                    return Err(Refusal { error: refusal.error.not_of_text(), ..refusal });
                 }
                 outcome => outcome?,
             };
@@ -363,7 +384,7 @@ impl Slack {
 
     async fn post_or_shorten(&self, render: &mut Render<'_>, target: Target<'_>) -> Result<Reply, Refusal> {
         match self.post(render, target, TEXT_RUNES_MAX).await {
-            Err(Refusal::Final(error)) if TOO_LONG.iter().any(|code| error.message.contains(code)) => {
+            Err(Refusal { error, is_too_long: true, .. }) => {
                 tracing::warn!(integration = "slack", receiver = render.receiver(), err = %render.hide(error),
                     "Message too long for Slack, sending a shorter one");
                 self.post(render, target, SHORT_RUNES_MAX).await
@@ -375,21 +396,21 @@ impl Slack {
     async fn post(&self, render: &mut Render<'_>, target: Target<'_>, runes_max: usize) -> Result<Reply, Refusal> {
         let url = match target {
             Target::Edit(_) => UPDATE_URL.to_owned(),
-            Target::New | Target::Thread(_) => render.url("api_url", &self.url).await.map_err(Refusal::Final)?,
+            Target::New | Target::Thread(_) => render.url("api_url", &self.url).await?,
         };
+
         // An incoming webhook has a channel of its own.
         let is_webhook = matches!(target, Target::New) && !self.config.has_token() && !url.contains("chat.postMessage");
         let channel = match target {
             Target::Edit(first) | Target::Thread(first) => Ok(first.channel.to_owned()),
             Target::New => render.text("channel", &self.config.channel),
         };
-        let channel =
-            if is_webhook { render.optional(channel).unwrap_or_default() } else { channel.map_err(Refusal::Final)? };
+        let channel = if is_webhook { render.optional(channel).unwrap_or_default() } else { channel? };
 
         let room = Limit::Runes(runes_max);
         let outcome = self.post_to(render, url.clone(), &channel, target, room).await;
         let is_from_alerts = !channel.is_empty() && channel != self.config.channel;
-        if is_webhook && is_from_alerts && outcome.as_ref().is_err_and(Refusal::is_of_channel) {
+        if is_webhook && is_from_alerts && outcome.as_ref().is_err_and(|refusal| refusal.is_of_channel) {
             render.note_invalid("channel", &channel);
             return self.post_to(render, url, "", target, room).await;
         }
@@ -404,9 +425,9 @@ impl Slack {
         target: Target<'_>,
         room: Limit,
     ) -> Result<Reply, Refusal> {
-        let body = self.message(render, channel, target, room).map_err(Refusal::Final)?;
+        let body = self.message(render, channel, target, room)?;
         let request = Request { body_wanted: true, ..Request::post_json(url, body) };
-        let response = self.sender.exchange(request).await.map_err(Refusal::Final)?;
+        let response = self.sender.exchange(request).await?;
         self.check_response(&response).map_err(|refusal| refusal.in_channel(channel))
     }
 
@@ -426,6 +447,7 @@ impl Slack {
                 Target::Edit(first) => root.text("ts", first.thread),
                 Target::Thread(first) => root.text("thread_ts", first.thread),
             }
+
             root.text_unless_empty("username", &render.text("username", &config.username)?);
             root.text_unless_empty("icon_emoji", &render.text("icon_emoji", &config.icon_emoji)?);
             root.text_unless_empty("icon_url", &render.text("icon_url", &config.icon_url)?);
@@ -445,22 +467,33 @@ impl Slack {
         out.text("text", &render.fitted("text", &config.text, room)?);
         out.text("fallback", &render.text("fallback", &config.fallback)?);
         out.text("callback_id", &render.text("callback_id", &config.callback_id)?);
+
         if config.fields.iter().any(Option::is_some) && !render.is_last_form() {
             let mut fields = out.array("fields");
-            config.fields.iter().flatten().try_for_each(|field| self.field(render, field, &mut fields))?;
+            for field in config.fields.iter().flatten() {
+                self.field(render, field, &mut fields)?;
+            }
         }
         if config.actions.iter().any(Option::is_some) && !render.is_last_form() {
             let mut actions = out.array("actions");
-            config.actions.iter().flatten().try_for_each(|action| push_action(render, action, &mut actions))?;
+            for action in config.actions.iter().flatten() {
+                push_action(render, action, &mut actions)?;
+            }
         }
+
         out.text_unless_empty("image_url", &render.text("image_url", &config.image_url)?);
         out.text_unless_empty("thumb_url", &render.text("thumb_url", &config.thumb_url)?);
         out.text("footer", &render.text("footer", &config.footer)?);
         out.text_unless_empty("color", &render.text("color", &config.color)?);
+
         let mut marked_up = out.array("mrkdwn_in");
-        match config.mrkdwn_in.as_slice() {
-            [] => MARKED_UP.iter().for_each(|part| marked_up.text(part)),
-            configured => configured.iter().for_each(|part| marked_up.text(part)),
+        if config.mrkdwn_in.is_empty() {
+            for part in MARKED_UP {
+                marked_up.text(part);
+            }
+        }
+        for part in &config.mrkdwn_in {
+            marked_up.text(part);
         }
         Ok(())
     }
@@ -475,35 +508,43 @@ impl Slack {
 
     /// A good status is not enough: errors come with 200 as well.
     fn check_response(&self, response: &Response) -> Result<Reply, Refusal> {
-        http_status::check(response, &[429], self.sender.now()).map_err(Refusal::Final)?;
+        if let Err(error) = http_status::check(response, &[429], self.sender.now()) {
+            return Err(Refusal::of(error, &String::from_utf8_lossy(&response.body)));
+        }
+
         let content_type = response.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
-        if !content_type.starts_with("application/json") {
-            let body = String::from_utf8_lossy(&response.body);
-            return match &*body {
-                "ok" if response.body_complete => Ok(Reply::default()),
-                _ if !response.body_complete => {
-                    Err(Refusal::Final(http_status::unreadable("could not read the answer")))
-                }
-                body => Err(Refusal::Final(http_status::refused(&format!("error response from Slack: {body}")))),
-            };
-        }
-        match serde_json::from_slice::<Reply>(&response.body) {
-            Err(error) => {
-                let message = format!("could not unmarshal JSON response: {error}");
-                Err(Refusal::Final(http_status::unreadable(&message)))
-            }
-            Ok(reply) if reply.ok => Ok(reply),
-            Ok(reply) => {
-                let error = http_status::refused(&format!("error response from Slack: {}", reply.error));
-                if MESSAGE_LOST.contains(&reply.error.as_str()) {
-                    return Err(Refusal::Lost(error));
-                }
-                let retry = TRANSIENT.contains(&reply.error.as_str());
-                let may_be_content = BAD_CONTENT.iter().chain(&TOO_LONG).any(|code| *code == reply.error);
-                Err(Refusal::Final(NotifyError { retry, may_be_content, ..error }))
-            }
-        }
+        if content_type.starts_with("application/json") { json_reply(response) } else { plain_reply(response) }
     }
+}
+
+fn plain_reply(response: &Response) -> Result<Reply, Refusal> {
+    if !response.body_complete {
+        return Err(http_status::unreadable("could not read the answer").into());
+    }
+
+    let body = String::from_utf8_lossy(&response.body);
+    if body == "ok" {
+        return Ok(Reply::default());
+    }
+
+    let error = http_status::refused(&format!("error response from Slack: {body}"));
+    Err(Refusal::of(error, &body))
+}
+
+fn json_reply(response: &Response) -> Result<Reply, Refusal> {
+    let reply: Reply = serde_json::from_slice(&response.body)
+        .map_err(|error| http_status::unreadable(&format!("could not unmarshal JSON response: {error}")))?;
+    if reply.ok {
+        return Ok(reply);
+    }
+
+    let code = reply.error.as_str();
+    let error = NotifyError {
+        retry: TRANSIENT.contains(&code),
+        may_be_content: BAD_CONTENT.contains(&code) || TOO_LONG.contains(&code),
+        ..http_status::refused(&format!("error response from Slack: {code}"))
+    };
+    Err(Refusal { is_first_lost: MESSAGE_LOST.contains(&code), ..Refusal::of(error, code) })
 }
 
 impl Notifier for Slack {
@@ -523,20 +564,21 @@ impl<'a> FirstMessage<'a> {
 }
 
 impl Refusal {
-    fn is_of_channel(&self) -> bool {
-        let (Refusal::Lost(error) | Refusal::Final(error)) = self;
-        BAD_CHANNEL.iter().any(|code| error.message.contains(code))
+    /// `answer` is what Slack has said: an error code, or a body that may hold one.
+    fn of(error: NotifyError, answer: &str) -> Self {
+        let names = |codes: &[&str]| codes.iter().any(|code| answer.contains(code));
+        Refusal { error, is_first_lost: false, is_too_long: names(&TOO_LONG), is_of_channel: names(&BAD_CHANNEL) }
     }
 
-    fn in_channel(self, channel: &str) -> Self {
-        let named = |error: NotifyError| NotifyError {
-            message: format!("channel {}: {}", quote(channel), error.message),
-            ..error
-        };
-        match self {
-            Refusal::Lost(error) => Refusal::Lost(named(error)),
-            Refusal::Final(error) => Refusal::Final(named(error)),
-        }
+    fn in_channel(mut self, channel: &str) -> Self {
+        self.error.message = format!("channel {}: {}", quote(channel), self.error.message);
+        self
+    }
+}
+
+impl From<NotifyError> for Refusal {
+    fn from(error: NotifyError) -> Self {
+        Refusal { error, is_first_lost: false, is_too_long: false, is_of_channel: false }
     }
 }
 
@@ -552,6 +594,7 @@ fn push_action(render: &Render<'_>, action: &SlackAction, actions: &mut Array<'_
     ] {
         out.text_unless_empty(name, &render.text(name, source)?);
     }
+
     let Some(SlackConfirmation { text, title, ok_text, dismiss_text }) = &action.confirm else { return Ok(()) };
     let mut out = out.object("confirm");
     for (name, source) in [("text", text), ("title", title), ("ok_text", ok_text), ("dismiss_text", dismiss_text)] {

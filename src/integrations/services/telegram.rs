@@ -61,10 +61,12 @@ structure! {
 impl TelegramConfig {
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
         inline_or_file("bot_token", &self.bot_token, &self.bot_token_file)?;
+
         let id = self.chat_id != 0;
         let file = !self.chat_id_file.is_empty();
         required(id || file, "missing chat_id or chat_id_file on telegram_config")?;
         at_most_one(&[("chat_id", id), ("chat_id_file", file)])?;
+
         required(
             matches!(self.parse_mode.as_str(), "" | "Markdown" | "MarkdownV2" | "HTML"),
             "unknown parse_mode on telegram_config, must be Markdown, MarkdownV2, HTML or empty string",
@@ -99,6 +101,7 @@ impl Settings for TelegramConfig {
             (&global.telegram_bot_token, &global.telegram_bot_token_file),
         );
         required(is_given, "missing bot_token or bot_token_file on telegram_config")?;
+
         inherit_url(&mut self.api_url, &global.telegram_api_url, "no global Telegram URL set")
     }
 
@@ -166,6 +169,7 @@ impl Telegram {
             (_, "HTML") => (without_markup(&self.text(render, "HTML")?), String::new()),
             _ => (self.text(render, "")?, String::new()),
         };
+
         let token = render
             .plain_secret("bot_token_file", &self.config.bot_token.source(&self.config.bot_token_file))
             .await
@@ -174,6 +178,7 @@ impl Telegram {
             render.add_secrets([key.to_owned()]);
         }
         let url = format!("{}/bot{token}/sendMessage", self.api_url.trim_end_matches('/'));
+
         let mut message = Message { chat_id: self.chat().await?, parse_mode, text };
         let mut moved = false;
         loop {
@@ -183,12 +188,14 @@ impl Telegram {
             let Err(Refusal { error, moved_to }) = self.check_response(&response) else {
                 return Ok(Receipt::default());
             };
-            match moved_to.filter(|_| !moved) {
-                Some(chat_id) => {
+
+            match moved_to {
+                Some(chat_id) if !moved => {
                     tracing::warn!(integration = "telegram", chat_id, "the group has a new id: set chat_id to it");
-                    (message.chat_id, moved) = (chat_id, true);
+                    message.chat_id = chat_id;
+                    moved = true;
                 }
-                None => return Err(error),
+                _ => return Err(error),
             }
         }
     }
@@ -208,6 +215,7 @@ impl Telegram {
         if self.config.chat_id_file.is_empty() || self.sender.is_offline() {
             return Ok(self.config.chat_id);
         }
+
         let file = SecretSource::File(self.config.chat_id_file.clone().into());
         let unusable =
             |why: &dyn std::fmt::Display| retryable(http_status::unsendable(format!("read chat_id_file: {why}")));
@@ -234,26 +242,27 @@ impl Telegram {
     }
 
     fn check_response(&self, response: &Response) -> Result<(), Refusal> {
-        let of = |error| Refusal { error, moved_to: None };
         let reply = match serde_json::from_slice::<Reply>(&response.body) {
             Ok(reply) if reply.ok => return Ok(()),
             Ok(reply) => reply,
-            Err(error) => {
-                let checked = http_status::check(response, &[], self.sender.now());
-                let checked = checked.map_err(|error| NotifyError { reason: FailureReason::Other, ..retryable(error) });
-                return checked
-                    .and_then(|()| Err(http_status::unreadable(&format!("could not read the answer: {error}"))))
-                    .map_err(of);
+            Err(syntax) => {
+                let error = match http_status::check(response, &[], self.sender.now()) {
+                    Err(status) => NotifyError { reason: FailureReason::Other, ..retryable(status) },
+                    Ok(()) => http_status::unreadable(&format!("could not read the answer: {syntax}")),
+                };
+                return Err(Refusal { error, moved_to: None });
             }
         };
+
         let parameters = reply.parameters.unwrap_or_default();
         let wait = Duration::from_secs(parameters.retry_after.into());
-        let refused = http_status::refused(&format!("telegram: {} ({})", reply.description, reply.error_code));
         // Flood control is recognised by its wait, whatever the code.
         let code = if wait.is_zero() { u16::try_from(reply.error_code).unwrap_or_default() } else { 429 };
+
+        let refused = http_status::refused(&format!("telegram: {} ({})", reply.description, reply.error_code));
         let error = NotifyError {
             reason: FailureReason::from_status(code),
-            retry_after: Some(wait).filter(|wait| !wait.is_zero()),
+            retry_after: if wait.is_zero() { None } else { Some(wait) },
             may_be_content: code == 400 && !reply.description.contains("not found"),
             ..retryable(refused)
         };

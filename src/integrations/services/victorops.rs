@@ -67,6 +67,7 @@ impl VictorOpsConfig {
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
         required(!self.routing_key.is_empty(), "missing Routing key in VictorOps config")?;
         inline_or_file("api_key", &self.api_key, &self.api_key_file)?;
+
         match RESERVED_KEYS.iter().find(|key| self.custom_fields.contains_key(**key)) {
             Some(key) => Err(Stop::because(format!(
                 "victorOps config contains custom field {key} which cannot be used as it conflicts with the fixed/static fields"
@@ -101,6 +102,7 @@ impl Settings for VictorOpsConfig {
     fn inherit(&mut self, global: &mut VictorOpsGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
         shared.inherit_http(&mut self.http_config);
         inherit_base(&mut self.api_url, &mut global.victorops_api_url, "no global VictorOps URL set")?;
+
         let is_given = inherit_secret(
             (&mut self.api_key, &mut self.api_key_file),
             (&global.victorops_api_key, &global.victorops_api_key_file),
@@ -150,6 +152,7 @@ impl VictorOps {
             }
             _ => RESOLVED.to_owned(),
         };
+
         let mut fields = BTreeMap::from([
             ("message_type", kind),
             ("entity_id", key_hash(&notification.group_key)),
@@ -160,6 +163,7 @@ impl VictorOps {
         for (name, source) in &config.custom_fields {
             fields.insert(name, render.text("custom_fields", source)?);
         }
+
         Ok(json::body(1024, |out| {
             json::push_pairs(out, fields.iter().map(|(name, value)| (*name, value.as_str())));
         }))

@@ -88,6 +88,7 @@ impl Webex {
     async fn post(&self, render: &Render<'_>) -> Result<Receipt, NotifyError> {
         let message = render.fitted("message", &self.config.message, Limit::Bytes(MESSAGE_BYTES_MAX))?;
         let room = render.text("room_id", &self.config.room_id)?;
+
         let body = json::body(message.len() + 128, |out| {
             let mut root = json::object(out);
             root.text("markdown", &message);

@@ -46,6 +46,7 @@ structure! {
 impl WebhookConfig {
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
         exactly_one([("url", !self.url.is_empty()), ("url_file", !self.url_file.is_empty())])?;
+
         let url = &*self.url.0.0;
         if url.is_empty() || url == values::MASK {
             return Ok(());
@@ -54,6 +55,7 @@ impl WebhookConfig {
             return crate::template::check_builtin_syntax(url)
                 .map_err(|error| Stop::because(format!("invalid template syntax: {error}")).at_key("url"));
         }
+
         Url::parse_http(url)
             .map(drop)
             .map_err(|error| Stop::because(format!("invalid URL: {}", values::secret_url_error(&error))).at_key("url"))
@@ -99,6 +101,7 @@ impl Webhook {
         if url.is_empty() {
             return Err(http_status::unsendable("webhook URL is empty after templating"));
         }
+
         render.add_secrets(address::secrets(&url));
         self.sender.deliver(Request::post_json(url, self.message(render, notification)?), &[]).await
     }
@@ -107,6 +110,7 @@ impl Webhook {
         if self.config.payload == Doc::Null {
             return Ok(message::generic(notification, self.config.max_alerts, MESSAGE_VERSION));
         }
+
         let rendered = render.body("payload", &self.config.payload)?;
         json::try_body(256, |out| json::push_payload(out, &rendered)).map_err(http_status::unsendable)
     }
@@ -205,6 +209,7 @@ mod tests {
     async fn the_generic_message_has_its_fields_in_order() {
         let alerts = vec![alert("a", None), alert("b", Some(time("2024-05-06T08:09:10.456Z")))];
         let body = body_sent(config, &notification(alerts)).await;
+
         let one = |status: &str, instance: &str, ends: &str, fingerprint: &str| {
             format!(
                 "{{\"status\":\"{status}\",\"labels\":{{\"alertname\":\"High\\u003cLatency\\u003e\",\"instance\":\"{instance}\",\
@@ -213,6 +218,7 @@ mod tests {
                  \"generatorURL\":\"http://prom/graph?a=1\\u0026b=2\",\"fingerprint\":\"{fingerprint}\"}}"
             )
         };
+
         let fingerprint = |instance| alert(instance, None).fingerprint().to_string();
         let expected = format!(
             "{{\"receiver\":\"team\\\\.a\",\"status\":\"firing\",\"alerts\":[{},{}],\
@@ -252,6 +258,7 @@ mod tests {
             ]),
             ..config(url)
         };
+
         let body = body_sent(with_payload, &notification(vec![alert("a", None)])).await;
         assert_eq!(body, "{\"count\":1,\"s\":\"firing\"}\n");
     }
@@ -262,10 +269,12 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("url");
         std::fs::write(&path, server.url("/r/{{ .CommonLabels.job }}\n")).unwrap();
+
         let notification = notification(vec![alert("a", None)]);
         webhook(&config(&server.url("/{{ .Status }}"))).notify(&notification).await.unwrap();
         let from_file = WebhookConfig { url_file: path.display().to_string(), ..config("") };
         webhook(&from_file).notify(&notification).await.unwrap();
+
         let paths: Vec<String> = server.seen().into_iter().map(|seen| seen.uri).collect();
         assert_eq!(paths, ["/firing", "/r/api"]);
     }
@@ -279,6 +288,7 @@ mod tests {
         let missing = WebhookConfig { url_file: "/no/url".into(), ..config("") };
         let bad_payload =
             WebhookConfig { payload: Doc::Text("{{ fail }}".to_owned()), ..config("http://127.0.0.1:1/") };
+
         for (config, text) in [
             (missing, "read url_file: unable to read file /no/url"),
             (config(""), "webhook URL is empty after templating"),
@@ -305,6 +315,7 @@ mod tests {
                 http_config: Some(Box::new(Http { follow_redirects: false, ..Http::default() })),
                 ..config(&server.url("/"))
             };
+
             let error = failure(&config).await;
             assert_eq!((error.retry, error.reason, error.progress), (retry, reason, Progress::Refused));
             assert_eq!(error.message, format!("unexpected status code {status}: why"));
@@ -316,6 +327,7 @@ mod tests {
         let server = Server::start(|_| Answer { delay: Duration::from_secs(60), ..Answer::ok() }).await;
         let config = WebhookConfig { timeout: GoDuration(150_000_000), ..config(&server.url("/")) };
         let error = failure(&config).await;
+
         assert_eq!((error.retry, error.reason, error.progress), (true, FailureReason::Other, Progress::Ambiguous));
         assert_eq!(
             error.message,

@@ -83,6 +83,7 @@ impl WeChatConfig {
                 quote(&self.message_type)
             )));
         }
+
         inline_or_file("api_secret", &self.api_secret, &self.api_secret_file)
     }
 }
@@ -111,11 +112,13 @@ impl Settings for WeChatConfig {
     fn inherit(&mut self, global: &mut WeChatGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
         shared.inherit_http(&mut self.http_config);
         inherit_base(&mut self.api_url, &mut global.wechat_api_url, "no global Wechat URL set")?;
+
         let is_given = inherit_secret(
             (&mut self.api_secret, &mut self.api_secret_file),
             (&global.wechat_api_secret, &global.wechat_api_secret_file),
         );
         required(is_given, "no global Wechat Api Secret set either inline or in a file")?;
+
         inherit_text(&mut self.corp_id, &global.wechat_api_corp_id);
         required(!self.corp_id.is_empty(), "no global Wechat CorpID set")
     }
@@ -169,28 +172,31 @@ impl WeChat {
 
     async fn send_with_token(&self, render: &mut Render<'_>) -> Result<(), NotifyError> {
         let message = self.message(render)?;
+
         let corporation = render.text("corp_id", &self.config.corp_id)?;
         let secret = render.secret("api_secret", &self.config.api_secret.source(&self.config.api_secret_file)).await?;
         let (token, is_new) = Preparation::of(self.token(corporation, secret)).await?;
         render.add_secrets([token.clone()]);
+
         let query = Serializer::new(String::new()).append_pair("access_token", &token).finish();
         let url = format!("{}message/send?{query}", self.api_url);
         let request = Request { body_wanted: true, ..Request::post_json(url, message) };
         let response = self.sender.exchange(request).await?;
         let reply = self.read(&response)?;
-        match reply.errcode {
-            0 => Ok(()),
-            code => {
-                let token_is_bad = code == TOKEN_EXPIRED || code == TOKEN_INVALID;
-                if token_is_bad {
-                    self.forget(&token).await;
-                }
-                let error = refusal(&reply);
-                // A new token that is said to be invalid will not become valid by asking again.
-                let retry = error.retry || code == TOKEN_EXPIRED || (token_is_bad && !is_new);
-                Err(NotifyError { retry, may_be_content: BAD_CONTENT.contains(&code), ..error })
-            }
+        let code = reply.errcode;
+        if code == 0 {
+            return Ok(());
         }
+
+        let token_is_bad = code == TOKEN_EXPIRED || code == TOKEN_INVALID;
+        if token_is_bad {
+            self.forget(&token).await;
+        }
+
+        let error = refusal(&reply);
+        // A new token that is said to be invalid will not become valid by asking again.
+        let retry = error.retry || code == TOKEN_EXPIRED || (token_is_bad && !is_new);
+        Err(NotifyError { retry, may_be_content: BAD_CONTENT.contains(&code), ..error })
     }
 
     /// A valid token, and whether it was just fetched.
@@ -204,6 +210,7 @@ impl WeChat {
         {
             return Ok((token.text.clone(), false));
         }
+
         let text = self.fetch_token(&corporation, &secret).await?;
         let good_until = now + TOKEN_LIFE;
         *kept = Some(Token { corporation, secret, text: text.clone(), good_until });
@@ -217,6 +224,7 @@ impl WeChat {
             .append_pair("corpsecret", secret)
             .finish();
         let url = format!("{}gettoken?{query}", self.api_url);
+
         // Nothing of the message has left, whatever becomes of this call.
         let not_sent = |error: NotifyError| NotifyError { progress: Progress::NotSent, ..error };
         let response = self.sender.exchange(Request::get(url)).await.map_err(not_sent)?;
@@ -226,6 +234,7 @@ impl WeChat {
                 response.status
             ))
         })?;
+
         if reply.access_token.is_empty() {
             let error = not_sent(refusal(&reply));
             let what = if reply.errcode == WRONG_SECRET { "invalid APISecret" } else { "no token" };
@@ -245,6 +254,7 @@ impl WeChat {
             "markdown" => ("", content.as_str()),
             _ => (content.as_str(), ""),
         };
+
         json::try_body(content.len() + 256, |out| {
             let mut root = json::object(out);
             root.object("text").text("content", text);
@@ -285,6 +295,7 @@ impl WeChat {
                 may_be_content: false,
             });
         }
+
         serde_json::from_slice(&response.body)
             .map_err(|error| http_status::unreadable(&format!("could not read the answer: {error}")))
     }
@@ -292,7 +303,7 @@ impl WeChat {
 
 fn refusal(reply: &Reply) -> NotifyError {
     let code = reply.errcode;
-    let wait = wecom::rate_limit(reply.errcode);
+    let wait = wecom::rate_limit(code);
     NotifyError {
         retry: code == BUSY || wait.is_some(),
         reason: if wait.is_some() { FailureReason::RateLimited } else { FailureReason::Other },

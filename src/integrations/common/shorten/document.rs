@@ -26,6 +26,7 @@ fn prune(value: &str, reversed: &str, bytes: usize, depth: usize) -> String {
     if value.len() <= bytes || depth > DEPTH_MAX {
         return value.to_owned();
     }
+
     let pruned = match value.chars().next() {
         Some('{') => prune_object(value, reversed, bytes, depth),
         Some('[') => prune_array(value, reversed, bytes, depth),
@@ -72,6 +73,7 @@ fn prune_array(value: &str, reversed: &str, bytes: usize, depth: usize) -> Optio
         if !is_kept {
             break;
         }
+
         let other = others.get(index).map_or("", |other| other.get());
         kept.push(prune(item, other, bytes, depth + 1));
         used += item.len() + 1;
@@ -106,6 +108,7 @@ pub(super) fn with_note(document: &str, note: &str) -> String {
         Some(members) => (format!("\"truncated\":{note}"), members),
         None => (note.to_string(), inside_arrays),
     };
+
     let comma = if rest.trim_start().starts_with(['}', ']']) { "" } else { "," };
     [&document[..document.len() - rest.len()], &addition, comma, rest].concat()
 }

@@ -50,6 +50,7 @@ impl Shortener<'_> {
     pub fn shorten(&self, all: &Rendered) -> Option<String> {
         let bytes = affordable_bytes(self.notification);
         let data = self.data.with_firing_first();
+
         let has_resolved = self.firing() < self.notification.alerts.len();
         let can_afford_more = !all.is_whole && all.text.len() < bytes;
         let again = if has_resolved || can_afford_more { (self.render)(&data, bytes) } else { None };
@@ -82,6 +83,7 @@ impl Shortener<'_> {
             if !listing.is_whole || !all.starts_with(text) {
                 return None;
             }
+
             let note = self.syntax.note(&format!("… and {} more", alerts - count), self.alerts_url);
             self.if_it_fits([text, &note].concat())
         })
@@ -141,9 +143,11 @@ impl Shortener<'_> {
             if !rendered.is_whole || !is_document(&rendered.text) {
                 return None;
             }
+
             let note = format!("This message covers only {count} of {}. See more: {}", self.total(), self.alerts_url);
             self.if_it_fits(document::with_note(&rendered.text, &note))
         };
+
         largest_of_few(self.notification.alerts.len().saturating_sub(1), attempt).map(|(text, _)| text)
     }
 

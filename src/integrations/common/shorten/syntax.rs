@@ -68,6 +68,7 @@ impl Syntax {
             Syntax::Html => format!("{words}: <a href=\"{0}\">{0}</a>", html_escaped(url)),
             Syntax::Chat(markup) => markup.link(words, url),
         };
+
         self.line_break().to_owned() + &line
     }
 
@@ -135,6 +136,7 @@ impl<'t> Reader<'t> {
             if reader.at + piece.len() > end {
                 break;
             }
+
             reader.follow(piece);
             reader.open.truncate(DEPTH_MAX);
             reader.at += piece.len();
@@ -158,6 +160,7 @@ impl<'t> Reader<'t> {
     fn piece(&self) -> Option<&'t str> {
         let rest = &self.text[self.at..];
         let first = rest.chars().next()?;
+
         let length = match (self.syntax, first, self.literal_until()) {
             (Syntax::TelegramMarkdownV2, '\\', _) | (Syntax::TelegramMarkdown | Syntax::Markdown, '\\', None) => {
                 rest.chars().nth(1).map(|escaped| 1 + escaped.len_utf8())
@@ -174,6 +177,7 @@ impl<'t> Reader<'t> {
             (Syntax::JiraWiki, '[', _) => enclosed_length(rest, '[', ']'),
             _ => self.syntax.marks().iter().find(|mark| rest.starts_with(**mark)).map(|mark| mark.len()),
         };
+
         rest.get(..length.unwrap_or(first.len_utf8()))
     }
 
@@ -346,6 +350,7 @@ mod tests {
         ] {
             assert_eq!(syntax.before(&[kept, dropped].concat(), kept.len()), wanted);
         }
+
         assert_eq!(Chat(Markup::DingTalk).before("磁盘🔥", 8), "磁盘…");
     }
 

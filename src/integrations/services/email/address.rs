@@ -66,6 +66,7 @@ impl Address {
         if dots_are_well_placed(&self.local) && self.local.chars().all(|c| is_atom_char(c) || c == '.') {
             return Cow::Borrowed(&self.local);
         }
+
         let mut quoted = String::with_capacity(self.local.len() + 2);
         quoted.push('"');
         for c in self.local.chars() {
@@ -82,6 +83,7 @@ impl Address {
         if utf8 || self.domain.is_ascii() {
             return Cow::Borrowed(&self.domain);
         }
+
         match url::Host::parse(&self.domain) {
             Ok(url::Host::Domain(ascii)) => Cow::Owned(ascii),
             _ => Cow::Borrowed(&self.domain),
@@ -101,6 +103,7 @@ pub(super) fn parse_list(text: &str) -> Result<Vec<Address>, AddressError> {
         if reader.rest.is_empty() && !found.is_empty() {
             return Ok(found);
         }
+
         reader.entry(&mut found)?;
         reader.skip_space_and_comments()?;
         if reader.rest.is_empty() {
@@ -139,6 +142,7 @@ impl<'a> Reader<'a> {
             if self.rest.is_empty() {
                 return Err(AddressError::OpenGroup);
             }
+
             found.push(self.mailbox()?.ok_or(AddressError::NoAngle)?);
             self.skip_space_and_comments()?;
             if !matches!(self.peek(), Some(',' | ';')) {
@@ -153,16 +157,19 @@ impl<'a> Reader<'a> {
         if self.rest.is_empty() {
             return Err(AddressError::Empty);
         }
+
         let start = self.rest;
         if let Ok(address) = self.bare_address() {
             return Ok(Some(address));
         }
         self.rest = start;
+
         let name_is_one_atom = self.display_name()?;
         self.skip_space_and_comments()?;
         if self.eat(':') {
             return Ok(None);
         }
+
         if !self.eat('<') {
             return Err(if name_is_one_atom { AddressError::NoAt } else { AddressError::NoAngle });
         }
@@ -204,6 +211,7 @@ impl<'a> Reader<'a> {
         if !self.eat('@') {
             return Err(AddressError::NoAtInAngle);
         }
+
         self.skip_space_and_comments()?;
         let domain = match self.peek() {
             Some('[') => self.domain_literal()?,
@@ -235,6 +243,7 @@ impl<'a> Reader<'a> {
                 _ => return Err(AddressError::BadQuoted),
             }
         }
+
         Err(AddressError::OpenQuote)
     }
 
@@ -249,6 +258,7 @@ impl<'a> Reader<'a> {
         if !valid {
             return Err(AddressError::BadLiteral);
         }
+
         self.rest = after;
         Ok(format!("[{inside}]"))
     }
@@ -284,6 +294,7 @@ impl<'a> Reader<'a> {
                 return Ok(());
             }
         }
+
         Err(AddressError::OpenComment)
     }
 
@@ -299,13 +310,9 @@ impl<'a> Reader<'a> {
     }
 
     fn eat(&mut self, wanted: char) -> bool {
-        match self.rest.strip_prefix(wanted) {
-            Some(rest) => {
-                self.rest = rest;
-                true
-            }
-            None => false,
-        }
+        let Some(rest) = self.rest.strip_prefix(wanted) else { return false };
+        self.rest = rest;
+        true
     }
 }
 
@@ -357,6 +364,7 @@ mod tests {
             ("Jürgen <jürgen@bücher.example>", &["jürgen@bücher.example"]),
             ("=?utf-8?q?J=C3=BCrgen?= <j@x.org>", &["j@x.org"]),
         ];
+
         for (text, expected) in cases {
             assert_eq!(
                 smtp(text).as_deref(),
@@ -389,6 +397,7 @@ mod tests {
             ("Ops: a@x.org", AddressError::NoComma),
             ("Ops:", AddressError::OpenGroup),
         ];
+
         for (text, expected) in cases {
             assert_eq!(smtp(text), Err(expected), "{text}");
         }

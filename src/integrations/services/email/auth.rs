@@ -59,9 +59,11 @@ impl Mechanism {
                 let offered = offered.join(" ");
                 return Err(AuthError::NoMechanism(format!("auth_oauth2 needs XOAUTH2, the server has: {offered}")));
             }
+
             let token = tokens.token().await.map_err(AuthError::NoMechanism)?;
             return Ok(Mechanism::XOAuth2(Secret(token.into())));
         }
+
         let mut reasons = Vec::new();
         for mechanism in offered {
             let usable = match mechanism.to_ascii_uppercase().as_str() {
@@ -75,6 +77,7 @@ impl Mechanism {
                 Err(reason) => reasons.push(reason),
             }
         }
+
         if reasons.is_empty() {
             reasons.push(format!("unknown auth mechanism: {}", offered.join(" ")));
         }
@@ -111,6 +114,7 @@ impl Mechanism {
             Mechanism::XOAuth2(_) => (Sasl::Xoauth2, ""),
             Mechanism::CramMd5(_) | Mechanism::Login(_) => return None,
         };
+
         let response = sasl.response(&self.credentials(&config.auth_username), None).ok()?;
         Some(BASE64_STANDARD.encode(format!("{identity}{response}")))
     }
@@ -132,14 +136,18 @@ impl Mechanism {
         let mut said = Vec::from_iter(self.initial_response(config));
         said.push(BASE64_STANDARD.encode(self.secret()));
         // A token is too long to be repeated whole. Parts of a password may be ordinary words.
-        said.extend(matches!(self, Mechanism::XOAuth2(_)).then(|| self.secret().to_owned()));
+        if matches!(self, Mechanism::XOAuth2(_)) {
+            said.push(self.secret().to_owned());
+        }
+
         let is_part = |word: &str| word.len() >= REPEATED_MIN && said.iter().any(|said| said.contains(word));
         let is_foreign = |c: char| !(c.is_ascii_alphanumeric() || "+/=".contains(c));
-        let text = text.replace(self.secret(), MASK);
         let shown = |part: &str| {
             let word = part.trim_end_matches(is_foreign);
             if is_part(word) { format!("{MASK}{}", &part[word.len()..]) } else { part.to_owned() }
         };
+
+        let text = text.replace(self.secret(), MASK);
         text.split_inclusive(is_foreign).map(shown).collect()
     }
 
@@ -149,6 +157,7 @@ impl Mechanism {
         if matches!(self, Mechanism::XOAuth2(_)) {
             return Ok(String::new());
         }
+
         let challenge =
             BASE64_STANDARD_NO_PAD.decode(challenge.trim().trim_end_matches('=')).map_err(|_| AuthError::Challenge)?;
         let answer = match self {
@@ -222,6 +231,7 @@ mod tests {
             ),
             ("XOAUTH2 NTLM", Some("pw"), None, Err("unknown auth mechanism: XOAUTH2 NTLM")),
         ];
+
         for (list, password, shared, expected) in cases {
             let config = EmailConfig {
                 auth_password: password.unwrap_or_default().into(),
@@ -244,6 +254,7 @@ mod tests {
             auth_secret_file: path.display().to_string(),
             ..settings()
         };
+
         assert_eq!(&*password(&config, "PLAIN").await.unwrap().0, "pw");
         assert_eq!(&*shared_secret(&config).await.unwrap().0, " pw \n");
     }
@@ -263,6 +274,7 @@ mod tests {
             EmailConfig { smarthost: HostPort { host: "mail.example.org".into(), port: "25".into() }, ..settings() };
         assert_eq!(plain.command(&remote, false), Err(AuthError::Unencrypted));
         assert!(plain.command(&remote, true).is_ok());
+
         for host in ["localhost", "127.0.0.1", "::1"] {
             let local = EmailConfig { smarthost: HostPort { host: host.into(), port: "25".into() }, ..settings() };
             assert!(plain.command(&local, false).is_ok(), "{host}");

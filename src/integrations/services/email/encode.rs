@@ -21,6 +21,7 @@ const HEADER_LINE_MAX: usize = 998;
 pub(super) fn push_text_header(out: &mut String, name: &str, text: &str) {
     let start = out.len();
     push_header(out, name, &header_value(text));
+
     if out[start..].lines().any(|line| line.len() > HEADER_LINE_MAX) {
         out.truncate(start);
         push_header(out, name, &encoded_words(text));
@@ -43,24 +44,14 @@ pub(super) fn address_value(text: &str) -> Cow<'_, str> {
     if text.is_ascii() && !is_long {
         return header_value(text);
     }
+
     let mut out = String::with_capacity(text.len() * 2);
     let mut rest = text;
     while !rest.is_empty() {
         let end = mailbox_end(rest);
         let (mailbox, after) = rest.split_at(end);
-        match mailbox.rsplit_once('<') {
-            Some((name, address)) => {
-                let name = name.trim();
-                let bare = name.strip_prefix('"').and_then(|name| name.strip_suffix('"')).unwrap_or(name);
-                match name.is_ascii() {
-                    true => out.push_str(name),
-                    false => out.push_str(&encoded_words(bare)),
-                }
-                out.extend([if name.is_empty() { "<" } else { " <" }, address.trim_end()]);
-            }
-            // An address alone: only a server with SMTPUTF8 takes it, and that one takes it as it is.
-            None => out.push_str(mailbox.trim()),
-        }
+        push_mailbox(&mut out, mailbox);
+
         rest = after.strip_prefix(',').map_or("", str::trim_start);
         if !rest.is_empty() {
             out.push_str(", ");
@@ -69,30 +60,51 @@ pub(super) fn address_value(text: &str) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
+fn push_mailbox(out: &mut String, mailbox: &str) {
+    let Some((name, address)) = mailbox.rsplit_once('<') else {
+        // An address alone: only a server with SMTPUTF8 takes it, and that one takes it as it is.
+        return out.push_str(mailbox.trim());
+    };
+
+    let name = name.trim();
+    if name.is_ascii() {
+        out.push_str(name);
+    } else {
+        let bare = name.strip_prefix('"').and_then(|name| name.strip_suffix('"')).unwrap_or(name);
+        out.push_str(&encoded_words(bare));
+    }
+    out.extend([if name.is_empty() { "<" } else { " <" }, address.trim_end()]);
+}
+
 /// Up to the comma that ends the first mailbox of a list.
 fn mailbox_end(list: &str) -> usize {
     let mut is_quoted = false;
     let mut is_escaped = false;
-    let end = list.char_indices().find(|(_, c)| {
+    for (at, c) in list.char_indices() {
         match c {
             _ if is_escaped => is_escaped = false,
             '\\' => is_escaped = true,
             '"' => is_quoted = !is_quoted,
             _ => {}
         }
-        *c == ',' && !is_quoted
-    });
-    end.map_or(list.len(), |(at, _)| at)
+        if c == ',' && !is_quoted {
+            return at;
+        }
+    }
+
+    list.len()
 }
 
 fn encoded_words(text: &str) -> String {
     let room = WORD_MAX - WORD_OPEN.len() - WORD_CLOSE.len();
     let mut out = String::with_capacity(text.len() * 3 / 2 + WORD_MAX);
     out.push_str(WORD_OPEN);
+
     let mut used = 0;
     for c in text.chars() {
         let plain = matches!(c, ' '..='~') && !matches!(c, '=' | '?' | '_');
         let width = if plain { 1 } else { 3 * c.len_utf8() };
+
         // A character is never split over two words.
         if used + width > room {
             out.push_str(WORD_CLOSE);
@@ -100,13 +112,19 @@ fn encoded_words(text: &str) -> String {
             out.push_str(WORD_OPEN);
             used = 0;
         }
+
         used += width;
         match c {
             ' ' => out.push('_'),
             c if plain => out.push(c),
-            c => c.encode_utf8(&mut [0; 4]).bytes().for_each(|b| push_escaped(&mut out, b)),
+            c => {
+                for byte in c.encode_utf8(&mut [0; 4]).bytes() {
+                    push_escaped(&mut out, byte);
+                }
+            }
         }
     }
+
     out.push_str(WORD_CLOSE);
     out
 }
@@ -121,6 +139,7 @@ fn push_escaped(out: &mut String, byte: u8) {
 pub(super) fn push_header(out: &mut String, name: &str, value: &str) {
     let line = format!("{name}: {value}");
     let mut rest = line.as_str();
+
     // Never fold right after the colon: some clients mishandle an empty first line.
     let mut from = name.len() + 2;
     while rest.len() > HEADER_LINE_MAX {
@@ -130,6 +149,7 @@ pub(super) fn push_header(out: &mut String, name: &str, value: &str) {
         rest = after;
         from = 1;
     }
+
     out.push_str(rest);
     out.push_str("\r\n");
 }
@@ -215,6 +235,7 @@ mod tests {
                 out.push(b);
                 continue;
             }
+
             let hex: String = bytes.by_ref().take(2).map(char::from).collect();
             out.push(u8::from_str_radix(&hex, 16).unwrap());
         }
@@ -241,6 +262,7 @@ mod tests {
             ("del\x7f", "=?utf-8?q?del=7F?="),
             ("ä\tb", "=?utf-8?q?=C3=A4=09b?="),
         ];
+
         for (text, expected) in cases {
             assert_eq!(header_value(text), expected);
         }
@@ -260,6 +282,7 @@ mod tests {
         let mut out = String::new();
         push_header(&mut out, "Subject", &"a".repeat(900));
         assert_eq!(out.lines().count(), 1);
+
         out.clear();
         let words = ["word"; 600].join(" ");
         push_header(&mut out, "Subject", &words);
@@ -275,6 +298,7 @@ mod tests {
             assert!(out.split("\r\n").all(|line| line.len() <= 998));
             assert_eq!(decoded(&out["Subject: ".len()..].replace("\r\n", "")), text);
         }
+
         let mut out = String::new();
         let list = ["someone@example.org"; 100];
         push_header(&mut out, "To", &address_value(&list.join(",")));
@@ -295,6 +319,7 @@ mod tests {
             (".dot", ".dot".to_owned()),
             (long.as_str(), format!("{}=\r\n{}", "x".repeat(75), "x".repeat(5))),
         ];
+
         for (body, expected) in cases {
             assert_eq!(quoted(body), expected);
         }
@@ -317,6 +342,7 @@ mod tests {
             let mut out = String::new();
             push_header(&mut out, "To", &value);
             prop_assert_eq!(out.replace("\r\n ", " "), format!("To: {value}\r\n"));
+
             let lines: Vec<&str> = out.trim_end_matches("\r\n").split("\r\n").collect();
             if lines.len() > 1 {
                 prop_assert!(lines.iter().all(|line| line.len() <= 998 && !line.trim().is_empty()));

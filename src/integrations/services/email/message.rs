@@ -68,6 +68,7 @@ pub(super) fn compose(
 ) -> Result<Message, MessageError> {
     let part_bytes = bytes_max.unwrap_or(0).max(FIELD_BYTES_MAX);
     let writer = Writer { config, inputs, data: inputs.notification.template_data(), part_bytes };
+
     let from = writer.addresses("from", &config.from)?;
     let to = writer.addresses("to", &config.to)?;
     let [from] = <[Address; 1]>::try_from(from).map_err(|list| MessageError::Senders(list.len()))?;
@@ -114,6 +115,7 @@ impl Writer<'_> {
         if let Some(plain) = fallback.in_form(self.inputs.notification) {
             return Rendered::whole(plain);
         }
+
         let text = self.inputs.templates.text_within(template, &self.data, self.part_bytes);
         text.unwrap_or_else(|error| Rendered::whole(self.instead(fallback, field, &error)))
     }
@@ -132,18 +134,19 @@ impl Writer<'_> {
 
     /// The configured headers, then the default ones.
     fn headers(&self, out: &mut String) -> Result<(), MessageError> {
-        let configured = |name: &str| self.config.headers.contains_key(name);
         let headers = self.config.headers.iter().map(|(name, template)| (name.as_str(), template.as_str()));
         for (name, template) in headers.chain(self.config.default_headers()) {
             if ADDRESS_HEADERS.contains(&name) {
                 self.address_header(out, name, template)?;
                 continue;
             }
+
             let fallback = if name == "Subject" { Fallback::Subject } else { Fallback::Nothing };
             let value = self.text_or(fallback, &format!("{name:?} header"), template).text;
             push_text_header(out, name, &one_line(&value));
         }
-        if !configured("Message-Id") {
+
+        if !self.config.headers.contains_key("Message-Id") {
             push_header(out, "Message-Id", &self.message_id());
         }
         if let Some(root) = self.thread_root() {
@@ -166,6 +169,7 @@ impl Writer<'_> {
                 }
             }
         };
+
         push_header(out, name, &address_value(&one_line(&value)));
         Ok(())
     }
@@ -180,10 +184,12 @@ impl Writer<'_> {
         if !self.config.threading.enabled {
             return None;
         }
+
         let day = match self.config.threading.thread_by_date.as_str() {
             "daily" => self.local_now().format("%Y-%m-%d").to_string(),
             _ => String::new(),
         };
+
         let digest = Sha256::digest(self.inputs.notification.group_key.as_bytes());
         let group = hex::encode(&digest[..8]);
         Some(format!("<alert-{group}-{day}@alertmanager>"))
@@ -227,10 +233,8 @@ impl Writer<'_> {
             part.body = Rendered::whole(text);
 
             let notification = self.inputs.notification;
-            if notification
-                .faults
-                .note(Degradation::Shortened, "the mail was too large, and names fewer alerts".to_owned())
-            {
+            let fault = "the mail was too large, and names fewer alerts".to_owned();
+            if notification.faults.note(Degradation::Shortened, fault) {
                 tracing::warn!(
                     integration = "email",
                     limit = room,
@@ -245,10 +249,14 @@ impl Writer<'_> {
     fn shortened(&self, part: &Part, size: usize, room: usize) -> Option<String> {
         let Inputs { templates, notification, .. } = *self.inputs;
         let source = if part.is_html { &self.config.html } else { &self.config.text };
-        let render = |data: &Data, bytes| match part.is_html {
-            true => templates.html_within(source, data, bytes).ok(),
-            false => templates.text_within(source, data, bytes).ok(),
+        let render = |data: &Data, bytes| {
+            if part.is_html {
+                templates.html_within(source, data, bytes).ok()
+            } else {
+                templates.text_within(source, data, bytes).ok()
+            }
         };
+
         let shortener = Shortener {
             notification,
             data: &self.data,
@@ -275,12 +283,12 @@ impl Writer<'_> {
 
 /// Templates of several lines leave line breaks and blanks around the value.
 fn one_line(value: &str) -> Cow<'_, str> {
-    match value.contains(['\r', '\n']) {
-        true => Cow::Owned(
-            value.split(['\r', '\n']).map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join(" "),
-        ),
-        false => Cow::Borrowed(value),
+    if !value.contains(['\r', '\n']) {
+        return Cow::Borrowed(value);
     }
+
+    let lines: Vec<&str> = value.split(['\r', '\n']).map(str::trim).filter(|line| !line.is_empty()).collect();
+    Cow::Owned(lines.join(" "))
 }
 
 /// Puts the last tags of `whole` behind the note of its shortened text.

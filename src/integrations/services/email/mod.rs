@@ -84,6 +84,7 @@ structure! {
 impl EmailConfig {
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
         required(!self.to.is_empty(), "missing to address in email config")?;
+
         let mut headers = BTreeMap::new();
         for (written, value) in std::mem::take(&mut self.headers) {
             let name = canonical_header(&written);
@@ -94,9 +95,15 @@ impl EmailConfig {
             headers.insert(name, value);
         }
         self.headers = headers;
+
+        self.check_threading()
+    }
+
+    fn check_threading(&self) -> Result<(), Stop> {
         if !self.threading.enabled {
             return Ok(());
         }
+
         required(
             matches!(self.threading.thread_by_date.as_str(), "none" | "daily"),
             "threading.thread_by_date must be either 'none' or 'daily'",
@@ -107,6 +114,40 @@ impl EmailConfig {
                     "conflicting configuration: threading.enabled conflicts with custom {name} header"
                 )));
             }
+        }
+        Ok(())
+    }
+
+    fn inherit_login(&mut self, global: &EmailGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
+        let has_own_login = self.has_password();
+        inherit_secret(
+            (&mut self.auth_password, &mut self.auth_password_file),
+            (&global.smtp_auth_password, &global.smtp_auth_password_file),
+        );
+        inherit_secret(
+            (&mut self.auth_secret, &mut self.auth_secret_file),
+            (&global.smtp_auth_secret, &global.smtp_auth_secret_file),
+        );
+        inherit_text(&mut self.auth_identity, &global.smtp_auth_identity);
+
+        let own = &self.smarthost;
+        let common = &global.smtp_smarthost;
+        let is_global_server =
+            common.is_zero() || (own.host.eq_ignore_ascii_case(&common.host) && own.port == common.port);
+        if self.auth_oauth2.is_none() && !has_own_login && is_global_server {
+            self.auth_oauth2.clone_from(&global.smtp_auth_oauth2);
+        }
+
+        // A name that only goes with the global token would start a login that cannot succeed.
+        let can_log_in = self.auth_oauth2.is_some() || self.has_password();
+        if global.smtp_auth_oauth2.is_none() || can_log_in {
+            inherit_text(&mut self.auth_username, &global.smtp_auth_username);
+        }
+
+        if let Some(oauth2) = &mut self.auth_oauth2 {
+            oauth2.check_credentials().map_err(|stop| Stop { reason: format!("auth_{}", stop.reason), ..stop })?;
+            required(!self.auth_username.is_empty(), "auth_oauth2 needs auth_username: the mailbox that sends")?;
+            oauth2.join_paths(shared.dir);
         }
         Ok(())
     }
@@ -170,32 +211,9 @@ impl Settings for EmailConfig {
         inherit_text(&mut self.from, &global.smtp_from);
         required(!self.from.is_empty(), "no global SMTP from set")?;
         inherit_text(&mut self.hello, &global.smtp_hello);
-        let has_own_login = self.has_password();
-        inherit_secret(
-            (&mut self.auth_password, &mut self.auth_password_file),
-            (&global.smtp_auth_password, &global.smtp_auth_password_file),
-        );
-        inherit_secret(
-            (&mut self.auth_secret, &mut self.auth_secret_file),
-            (&global.smtp_auth_secret, &global.smtp_auth_secret_file),
-        );
-        inherit_text(&mut self.auth_identity, &global.smtp_auth_identity);
-        let own = &self.smarthost;
-        let common = &global.smtp_smarthost;
-        let is_global_server =
-            common.is_zero() || (own.host.eq_ignore_ascii_case(&common.host) && own.port == common.port);
-        if self.auth_oauth2.is_none() && !has_own_login && is_global_server {
-            self.auth_oauth2.clone_from(&global.smtp_auth_oauth2);
-        }
-        // A name that only goes with the global token would start a login that cannot succeed.
-        if global.smtp_auth_oauth2.is_none() || self.auth_oauth2.is_some() || self.has_password() {
-            inherit_text(&mut self.auth_username, &global.smtp_auth_username);
-        }
-        if let Some(oauth2) = &mut self.auth_oauth2 {
-            oauth2.check_credentials().map_err(|stop| Stop { reason: format!("auth_{}", stop.reason), ..stop })?;
-            required(!self.auth_username.is_empty(), "auth_oauth2 needs auth_username: the mailbox that sends")?;
-            oauth2.join_paths(shared.dir);
-        }
+
+        self.inherit_login(global, shared)?;
+
         self.require_tls.get_or_insert(global.smtp_require_tls);
         if self.tls_config.is_none() {
             self.tls_config.clone_from(&global.smtp_tls_config);
@@ -214,6 +232,7 @@ impl Settings for EmailConfig {
                 "tls_config of an e-mail receiver cannot be used: its notifications will fail"
             );
         }
+
         let tokens = self
             .auth_oauth2
             .as_deref()
@@ -261,6 +280,43 @@ struct Email {
 const SHORTENED_MAX: usize = 4;
 
 impl Email {
+    async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
+        let mut message = self.compose(notification, None)?;
+        if !message.is_whole {
+            let taken = if self.dry_run.is_some() { None } else { self.mailer().size_limit().await? };
+            let affordable = affordable_bytes(notification);
+            message = self.compose(notification, Some(taken.unwrap_or(usize::MAX).min(affordable)))?;
+        }
+
+        if let Some(dry_run) = &self.dry_run {
+            dry_run.note();
+            return Err(self.script(&message));
+        }
+
+        self.deliver_or_shorten(message, notification).await?;
+        Ok(Receipt::default())
+    }
+
+    /// Writes the mail anew for as long as the server finds it too large and it can be made smaller.
+    async fn deliver_or_shorten(
+        &self,
+        mut message: message::Message,
+        notification: &Notification,
+    ) -> Result<(), NotifyError> {
+        for _ in 0..SHORTENED_MAX {
+            let Err(failure) = self.deliver(&message, notification).await else { return Ok(()) };
+            let Some(bytes_max) = failure.bytes_max(message.text.len()) else { return Err(failure.into()) };
+
+            let shorter = self.compose(notification, Some(bytes_max))?;
+            if shorter.text.len() >= message.text.len() {
+                return Err(failure.into());
+            }
+            message = shorter;
+        }
+
+        Ok(self.deliver(&message, notification).await?)
+    }
+
     /// `bytes_max`: the server's size limit, if known.
     fn compose(&self, notification: &Notification, bytes_max: Option<usize>) -> Result<message::Message, NotifyError> {
         let inputs = message::Inputs {
@@ -270,6 +326,7 @@ impl Email {
             random: &self.random,
             hostname: &self.hostname,
         };
+
         message::compose(&self.config, &inputs, bytes_max).map_err(|error| NotifyError {
             message: error.to_string(),
             retry: false,
@@ -280,9 +337,7 @@ impl Email {
             may_be_content: false,
         })
     }
-}
 
-impl Email {
     fn mailer(&self) -> smtp::Mailer<'_> {
         smtp::Mailer { config: &self.config, dialer: &self.dialer, tokens: self.tokens.as_ref() }
     }
@@ -296,6 +351,7 @@ impl Email {
         let recipients: Vec<String> =
             message.to.iter().map(|to| format!("RCPT TO:<{}>\n", to.for_smtp(true))).collect();
         let server = format!("{}:{}", self.config.smarthost.host, self.config.smarthost.port);
+
         NotifyError {
             message: format!(
                 "SMTP {server}\nMAIL FROM:<{}>\n{}\n{}",
@@ -315,33 +371,7 @@ impl Email {
 
 impl Notifier for Email {
     fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
-        Box::pin(async move {
-            let mut message = self.compose(notification, None)?;
-            if !message.is_whole {
-                let taken = if self.dry_run.is_some() { None } else { self.mailer().size_limit().await? };
-                let affordable = affordable_bytes(notification);
-                message = self.compose(notification, Some(taken.unwrap_or(usize::MAX).min(affordable)))?;
-            }
-            if let Some(dry_run) = &self.dry_run {
-                dry_run.note();
-                return Err(self.script(&message));
-            }
-            for _ in 0..SHORTENED_MAX {
-                let outcome = self.deliver(&message, notification).await;
-                let Some(bytes_max) = outcome.as_ref().err().and_then(|failure| failure.bytes_max(message.text.len()))
-                else {
-                    outcome?;
-                    return Ok(Receipt::default());
-                };
-                let shorter = self.compose(notification, Some(bytes_max))?;
-                if shorter.text.len() >= message.text.len() {
-                    outcome?;
-                }
-                message = shorter;
-            }
-            self.deliver(&message, notification).await?;
-            Ok(Receipt::default())
-        })
+        Box::pin(self.send(notification))
     }
 }
 

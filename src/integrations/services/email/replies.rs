@@ -34,6 +34,7 @@ impl Replies {
                 }
                 byte => self.line.push(if byte.is_ascii() { *byte } else { b'?' }),
             }
+
             if self.line.len() > LINE_BYTES_MAX {
                 return Err(io::Error::new(io::ErrorKind::InvalidData, "the server sent a line without an end"));
             }
@@ -69,7 +70,7 @@ impl Replies {
 
 fn readable(line: &[u8]) -> Vec<u8> {
     let mut shown = match line {
-        // Without a text. The digit in the middle is looked at below.
+        // A code without a text gets a space. The next arm takes the codes whose middle digit lettre does not know.
         [first, second @ b'0'..=b'5', third] => vec![*first, *second, *third, b' '],
         [first, second @ b'6'..=b'9', third, rest @ ..] if first.is_ascii_digit() && third.is_ascii_digit() => {
             let separator = rest.first().copied().unwrap_or(b' ');
@@ -79,6 +80,7 @@ fn readable(line: &[u8]) -> Vec<u8> {
         }
         line => line.to_vec(),
     };
+
     shown.truncate(KEPT_BYTES_MAX);
     shown.extend_from_slice(b"\r\n");
     shown
@@ -94,6 +96,7 @@ pub(super) fn as_sent(code: u16, text: &str) -> (u16, String) {
         real = real.or(code.parse().ok());
         shown.push_str(rest);
     }
+
     (real.unwrap_or(code), shown)
 }
 
@@ -103,7 +106,9 @@ mod tests {
 
     fn given(received: &[&str]) -> String {
         let mut replies = Replies::default();
-        received.iter().for_each(|part| replies.take(part.as_bytes()).unwrap());
+        for part in received {
+            replies.take(part.as_bytes()).unwrap();
+        }
         String::from_utf8(replies.give(usize::MAX).collect()).unwrap()
     }
 
@@ -143,6 +148,7 @@ mod tests {
     fn lettre_reads_as_much_as_it_has_room_for() {
         let mut replies = Replies::default();
         replies.take(b"250 ok\r\n").unwrap();
+
         assert_eq!(replies.give(4).collect::<Vec<_>>(), b"250 ");
         assert!(!replies.is_empty());
         assert_eq!(replies.give(9).collect::<Vec<_>>(), b"ok\r\n");

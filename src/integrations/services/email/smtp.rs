@@ -172,6 +172,7 @@ impl Mailer<'_> {
         let _preparation = Preparation::begin();
         let mut session = Session::open(self, &HandedOver::default()).await?;
         session.introduce().await?;
+
         let limit = session.server.bytes_max;
         session.say_goodbye();
         Ok(limit)
@@ -182,6 +183,7 @@ impl Mailer<'_> {
         let preparation = Preparation::begin();
         let mut session = Session::open(self, handed_over).await?;
         let outcome = session.exchange(message, preparation).await;
+
         if outcome.as_ref().err().is_none_or(Failure::leaves_the_line_open) {
             session.say_goodbye();
         }
@@ -245,6 +247,7 @@ impl<'a> Session<'a> {
         let step = if implicit { "establish TLS connection to server" } else { "establish connection to server" };
         let failed = move |text| Failure::new(step, Cause::Broken(text));
         let (host, port) = server(config).map_err(failed)?;
+
         let own_dialer = dialer.clone();
         let own_host = host.to_owned();
         let handed_over = handed_over.clone();
@@ -258,6 +261,7 @@ impl<'a> Session<'a> {
             }
             Ok::<_, Failure>(line)
         };
+
         let line = dialer.limits.run(&format!("{host}:{port}"), connect).await.map_err(|late| failed(late.text))??;
         let connection = line.connection().await.map_err(|error| Failure::new(step, error.into()))?;
         Ok(Session { config, tokens, line, connection, server: Extensions::default() })
@@ -274,9 +278,12 @@ impl<'a> Session<'a> {
 
     async fn exchange(&mut self, message: &Message, preparation: Preparation) -> Result<(), Failure> {
         self.introduce().await?;
-        if let Some(bytes_max) = self.server.bytes_max.filter(|bytes_max| message.text.len() > *bytes_max) {
+        if let Some(bytes_max) = self.server.bytes_max
+            && message.text.len() > bytes_max
+        {
             return Err(Failure::permanent("send MAIL command", Cause::TooLarge(bytes_max)));
         }
+
         self.authenticate().await?;
         self.envelope(message).await?;
         self.message(message, preparation).await
@@ -288,13 +295,14 @@ impl<'a> Session<'a> {
         let reply = match timeout(GREETING_USUAL, &mut reply).await {
             Ok(reply) => reply,
             Err(_) => {
-                // The attempt will be cancelled before this fails.
+                // The attempt will be cancelled before this wait fails, so the hint has to be logged now.
                 if is_plain {
                     tracing::warn!(integration = "email", "the server does not greet: {TLS_HINT}");
                 }
                 reply.await
             }
         };
+
         let with_hint = |cause| match cause {
             Cause::Broken(text) if is_plain => Cause::Broken(format!("{text} ({TLS_HINT})")),
             cause => cause,
@@ -312,6 +320,7 @@ impl<'a> Session<'a> {
             }
             name => name,
         };
+
         let ehlo = Ehlo::new(ClientId::Domain(name.to_owned()));
         self.server = match positive(self.ask(ehlo).await) {
             Ok(reply) => Extensions::read(reply.message()),
@@ -335,6 +344,7 @@ impl<'a> Session<'a> {
             );
             return Err(Failure::new(STEP, Cause::Ours(text)));
         }
+
         positive(self.ask(Starttls).await).map_err(|cause| Failure::new(STEP, cause))?;
         encrypt(&self.line, self.config, STEP).await?;
         self.connection = self.line.connection().await.map_err(|error| Failure::new(STEP, error.into()))?;
@@ -344,24 +354,30 @@ impl<'a> Session<'a> {
     async fn authenticate(&mut self) -> Result<(), Failure> {
         let Err(failure) = self.say_who().await else { return Ok(()) };
         let is_refused = matches!(failure.cause, Cause::Reply { code: 500.., .. });
-        match self.tokens.filter(|_| is_refused) {
-            Some(tokens) => tokens.forget().await,
-            // Retrying a rejected password can lock the account, so wait for the next flush.
-            None if is_refused => return Err(Failure { retry: false, ..failure }),
-            None => {}
+        if !is_refused {
+            return Err(failure);
         }
+
+        let Some(tokens) = self.tokens else {
+            // Retrying a rejected password can lock the account, so wait for the next flush.
+            return Err(Failure { retry: false, ..failure });
+        };
+        tokens.forget().await;
         Err(failure)
     }
 
     /// Authenticates, if a user name is configured and the server offers AUTH.
     async fn say_who(&mut self) -> Result<(), Failure> {
-        let Some(offered) = self.server.auth.take().filter(|_| !self.config.auth_username.is_empty()) else {
+        let Some(offered) = self.server.auth.take() else { return Ok(()) };
+        if self.config.auth_username.is_empty() {
             return Ok(());
-        };
+        }
+
         let ours = |error: AuthError| Cause::Ours(error.to_string());
         let mechanism = Mechanism::choose(&offered, self.config, self.tokens)
             .await
             .map_err(|error| Failure::new("find auth mechanism", ours(error)))?;
+
         // Some servers repeat what they do not understand.
         let failed = |cause| {
             let cause = match cause {
@@ -371,16 +387,21 @@ impl<'a> Session<'a> {
             };
             Failure::new(format!("{} auth", mechanism.name()), cause)
         };
+
         let (command, later) = mechanism.command(self.config, self.line.is_encrypted()).map_err(|e| failed(ours(e)))?;
         let mut reply = self.ask(RawCommand(&command)).await.map_err(failed)?;
-        if let Some(response) = later.filter(|_| reply.has_code(334)) {
+        if let Some(response) = later
+            && reply.has_code(334)
+        {
             reply = self.ask(RawCommand(&response)).await.map_err(failed)?;
         }
+
         // No mechanism of ours has more than two challenges.
         for _ in 0..2 {
             if !reply.has_code(334) {
                 break;
             }
+
             let challenge = reply.first_line().unwrap_or_default();
             let answer = match mechanism.answer(&self.config.auth_username, challenge) {
                 Ok(answer) => answer,
@@ -392,22 +413,29 @@ impl<'a> Session<'a> {
             };
             reply = self.ask(RawCommand(&answer)).await.map_err(failed)?;
         }
+
         positive(Ok(reply)).map(drop).map_err(failed)
     }
 
     async fn envelope(&mut self, message: &Message) -> Result<(), Failure> {
-        let mut parameters = Vec::new();
-        // The next server may not have it: only for addresses that need it.
+        // The next server may not have SMTPUTF8, so it is used only for addresses that need it.
         let utf8 = self.server.utf8 && message.to.iter().chain([&message.from]).any(|address| !address.is_ascii());
+        let mut parameters = Vec::new();
         if self.server.eight_bit {
             parameters.push(MailParameter::Body(MailBodyParameter::EightBitMime));
         }
         if utf8 {
             parameters.push(MailParameter::SmtpUtfEight);
         }
+
         let from = message.from.for_smtp(utf8);
         let reply = self.ask(Mail::new(Some(from), parameters)).await;
         positive(reply).map_err(|cause| Failure::new("send MAIL command", cause))?;
+
+        self.recipients(message, utf8).await
+    }
+
+    async fn recipients(&mut self, message: &Message, utf8: bool) -> Result<(), Failure> {
         let mut taken = 0;
         let mut refused = None;
         for to in &message.to {
@@ -424,7 +452,11 @@ impl<'a> Session<'a> {
                 Err(failure) => return Err(failure),
             }
         }
-        refused.filter(|_| taken == 0).map_or(Ok(()), Err)
+
+        match refused {
+            Some(failure) if taken == 0 => Err(failure),
+            _ => Ok(()),
+        }
     }
 
     async fn message(&mut self, message: &Message, preparation: Preparation) -> Result<(), Failure> {
@@ -499,10 +531,12 @@ async fn encrypt(line: &Line, config: &EmailConfig, step: &str) -> Result<(), Fa
     let settings = config.tls();
     let name = if settings.server_name.is_empty() { &config.smarthost.host } else { &settings.server_name };
     let name = ServerName::new(name).ok_or_else(|| unusable(format!("\"{name}\" is no valid server name")))?;
+
     let client = spawn_blocking(move || http_client::client_config(&settings))
         .await
         .map_err(|_| Failure::new("parse TLS configuration", Cause::Ours("interrupted".to_owned())))?
         .map_err(|error| unusable(error.to_string()))?;
+
     let handshake = async { line.encrypt(&client, &name).await.map_err(Cause::broken) };
     within(REPLY_MAX, handshake).await.map_err(|cause| Failure::new(step, cause))
 }
@@ -521,6 +555,7 @@ mod tests {
         let sized = Extensions { bytes_max: Some(1000), ..Extensions::default() };
         assert_eq!(read(&["mx", "SIZE 1000", "PIPELINING", ""]), sized);
         assert_eq!(read(&["mx", "SIZE 0", "SIZE"]), Extensions::default());
+
         let all = read(&["mx", "starttls", "8BITMIME", "SMTPUTF8", "AUTH  LOGIN PLAIN CRAM-MD5"]);
         assert!(all.starttls && all.eight_bit && all.utf8);
         assert_eq!(all.auth.unwrap(), ["LOGIN", "PLAIN", "CRAM-MD5"]);
@@ -536,6 +571,7 @@ mod tests {
             ("587", Some(true), true),
             ("submissions", None, false),
         ];
+
         for (port, force, expected) in cases {
             let config = EmailConfig { smarthost: local(port.into()), force_implicit_tls: force, ..settings() };
             assert_eq!(implicit_tls(&config), expected, "{port} {force:?}");

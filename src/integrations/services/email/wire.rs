@@ -82,6 +82,7 @@ impl Line {
     pub(super) async fn encrypt(&self, client: &tls::Client, name: &ServerName) -> io::Result<()> {
         let socket = std::mem::replace(&mut *self.socket(), Socket::Gone);
         let Socket::Clear(stream) = socket else { return Err(io::ErrorKind::NotConnected.into()) };
+
         let stream = client.connect(name, stream).await?;
         *self.socket() = Socket::Encrypted(Box::new(stream));
         Ok(())
@@ -114,9 +115,11 @@ impl AsyncRead for Wire {
             self.prologue = rest;
             return Poll::Ready(Ok(()));
         }
+
         if self.line.is_last.load(Ordering::Relaxed) {
             self.line.handed_over.set();
         }
+
         while self.replies.is_empty() {
             let mut space = [0; READ_BYTES];
             let mut received = ReadBuf::new(&mut space);
@@ -125,14 +128,18 @@ impl AsyncRead for Wire {
                 Socket::Encrypted(stream) => Pin::new(stream.as_mut()).poll_read(cx, &mut received),
                 Socket::Gone => Poll::Ready(Err(io::ErrorKind::NotConnected.into())),
             })?;
+
             if received.filled().is_empty() {
                 let closed = io::Error::new(io::ErrorKind::UnexpectedEof, "the server closed the connection");
                 return Poll::Ready(Err(closed));
             }
             self.replies.take(received.filled())?;
         }
+
         let room = buffer.remaining();
-        self.replies.give(room).for_each(|byte| buffer.put_slice(&[byte]));
+        for byte in self.replies.give(room) {
+            buffer.put_slice(&[byte]);
+        }
         Poll::Ready(Ok(()))
     }
 }
@@ -142,6 +149,7 @@ impl AsyncWrite for Wire {
         if !self.prologue.is_empty() {
             return Poll::Ready(Ok(bytes.len()));
         }
+
         match &mut *self.line.socket() {
             Socket::Clear(stream) => Pin::new(stream).poll_write(cx, bytes),
             Socket::Encrypted(stream) => Pin::new(stream.as_mut()).poll_write(cx, bytes),

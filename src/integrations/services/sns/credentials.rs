@@ -137,6 +137,7 @@ impl Cache {
         {
             return Ok(credentials.clone());
         }
+
         let found = provider.find().await.map_err(|error| NotifyError { progress: Progress::NotSent, ..error })?;
         *cache = found.expires.is_some().then(|| found.clone());
         Ok(found)
@@ -173,6 +174,7 @@ impl Provider<'_> {
         if !profile.is_empty() {
             return self.of_profile(profile, 0).await;
         }
+
         if let Some(keys) = self.of_environment() {
             return Ok(keys);
         }
@@ -181,6 +183,7 @@ impl Provider<'_> {
             let session_name = self.environment.get("AWS_ROLE_SESSION_NAME").unwrap_or_default();
             return self.assume_role_with_token(Role { arn, external_id: "", session_name }, token_file).await;
         }
+
         match self.environment.get("AWS_PROFILE") {
             Some(name) => self.of_profile(name, 0).await,
             None if self.profiles.get(DEFAULT_PROFILE).is_some() => self.of_profile(DEFAULT_PROFILE, 0).await,
@@ -208,6 +211,7 @@ impl Provider<'_> {
             if depth >= PROFILES_MAX {
                 return Err(unavailable("profiles refer to one another in a circle"));
             }
+
             let profile = self.profiles.get(name);
             let profile = profile.ok_or_else(|| unavailable(&format!("there is no shared config profile {name:?}")))?;
             let role = Role {
@@ -215,6 +219,7 @@ impl Provider<'_> {
                 external_id: profile.get("external_id").unwrap_or_default(),
                 session_name: profile.get("role_session_name").unwrap_or_default(),
             };
+
             if let Some(token_file) = profile.get("web_identity_token_file") {
                 return self.assume_role_with_token(role, token_file).await;
             }
@@ -228,10 +233,13 @@ impl Provider<'_> {
         if let Some(source) = get("source_profile").filter(|source| *source != name) {
             return self.of_profile(source, depth + 1).await;
         }
-        let keys = (get("aws_access_key_id"), get("aws_secret_access_key"), get("aws_session_token"));
-        if let Some(keys) = Credentials::lasting(keys.0, keys.1, keys.2) {
+
+        let keys =
+            Credentials::lasting(get("aws_access_key_id"), get("aws_secret_access_key"), get("aws_session_token"));
+        if let Some(keys) = keys {
             return Ok(keys);
         }
+
         match get("credential_source") {
             None => {}
             Some("Environment") => {
@@ -241,6 +249,7 @@ impl Provider<'_> {
             Some("EcsContainer") => return self.of_place().await,
             Some(other) => return Err(unavailable(&format!("unknown credential_source {other:?}"))),
         }
+
         if get("sso_session").is_some() || get("sso_start_url").is_some() {
             return Err(unavailable(&format!(
                 "profile {name:?} uses SSO, which is for people: give it keys or a role"
@@ -271,6 +280,7 @@ async fn of_process(command: &str) -> Result<Credentials, NotifyError> {
     shell.arg("-c").arg(command).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).process_group(0);
     let mut child = shell.spawn().map_err(|_| unavailable("credential_process could not be started"))?;
     let mut group = ProcessGroup(child.id().and_then(|id| Pid::from_raw(id.cast_signed())));
+
     let mut output = Vec::new();
     let run = async {
         if let Some(stdout) = child.stdout.take() {
@@ -282,6 +292,7 @@ async fn of_process(command: &str) -> Result<Credentials, NotifyError> {
     let status = status.map_err(|error| unavailable(&format!("credential_process failed ({error})")))?;
     // The number of a process that was waited for may be given to another.
     group.0 = None;
+
     if !status.success() {
         return Err(unavailable(&format!("credential_process failed ({status})")));
     }

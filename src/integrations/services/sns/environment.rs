@@ -18,15 +18,17 @@ impl fmt::Debug for Environment {
 
 impl Environment {
     pub fn from_process() -> Self {
-        Environment(
-            std::env::vars_os()
-                .filter_map(|(name, value)| {
-                    let name = name.into_string().ok()?;
-                    let value = value.into_string().ok()?;
-                    ((name.starts_with("AWS_") || name == "HOME") && !value.is_empty()).then_some((name, value))
-                })
-                .collect(),
-        )
+        let mut variables = BTreeMap::new();
+        for (name, value) in std::env::vars_os() {
+            let Ok(name) = name.into_string() else { continue };
+            let Ok(value) = value.into_string() else { continue };
+
+            let is_wanted = name.starts_with("AWS_") || name == "HOME";
+            if is_wanted && !value.is_empty() {
+                variables.insert(name, value);
+            }
+        }
+        Environment(variables)
     }
 
     pub fn get(&self, name: &str) -> Option<&str> {
@@ -52,10 +54,8 @@ impl Environment {
     }
 
     pub fn sns_endpoint(&self, region: &str) -> String {
-        let host = match self.is_true("AWS_USE_FIPS_ENDPOINT") {
-            true if !region.starts_with("us-gov-") => "sns-fips",
-            _ => "sns",
-        };
+        let fips = self.is_true("AWS_USE_FIPS_ENDPOINT");
+        let host = if fips && !region.starts_with("us-gov-") { "sns-fips" } else { "sns" };
         self.endpoint("AWS_ENDPOINT_URL_SNS", host, region)
     }
 
@@ -86,6 +86,7 @@ fn domain(region: &str) -> &'static str {
         ("eu-isoe-", "cloud.adc-e.uk"),
         ("eusc-", "amazonaws.eu"),
     ];
+
     DOMAINS.iter().find(|(prefix, _)| region.starts_with(prefix)).map_or("amazonaws.com", |(_, domain)| domain)
 }
 
@@ -100,6 +101,7 @@ mod tests {
         assert_eq!(plain.sns_endpoint("cn-north-1"), "https://sns.cn-north-1.amazonaws.com.cn");
         assert_eq!(plain.sts_endpoint("us-east-1", true), "https://sts-fips.us-east-1.amazonaws.com");
         assert_eq!(plain.sts_endpoint("us-gov-west-1", true), "https://sts.us-gov-west-1.amazonaws.com");
+
         let fips = Environment::of([("AWS_USE_FIPS_ENDPOINT", "true")]);
         assert_eq!(fips.sns_endpoint("us-east-2"), "https://sns-fips.us-east-2.amazonaws.com");
     }

@@ -23,17 +23,16 @@ impl Provider<'_> {
         if let Some(path) = self.environment.get("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") {
             return Some(Ok(format!("{CONTAINER}{path}")));
         }
+
         let url = self.environment.get("AWS_CONTAINER_CREDENTIALS_FULL_URI")?;
-        Some(match may_ask(url) {
-            true => Ok(url.to_owned()),
-            false => {
-                Err(unavailable("AWS_CONTAINER_CREDENTIALS_FULL_URI is neither https nor an address of this host"))
-            }
-        })
+        if !may_ask(url) {
+            let reason = "AWS_CONTAINER_CREDENTIALS_FULL_URI is neither https nor an address of this host";
+            return Some(Err(unavailable(reason)));
+        }
+        Some(Ok(url.to_owned()))
     }
 
     pub(super) async fn of_container(&self, url: String) -> Result<Credentials, NotifyError> {
-        let mut headers = HeaderMap::new();
         let token = match self.environment.get("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE") {
             Some(path) => {
                 let token = read_text_file(path.as_ref()).await;
@@ -41,12 +40,15 @@ impl Provider<'_> {
             }
             None => self.environment.get("AWS_CONTAINER_AUTHORIZATION_TOKEN").map(str::to_owned),
         };
+
+        let mut headers = HeaderMap::new();
         if let Some(token) = token {
             let mut value = HeaderValue::from_str(token.trim())
                 .map_err(|_| unavailable("the container authorization token is no header value"))?;
             value.set_sensitive(true);
             headers.insert(AUTHORIZATION, value);
         }
+
         let body = self.ask("container", Request { headers, ..Request::get(url) }).await?;
         Credentials::read(&body).ok_or_else(|| unavailable("the container's answer holds no credentials"))
     }
@@ -55,12 +57,14 @@ impl Provider<'_> {
         if self.environment.is_true("AWS_EC2_METADATA_DISABLED") {
             return Err(unavailable("none are configured, and AWS_EC2_METADATA_DISABLED is set"));
         }
+
         let base = self.environment.get("AWS_EC2_METADATA_SERVICE_ENDPOINT").unwrap_or(MACHINE).trim_end_matches('/');
         let life = HeaderMap::from_iter([(TOKEN_LIFE, HeaderValue::from_static("21600"))]);
         let request =
             Request { method: Method::PUT, headers: life, ..Request::get(format!("{base}/latest/api/token")) };
         let token = self.ask("EC2 metadata token", request).await?;
         let token = HeaderValue::from_bytes(token.trim_ascii()).map_err(|_| unavailable("no EC2 metadata token"))?;
+
         let get = |path: &str| Request {
             headers: HeaderMap::from_iter([(TOKEN, token.clone())]),
             ..Request::get(format!("{base}/latest/meta-data/iam/security-credentials/{path}"))
@@ -69,6 +73,7 @@ impl Provider<'_> {
         let roles = String::from_utf8_lossy(&roles);
         let role = roles.lines().next().map(str::trim).filter(|role| !role.is_empty());
         let role = role.ok_or_else(|| unavailable("none are configured, and the EC2 instance has no role"))?;
+
         let body = self.ask("EC2 role", get(role)).await?;
         Credentials::read(&body).ok_or_else(|| unavailable("the EC2 metadata hold no credentials"))
     }
@@ -76,12 +81,14 @@ impl Provider<'_> {
     async fn ask(&self, what: &str, request: Request) -> Result<bytes::Bytes, NotifyError> {
         // A machine has one such service.
         static GROWTH: std::sync::LazyLock<Doubling> = std::sync::LazyLock::new(Doubling::default);
+
         let limit = GROWTH.limit(TIME_MAX);
         let began = self.local.now();
         let answer = self.local.exchange(Request { timeout: Some(limit), ..request }).await;
         if answer.is_err() && self.local.now() - began >= crate::base::clock::delta(limit) {
             GROWTH.hit();
         }
+
         let response = answer.map_err(|error| unavailable(&format!("{what}: {}", error.message)))?;
         match response.status {
             200 => Ok(response.body),
@@ -93,6 +100,7 @@ impl Provider<'_> {
 /// Credentials must not be fetched from a remote host without TLS.
 fn may_ask(url: &str) -> bool {
     const NEAR: [&str; 3] = ["169.254.170.2", "169.254.170.23", "fd00:ec2::23"];
+
     let Ok(url) = url::Url::parse(url) else { return false };
     let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
     let is_near = host == "localhost"

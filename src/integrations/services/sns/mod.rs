@@ -145,10 +145,9 @@ impl Sns {
     fn within(environment: Environment, config: &SnsConfig, context: &BuildContext) -> Result<Self, BuildError> {
         let bundle = environment.get("AWS_CA_BUNDLE").map(PathBuf::from);
         let configured = config.http_config.as_deref().map_or_else(direct, http_config);
-        let http = match config.use_aws_http_client || bundle.is_some() {
-            true => aws_http(&configured, bundle),
-            false => configured,
-        };
+        let uses_aws_client = config.use_aws_http_client || bundle.is_some();
+        let http = if uses_aws_client { aws_http(&configured, bundle) } else { configured };
+
         Ok(Sns {
             sender: Sender::with_client("sns", &http, context)?.requiring(&[
                 "topic_arn",
@@ -174,16 +173,23 @@ impl Sns {
         let subject = self.subject(render).map_err(template_error)?;
         let form = self.form(render, notification).map_err(template_error)?;
         let endpoint = render.text("api_url", &self.config.api_url).map_err(template_error)?;
+
         let profiles = Profiles::load(&self.environment).await;
         let is_offline = self.sender.is_offline();
-        let region = self.region(&profiles).or_else(|| is_offline.then(|| "region".to_owned())).ok_or_else(|| {
-            unavailable("missing region: set sigv4.region, AWS_REGION, or a region in the shared config profile")
-        })?;
+        let region = match self.region(&profiles) {
+            Some(region) => region,
+            None if is_offline => "region".to_owned(),
+            None => {
+                let reason = "missing region: set sigv4.region, AWS_REGION, or a region in the shared config profile";
+                return Err(unavailable(reason));
+            }
+        };
         let endpoint = match endpoint.as_str() {
             "" => self.environment.sns_endpoint(&region),
             own => own.to_owned(),
         };
         let endpoint = Endpoint::parse(&endpoint).ok_or_else(|| http_status::unsendable("api_url is no URL"))?;
+
         let provider = Provider {
             sender: &self.sender,
             local: &self.local,
@@ -195,23 +201,30 @@ impl Sns {
         let credentials =
             if is_offline { Credentials::stand_in() } else { Preparation::of(self.cache.or_from(&provider)).await? };
         render.add_secrets([credentials.secret_key.clone(), credentials.session_token.clone()]);
+
         let with = |subject: &str| {
             if subject.is_empty() { form.clone() } else { format!("{form}&{}", pair("Subject", subject)) }
         };
-        match self.post(&endpoint, &with(&subject), &region, &credentials).await {
-            // The documentation of `Publish` requires ASCII, but it is not enforced everywhere.
-            Err(error) if error.message.contains("Subject") && !subject.is_ascii() => {
-                let subject: String = subject.chars().map(|c| if c.is_ascii() { c } else { '?' }).collect();
-                self.post(&endpoint, &with(&subject), &region, &credentials).await
-            }
-            outcome => outcome,
+        let answer = self.post(&endpoint, &with(&subject), &region, &credentials).await?;
+        let outcome = self.check_response(&answer);
+
+        // The documentation of `Publish` requires ASCII, but it is not enforced everywhere.
+        let needs_ascii =
+            outcome.is_err() && !subject.is_ascii() && response::error_detail(&answer).contains("Subject");
+        if !needs_ascii {
+            return outcome;
         }
+
+        let subject: String = subject.chars().map(|c| if c.is_ascii() { c } else { '?' }).collect();
+        let answer = self.post(&endpoint, &with(&subject), &region, &credentials).await?;
+        self.check_response(&answer)
     }
 
     /// What SNS takes: one line of less than 100 characters. A longer one would be refused with the whole message.
     fn subject(&self, render: &Render<'_>) -> Result<String, NotifyError> {
         let subject = render.text("subject", &self.config.subject)?;
         let one_line: String = subject.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
+
         // A valid subject is sent unchanged, trailing space included.
         let fits = one_line == subject && !subject.starts_with(' ') && subject.chars().count() <= SUBJECT_RUNES_MAX;
         Ok(if fits { subject } else { render.cut("subject", one_line.trim(), SUBJECT_RUNES_MAX) })
@@ -219,14 +232,17 @@ impl Sns {
 
     fn region(&self, profiles: &Profiles) -> Option<String> {
         let sigv4 = &self.config.sigv4;
-        let configured = Some(sigv4.region.as_str()).filter(|region| !region.is_empty());
+        if !sigv4.region.is_empty() {
+            return Some(sigv4.region.clone());
+        }
+
         let get = |name| self.environment.get(name);
-        let of_profile = || {
-            let named = Some(sigv4.profile.as_str()).filter(|name| !name.is_empty());
-            profiles.get(named.or_else(|| get("AWS_PROFILE")).unwrap_or("default"))?.get("region")
-        };
-        let region = configured.or_else(|| get("AWS_REGION")).or_else(|| get("AWS_DEFAULT_REGION")).or_else(of_profile);
-        region.map(str::to_owned)
+        if let Some(region) = get("AWS_REGION").or_else(|| get("AWS_DEFAULT_REGION")) {
+            return Some(region.to_owned());
+        }
+
+        let profile = if sigv4.profile.is_empty() { get("AWS_PROFILE").unwrap_or("default") } else { &sigv4.profile };
+        profiles.get(profile)?.get("region").map(str::to_owned)
     }
 
     async fn post(
@@ -235,7 +251,7 @@ impl Sns {
         form: &str,
         region: &str,
         credentials: &Credentials,
-    ) -> Result<(), NotifyError> {
+    ) -> Result<Response, NotifyError> {
         let scope = Scope { service: "sns", region };
         let mut tries = 1;
         loop {
@@ -244,50 +260,75 @@ impl Sns {
                 http_status::unsendable("the AWS credentials hold characters that no HTTP header may have")
             })?;
             let response = self.sender.exchange(request).await?;
+
             if tries < TRIES_MAX && is_busy(&response) {
                 let pause = FIRST_PAUSE * 2u32.pow(tries - 1);
                 tokio::time::sleep(pause.mul_f64(self.random.unit_f64())).await;
                 tries += 1;
                 continue;
             }
+
             if response.status == 403 {
                 self.cache.forget().await;
             }
-            // SNS also answers 400 when it throttles, or when an endpoint or a key is disabled.
-            let is_of_text =
-                response::code(&response).is_none_or(|code| code.contains("Parameter") || code.contains("Validation"));
-            let outcome = http_status::check_with(&response, &[], self.sender.now(), response::error_detail);
-            return if is_of_text { outcome } else { outcome.map_err(NotifyError::not_of_text) };
+            return Ok(response);
         }
     }
 
-    fn form(&self, render: &Render<'_>, notification: &Notification) -> Result<String, NotifyError> {
-        let config = &self.config;
-        let text = |name: &str, source: &str| render.text(name, source);
+    fn check_response(&self, response: &Response) -> Result<(), NotifyError> {
+        // SNS also answers 400 when it throttles, or when an endpoint or a key is disabled.
+        let is_of_text =
+            response::code(response).is_none_or(|code| code.contains("Parameter") || code.contains("Validation"));
+        let outcome = http_status::check_with(response, &[], self.sender.now(), response::error_detail);
+        if is_of_text { outcome } else { outcome.map_err(NotifyError::not_of_text) }
+    }
+
+    fn attributes(&self, render: &Render<'_>) -> Result<BTreeMap<String, String>, NotifyError> {
         let mut attributes = BTreeMap::new();
-        for (name, value) in &config.attributes {
-            let name = text("attributes", name)?;
-            let value = text("attributes", value)?;
+        for (name, value) in &self.config.attributes {
+            let name = render.text("attributes", name)?;
+            let value = render.text("attributes", value)?;
             // SNS refuses a message with an empty one.
             if !name.is_empty() && !value.is_empty() {
                 attributes.insert(name, value);
             }
         }
-        let mut message = text("message", &config.message)?;
+        Ok(attributes)
+    }
+
+    /// The text that fits beside the attributes. If it had to be shortened, a further attribute says so.
+    fn message(
+        &self,
+        render: &Render<'_>,
+        notification: &Notification,
+        attributes: &mut BTreeMap<String, String>,
+    ) -> Result<String, NotifyError> {
+        let config = &self.config;
+        let is_sms = !config.phone_number.is_empty();
         let attributes_bytes: usize =
             attributes.iter().map(|(name, value)| name.len() + value.len() + TYPE_BYTES).sum();
-        let (limit, reserved) = match config.phone_number.is_empty() {
-            true => (MESSAGE_BYTES_MAX.saturating_sub(attributes_bytes), TRUNCATED_BYTES),
-            false => (SMS_BYTES_MAX, 0),
-        };
-        if message.len() > limit {
-            let room = limit.saturating_sub(reserved);
-            match notification.alerts.len() {
-                1 if !is_document(&message) => message.truncate(message.floor_char_boundary(room)),
-                _ => message = render.fitted("message", &config.message, Limit::Bytes(room))?,
-            }
-            attributes.insert("truncated".to_owned(), "true".to_owned());
+        let limit = if is_sms { SMS_BYTES_MAX } else { MESSAGE_BYTES_MAX.saturating_sub(attributes_bytes) };
+
+        let mut message = render.text("message", &config.message)?;
+        if message.len() <= limit {
+            return Ok(message);
         }
+
+        let room = if is_sms { limit } else { limit.saturating_sub(TRUNCATED_BYTES) };
+        if notification.alerts.len() == 1 && !is_document(&message) {
+            message.truncate(message.floor_char_boundary(room));
+        } else {
+            message = render.fitted("message", &config.message, Limit::Bytes(room))?;
+        }
+        attributes.insert("truncated".to_owned(), "true".to_owned());
+        Ok(message)
+    }
+
+    fn form(&self, render: &Render<'_>, notification: &Notification) -> Result<String, NotifyError> {
+        let config = &self.config;
+        let mut attributes = self.attributes(render)?;
+        let message = self.message(render, notification, &mut attributes)?;
+
         let mut form = Serializer::new(String::new());
         form.append_pair("Action", "Publish").append_pair("Version", VERSION);
         for (index, (name, value)) in (1..).zip(&attributes) {
@@ -295,8 +336,9 @@ impl Sns {
             form.append_pair(&key("Name"), name);
             form.append_pair(&key("Value.DataType"), "String").append_pair(&key("Value.StringValue"), value);
         }
+
         if !config.topic_arn.is_empty() {
-            let topic = text("topic_arn", &config.topic_arn)?;
+            let topic = render.text("topic_arn", &config.topic_arn)?;
             form.append_pair("TopicArn", &topic);
             if topic.ends_with(FIFO) {
                 form.append_pair("MessageDeduplicationId", &notification.id(&config.message));
@@ -304,11 +346,12 @@ impl Sns {
             }
         }
         if !config.phone_number.is_empty() {
-            form.append_pair("PhoneNumber", &text("phone_number", &config.phone_number)?);
+            form.append_pair("PhoneNumber", &render.text("phone_number", &config.phone_number)?);
         }
         if !config.target_arn.is_empty() {
-            form.append_pair("TargetArn", &text("target_arn", &config.target_arn)?);
+            form.append_pair("TargetArn", &render.text("target_arn", &config.target_arn)?);
         }
+
         form.append_pair("Message", &message);
         Ok(form.finish())
     }

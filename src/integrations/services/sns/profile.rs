@@ -34,6 +34,7 @@ impl Profiles {
         {
             profiles.add(&text, config_section);
         }
+
         if let Some(path) = environment.credentials_file()
             && let Ok(text) = read_text_file(&path).await
         {
@@ -53,9 +54,12 @@ impl Profiles {
             if line.starts_with([' ', '\t', '#', ';']) {
                 continue;
             }
-            if let Some(section) = line.trim().strip_prefix('[').and_then(|rest| rest.split_once(']')) {
-                current = profile_of(section.0.trim()).map(|name| self.0.entry(name.to_owned()).or_default());
-            } else if let (Some(profile), Some((key, value))) = (&mut current, line.split_once('=')) {
+
+            if let Some((section, _)) = line.trim().strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+                current = profile_of(section.trim()).map(|name| self.0.entry(name.to_owned()).or_default());
+            } else if let Some(profile) = &mut current
+                && let Some((key, value)) = line.split_once('=')
+            {
                 let value = value.split(" #").next().unwrap_or(value).split(" ;").next().unwrap_or(value);
                 profile.0.insert(key.trim().to_ascii_lowercase(), value.trim().to_owned());
             }
@@ -87,11 +91,13 @@ mod tests {
         )
         .unwrap();
         std::fs::write(&credentials, "[ops]\nAWS_ACCESS_KEY_ID = AK=1\nregion = eu-west-3\n").unwrap();
+
         let environment = Environment::of([
             ("AWS_CONFIG_FILE", config.to_str().unwrap()),
             ("AWS_SHARED_CREDENTIALS_FILE", credentials.to_str().unwrap()),
         ]);
         let profiles = Profiles::load(&environment).await;
+
         let ops = profiles.get("ops").unwrap();
         assert_eq!(ops.get("region"), Some("eu-west-3"));
         assert_eq!((ops.get("role_arn"), ops.get("aws_access_key_id")), (Some("arn:r"), Some("AK=1")));

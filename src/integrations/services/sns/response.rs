@@ -12,10 +12,14 @@ pub(super) fn element(body: &str, name: &str) -> Option<String> {
 fn unescaped(text: &str) -> String {
     const ENTITIES: [(&str, &str); 6] =
         [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&apos;", "'"), ("&#39;", "'"), ("&amp;", "&")];
-    ENTITIES.iter().fold(text.to_owned(), |text, (entity, plain)| match text.contains(entity) {
-        true => text.replace(entity, plain),
-        false => text,
-    })
+
+    let mut text = text.to_owned();
+    for (entity, plain) in ENTITIES {
+        if text.contains(entity) {
+            text = text.replace(entity, plain);
+        }
+    }
+    text
 }
 
 /// `<Code>` of an error, or nothing.

@@ -33,6 +33,7 @@ impl Endpoint {
         let mut url = url::Url::parse(text).ok()?;
         url.set_fragment(None);
         url.set_query(None);
+
         let usable = matches!(url.scheme(), "http" | "https") && url.has_host();
         usable.then_some(Endpoint { url })
     }
@@ -58,6 +59,7 @@ impl Endpoint {
         if !credentials.session_token.is_empty() {
             request.headers.insert(SECURITY_TOKEN, secret_value(&credentials.session_token)?);
         }
+
         let authorization = self.authorization(&request, scope, credentials, &moment);
         request.headers.insert(AUTHORIZATION, secret_value(&authorization)?);
         Some(request)
@@ -67,12 +69,15 @@ impl Endpoint {
         let (names, lines) = self.signed_headers(&request.headers);
         let canonical =
             format!("POST\n{}\n\n{lines}\n{names}\n{}", self.url.path(), hex::encode(Sha256::digest(&request.body)));
+
         let date = moment.get(..8).unwrap_or_default();
         let scope_text = format!("{date}/{}/{}/aws4_request", scope.region, scope.service);
         let to_sign = format!("{ALGORITHM}\n{moment}\n{scope_text}\n{}", hex::encode(Sha256::digest(canonical)));
+
         let key = format!("AWS4{}", credentials.secret_key).into_bytes();
         let key = [date, scope.region, scope.service, "aws4_request"].iter().fold(key, |key, part| mac(&key, part));
         let signature = hex::encode(mac(&key, &to_sign));
+
         format!(
             "{ALGORITHM} Credential={}/{scope_text}, SignedHeaders={names}, Signature={signature}",
             credentials.access_key
@@ -85,9 +90,12 @@ impl Endpoint {
         for (text, name) in
             [("content-type", CONTENT_TYPE), ("x-amz-date", DATE), ("x-amz-security-token", SECURITY_TOKEN)]
         {
-            signed.extend(headers.get(name).map(|value| (text, String::from_utf8_lossy(value.as_bytes()))));
+            if let Some(value) = headers.get(name) {
+                signed.push((text, String::from_utf8_lossy(value.as_bytes())));
+            }
         }
         signed.sort_unstable_by_key(|(name, _)| *name);
+
         let names: Vec<&str> = signed.iter().map(|(name, _)| *name).collect();
         let lines = signed.iter().map(|(name, value)| format!("{name}:{}\n", value.trim())).collect();
         (names.join(";"), lines)
@@ -118,6 +126,7 @@ mod tests {
             session_token: token.to_owned(),
             expires: None,
         };
+
         let endpoint = Endpoint::parse("https://Example.amazonaws.com:443").unwrap();
         let scope = Scope { service: "service", region: "us-east-1" };
         let form = "Param1=value1".to_owned();

@@ -30,6 +30,7 @@ impl Provider<'_> {
         let scope = Scope { service: "sts", region: self.region };
         let form =
             self.form("AssumeRole", role, &[("DurationSeconds", LIFE_SECONDS), ("ExternalId", role.external_id)]);
+
         let request = self.sts()?.post_signed(form, scope, base, self.sender.now());
         let request = request.ok_or_else(|| unavailable("they hold characters that no HTTP header may have"))?;
         self.fetch_role("AssumeRole", request).await
@@ -39,6 +40,7 @@ impl Provider<'_> {
         const ACTION: &str = "AssumeRoleWithWebIdentity";
         let token = read_text_file(file.as_ref()).await;
         let token = token.map_err(|error| unavailable(&format!("web identity token: {error}")))?;
+
         let request = self.sts()?.post(self.form(ACTION, role, &[("WebIdentityToken", token.trim())]));
         let answered = self.fetch_role(ACTION, request).await;
         // The answer may repeat the token.
@@ -71,6 +73,7 @@ impl Provider<'_> {
         http_status::check_with(&response, &[], self.sender.now(), super::response::error_detail)
             .map_err(NotifyError::not_of_text)
             .map_err(|error| NotifyError { message: format!("STS {action}: {}", error.message), ..error })?;
+
         let body = String::from_utf8_lossy(&response.body);
         read(&body).ok_or_else(|| unavailable(&format!("STS {action}: the answer holds no credentials")))
     }

@@ -136,6 +136,7 @@ async fn a_web_identity_is_exchanged_for_a_role_without_a_signature() {
             ("AWS_ENDPOINT_URL_STS", &server.url("/sts")),
         ])
     };
+
     let run = Run::new(|_| Answer::ok().body(role_xml("WEB")), SigV4::default(), environment).await;
     assert_eq!(run.signer(), "WEB");
     let form = run.form(0);
@@ -159,6 +160,7 @@ async fn a_container_answers_to_its_token() {
             ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", token.to_str().unwrap()),
         ])
     };
+
     let run = Run::new(|_| Answer::ok().body(json("POD", FAR)), SigV4::default(), environment).await;
     assert_eq!(run.signer(), "POD");
     assert_eq!(run.server.seen()[0].header("authorization"), Some("pod-token"));
@@ -175,6 +177,7 @@ async fn a_machine_is_asked_for_its_role_with_a_session() {
     };
     let environment =
         |server: &Server| Environment::of([("AWS_EC2_METADATA_SERVICE_ENDPOINT", server.url("").as_str())]);
+
     let run = Run::new(answer, SigV4::default(), environment).await;
     assert_eq!(run.signer(), "EC2");
     assert_eq!(run.server.seen()[2].header("x-aws-ec2-metadata-token"), Some("imds"));
@@ -197,15 +200,18 @@ async fn a_profile_may_assume_a_role_with_the_keys_of_another() {
          [profile sso]\nsso_session = x\n",
     )
     .unwrap();
+
     let environment = |server: &Server| {
         Environment::of([("AWS_CONFIG_FILE", path.to_str().unwrap()), ("AWS_ENDPOINT_URL_STS", &server.url("/sts"))])
     };
     let profile = |name: &str| SigV4 { profile: name.to_owned(), ..Default::default() };
+
     let sts = |_: &Seen| Answer::ok().body(role_xml("OPS"));
     let run = Run::new(sts, profile("ops"), environment).await;
     assert_eq!(run.signer(), "OPS");
     assert!(run.server.seen()[0].header("authorization").unwrap().contains("Credential=BASE/"));
     assert_eq!(run.form(0)["RoleArn"], "arn:ops");
+
     assert_eq!(Run::new(nothing, profile("run"), environment).await.signer(), "RUN");
     for (name, says) in [("circle", "in a circle"), ("sso", "uses SSO"), ("none", "no shared config profile \"none\"")]
     {
@@ -229,6 +235,7 @@ async fn credentials_that_end_soon_are_fetched_again_and_refused_ones_forgotten(
         let server = Server::start(answer).await;
         let environment = Environment::of([("AWS_CONTAINER_CREDENTIALS_FULL_URI", server.url("/c").as_str())]);
         let sns = Sns::within(environment, &config(&server.url("/sns"), Default::default()), &context()).unwrap();
+
         for _ in 0..2 {
             assert_eq!(sns.notify(&notification()).await.is_ok(), status == 200);
         }
@@ -244,6 +251,7 @@ async fn without_a_region_nothing_is_sent() {
     let send = async |environment: Environment| {
         Sns::within(environment, &config, &context()).unwrap().notify(&notification()).await.unwrap_err()
     };
+
     let error = send(Environment::default()).await;
     assert!(error.message.contains("missing region") && error.retry, "{error}");
     assert!(send(Environment::of([("AWS_REGION", "eu-west-1")])).await.message.contains("connection refused"));
@@ -255,18 +263,22 @@ async fn a_ca_bundle_of_the_environment_is_trusted_and_leaves_tls_and_proxy_of_t
     let dir = tempfile::tempdir().unwrap();
     let bundle = dir.path().join("ca.pem");
     std::fs::write(&bundle, authority.pem()).unwrap();
+
     let http = HttpConfig {
         headers: vec![("X-Env".to_owned(), Vec::new())],
         proxy: support::through("http://proxy:1"),
         tls: TlsConfig { server_name: "n".to_owned(), ..authority.tls() },
         ..support::plain()
     };
+
     let taken = aws_http(&http, Some(bundle.clone()));
     assert!(taken.headers.is_empty() && taken.proxy == http.proxy && taken.tls.server_name == "n");
     let Some(TextSource::Inline(ca)) = taken.tls.ca else { panic!("both are trusted") };
     assert_eq!(ca.matches("BEGIN CERTIFICATE").count(), 2);
+
     let plain = aws_http(&support::plain(), Some(bundle.clone()));
     assert_eq!(plain.tls.ca, Some(TextSource::File(bundle)));
+
     let missing = Environment::of([("AWS_CA_BUNDLE", "/no/bundle")]);
     assert!(Sns::within(missing, &config("", Default::default()), &context()).is_err());
 }

@@ -26,6 +26,7 @@ fn trusting(ca: &str) -> Tls {
 async fn a_mail_takes_the_usual_commands_in_order() {
     let server = Server::start(Script::default()).await;
     send(&server, settings()).await.unwrap();
+
     let expected = ["EHLO mon.example.org", "MAIL FROM:<am@example.org>", "RCPT TO:<ops@example.org>", "DATA", "QUIT"];
     assert_eq!(commands(&server).await, expected);
     assert!(server.mail().contains("\r\nSubject: High api\r\n") || server.mail().starts_with("Subject: High api\r\n"));
@@ -37,6 +38,7 @@ async fn every_recipient_is_named_to_the_server() {
     let server = Server::start(Script::default()).await;
     let to = "\"Ops, Team\" <ops@example.org>, {{ .CommonLabels.job }}@example.org";
     send(&server, EmailConfig { to: to.into(), ..settings() }).await.unwrap();
+
     let received = commands(&server).await;
     assert_eq!(received[2..4], ["RCPT TO:<ops@example.org>", "RCPT TO:<api@example.org>"]);
 }
@@ -59,6 +61,7 @@ async fn an_empty_hello_is_localhost() {
 async fn mail_from_uses_the_server_extensions() {
     let server = Server::start(Script { extensions: vec!["8BITMIME", "SMTPUTF8"], ..Script::default() }).await;
     send(&server, EmailConfig { to: "jürgen@bücher.example".into(), ..settings() }).await.unwrap();
+
     let received = commands(&server).await;
     assert_eq!(received[1], "MAIL FROM:<am@example.org> BODY=8BITMIME SMTPUTF8");
     assert_eq!(received[2], "RCPT TO:<jürgen@bücher.example>");
@@ -78,10 +81,12 @@ async fn starttls_comes_before_everything_that_matters() {
     let tls = certificates("mail.example.org", &[&TLS12, &TLS13]);
     let script = Script { extensions: vec!["STARTTLS"], tls: Some(tls.server), ..Script::default() };
     let server = Server::start(script).await;
+
     let tls = Tls { server_name: "mail.example.org".into(), ..trusting(&tls.ca) };
     send(&server, EmailConfig { require_tls: Some(true), tls_config: Some(Box::new(tls)), ..settings() })
         .await
         .unwrap();
+
     let received = commands(&server).await;
     assert_eq!(received[..3], ["EHLO mon.example.org", "STARTTLS", "EHLO mon.example.org"]);
     assert_eq!(received.len(), 7);
@@ -106,6 +111,7 @@ async fn plaintext_after_starttls_is_discarded() {
         ..Script::default()
     };
     let server = Server::start(script).await;
+
     let config = EmailConfig {
         require_tls: Some(true),
         tls_config: Some(Box::new(trusting(&tls.ca))),
@@ -113,6 +119,7 @@ async fn plaintext_after_starttls_is_discarded() {
         auth_password: "pw".into(),
         ..settings()
     };
+
     // Whether the handshake survives depends on how the bytes were cut into packets.
     let _ = send(&server, config).await;
     assert!(!server.received().iter().any(|line| line.starts_with("AUTH")));
@@ -129,6 +136,7 @@ async fn implicit_tls_encrypts_from_the_first_byte_whatever_else_is_required() {
             tls_config: Some(Box::new(trusting(&tls.ca))),
             ..settings()
         };
+
         send(&server, config).await.unwrap();
         assert_eq!(commands(&server).await.len(), 5);
     }
@@ -143,6 +151,7 @@ async fn a_certificate_of_an_unknown_authority_or_a_too_old_protocol_is_refused(
         Tls { min_version: TlsVersion("TLS13".into()), ..trusting(&tls.ca) },
         Tls { server_name: "other.example.org".into(), ..trusting(&tls.ca) },
     ];
+
     for case in cases {
         let server = Server::start(Script { tls: Some(tls.server.clone()), implicit: true, ..Script::default() }).await;
         let config =
@@ -150,6 +159,7 @@ async fn a_certificate_of_an_unknown_authority_or_a_too_old_protocol_is_refused(
         let error = send(&server, config).await.unwrap_err();
         assert!(error.retry && error.message.starts_with("establish TLS connection to server: "), "{error:?}");
         assert!(server.received().is_empty());
+
         let blind = Tls { insecure_skip_verify: true, min_version: TlsVersion::default(), ..case };
         send(&server, EmailConfig { force_implicit_tls: Some(true), tls_config: Some(Box::new(blind)), ..settings() })
             .await
@@ -161,6 +171,7 @@ async fn authenticated(extensions: &'static str, config: EmailConfig) -> Vec<Str
     let server = Server::start(Script { extensions: vec![extensions], ..Script::default() }).await;
     let config = EmailConfig { auth_username: "tim".into(), ..config };
     send(&server, config).await.unwrap();
+
     let received = commands(&server).await;
     let mail = received.iter().position(|line| line.starts_with("MAIL")).unwrap();
     received[1..mail].to_vec()

@@ -26,8 +26,10 @@ async fn a_part_or_header_whose_template_fails_gets_a_fallback() {
         html: "{{ (index .Alerts 1).Labels.job }}".into(),
         ..settings()
     };
+
     let server = Server::start(Script::default()).await;
     send(&server, config).await.unwrap();
+
     let mail = server.mail();
     assert!(mail.contains("Subject: [FIRING:1] High (the template of \"Subject\" header fails)\r\n"), "{mail}");
     let unfolded = mail.replace("=\r\n", "");
@@ -46,8 +48,10 @@ async fn of_addresses_only_names_are_encoded_and_a_subject_is_one_line() {
         headers: [("Subject".to_owned(), "\n  Störung\n  im Norden\n".to_owned())].into(),
         ..settings()
     };
+
     let server = Server::start(Script::default()).await;
     send(&server, config).await.unwrap();
+
     let mail = server.mail();
     for line in [
         "From: =?utf-8?q?=C3=9Cberwachung_Nord?= <am@example.org>\r\n",
@@ -62,12 +66,15 @@ async fn of_addresses_only_names_are_encoded_and_a_subject_is_one_line() {
 async fn a_rejected_recipient_does_not_block_the_others() {
     let gone = || ("RCPT TO:<gone@", say("550 no such user"));
     let config = || EmailConfig { to: "gone@example.org, ops@example.org".into(), ..settings() };
+
     let server = Server::start(Script { acts: vec![gone()], ..Script::default() }).await;
     send(&server, config()).await.unwrap();
     assert!(server.mail().contains("Subject: High api"));
+
     let all = vec![("RCPT", say("550 no such user"))];
     let server = Server::start(Script { acts: all, ..Script::default() }).await;
     assert_eq!(send(&server, config()).await.unwrap_err().message, "send RCPT command: 550 no such user");
+
     // Greylisting: a temporary rejection of one recipient retries the whole mail.
     let later = vec![("RCPT TO:<gone@", say("450 later"))];
     let server = Server::start(Script { acts: later, ..Script::default() }).await;
@@ -85,6 +92,7 @@ async fn a_mail_that_is_too_large_for_the_server_names_fewer_alerts() {
             alert
         })
         .collect();
+
     let server = Server::start(Script { extensions: vec!["SIZE 4000"], ..Script::default() }).await;
     let config = EmailConfig {
         smarthost: local(server.port.to_string()),
@@ -92,6 +100,7 @@ async fn a_mail_that_is_too_large_for_the_server_names_fewer_alerts() {
         html: "<body>{{ range .Alerts }}<p>{{ .Labels.job }} is slow</p>{{ end }}</body>".into(),
         ..settings()
     };
+
     email(config).notify(&many).await.unwrap();
     let mail = server.mail().replace("=\r\n", "");
     assert!(server.mail().len() <= 4100 && mail.contains("Subject: 200 alerts"), "{mail}");
@@ -117,6 +126,7 @@ async fn with_oauth2_a_token_takes_the_place_of_the_password() {
         smarthost: local(port.to_string()),
         ..settings()
     };
+
     let server = Server::start(Script { extensions: vec!["AUTH LOGIN XOAUTH2"], ..Script::default() }).await;
     deliver(config(server.port)).await.unwrap();
     let expected = BASE64_STANDARD.encode("user=am@example.org\x01auth=Bearer T0\x01\x01");
@@ -131,6 +141,7 @@ async fn with_oauth2_a_token_takes_the_place_of_the_password() {
     let error = deliver(config(server.port)).await.unwrap_err();
     assert_eq!(error.message, "XOAUTH2 auth: 535 5.7.3 Authentication unsuccessful");
     assert!(error.retry, "a new token may do");
+
     let server = Server::start(Script { extensions: vec!["AUTH LOGIN PLAIN"], ..Script::default() }).await;
     let error = deliver(config(server.port)).await.unwrap_err();
     assert!(error.message.ends_with("auth_oauth2 needs XOAUTH2, the server has: LOGIN PLAIN"), "{error}");
@@ -140,12 +151,14 @@ async fn with_oauth2_a_token_takes_the_place_of_the_password() {
 async fn a_552_is_reported_as_it_came_and_shortens_the_mail_only_if_it_may_be_about_size() {
     let mut many = notification("api");
     many.alerts = vec![many.alerts[0].clone(); 200];
+
     for (reply, is_shortened) in
         [("552 5.2.2 Mailbox full", false), ("552 5.3.4 too big", true), ("554 5.3.4 too big", true), ("552 no", true)]
     {
         let server = Server::start(Script { acts: vec![("EOM", say(reply))], ..Script::default() }).await;
         let html = "{{ range .Alerts }}<p>{{ .Labels.job }} is slow</p>{{ end }}".into();
         let config = EmailConfig { smarthost: local(server.port.to_string()), html, ..settings() };
+
         assert_eq!(email(config).notify(&many).await.unwrap_err().message, format!("delivery failure: {reply}"));
         assert_eq!(server.received().iter().filter(|line| *line == "DATA").count() > 1, is_shortened, "{reply}");
     }
@@ -172,6 +185,7 @@ fn the_global_token_goes_only_to_the_global_server_and_yields_to_a_password() {
         let email = settings.downcast_ref::<EmailConfig>().unwrap();
         format!("{} {}", email.auth_username, email.auth_oauth2.is_some())
     };
+
     let global = "smtp_smarthost: 'mx:587',";
     assert_eq!(login(global, ""), "global true");
     assert_eq!(login(global, "smarthost: 'MX:587', auth_username: own"), "own true");

@@ -35,11 +35,13 @@ async fn every_error_reply_is_a_refusal_and_is_retried() {
         ("EOM", "452 full", "delivery failure: 452 full"),
         ("EOM", "554-two\r\n554 lines", "delivery failure: 554 two lines"),
     ];
+
     for (stage, reply, message) in cases {
         let error = failure(acting(stage, say(reply)), settings()).await;
         assert_eq!((error.message.as_str(), error.retry), (message, true));
         assert_eq!(error.progress, Progress::Refused, "{message}");
     }
+
     let both = Script { acts: vec![("EHLO", say("502 no")), ("HELO", say("502 no"))], ..Script::default() };
     assert_eq!(failure(both, settings()).await.message, "send EHLO command: 502 no");
 }
@@ -57,6 +59,7 @@ async fn a_connection_that_breaks_is_ambiguous_only_after_the_message() {
         let error = failure(acting(stage, Act::Close), settings()).await;
         let expected = if stage == "EOM" { Progress::Ambiguous } else { Progress::NotSent };
         assert_eq!((error.progress, error.retry), (expected, true), "{stage}");
+
         let hint = " (if it expects TLS from the first byte, set force_implicit_tls)";
         let end = format!("the server closed the connection{}", if stage == "CONNECT" { hint } else { "" });
         assert!(error.message.ends_with(&end), "{error:?}");
@@ -104,6 +107,7 @@ async fn a_server_that_does_not_speak_smtp_is_an_error() {
         let error = failure(script, settings()).await;
         assert_eq!((error.progress, error.retry), (Progress::NotSent, true), "{words}");
     }
+
     let error = failure(acting("EHLO", Act::Say(vec![b'2'; 100_000])), settings()).await;
     assert!(error.message.contains("a line without an end"), "{error:?}");
 }
@@ -115,6 +119,7 @@ async fn nobody_listening_is_not_sent() {
     let error = send(&server, config).await.unwrap_err();
     assert_eq!(error.message, "establish connection to server: dial tcp 127.0.0.1:1: connect: connection refused");
     assert_eq!((error.progress, error.retry), (Progress::NotSent, true));
+
     let error = send(&server, EmailConfig { smarthost: local("mail".into()), ..settings() }).await.unwrap_err();
     assert_eq!(error.message, "establish connection to server: unknown port \"mail\"");
 }
@@ -123,6 +128,7 @@ async fn nobody_listening_is_not_sent() {
 async fn a_server_that_cannot_be_reached_is_given_up_after_five_seconds() {
     let server = Blackhole::new().await;
     tokio::time::pause();
+
     let to = server.address;
     let error = deliver(EmailConfig { smarthost: local(to.port().to_string()), ..settings() }).await.unwrap_err();
     let text = format!("establish connection to server: not connected to {to} within 5 s: no answer from 127.0.0.1");
@@ -134,6 +140,7 @@ async fn a_server_that_is_silent_in_implicit_tls_is_given_up_after_five_seconds(
     let to = silent_server().await;
     let config = EmailConfig { smarthost: local(to.port().to_string()), force_implicit_tls: Some(true), ..settings() };
     let error = deliver(config).await.unwrap_err();
+
     let text = format!("not connected to {to} within 5 s: no answer to the TLS handshake");
     assert_eq!(error.message, format!("establish TLS connection to server: {text}"));
     assert_eq!((error.progress, error.retry), (Progress::NotSent, true));
@@ -154,9 +161,11 @@ async fn a_server_without_starttls_is_refused_where_tls_is_required() {
 async fn a_starttls_that_leads_to_nothing_is_retried() {
     let config = EmailConfig { require_tls: Some(true), ..settings() };
     let script = |act| Script { extensions: vec!["STARTTLS"], ..acting("STARTTLS", act) };
+
     let error = failure(script(say("454 not now")), config.clone()).await;
     assert_eq!((error.message.as_str(), error.retry), ("send STARTTLS command: 454 not now", true));
     assert_eq!(error.progress, Progress::Refused);
+
     // Accepts STARTTLS but does no handshake.
     let error = failure(script(say("220 go ahead\r\n550 go away")), config).await;
     assert!(error.message.starts_with("send STARTTLS command: "), "{error:?}");
@@ -173,6 +182,7 @@ async fn a_tls_config_that_cannot_be_used_is_permanent() {
             tls_config: Some(Box::new(tls.clone())),
             ..settings()
         };
+
         let error = failure(Script { extensions: vec!["STARTTLS"], ..Script::default() }, config).await;
         assert!(error.message.starts_with("parse TLS configuration: "), "{error:?}");
         assert_eq!((error.progress, error.retry), (Progress::NotSent, false));
@@ -193,6 +203,7 @@ async fn a_refused_password_waits_for_the_next_flush_and_is_not_printed() {
             auth_secret: "hunter2".into(),
             ..settings()
         };
+
         let error = failure(script, config).await;
         assert_eq!(error.message, format!("{} auth: 535 bad credentials", &mechanism[5..]));
         assert_eq!((error.progress, error.retry), (Progress::Refused, false));
@@ -227,6 +238,7 @@ async fn an_unexpected_prompt_ends_the_exchange_without_the_password() {
         Script { extensions: vec!["AUTH LOGIN"], acts: vec![("PROMPT", say("334 U2VjcmV0Pw=="))], ..Script::default() };
     let server = Server::start(script).await;
     let config = EmailConfig { auth_username: "us".into(), auth_password: "pw".into(), ..settings() };
+
     let error = send(&server, config).await.unwrap_err();
     assert_eq!(error.message, "LOGIN auth: unexpected server challenge");
     assert_eq!(server.heard_all().await[1..], ["AUTH LOGIN", "*", "QUIT"]);
@@ -245,6 +257,7 @@ async fn what_is_wrong_with_templates_and_addresses_is_permanent_and_costs_no_co
         (EmailConfig { from: "nobody".into(), ..config.clone() }, "parse 'from' addresses: mail: missing '@'"),
         (EmailConfig { to: "{{ .CommonLabels.team }}".into(), ..config }, "parse 'to' addresses: mail: no address"),
     ];
+
     for (config, message) in cases {
         let server = Server::start(Script::default()).await;
         let error = send(&server, config).await.unwrap_err();

@@ -37,13 +37,16 @@ fn header<'t>(text: &'t str, name: &str) -> Option<&'t str> {
 fn a_whole_mail() {
     let config = EmailConfig { text: "{{ .CommonLabels.job }} is höt ".into(), ..settings() };
     let text = mail(&templates(), &config, "a<pi").text;
+
     let boundary = header(&text, "Content-Type").unwrap().strip_prefix("multipart/alternative;  boundary=").unwrap();
     assert!(boundary.len() == 60 && boundary.bytes().all(|b| b.is_ascii_hexdigit()));
+
     let id = header(&text, "Message-Id").unwrap();
     let (nanos, rest) = id.strip_prefix('<').unwrap().split_once('.').unwrap();
     let (random, host) = rest.split_once('@').unwrap();
     assert_eq!((nanos, host), ("1714979289000000000", "node-1>"));
     assert!(random.parse::<u64>().is_ok());
+
     let date = moment().with_timezone(&Local).format("%a, %d %b %Y %H:%M:%S %z");
     let expected = format!(
         "Subject: High a<pi\r\n\
@@ -80,6 +83,7 @@ fn configured_headers_replace_ours() {
     let headers = [("Message-Id", "<mine@x>"), ("To", "Team <{{ .CommonLabels.job }}@x.org>"), ("X-Job", "über")];
     let headers = headers.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
     let mail = mail(&templates(), &EmailConfig { headers, ..settings() }, "api");
+
     let (headers, _) = parsed(&mail.text);
     assert_eq!(headers.iter().filter(|(name, _)| *name == "Message-Id").count(), 1);
     assert_eq!(header(&mail.text, "To"), Some("Team <api@x.org>"));
@@ -97,6 +101,7 @@ fn threads_are_named_after_the_group_and_the_day() {
         assert_eq!(root, format!("<alert-f3d6947c9c15e6b3-{day}@alertmanager>"));
         assert_eq!(header(&text, "In-Reply-To"), Some(root));
     }
+
     assert_eq!(header(&mail(&templates(), &settings(), "api").text, "References"), None);
 }
 
@@ -116,8 +121,10 @@ proptest! {
         let headers = [("Subject".to_owned(), value.clone()), ("X-Job".to_owned(), value.clone())].into();
         let config = EmailConfig { headers, text: value.clone(), html: value, ..settings() };
         let text = mail(&templates, &config, &job).text;
+
         prop_assert!(text.bytes().all(|b| b.is_ascii_graphic() || matches!(b, b' ' | b'\t' | b'\r' | b'\n')));
         prop_assert!(!text.replace("\r\n", "").contains(['\r', '\n']));
+
         let (headers, body) = parsed(&text);
         let names: Vec<&str> = headers.iter().map(|(name, _)| *name).collect();
         prop_assert_eq!(names, ["Subject", "X-Job", "To", "From", "Message-Id", "Date", "Content-Type", "MIME-Version"]);

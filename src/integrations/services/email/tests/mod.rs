@@ -70,6 +70,7 @@ fn notification(job: &str) -> Notification {
         zones: Default::default(),
         bounds: None,
     };
+
     Notification {
         group_key: "{}:{alertname=\"High\"}".into(),
         receiver: "team".into(),

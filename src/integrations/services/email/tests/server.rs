@@ -54,6 +54,7 @@ impl Server {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let received = Arc::new(Mutex::new(Vec::new()));
+
         let log = Arc::clone(&received);
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -64,6 +65,7 @@ impl Server {
                 });
             }
         });
+
         Server { port, received }
     }
 
@@ -99,9 +101,12 @@ struct Session {
 impl Session {
     async fn serve(&self, stream: TcpStream) -> io::Result<()> {
         let acceptor = self.script.tls.clone().map(TlsAcceptor::from);
-        if let Some(acceptor) = acceptor.clone().filter(|_| self.script.implicit) {
+        if self.script.implicit
+            && let Some(acceptor) = &acceptor
+        {
             return self.talk(acceptor.accept(stream).await?, true).await.map(drop);
         }
+
         let Some(stream) = self.talk(stream, false).await? else { return Ok(()) };
         match acceptor {
             Some(acceptor) => self.talk(acceptor.accept(stream).await?, true).await.map(drop),
@@ -115,9 +120,11 @@ impl Session {
         if !encrypted || self.script.implicit {
             self.answer(&mut stream, "CONNECT", "220 test ESMTP").await?;
         }
+
         loop {
             let line = read(&mut stream).await?;
             self.hear(&line);
+
             let verb = line.split(' ').next().unwrap_or_default().to_ascii_uppercase();
             match verb.as_str() {
                 "EHLO" => self.answer(&mut stream, "EHLO", &self.extensions()).await?,
@@ -174,6 +181,7 @@ impl Session {
             "AUTH CRAM-MD5" => &["<1896.697170952@postoffice.reston.mci.net>"],
             _ => &[],
         };
+
         for prompt in prompts {
             let prompt = format!("334 {}", BASE64_STANDARD.encode(prompt));
             self.answer(stream, "PROMPT", &prompt).await?;
@@ -183,6 +191,7 @@ impl Session {
                 return self.answer(stream, "*", "501 cancelled").await;
             }
         }
+
         self.answer(stream, "AUTH", "235 welcome").await
     }
 
@@ -193,6 +202,7 @@ impl Session {
             if stream.read_line(&mut line).await? == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
+
             assert!(line.ends_with("\r\n"), "a line break must be CRLF: {line:?}");
             if line == ".\r\n" {
                 self.hear(&mail);
@@ -223,8 +233,10 @@ pub(super) fn certificates(name: &str, versions: &[&'static rustls::SupportedPro
     let mut ca = CertificateParams::new(Vec::new()).unwrap();
     ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let ca = CertifiedIssuer::self_signed(ca, KeyPair::generate().unwrap()).unwrap();
+
     let key = KeyPair::generate().unwrap();
     let leaf = CertificateParams::new(vec![name.to_owned()]).unwrap().signed_by(&key, &ca).unwrap();
+
     let server = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
         .with_protocol_versions(versions)
         .unwrap()
