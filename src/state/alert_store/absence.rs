@@ -14,13 +14,15 @@ use crate::{
 /// When a grace period ends that begins at `from`. Senders post four times per lifetime, so half a lifetime without a
 /// post means that the alert is over.
 pub(super) fn grace_until(alert: &Alert, from: Time) -> Time {
+    let Some(end) = alert.ends_at else { return from + GRACE_MAX };
+
     // An event is not posted again. It waits only for a script that retries its resolution, and pages before it ends.
-    if let Some(end) = alert.ends_at.filter(|end| alert.is_event() && *end > from) {
+    if alert.is_event() && end > from {
         return from + GRACE_MIN.min((end - from) / 2);
     }
-    let life =
-        |end: Time| if alert.explicit { alert.fires_until().unwrap_or(end) - end } else { end - alert.updated_at };
-    from + alert.ends_at.map_or(GRACE_MAX, |end| life(end) / 2).clamp(GRACE_MIN, GRACE_MAX)
+
+    let life = if alert.explicit { alert.fires_until().unwrap_or(end) - end } else { end - alert.updated_at };
+    from + (life / 2).clamp(GRACE_MIN, GRACE_MAX)
 }
 
 /// When this node has heard from senders.

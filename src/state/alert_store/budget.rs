@@ -40,8 +40,10 @@ pub(super) struct Newcomer {
 impl Newcomer {
     pub fn posted(posted: &Posted<'_>, fires: bool) -> Self {
         let texts = posted.labels.iter().chain(&posted.annotations).map(|(name, value)| name.len() + value.len() + 2);
+        let bytes = ALERT_BYTES + texts.sum::<usize>() + posted.generator_url.len();
         let severity = posted.labels.iter().find(|(name, _)| name == "severity").map(|(_, value)| &**value);
-        Newcomer::of(posted.name(), ALERT_BYTES + texts.sum::<usize>() + posted.generator_url.len(), fires, severity)
+
+        Newcomer::of(posted.name(), bytes, fires, severity)
     }
 
     pub fn record(alert: &Alert, fires: bool) -> Self {
@@ -160,28 +162,41 @@ impl Budget {
         new.fires && new.bytes <= self.limit / 4
     }
 
-    /// The largest destination gives way to one that is less than half its size, so that two never take turns.
-    /// Otherwise the same holds for the names of the newcomer's own destination.
     pub fn admission(&self, new: Newcomer) -> Admission {
-        let needed = self.used().saturating_add(new.bytes);
         if self.has_room(new) {
             return Admission::Admit;
         }
         if !self.may_displace(new) {
             return Admission::Refuse;
         }
+
         let own = self.names.get(&new.name);
-        let home = self.destinations.get(&new.name.destination);
-        let other = self.largest().filter(|other| other.bytes >= 2 * (home.map_or(0, |home| home.bytes) + new.bytes));
-        let gives_way = |(may, bytes, _): &&(bool, usize, NameId)| {
-            *may && own.is_none_or(|own| *bytes >= 2 * (own.bytes + new.bytes))
-        };
-        let name = other.and_then(|other| other.names.last()).or_else(|| home?.names.last().filter(gives_way));
-        match name.and_then(|(.., name)| self.newest_of(*name)) {
-            Some(alert) => Admission::Evict(alert),
-            None if new.is_critical && own.is_none() && needed <= self.hard_limit() => Admission::Admit,
-            None => Admission::Refuse,
+        if let Some(alert) = self.victim_for(new, own) {
+            return Admission::Evict(alert);
         }
+
+        let may_use_reserve = new.is_critical && own.is_none();
+        let needed = self.used().saturating_add(new.bytes);
+        if may_use_reserve && needed <= self.hard_limit() { Admission::Admit } else { Admission::Refuse }
+    }
+
+    /// The alert that gives way to a newcomer whose name takes `own` already.
+    ///
+    /// The largest destination gives way to one that is less than half its size, so that two never take turns.
+    /// Otherwise the same holds for the names of the newcomer's own destination.
+    fn victim_for(&self, new: Newcomer, own: Option<&NameUsage>) -> Option<Fingerprint> {
+        let home = self.destinations.get(&new.name.destination);
+        let home_bytes = home.map_or(0, |home| home.bytes);
+        if let Some(largest) = self.largest()
+            && largest.bytes >= 2 * (home_bytes + new.bytes)
+            && let Some(&(.., name)) = largest.names.last()
+        {
+            return self.newest_of(name);
+        }
+
+        let &(may_give_way, bytes, name) = home?.names.last()?;
+        let gives_way = may_give_way && own.is_none_or(|own| bytes >= 2 * (own.bytes + new.bytes));
+        if gives_way { self.newest_of(name) } else { None }
     }
 
     /// The alert to remove if known alerts have grown, or have made groups, beyond the reserve.
@@ -189,12 +204,15 @@ impl Budget {
         if self.used() <= self.hard_limit() {
             return None;
         }
-        self.newest_of(self.largest()?.names.last()?.2)
+
+        let &(.., name) = self.largest()?.names.last()?;
+        self.newest_of(name)
     }
 
     /// An alert of the name that takes the most room, unless all are small.
     pub fn of_largest(&self) -> Option<Fingerprint> {
-        self.newest_of(self.largest()?.names.last().filter(|(may_give_way, ..)| *may_give_way)?.2)
+        let &(may_give_way, _, name) = self.largest()?.names.last()?;
+        if may_give_way { self.newest_of(name) } else { None }
     }
 
     fn largest(&self) -> Option<&Destination> {
@@ -233,6 +251,7 @@ impl Budget {
     pub fn remove(&mut self, name: NameId, alert: Fingerprint, bytes: usize) {
         // Its group leaves later. Until it is counted again, the alert takes its share of all groups with it.
         self.groups -= self.groups / (self.used / bytes.max(1)).max(1);
+
         self.change(name, |name| {
             name.bytes = name.bytes.saturating_sub(bytes);
             if let Some(place) = name.alerts.iter().rposition(|other| *other == alert) {
@@ -254,14 +273,17 @@ impl Budget {
     fn change(&mut self, id: NameId, change: impl FnOnce(&mut NameUsage)) {
         let name = self.names.entry(id).or_default();
         let destination = self.destinations.entry(id.destination).or_default();
+
         destination.names.remove(&(name.may_give_way(), name.bytes, id));
         destination.bytes -= name.bytes;
         self.used -= name.bytes;
+
         change(name);
         if name.alerts.is_empty() {
             self.names.remove(&id);
             return;
         }
+
         self.used += name.bytes;
         destination.bytes += name.bytes;
         destination.names.insert((name.may_give_way(), name.bytes, id));

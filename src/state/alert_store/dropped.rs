@@ -22,13 +22,17 @@ impl DroppedNames {
     pub(super) fn note(&mut self, name: &str, cause: DropCause, now: Time) {
         if let Some(last) = self.0.get_mut(name) {
             *last = (now, cause);
-        } else if name.len() <= NAME_BYTES_MAX {
-            if self.0.len() == NAMES_MAX
-                && let Some(oldest) = self.0.iter().min_by_key(|(_, (at, _))| *at).map(|(name, _)| name.clone())
-            {
-                self.0.remove(&oldest);
-            }
-            self.0.insert(name.into(), (now, cause));
+            return;
         }
+        if name.len() > NAME_BYTES_MAX {
+            return;
+        }
+
+        if self.0.len() == NAMES_MAX
+            && let Some(oldest) = self.0.iter().min_by_key(|(_, (at, _))| *at).map(|(name, _)| name.clone())
+        {
+            self.0.remove(&oldest);
+        }
+        self.0.insert(name.into(), (now, cause));
     }
 }

@@ -45,11 +45,14 @@ impl Limiter {
         if self.limit == 0 {
             return true;
         }
+
         let counted = |name: &AlertsOfName| name.end_of.contains_key(&posted.fingerprint);
-        let over = posted.ends_at <= now;
-        if self.names.get(posted.name()).is_some_and(counted) || (over && entries.contains_key(&posted.fingerprint)) {
+        let is_counted = self.names.get(posted.name()).is_some_and(counted);
+        let is_over = posted.ends_at <= now;
+        if is_counted || (is_over && entries.contains_key(&posted.fingerprint)) {
             return true;
         }
+
         let limit = self.limit;
         let name = self.name(posted.name());
         let admitted = name.end_of.len() < limit || name.evict_ended(entries, now);
@@ -102,9 +105,11 @@ impl AlertsOfName {
             if actual == end {
                 return false;
             }
+
             // It was refreshed since: put it where it belongs and look at the next.
             self.add(fingerprint, actual);
         }
+
         false
     }
 

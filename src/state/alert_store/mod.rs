@@ -47,8 +47,13 @@ pub use self::{
 /// stored and shared.
 #[must_use]
 pub fn copies_fire_until(alert: &Alert) -> Option<Time> {
-    let until = alert.fires_until().filter(|_| alert.explicit)?;
-    Some(until.min(alert.accepted_at.max(alert.ends_at?).checked_add_signed(END_KEPT_MAX)?))
+    if !alert.explicit {
+        return None;
+    }
+
+    let until = alert.fires_until()?;
+    let ended_at = alert.accepted_at.max(alert.ends_at?);
+    Some(until.min(ended_at.checked_add_signed(END_KEPT_MAX)?))
 }
 
 /// Settings of the store.
@@ -103,13 +108,11 @@ pub struct Alerts {
 impl Alerts {
     #[must_use]
     pub fn new(config: AlertsConfig, clock: &Clock) -> Self {
-        let pauses = Pauses::new(clock);
-        let hearing = Mutex::new(Hearing::new(clock));
         Alerts {
             inner: RwLock::new(Table::new(config)),
             clock: clock.clone(),
-            pauses,
-            hearing,
+            pauses: Pauses::new(clock),
+            hearing: Mutex::new(Hearing::new(clock)),
             memory_max: config.memory_max.into(),
         }
     }
@@ -129,6 +132,7 @@ impl Alerts {
     pub fn put(&self, batch: &[Posted<'_>], now: Time) -> PutOutcome {
         // After a pause, the grace periods have to begin before the posts that end them.
         let _ = self.absence();
+
         let mut outcome = PutOutcome::default();
         let mut inner = self.write();
         for chunk in batch.chunks(PREFETCH_BATCH) {
@@ -138,6 +142,7 @@ impl Alerts {
             }
         }
         drop(inner);
+
         if let Some(at) = outcome.missed_post {
             self.hearing.lock().note_missed(at, &self.clock);
         }
@@ -161,7 +166,9 @@ impl Alerts {
     /// gets none, because only a rule repeats its end. `is_in_doubt` says whether an alert that is over gets one.
     pub fn restore(&self, alert: &Alert, start: Time, is_in_doubt: impl FnOnce() -> bool) -> bool {
         let Some((entry, _)) = self.write().restore(alert, Source::Disk, start) else { return false };
-        if !(alert.explicit && alert.is_from_script()) && (!alert.resolved_at(start) || is_in_doubt()) {
+
+        let is_ended_by_script = alert.explicit && alert.is_from_script();
+        if !is_ended_by_script && (!alert.resolved_at(start) || is_in_doubt()) {
             entry.set_grace(Some(grace_until(alert, start)));
         }
         true
@@ -172,12 +179,14 @@ impl Alerts {
     pub fn take_evicted(&self, groups_bytes: usize, now: Time) -> Vec<Arc<Entry>> {
         let mut inner = self.write();
         inner.budget.groups = groups_bytes;
+
         if inner.budget.excess().is_some() {
             inner.route_all();
         }
         while let Some(alert) = inner.budget.excess() {
             inner.evict(alert, now);
         }
+
         std::mem::take(&mut inner.evicted)
     }
 
@@ -209,6 +218,7 @@ impl Alerts {
         let inner = self.read();
         let largest = inner.budget.of_largest().and_then(|alert| inner.entries.get(&alert));
         let largest = largest.map(|entry| entry.name().to_owned());
+
         Usage { bytes: inner.budget.used(), limit: inner.budget.limit, full_at: inner.full_at, largest }
     }
 
@@ -246,24 +256,30 @@ impl Alerts {
         // Under the lock, no other caller can miss both the pause and the grace periods.
         let hearing = self.hearing.lock();
         if let Some(since) = self.pauses.take_missed_posts() {
-            let now = self.clock.now();
-            let mut count = 0;
-            for entry in self.snapshot() {
-                let alert = entry.lock();
-                let until = grace_until(&alert, now);
-                if alert.has_expired(until) && !alert.resolved_at(since) {
-                    entry.set_grace(Some(until));
-                    count += 1;
-                }
-            }
-            tracing::warn!(
-                alerts = count,
-                seconds = (now - since).num_seconds(),
-                "process was paused or the clock jumped forward; alerts that expired meanwhile are not notified as \
-                 resolved until their senders have had time to repeat them"
-            );
+            self.give_grace_after_pause(since);
         }
+
         hearing.absence(&self.clock)
+    }
+
+    fn give_grace_after_pause(&self, since: Time) {
+        let now = self.clock.now();
+        let mut count = 0;
+        for entry in self.snapshot() {
+            let alert = entry.lock();
+            let until = grace_until(&alert, now);
+            if alert.has_expired(until) && !alert.resolved_at(since) {
+                entry.set_grace(Some(until));
+                count += 1;
+            }
+        }
+
+        tracing::warn!(
+            alerts = count,
+            seconds = (now - since).num_seconds(),
+            "process was paused or the clock jumped forward; alerts that expired meanwhile are not notified as \
+             resolved until their senders have had time to repeat them"
+        );
     }
 
     #[must_use]
@@ -286,6 +302,7 @@ impl Alerts {
     fn collect<T>(&self, item: impl Fn(Fingerprint, &Arc<Entry>) -> T) -> Vec<T> {
         let inner = self.read();
         let entries = inner.entries.iter().map(|(fingerprint, entry)| (*fingerprint, entry)).collect();
+
         // Prefetches the reference counts.
         let look = |chunk: &[(_, &Arc<Entry>)]| {
             black_box(chunk.iter().fold(0, |sum, (_, entry)| sum ^ Arc::strong_count(entry)));
@@ -311,6 +328,7 @@ impl Alerts {
         let over: Vec<(Arc<Entry>, Time)> =
             self.snapshot().into_iter().filter_map(|entry| over_since(entry, now)).collect();
         let free: Vec<_> = over.into_iter().filter(|(entry, _)| !is_needed(entry)).collect();
+
         self.write().collect(free, now)
     }
 
@@ -325,10 +343,13 @@ impl Alerts {
 
 /// The entry with its last update, if it is resolved.
 fn over_since(entry: Arc<Entry>, now: Time) -> Option<(Arc<Entry>, Time)> {
-    let updated_at = {
-        let alert = entry.lock();
-        alert.resolved_at(now).then_some(alert.updated_at)
-    }?;
+    let alert = entry.lock();
+    if !alert.resolved_at(now) {
+        return None;
+    }
+
+    let updated_at = alert.updated_at;
+    drop(alert);
     Some((entry, updated_at))
 }
 

@@ -28,7 +28,12 @@ fn is_spare(entry: &Entry, now: Time) -> bool {
 }
 
 fn pop(list: &mut Vec<Fingerprint>, entries: &Entries, now: Time) -> Option<Fingerprint> {
-    std::iter::from_fn(|| list.pop()).find(|alert| entries.get(alert).is_some_and(|entry| is_spare(entry, now)))
+    while let Some(alert) = list.pop() {
+        if entries.get(&alert).is_some_and(|entry| is_spare(entry, now)) {
+            return Some(alert);
+        }
+    }
+    None
 }
 
 impl Spare {
@@ -38,6 +43,7 @@ impl Spare {
         if (now - self.searched_at).abs() >= SEARCH_INTERVAL {
             self.search(entries, now);
         }
+
         let own = self.by_name.get_mut(&name).and_then(|list| pop(list, entries, now));
         let mut found = own.or_else(|| pop(&mut self.stale, entries, now));
         while found.is_none() && from_any_name {
@@ -47,6 +53,7 @@ impl Spare {
                 self.by_name.remove(&other);
             }
         }
+
         found
     }
 
@@ -57,9 +64,12 @@ impl Spare {
 
     fn search(&mut self, entries: &Entries, now: Time) {
         *self = Spare { searched_at: now, ..Spare::default() };
+
         for (alert, entry) in entries.iter().filter(|(_, entry)| is_spare(entry, now)) {
             self.by_name.entry(NameId::of(entry)).or_default().push(*alert);
-            self.stale.extend(entry.may_be_stale(now).then_some(*alert));
+            if entry.may_be_stale(now) {
+                self.stale.push(*alert);
+            }
         }
     }
 }

@@ -73,6 +73,7 @@ impl Table {
     pub fn prefetch(&self, batch: &[Posted<'_>]) {
         let known = batch.iter().filter_map(|posted| self.entries.get(&posted.fingerprint));
         let entries: Vec<&Entry> = known.map(|entry| &**entry).collect();
+
         prefetch(entries.iter().copied());
         prefetch_annotations(entries.into_iter());
     }
@@ -83,29 +84,12 @@ impl Table {
             outcome.limited.push(posted.name().into());
             return;
         }
+
         let Some(entry) = self.entries.get(&posted.fingerprint) else {
-            let fires = posted.ends_at > now;
-            if !self.make_room(
-                Newcomer::posted(posted, fires),
-                Source::Sender,
-                || Labels::from_sorted(&posted.labels),
-                now,
-            ) {
-                self.limiter.forget(posted.name(), posted.fingerprint);
-                // The end of an unknown alert changes nothing.
-                if fires {
-                    outcome.refused += 1;
-                    self.dropped.note(posted.name(), DropCause::MemoryLimit, now);
-                }
-                return;
-            }
-            let period = self.tombstones.period_for(posted.fingerprint, fires);
-            let alert = accept(posted, period, now, &mut self.texts);
-            let entry = Arc::new(Entry::with_fingerprint(posted.fingerprint, alert));
-            self.add(&entry);
-            outcome.changes.push((entry, Change::New));
+            self.put_new(posted, now, outcome);
             return;
         };
+
         match refresh(entry, &mut self.texts, posted, now, &mut outcome.missed_post) {
             Change::Refreshed => outcome.refreshed += 1,
             change => {
@@ -119,6 +103,28 @@ impl Table {
         }
     }
 
+    /// Adds a posted alert that is not in the table, if there is room.
+    fn put_new(&mut self, posted: &Posted<'_>, now: Time, outcome: &mut PutOutcome) {
+        let fires = posted.ends_at > now;
+        let labels = || Labels::from_sorted(&posted.labels);
+        if !self.make_room(Newcomer::posted(posted, fires), Source::Sender, labels, now) {
+            self.limiter.forget(posted.name(), posted.fingerprint);
+            // The end of an unknown alert changes nothing.
+            if fires {
+                outcome.refused += 1;
+                self.dropped.note(posted.name(), DropCause::MemoryLimit, now);
+            }
+            return;
+        }
+
+        let period = self.tombstones.period_for(posted.fingerprint, fires);
+        let alert = accept(posted, period, now, &mut self.texts);
+        let entry = Arc::new(Entry::with_fingerprint(posted.fingerprint, alert));
+
+        self.add(&entry);
+        outcome.changes.push((entry, Change::New));
+    }
+
     /// Merges a peer's record.
     pub fn insert(&mut self, alert: &Alert, source: Source, now: Time) -> Option<(Arc<Entry>, Change)> {
         // While room is short, what is over is collected early, and peers must not bring it back.
@@ -130,49 +136,62 @@ impl Table {
     /// Merges a record. `None` if nothing changed, or there is no room.
     pub fn restore(&mut self, alert: &Alert, source: Source, now: Time) -> Option<(Arc<Entry>, Change)> {
         let Some(entry) = self.entries.get(&alert.fingerprint()) else {
-            if !self.make_room(Newcomer::record(alert, !alert.explicit), source, || alert.labels.clone(), now) {
-                return None;
-            }
-            let mut alert = self.shared(alert);
-            if let Some(end) = self.tombstones.end_of(&alert) {
-                alert.end_at(end);
-            }
-            let entry = Arc::new(Entry::from_record(alert, source));
-            self.limiter.count(&entry);
-            self.add(&entry);
-            return Some((entry, Change::New));
+            return self.restore_new(alert, source, now).map(|entry| (entry, Change::New));
         };
+
+        let is_from_peer = source == Source::Peer;
         let mut held = entry.lock();
-        let merged = if source == Source::Peer { merge_from_peer(&held, alert, now)? } else { merge(&held, alert) };
+        let merged = if is_from_peer { merge_from_peer(&held, alert, now)? } else { merge(&held, alert) };
+
         // A peer vouches for a stored alert unless its own copy is older.
         let is_vouched = entry.source() == Source::Disk
-            && source == Source::Peer
+            && is_from_peer
             && !held.explicit
             && (!alert.has_expired(now) || merged.resolved_at(now));
         if merged == *held && !is_vouched {
             return None;
         }
-        if held.explicit
-            || (source == Source::Peer && merged.has_expired(now))
-            || (held.resolved_at(now) && !entry.is_in_grace(now))
-        {
+
+        if has_ended(entry, &held, now) || (is_from_peer && merged.has_expired(now)) {
             entry.note_end();
         }
-        let has_later_post = source == Source::Peer && clock::is_after(merged.updated_at, held.updated_at, LATER_POST);
-        if is_vouched || (has_later_post && held.resolved_at(now) && merged.period > held.period) {
+
+        let has_later_post = is_from_peer && clock::is_after(merged.updated_at, held.updated_at, LATER_POST);
+        let has_refired_at_peer = has_later_post && held.resolved_at(now) && merged.period > held.period;
+        if is_vouched || has_refired_at_peer {
             entry.set_source(Source::Peer);
         } else if has_later_post && entry.source() == Source::Sender {
             entry.set_source(Source::Both);
         }
-        if source == Source::Peer && (alert.explicit || !alert.resolved_at(now)) {
+
+        if is_from_peer && (alert.explicit || !alert.resolved_at(now)) {
             entry.set_grace(None);
         }
+
         let change = change_between(&held, &merged, now);
         *held = merged;
         drop(held);
+
         reweigh(entry, &mut self.budget);
         self.limiter.changed(entry);
         Some((Arc::clone(entry), if is_vouched { confirmed(change) } else { change }))
+    }
+
+    /// Adds the record of an alert that is not in the table, if there is room.
+    fn restore_new(&mut self, alert: &Alert, source: Source, now: Time) -> Option<Arc<Entry>> {
+        if !self.make_room(Newcomer::record(alert, !alert.explicit), source, || alert.labels.clone(), now) {
+            return None;
+        }
+
+        let mut alert = self.shared(alert);
+        if let Some(end) = self.tombstones.end_of(&alert) {
+            alert.end_at(end);
+        }
+
+        let entry = Arc::new(Entry::from_record(alert, source));
+        self.limiter.count(&entry);
+        self.add(&entry);
+        Some(entry)
     }
 
     /// A copy with interned texts.
@@ -190,6 +209,7 @@ impl Table {
             entry.set_destination(self.routing.destination(entry.labels()));
         }
         entry.set_weight(budget::weight(&entry.lock()));
+
         self.budget.add(NameId::of(entry), entry.fingerprint(), entry.weight());
         self.entries.insert(entry.fingerprint(), Arc::clone(entry));
     }
@@ -200,16 +220,20 @@ impl Table {
     }
 
     pub fn set_routing(&mut self, routing: Routing) {
-        (self.routing, self.is_routed) = (routing, false);
+        self.routing = routing;
+        self.is_routed = false;
     }
 
     /// Tells the budget the destination of each alert, unless it knows them.
     pub fn route_all(&mut self) {
-        if !std::mem::replace(&mut self.is_routed, true) {
-            for entry in self.budget.take_all().iter().filter_map(|alert| self.entries.get(alert)) {
-                entry.set_destination(self.routing.destination(entry.labels()));
-                self.budget.add(NameId::of(entry), entry.fingerprint(), entry.weight());
-            }
+        if self.is_routed {
+            return;
+        }
+
+        self.is_routed = true;
+        for entry in self.budget.take_all().iter().filter_map(|alert| self.entries.get(alert)) {
+            entry.set_destination(self.routing.destination(entry.labels()));
+            self.budget.add(NameId::of(entry), entry.fingerprint(), entry.weight());
         }
     }
 
@@ -222,16 +246,19 @@ impl Table {
             self.route_all();
             new.name.destination = self.routing.destination(&labels());
         }
+
         loop {
             let victim = match self.budget.admission(new) {
                 Admission::Admit => return true,
                 Admission::Evict(alert) => self.entries.get(&alert),
                 Admission::Refuse => None,
             };
+
             let name = victim.map_or(new.name, |entry| NameId::of(entry));
             let from_any_name = victim.is_none() && self.budget.is_small(name);
             let is_live = source != Source::Disk && self.budget.may_displace(new);
             let spare = if is_live { self.spare.take(name, from_any_name, &self.entries, now) } else { None };
+
             let Some(alert) = spare.or(victim.map(|entry| entry.fingerprint())) else {
                 self.full_at = Some(now);
                 return false;
@@ -245,42 +272,54 @@ impl Table {
         let Some(entry) = self.entries.remove(&fingerprint) else { return };
         self.limiter.forget(entry.name(), fingerprint);
         self.budget.remove(NameId::of(&entry), fingerprint, entry.weight());
+
         if entry.resolved_at(now) {
             self.tombstones.insert(fingerprint, &entry.lock(), now + self.retention);
         } else {
             self.dropped.note(entry.name(), DropCause::MemoryLimit, now);
         }
+
         self.evicted.push(entry);
         self.full_at = Some(now);
     }
 
     /// Removes these resolved alerts, except those that were updated since the time beside them. Returns which went.
     pub fn collect(&mut self, over: Vec<(Arc<Entry>, Time)>, now: Time) -> Vec<Fingerprint> {
-        let (mut gone, mut freed) = (Vec::with_capacity(over.len()), HashMap::<NameId, usize>::new());
+        let mut gone = Vec::with_capacity(over.len());
+        let mut freed = HashMap::<NameId, usize>::new();
         for (entry, updated_at) in over {
             let fingerprint = entry.fingerprint();
             let alert = entry.lock();
-            if alert.updated_at != updated_at
-                || !self.entries.get(&fingerprint).is_some_and(|held| Arc::ptr_eq(held, &entry))
-            {
+            let is_unchanged = alert.updated_at == updated_at
+                && self.entries.get(&fingerprint).is_some_and(|held| Arc::ptr_eq(held, &entry));
+            if !is_unchanged {
                 continue;
             }
+
             self.entries.remove(&fingerprint);
             self.limiter.forget(entry.name(), fingerprint);
             self.tombstones.insert(fingerprint, &alert, now + self.retention);
             *freed.entry(NameId::of(&entry)).or_default() += entry.weight();
             gone.push(fingerprint);
         }
+
         for (name, bytes) in freed {
             self.budget.retain(name, bytes, |alert| self.entries.contains_key(alert));
         }
+
         self.is_routed &= self.is_crowded(now);
         self.spare = Spare::default();
         self.tombstones.expire(now);
         self.texts.sweep();
         shrink!(self.entries);
+
         gone
     }
+}
+
+/// Whether a sender has ended the entry's `alert`, or it has expired and is in no grace period.
+fn has_ended(entry: &Entry, alert: &Alert, now: Time) -> bool {
+    alert.explicit || (alert.resolved_at(now) && !entry.is_in_grace(now))
 }
 
 /// Charges the budget for texts that have changed.
@@ -302,6 +341,7 @@ fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, 
     if meaning != Meaning::Refresh {
         tracing::trace!(component = "provider", alert = %posted.fingerprint, ?meaning, "post");
     }
+
     match (meaning, source) {
         (Meaning::Outdated, _) => return Change::Refreshed,
         (Meaning::Refresh | Meaning::Continues, Source::Peer | Source::Both)
@@ -311,17 +351,21 @@ fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, 
         }
         _ => {}
     }
-    if alert.explicit || (alert.resolved_at(now) && !entry.is_in_grace(now)) {
+
+    if has_ended(entry, &alert, now) {
         entry.note_end();
     }
     entry.set_source(Source::Sender);
     entry.set_grace(None);
+
     let was_event = alert.is_event();
     let change = match meaning.apply(posted, &mut alert, now, texts) {
-        // After a crash, the disk has to tell an event from an alert that is posted again and again.
+        // This second post shows that the alert is no one-time event. A plain refresh is not written to disk, so after
+        // a crash the stored record would still pass for an event.
         Change::Refreshed if was_event && !alert.explicit && !alert.is_event() => Change::Extended,
         change => change,
     };
+
     if source == Source::Disk { confirmed(change) } else { change }
 }
 

@@ -49,8 +49,10 @@ fn a_refresh_is_counted_and_moves_the_shared_entry() {
     let alerts = store(0);
     let first = alerts.put(&[post("a", 1, 5, 100), post("a", 2, 5, 100)], at(10));
     assert_eq!(first.changes.iter().map(|(_, c)| *c).collect::<Vec<_>>(), [Change::New, Change::New]);
+
     let second = alerts.put(&[post("a", 1, 5, 110), post("a", 2, 5, 110)], at(20));
     assert_eq!((second.changes.len(), second.refreshed), (0, 2));
+
     let (entry, _) = &first.changes[0];
     assert_eq!(entry.alert().ends_at, Some(at(110)));
     assert_eq!(alerts.len(), 2);
@@ -65,14 +67,18 @@ fn a_peer_that_was_away_does_not_revive_what_ended_and_was_forgotten() {
     for alerts in [&here, &there] {
         change(alerts, &fires, 10);
     }
+
     change(&here, &post("a", 1, 5, 20), 20);
     here.gc(at(30), &|_| false);
+
     let told = there.get(fires.fingerprint).unwrap().alert();
     let (entry, _) = here.insert(&told, at(40)).unwrap();
     assert_eq!((entry.alert().explicit, entry.alert().ends_at), (true, Some(at(20))));
+
     // What the peer learns of it is the same.
     there.insert(&entry.alert(), at(41));
     assert!(there.get(fires.fingerprint).unwrap().resolved_at(at(41)));
+
     // It has begun again since, and only the peer knows.
     here.gc(at(50), &|_| false);
     change(&there, &post("a", 1, 45, 200), 50);
@@ -85,11 +91,14 @@ fn a_peer_that_was_away_does_not_revive_what_ended_and_was_forgotten() {
 fn an_end_that_lies_an_instant_ahead_is_an_end() {
     let alerts = store(0);
     let ahead = |seconds| Posted { ends_at: at(seconds) + TimeDelta::milliseconds(90), ..post("a", 1, 5, 0) };
+
     assert_eq!(change(&alerts, &post("a", 1, 5, 100), 10), Some(Change::New));
     assert_eq!(change(&alerts, &ahead(20), 20), Some(Change::Resolved));
     assert_eq!(change(&alerts, &ahead(30), 30), Some(Change::Resolved));
+
     let alert = alerts.get(ahead(30).fingerprint).unwrap().alert();
     assert_eq!((alert.explicit, alert.period, alert.resolved_at(at(31))), (true, 1, true));
+
     // A post without an end fires, however short `resolve_timeout` is.
     let lives = Posted { timeout: true, ..ahead(40) };
     assert_eq!(change(&alerts, &lives, 40), Some(Change::Refired));
@@ -100,12 +109,15 @@ fn the_repeated_end_of_one_replica_does_not_end_what_the_other_fires() {
     let alerts = store(0);
     let ended = post("a", 1, 5, 30);
     let refired = post("a", 1, 9, 300);
+
     assert_eq!(change(&alerts, &post("a", 1, 5, 100), 10), Some(Change::New));
     assert_eq!(change(&alerts, &ended, 30), Some(Change::Resolved));
     assert_eq!(change(&alerts, &refired, 40), Some(Change::Refired));
+
     assert_eq!(change(&alerts, &ended, 50), None);
     assert!(!alerts.get(ended.fingerprint).unwrap().resolved_at(at(60)));
     assert_eq!(period(&alerts, &ended), 2);
+
     assert_eq!(change(&alerts, &post("a", 1, 9, 70), 70), Some(Change::Resolved));
 }
 
@@ -117,6 +129,7 @@ fn the_repeated_end_of_one_replica_counts_once_the_other_has_fallen_silent() {
     change(&alerts, &post("a", 1, 5, 100), 10);
     change(&alerts, &ended, 30);
     change(&alerts, &again, 40);
+
     let told = [50, 61, 62].map(|now| change(&alerts, &ended, now));
     assert_eq!(told, [None, Some(Change::Resolved), None]);
     let alert = alerts.get(ended.fingerprint).unwrap().alert();
@@ -129,14 +142,17 @@ fn two_nodes_that_hear_of_an_end_and_of_the_next_firing_at_once_agree_that_it_fi
     let there = store(0);
     let record = |alerts: &Alerts| alerts.get(post("a", 1, 0, 0).fingerprint).unwrap().alert();
     let tell = |from: &Alerts, to: &Alerts, now| to.insert(&record(from), at(now)).map(|(_, change)| change);
+
     here.put(&[post("a", 1, 43, 150)], at(44));
     tell(&here, &there, 44);
+
     // Behind a load balancer, in one moment: one node hears of the end, the other of what came after it.
     assert_eq!(change(&here, &post("a", 1, 43, 107), 118), Some(Change::Resolved));
     assert_eq!(change(&there, &post("a", 1, 112, 154), 118), None);
     tell(&here, &there, 118);
     assert_eq!(tell(&there, &here, 118), Some(Change::Refired));
     assert!(!record(&here).resolved_at(at(120)) && !record(&there).resolved_at(at(120)));
+
     // The end of the first firing waited in a socket; that of the second holds everywhere.
     assert_eq!(change(&there, &post("a", 1, 43, 107), 130), None);
     assert!(!record(&there).resolved_at(at(130)));
@@ -149,6 +165,7 @@ fn a_sender_that_fires_with_the_same_start_can_end_it_with_the_same_words() {
     let alerts = store(0);
     let fires = post("a", 1, 5, 300);
     let ended = post("a", 1, 5, 30);
+
     for (posted, now, expected) in [
         (&fires, 10, Change::New),
         (&ended, 40, Change::Resolved),
@@ -163,6 +180,7 @@ fn a_sender_that_fires_with_the_same_start_can_end_it_with_the_same_words() {
 fn gc_removes_resolved_alerts_that_are_not_needed() {
     let alerts = store(0);
     alerts.put(&[post("a", 1, 5, 20), post("a", 2, 5, 20), post("a", 3, 5, 200)], at(10));
+
     let is_needed = post("a", 2, 0, 0).fingerprint;
     assert_eq!(alerts.gc(at(30), &|entry| entry.fingerprint() == is_needed), [post("a", 1, 0, 0).fingerprint]);
     assert_eq!(alerts.len(), 2);
@@ -173,6 +191,7 @@ fn gc_removes_resolved_alerts_that_are_not_needed() {
 fn what_comes_back_while_the_clean_up_asks_stays() {
     let alerts = store(0);
     alerts.put(&[post("a", 1, 5, 20)], at(10));
+
     let gone = alerts.gc(at(30), &|_| {
         alerts.put(&[post("a", 1, 5, 100)], at(30));
         false
@@ -188,8 +207,10 @@ fn a_forgotten_alert_goes_on_counting_its_periods() {
     let again = post("a", 1, 40, 90);
     alerts.put(std::slice::from_ref(&fires), at(10));
     alerts.gc(at(30), &|_| false);
+
     assert_eq!(change(&alerts, &again, 50), Some(Change::New));
     assert_eq!(period(&alerts, &again), 2);
+
     alerts.gc(at(100), &|_| false);
     let repeated_end = post("a", 1, 40, 90);
     assert_eq!(change(&alerts, &repeated_end, 110), Some(Change::New));
@@ -202,6 +223,7 @@ fn the_memory_of_periods_ends_with_the_retention() {
     alerts.put(&[post("a", 1, 5, 20)], at(10));
     alerts.gc(at(30), &|_| false);
     alerts.gc(at(2_000), &|_| false);
+
     let again = post("a", 1, 2_000, 2_100);
     alerts.put(std::slice::from_ref(&again), at(2_010));
     assert_eq!(period(&alerts, &again), 1);
@@ -217,8 +239,10 @@ fn restored_alerts_keep_their_ends_and_get_half_a_life_of_grace() {
     posts[5].generator_url = "".into();
     old.put(&posts, at(10));
     let kept: Vec<Alert> = old.snapshot().iter().map(|entry| entry.alert()).collect();
+
     let alerts = store(0);
     assert!(kept.iter().all(|alert| alerts.restore(alert, at(1_000), || true)));
+
     let entries: Vec<_> = posts.iter().map(|post| alerts.get(post.fingerprint).unwrap()).collect();
     assert_eq!(entries.iter().map(|entry| entry.alert().ends_at).collect::<Vec<_>>(), ends.map(|end| Some(at(end))));
     let found: Vec<_> = entries.iter().map(|entry| entry.grace_until()).collect();
@@ -234,10 +258,13 @@ fn a_peers_record_is_reported_as_a_change_once() {
     let there = store(0);
     let posted = post("a", 1, 5, 100);
     let (theirs, _) = there.put(std::slice::from_ref(&posted), at(8)).changes.remove(0);
+
     assert_eq!(here.insert(&theirs.alert(), at(9)).map(|(_, c)| c), Some(Change::New));
     assert!(here.insert(&theirs.alert(), at(10)).is_none());
+
     here.put(std::slice::from_ref(&posted), at(11));
     assert_eq!(here.get(posted.fingerprint).unwrap().alert().accepted_at, at(8));
+
     there.put(&[post("a", 1, 5, 12)], at(12));
     assert_eq!(here.insert(&theirs.alert(), at(13)).map(|(_, c)| c), Some(Change::Resolved));
 }
@@ -251,13 +278,16 @@ fn a_full_name_takes_no_new_alert_until_one_has_ended() {
     );
     assert_eq!((outcome.changes.len(), outcome.refreshed), (3, 1));
     assert_eq!(outcome.limited, ["a".into()]);
+
     // The second one is refreshed beyond the end that was counted, then ends.
     alerts.put(&[post("a", 2, 5, 70)], at(45));
     assert_eq!(alerts.put(&[post("a", 3, 5, 100)], at(60)).limited.len(), 1);
     assert_eq!(change(&alerts, &post("a", 3, 5, 120), 80), Some(Change::New));
+
     // It lost its place: it may still be ended, but not fire.
     assert_eq!(alerts.put(&[post("a", 2, 82, 200)], at(85)).limited.len(), 1);
     assert_eq!(change(&alerts, &post("a", 2, 5, 70), 85), Some(Change::Resolved));
+
     alerts.gc(at(130), &|_| false);
     assert_eq!(alerts.len(), 0);
     assert_eq!(change(&alerts, &post("a", 2, 130, 200), 131), Some(Change::New));
@@ -271,6 +301,7 @@ async fn an_end_that_waited_behind_a_long_firing_ends_it() {
     alerts.pauses().beat();
     tokio::time::advance(Duration::from_secs(30)).await;
     alerts.pauses().beat();
+
     // The first is new, and the second had a short life before.
     for (instance, start) in [(0, 15), (1, 0)] {
         alerts.put(&[post("a", instance, start, 90_000)], at(40));
@@ -285,6 +316,7 @@ async fn a_post_that_waited_brings_back_what_has_expired_during_the_pause() {
     tokio::time::advance(Duration::from_secs(5)).await;
     alerts.pauses().beat();
     tokio::time::advance(Duration::from_secs(45)).await;
+
     assert_eq!(change(&alerts, &post("a", 0, 0, 54), 50), Some(Change::Refired));
 }
 
@@ -293,9 +325,11 @@ async fn a_post_without_times_that_is_handled_after_an_end_from_the_same_pause_f
     let alerts = store(0);
     let plain = |now| Posted { timeout: true, start_given: false, ..post("a", 0, now, now + 300) };
     alerts.put(&[plain(0)], at(0));
+
     tokio::time::advance(Duration::from_secs(1)).await;
     alerts.pauses().beat();
     tokio::time::advance(Duration::from_secs(29)).await;
+
     let end = Posted { start_given: false, ..post("a", 0, 10, 10) };
     assert_eq!(change(&alerts, &end, 30), Some(Change::Resolved));
     assert_eq!(change(&alerts, &plain(30), 30), Some(Change::Refired));
@@ -309,6 +343,7 @@ fn an_end_in_the_past_counts_whatever_its_date_and_an_earlier_end_that_is_ahead_
         let is_over = |now| alerts.get(long_ago.fingerprint).unwrap().resolved_at(at(start + now));
         alerts.put(&[post("a", 0, start, 9_000)], at(start));
         alerts.put(&[post("a", 0, start, start + 12)], at(start + 5));
+
         assert!(!is_over(12), "Alertmanager keeps the later end");
         assert_eq!(change(&alerts, &long_ago, start + 20), Some(Change::Resolved));
         assert!(is_over(20));
@@ -334,10 +369,12 @@ fn an_ended_alert_does_not_fire_again_for_a_clock_that_is_ahead() {
     let phase = |now| {
         Phase::of(&alerts.get(firing.fingerprint).unwrap().alert(), Source::Sender, None, &Absence::default(), at(now))
     };
+
     change(&alerts, &firing, 0);
     change(&alerts, &post("a", 0, 0, 10), 10);
     change(&alerts, &Posted { ends_at: at(12) + TimeDelta::milliseconds(5), ..post("a", 0, 0, 0) }, 12);
     assert_eq!(phase(12), Phase::Ended, "a second replica");
+
     change(&fast, &firing, 140);
     alerts.insert(&fast.get(firing.fingerprint).unwrap().alert(), at(20));
     assert_eq!(phase(20), Phase::Ended, "a peer");
@@ -348,7 +385,10 @@ fn only_an_event_or_a_distant_end_counts_from_disk() {
     for (posts, end, expected) in [(1, 300, Phase::Firing), (2, 86_400, Phase::Firing), (2, 300, Phase::Unconfirmed)] {
         let alerts = store(0);
         let posted = Posted { generator_url: "".into(), ..post("a", 0, 0, end) };
-        (0..posts).for_each(|number| _ = change(&alerts, &posted, number * 60));
+        for number in 0..posts {
+            change(&alerts, &posted, number * 60);
+        }
+
         let alert = alerts.get(posted.fingerprint).unwrap().alert();
         assert_eq!(Phase::of(&alert, Source::Disk, None, &Absence::default(), at(200)), expected);
     }
@@ -361,6 +401,7 @@ fn a_refresh_is_news_only_if_the_old_end_would_matter() {
         let posts = (0..=40).map(|post| post * every);
         posts.filter(|now| change(&alerts, &post("a", 0, 0, now + life), *now) == Some(Change::Extended)).count()
     };
+
     assert_eq!([news(240, 60), news(240, 120), news(240, 200), news(3600, 60)], [0, 0, 40, 2]);
 }
 
@@ -395,10 +436,12 @@ mod budget {
         alerts.set_routing(Routing::new(|labels| if labels.get("pager").is_some() { u64::MAX } else { 0 }));
         let page = |number: u32| labelled(&[("alertname", "0".to_owned()), ("pager", number.to_string())], 0);
         let storm: Vec<_> = (0..500).map(|name| labelled(&[("alertname", name.to_string())], 0)).collect();
+
         for number in [0, 2, 4] {
             assert_eq!(alerts.put(&[page(number), page(number + 1)], at(10)).refused, 0);
             assert!(alerts.put(&storm, at(10)).refused > 0);
         }
+
         alerts.set_memory_max(LIMIT / 2);
         assert!(alerts.take_evicted(0, at(10)).iter().all(|entry| entry.labels().get("pager").is_none()));
         assert!(alerts.memory_used() < LIMIT * 2 / 3);
@@ -434,10 +477,14 @@ mod budget {
         let storm =
             |from: usize, end| (from..from + 5000).map(|number| post("Storm", number, 0, end)).collect::<Vec<_>>();
         let other = post("Other", 0, 0, 0);
+
         alerts.put(std::slice::from_ref(&other), at(0));
         assert!(alerts.put(&storm(0, 100), at(5)).refused > 0);
         assert!(alerts.get(other.fingerprint).is_some());
-        alerts.snapshot().iter().for_each(|entry| _ = restarted.restore(&entry.alert(), at(5), || false));
+
+        for entry in alerts.snapshot() {
+            restarted.restore(&entry.alert(), at(5), || false);
+        }
         alerts.put(&storm(0, 5), at(5));
         for store in [alerts, restarted] {
             assert_eq!(store.put(&storm(5000, 100)[..20], at(5)).refused, 0);
@@ -449,6 +496,7 @@ mod budget {
         let alerts = small_store();
         let both: Vec<_> =
             ["a", "b"].iter().flat_map(|name| (0..500).map(|instance| post(name, instance, 5, 100))).collect();
+
         alerts.put(&both, at(10));
         assert!(!alerts.take_evicted(0, at(10)).is_empty());
         assert!(alerts.put(&both, at(20)).changes.is_empty() && alerts.take_evicted(0, at(20)).is_empty());
@@ -461,8 +509,10 @@ mod budget {
             (from..from + 500).map(|name| labelled(&[("alertname", name.to_string())], 0)).collect::<Vec<_>>()
         };
         assert!(alerts.put(&storm(0), at(10)).refused > 0);
+
         let critical = labelled(&[("alertname", "down".into()), ("severity", "critical".into())], 2000);
         assert_eq!(change(&alerts, &critical, 11), Some(Change::New));
+
         assert_eq!(alerts.put(&storm(500), at(12)).refused, 500);
         assert!(alerts.take_evicted(0, at(12)).is_empty() && alerts.get(critical.fingerprint).is_some());
     }
@@ -480,6 +530,7 @@ mod budget {
                     1..5 => drop(alerts.put(&[Posted { ends_at: at(9), ..posted }], at(10))),
                     _ => drop(alerts.put(&[posted], at(10))),
                 }
+
                 alerts.take_evicted(0, at(10));
                 let held: usize = alerts.snapshot().iter().map(|entry| crate::state::alert_store::budget::weight(&entry.lock())).sum();
                 prop_assert_eq!(alerts.memory_used(), held);
@@ -497,6 +548,7 @@ async fn an_end_that_is_dated_back_ends_a_long_firing_that_was_posted_during_a_p
         tokio::time::advance(Duration::from_secs(seconds)).await;
         alerts.pauses().beat();
     }
+
     alerts.put(&[post("a", 0, 20, 90_020)], at(40));
     let end = Posted { generator_url: "".into(), ..post("a", 0, 0, 19) };
     assert_eq!(change(&alerts, &end, 40), Some(Change::Resolved));
@@ -508,10 +560,12 @@ async fn a_long_firing_that_begins_and_ends_during_a_pause_is_over() {
     let script = |starts, ends| Posted { generator_url: "".into(), ..post("a", 0, starts, ends) };
     alerts.put(&[script(0, 90_000)], at(0));
     alerts.put(&[script(0, 5)], at(5));
+
     for seconds in [10, 30] {
         tokio::time::advance(Duration::from_secs(seconds)).await;
         alerts.pauses().beat();
     }
+
     assert_eq!(change(&alerts, &script(20, 90_020), 40), Some(Change::Refired));
     assert_eq!(change(&alerts, &script(20, 30), 40), Some(Change::Resolved));
 }
@@ -529,6 +583,7 @@ fn a_grace_period_ends_when_the_clock_is_set_back_by_hours() {
     let alerts = store(0);
     let posted = post("a", 0, 0, 30);
     alerts.put(std::slice::from_ref(&posted), at(0));
+
     let entry = alerts.get(posted.fingerprint).unwrap();
     entry.set_grace(Some(at(7_230)));
     assert_eq!([7_215, 40].map(|now| entry.may_fire(at(now))), [true, false]);
@@ -539,7 +594,10 @@ fn a_resolved_or_stored_alert_gives_up_its_place_in_the_limit_at_once() {
     let alerts = store(2);
     let restarted = store(2);
     alerts.put(&[post("A", 1, 0, 100), post("A", 2, 0, 200)], at(0));
-    alerts.snapshot().iter().for_each(|entry| assert!(restarted.restore(&entry.alert(), at(5), || false)));
+    for entry in alerts.snapshot() {
+        assert!(restarted.restore(&entry.alert(), at(5), || false));
+    }
+
     alerts.put(&[post("A", 2, 0, 5)], at(5));
     let new = [3, 4, 5].map(|instance| post("A", instance, 6, 300));
     assert_eq!([alerts, restarted].map(|store| store.put(&new, at(6)).limited.len()), [2, 1]);
@@ -553,6 +611,7 @@ fn an_old_end_does_not_end_a_firing_with_the_same_start_that_a_new_node_has_got(
         old.put(&[post("A", 1, 0, 100)], at(0));
         old.put(&[post("A", 1, 0, 10)], at(10));
         old.gc(at(1000), &|_| !is_collected);
+
         new.put(&[post("A", 1, 0, 2000)], at(1000));
         let (entry, _) = old.insert(&new.snapshot()[0].alert(), at(1000)).unwrap();
         assert!(!entry.resolved_at(at(1000)), "{is_collected}");

@@ -57,10 +57,11 @@ impl Tombstones {
 
     pub(super) fn insert(&mut self, fingerprint: Fingerprint, alert: &Alert, until: Time) {
         // A script may date its end back to before its firing came.
-        let ended = alert.ends_at.max(Some(alert.accepted_at)).filter(|_| alert.explicit);
+        let ended = if alert.explicit { alert.ends_at.max(Some(alert.accepted_at)) } else { None };
         let until = Seconds::of(until);
         self.periods.insert(fingerprint, Tombstone { period: narrow(alert.period), until, ended });
         self.order.push_back((until, fingerprint));
+
         while self.order.len() > self.count_max {
             self.drop_oldest();
         }
@@ -78,10 +79,13 @@ impl Tombstones {
 
     /// The explicit end of the firing in a peer's record, if it is known.
     pub(super) fn end_of(&self, alert: &Alert) -> Option<Time> {
+        if alert.explicit {
+            return None;
+        }
+
         let tombstone = self.periods.get(&alert.fingerprint())?;
-        let is_of_it =
-            |end: &Time| firings::is_collected_end_of(Dated { period: tombstone.period.into(), at: *end }, alert);
-        tombstone.ended.filter(is_of_it).filter(|_| !alert.explicit)
+        let at = tombstone.ended?;
+        firings::is_collected_end_of(Dated { period: tombstone.period.into(), at }, alert).then_some(at)
     }
 
     pub(super) fn expire(&mut self, now: Time) {
@@ -89,6 +93,7 @@ impl Tombstones {
         while self.order.front().is_some_and(|(until, _)| *until <= now) {
             self.drop_oldest();
         }
+
         shrink!(self.order);
         shrink!(self.periods);
     }

@@ -30,6 +30,7 @@ impl LogEntry {
     pub fn from_alertmanager(batch: &ListedBatch, before: Option<&LogEntry>) -> LogEntry {
         let at = clamp(batch.timestamp);
         let history_before = |hash: &u64| before.and_then(|entry| entry.history(AlertHash(*hash)));
+
         let mut history = Vec::with_capacity(batch.firing.len() + batch.resolved.len());
         for hash in &batch.firing {
             let period = history_before(hash).map_or(LOWEST_PERIOD, |known| period_of_listed_firing(known, at));
@@ -39,6 +40,7 @@ impl LogEntry {
         for hash in &batch.resolved {
             history.push((AlertHash(*hash), ended(history_before(hash), at)));
         }
+
         if let Some(before) = before.filter(|before| before.notified_at < at) {
             let listed: HashSet<u64> = batch.firing.iter().chain(&batch.resolved).copied().collect();
             for (hash, known) in before.histories() {
@@ -48,6 +50,7 @@ impl LogEntry {
                 }
             }
         }
+
         LogEntry::new(0, at, batch.expires_at, (batch.receiver_data.clone(), at), history)
     }
 
@@ -61,6 +64,7 @@ impl LogEntry {
         let mut resolved = Vec::new();
         let mut last_fired = None;
         let mut last_resolved = None;
+
         for (hash, history) in self.history.iter() {
             match history.last_status() {
                 LastStatus::Fired(_) | LastStatus::Unsure => {
@@ -74,6 +78,7 @@ impl LogEntry {
                 LastStatus::None => {}
             }
         }
+
         if last_resolved > last_fired {
             firing.clear();
         }
@@ -94,8 +99,7 @@ fn period_of_listed_firing(known: &History, at: Time) -> u64 {
 /// Alertmanager said "resolved" at `at`, or must have said it before.
 fn ended(known: Option<&History>, at: Time) -> History {
     let period = known.map_or(LOWEST_PERIOD, |known| known.highest_period().max(LOWEST_PERIOD));
-    let writer = Writer::UNKNOWN;
-    let explicit = false;
-    let resolved = Resolved { done: at, period, writer, explicit, ends_at: at, sent: at, saw: None };
+    let resolved =
+        Resolved { done: at, period, writer: Writer::UNKNOWN, explicit: false, ends_at: at, sent: at, saw: None };
     History { resolved: Some(resolved), ..History::default() }
 }

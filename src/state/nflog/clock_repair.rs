@@ -20,29 +20,23 @@ impl LogEntry {
     #[must_use]
     pub fn dated_back(&self, now: Time) -> LogEntry {
         let past = now - CLOCK_ERROR;
-        let cap = |at: Time| at.min(now - CLOCK_ERROR);
-        let back = |history: &History| {
-            let is_resolved = matches!(history.last_status(), LastStatus::Resolved(_));
-            History {
-                fired: history.fired.filter(|_| !is_resolved).map(|old| Fired {
-                    done: cap(old.done),
-                    sent: cap(old.sent),
-                    saw: None,
-                    ..old
-                }),
-                resolved: history.resolved.filter(|_| is_resolved).map(|old| Resolved {
-                    done: cap(old.done),
-                    sent: cap(old.sent),
-                    ends_at: cap(old.ends_at),
-                    saw: None,
-                    ..old
-                }),
-                known: history.known.filter(|known| known.ends_at <= past),
-                missed: None,
-            }
-        };
-        let history = self.history.iter().map(|(hash, history)| (hash, back(history))).collect();
-        let receiver_data = (self.receiver_data.clone(), cap(self.receiver_data_at));
-        LogEntry::of(self.log_count, cap(self.notified_at), self.expires_at, receiver_data, history)
+        let history = self.history.iter().map(|(hash, history)| (hash, no_later_than(history, past))).collect();
+        let receiver_data = (self.receiver_data.clone(), self.receiver_data_at.min(past));
+
+        LogEntry::of(self.log_count, self.notified_at.min(past), self.expires_at, receiver_data, history)
     }
+}
+
+/// The last status of a history, with no time after `past`.
+fn no_later_than(history: &History, past: Time) -> History {
+    let cap = |at: Time| at.min(past);
+    let mut capped = History { known: history.known.filter(|known| known.ends_at <= past), ..History::default() };
+
+    if let LastStatus::Resolved(&old) = history.last_status() {
+        capped.resolved =
+            Some(Resolved { done: cap(old.done), sent: cap(old.sent), ends_at: cap(old.ends_at), saw: None, ..old });
+    } else if let Some(old) = history.fired {
+        capped.fired = Some(Fired { done: cap(old.done), sent: cap(old.sent), saw: None, ..old });
+    }
+    capped
 }

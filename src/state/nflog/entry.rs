@@ -92,6 +92,7 @@ impl LogEntry {
         if firings::precedes_notified(Dated { period: end.period, at: end.ends_at }, status.dated()) {
             return None;
         }
+
         // With a slow receiver the firing may have been sent after its end.
         let ends_at = end.ends_at.max(status.sent + chrono::TimeDelta::nanoseconds(1));
         // The higher period wins the merge, and this node may have forgotten the numbers.
@@ -109,6 +110,7 @@ impl LogEntry {
     pub fn has_notification_by(&self, writer: Writer, since: Time) -> bool {
         let fired = |history: &History| history.fired.map(|status| (status.writer, status.done));
         let resolved = |history: &History| history.resolved.map(|status| (status.writer, status.done));
+
         let mut statuses = self.history.iter().flat_map(|(_, history)| [fired(history), resolved(history)]).flatten();
         statuses.any(|(by, done)| by == writer && done >= since)
     }
@@ -127,10 +129,12 @@ impl LogEntry {
         self.notified_at = self.notified_at.max(other.notified_at);
         self.due_at = self.due_at.max(other.due_at);
         self.expires_at = self.expires_at.max(other.expires_at);
+
         if self.has_older_data_than(other) {
             self.receiver_data_at = other.receiver_data_at;
             self.receiver_data.clone_from(&other.receiver_data);
         }
+
         self.history.join(&other.history);
     }
 
@@ -140,6 +144,7 @@ impl LogEntry {
             self.receiver_data != other.receiver_data
                 && data_rank(&self.receiver_data) < data_rank(&other.receiver_data)
         };
+
         self.receiver_data_at < other.receiver_data_at
             || (self.receiver_data_at == other.receiver_data_at && by_content())
     }
@@ -155,11 +160,15 @@ impl LogEntry {
             .and_then(|seen| seen.last_noted().checked_add_signed(chrono::TimeDelta::nanoseconds(1)));
         let sent = clamp(earliest.map_or(delivered.sent, |earliest| earliest.max(delivered.sent)));
         let done = clamp(delivered.done.max(sent));
+
         let history: Histories = delivered.statuses(writer, sent, done).collect();
-        let receiver_data = delivered.receiver_data.clone().map(|receiver_data| (receiver_data, done));
-        let mut entry =
-            LogEntry::of(1, done, done, receiver_data.unwrap_or((ReceiverData::new(), Time::MIN_UTC)), history);
+        let receiver_data = match &delivered.receiver_data {
+            Some(receiver_data) => (receiver_data.clone(), done),
+            None => (ReceiverData::new(), Time::MIN_UTC),
+        };
+        let mut entry = LogEntry::of(1, done, done, receiver_data, history);
         entry.due_at = clamp(delivered.due);
+
         if let Some(current) = current {
             entry.join(current);
             entry.log_count = current.log_count.saturating_add(1);
@@ -176,6 +185,7 @@ impl LogEntry {
         let never = Time::UNIX_EPOCH;
         let mut entry = LogEntry::of(0, never, never, (ReceiverData::new(), Time::MIN_UTC), history);
         entry.expires_at = now.checked_add_signed(delta(retention)).unwrap_or(Time::MAX_UTC);
+
         if let Some(current) = current {
             entry.join(current);
         }
@@ -207,33 +217,34 @@ impl LogEntry {
     #[must_use]
     pub fn content_hash(&self) -> u64 {
         let mut hash = Xxh64::new(0);
-        let mut add = |number: u64| hash.update(&number.to_le_bytes());
+        let mut add = |numbers: &[u64]| {
+            for number in numbers {
+                hash.update(&number.to_le_bytes());
+            }
+        };
         let nanos = |at: Time| clamp(at).timestamp_nanos_opt().unwrap_or(0).cast_unsigned();
-        for number in [self.log_count, nanos(self.notified_at), nanos(self.expires_at), nanos(self.receiver_data_at)] {
-            add(number);
-        }
-        add(nanos(self.due_at));
+
+        add(&[self.log_count, nanos(self.notified_at), nanos(self.expires_at)]);
+        add(&[nanos(self.receiver_data_at), nanos(self.due_at)]);
+
         for (alert, history) in self.history.iter() {
-            add(alert.0);
+            add(&[alert.0]);
             if let Some(status) = history.fired {
                 let saw = status.saw.map_or(0, nanos);
-                [nanos(status.done), nanos(status.sent), saw, status.period, status.writer.0]
-                    .into_iter()
-                    .for_each(&mut add);
+                add(&[nanos(status.done), nanos(status.sent), saw, status.period, status.writer.0]);
             }
             if let Some(status) = history.resolved {
                 let saw = status.saw.map_or(0, nanos);
-                [nanos(status.done), nanos(status.sent), saw, status.period, status.writer.0, 1]
-                    .into_iter()
-                    .for_each(&mut add);
+                add(&[nanos(status.done), nanos(status.sent), saw, status.period, status.writer.0, 1]);
             }
             if let Some(known) = history.known {
-                [nanos(known.ends_at), known.period, 2 + u64::from(known.explicit)].into_iter().for_each(&mut add);
+                add(&[nanos(known.ends_at), known.period, 2 + u64::from(known.explicit)]);
             }
             if let Some(missed) = history.missed {
-                [nanos(missed), 4].into_iter().for_each(&mut add);
+                add(&[nanos(missed), 4]);
             }
         }
+
         hash.digest()
     }
 }
@@ -277,18 +288,20 @@ pub struct Delivered {
 impl Delivered {
     fn statuses(&self, writer: Writer, sent: Time, done: Time) -> impl Iterator<Item = (AlertHash, History)> {
         let seen = |alert| self.seen.as_ref()?.history(alert);
+
         let firing = self.firing.iter().map(move |(alert, period)| {
             let saw = seen(*alert).and_then(|seen| seen.resolved).map(|end| end.done);
             let fired = Fired { done, period: *period, writer, sent, saw };
             (*alert, History { fired: Some(fired), ..History::default() })
         });
+
         let resolved = self.resolved.iter().map(move |end| {
             let saw = seen(end.alert).and_then(|seen| seen.fired).map(|fired| fired.done);
-            let explicit = end.explicit;
-            let ends_at = end.ends_at;
-            let resolved = Resolved { done, period: end.period, writer, explicit, ends_at, sent, saw };
+            let End { period, explicit, ends_at, .. } = *end;
+            let resolved = Resolved { done, period, writer, explicit, ends_at, sent, saw };
             (end.alert, History { resolved: Some(resolved), known: Some(known(end)), ..History::default() })
         });
+
         firing.chain(resolved)
     }
 }

@@ -139,6 +139,7 @@ impl History {
             (Some(mine), Some(theirs)) => mine.join(theirs),
             (mine, theirs) => *mine = mine.or(*theirs),
         }
+
         self.known = self.known.max(other.known);
         self.missed = self.missed.max(other.missed);
     }
@@ -174,10 +175,13 @@ fn later_of<'a>(fired: &'a Fired, resolved: &'a Resolved) -> LastStatus<'a> {
     if resolved_knew && !fired_knew {
         return LastStatus::Resolved(resolved);
     }
+
     let gap = (resolved.sent - fired.done).max(fired.sent - resolved.done);
-    if !fired_knew && fired.writer != resolved.writer && gap <= NETWORK_DELAY {
+    let are_concurrent = !fired_knew && fired.writer != resolved.writer && gap <= NETWORK_DELAY;
+    if are_concurrent {
         return LastStatus::Unsure;
     }
-    // One writer, or far apart: the clock decides, and "firing" is the safer of two equals.
+
+    // If one node sent both, or they are far apart, the clock decides. At equal times "firing" is the safer answer.
     if fired.done >= resolved.done { LastStatus::Fired(fired) } else { LastStatus::Resolved(resolved) }
 }

@@ -39,6 +39,7 @@ impl AlertHash {
             text.extend_from_slice(value.as_bytes());
             text.push(0xFF);
         }
+
         AlertHash(xxh64(&text, 0))
     }
 }

@@ -44,7 +44,7 @@ impl Nflog {
     #[must_use]
     pub fn replaced_snapshots(&self) -> Option<Time> {
         let marker = *self.marker.lock();
-        marker.at.filter(|_| marker.is_missing)
+        if marker.is_missing { marker.at } else { None }
     }
 
     /// The store has followed the other program's files, and the next start must not do that again.

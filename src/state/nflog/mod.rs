@@ -42,10 +42,13 @@ pub use crate::integrations::{ReceiverData, ReceiverValue};
 /// The key of a peer's record, the time of its last notification, and the alerts that it has as firing.
 #[must_use]
 pub fn last_notification(record: &[u8]) -> Option<(LogKey, Time, Vec<u64>)> {
-    Some(match wire::read(MeshEntry::decode(record).ok()?).ok()? {
-        (key, wire::Read::Alertmanager(batch)) => (key, batch.timestamp, batch.firing),
-        (key, wire::Read::Ours(entry)) => (key, entry.notified_at, entry.listed().0),
-    })
+    let message = MeshEntry::decode(record).ok()?;
+    let (key, read) = wire::read(message).ok()?;
+
+    match read {
+        Read::Alertmanager(batch) => Some((key, batch.timestamp, batch.firing)),
+        Read::Ours(entry) => Some((key, entry.notified_at, entry.listed().0)),
+    }
 }
 
 /// The snapshot file that Alertmanager reads and writes.
@@ -119,30 +122,37 @@ impl Nflog {
             clock,
             metrics,
         });
-        log.load_snapshot(&log.load_store()?)?;
+
+        let stored = log.load_store()?;
+        log.load_snapshot(&stored)?;
+
         let source = Arc::downgrade(&log);
-        log.store
-            .set_source(Table::Log, Box::new(move || source.upgrade().map_or_else(Vec::new, |log| log.all_changes())));
+        let all_changes = move || source.upgrade().map_or_else(Vec::new, |log| log.all_changes());
+        log.store.set_source(Table::Log, Box::new(all_changes));
         Ok(log)
     }
 
     fn load_store(&self) -> Result<Stored, LoadError> {
         let mut names = SharedNames::default();
         let mut stored = Stored::default();
+
         self.store.load_each(Table::Log, &mut |_, bytes| {
             let message = MeshEntry::decode(bytes).map_err(|error| SnapshotError::Decode(error.to_string()));
             let report = |error: &SnapshotError| self.store.report_damage(DATABASE, format!("a log entry ({error})"));
             let Ok((key, read)) = message.and_then(wire::read).inspect_err(report) else { return Ok(()) };
+
             let entry = understand(read, None);
             if marker::is_marker(&key) {
                 self.marker.lock().at = Some(entry.notified_at);
                 return Ok(());
             }
+
             self.hold(&key, &entry);
             self.entries.near(&key).insert(names.share(key), Arc::new(entry));
             stored.add(bytes);
             Ok(())
         })?;
+
         Ok(stored)
     }
 
@@ -150,16 +160,19 @@ impl Nflog {
         let path = self.store.disk().path_of(SNAPSHOT);
         let file = self.store.disk().read(SNAPSHOT);
         let Some(bytes) = file.map_err(|source| LoadError::Read { path, source })? else { return Ok(()) };
-        let mut names = SharedNames::default();
-        let mut changes = Vec::new();
+
         let file = self.store.salvage(SNAPSHOT, &bytes, stored, wire::read);
         // A damaged file may have lost its marker, which says nothing about who wrote it.
         self.marker.lock().is_missing = file.is_whole;
+
+        let mut names = SharedNames::default();
+        let mut changes = Vec::new();
         for (key, read) in file.records {
             if marker::resembles_marker(&key) {
                 self.marker.lock().is_missing = false;
                 continue;
             }
+
             let mut entries = self.entries.near(&key);
             let before = entries.get(&key);
             let mut joined = understand(read, before.map(Arc::as_ref));
@@ -169,10 +182,12 @@ impl Nflog {
                     continue;
                 }
             }
+
             changes.push(change(&key, &joined));
             self.hold(&key, &joined);
             entries.insert(names.share(key), Arc::new(joined));
         }
+
         if !changes.is_empty() {
             self.store.write_unwatched(Table::Log, changes);
         }
@@ -189,11 +204,13 @@ impl Nflog {
     pub fn entry(&self, key: &LogKey) -> Option<Arc<LogEntry>> {
         let began = self.clock.monotonic();
         let found = self.peek(key);
+
         self.metrics.nflog_queries_total.inc();
         if found.is_none() {
             self.metrics.nflog_query_errors_total.inc();
         }
         self.metrics.nflog_query_duration_seconds.observe(self.clock.monotonic().duration_since(began).as_secs_f64());
+
         found
     }
 
@@ -206,6 +223,7 @@ impl Nflog {
         if !entry.is_from_the_future(now) {
             return Some(Arc::clone(entry));
         }
+
         let entry = entry.dated_back(now);
         Some(self.put(&mut entries, key, entry).0)
     }
@@ -236,6 +254,7 @@ impl Nflog {
         let mut entries = self.entries.near(key);
         let before = entries.get(key).map(Arc::as_ref);
         let entry = LogEntry::noted(before, notes, self.clock.now(), self.config.retention);
+
         if before != Some(&entry) {
             drop(self.put(&mut entries, key, entry));
         }
@@ -257,6 +276,7 @@ impl Nflog {
     fn put(&self, entries: &mut Part, key: &LogKey, entry: LogEntry) -> (Arc<LogEntry>, Durable) {
         let entry = Arc::new(entry);
         let (store_key, value) = change(key, &entry);
+
         if !Nflog::is_one_record(&entry) {
             for (number, part) in entry.parts(PART_ALERTS_MAX).enumerate() {
                 let name = [&store_key, &number.to_be_bytes()[..]].concat();
@@ -265,6 +285,7 @@ impl Nflog {
         } else if let Value::Bytes(bytes) = &value {
             self.outbox.push(Kind::Log, &store_key, || bytes.to_vec());
         }
+
         self.hold(key, &entry);
         entries.insert(key.clone(), Arc::clone(&entry));
         // Queued under the lock, so that the disk sees changes in the order in which memory did.
@@ -279,20 +300,27 @@ impl Nflog {
     pub fn merge(&self, bytes: &[u8]) -> Result<Option<LogKey>, SnapshotError> {
         let message = MeshEntry::decode(bytes).map_err(|error| SnapshotError::Decode(error.to_string()))?;
         let (key, read) = wire::read(message)?;
+
         let mut entries = self.entries.near(&key);
         let before = entries.get(&key);
         // Unlike its snapshot file, a running Alertmanager's entry says only what it lists. One that has just started
         // notifies before it has all alerts of a group, and its "firing" may be stale and not a new period.
         let mut joined = understand(read, None);
+
         // Peers trim at other times, and must not bring back what this node has trimmed.
         let now = self.clock.now();
         joined.trim_to(now, self.config.retention, before.map(Arc::as_ref));
-        let is_shed = || self.shed_until.lock().is_some_and(|until| joined.last_noted() <= until);
+
         // An entry from a clock that is far ahead would outrank all that follows. Without it there is a duplicate at
         // worst.
-        if joined.is_from_the_future(now) || (before.is_none() && (joined.expires_at <= now || is_shed())) {
+        if joined.is_from_the_future(now) {
             return Ok(None);
         }
+        let is_shed = || self.shed_until.lock().is_some_and(|until| joined.last_noted() <= until);
+        if before.is_none() && (joined.expires_at <= now || is_shed()) {
+            return Ok(None);
+        }
+
         if let Some(before) = before {
             let theirs = joined.clone();
             joined.join(before);
@@ -301,12 +329,14 @@ impl Nflog {
                 return Ok(None);
             }
         }
+
         let joined = Arc::new(joined);
         let stored = change(&key, &joined);
         self.metrics.nflog_gossip_messages_propagated_total.inc();
         self.hold(&key, &joined);
         entries.insert(key.clone(), joined);
         self.store.write_unwatched(Table::Log, vec![stored]);
+
         Ok(Some(key))
     }
 
@@ -372,11 +402,8 @@ impl Nflog {
                 match history.last_status() {
                     LastStatus::Fired(_) | LastStatus::Unsure => logged.is_open = true,
                     LastStatus::Resolved(end) => {
-                        if logged
-                            .end
-                            .as_ref()
-                            .is_none_or(|newest| (newest.period, newest.done) < (end.period, end.done))
-                        {
+                        let is_older = |other: &Resolved| (other.period, other.done) < (end.period, end.done);
+                        if logged.end.as_deref().is_none_or(is_older) {
                             logged.end = Some(Box::new(*end));
                         }
                     }
@@ -384,6 +411,7 @@ impl Nflog {
                 }
             }
         }
+
         alerts
     }
 
@@ -398,29 +426,46 @@ impl Nflog {
         let mut past = self.all();
         past.retain(|(_, entry)| !entry.histories().any(|(alert, _)| alive(alert)));
         past.sort_by_cached_key(|(key, entry)| (Reverse(entry.last_noted()), key.clone()));
+
         let mut bytes = 0;
-        let fitting = past.iter().take_while(|(key, entry)| {
+        let mut fitting = 0;
+        for (key, entry) in &past {
             bytes += bytes_of(key, entry);
-            bytes <= bytes_max
-        });
-        let dropped = past.split_off(fitting.count());
+            if bytes > bytes_max {
+                break;
+            }
+            fitting += 1;
+        }
+
+        let dropped = past.split_off(fitting);
         let leaves_holes = dropped.len() > past.len() / 8;
         for (key, entry) in dropped {
-            let mut entries = self.entries.near(&key);
-            if entries.get(&key).is_some_and(|current| Arc::ptr_eq(current, &entry)) {
-                entries.remove(&key);
-                self.outbox.hold(Kind::Log, || (wire::store_key(&key), 0), Time::UNIX_EPOCH);
-                self.store.write_unwatched(Table::Log, vec![(wire::store_key(&key), Value::Deleted)]);
-                let mut until = self.shed_until.lock();
-                *until = until.max(Some(entry.last_noted()));
-                self.metrics.limit_reached_total.with_label_values(&["nflog"]).inc();
-            }
+            self.shed_entry(&key, &entry);
         }
+
         if leaves_holes {
             let mut names = SharedNames::default();
-            past.iter().for_each(|(key, _)| self.entries.reallocate(key, &mut names));
+            for (key, _) in &past {
+                self.entries.reallocate(key, &mut names);
+            }
         }
         self.entries.shrink();
+    }
+
+    /// Drops an entry from memory, digest and disk, unless it has changed meanwhile.
+    fn shed_entry(&self, key: &LogKey, entry: &Arc<LogEntry>) {
+        let mut entries = self.entries.near(key);
+        if !entries.get(key).is_some_and(|current| Arc::ptr_eq(current, entry)) {
+            return;
+        }
+
+        entries.remove(key);
+        self.outbox.hold(Kind::Log, || (wire::store_key(key), 0), Time::UNIX_EPOCH);
+        self.store.write_unwatched(Table::Log, vec![(wire::store_key(key), Value::Deleted)]);
+
+        let mut until = self.shed_until.lock();
+        *until = until.max(Some(entry.last_noted()));
+        self.metrics.limit_reached_total.with_label_values(&["nflog"]).inc();
     }
 
     /// Removes expired entries and writes the snapshot file. Blocks on the disk.
@@ -432,9 +477,11 @@ impl Nflog {
     /// When the snapshot cannot be written; the old one stays.
     pub fn maintain(&self, now: Time, alive: &dyn Fn(AlertHash) -> bool) -> io::Result<()> {
         self.metrics.nflog_maintenance_total.inc();
+
         let began = self.clock.monotonic();
         self.collect_garbage(now, alive);
         self.metrics.nflog_gc_duration_seconds.observe(self.clock.monotonic().duration_since(began));
+
         let written = self.write_snapshot();
         if written.is_err() {
             self.metrics.nflog_maintenance_errors_total.inc();
@@ -449,11 +496,13 @@ impl Nflog {
             if after.as_ref().is_some_and(|after| *after == *before) {
                 continue;
             }
+
             let mut entries = self.entries.near(&key);
-            // Changed meanwhile; the next run checks it again.
+            // An entry that has changed meanwhile is left for the next run.
             if !entries.get(&key).is_some_and(|current| Arc::ptr_eq(current, &before)) {
                 continue;
             }
+
             match after {
                 Some(after) => {
                     changes.push(change(&key, &after));
@@ -465,9 +514,11 @@ impl Nflog {
                     entries.remove(&key);
                 }
             }
+
             // Queued under the lock, so that a later notification is written later.
             self.store.write_unwatched(Table::Log, std::mem::take(&mut changes));
         }
+
         self.entries.shrink();
     }
 
@@ -475,16 +526,22 @@ impl Nflog {
         let began = self.clock.monotonic();
         let mut entries = self.all();
         let marker = self.marker.lock().at.map(marker::record);
-        entries.extend(marker.clone().map(|(key, entry)| (key, Arc::new(entry))));
+        if let Some((key, entry)) = marker.clone() {
+            entries.push((key, Arc::new(entry)));
+        }
+
         let mut buffer = Vec::new();
         let size = self.store.disk().replace(SNAPSHOT, &mut |out| {
-            entries.iter().try_for_each(|(key, entry)| {
-                snapshot::encode(&wire::message(key, entry).fitting_snapshot(), &mut buffer, out)
-            })
+            for (key, entry) in &entries {
+                snapshot::encode(&wire::message(key, entry).fitting_snapshot(), &mut buffer, out)?;
+            }
+            Ok(())
         })?;
+
         if let Some((key, entry)) = marker {
             self.store.write_unwatched(Table::Log, vec![change(&key, &entry)]);
         }
+
         self.metrics.nflog_snapshot_size_bytes.set(i64::try_from(size).unwrap_or(i64::MAX));
         self.metrics.nflog_snapshot_duration_seconds.observe(self.clock.monotonic().duration_since(began));
         Ok(())
@@ -539,6 +596,7 @@ fn kept(entry: &LogEntry, now: Time, retention: Duration, alive: &dyn Fn(AlertHa
     if entry.expires_at <= now && !entry.awaits_resolution(alive) {
         return None;
     }
+
     let mut kept = entry.clone();
     kept.trim(now, retention, alive);
     Some(kept.without_past(now, alive).unwrap_or(kept))

@@ -42,9 +42,12 @@ impl Histories {
         let mut joiner = Joiner::default();
         let same_alerts = self.0.len() == other.0.len() && self.0.iter().zip(&other.0).all(|(m, t)| m.0 == t.0);
         if same_alerts {
-            self.0.iter_mut().zip(&other.0).for_each(|((_, mine), (_, theirs))| joiner.join(mine, theirs));
+            for ((_, mine), (_, theirs)) in self.0.iter_mut().zip(&other.0) {
+                joiner.join(mine, theirs);
+            }
             return;
         }
+
         let mut all = Vec::with_capacity(self.0.len() + other.0.len());
         all.append(&mut self.0);
         all.extend(other.0.iter().cloned());
@@ -75,6 +78,7 @@ impl Joiner {
         if let Some(same) = self.recent.iter().find(|recent| ***recent == history) {
             return Arc::clone(same);
         }
+
         let history = Arc::new(history);
         self.recent.truncate(RECENT - 1);
         self.recent.insert(0, Arc::clone(&history));
@@ -92,6 +96,7 @@ impl Joiner {
             *mine = Arc::clone(joined);
             return;
         }
+
         let mut joined = History::clone(mine);
         joined.join(theirs);
         let joined = match joined {
@@ -99,13 +104,14 @@ impl Joiner {
             joined if joined == **theirs => Arc::clone(theirs),
             joined => self.share(joined),
         };
+
         let before = std::mem::replace(mine, Arc::clone(&joined));
         self.last = Some([before, Arc::clone(theirs), joined]);
     }
 
     /// Sorted, with one element for each alert.
     fn unique(mut self, mut all: Vec<(AlertHash, Arc<History>)>) -> Vec<(AlertHash, Arc<History>)> {
-        // Mostly one or two sorted runs, which this kind of sorting makes use of.
+        // The list mostly consists of one or two sorted runs, which the stable sort makes use of.
         all.sort_by_key(|(hash, _)| *hash);
         all.dedup_by(|(hash, later), (kept_hash, kept)| {
             let same = hash == kept_hash;
@@ -114,6 +120,7 @@ impl Joiner {
             }
             same
         });
+
         all.shrink_to_fit();
         all
     }
@@ -132,13 +139,15 @@ mod tests {
     #[test]
     fn alerts_notified_together_share_their_history() {
         let at = |seconds| Time::from_timestamp_nanos(seconds * 1_000_000_000);
-        let delivered = |now: i64, firing: Vec<_>, resolved: Vec<_>| {
-            let receiver_data = None;
-            let repeat_interval = Duration::from_secs(3600);
-            let due = at(now);
-            let sent = at(now);
-            let done = at(now);
-            Delivered { seen: None, due, sent, done, firing, resolved, receiver_data, repeat_interval }
+        let delivered = |now: i64, firing: Vec<_>, resolved: Vec<_>| Delivered {
+            seen: None,
+            due: at(now),
+            sent: at(now),
+            done: at(now),
+            firing,
+            resolved,
+            receiver_data: None,
+            repeat_interval: Duration::from_secs(3600),
         };
         let after = |before: Option<&LogEntry>, delivered| {
             LogEntry::after(before, &delivered, Writer(1), Duration::from_secs(1))
@@ -151,8 +160,10 @@ mod tests {
 
         let first = after(None, delivered(10, firing(0..100), Vec::new()));
         assert_eq!(copies(&first), 1);
+
         let second = after(Some(&first), delivered(20, firing(50..100), (0..50).map(end).collect()));
         assert_eq!((copies(&second), second.histories().len()), (2, 100));
+
         let third = after(Some(&second), delivered(30, firing(50..110), Vec::new()));
         assert_eq!((copies(&third), third.histories().len()), (2, 110));
     }

@@ -21,9 +21,10 @@ impl LogEntry {
     #[must_use]
     pub fn without_past(&self, now: Time, is_current: impl Fn(AlertHash) -> bool) -> Option<LogEntry> {
         let is_open = |history: &History| {
-            matches!(history.last_status(), LastStatus::Fired(fired)
-                if self.is_in_last(fired.done) && history.known.is_none_or(|end| end.ends_at <= fired.sent))
+            let LastStatus::Fired(fired) = history.last_status() else { return false };
+            self.is_in_last(fired.done) && history.known.is_none_or(|end| end.ends_at <= fired.sent)
         };
+
         let past = self.surplus(now, |alert, history| is_current(alert) || is_open(history));
         (!past.is_empty()).then(|| self.without(&past))
     }
@@ -54,6 +55,7 @@ impl LogEntry {
         let past = self.histories().filter(|(alert, history)| !stays(*alert, history));
         let mut past: Vec<_> = past.map(|(alert, history)| (Reverse(at(history)), alert)).collect();
         past.sort_unstable();
+
         let recent = past.partition_point(|(Reverse(at), _)| at.is_some_and(|at| now - at < RECENT_END));
         past.iter().skip(recent.clamp(PAST_KEPT, RECENT_KEPT)).map(|(_, alert)| *alert).collect()
     }

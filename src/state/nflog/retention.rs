@@ -16,9 +16,11 @@ impl LogEntry {
     /// Drops histories older than `retention` whose alert is resolved or not `alive`. Returns whether any was dropped.
     pub fn trim(&mut self, now: Time, retention: Duration, alive: &dyn Fn(AlertHash) -> bool) -> bool {
         let Some(horizon) = now.checked_sub_signed(delta(retention)) else { return false };
+
         self.history.retain(|hash, history| {
-            history.last_noted().is_some_and(|noted| noted > horizon)
-                || (!matches!(history.last_status(), LastStatus::Resolved(_) | LastStatus::None) && alive(hash))
+            let is_recent = history.last_noted().is_some_and(|noted| noted > horizon);
+            let is_open = || matches!(history.last_status(), LastStatus::Fired(_) | LastStatus::Unsure);
+            is_recent || (is_open() && alive(hash))
         })
     }
 

@@ -99,6 +99,7 @@ proptest! {
         };
         let mine = entry(&mine);
         let theirs = entry(&theirs);
+
         let both = joined(&mine, &theirs);
         for hash in (0..12).map(AlertHash) {
             let mut expected = mine.history(hash).cloned().unwrap_or_default();
@@ -111,6 +112,7 @@ proptest! {
     fn an_entry_comes_back_from_its_bytes(entry in an_entry()) {
         let bytes = wire::message(&key(), &entry).encode_to_vec();
         let (read_key, read) = wire::read(MeshEntry::decode(&*bytes).unwrap()).unwrap();
+
         prop_assert_eq!(read_key, key());
         match read {
             Read::Ours(read) => prop_assert_eq!(read, entry),
@@ -130,6 +132,7 @@ proptest! {
     ) {
         let delivered = Delivered { seen: Some(Arc::new(seen.clone())), ..delivered(done, hash, fires) };
         let after = LogEntry::after(Some(&seen), &delivered, Writer(9), RETENTION);
+
         match after.status(AlertHash(hash)) {
             LastStatus::Fired(_) => prop_assert!(fires),
             LastStatus::Resolved(_) => prop_assert!(!fires),
@@ -165,11 +168,15 @@ fn fired(sent: i64, done: i64, writer: u64, saw: Option<i64>) -> Fired {
 }
 
 fn resolved(sent: i64, done: i64, writer: u64, saw: Option<i64>) -> Resolved {
-    let sent = at(sent);
-    let done = at(done);
-    let saw = saw.map(at);
-    let ends_at = at(0);
-    Resolved { done, period: 1, writer: Writer(writer), explicit: true, ends_at, sent, saw }
+    Resolved {
+        done: at(done),
+        period: 1,
+        writer: Writer(writer),
+        explicit: true,
+        ends_at: at(0),
+        sent: at(sent),
+        saw: saw.map(at),
+    }
 }
 
 fn status_of(fired: Fired, resolved: Resolved) -> &'static str {
@@ -209,6 +216,7 @@ fn a_late_answer_does_not_hide_newer_notifications() {
             vec![(AlertHash(1), History { fired, resolved, known: None, missed: None })],
         )
     };
+
     // Node 1 was paused from 11 to 60. Node 2 notified the end and the next firing.
     let late = says(Some(fired(10, 60, 1, None)), None);
     let again = Fired { period: 2, ..fired(40, 41, 2, Some(21)) };
@@ -225,6 +233,7 @@ fn an_alert_hash_is_that_of_the_reference() {
 fn a_notification_fills_the_lists_that_alertmanager_reads() {
     let first = LogEntry::after(None, &delivered(at(10), 7, true), Writer(1), RETENTION);
     assert_eq!(first.listed(), (vec![7], vec![]));
+
     let seen = Some(Arc::new(first.clone()));
     let second =
         LogEntry::after(Some(&first), &Delivered { seen, ..delivered(at(20), 7, false) }, Writer(1), RETENTION);
@@ -235,6 +244,7 @@ fn a_notification_fills_the_lists_that_alertmanager_reads() {
 fn an_entry_lives_twice_the_repeat_interval_and_with_a_notified_end_as_long_as_the_retention() {
     let firing = LogEntry::after(None, &delivered(at(0), 1, true), Writer(1), RETENTION);
     assert_eq!(firing.expires_at, at(2 * 3600));
+
     let over = LogEntry::after(Some(&firing), &delivered(at(10), 1, false), Writer(1), RETENTION);
     assert_eq!(over.expires_at, at(10 + 120 * 3600));
 }
@@ -289,11 +299,13 @@ fn what_alertmanager_notified_since_is_taken_up_with_our_periods() {
         Writer(1),
         RETENTION,
     ));
+
     let theirs = LogEntry::from_alertmanager(&batch(50, &[2], &[1]), Some(&ours));
     let joined = joined(&ours, &theirs);
     // 1 was firing in its period 4 and is over; 2 was over in period 3, so that it fires in a new one.
     assert!(matches!(joined.status(AlertHash(1)), LastStatus::Resolved(status) if status.period == 4));
     assert!(matches!(joined.status(AlertHash(2)), LastStatus::Fired(status) if status.period == 4));
+
     // The same file read again changes nothing.
     let again = LogEntry::from_alertmanager(&batch(50, &[2], &[1]), Some(&joined));
     assert_eq!(self::joined(&joined, &again), joined);
@@ -305,6 +317,7 @@ fn what_a_newer_batch_of_alertmanager_does_not_list_has_ended() {
     let ours = LogEntry::after(Some(&first), &delivered(at(10), 2, true), Writer(1), RETENTION);
     let theirs = LogEntry::from_alertmanager(&batch(50, &[2], &[]), Some(&ours));
     assert_eq!(joined(&ours, &theirs).listed(), (vec![2], vec![1]));
+
     // Our own entry, written back without our fields, says nothing new.
     let same = LogEntry::from_alertmanager(&batch(10, &[2], &[]), Some(&ours));
     assert_eq!(joined(&ours, &same).listed(), (vec![1, 2], vec![]));
@@ -351,6 +364,7 @@ mod on_a_store {
         let log = open(&MemoryDisk::new()).unwrap();
         drop(log.record(&key(), &of_many(0, 0..2000, false)));
         let (whole, _) = log.record(&key(), &of_many(60, 2000..2100, true));
+
         let size_at = |now| log.forget_past(&key(), at(now), |_| false).unwrap().histories().len();
         assert_eq!((size_at(70), size_at(1000)), (100 + 512, 100 + PAST_KEPT), "what fired last stays");
         assert_eq!(log.merge(&Nflog::encode(&key(), &whole)).unwrap(), None);
@@ -362,9 +376,12 @@ mod on_a_store {
         let peer = open(&MemoryDisk::new()).unwrap();
         let log = open(&disk).unwrap();
         let (entry, _) = log.record(&key(), &of_many(900, 0..80_000, true));
+
         let parts = Nflog::encode_in_parts(&key(), &entry);
         assert!(parts.len() == 4 && parts.iter().all(|part| part.len() < snapshot::RECORD_BYTES_MAX));
-        parts.iter().for_each(|part| drop(peer.merge(part).unwrap()));
+        for part in &parts {
+            peer.merge(part).unwrap();
+        }
         assert!(peer.peek(&key()) == Some(entry));
 
         log.maintain(at(1000), &|_| true).unwrap();
@@ -380,6 +397,7 @@ mod on_a_store {
         let key_of = |index| LogKey { index, ..key() };
         let record = |index: u32| log.record(&key_of(index), &delivered(at(index.into()), index.into(), false)).0;
         let entries: Vec<_> = (0..10).map(record).collect();
+
         log.shed(log.bytes() * 3 / 10, &|alert| alert == AlertHash(0));
         assert_eq!(log.merge(&Nflog::encode(&key_of(5), &entries[5])).unwrap(), None);
         assert_eq!((0..10).filter(|index| log.peek(&key_of(*index)).is_some()).collect::<Vec<_>>(), [0, 7, 8, 9]);
@@ -391,6 +409,7 @@ mod on_a_store {
         let log = open(&disk).unwrap();
         let (entry, durable) = log.record(&key(), &delivered(at(1000), 1, true));
         durable.await.unwrap();
+
         disk.lose_power(|| false);
         drop(log);
         assert_eq!(open(&disk).unwrap().all(), [(key(), entry)]);
@@ -403,8 +422,10 @@ mod on_a_store {
         let entry = LogEntry::after(None, &delivered(at(900), 1, true), Writer(2), RETENTION);
         snapshot::encode(&wire::message(&key(), &entry), &mut Vec::new(), &mut file).unwrap();
         disk.set_file(SNAPSHOT, file);
+
         let log = open(&disk).unwrap();
         assert!(matches!(log.entry(&key()).unwrap().status(AlertHash(1)), LastStatus::Fired(_)));
+
         log.store.flush().await.unwrap();
         disk.set_file(SNAPSHOT, Vec::new());
         drop(log);
@@ -416,9 +437,11 @@ mod on_a_store {
         let log = open(&MemoryDisk::new()).unwrap();
         drop(log.record(&key(), &delivered(at(900), 1, true)));
         drop(log.record(&key(), &delivered(at(910), 2, false)));
+
         let theirs = LogEntry::from_alertmanager(&batch(950, &[2], &[]), None);
         let record = wire::message(&key(), &theirs).unmarked().encode_to_vec();
         assert_eq!((log.merge(&record).unwrap(), log.merge(&record).unwrap()), (Some(key()), None));
+
         let entry = log.peek(&key()).unwrap();
         assert!(matches!(entry.status(AlertHash(1)), LastStatus::Fired(_)));
         assert!(matches!(entry.status(AlertHash(2)), LastStatus::Fired(status) if status.period == LOWEST_PERIOD));
@@ -438,6 +461,7 @@ mod on_a_store {
         store.put(Table::Log, *b"x", b"not protobuf".to_vec()).await.unwrap();
         store.close().await.unwrap();
         drop(store);
+
         assert!(open(&disk).unwrap().store.damage()[0].1.starts_with("a log entry"));
     }
 
@@ -448,8 +472,10 @@ mod on_a_store {
         let other = LogKey { index: 2, ..key() };
         log.record(&key(), &delivered(at(1000), 1, true)).1.await.unwrap();
         log.record(&other, &delivered(at(1000), 2, true)).1.await.unwrap();
+
         log.maintain(at(1000 + 3 * 3600), &|hash| hash == AlertHash(1)).unwrap();
         assert_eq!(log.all().iter().map(|(key, _)| key.index).collect::<Vec<_>>(), [1]);
+
         let kept = log.all();
         let store = log.store.clone();
         store.close().await.unwrap();
@@ -469,6 +495,7 @@ fn a_seen_end_is_noted_once_and_lies_after_the_firing_that_was_notified() {
         Some((_, known)) => Some(known.ends_at),
         _ => None,
     };
+
     assert_eq!(noted(None, 30), Some(at(30)));
     assert_eq!(noted(None, 5), Some(at(10) + TimeDelta::nanoseconds(1)), "the message was slow");
     assert_eq!(noted(Some(Known { period: 1, explicit: true, ends_at: at(15) }), 30), None);
@@ -480,6 +507,7 @@ fn an_end_that_is_older_than_the_firing_that_was_notified_is_not_taken_for_its_e
     let history = History { fired: Some(second), ..History::default() };
     let entry = LogEntry::new(1, at(20), at(1000), (ReceiverData::new(), at(0)), [(AlertHash(1), history)]);
     let note = |ends_at| entry.note_of(End { alert: AlertHash(1), period: 1, explicit: true, ends_at: at(ends_at) });
+
     assert_eq!(note(5), None);
     let later = Known { period: 1, explicit: true, ends_at: at(30) };
     assert_eq!(note(30), Some((AlertHash(1), later)), "nodes may number firings differently");
@@ -491,10 +519,12 @@ fn alertmanager_gets_complete_lists_but_no_history_of_old_resolutions() {
     let open = History { fired: Some(fired(10, 20, 1, None)), ..History::default() };
     let histories = [ended(699), ended(700), open, History { missed: Some(at(30)), ..ended(20) }];
     let whole = LogEntry::new(1, at(1000), at(2000), (ReceiverData::new(), at(0)), (0..).map(AlertHash).zip(histories));
+
     let record = Nflog::without_old_resolutions(&Nflog::encode(&key(), &whole)).unwrap();
     let message = MeshEntry::decode(&*record).unwrap();
     let (_, Read::Alertmanager(batch)) = wire::read(message.clone().unmarked()).unwrap() else { panic!("marked") };
     assert_eq!((batch.firing, batch.resolved), whole.listed());
+
     let short = understand(wire::read(message).unwrap().1, None);
     assert_eq!(short.histories().map(|(alert, _)| alert.0).collect::<Vec<_>>(), [1, 2, 3]);
     assert_eq!(joined(&whole, &short), whole);

@@ -210,21 +210,22 @@ pub fn read(message: MeshEntry) -> Result<(LogKey, Read), SnapshotError> {
         integration: Arc::from(receiver.integration),
         index: receiver.idx,
     };
+
     let expires_at = to_time(message.expires_at.as_ref());
     let receiver_data: ReceiverData =
         entry.receiver_data.into_iter().filter_map(|(name, data)| Some((name, receiver_value(data)?))).collect();
+
     let Some(notified_at) = entry.notified_at else {
-        return Ok((
-            key,
-            Read::Alertmanager(ListedBatch {
-                timestamp: to_time(entry.timestamp.as_ref()),
-                expires_at,
-                firing: entry.firing_alerts,
-                resolved: entry.resolved_alerts,
-                receiver_data,
-            }),
-        ));
+        let batch = ListedBatch {
+            timestamp: to_time(entry.timestamp.as_ref()),
+            expires_at,
+            firing: entry.firing_alerts,
+            resolved: entry.resolved_alerts,
+            receiver_data,
+        };
+        return Ok((key, Read::Alertmanager(batch)));
     };
+
     let receiver_data_at = entry.receiver_data_at.as_ref().map_or(Time::MIN_UTC, |at| to_time(Some(at)));
     let history = entry.history.iter().map(read_history);
     let mut ours = LogEntry::new(
@@ -237,6 +238,7 @@ pub fn read(message: MeshEntry) -> Result<(LogKey, Read), SnapshotError> {
     if let Some(due_at) = &entry.due_at {
         ours.due_at = to_time(Some(due_at));
     }
+
     Ok((key, Read::Ours(ours)))
 }
 
@@ -308,18 +310,21 @@ fn read_history(message: &HistoryMessage) -> (AlertHash, History) {
         sent: time(status.sent),
         saw: status.saw.map(time),
     });
-    let resolved = message.resolved.as_deref().map(|status| {
-        let explicit = status.explicit;
-        let ends_at = to_time(status.ends_at.as_ref());
-        let done = time(status.done);
-        let sent = time(status.sent);
-        let saw = status.saw.map(time);
-        Resolved { done, period: status.period, writer: Writer(status.writer), explicit, ends_at, sent, saw }
+    let resolved = message.resolved.as_deref().map(|status| Resolved {
+        done: time(status.done),
+        period: status.period,
+        writer: Writer(status.writer),
+        explicit: status.explicit,
+        ends_at: to_time(status.ends_at.as_ref()),
+        sent: time(status.sent),
+        saw: status.saw.map(time),
     });
-    let known = message.known.as_deref().map(|known| {
-        let ends_at = to_time(known.ends_at.as_ref());
-        Known { period: known.period, explicit: known.explicit, ends_at }
+    let known = message.known.as_deref().map(|known| Known {
+        period: known.period,
+        explicit: known.explicit,
+        ends_at: to_time(known.ends_at.as_ref()),
     });
+
     (AlertHash(message.hash), History { fired, resolved, known, missed: message.missed.map(time) })
 }
 
@@ -327,7 +332,7 @@ impl MeshEntry {
     /// For the snapshot file, on which Alertmanager has to start. The store has what is left out.
     pub fn fitting_snapshot(mut self) -> Self {
         let is_too_large = prost::Message::encoded_len(&self) > RECORD_BYTES_MAX;
-        if let Some(entry) = self.entry.as_mut().filter(|_| is_too_large) {
+        if is_too_large && let Some(entry) = &mut self.entry {
             entry.history.clear();
             let room = RECORD_BYTES_MAX.saturating_sub(entry.group_key.len() + SPARE_BYTES) / HASH_BYTES_MAX;
             entry.firing_alerts.truncate(room);
@@ -344,6 +349,7 @@ impl MeshEntry {
             LastStatus::Resolved(end) => end.done < horizon && history.missed < Some(end.done),
             LastStatus::None | LastStatus::Fired(_) | LastStatus::Unsure => false,
         };
+
         let before = entry.history.len();
         entry.history.retain(|history| !is_old(read_history(history).1));
         (entry.history.len() < before).then_some(self)

@@ -7,7 +7,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::{Kind, shared_until};
 use crate::{
-    alert::{Entry, Fingerprint, Source},
+    alert::{Alert, Entry, Fingerprint, Source},
     base::clock::Time,
     cluster::{Digest, Tally},
     state::alert_store::Alerts,
@@ -15,6 +15,13 @@ use crate::{
 
 /// If the queue of changed alerts exceeds the number of alerts by this much, the digest is rebuilt instead.
 const NOTED_MAX: usize = 4096;
+
+// The states of an alert in its digest. All releases have to use the same numbers.
+const EXPIRED: u64 = 0;
+const FIRING: u64 = 1;
+const ENDED: u64 = 2;
+const ONLY_STORED: u64 = 3;
+const STATE_COUNT: u64 = 4;
 
 /// One digest per kind of record.
 #[derive(Debug, Default)]
@@ -43,6 +50,7 @@ impl Digests {
             Kind::Log => &mut tallies.log,
             Kind::Alert => return,
         };
+
         tally.put(Digest::hash(key), Some(content), until.timestamp_millis());
     }
 
@@ -50,6 +58,7 @@ impl Digests {
     pub fn note(&self, alert: Fingerprint) {
         let mut tallies = self.tallies();
         let Some(known) = tallies.alerts.as_ref().map(Tally::len) else { return };
+
         tallies.noted.push(alert.0);
         if tallies.noted.len() > known + NOTED_MAX {
             tallies.alerts = None;
@@ -65,6 +74,7 @@ impl Digests {
             Kind::Log => &mut tallies.log,
             Kind::Alert => return Digest::default(),
         };
+
         for over in tally.take_due(now.timestamp_millis()) {
             tally.remove(over);
         }
@@ -95,6 +105,7 @@ impl Tallies {
             }
             tally
         });
+
         let due = tally.take_due(now.timestamp_millis());
         for key in self.noted.drain(..).chain(due) {
             match alerts.get(Fingerprint(key)) {
@@ -102,6 +113,7 @@ impl Tallies {
                 None => tally.remove(key),
             }
         }
+
         self.noted.shrink_to(NOTED_MAX);
         self.alerts.insert(tally)
     }
@@ -109,20 +121,22 @@ impl Tallies {
 
 fn recount(tally: &mut Tally, entry: &Entry, now: Time) {
     let key = entry.fingerprint().0;
-    let (ends_at, period, explicit, shared_until) = {
-        let alert = entry.lock();
-        (alert.ends_at, alert.period, alert.explicit, shared_until(&alert))
-    };
+    let alert = entry.lock();
+    let Alert { ends_at, period, explicit, .. } = *alert;
+    let shared_until = shared_until(&alert);
+    drop(alert);
+
     let millis = |at: Time| at.timestamp_millis();
     let (state, recheck_at) = match ends_at {
-        None => (1, i64::MAX),
-        Some(end) if end > now => (1, millis(end)),
+        None => (FIRING, i64::MAX),
+        Some(end) if end > now => (FIRING, millis(end)),
         Some(_) if shared_until < now => return tally.remove(key),
-        Some(_) => (if explicit { 2 } else { 0 }, millis(shared_until).saturating_add(1)),
+        Some(_) => (if explicit { ENDED } else { EXPIRED }, millis(shared_until).saturating_add(1)),
     };
-    // A memory differs from every other state, so that a peer that knows better sends its record.
-    let state = if entry.source() == Source::Disk && !explicit { 3 } else { state };
-    tally.put(key, Some(period.saturating_mul(4).saturating_add(state)), recheck_at);
+
+    // An alert that only a disk knows has a state of its own, so that a peer that knows better sends its record.
+    let state = if entry.source() == Source::Disk && !explicit { ONLY_STORED } else { state };
+    tally.put(key, Some(period.saturating_mul(STATE_COUNT).saturating_add(state)), recheck_at);
 }
 
 #[cfg(test)]
@@ -132,11 +146,7 @@ mod tests {
     use chrono::TimeDelta;
 
     use super::*;
-    use crate::{
-        alert::{Alert, Labels},
-        base::random::Random,
-        state::alert_store::AlertsConfig,
-    };
+    use crate::{alert::Labels, base::random::Random, state::alert_store::AlertsConfig};
 
     fn at(seconds: i64) -> Time {
         Time::UNIX_EPOCH + TimeDelta::seconds(seconds)
@@ -179,6 +189,7 @@ mod tests {
             let held = Digests::default();
             let any = |below: u64| random.next_u64() % below;
             let mut period = 1;
+
             for step in 0..400 {
                 let now = step * 7;
                 let length = i64::try_from(any(1000)).unwrap() - 100;
@@ -186,6 +197,7 @@ mod tests {
                 if let Some((entry, _)) = alerts.insert(&alert(any(60), now, length, period, &random), at(now)) {
                     held.note(entry.fingerprint());
                 }
+
                 // A refresh moves the end without reporting a change.
                 if let Some(entry) = alerts.get(alert(any(60), now, 1, 1, &random).fingerprint()) {
                     let mut alert = entry.lock();
@@ -193,8 +205,11 @@ mod tests {
                         alert.ends_at = alert.ends_at.map(|end| end + TimeDelta::seconds(60));
                     }
                 }
+
                 if step % 90 == 0 {
-                    alerts.gc(at(now), &|_| false).into_iter().for_each(|gone| held.note(gone));
+                    for gone in alerts.gc(at(now), &|_| false) {
+                        held.note(gone);
+                    }
                 }
                 if step % 3 == 0 {
                     let followed = held.alerts_digest(&alerts, at(now));
@@ -210,6 +225,7 @@ mod tests {
         held.set(Kind::Silence, b"a", 1, at(100));
         held.set(Kind::Silence, b"b", 1, at(50));
         held.set(Kind::Silence, b"a", 2, at(200));
+
         let alone = Digest::of_hashes([(Digest::hash(b"a"), 2)]);
         assert_ne!(held.digest(Kind::Silence, at(49)), alone);
         assert_eq!(held.digest(Kind::Silence, at(150)), alone);
@@ -222,10 +238,14 @@ mod tests {
         let held = Digests::default();
         let random = Random::seeded(1);
         held.alerts_digest(&alerts, at(0));
+
         let entries: Vec<Arc<Entry>> = (0..5000)
             .filter_map(|name| alerts.insert(&alert(name, 0, 500, 1, &random), at(0)).map(|(entry, _)| entry))
             .collect();
-        entries.iter().for_each(|entry| held.note(entry.fingerprint()));
+        for entry in &entries {
+            held.note(entry.fingerprint());
+        }
+
         assert!(held.tallies().alerts.is_none());
         assert_eq!(held.alerts_lacking(&alerts, at(1), &Digest::default()).len(), 5000);
     }

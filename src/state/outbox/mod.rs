@@ -111,6 +111,7 @@ impl Outbox {
     #[must_use]
     pub fn drain(&self, max: usize) -> (Vec<Delta>, bool) {
         let Some(queue) = &self.0 else { return (Vec::new(), false) };
+
         let mut waiting = queue.lock();
         let count = max.min(waiting.deltas.len());
         let deltas = waiting.deltas.drain(..count).collect();
@@ -136,6 +137,7 @@ impl Queue {
         }
         waiting.deltas.push_back(delta);
         drop(waiting);
+
         self.filled.notify_one();
     }
 
@@ -156,13 +158,17 @@ mod tests {
     #[test]
     fn a_full_outbox_drops_the_oldest_and_says_so_once() {
         let outbox = Outbox::bounded(2);
-        (1..=3).for_each(|n| outbox.push(Kind::Log, b"key", || vec![n]));
+        for n in 1..=3 {
+            outbox.push(Kind::Log, b"key", || vec![n]);
+        }
+
         let (deltas, dropped) = outbox.drain(10);
         let first_byte = |delta: &Delta| match delta {
             Delta::Record { bytes, .. } => bytes[0],
             Delta::Alert(_) => 0,
         };
         assert_eq!((deltas.iter().map(first_byte).collect::<Vec<_>>(), dropped), (vec![2, 3], true));
+
         let (deltas, dropped) = outbox.drain(10);
         assert!(deltas.is_empty() && !dropped);
     }

@@ -80,7 +80,8 @@ impl AlertKeeper {
     ) -> Result<Self, OpenError> {
         let keeper = AlertKeeper { store, outbox, numbers: Arc::default(), alerts: Arc::downgrade(alerts) };
         keeper.restore(alerts, nflog, now)?;
-        // Only now: a damaged file is rebuilt as soon as every table has a source.
+
+        // The source is set after the alerts are loaded, since a damaged file is rebuilt once every table has one.
         let source = Arc::downgrade(alerts);
         let numbers = Arc::clone(&keeper.numbers);
         keeper.store.set_source(
@@ -103,8 +104,13 @@ impl AlertKeeper {
         let changed = |counts: fn(Change) -> bool| {
             changes.iter().filter(move |(_, change)| counts(*change)).map(|(entry, _)| entry)
         };
-        changes.iter().for_each(|(entry, _)| self.outbox.note(entry.fingerprint()));
-        changed(Change::is_news).for_each(|entry| self.outbox.push_alert(entry));
+
+        for (entry, _) in changes {
+            self.outbox.note(entry.fingerprint());
+        }
+        for entry in changed(Change::is_news) {
+            self.outbox.push_alert(entry);
+        }
         self.write(changed(Change::is_stored));
     }
 
@@ -124,6 +130,7 @@ impl AlertKeeper {
     fn write<'a>(&self, entries: impl Iterator<Item = &'a Arc<Entry>>) {
         let mut keys = self.numbers.lock();
         let records: Vec<_> = entries.map(|entry| keys.record(entry)).collect();
+
         // Queued under the lock, so that a removal that comes after is written after.
         if !records.is_empty() {
             self.store.write_unwatched(Table::Alerts, records);
@@ -135,8 +142,12 @@ impl AlertKeeper {
         let alerts = self.alerts.upgrade();
         let is_back =
             |fingerprint: Fingerprint| alerts.as_ref().is_some_and(|alerts| alerts.get(fingerprint).is_some());
+
         let mut keys = self.numbers.lock();
-        fingerprints.iter().for_each(|fingerprint| self.outbox.note(*fingerprint));
+        for fingerprint in fingerprints {
+            self.outbox.note(*fingerprint);
+        }
+
         let gone = fingerprints.iter().filter(|fingerprint| !is_back(**fingerprint));
         let numbers = gone.filter_map(|fingerprint| keys.by_alert.remove(fingerprint));
         let changes: Vec<_> = numbers.map(|number| (key(number), Value::Deleted)).collect();
@@ -158,28 +169,37 @@ impl AlertKeeper {
         let mut left_out = 0;
         // Alertmanager has run since, and may have got the end of any of them.
         let is_outdated = nflog.replaced_snapshots().is_some();
+
         self.store.load_each(Table::Alerts, &mut |stored_key, bytes| {
             let number = stored_key.try_into().map_or(0, u64::from_be_bytes);
             // A damaged key may be another alert's. That file is rebuilt, and an alert without a key gets a new one
             // then.
             let is_own = number > keys.last;
             keys.last = keys.last.max(number);
-            let Ok(alert) = decode_alert(bytes)
-                .inspect_err(|error| tracing::error!(%error, "skipping an unreadable alert on disk"))
-            else {
-                return Ok(());
+
+            let alert = match decode_alert(bytes) {
+                Ok(alert) => alert,
+                Err(error) => {
+                    tracing::error!(%error, "skipping an unreadable alert on disk");
+                    return Ok(());
+                }
             };
-            let logged = alert.resolved_at(now).then(|| log.get(&AlertHash::of(&alert.labels))).flatten();
+
+            let logged = if alert.resolved_at(now) { log.get(&AlertHash::of(&alert.labels)) } else { None };
             let is_notified = || logged.and_then(|logged| logged.end.as_ref()).is_some_and(|end| end.is_end_of(&alert));
             let is_in_doubt = || !is_notified() && !has_ended_before(&alert, now - delta(LONG_AGO));
+
             if is_outdated || is_long_over(&alert, logged, now) {
                 dropped.push(number);
             } else if alerts.restore(&alert, now, is_in_doubt) {
-                keys.by_alert.extend(is_own.then(|| (alert.fingerprint(), number)));
+                if is_own {
+                    keys.by_alert.insert(alert.fingerprint(), number);
+                }
             } else {
                 dropped.push(number);
                 left_out += 1;
             }
+
             // Those that gave way are freed at once.
             for entry in alerts.take_evicted(0, now) {
                 dropped.extend(keys.by_alert.remove(&entry.fingerprint()));
@@ -188,17 +208,17 @@ impl AlertKeeper {
             Ok(())
         })?;
         *self.numbers.lock() = keys;
+
         if left_out > 0 {
             tracing::warn!(
                 alerts = left_out,
                 "alerts on disk are left out, because --alerts.max-memory has no room for them"
             );
         }
+
         if !dropped.is_empty() {
-            self.store.write_unwatched(
-                Table::Alerts,
-                dropped.into_iter().map(|number| (key(number), Value::Deleted)).collect(),
-            );
+            let deletions = dropped.into_iter().map(|number| (key(number), Value::Deleted)).collect();
+            self.store.write_unwatched(Table::Alerts, deletions);
             self.store.shrink();
         }
         Ok(())
@@ -251,6 +271,7 @@ mod tests {
         let store = Store::on(Arc::new(disk.clone()), Arc::clone(&metrics), WriterMode::Task).unwrap();
         let config = NflogConfig { retention: RETENTION, writer: Writer(1) };
         let nflog = Nflog::open(config, store.clone(), Outbox::none(), Clock::simulated(at(now)), metrics).unwrap();
+
         let alerts = Arc::new(Alerts::new(
             AlertsConfig { per_alertname_limit: 0, memory_max, retention: RETENTION },
             &Clock::simulated(at(now)),
@@ -283,15 +304,19 @@ mod tests {
         node.insert(&alert("kept", 1000));
         let gone = node.insert(&alert("gone", 1000));
         node.store.flush().await.unwrap();
+
         // Still (or again) in the alert store: it stays.
         node.keeper.remove(&[gone.fingerprint()]);
         assert_eq!(start(&disk, 10).states(10).len(), 2);
+
         node.alerts.gc(at(5000), &|entry| entry.fingerprint() != gone.fingerprint());
         node.keeper.remove(&[gone.fingerprint()]);
         node.store.flush().await.unwrap();
+
         disk.lose_power(|| false);
         let node = start(&disk, 20);
         assert_eq!(node.states(20), [("kept".to_owned(), false)]);
+
         // The sequence continues, so a new alert does not overwrite an old one.
         node.insert(&alert("new", 1000));
         node.store.flush().await.unwrap();
@@ -311,9 +336,11 @@ mod tests {
         }
         node.insert(&alert("last", 2 * day));
         node.store.flush().await.unwrap();
+
         let node = start_within(10_000, &disk, day);
         let states = node.states(day);
         assert!(states[0].0 == "last" && (10..20).contains(&states.len()), "{states:?}");
+
         node.store.flush().await.unwrap();
         assert_eq!(node.store.load(Table::Alerts).unwrap().len(), states.len());
     }
@@ -331,6 +358,7 @@ mod tests {
             receiver_data: None,
             repeat_interval: RETENTION,
         };
+
         let key = LogKey { group_key: "g".into(), receiver: "r".into(), integration: "webhook".into(), index: 0 };
         node.nflog.record(&key, &notification).1.await.unwrap();
     }
@@ -342,6 +370,7 @@ mod tests {
         node.insert(&alert("silent", 50));
         let notified = node.insert(&alert("sent", 50));
         notify_end(&node, &notified).await;
+
         node.store.flush().await.unwrap();
         drop(node);
         let node = start(&disk, 100);
@@ -354,6 +383,7 @@ mod tests {
         let node = start(&disk, 70);
         let again = node.insert(&alert("again", 110));
         notify_end(&node, &again).await;
+
         again.lock().accepted_at = at(70);
         node.keeper.persist_all(&node.alerts.snapshot());
         node.store.flush().await.unwrap();
@@ -367,6 +397,7 @@ mod tests {
         let node = start(&disk, 10);
         let entry = node.insert(&alert("a", 50));
         entry.lock().ends_at = Some(at(5000));
+
         node.keeper.persist_all(&node.alerts.snapshot());
         node.store.close().await.unwrap();
         drop(node);

@@ -2,8 +2,7 @@
 //!
 //! Each kind of record has an encoding, and a merge whose result does not depend on the order of arrival. Local changes
 //! go to the outbox, which also keeps the digests current; records of peers go to [`Replica::merge`]. [`AlertKeeper`]
-//! keeps alerts on disk. This module knows nothing
-//! of members, packets or timeouts.
+//! keeps alerts on disk. This module knows nothing of members, packets or timeouts.
 
 mod keeper;
 mod wire;
@@ -101,31 +100,40 @@ impl Replica {
         match kind {
             Kind::Silence => self.silences.merge(bytes).map(silence),
             Kind::Log => self.nflog.merge(bytes).map(|key| key.map_or(Merged::Known, Merged::Log)),
-            Kind::Alert => {
-                let (alert, origin) = decode_shared(bytes)?;
-                let own = self.alerts.get(alert.fingerprint());
-                // Nodes collect resolved alerts at different times, and a peer's copy must not bring a collected one
-                // back. A node whose clock is far ahead takes every post for an end.
-                if (own.is_none() && shared_until(&alert) < now) || alert.updated_at - now > CLOCK_WRONG {
-                    return Ok(Merged::Known);
-                }
-                // Older releases do not say which configuration they have.
-                let is_same = [0, self.config_hash.text()].contains(&origin.text_hash)
-                    || origin.content_hash == self.config_hash.content();
-                let has_ended_before = |own: &Alert| own.explicit && !alert.explicit && own.period < alert.period;
-                // A group that has yet to notify the end must learn of the next firing, or its "resolved" would be
-                // false.
-                if !is_same && own.is_none_or(|own| has_ended_before(&own.alert()) && !is_in_group(&own)) {
-                    return Ok(Merged::Foreign);
-                }
-                let merged = if origin.is_stored {
-                    self.alerts.insert_stored(&alert, now)
-                } else {
-                    self.alerts.insert(&alert, now)
-                };
-                Ok(merged.map_or(Merged::Known, |(entry, change)| Merged::Alert(entry, change, alert)))
-            }
+            Kind::Alert => self.merge_alert(bytes, now, is_in_group),
         }
+    }
+
+    fn merge_alert(
+        &self,
+        bytes: &[u8],
+        now: Time,
+        is_in_group: impl Fn(&Entry) -> bool,
+    ) -> Result<Merged, SnapshotError> {
+        let (alert, origin) = decode_shared(bytes)?;
+        let own = self.alerts.get(alert.fingerprint());
+
+        // Nodes collect resolved alerts at different times, and a peer's copy must not bring a collected one back.
+        if own.is_none() && shared_until(&alert) < now {
+            return Ok(Merged::Known);
+        }
+        // A node whose clock is far ahead takes every post for an end.
+        if alert.updated_at - now > CLOCK_WRONG {
+            return Ok(Merged::Known);
+        }
+
+        // Older releases do not say which configuration they have.
+        let has_same_config = [0, self.config_hash.text()].contains(&origin.text_hash)
+            || origin.content_hash == self.config_hash.content();
+        let has_ended_before = |own: &Alert| own.explicit && !alert.explicit && own.period < alert.period;
+        // A group that has yet to notify the end must learn of the next firing, or its "resolved" would be false.
+        if !has_same_config && own.is_none_or(|own| has_ended_before(&own.alert()) && !is_in_group(&own)) {
+            return Ok(Merged::Foreign);
+        }
+
+        let merged =
+            if origin.is_stored { self.alerts.insert_stored(&alert, now) } else { self.alerts.insert(&alert, now) };
+        Ok(merged.map_or(Merged::Known, |(entry, change)| Merged::Alert(entry, change, alert)))
     }
 
     /// The record of an alert, for peers. They get one that is too large without its long annotations.
@@ -136,9 +144,13 @@ impl Replica {
             alert.annotations =
                 alert.annotations.iter().filter(|(_, value)| value.len() <= SHARED_VALUE_BYTES_MAX).collect();
         }
-        let text_hash = self.config_hash.text();
-        let content_hash = self.config_hash.content();
-        encode_shared(&alert, Origin { text_hash, content_hash, is_stored: entry.source() == Source::Disk })
+
+        let origin = Origin {
+            text_hash: self.config_hash.text(),
+            content_hash: self.config_hash.content(),
+            is_stored: entry.source() == Source::Disk,
+        };
+        encode_shared(&alert, origin)
     }
 
     /// The digest of unexpired silences, of unexpired log entries, or of firing and recently resolved alerts.
@@ -167,9 +179,8 @@ impl Replica {
                 let differs = self.digest(kind, now).differs_from(theirs);
                 let mut entries = self.nflog.all();
                 entries.retain(|(key, entry)| entry.expires_at > now && differs(Digest::hash(&Nflog::record_key(key))));
-                Box::new(
-                    entries.into_iter().flat_map(|(key, entry)| Nflog::encode_in_parts(&key, &entry)).map(Bytes::from),
-                )
+                let records = entries.into_iter().flat_map(|(key, entry)| Nflog::encode_in_parts(&key, &entry));
+                Box::new(records.map(Bytes::from))
             }
             Kind::Alert => {
                 let held = self.keeper.outbox().held();

@@ -76,6 +76,7 @@ impl AlertMessage {
     fn refilled(mut self, alert: &Alert) -> Self {
         (*alert.generator_url).clone_into(&mut self.generator_url);
         let bounds = alert.bounds.as_deref();
+
         AlertMessage {
             labels: refill(self.labels, &alert.labels),
             annotations: refill(self.annotations, &alert.annotations),
@@ -113,10 +114,12 @@ fn append(alert: &Alert, origin: Origin, out: &mut Vec<u8>) {
         /// Allocating a string for every name and value would double the cost of encoding.
         static REUSED: Cell<AlertMessage> = Cell::default();
     }
+
     let Origin { text_hash: config_hash, content_hash, is_stored } = origin;
     let message = AlertMessage { config_hash, content_hash, is_stored, ..REUSED.take().refilled(alert) };
     let start = out.len();
     message.encode_raw(out);
+
     if out.len() - start <= REUSED_BYTES_MAX {
         REUSED.set(message);
     }
@@ -150,12 +153,14 @@ pub(super) fn decode_shared(bytes: &[u8]) -> Result<(Alert, Origin), SnapshotErr
     if labels.is_empty() {
         return Err(SnapshotError::InvalidState);
     }
+
     let time = |at: Option<Timestamp>| at.map(|at| to_time(Some(&at)));
     let bounds = Bounds {
         newest_start: time(message.newest_start),
         ended_through: time(message.ended_through),
         fires_until: time(message.fires_until),
     };
+
     let mut alert = Alert {
         labels,
         annotations: pairs(&message.annotations),
@@ -171,10 +176,10 @@ pub(super) fn decode_shared(bytes: &[u8]) -> Result<(Alert, Origin), SnapshotErr
         bounds: Bounds::boxed(bounds),
     };
     alert.normalize_bounds();
-    Ok((
-        alert,
-        Origin { text_hash: message.config_hash, content_hash: message.content_hash, is_stored: message.is_stored },
-    ))
+
+    let origin =
+        Origin { text_hash: message.config_hash, content_hash: message.content_hash, is_stored: message.is_stored };
+    Ok((alert, origin))
 }
 
 fn zone(minutes: i32) -> Zone {
@@ -238,6 +243,7 @@ pub(super) mod tests {
                 ended_through: bounds[1].map(time),
                 fires_until: bounds[2].map(time),
             });
+
             let mut alert = Alert {
                 labels: labels.into_iter().collect(),
                 annotations: annotations.into_iter().collect(),
@@ -278,6 +284,7 @@ pub(super) mod tests {
         let ours = Alert { explicit: true, bounds: Bounds::boxed(bounds), ..alert("a", 44) };
         let first = FirstMessage::decode(&*encode_alert(&ours)).unwrap();
         assert_eq!((to_time(first.ends_at.as_ref()), first.period, first.explicit), (at(44), 1, true));
+
         let theirs = decode_alert(&first.encode_to_vec()).unwrap();
         assert_eq!((theirs.bounds.as_deref(), theirs.newest_start(), theirs.explicit), (None, at(0), true));
         // Without bounds, an explicit end wins over a firing copy.
@@ -302,6 +309,7 @@ pub(super) mod tests {
             bounds: Bounds::boxed(bounds),
             ..alert("a", 44)
         };
+
         assert_eq!(hex::encode(encode_alert(&alert)), recorded);
         assert_eq!(decode_alert(&hex::decode(recorded).unwrap()).unwrap(), alert);
     }

@@ -34,11 +34,13 @@ impl Silences {
         let old = draft.id.as_deref().and_then(|id| self.find(id));
         let is_scheduled = renewal::apply_schedule(&mut draft, old.as_deref(), now)
             .map_err(|error| SetError::Invalid(InvalidSilence::Schedule(error)))?;
+
         let checked = model::check(draft, self.config.mode, now).map_err(|refusal| match refusal {
             Refusal::StartNotBeforeEnd => SetError::StartNotBeforeEnd,
             Refusal::EndInPast => SetError::EndInPast,
             Refusal::Invalid(problem) => SetError::Invalid(problem),
         })?;
+
         let (id, durable) = self.apply(checked, user, is_scheduled, now)?;
         match durable.within(DISK_MAX).await {
             Ok(()) => Ok(id),
@@ -55,38 +57,49 @@ impl Silences {
     ) -> Result<(SilenceId, Durable), SetError> {
         let (mut ledger, now) = self.ledger_at(now);
         if is_scheduled {
-            // Only the rest of a window that has begun.
+            // Of a window that has begun, only the rest is silenced.
             checked.starts_at = checked.starts_at.max(now);
         }
+
         let old = match checked.id.as_deref() {
             Some(id) => Some(Arc::clone(ledger.get(id).ok_or(SetError::NotFound)?)),
             None => None,
         };
         let old = old.filter(|old| old.state(now) != State::Expired);
-        old.iter().try_for_each(|old| user.may_change(old))?;
+        if let Some(old) = &old {
+            user.may_change(old)?;
+        }
         user.may_write(&checked.matchers)?;
+
         let name = user.name.as_deref();
-        if let Some(name) = name.filter(|_| user.is_author) {
+        if user.is_author
+            && let Some(name) = name
+        {
             checked.created_by = old.as_ref().map_or_else(|| name.into(), |old| old.created_by.clone());
         }
+
         let mut changed = Vec::with_capacity(2);
         match old {
             Some(old) if model::keeps_id(&old, &checked, now) => changed.push(self.edited(&old, checked, name, now)?),
             old => {
                 let made = self.made(checked, &ledger, now)?;
                 let made = made.signed(name, if old.is_some() { Act::Edited } else { Act::Created });
-                changed.extend(old.map(|old| self.ended(&old, name, now)));
+                if let Some(old) = old {
+                    changed.push(self.ended(&old, name, now));
+                }
                 self.log(&made, "created", name);
                 self.notify(SilenceChange::Created, &made);
                 changed.push(made);
             }
         }
+
         let Some(posted) = changed.pop() else { return Err(SetError::NotFound) };
         let id = posted.id.clone();
         match self.recur(&posted, &ledger, now) {
             Some(records) => changed.extend(records),
             None => changed.push(posted),
         }
+
         self.pass_on(&changed);
         let durable = self.commit(&mut ledger, changed, now);
         Ok((id, durable))
@@ -95,7 +108,9 @@ impl Silences {
     fn edited(&self, old: &Silence, edit: Checked, name: Option<&str>, now: Time) -> Result<Silence, SetError> {
         let is_extended = edit.ends_at > old.ends_at
             && edit.starts_at.timestamp() == old.starts_at.timestamp()
-            && (&edit.comment, &edit.annotations) == (&old.comment, &old.annotations);
+            && edit.comment == old.comment
+            && edit.annotations == old.annotations;
+
         let edited = old.touched(now, self.config.retention, |silence| {
             silence.starts_at = edit.starts_at;
             silence.ends_at = edit.ends_at;
@@ -106,6 +121,7 @@ impl Silences {
             silence.update = None;
         });
         self.check_size(&edited)?;
+
         let edited = edited.signed(name, if is_extended { Act::Extended } else { Act::Edited });
         self.log(&edited, "updated", name);
         self.notify(SilenceChange::Updated, &edited);
@@ -118,6 +134,7 @@ impl Silences {
         if limit > 0 && count >= limit {
             return Err(SetError::TooMany { count, limit });
         }
+
         let made = Silence {
             id: SilenceId::from(self.random.uuid_v4()),
             matcher_sets: Arc::from([checked.matchers]),
@@ -132,6 +149,7 @@ impl Silences {
             foreign: None,
             may_acknowledge: self.config.acknowledgements,
         };
+
         self.check_size(&made)?;
         Ok(made)
     }
@@ -147,6 +165,7 @@ impl Silences {
         if limit == 0 {
             return Ok(());
         }
+
         let size = prost::Message::encoded_len(&wire::message(silence));
         if size > limit { Err(SetError::TooLarge { size, limit }) } else { Ok(()) }
     }
@@ -187,6 +206,7 @@ impl Silences {
             self.hold(&silence);
             ledger.put(self.adopted(silence), now);
         }
+
         self.note_sizes(ledger);
         self.store.write(Table::Silences, changes)
     }
@@ -203,12 +223,14 @@ impl Silences {
             if old.state(now) == State::Expired {
                 return Ok(());
             }
+
             let ended = self.ended(&old, user.name.as_deref(), now);
             let id = ended.id.clone();
             let changed = vec![ended];
             self.pass_on(&changed);
             (id, self.commit(&mut ledger, changed, now))
         };
+
         durable.within(DISK_MAX).await.map_err(|source| NotDurable { id, source }.into())
     }
 
@@ -222,10 +244,12 @@ impl Silences {
         if renewable.is_empty() {
             return;
         }
+
         let mut changed = renewal::extensions(&renewable, firing, self.config.retention, now);
         let (mut ledger, now) = self.ledger_at(now);
         changed.retain(|extended| is_news(extended, &ledger, now));
         self.commit_renewed(&mut ledger, changed, now);
+
         for silence in ledger.renewable() {
             let records = self.recur(&silence, &ledger, now).unwrap_or_default();
             self.commit_renewed(&mut ledger, records, now);
@@ -250,7 +274,11 @@ impl Silences {
                 "a recurring silence is not continued, because its last window ended more than --data.retention ago"
             );
         }
-        let next = next.filter(|next| is_news(next, ledger, now)).inspect(|next| self.log(next, "created", None));
+
+        let next = next.filter(|next| is_news(next, ledger, now));
+        if let Some(next) = &next {
+            self.log(next, "created", None);
+        }
         Some(next.into_iter().chain([current]).collect())
     }
 }

@@ -109,6 +109,7 @@ impl Index {
     /// Adds a silence and returns its keys.
     pub fn insert(&mut self, slot: Slot, silence: &Silence) -> Places {
         self.size += 1;
+
         let mut places = Vec::new();
         for set in silence.matcher_sets.iter() {
             let Some(found) = self.cheapest(set) else {
@@ -122,6 +123,7 @@ impl Index {
         }
         places.sort_unstable_by_key(|(place, _)| *place);
         places.dedup_by_key(|(place, _)| *place);
+
         for (place, start) in &places {
             let silences = match start {
                 None => self.filed.entry(*place).or_default(),
@@ -129,6 +131,7 @@ impl Index {
             };
             insert_sorted(silences, slot, &silence.matcher_sets);
         }
+
         places.into_iter().map(|(place, _)| place).collect()
     }
 
@@ -137,6 +140,7 @@ impl Index {
         if places.is_empty() {
             remove_sorted(&mut self.unfiled, slot);
         }
+
         for place in places {
             if let Some(silences) = self.filed.get_mut(place) {
                 remove_sorted(silences, slot);
@@ -144,6 +148,7 @@ impl Index {
                     self.filed.remove(place);
                 }
             }
+
             if let Some(begun) = self.begun.get_mut(place) {
                 remove_sorted(&mut begun.silences, slot);
                 if begun.silences.is_empty() {
@@ -172,6 +177,7 @@ impl Index {
                 lengths.remove(&length);
             }
         }
+
         if lengths.is_empty() {
             self.lengths.remove(&name);
         }
@@ -181,8 +187,11 @@ impl Index {
     pub fn candidates(&self, labels: &Labels, newer_than: Slot, mut each: impl FnMut(Slot, &MatcherSets)) {
         let mut all_newer = |filed: &[Filed]| {
             let from = filed.partition_point(|(slot, _)| *slot <= newer_than);
-            filed.iter().skip(from).for_each(|(slot, sets)| each(*slot, sets));
+            for (slot, sets) in filed.iter().skip(from) {
+                each(*slot, sets);
+            }
         };
+
         for (name, value) in labels.iter() {
             if let Some(filed) = self.filed.get(&place_of(name, value)) {
                 all_newer(filed);
@@ -218,19 +227,25 @@ impl Index {
                 }
                 continue;
             }
+
             let Some(literals) = matcher.literals().filter(|literals| literals.len() <= LITERALS_MAX) else { continue };
             // A missing label is an empty one, and would not be looked up.
             if literals.iter().any(str::is_empty) {
                 continue;
             }
+
             let places: Vec<u64> = literals.iter().map(|value| place_of(matcher.name(), value)).collect();
             let cost = places.iter().map(|place| 1 + self.filed.get(place).map_or(0, Vec::len)).sum();
             if best.as_ref().is_none_or(|(least, _)| cost < *least) {
                 best = Some((cost, Place::Values(places)));
             }
         }
-        // A matcher without alternatives yields no keys, so its silence goes into `unfiled`.
-        best.map(|(_, place)| place).filter(|place| !matches!(place, Place::Values(values) if values.is_empty()))
+
+        match best? {
+            // A matcher without alternatives yields no keys, so its silence goes into `unfiled`.
+            (_, Place::Values(values)) if values.is_empty() => None,
+            (_, place) => Some(place),
+        }
     }
 }
 
@@ -271,6 +286,7 @@ mod tests {
             let silence = Silence::with_matchers("id", matchers, Time::UNIX_EPOCH, Time::UNIX_EPOCH, Time::UNIX_EPOCH);
             places.push((slot, index.insert(slot, &silence)));
         }
+
         let found = |index: &Index, pod: &str| {
             let mut slots = Vec::new();
             index.candidates(&[("pod", pod)].into_iter().collect(), 0, |slot, _| slots.push(slot));
@@ -281,6 +297,7 @@ mod tests {
         assert_eq!(found(&index, "web-2"), [2]);
         assert!(found(&index, "web").is_empty());
         assert_eq!(found(&index, &long), [4]);
+
         for (slot, places) in places {
             index.remove(slot, &places);
         }

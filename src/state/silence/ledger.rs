@@ -116,6 +116,7 @@ impl Ledger {
 
     pub fn counts(&mut self, now: Time) -> Counts {
         self.advance(now);
+
         // Those that end at this very moment silence still, but are shown as expired.
         let ending = self.active.iter().take_while(|(end, _)| *end <= now).count();
         let active = self.active.len() - ending;
@@ -129,6 +130,7 @@ impl Ledger {
             Some(slot) => self.slot_for_edit(slot, &silence, now),
             None => self.next_slot(),
         };
+
         self.none_ends_until.store(0, Ordering::Relaxed);
         self.by_id.insert(silence.id.clone(), slot);
         if silence.is_renewable() {
@@ -136,6 +138,7 @@ impl Ledger {
         } else {
             self.renewable.remove(&silence.id);
         }
+
         let places = self.records.remove(&slot).and_then(|entry| entry.places);
         self.records.insert(slot, Entry { silence, places });
         self.enter_life(slot, now);
@@ -154,6 +157,7 @@ impl Ledger {
         if entry.silence.matcher_sets == edited.matcher_sets && !returns {
             return slot;
         }
+
         self.unindex(slot);
         self.records.remove(&slot);
         self.next_slot()
@@ -170,6 +174,7 @@ impl Ledger {
         } else {
             return self.retire(slot, now);
         }
+
         if entry.places.is_none() && silence.is_usable() {
             entry.places = Some(self.index.insert(slot, silence));
         }
@@ -204,6 +209,7 @@ impl Ledger {
             Some(seen) if now == seen => return,
             _ => self.seen = Some(now),
         }
+
         while let Some(&(start, slot)) = self.pending.first()
             && start <= now
         {
@@ -212,12 +218,14 @@ impl Ledger {
                 self.active.insert((entry.silence.ends_at, slot));
             }
         }
+
         while let Some(&(end, slot)) = self.active.first()
             && end < now
         {
             self.active.pop_first();
             self.retire(slot, now);
         }
+
         self.ended.drop_old(now);
     }
 
@@ -226,8 +234,11 @@ impl Ledger {
         self.seen = Some(now);
         self.pending.clear();
         self.active.clear();
+
         let silences: Vec<Arc<Silence>> = self.all().cloned().collect();
-        silences.into_iter().for_each(|silence| self.put(silence, now));
+        for silence in silences {
+            self.put(silence, now);
+        }
     }
 
     /// The active silences that match an alert.
@@ -239,10 +250,12 @@ impl Ledger {
         work: &mut Work,
     ) -> Vec<Arc<Silence>> {
         self.advance(now);
+
         let up_to = self.known.get(&alert).map_or(0, |known| known.up_to);
         if up_to < self.last_slot {
             self.learn(alert, labels, up_to, work);
         }
+
         let Some(known) = self.known.get_mut(&alert) else { return Vec::new() };
         known.is_used = true;
         let fitting = known.slots.iter().filter_map(|slot| self.records.get(slot));
@@ -252,8 +265,15 @@ impl Ledger {
     /// See [`super::Silences::matching`].
     pub fn matching(&self, labels: &Labels) -> Vec<Arc<Silence>> {
         let mut slots = BTreeSet::new();
-        self.index.candidates(labels, 0, |slot, sets| slots.extend(fits(sets, labels).then_some(slot)));
-        self.ended.candidates(labels, |slot| slots.extend([slot]));
+        self.index.candidates(labels, 0, |slot, sets| {
+            if fits(sets, labels) {
+                slots.insert(slot);
+            }
+        });
+        self.ended.candidates(labels, |slot| {
+            slots.insert(slot);
+        });
+
         let silences = slots.iter().filter_map(|slot| self.records.get(slot)).map(|entry| &entry.silence);
         silences.filter(|silence| silence.matches(labels)).cloned().collect()
     }
@@ -263,6 +283,7 @@ impl Ledger {
             Some(known) => known.slots.iter().copied().filter(|slot| self.is_indexed(*slot)).collect(),
             None => Vec::new(),
         };
+
         let before = work.scanned;
         let mut attempt = |slot: Slot, sets: &MatcherSets| {
             work.scanned += 1;
@@ -270,12 +291,16 @@ impl Ledger {
                 fitting.push(slot);
             }
         };
+
         if self.last_slot - up_to <= SCAN_MAX {
             let newer = self.records.range(up_to + 1..).filter(|(_, entry)| entry.places.is_some());
-            newer.for_each(|(slot, entry)| attempt(*slot, &entry.silence.matcher_sets));
+            for (slot, entry) in newer {
+                attempt(*slot, &entry.silence.matcher_sets);
+            }
         } else {
             self.index.candidates(labels, up_to, attempt);
         }
+
         work.skipped += (self.index.len() as u64).saturating_sub(work.scanned - before);
         self.known.insert(alert, Known { up_to: self.last_slot, slots: fitting.into(), is_used: true });
     }
@@ -289,12 +314,14 @@ impl Ledger {
     /// See [`super::Silences::lifted`].
     pub fn lifted(&mut self, labels: &Labels, notified: Time, least: TimeDelta, now: Time) -> Option<&Arc<Silence>> {
         self.advance(now);
+
         // Those that end at this very moment are still among the active.
         let mut ending = self.active.iter().take_while(|(end, _)| *end <= now).peekable();
         if self.ended.latest().is_none_or(|end| end <= notified) && ending.peek().is_none() {
             self.note_next_end();
             return None;
         }
+
         let mut last: Option<&Arc<Silence>> = None;
         let mut attempt = |slot: Slot| {
             let Some(Entry { silence, .. }) = self.records.get(&slot) else { return };
@@ -303,7 +330,10 @@ impl Ledger {
                 last = Some(silence);
             }
         };
-        ending.for_each(|(_, slot)| attempt(*slot));
+
+        for (_, slot) in ending {
+            attempt(*slot);
+        }
         self.ended.candidates(labels, attempt);
         last
     }
@@ -336,10 +366,12 @@ impl Ledger {
     /// Removes what is past its `expires_at`, and the cached matches that were not used since the last call.
     pub fn collect_garbage(&mut self, now: Time) -> Vec<SilenceId> {
         self.advance(now);
+
         // A group or a page may still ask about an alert after it was forgotten.
         self.known.retain(|_, known| std::mem::take(&mut known.is_used));
         shrink!(self.known);
         shrink!(self.by_id);
+
         self.remove_if(|silence| silence.expires_at <= now)
     }
 
@@ -352,6 +384,7 @@ impl Ledger {
     fn remove(&mut self, slot: Slot) -> Option<SilenceId> {
         self.leave_life(slot);
         self.unindex(slot);
+
         let entry = self.records.remove(&slot)?;
         self.by_id.remove(&entry.silence.id);
         self.renewable.remove(&entry.silence.id);
@@ -370,10 +403,12 @@ mod tests {
         let labels = Labels::from_pairs([("a", "b")]);
         let ask =
             |ledger: &mut Ledger, alert| ledger.silenced_by(Fingerprint(alert), &labels, now, &mut Work::default());
+
         ask(&mut ledger, 1);
         ask(&mut ledger, 2);
         ledger.collect_garbage(now);
         assert_eq!(ledger.known.len(), 2);
+
         ask(&mut ledger, 2);
         ledger.collect_garbage(now);
         assert!(ledger.known.keys().eq([&Fingerprint(2)]));

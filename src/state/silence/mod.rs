@@ -203,13 +203,14 @@ impl Silences {
             random,
             metrics,
         });
-        silences.load_snapshot(&silences.load_store()?)?;
+
+        let stored = silences.load_store()?;
+        silences.load_snapshot(&stored)?;
         silences.note_sizes(&silences.ledger());
+
         let source = Arc::downgrade(&silences);
-        silences.store.set_source(
-            Table::Silences,
-            Box::new(move || source.upgrade().map_or_else(Vec::new, |silences| silences.all_changes())),
-        );
+        let all_changes = move || source.upgrade().map_or_else(Vec::new, |silences| silences.all_changes());
+        silences.store.set_source(Table::Silences, Box::new(all_changes));
         Ok(silences)
     }
 
@@ -219,11 +220,13 @@ impl Silences {
         for (_, bytes) in self.store.load(Table::Silences)? {
             let report = |error: &SnapshotError| self.store.report_damage(DATABASE, format!("a silence ({error})"));
             let Ok(silence) = wire::decode(&bytes).inspect_err(report) else { continue };
+
             self.note_broken(&silence, "load_snapshot");
             self.hold(&silence);
             ledger.put(self.adopted(silence), now);
             stored.add(&bytes);
         }
+
         Ok(stored)
     }
 
@@ -231,6 +234,7 @@ impl Silences {
         let path = self.store.disk().path_of(SNAPSHOT);
         let file = self.store.disk().read(SNAPSHOT);
         let Some(bytes) = file.map_err(|source| LoadError::Read { path, source })? else { return Ok(()) };
+
         let mut changes = Vec::new();
         let (mut ledger, now) = self.ledger_at(self.clock.now());
         for silence in self.store.salvage(SNAPSHOT, &bytes, stored, wire::read).records {
@@ -242,6 +246,7 @@ impl Silences {
             }
         }
         drop(ledger);
+
         if !changes.is_empty() {
             self.store.write_unwatched(Table::Silences, changes);
         }
@@ -251,22 +256,26 @@ impl Silences {
     /// Another program has replaced the snapshot file that was written at `written_at`. Removes the silences of that
     /// time which the file no longer has, and returns them.
     pub fn follow_snapshot(&self, written_at: Time) -> Vec<SilenceId> {
-        let file = self.store.disk().read(SNAPSHOT).ok().flatten();
-        let Some(listed) = file.and_then(|bytes| snapshot::decode::<MeshSilence>(&bytes).ok()) else {
-            return Vec::new();
-        };
-        let listed: Option<HashSet<SilenceId>> = listed.into_iter().map(|one| Some(wire::read(one).ok()?.id)).collect();
-        let Some(listed) = listed else { return Vec::new() };
+        let Some(listed) = self.snapshot_ids() else { return Vec::new() };
+
         let is_gone = |silence: &Silence| silence.updated_at <= written_at && !listed.contains(&silence.id);
         // A record leaves the digest for the peers only by expiring.
         for silence in self.all().iter().filter(|silence| is_gone(silence)) {
             self.hold(&Silence { expires_at: Time::UNIX_EPOCH, ..Silence::clone(silence) });
         }
+
         let mut ledger = self.ledger();
         let gone = ledger.remove_if(is_gone);
         self.note_sizes(&ledger);
         self.store.write_unwatched(Table::Silences, gone.iter().map(|id| (key(id), Value::Deleted)).collect());
         gone
+    }
+
+    /// The ids in the snapshot file; `None` unless all of it can be read.
+    fn snapshot_ids(&self) -> Option<HashSet<SilenceId>> {
+        let bytes = self.store.disk().read(SNAPSHOT).ok().flatten()?;
+        let messages = snapshot::decode::<MeshSilence>(&bytes).ok()?;
+        messages.into_iter().map(|message| Some(wire::read(message).ok()?.id)).collect()
     }
 
     /// The record as this node holds it, wherever it came from.
@@ -334,11 +343,14 @@ impl Silences {
     #[must_use]
     pub fn get(&self, id: &str) -> Option<(Arc<Silence>, State)> {
         self.metrics.silences_queries_total.inc();
+
         let now = self.clock.now();
         let ledger = self.ledger();
-        let silence = ledger
-            .get(id)
-            .filter(|silence| silence.is_usable() && !silence.is_tombstone(self.config.retention, now))?;
+        let silence = ledger.get(id)?;
+        if !silence.is_usable() || silence.is_tombstone(self.config.retention, now) {
+            return None;
+        }
+
         Some((Arc::clone(silence), silence.state(now)))
     }
 
@@ -355,10 +367,10 @@ impl Silences {
             };
             wanted && silence.has_all(&query.filters)
         });
+
         self.metrics.silences_queries_total.inc();
-        self.metrics
-            .silences_query_duration_seconds
-            .observe(self.clock.monotonic().duration_since(began).as_secs_f64());
+        let took = self.clock.monotonic().duration_since(began);
+        self.metrics.silences_query_duration_seconds.observe(took.as_secs_f64());
         list
     }
 
@@ -375,6 +387,7 @@ impl Silences {
         let (mut ledger, now) = self.ledger_at(now);
         let found = ledger.silenced_by(alert, labels, now, &mut work);
         drop(ledger);
+
         if work != Work::default() {
             self.metrics.silences_query_silences_scanned_total.inc_by(work.scanned);
             self.metrics.silences_query_silences_skipped_total.inc_by(work.skipped);
@@ -382,8 +395,11 @@ impl Silences {
         if found.is_empty() {
             return (Vec::new(), None);
         }
+
         let mut ids: Vec<SilenceId> = found.iter().map(|silence| silence.id.clone()).collect();
         ids.sort_unstable();
+
+        // `None` sorts first, so one ordinary silence makes the minimum `None`.
         let start = |silence: &Arc<Silence>| silence.acknowledgement().map(|_| silence.starts_at);
         (ids, found.iter().map(start).min().flatten())
     }
@@ -410,6 +426,7 @@ impl Silences {
         if !self.may_be_lifted(now) {
             return None;
         }
+
         let (mut ledger, now) = self.ledger_at(now);
         ledger.lifted(labels, notified, delta(least), now).map(|silence| silence.id.clone())
     }
@@ -444,8 +461,10 @@ impl Silences {
         if !is_news(&silence, &ledger, now) {
             return false;
         }
+
         self.note_broken(&silence, "index");
         self.metrics.silences_gossip_messages_propagated_total.inc();
+
         let old = ledger.get(silence.id.as_str());
         let void = old.map(|old| renewal::void_successors(old, &silence, ledger.all(), self.config.retention, now));
         drop(self.commit(&mut ledger, vec![silence], now));
@@ -474,6 +493,7 @@ impl Silences {
             foreign: None,
             may_acknowledge: self.config.acknowledgements,
         };
+
         self.merge_record(silence);
         Ok(())
     }
@@ -506,9 +526,11 @@ impl Silences {
     /// When the snapshot cannot be written; the old one stays.
     pub fn maintain(&self, now: Time) -> io::Result<()> {
         self.metrics.silences_maintenance_total.inc();
+
         let began = self.clock.monotonic();
         self.collect_garbage(now);
         self.metrics.silences_gc_duration_seconds.observe(self.clock.monotonic().duration_since(began));
+
         let written = self.write_snapshot();
         if written.is_err() {
             self.metrics.silences_maintenance_errors_total.inc();
@@ -520,6 +542,7 @@ impl Silences {
         let (mut ledger, now) = self.ledger_at(now);
         let gone = ledger.collect_garbage(now);
         self.note_sizes(&ledger);
+
         if !gone.is_empty() {
             let changes = gone.iter().map(|id| (key(id), Value::Deleted)).collect();
             self.store.write_unwatched(Table::Silences, changes);
@@ -529,10 +552,15 @@ impl Silences {
     fn write_snapshot(&self) -> io::Result<()> {
         let began = self.clock.monotonic();
         let silences = self.all();
+
         let mut buffer = Vec::new();
         let size = self.store.disk().replace(SNAPSHOT, &mut |out| {
-            silences.iter().try_for_each(|silence| snapshot::encode(&wire::message(silence), &mut buffer, out))
+            for silence in &silences {
+                snapshot::encode(&wire::message(silence), &mut buffer, out)?;
+            }
+            Ok(())
         })?;
+
         self.metrics.silences_snapshot_size_bytes.set(i64::try_from(size).unwrap_or(i64::MAX));
         self.metrics.silences_snapshot_duration_seconds.observe(self.clock.monotonic().duration_since(began));
         Ok(())
@@ -551,14 +579,13 @@ fn is_news(silence: &Silence, ledger: &Ledger, now: Time) -> bool {
 /// Last write wins. Ties are broken by content, so that all nodes agree. A copy that another program has passed on may
 /// have lost its user.
 fn is_newer(theirs: &Silence, mine: &Silence) -> bool {
-    theirs
-        .updated_at
-        .cmp(&mine.updated_at)
-        .then(theirs.update.is_some().cmp(&mine.update.is_some()))
-        .then_with(|| {
-            if theirs == mine { std::cmp::Ordering::Equal } else { wire::encode(theirs).cmp(&wire::encode(mine)) }
-        })
-        .is_gt()
+    let by_time = theirs.updated_at.cmp(&mine.updated_at);
+    let by_user = theirs.update.is_some().cmp(&mine.update.is_some());
+    let by_content = || {
+        if theirs == mine { std::cmp::Ordering::Equal } else { wire::encode(theirs).cmp(&wire::encode(mine)) }
+    };
+
+    by_time.then(by_user).then_with(by_content).is_gt()
 }
 
 fn key(id: &SilenceId) -> Box<[u8]> {

@@ -274,8 +274,10 @@ impl Silence {
     pub(super) fn touched(&self, now: Time, retention: Duration, edit: impl FnOnce(&mut Silence)) -> Silence {
         let mut silence = self.clone();
         edit(&mut silence);
-        silence.updated_at =
-            now.max(self.updated_at.checked_add_signed(TimeDelta::nanoseconds(1)).unwrap_or(Time::MAX_UTC));
+
+        let just_after = self.updated_at.checked_add_signed(TimeDelta::nanoseconds(1)).unwrap_or(Time::MAX_UTC);
+        silence.updated_at = now.max(just_after);
+
         // A node that is away, or a backup, has the old record. This one has to outlast its effect: that of a recurring
         // silence lasts for its whole life, since it can continue the series until then.
         let old_effect = if self.schedule().is_some() { self.expires_at } else { self.ends_at };
@@ -304,6 +306,7 @@ pub(super) fn list(
         let state = silence.state(now);
         (silence, state)
     });
+
     let mut list: Vec<_> = with_state.filter(|(silence, state)| wanted(silence, *state)).collect();
     list.sort_unstable_by(|a, b| list_order((&a.0, a.1), (&b.0, b.1)));
     list
@@ -375,6 +378,7 @@ pub(super) fn check(draft: Draft, mode: ParseMode, now: Time) -> Result<Checked,
     if ends_at < now {
         return Err(Refusal::EndInPast);
     }
+
     Ok(Checked {
         id: draft.id.filter(|id| !id.is_empty()),
         matchers: compile(&draft.matchers, mode).map_err(Refusal::Invalid)?,
@@ -390,11 +394,13 @@ fn compile(texts: &[MatcherText], mode: ParseMode) -> Result<Box<[Matcher]>, Inv
     if texts.is_empty() {
         return Err(InvalidSilence::NoMatchers);
     }
+
     let mut matchers = Vec::with_capacity(texts.len());
     for (index, text) in texts.iter().enumerate() {
         if !valid_label_name(mode, &text.name) {
             return Err(InvalidSilence::Name { index, name: text.name.clone() });
         }
+
         let matcher = Matcher::new(text.op, text.name.as_str(), text.value.as_str()).map_err(|anchored| {
             // The error quotes the client's expression, without the added anchors.
             let source = re2::compile(&text.value).err().map_or(anchored, MatcherError::Regex);
@@ -402,6 +408,7 @@ fn compile(texts: &[MatcherText], mode: ParseMode) -> Result<Box<[Matcher]>, Inv
         })?;
         matchers.push(matcher);
     }
+
     // A negation never counts as matching the empty string here.
     if matchers.iter().all(|matcher| matcher.op().is_equal() && matcher.matches_empty()) {
         return Err(InvalidSilence::MatchesEverything);
@@ -412,10 +419,13 @@ fn compile(texts: &[MatcherText], mode: ParseMode) -> Result<Box<[Matcher]>, Inv
 /// Whether this edit of `old` may keep the id.
 pub(super) fn keeps_id(old: &Silence, edit: &Checked, now: Time) -> bool {
     let same_matchers = old.matchers().is_some_and(|matchers| *matchers == *edit.matchers);
-    same_matchers
-        && match old.state(now) {
-            State::Active => old.starts_at.timestamp() == edit.starts_at.timestamp() && edit.ends_at >= now,
-            State::Pending => edit.starts_at >= now,
-            State::Expired => false,
-        }
+    if !same_matchers {
+        return false;
+    }
+
+    match old.state(now) {
+        State::Active => old.starts_at.timestamp() == edit.starts_at.timestamp() && edit.ends_at >= now,
+        State::Pending => edit.starts_at >= now,
+        State::Expired => false,
+    }
 }

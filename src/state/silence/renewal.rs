@@ -30,7 +30,10 @@ impl Silence {
     /// The text after `ACK!`, if this is an acknowledgement.
     #[must_use]
     pub fn acknowledgement(&self) -> Option<&str> {
-        self.comment.strip_prefix(ACK_PREFIX).filter(|_| self.may_acknowledge).map(str::trim)
+        if !self.may_acknowledge {
+            return None;
+        }
+        self.comment.strip_prefix(ACK_PREFIX).map(str::trim)
     }
 
     /// The schedule and the text after it, if this is a recurring silence.
@@ -43,8 +46,11 @@ impl Silence {
     #[must_use]
     pub fn free_text(&self) -> &str {
         let comment = self.comment.trim();
-        let length = Schedule::parse(&format!("{EVERY_PREFIX} {comment}")).ok().flatten().map(|(_, text)| text.len());
-        length.and_then(|length| comment.get(comment.len().checked_sub(length)?..)).unwrap_or(comment)
+        let recurring = format!("{EVERY_PREFIX} {comment}");
+        let Ok(Some((_, text))) = Schedule::parse(&recurring) else { return comment };
+
+        let start = comment.len().checked_sub(text.len());
+        start.and_then(|start| comment.get(start..)).unwrap_or(comment)
     }
 
     pub(super) fn is_renewable(&self) -> bool {
@@ -60,7 +66,11 @@ impl Draft {
     /// A new acknowledgement of the alerts that match.
     #[must_use]
     pub fn acknowledgement(matchers: Vec<MatcherText>, created_by: String, note: &str, now: Time) -> Draft {
-        let note = Some(note.trim()).filter(|note| !note.is_empty()).unwrap_or("acknowledged");
+        let note = match note.trim() {
+            "" => "acknowledged",
+            note => note,
+        };
+
         Draft {
             id: None,
             matchers,
@@ -77,12 +87,14 @@ impl Draft {
 /// Returns whether it did.
 pub(super) fn apply_schedule(draft: &mut Draft, old: Option<&Silence>, now: Time) -> Result<bool, ScheduleError> {
     let Some((schedule, _)) = Schedule::parse(&draft.comment)? else { return Ok(false) };
+
     let known = old.filter(|old| old.state(now) != State::Expired).and_then(Silence::schedule);
     // The export of a series that was ended has such times. Importing it must fail, as for any expired silence.
     let was_ended = draft.starts_at == draft.ends_at && draft.ends_at.is_some_and(|end| end < now);
     if was_ended || known.is_some_and(|(known, _)| known == schedule) {
         return Ok(false);
     }
+
     let window = schedule.window_at(now);
     draft.starts_at = window.map(|window| window.starts_at);
     draft.ends_at = window.map(|window| window.ends_at);
@@ -101,10 +113,12 @@ pub(super) fn extensions(
     if extended.is_empty() {
         return extended;
     }
+
     let mut index = Index::default();
     for (slot, silence) in (1..).zip(&extended) {
         index.insert(slot, silence);
     }
+
     let mut matched = BTreeSet::new();
     for labels in firing() {
         index.candidates(&labels, 0, |slot, sets| {
@@ -113,13 +127,16 @@ pub(super) fn extensions(
             }
         });
     }
+
     (1..).zip(extended).filter(|(slot, _)| matched.contains(slot)).map(|(_, silence)| silence).collect()
 }
 
 fn extension(silence: &Silence, retention: Duration, now: Time) -> Option<Silence> {
-    if silence.acknowledgement().is_none() || !silence.silences_at(now) || silence.ends_at - now >= ACK_STEP {
+    let is_due = silence.acknowledgement().is_some() && silence.silences_at(now) && silence.ends_at - now < ACK_STEP;
+    if !is_due {
         return None;
     }
+
     let ends_at = (silence.ends_at + ACK_STEP).min(silence.starts_at.checked_add_signed(ACK_MAX)?);
     (ends_at > silence.ends_at).then(|| silence.derived(retention, |extended| extended.ends_at = ends_at))
 }
@@ -138,13 +155,16 @@ pub(super) fn recurrence(silence: &Silence, retention: Duration, now: Time) -> O
     if !silence.has_begun(now) || silence.starts_at >= silence.ends_at {
         return None;
     }
+
     let (schedule, _) = silence.schedule()?;
     let comment = silence.comment.strip_prefix(EVERY_PREFIX)?.trim_start();
     let following = schedule.window_after(silence.ends_at)?;
     let window = if following.ends_at > now { following } else { schedule.window_at(now)? };
+
     let next = silence.derived(retention, |next| {
         next.id = next_id(silence, window.starts_at);
-        (next.starts_at, next.ends_at) = (window.starts_at, window.ends_at);
+        next.starts_at = window.starts_at;
+        next.ends_at = window.ends_at;
     });
     let current = silence.derived(retention, |current| current.comment = comment.into());
     Some(Recurrence { current, next: (silence.expires_at > now).then_some(next) })
@@ -165,6 +185,7 @@ pub(super) fn void_successors<'a>(
     if !was_continued {
         return Vec::new();
     }
+
     // Each generation is a nanosecond newer.
     let is_derived = |silence: &&Arc<Silence>| {
         let age = silence.updated_at - old.updated_at;
@@ -173,6 +194,7 @@ pub(super) fn void_successors<'a>(
             && age >= TimeDelta::zero()
             && age < TimeDelta::microseconds(10)
     };
+
     all.filter(is_derived)
         .filter(|silence| silence.state(now) != State::Expired)
         .map(|silence| silence.expired(now, retention))
@@ -189,11 +211,14 @@ fn next_id(silence: &Silence, starts_at: Time) -> SilenceId {
         hash.update(text);
         hash.update([0xff]);
     }
+
     let hash: [u8; 32] = hash.finalize().into();
-    let [first, second] = [0, 16].map(|from| {
+    let id_at = |from: usize| {
         let bytes = std::array::from_fn(|i| hash[from + i]);
         SilenceId::from(uuid::Builder::from_random_bytes(bytes).into_uuid().to_string())
-    });
+    };
+
     // A silence that was moved to before its window has the id of that window.
-    if first == silence.id { second } else { first }
+    let id = id_at(0);
+    if id == silence.id { id_at(16) } else { id }
 }

@@ -60,7 +60,11 @@ impl Rights {
     /// The matchers that a silence for this alert lacks to be allowed.
     #[must_use]
     pub fn lacking(&self, matchers: &[Matcher], labels: &Labels) -> Vec<Matcher> {
-        let rule = self.rule_for(labels).filter(|_| !self.allow(matchers)).unwrap_or_default();
+        let Some(rule) = self.rule_for(labels) else { return Vec::new() };
+        if self.allow(matchers) {
+            return Vec::new();
+        }
+
         rule.iter().filter(|wanted| !implies(matchers, wanted)).cloned().collect()
     }
 
@@ -103,12 +107,16 @@ impl User {
     /// # Errors
     /// It could match an alert outside the user's rules.
     pub fn may_write(&self, matchers: &[Matcher]) -> Result<(), Forbidden> {
+        if self.rights.allow(matchers) {
+            return Ok(());
+        }
+
         let advice = match self.rights.rules() {
             [rule] if rule.len() == 1 => "Add that matcher.",
             [_] => "Add those matchers.",
             _ => "Add the matchers of one of these.",
         };
-        if self.rights.allow(matchers) { Ok(()) } else { Err(self.refusal(advice)) }
+        Err(self.refusal(advice))
     }
 
     /// For a silence that exists, and that the user wants to edit or end.
@@ -129,6 +137,7 @@ impl User {
     pub fn refusal(&self, advice: &str) -> Forbidden {
         let text = |rule: &Arc<[Matcher]>| rule.iter().map(Matcher::to_string).collect::<Vec<_>>().join(" and ");
         let allowed = self.rights.rules().iter().map(text).collect::<Vec<_>>().join(", or with ");
+
         Forbidden(match &self.name {
             None => "Silences may be changed only by a user with a name (--web.may-silence). Sign in.".to_owned(),
             Some(name) if allowed.is_empty() => {
@@ -176,6 +185,7 @@ mod tests {
         ] {
             assert_eq!(rights(names).allow(&matchers(silence)), expected, "{names:?} {silence}");
         }
+
         assert!(Rights::of(&[], &[]).allow(&matchers("x=y")));
     }
 
@@ -191,6 +201,7 @@ mod tests {
         const VALUES: [&str; 6] = ["", "x", "y", "xy", "X", "x\ny"];
         const PATTERNS: [&str; 12] = ["", "x", "y", "x|y", "|x", "x.*", ".*", ".+", "(?i)x", "[xy]", "x|y.", "|a|b"];
         const OPS: [MatchOp; 4] = [MatchOp::Equal, MatchOp::NotEqual, MatchOp::Regex, MatchOp::NotRegex];
+
         let all: Vec<Matcher> = (["a", "b", LABEL_NAMES].into_iter())
             .flat_map(|name| OPS.into_iter().flat_map(move |op| PATTERNS.map(|value| Matcher::new(op, name, value))))
             .map(Result::unwrap)
@@ -198,6 +209,7 @@ mod tests {
         let alerts: Vec<Labels> = (VALUES.iter().flat_map(|a| VALUES.map(|b| [("a", *a), ("b", b)])))
             .map(|pairs| Labels::from_pairs(pairs.into_iter().filter(|(_, value)| !value.is_empty())))
             .collect();
+
         let mut accepted = 0;
         for seed in 0..20_000 {
             let random = Random::seeded(seed);
@@ -205,6 +217,7 @@ mod tests {
             let draw = |from: &[Matcher], most| (0..=below(most)).map(|_| from[below(from.len())].clone()).collect();
             let rules: Vec<Vec<Matcher>> = (0..=below(2)).map(|_| draw(&all[..96], 2)).collect();
             let rights = Rights::Within(rules.iter().map(|rule| rule.as_slice().into()).collect());
+
             let mut silence: Vec<Matcher> = draw(&all, 4);
             let alert = &alerts[below(alerts.len())];
             if seed % 2 == 0 {
@@ -214,12 +227,14 @@ mod tests {
             if !rights.allow(&silence) {
                 continue;
             }
+
             for labels in alerts.iter().filter(|labels| silence.iter().all(|matcher| matches(matcher, labels))) {
                 accepted += 1;
                 let is_within = rules.iter().any(|rule| rule.iter().all(|matcher| matcher.matches(labels)));
                 assert!(is_within, "seed {seed}: {silence:?} matches {labels:?} outside {rules:?}");
             }
         }
+
         assert!(accepted > 5_000, "{accepted}");
     }
 }

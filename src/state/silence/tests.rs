@@ -50,6 +50,7 @@ fn draft(texts: &[(&str, MatchOp, &str)], starts_at: Option<Time>, ends_at: Opti
         name: (*name).to_owned(),
         value: (*value).to_owned(),
     };
+
     Draft {
         id: None,
         matchers: texts.iter().map(text).collect(),
@@ -96,6 +97,7 @@ async fn refused(draft: Draft) -> String {
 async fn invalid_silences_get_alertmanagers_errors() {
     use MatchOp::{Equal, Regex};
     let until = Some(at(2000));
+
     assert_eq!(
         refused(draft(&[("a", Equal, "b")], Some(at(3000)), until)).await,
         "Failed to create silence: start time must be before end time"
@@ -108,6 +110,7 @@ async fn invalid_silences_get_alertmanagers_errors() {
         refused(draft(&[("a", Equal, "b")], Some(at(1)), Some(at(2)))).await,
         "Failed to create silence: end time can't be in the past"
     );
+
     assert_eq!(
         refused(draft(&[("", Equal, "b")], None, until)).await,
         r#"invalid silence: invalid label matcher 0 in set 0: invalid label name """#
@@ -123,6 +126,7 @@ async fn invalid_silences_get_alertmanagers_errors() {
             "invalid silence: matcher set 0: at least one matcher must not match the empty string"
         );
     }
+
     let unknown = Draft { id: Some("nobody".to_owned()), ..plain(100) };
     assert_eq!(refused(unknown).await, "silence not found");
 }
@@ -139,15 +143,18 @@ async fn limits_refuse_and_change_nothing() {
     let silences =
         open_with(&MemoryDisk::new(), SilencesConfig { count_max: 2, size_bytes_max: 300, ..config() }).unwrap();
     let first = silences.set(plain(100), &ANYBODY).await.unwrap();
+
     let large = Draft { comment: "x".repeat(1000), ..plain(100) };
     let error = silences.set(large, &ANYBODY).await.unwrap_err().to_string();
     assert!(
         error.starts_with("silence exceeded maximum size: 1") && error.ends_with(" bytes (limit: 300 bytes)"),
         "{error}"
     );
+
     silences.set(plain(200), &ANYBODY).await.unwrap();
     let text = "exceeded maximum number of silences: 2 (limit: 2)";
     assert_eq!(silences.set(plain(300), &ANYBODY).await.unwrap_err().to_string(), text);
+
     // A replacement counts, and the old one lives on; an edit in place does not count.
     let id = Some(first.to_string());
     let moved = Draft { id: id.clone(), starts_at: Some(at(1050)), ..plain(300) };
@@ -163,14 +170,17 @@ async fn an_active_silence_keeps_its_id_while_matchers_and_start_stay() {
     let id = silences.set(draft(&two, None, Some(at(2000))), &ANYBODY).await.unwrap();
     let edit = |draft: Draft| Draft { id: Some(id.to_string()), ..draft };
     let start = Some(at(1000) + TimeDelta::milliseconds(900));
+
     let edited = silences.set(edit(draft(&two, start, Some(at(1500)))), &ANYBODY).await.unwrap();
     assert_eq!(edited, id);
     assert_eq!(silences.get(id.as_str()).unwrap().0.ends_at, at(1500));
+
     // The same matchers in another order count as a change.
     let turned = silences.set(edit(draft(&[two[1], two[0]], start, Some(at(1500)))), &ANYBODY).await.unwrap();
     assert_ne!(turned, id);
     let (old, state) = silences.get(id.as_str()).unwrap();
     assert_eq!((state, old.ends_at, old.expires_at), (State::Expired, at(1000), at(1000) + TimeDelta::hours(1)));
+
     // An expired one is left alone.
     let again = silences.set(edit(draft(&two, start, Some(at(1500)))), &ANYBODY).await.unwrap();
     assert!(again != id && again != turned);
@@ -183,6 +193,7 @@ async fn a_pending_silence_keeps_its_id_while_it_stays_in_the_future() {
     let id = silences.set(Draft { starts_at: Some(at(1500)), ..plain(1000) }, &ANYBODY).await.unwrap();
     let edit = |start| Draft { id: Some(id.to_string()), starts_at: Some(at(start)), ..plain(1000) };
     assert_eq!(silences.set(edit(1600), &ANYBODY).await.unwrap(), id);
+
     let new = silences.set(edit(900), &ANYBODY).await.unwrap();
     assert_ne!(new, id);
     assert_eq!(silences.get(new.as_str()).unwrap().0.starts_at, at(1000));
@@ -195,9 +206,11 @@ async fn expiring_ends_now_and_again_changes_nothing() {
     let silences = open(&MemoryDisk::new());
     let id = silences.set(plain(500), &ANYBODY).await.unwrap();
     tokio::time::sleep(Duration::from_secs(10)).await;
+
     silences.expire(id.as_str(), &ANYBODY).await.unwrap();
     let (ended, state) = silences.get(id.as_str()).unwrap();
     assert_eq!((ended.ends_at, ended.updated_at, state), (at(1010), at(1010), State::Expired));
+
     silences.expire(id.as_str(), &ANYBODY).await.unwrap();
     assert_eq!(silences.get(id.as_str()).unwrap().0, ended);
     assert!(matches!(silences.expire("nobody", &ANYBODY).await, Err(ExpireError::NotFound)));
@@ -214,9 +227,11 @@ async fn a_list_shows_active_pending_and_expired_ones_in_order() {
             ledger.put(Arc::new(silence(id, "a=b,c=~d", start, end, 0)), at(1000));
         }
     }
+
     let ids = |query: &Query| silences.query(query).iter().map(|(s, _)| s.id.to_string()).collect::<Vec<_>>().join(" ");
     assert_eq!(ids(&Query::default()), "a1 a2 p1 p2 x2 x1");
     assert_eq!(ids(&Query { expired: false, active: false, ..Query::default() }), "p1 p2");
+
     let filtered = |text| Query { filters: matchers(text).into(), pending: false, expired: false, active: true };
     assert_eq!(ids(&filtered("a=b")), "a1 a2");
     assert_eq!(ids(&filtered("a=b,c=~d")), "a1 a2");
@@ -231,6 +246,7 @@ async fn a_reordered_query_is_answered_for_the_latest_time() {
     silences.set(plain(500), &ANYBODY).await.unwrap();
     let alert = labels(&[("a", "b")]);
     assert_eq!(silences.silenced_by(Fingerprint(1), &alert, at(1000)).len(), 1);
+
     for earlier in [at(1000) - TimeDelta::milliseconds(1), at(990)] {
         assert_eq!(silences.silenced_by(Fingerprint(1), &alert, earlier).len(), 1);
     }
@@ -245,8 +261,10 @@ async fn an_acknowledged_silence_survives_a_loss_of_power() {
     let ended = silences.set(plain(600), &ANYBODY).await.unwrap();
     silences.expire(ended.as_str(), &ANYBODY).await.unwrap();
     let before = silences.query(&Query::default());
+
     disk.lose_power(|| false);
     drop(silences);
+
     let silences = open(&disk);
     assert_eq!(silences.query(&Query::default()), before);
     let alert = labels(&[("a", "b")]);
@@ -262,8 +280,10 @@ async fn a_silence_that_cannot_be_written_takes_effect_and_returns_an_error() {
         panic!("should have failed")
     };
     assert!(error.to_string().contains("is in effect, but could not be written to disk yet"), "{error}");
+
     let alert = labels(&[("a", "b")]);
     assert_eq!(silences.silenced_by(alert.fingerprint(), &alert, at(1001)), [error.id]);
+
     disk.fail(None, 0);
     tokio::time::sleep(Duration::from_secs(5)).await;
     disk.lose_power(|| false);
@@ -280,11 +300,13 @@ async fn the_newer_record_wins_between_store_and_snapshot() {
     }
     silences.store.flush().await.unwrap();
     drop(silences);
+
     let mut file = Vec::new();
     for id in ["older", "newer", "unknown"] {
         snapshot::encode(&wire::message(&silence(id, "a=b", 0, 900, 5)), &mut Vec::new(), &mut file).unwrap();
     }
     disk.set_file(SNAPSHOT, file);
+
     let silences = open(&disk);
     let states = |id| silences.get(id).unwrap().1;
     assert_eq!([states("older"), states("newer"), states("unknown")], [State::Expired, State::Active, State::Expired]);
@@ -296,10 +318,12 @@ async fn maintenance_removes_old_silences_and_writes_a_readable_snapshot() {
     let silences = open(&disk);
     let gone = silences.set(plain(10), &ANYBODY).await.unwrap();
     let kept = silences.set(plain(100_000), &ANYBODY).await.unwrap();
+
     silences.maintain(at(1000 + 3600)).unwrap();
     assert!(silences.get(gone.as_str()).is_some());
     silences.maintain(at(1010 + 3600)).unwrap();
     assert!(silences.get(gone.as_str()).is_none());
+
     silences.store.close().await.unwrap();
     drop(silences);
     disk.set_database(Vec::new());
@@ -314,6 +338,7 @@ async fn a_truncated_snapshot_is_copied_and_keeps_its_whole_records() {
     snapshot::encode(&wire::message(&silence("x", "a=b", 0, 1, 1)), &mut Vec::new(), &mut file).unwrap();
     file.extend_from_within(..9);
     disk.set_file(SNAPSHOT, file.clone());
+
     let silences = open_with(&disk, config()).unwrap();
     assert_eq!(silences.all().len(), 1);
     assert_eq!(silences.store.disk().read("silences.damaged").unwrap(), Some(file));
@@ -326,6 +351,7 @@ async fn a_damaged_record_is_reported() {
     store.put(Table::Silences, *b"x", b"not protobuf".to_vec()).await.unwrap();
     store.close().await.unwrap();
     drop(store);
+
     let silences = open_with(&disk, config()).unwrap();
     assert!(silences.store.damage()[0].1.starts_with("a silence"));
 }
@@ -346,9 +372,11 @@ fn matchers_that_do_not_compile_are_kept_but_silence_nothing() {
         &b"\x12\x02\x08\x05"[..],
     ]
     .concat();
+
     let read = wire::decode(&bytes).unwrap();
     assert!(!read.is_usable() && !read.matches(&labels(&[("a", "(")])));
     assert_eq!((&*read.created_by, &*read.comment, read.expires_at), ("me", "ok", at(5)));
+
     let again = MeshSilence::decode(&*wire::encode(&read)).unwrap();
     assert_eq!(wire::read(again).unwrap(), read);
 }
@@ -366,6 +394,7 @@ fn a_silence_created_active_is_active_where_the_clock_is_behind() {
     for made in [silence("now", "a=b", 100, 200, 100), silence("later", "a=b", 150, 200, 100)] {
         ledger.put(Arc::new(made), at(30));
     }
+
     let active = ledger.silenced_by(Fingerprint(1), &labels(&[("a", "b")]), at(30), &mut Work::default());
     assert_eq!(active.iter().map(|silence| silence.id.as_str()).collect::<Vec<_>>(), ["now"]);
     let counts = ledger.counts(at(30));
@@ -379,6 +408,7 @@ fn an_end_counts_if_it_came_after_the_notification_and_within_the_hour() {
     let mut lifted = |value, notified, least, now| {
         ledger.lifted(&labels(&[("a", value)]), at(notified), TimeDelta::seconds(least), at(now)).is_some()
     };
+
     for (now, expected) in [(1999, false), (2000, true), (2001, true), (5600, true), (5601, false), (2000, true)] {
         assert_eq!(lifted("b", 900, 1000, now), expected, "asked at {now}");
     }
@@ -398,6 +428,7 @@ async fn the_end_of_a_silence_is_known_whatever_ended_it_and_after_a_restart() {
     let replaced = made("replaced", None).await.unwrap();
     let ran_out = made("ran_out", None).await.unwrap();
     let never_began = made("never_began", Some(at(1150))).await.unwrap();
+
     let lifted = |silences: &Silences, name, now| {
         silences.lifted(&labels(&[(name, "x")]), at(900), Duration::from_secs(50), at(now))
     };
@@ -408,6 +439,7 @@ async fn the_end_of_a_silence_is_known_whatever_ended_it_and_after_a_restart() {
     silences.expire(never_began.as_str(), &ANYBODY).await.unwrap();
     let edit = draft(&[("replaced", MatchOp::Equal, "y")], None, Some(at(9000)));
     silences.set(Draft { id: Some(replaced.to_string()), ..edit }, &ANYBODY).await.unwrap();
+
     let check = |silences: &Silences| {
         for (name, id) in [("expired", &expired), ("replaced", &replaced), ("ran_out", &ran_out)] {
             assert_eq!(lifted(silences, name, 1201).as_ref(), Some(id), "{name}");
@@ -418,6 +450,7 @@ async fn the_end_of_a_silence_is_known_whatever_ended_it_and_after_a_restart() {
         assert_eq!(silences.ledger().indexed(), 1);
     };
     check(&silences);
+
     silences.store.close().await.unwrap();
     drop(silences);
     check(&open(&disk));
@@ -470,11 +503,15 @@ proptest! {
         let mut ledger = Ledger::default();
         let mut plain: BTreeMap<SilenceId, Silence> = BTreeMap::new();
         let mut now = 10;
+
         // Fillers make the ledger use its index rather than a scan.
         if !scanned {
-            (0..20).for_each(|n| ledger.put(Arc::new(silence(&format!("f{n}"), "z=z", -1000, 1000, 0)), at(now)));
+            for n in 0..20 {
+                ledger.put(Arc::new(silence(&format!("f{n}"), "z=z", -1000, 1000, 0)), at(now));
+            }
         }
         let fillers = if scanned { 0 } else { 20 };
+
         for step in steps {
             match step {
                 Step::Put { id, text, starts_at, ends_at } => {
@@ -498,6 +535,7 @@ proptest! {
                     prop_assert_eq!(found, fitting.map(|s| s.id.clone()).collect::<Vec<_>>());
                 }
             }
+
             let states = |state| plain.values().filter(|s| s.state(at(now)) == state).count();
             let counts = ledger.counts(at(now));
             let want = (states(State::Active) + fillers, states(State::Pending), states(State::Expired));
@@ -539,6 +577,7 @@ proptest! {
         let mut ledger = Ledger::default();
         let mut plain: BTreeMap<SilenceId, Silence> = BTreeMap::new();
         let mut now = at(1_000_000);
+
         for (put, passed, collects, (alert, notified_before, least)) in rounds {
             if let Some((id, text, starts_in, length)) = put {
                 let starts_at = (now + minutes(starts_in)).timestamp();
@@ -551,6 +590,7 @@ proptest! {
                 plain.retain(|_, silence| silence.expires_at > now);
                 ledger.collect_garbage(now);
             }
+
             let labels = an_alert(alert);
             let notified = now - minutes(notified_before);
             let least = minutes(least);
@@ -559,6 +599,7 @@ proptest! {
                 s.starts_at < s.ends_at && s.ends_at > notified && s.ends_at - s.starts_at >= least
             });
             let last = counting.filter(|s| s.matches(&labels)).max_by_key(|s| (s.ends_at, &s.id)).map(|s| &s.id);
+
             // A flush calls this first.
             let _ = ledger.silenced_by(labels.fingerprint(), &labels, now, &mut Work::default());
             let calm = now.timestamp_millis() < ledger.none_ends_until().load(Ordering::Relaxed);
@@ -590,6 +631,7 @@ async fn nodes_that_sweep_at_different_times_write_the_same_acknowledgement_for_
         versions.dedup();
         versions
     };
+
     let first = versions(0);
     assert_eq!(first, versions(11));
     assert_eq!((first.len(), first.last().unwrap().ends_at), (288, at(1000) + ACK_MAX));
@@ -601,6 +643,7 @@ async fn renewing_reads_no_alerts_unless_an_acknowledgement_ends_soon() {
     silences.set(plain(60), &ANYBODY).await.unwrap();
     silences.set(Draft::acknowledgement(plain(0).matchers, "me".to_owned(), " ", at(1000)), &ANYBODY).await.unwrap();
     let before = silences.all();
+
     silences.renew(at(1010), || panic!("the alerts were read"));
     assert_eq!(silences.all(), before);
     assert_eq!(before[1].acknowledgement(), Some("acknowledged"));
@@ -620,9 +663,11 @@ fn a_name_counts_only_for_the_change_that_it_was_stored_with() {
     let signed = silence("id", "a=b", 1000, 2000, 1000).signed(Some("a"), Act::Extended);
     let read = wire::decode(&wire::encode(&signed)).unwrap();
     assert_eq!(read.last_update().map(|update| (&*update.by, update.act)), Some(("a", Act::Extended)));
+
     let renewed = read.touched(read.updated_at, RETENTION, |_| ());
     assert_eq!(renewed.last_update(), read.last_update());
     assert_eq!(read.expired(at(1001), RETENTION).last_update(), None);
+
     let passed_on = Silence { update: None, ..read.clone() };
     assert!(is_newer(&read, &passed_on) && !is_newer(&passed_on, &read));
 }
@@ -645,6 +690,7 @@ async fn with_acknowledgements_off_they_are_ordinary_silences_wherever_they_come
     let record = wire::encode(&Silence { comment: "ACK!".into(), ..silence("peer", "a=b", 1000, 1060, 1000) });
     assert!(silences.merge(&record).unwrap());
     assert!(!silences.merge(&record).unwrap());
+
     silences.renew(at(1010), || vec![alert.clone()]);
     assert!(silences.all().iter().all(|each| each.acknowledgement().is_none() && each.ends_at == at(1060)));
     let (ids, acknowledged_at) = silences.silencing(alert.fingerprint(), &alert, at(1010));

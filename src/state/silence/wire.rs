@@ -114,6 +114,7 @@ pub fn message(silence: &Silence) -> MeshSilence {
         Some(broken) => broken.iter().map(|set| set_of_texts(set)).collect(),
         None => silence.matcher_sets.iter().map(|set| set_of_matchers(set)).collect::<Vec<_>>(),
     };
+
     MeshSilence {
         silence: Some(SilenceMessage {
             id: silence.id.as_str().to_owned(),
@@ -156,18 +157,23 @@ pub fn read(message: MeshSilence) -> Result<Silence, SnapshotError> {
     if sets.is_empty() && !silence.matchers.is_empty() {
         sets.push(SetMessage { matchers: silence.matchers });
     }
+
     let compiled: Result<Vec<Box<[Matcher]>>, MatcherError> =
         sets.iter().map(|set| set.matchers.iter().map(compile).collect()).collect();
     let (matcher_sets, broken) = match compiled {
         Ok(matcher_sets) => (matcher_sets, None),
         Err(_) => (Vec::new(), Some(sets.into_iter().map(texts_of_set).collect())),
     };
+
     let receiver_sets: Vec<_> = silence.receiver_matcher_sets.into_iter().map(texts_of_set).collect();
-    let foreign = (broken.is_some() || !receiver_sets.is_empty()).then(|| Box::new(Foreign { broken, receiver_sets }));
+    let has_foreign = broken.is_some() || !receiver_sets.is_empty();
+    let foreign = has_foreign.then(|| Box::new(Foreign { broken, receiver_sets }));
+
     let (created_by, comment) = match silence.comments.into_iter().next() {
         Some(first) => (first.author, first.comment),
         None => (silence.created_by, silence.comment),
     };
+
     Ok(Silence {
         id: SilenceId::from(silence.id),
         matcher_sets: matcher_sets.into(),
