@@ -44,6 +44,7 @@ impl Auth {
         if let Some(oauth2) = &config.oauth2 {
             return Ok(Auth::OAuth2(Box::new(TokenSource::new(oauth2, name, options)?)));
         }
+
         if let Some(auth) = &config.basic_auth {
             let password = match &auth.password {
                 None => "",
@@ -55,6 +56,7 @@ impl Auth {
                 _ => Auth::Basic(auth.clone()),
             });
         }
+
         let Some(authorization) = &config.authorization else { return Ok(Auth::None) };
         let credentials = authorization.credentials.clone().unwrap_or_else(|| SecretSource::Inline(Secret::default()));
         if let SecretSource::Inline(secret) = &credentials
@@ -62,6 +64,7 @@ impl Auth {
         {
             return Ok(Auth::Fixed(value));
         }
+
         Ok(Auth::Scheme(authorization.scheme.clone(), credentials))
     }
 
@@ -85,10 +88,12 @@ impl Auth {
                     None => Ok(auth.username.clone()),
                 };
                 let username = username.map_err(unreadable("basic auth username"))?;
+
                 let password = match &auth.password {
                     Some(source) => read_secret(source).await.map_err(unreadable("basic auth password"))?,
                     None => String::new(),
                 };
+
                 Ok(basic(&username, &password))
             }
             Auth::Scheme(scheme, credentials) => {
@@ -144,6 +149,7 @@ impl CustomHeaders {
             let sources: Result<Vec<Source>, ()> = sources.iter().map(Source::new).collect();
             headers.push((parsed, sources.map_err(|()| bad())?));
         }
+
         Ok(CustomHeaders(headers))
     }
 
@@ -161,6 +167,7 @@ impl CustomHeaders {
                 headers.append(name.clone(), source.value(name).await?);
             }
         }
+
         Ok(())
     }
 }
@@ -216,8 +223,10 @@ mod tests {
             ],
         )];
         let custom = CustomHeaders::new(&configured).unwrap();
+
         let mut headers = HeaderMap::new();
         custom.add_to(&mut headers, true).await.unwrap();
+
         let sent: Vec<_> = headers.get_all("x-key").iter().map(|v| v.to_str().unwrap().to_owned()).collect();
         assert_eq!(sent, ["plain", "secret", "from-file"]);
         assert!(!format!("{custom:?} {headers:?}").contains("secret\""));

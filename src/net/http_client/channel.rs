@@ -57,6 +57,7 @@ impl Channel {
         let scheme = if encrypted { "https" } else { "http" };
         let target = Target::parse(&format!("{scheme}://{authority}"));
         let user_agent = http::HeaderValue::from_str(&options.user_agent);
+
         Ok(Channel {
             target: target.map_err(|failure| HttpConfigError::Address(failure.text))?,
             proxies: Proxies::new(proxy, &options.proxy_environment)?,
@@ -91,6 +92,7 @@ impl Channel {
         headers.entry(USER_AGENT).or_insert_with(|| self.connector.user_agent.clone());
         let scheme = if self.target.https { "https" } else { "http" };
         let uri = Uri::builder().scheme(scheme).authority(self.target.authority.as_str()).path_and_query(path);
+
         let mut request = Request::new(Full::new(body));
         *request.method_mut() = Method::POST;
         *request.uri_mut() = uri.build().map_err(|_| Failure::new(ErrorKind::Url, "invalid URL"))?;
@@ -115,6 +117,7 @@ impl Channel {
             Some(old) if old.tls_generation == tls_generation => old.sender.ready().await.is_ok(),
             _ => false,
         };
+
         if !usable {
             *open = None;
             // HTTP proxies do not forward cleartext HTTP/2.
@@ -124,9 +127,11 @@ impl Channel {
             if self.target.https && !connection.http2 {
                 return Err(Failure::new(ErrorKind::Tls, "the server does not speak HTTP/2"));
             }
+
             connection.http2 = true;
             *open = Some(OpenConnection { sender: Sender::open(connection).await?, tls_generation });
         }
+
         open.as_mut().ok_or_else(|| Failure::new(ErrorKind::Connect, "the connection is closed"))
     }
 }

@@ -136,6 +136,7 @@ impl Client {
         if config.has_secret_ref {
             return Err(HttpConfigError::SecretRef);
         }
+
         let bad_agent = |_| HttpConfigError::HeaderName(USER_AGENT.to_string());
         let connector = Connector {
             dialer: Dialer::new(options.clock.clone()),
@@ -144,6 +145,7 @@ impl Client {
             tunnel_headers: tunnel_headers(&config.proxy.connect_header)?,
             tls: TlsSetup::new(&config.tls, config.enable_http2)?,
         };
+
         Ok(Client(Arc::new(Inner {
             clock: options.clock.clone(),
             auth: Auth::new(config, name, options)?,
@@ -176,18 +178,22 @@ impl Client {
         if let Some(dry_run) = &self.0.dry_run {
             return Err(self.0.describe(&request, dry_run));
         }
+
         let Request { method, url, mut headers, body, timeout: limit, body_wanted } = request;
         let span = trace::outgoing(&method, &url, &mut headers);
         let sent = AtomicBool::new(false);
+
         let deadline = limit.map(|limit| self.0.clock.monotonic() + limit);
         let exchange = time_limits::with_timeout(limit, self.0.exchange(&method, &url, headers, body, &sent));
         let outcome = match deadline {
             Some(deadline) => timeout_at(deadline, exchange).await.unwrap_or_else(|_| Err(timed_out())),
             None => exchange.await,
         };
+
         match outcome {
             Ok(unread) => {
                 span.answered(unread.response.status());
+
                 let is_needed = body_wanted && unread.response.status().is_success();
                 let needed_time = || {
                     limit
@@ -222,6 +228,7 @@ fn tunnel_headers(
             headers.push((parsed.clone(), HeaderValue::from_str(&value.0).map_err(|_| bad())?));
         }
     }
+
     Ok(headers)
 }
 
@@ -229,10 +236,15 @@ impl Inner {
     /// Describes the request in an error instead of sending it.
     fn describe(&self, request: &Request, dry_run: &DryRun) -> HttpError {
         dry_run.note();
-        let authorization = Some(AUTHORIZATION).filter(|name| {
-            !self.auth.is_none() && (self.auth.replaces_existing() || !request.headers.contains_key(name))
-        });
-        let added: Vec<HeaderName> = authorization.into_iter().chain(self.headers.names()).collect();
+
+        let adds_authorization =
+            !self.auth.is_none() && (self.auth.replaces_existing() || !request.headers.contains_key(AUTHORIZATION));
+        let mut added = Vec::new();
+        if adds_authorization {
+            added.push(AUTHORIZATION);
+        }
+        added.extend(self.headers.names());
+
         HttpError { kind: ErrorKind::DryRun, message: dry_run::describe(request, &added), sent: false }
     }
 
@@ -251,6 +263,7 @@ impl Inner {
         let mut hop = Hop { target, method: method.clone(), headers, body, trusted: true };
         let mut body_sent_to = None;
         let mut visited = Vec::new();
+
         for _ in 0..REQUESTS_MAX {
             let (response, sent_secrets, lease) = self.send_hop(&hop, sent).await?;
             let lost = body_sent_to.as_ref().map(|body_sent_to: &Target| DroppedBody {
@@ -258,16 +271,19 @@ impl Inner {
                 is_elsewhere: !body_sent_to.is_same_server(&hop.target) && !is_script_output(&hop.target.host),
             });
             let unread = UnreadResponse { response, sent_secrets, lease, lost };
-            let location = unread.response.headers().get(LOCATION).filter(|_| self.follow_redirects);
+
             let status = unread.response.status().as_u16();
-            if !matches!(status, 301..=303 | 307 | 308) {
+            let is_redirect = matches!(status, 301..=303 | 307 | 308);
+            if !is_redirect || !self.follow_redirects {
                 return Ok(unread);
             }
-            let Some(location) = location else { return Ok(unread) };
+            let Some(location) = unread.response.headers().get(LOCATION) else { return Ok(unread) };
+
             current_url = resolve(&current_url, location)?.into();
             let next = Target::parse(&current_url)?;
             visited.push(hop.target.clone());
             let keeps_body = keeps_body(status, &visited, &next);
+
             let origin = origin.get_or_insert_with(|| hop.target.host.clone());
             if !keeps_body && !hop.body.is_empty() {
                 body_sent_to = Some(hop.target.clone());
@@ -275,6 +291,7 @@ impl Inner {
             hop = hop.follow(next, keeps_body, origin);
             self.discard(unread);
         }
+
         Err(Failure::new(ErrorKind::Redirect, format!("stopped after {REQUESTS_MAX} redirects")))
     }
 
@@ -290,9 +307,10 @@ impl Inner {
 
         let transport = self.transport(&hop.target).await?;
         let mut headers = self.headers_for(hop).await?;
-        let mut secrets: Vec<HeaderValue> = headers.values().filter(|value| value.is_sensitive()).cloned().collect();
+        let mut secrets: Vec<HeaderValue> = sensitive_values(&headers).collect();
         let mut is_renewed = false;
         let mut resends = 0;
+
         loop {
             // In a burst, others may use up the next shared connection too.
             let mut lease = if resends < 2 {
@@ -310,26 +328,32 @@ impl Inner {
             let outcome = lease.sender.try_send(request).await;
             waiting.answered = true;
             drop(waiting);
+
             let mut error = match outcome {
                 Ok(response) => {
-                    if response.status() == 401 && self.auth.rejected().await && hop.trusted && !is_renewed {
+                    let is_token_rejected = response.status() == 401 && self.auth.rejected().await;
+                    if is_token_rejected && hop.trusted && !is_renewed {
                         // Retry with a new token now rather than at the next flush.
                         is_renewed = true;
                         preparation = prepare();
                         headers = self.headers_for(hop).await?;
-                        secrets.extend(headers.values().filter(|value| value.is_sensitive()).cloned());
+                        secrets.extend(sensitive_values(&headers));
                         continue;
                     }
                     return Ok((response, secrets, lease));
                 }
                 Err(error) => error,
             };
+
             let unwritten = error.take_message();
             let error = error.into_error();
             let is_turned_away = lease.sender.is_http2() && (unwritten.is_some() || is_unprocessed(&error, hop));
-            if unwritten.is_some() || is_turned_away || io_source(&error).is_some_and(is_handshake_refusal) {
+            let is_unsent =
+                unwritten.is_some() || is_turned_away || io_source(&error).is_some_and(is_handshake_refusal);
+            if is_unsent {
                 sent.store(sent_before, Ordering::Relaxed);
             }
+
             preparation = prepare();
             match unwritten {
                 // The pooled connection was already closed. Nothing was written, so a retry is safe.
@@ -337,7 +361,7 @@ impl Inner {
                 _ if is_turned_away && resends < RESENDS_MAX => {
                     resends += 1;
                     headers = self.headers_for(hop).await?;
-                    secrets.extend(headers.values().filter(|value| value.is_sensitive()).cloned());
+                    secrets.extend(sensitive_values(&headers));
                 }
                 _ => return Err(connection_failure(&error)),
             }
@@ -361,6 +385,7 @@ impl Inner {
                 return Ok(lease);
             }
         }
+
         self.dial(target, transport).await
     }
 
@@ -371,6 +396,7 @@ impl Inner {
         if let Some(tls) = &transport.tls {
             self.pool.forget_before(tls.generation);
         }
+
         let mut lease = Lease { key: transport.key.clone(), sender: Sender::open(connection).await?, reused: false };
         lease.sender.ready().await.map_err(|error| connection_failure(&error))?;
         self.pool.share(&lease);
@@ -382,18 +408,21 @@ impl Inner {
         if !headers.contains_key(USER_AGENT) {
             headers.insert(USER_AGENT, self.connector.user_agent.clone());
         }
+
         if !headers.contains_key(AUTHORIZATION)
             && let Some((user, password)) = &hop.target.user_info
             && let Some(value) = basic(user, password)
         {
             headers.insert(AUTHORIZATION, value);
         }
+
         if hop.trusted
             && (self.auth.replaces_existing() || !headers.contains_key(AUTHORIZATION))
             && let Some(value) = self.auth.header().await?
         {
             headers.insert(AUTHORIZATION, value);
         }
+
         self.headers.add_to(&mut headers, hop.trusted).await?;
         Ok(headers)
     }
@@ -408,16 +437,24 @@ impl Inner {
     ) -> Response {
         let status = unread.response.status();
         let lost = unread.lost.take();
-        if status.is_success() && !body_wanted && lost.as_ref().is_none_or(|lost| lost.is_elsewhere) {
+        let may_be_login_page = lost.as_ref().is_some_and(|lost| !lost.is_elsewhere);
+        if status.is_success() && !body_wanted && !may_be_login_page {
             let headers = std::mem::take(unread.response.headers_mut());
             let sent_secrets = std::mem::take(&mut unread.sent_secrets);
             let body_complete = unread.response.body().is_end_stream();
             self.discard(unread);
+
             let lost_at = lost.map(|lost| lost.host);
-            let status = status.as_u16();
-            let body = Bytes::new();
-            return Response { status, headers, body, body_complete, sent_secrets, lost_at };
+            return Response {
+                status: status.as_u16(),
+                headers,
+                body: Bytes::new(),
+                body_complete,
+                sent_secrets,
+                lost_at,
+            };
         }
+
         let UnreadResponse { response, sent_secrets, lease, .. } = unread;
         let (parts, mut incoming) = response.into_parts();
         let mut body = BytesMut::new();
@@ -425,6 +462,7 @@ impl Inner {
         if whole.is_err() && status.is_success() {
             self.body_time.hit();
         }
+
         let has_length = [CONTENT_LENGTH, TRANSFER_ENCODING].iter().any(|name| parts.headers.contains_key(name));
         let body_complete = match whole {
             Ok(BodyEnd::Complete) => true,
@@ -437,10 +475,16 @@ impl Inner {
         } else if incoming.size_hint().upper().is_some_and(|left| left <= DRAIN_BYTES_MAX as u64) {
             self.drain(incoming, lease);
         }
+
         let lost_at = lost.filter(|lost| lost.is_elsewhere || asks_for_login(&body)).map(|lost| lost.host);
-        let status = status.as_u16();
-        let body = body.freeze();
-        Response { status, headers: parts.headers, body, body_complete, sent_secrets, lost_at }
+        Response {
+            status: status.as_u16(),
+            headers: parts.headers,
+            body: body.freeze(),
+            body_complete,
+            sent_secrets,
+            lost_at,
+        }
     }
 
     /// Releases the connection without waiting for the body.
@@ -457,6 +501,7 @@ impl Inner {
     fn drain(&self, mut body: Incoming, lease: Lease) {
         let Ok(permit) = Arc::clone(&self.drains).try_acquire_owned() else { return };
         let pool = Arc::downgrade(&self.pool);
+
         tokio::spawn(async move {
             let mut left = DRAIN_BYTES_MAX;
             let drained = timeout(DRAIN_TIME_MAX, async {
@@ -466,6 +511,7 @@ impl Inner {
                 }
                 Some(())
             });
+
             if let (Ok(Some(())), Some(pool)) = (drained.await, pool.upgrade()) {
                 pool.give_back(lease);
             }
@@ -485,9 +531,11 @@ impl Hop {
                 headers.remove(name);
             }
         }
+
         if keeps_body {
             return Hop { target, headers, trusted, ..self };
         }
+
         for name in [CONTENT_TYPE, CONTENT_ENCODING, CONTENT_LANGUAGE, CONTENT_LOCATION] {
             headers.remove(name);
         }
@@ -510,6 +558,7 @@ impl Hop {
         } else {
             Uri::builder().path_and_query(&*target.path_and_query)
         };
+
         if http2 {
             headers.remove(HOST);
         } else if !headers.contains_key(HOST) {
@@ -523,6 +572,7 @@ impl Hop {
         if self.body.is_empty() && matches!(self.method, Method::POST | Method::PUT | Method::PATCH) {
             headers.insert(CONTENT_LENGTH, HeaderValue::from_static("0"));
         }
+
         let mut request = http::Request::new(Full::new(self.body.clone()));
         *request.method_mut() = self.method.clone();
         *request.uri_mut() = uri.build().map_err(unusable)?;
@@ -530,6 +580,10 @@ impl Hop {
         *request.headers_mut() = headers;
         Ok(request)
     }
+}
+
+fn sensitive_values(headers: &HeaderMap) -> impl Iterator<Item = HeaderValue> {
+    headers.values().filter(|value| value.is_sensitive()).cloned()
 }
 
 /// Whether the message is still undelivered after a redirect from the last of `visited` to `next`. That holds after a
@@ -588,6 +642,7 @@ async fn read_up_to(body: &mut Incoming, limit: usize, out: &mut BytesMut) -> Bo
                 return if is_closed { BodyEnd::Closed } else { BodyEnd::Truncated };
             }
         };
+
         let Some(data) = frame.data_ref() else { continue };
         let room = limit - out.len();
         out.extend_from_slice(data.get(..room).unwrap_or(data));
@@ -595,6 +650,7 @@ async fn read_up_to(body: &mut Incoming, limit: usize, out: &mut BytesMut) -> Bo
             return BodyEnd::Truncated;
         }
     }
+
     BodyEnd::Complete
 }
 
@@ -635,6 +691,7 @@ pub(super) fn connection_failure(error: &hyper::Error) -> Failure {
     } else {
         error.to_string()
     };
+
     Failure::new(ErrorKind::Exchange, text)
 }
 

@@ -66,6 +66,7 @@ impl Connector {
         let proxy = proxy.cloned();
         let tls = tls.cloned();
         let open = |progress| async move { connector.open(&target, proxy.as_deref(), tls.as_ref(), &progress).await };
+
         self.dialer.limits.run(&to, open).await.unwrap_or_else(|late| {
             let (kind, reason) = match late.step {
                 Step::Lookup => (ErrorKind::Resolve, Some(DialFailure::Resolution)),
@@ -73,7 +74,9 @@ impl Connector {
                 Step::Proxy => (ErrorKind::Proxy, None),
                 Step::Handshake => (ErrorKind::Tls, None),
             };
-            reason.inspect(|reason| self.dials.failed(*reason).inc());
+            if let Some(reason) = reason {
+                self.dials.failed(reason).inc();
+            }
             Err(Failure::new(kind, late.text))
         })
     }
@@ -92,6 +95,7 @@ impl Connector {
         if !target.https {
             return Ok(Connection { io, http2: false });
         }
+
         handshake(&required(tls)?.config, &self.tls.name_for(&target.host)?, io, progress).await
     }
 
@@ -111,6 +115,7 @@ impl Connector {
             let secured = handshake(&config, &name, io, progress).await;
             io = secured.map_err(as_proxy_failure)?.io;
         }
+
         *progress.lock() = Step::Proxy;
         let opened = match proxy.kind {
             ProxyKind::Socks5 => socks::connect(&mut io, proxy.user_info.as_ref(), &target.host, target.port).await,
@@ -141,6 +146,7 @@ impl Connector {
         let connection_failure = |error: io::Error| format!("proxyconnect tcp: {}", io_text(&error));
         io.write_all(&self.tunnel_request(proxy, target)).await.map_err(connection_failure)?;
         io.flush().await.map_err(connection_failure)?;
+
         let answer = read_head(io).await.map_err(connection_failure)?;
         let line = answer.split(|b| *b == b'\r' || *b == b'\n').next().unwrap_or_default();
         let line = String::from_utf8_lossy(line);
@@ -164,21 +170,21 @@ impl Connector {
                 request.extend_from_slice(part);
             }
         };
+
         let is_set = |name: &str| self.tunnel_headers.iter().any(|(set, _)| set == name);
         if !is_set("user-agent") {
             header("User-Agent", &self.user_agent);
         }
-        // The login in the proxy's address wins.
-        for (name, value) in self
-            .tunnel_headers
-            .iter()
-            .filter(|(name, _)| proxy.authorization.is_none() || name != "proxy-authorization")
-        {
-            header(name.as_str(), value);
+        for (name, value) in &self.tunnel_headers {
+            let url_login_wins = proxy.authorization.is_some() && name == "proxy-authorization";
+            if !url_login_wins {
+                header(name.as_str(), value);
+            }
         }
         if let Some(value) = &proxy.authorization {
             header("Proxy-Authorization", value);
         }
+
         request.extend_from_slice(b"\r\n");
         request
     }

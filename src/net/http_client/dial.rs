@@ -91,6 +91,7 @@ impl Dialer {
         if let Some(first) = addresses.first() {
             *progress.lock() = Step::Tcp(first.ip());
         }
+
         let failed =
             |(address, error)| (DialFailure::of(&error), format!("dial tcp {address}: connect: {}", io_text(&error)));
         race(&addresses).await.map_err(failed)
@@ -112,6 +113,7 @@ impl Dialer {
             let new = || Lookup { began: now, answer: resolving.boxed().shared() };
             lookups.entry(key.clone()).or_insert_with(new).answer.clone()
         };
+
         let answer = answer.await;
         self.lookups().remove(&key);
         answer
@@ -127,6 +129,7 @@ async fn resolve(host: String, port: u16) -> Result<Vec<SocketAddr>, String> {
         Ok(found) => interleave_families(found.collect()),
         Err(error) => return Err(format!("dial tcp: lookup {host}: {}", lookup_text(&error))),
     };
+
     if addresses.is_empty() { Err(format!("dial tcp: lookup {host}: no such host")) } else { Ok(addresses) }
 }
 
@@ -136,6 +139,7 @@ fn interleave_families(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let (first, other): (Vec<_>, Vec<_>) = found.into_iter().partition(|address| address.is_ipv6() == is_first_v6);
     let mut first = first.into_iter();
     let mut other = other.into_iter();
+
     let pairs = std::iter::from_fn(|| {
         let pair = [first.next(), other.next()];
         pair.iter().any(Option::is_some).then_some(pair)
@@ -149,6 +153,7 @@ async fn race(addresses: &[SocketAddr]) -> Result<TcpStream, (SocketAddr, io::Er
     let mut running = FuturesUnordered::new();
     let mut first_error = None;
     running.extend(waiting.next().map(connect));
+
     loop {
         let more = waiting.len() > 0;
         tokio::select! {
@@ -164,6 +169,7 @@ async fn race(addresses: &[SocketAddr]) -> Result<TcpStream, (SocketAddr, io::Er
             () = tokio::time::sleep(NEXT_ADDRESS_AFTER), if more => running.extend(waiting.next().map(connect)),
         }
     }
+
     let unspecified = SocketAddr::from(([0, 0, 0, 0], 0));
     Err(first_error.unwrap_or_else(|| (unspecified, io::ErrorKind::AddrNotAvailable.into())))
 }
@@ -174,6 +180,7 @@ async fn connect(address: SocketAddr) -> Result<TcpStream, (SocketAddr, io::Erro
         socket.connect(address).await
     };
     let stream = attempt.await.map_err(|error| (address, error))?;
+
     // The connection also works without these options.
     let _ = stream.set_nodelay(true);
     let keepalive = socket2::TcpKeepalive::new().with_time(KEEPALIVE).with_interval(KEEPALIVE);
@@ -241,8 +248,10 @@ mod tests {
             sleep(Duration::from_secs(6)).await;
             answer
         };
+
         timeout(CONNECT_FIRST, dialer.look_up("a", 80, slow)).await.unwrap_err();
         assert_eq!(timeout(CONNECT_FIRST, dialer.look_up("a", 80, pending())).await.unwrap(), found);
+
         // A result is used once, and an abandoned lookup expires.
         timeout(CONNECT_FIRST, dialer.look_up("a", 80, pending())).await.unwrap_err();
         sleep(LOOKUP_AGE_MAX).await;

@@ -61,10 +61,12 @@ pub(super) fn describe(request: &Request, added: &[HeaderName]) -> String {
     for name in added {
         text += &format!("{name}: {HIDDEN}\n");
     }
+
     let body = request.body.get(..request.body.len().min(BODY_BYTES_MAX)).unwrap_or_default();
     if !body.is_empty() {
         text += &format!("\n{}", String::from_utf8_lossy(body));
     }
+
     text
 }
 
@@ -88,6 +90,7 @@ mod tests {
         };
         let client = Client::new(&config, "test", &options).unwrap();
         assert!(!dry_run.happened());
+
         let error = client.send(support::post("http://127.0.0.1:1/x".to_owned())).await.unwrap_err();
         assert_eq!((error.kind, error.sent, dry_run.happened()), (ErrorKind::DryRun, false, true));
         assert_eq!(

@@ -32,12 +32,14 @@ pub(super) fn assertion(
     random: &Random,
 ) -> Result<String, String> {
     let key = parse_key(key_pem)?;
+
     let encode = |value: &Value| URL_SAFE_NO_PAD.encode(value.to_string());
     let header = match jwt.key_id.as_str() {
         "" => json!({ "alg": jwt.algorithm, "typ": "JWT" }),
         id => json!({ "alg": jwt.algorithm, "kid": id, "typ": "JWT" }),
     };
     let signed = format!("{}.{}", encode(&header), encode(&claims(config, jwt, clock.now(), random.uuid_v4())));
+
     let signature = Signer::new(digest(&jwt.algorithm), &key)
         .and_then(|mut signer| signer.sign_oneshot_to_vec(signed.as_bytes()))
         .map_err(|_| "the key cannot sign".to_owned())?;
@@ -72,6 +74,7 @@ fn claims(config: &OAuth2, jwt: &OAuth2Jwt, now: Time, id: String) -> Value {
     if !config.scopes.is_empty() {
         claims.insert("scope".to_owned(), config.scopes.join(" ").into());
     }
+
     claims.extend(jwt.claims.iter().map(|(name, value)| (name.clone(), to_json(value))));
     Value::Object(claims)
 }

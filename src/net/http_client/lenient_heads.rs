@@ -27,6 +27,7 @@ impl<T: AsyncRead + Unpin> AsyncRead for LenientHeads<T> {
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         ready!(Pin::new(&mut self.0).poll_read(context, buffer))?;
+
         if let Some(read) = buffer.filled_mut().get_mut(before..)
             && read.starts_with(START)
         {
@@ -67,6 +68,7 @@ fn rename_empty_lengths(head: &mut [u8]) {
         if line.trim_ascii().is_empty() {
             return;
         }
+
         if let Some((name, rest)) = line.split_at_mut_checked(LENGTH.len())
             && name.eq_ignore_ascii_case(LENGTH)
             && rest.trim_ascii() == b":"

@@ -100,6 +100,7 @@ impl TokenSource {
         {
             return Ok(token.header.clone());
         }
+
         let token = match &self.config.jwt {
             Some(jwt) => self.fetch(self.jwt_form(jwt, &secret)?, &secret, false).await?,
             None => self.fetch_with_secret(&mut state, &secret).await?,
@@ -121,6 +122,7 @@ impl TokenSource {
             None => (self.config.client_secret.as_ref(), "oauth2 client secret"),
         };
         let Some(source) = source else { return Ok(String::new()) };
+
         let unreadable = |error| Failure::new(ErrorKind::Secret, format!("unable to read {what}: {error}"));
         read_secret(source).await.map_err(unreadable)
     }
@@ -134,6 +136,7 @@ impl TokenSource {
             }
             (outcome, _) => (outcome, in_header),
         };
+
         if outcome.is_ok() {
             state.secret_in_header = Some(in_header);
         }
@@ -146,6 +149,7 @@ impl TokenSource {
         if !self.config.scopes.is_empty() {
             fields.push(("scope", self.config.scopes.join(" ")));
         }
+
         for (name, value) in &self.config.endpoint_params {
             match name.as_str() {
                 "grant_type" => {}
@@ -155,12 +159,14 @@ impl TokenSource {
                 name => fields.push((name, value.clone())),
             }
         }
+
         if !secret_in_header {
             fields.push(("client_id", self.config.client_id.clone()));
             if !secret.is_empty() {
                 fields.push(("client_secret", secret.to_owned()));
             }
         }
+
         fields.sort_by_key(|(name, _)| *name);
         let pairs = fields.iter().map(|(name, value)| format!("{}={}", query_escape(name), query_escape(value)));
         Ok(pairs.collect::<Vec<_>>().join("&"))
@@ -169,6 +175,7 @@ impl TokenSource {
     fn jwt_form(&self, jwt: &OAuth2Jwt, key: &str) -> Result<String, Failure> {
         let assertion = jwt::assertion(&self.config, jwt, key, &self.options.clock, &self.options.random);
         let assertion = assertion.map_err(|why| token_failure(format!("oauth2: cannot sign assertion: {why}")))?;
+
         Ok(form_urlencoded::Serializer::new(String::new())
             .append_pair("assertion", &assertion)
             .append_pair("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer")
@@ -190,15 +197,18 @@ impl TokenSource {
             timeout: None,
             body_wanted: true,
         };
+
         // Boxed because the call is recursive.
         let sent = Box::pin(self.client.send(request)).await;
         let response =
             sent.map_err(|error| Failure::new(error.kind, format!("oauth2: cannot fetch token: {error}")))?;
+
         let answer = Answer::read(&response.body);
         let is_refusal = answer.get("access_token").is_empty() && !answer.get("error").is_empty();
         if is_refusal || !(200..300).contains(&response.status) {
             return Err(token_failure(refusal_text(&response, &answer, secret)));
         }
+
         parse_token(&answer, secret, self.options.clock.monotonic())
     }
 
@@ -223,6 +233,7 @@ impl Answer {
             serde_json::Value::Number(number) => Some((name, number.to_string())),
             _ => None,
         };
+
         Answer(match serde_json::from_slice::<serde_json::Map<_, _>>(body) {
             Ok(fields) => fields.into_iter().filter_map(text).collect(),
             Err(_) => form_urlencoded::parse(body).into_owned().collect(),
@@ -238,15 +249,15 @@ impl Answer {
 /// The token server's error, with the secret redacted.
 fn refusal_text(response: &Response, answer: &Answer, secret: &str) -> String {
     let body = String::from_utf8_lossy(&response.body);
-    let field = |name: &str| Some(answer.get(name)).filter(|text| !text.is_empty());
-    let text = match (field("error"), field("error_description")) {
-        (Some(error), Some(description)) => format!("oauth2: {error:?} {description:?}"),
-        (Some(error), None) => format!("oauth2: {error:?}"),
-        _ => {
+    let text = match (answer.get("error"), answer.get("error_description")) {
+        ("", _) => {
             let cut = body.floor_char_boundary(ERROR_BYTES_MAX);
             format!("oauth2: cannot fetch token: status {}: {}", response.status, body.get(..cut).unwrap_or(""))
         }
+        (error, "") => format!("oauth2: {error:?}"),
+        (error, description) => format!("oauth2: {error:?} {description:?}"),
     };
+
     if secret.is_empty() { text } else { text.replace(secret, "<redacted>") }
 }
 
@@ -257,6 +268,7 @@ fn parse_token(answer: &Answer, secret: &str, now: Instant) -> Result<Token, Fai
     if access_token.is_empty() {
         return Err(token_failure("oauth2: server response missing access_token"));
     }
+
     let scheme = match token_type.to_ascii_lowercase().as_str() {
         "" | "bearer" => "Bearer",
         "mac" => "MAC",
@@ -264,6 +276,7 @@ fn parse_token(answer: &Answer, secret: &str, now: Instant) -> Result<Token, Fai
         _ => token_type,
     };
     let lifetime = expires_in.filter(|s| *s > 0.0).and_then(|s| Duration::try_from_secs_f64(s).ok());
+
     Ok(Token {
         header: sensitive(&format!("{scheme} {access_token}"))?,
         secret: secret.to_owned(),

@@ -73,6 +73,7 @@ impl Sender {
     /// Makes an open byte stream into an HTTP connection, driven by a task of its own.
     pub(super) async fn open(connection: Connection) -> Result<Self, Failure> {
         let connection_failure = |error: hyper::Error| Failure::new(ErrorKind::Connect, error.to_string());
+
         // The driver's error is ignored: a request in flight reports it, and on an idle connection it is harmless.
         if connection.http2 {
             let mut builder = http2::Builder::new(TokioExecutor::new());
@@ -80,14 +81,17 @@ impl Sender {
             builder.keep_alive_interval(HTTP2_PING_AFTER).keep_alive_timeout(HTTP2_PONG_WITHIN);
             builder.keep_alive_while_idle(true);
             builder.max_header_list_size(HEAD_BYTES_MAX as u32);
+
             let (sender, driver) = builder.handshake(TokioIo::new(connection.io)).await.map_err(connection_failure)?;
             tokio::spawn(async move { drop(driver.await) });
             return Ok(Sender::Http2(sender));
         }
+
         let mut builder = http1::Builder::new();
         builder.title_case_headers(true).max_headers(HEADERS_MAX).max_buf_size(HEAD_BYTES_MAX);
         builder.allow_obsolete_multiline_headers_in_responses(true).allow_spaces_after_header_name_in_responses(true);
         builder.ignore_invalid_headers_in_responses(true);
+
         let (sender, driver) =
             builder.handshake(TokioIo::new(LenientHeads(connection.io))).await.map_err(connection_failure)?;
         tokio::spawn(async move { drop(driver.await) });
@@ -175,6 +179,7 @@ impl Pool {
     pub(super) fn checkout(&self, key: &Key) -> Option<Lease> {
         let now = self.clock.monotonic();
         let mut state = self.lock();
+
         loop {
             let index = state.idle.iter().rposition(|idle| idle.key == *key)?;
             let found = state.idle.get_mut(index)?;
@@ -201,6 +206,7 @@ impl Pool {
         if sender.is_closed() || (sender.is_http2() && reused) {
             return;
         }
+
         let mut state = self.lock();
         if sender.is_http2() {
             state.idle.retain(|idle| idle.key != key);
@@ -209,7 +215,9 @@ impl Pool {
             state.idle.remove(0);
         }
         state.idle.push(Idle { key, sender, since: self.clock.monotonic() });
-        if !std::mem::replace(&mut state.reaping, true) {
+
+        if !state.reaping {
+            state.reaping = true;
             tokio::spawn(reap(Arc::downgrade(self)));
         }
     }

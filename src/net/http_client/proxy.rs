@@ -41,6 +41,7 @@ impl ProxyEnvironment {
             let value = |name| std::env::var(name).ok().filter(|v| !v.is_empty());
             value(upper).or_else(|| value(lower)).unwrap_or_default()
         };
+
         ProxyEnvironment {
             http_proxy: get("HTTP_PROXY", "http_proxy"),
             https_proxy: get("HTTPS_PROXY", "https_proxy"),
@@ -85,10 +86,12 @@ impl ProxyServer {
             "socks5" | "socks5h" => (ProxyKind::Socks5, 1080),
             other => return Err(fail(&format!("unsupported scheme {other:?}"))),
         };
+
         let target = Target::parse(&format!("http://{rest}")).map_err(|failure| fail(&failure.text))?;
         // `Target` fills in port 80: tell a written 80 from a missing port.
         let written = target.authority.rsplit(']').next().is_some_and(|after| after.contains(':'));
         let authorization = target.user_info.as_ref().and_then(|(user, password)| basic(user, password));
+
         Ok(ProxyServer {
             kind,
             host: target.host,
@@ -123,6 +126,7 @@ impl Proxies {
             "" => Ok(None),
             text => ProxyServer::parse(text).map(|server| Some(Arc::new(server))),
         };
+
         if config.from_environment {
             let variable = |name: &str, text: &str| {
                 // An env file passes its quotes on.
@@ -139,6 +143,7 @@ impl Proxies {
                 cgi: environment.cgi,
             });
         }
+
         let server = parse(config.url.as_ref().map_or("", |url| url.0.as_ref()))?.map(Ok);
         let bypass = (!config.no_proxy.is_empty()).then(|| NoProxy::parse(&config.no_proxy));
         Ok(Proxies { http: server.clone(), https: server, bypass, cgi: false })
@@ -154,8 +159,13 @@ impl Proxies {
                 "refusing to use HTTP_PROXY value in CGI environment; see golang.org/s/cgihttpproxy",
             ));
         }
+
         let direct = self.bypass.as_ref().is_some_and(|rules| rules.matches(&target.host, target.port));
-        (!direct).then_some(server.as_ref()).transpose().map_err(|text| Failure::new(ErrorKind::Proxy, text))
+        if direct {
+            return Ok(None);
+        }
+
+        server.as_ref().map(Some).map_err(|text| Failure::new(ErrorKind::Proxy, text))
     }
 }
 
@@ -197,6 +207,7 @@ impl NoProxy {
         if self.all || host == "localhost" || ip.is_some_and(is_loopback) {
             return true;
         }
+
         let port = port.to_string();
         self.rules.iter().any(|rule| rule.matches(&host, &port, ip))
     }
@@ -212,14 +223,17 @@ impl Rule {
         if let Ok(net) = item.parse() {
             return Some(Rule::Cidr(net));
         }
+
         let (host, port) = split_port(item);
         if host.is_empty() {
             return None;
         }
+
         let port = port.filter(|port| !port.is_empty()).map(str::to_owned);
         if let Ok(ip) = host.parse::<IpAddr>() {
             return Some(Rule::Ip(ip.to_canonical(), port));
         }
+
         let host = host.strip_prefix('*').filter(|rest| rest.starts_with('.')).unwrap_or(host);
         let exact = !host.starts_with('.');
         let suffix = if exact { format!(".{host}") } else { host.to_owned() };
@@ -249,6 +263,7 @@ fn split_port(item: &str) -> (&str, Option<&str>) {
             None => (item, None),
         };
     }
+
     match item.split_once(':') {
         Some((host, port)) if !port.contains(':') => (host, Some(port)),
         _ => (item, None),
@@ -323,6 +338,7 @@ mod tests {
             cgi: false,
         };
         let config = ProxyConfig { from_environment: true, ..ProxyConfig::default() };
+
         assert_eq!(route(&config, &environment, "http://a.org/").unwrap(), "Http plain:1");
         assert_eq!(route(&config, &environment, "https://a.org/").unwrap(), "Https secure:443");
         assert_eq!(route(&config, &environment, "https://x.org/"), None);

@@ -73,6 +73,7 @@ fn read_bytes(path: &Path) -> Result<Vec<u8>, SecretError> {
     let fail = |reason: String| SecretError { path: path.to_owned(), reason };
     let opened = std::fs::File::open(path);
     let file = opened.map_err(|e| fail(format!("open {}: {}", path.display(), io_text(&e))))?;
+
     let mut bytes = Vec::new();
     file.take(FILE_BYTES_MAX + 1)
         .read_to_end(&mut bytes)
@@ -80,6 +81,7 @@ fn read_bytes(path: &Path) -> Result<Vec<u8>, SecretError> {
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(fail(format!("larger than {FILE_BYTES_MAX} bytes")));
     }
+
     Ok(bytes)
 }
 

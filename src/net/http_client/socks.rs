@@ -23,6 +23,7 @@ where
 {
     let request = connect_request(host, port)?;
     let user_info = user_info.map(|(user, password)| login_request(user, password)).transpose()?;
+
     negotiate(stream, user_info, &request).await.map_err(|error| match error {
         SocksError::Io(error) => format!("socks connect: {}", io_text(&error)),
         SocksError::Refused(why) => format!("socks connect: {why}"),
@@ -49,6 +50,7 @@ where
         None => &[VERSION, 1, NO_AUTHENTICATION],
     };
     stream.write_all(greeting).await?;
+
     let [version, method] = read(stream).await?;
     match (version, method, login) {
         (VERSION, NO_AUTHENTICATION, _) => {}
@@ -62,6 +64,7 @@ where
         (VERSION, _, _) => return Err(SocksError::Refused("no acceptable authentication methods")),
         _ => return Err(SocksError::Refused("unexpected protocol version")),
     }
+
     stream.write_all(request).await?;
     let [version, reply, _, address_type] = read(stream).await?;
     if version != VERSION {
@@ -70,6 +73,7 @@ where
     if reply != 0 {
         return Err(SocksError::Refused(reply_text(reply)));
     }
+
     skip_bound_address(stream, address_type).await
 }
 
@@ -81,6 +85,7 @@ async fn skip_bound_address<S: AsyncRead + Unpin>(stream: &mut S, address_type: 
         3 => usize::from(read::<S, 1>(stream).await?[0]),
         _ => return Err(SocksError::Refused("unknown address type")),
     };
+
     let mut rest = vec![0; length + 2];
     stream.read_exact(&mut rest).await?;
     Ok(())
@@ -108,6 +113,7 @@ fn connect_request(host: &str, port: u16) -> Result<Vec<u8>, String> {
             push_short(&mut request, host).map_err(|()| "socks connect: host name too long".to_owned())?;
         }
     }
+
     request.extend(port.to_be_bytes());
     Ok(request)
 }
@@ -168,6 +174,7 @@ mod tests {
             let _request: [u8; 10] = read(&mut far).await.unwrap();
             far.write_all(&[5, 5, 0, 1, 0, 0, 0, 0, 0, 0]).await.unwrap();
         };
+
         let (outcome, ()) = tokio::join!(connect(&mut near, None, "127.0.0.1", 80), proxy);
         assert_eq!(outcome.unwrap_err(), "socks connect: connection refused");
     }

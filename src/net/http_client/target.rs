@@ -48,6 +48,7 @@ impl Target {
         if go::url::has_control_character(url) {
             return Err(bad(&UrlError::ControlCharacter.to_string()));
         }
+
         let Parts { scheme, user, host: Some(host), path, query, .. } = Parts::split(url) else {
             return Err(bad("unsupported protocol scheme \"\""));
         };
@@ -56,12 +57,14 @@ impl Target {
             s if s.eq_ignore_ascii_case("https") => true,
             s => return Err(bad(&format!("unsupported protocol scheme {s:?}"))),
         };
+
         let (host, port) = split_host_port(host)?;
         if host.is_empty() {
             return Err(bad("no Host in request URL"));
         }
         let ascii_host = ascii_host(host)?;
         let bracketed = if ascii_host.contains(':') { format!("[{ascii_host}]") } else { ascii_host.clone() };
+
         Ok(Target {
             https,
             port: port.unwrap_or(if https { 443 } else { 80 }),
@@ -103,6 +106,7 @@ fn ascii_host(host: &str) -> Result<String, Failure> {
     if !percent_decode_str(host).all(|b| b.is_ascii()) {
         return url::Host::parse(host).map(|host| host.to_string()).map_err(|_| bad("invalid URL host"));
     }
+
     if !host.bytes().all(|b| b.is_ascii_alphanumeric() || b"-._~:!$&'()*+,;=%".contains(&b)) {
         return Err(bad("invalid character in host name"));
     }
@@ -113,6 +117,7 @@ fn ascii_host(host: &str) -> Result<String, Failure> {
 fn escape_path_and_query(path: &str, query: Option<&str>) -> String {
     const ESCAPED: &AsciiSet =
         &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'\\').add(b'^').add(b'`').add(b'{').add(b'|').add(b'}');
+
     let path = utf8_percent_encode(if path.is_empty() { "/" } else { path }, ESCAPED);
     match query {
         Some(query) => format!("{path}?{}", utf8_percent_encode(query, ESCAPED)),

@@ -112,6 +112,7 @@ impl ConnectLimits {
             } else {
                 break;
             }
+
             if let Ok(outcome) = timeout_at(began + limit, &mut connecting).await {
                 return Ok(outcome);
             }
@@ -121,6 +122,7 @@ impl ConnectLimits {
         if let Ok(permit) = self.watchers.clone().try_acquire_owned() {
             tokio::spawn(async move { drop((timeout(WATCHED_FOR, connecting).await, permit)) });
         }
+
         let silent = match step {
             Step::Lookup => "from the name server".to_owned(),
             Step::Tcp(address) => format!("from {address}"),
@@ -131,7 +133,9 @@ impl ConnectLimits {
     }
 
     fn limit(&self, to: &str) -> Duration {
-        self.raised.lock().get(to).copied().max(configured_timeout()).unwrap_or_default().max(CONNECT_FIRST)
+        let raised = self.raised.lock();
+        let longest = raised.get(to).copied().max(configured_timeout());
+        longest.unwrap_or_default().max(CONNECT_FIRST)
     }
 
     fn learn(&self, to: String, took: Duration) {
@@ -140,6 +144,7 @@ impl ConnectLimits {
             raised.remove(&to);
             return;
         }
+
         if raised.len() >= DESTINATIONS_MAX {
             raised.clear();
         }
@@ -182,9 +187,11 @@ mod tests {
                 failures += 1;
                 assert!(failures <= seconds / 5, "{seconds}");
             }
+
             for _ in 0..10 {
                 assert!(connect(&limits, "dead", 9999).await.unwrap_err().contains("within 5 s"));
             }
+
             connect(&limits, "slow", seconds).await.unwrap();
             connect(&limits, "slow", 0).await.unwrap();
             connect(&limits, "slow", seconds).await.unwrap_err();

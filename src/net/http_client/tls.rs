@@ -50,6 +50,7 @@ impl TlsSetup {
             "" => None,
             name => Some(ServerName::new(name).ok_or_else(|| tls_error(format!("invalid server_name {name:?}")))?),
         };
+
         let setup = TlsSetup { settings: settings.clone(), http2, server_name, built: Mutex::new(None) };
         if !setup.is_default() {
             setup.refresh()?;
@@ -68,6 +69,7 @@ impl TlsSetup {
         if let Some(ready) = self.ready_without_reading() {
             return Ok(ready);
         }
+
         let setup = Arc::clone(self);
         let refreshed = tokio::task::spawn_blocking(move || setup.refresh()).await;
         match refreshed {
@@ -95,12 +97,14 @@ impl TlsSetup {
             let config = Material::default().configure(&self.settings, alpn(self.http2))?;
             return Ok(shared(self.http2).get_or_init(|| CurrentTls { config, generation: 0 }).clone());
         }
+
         let material = Material::read(&self.settings)?;
         let digest = material.digest();
         let previous = match self.lock().as_ref() {
             Some((known, now)) if *known == digest => return Ok(now.clone()),
             other => other.map_or(0, |(_, now)| now.generation),
         };
+
         let config = material.configure(&self.settings, alpn(self.http2))?;
         let now = CurrentTls { config, generation: previous + 1 };
         *self.lock() = Some((digest, now.clone()));
@@ -160,6 +164,7 @@ impl Material {
             let text = text.map_err(|error| tls_error(format!("unable to read {what}: {error}")))?;
             Ok((text, from))
         };
+
         Ok(Material {
             ca: settings.ca.as_ref().map(|ca| named(read_pem(ca), "CA cert")).transpose()?,
             cert: settings.cert.as_ref().map(|cert| named(read_pem(cert), "specified client cert")).transpose()?,
@@ -181,6 +186,7 @@ impl Material {
             Roots::from_pem(pem.as_bytes()).ok_or_else(|| tls_error(format!("unable to use specified CA cert {from}")))
         };
         let roots = self.ca.as_ref().map(read).transpose()?;
+
         Ok(if settings.insecure_skip_verify {
             Trust::Anyone
         } else {
@@ -189,7 +195,9 @@ impl Material {
     }
 
     fn identity(&self) -> Result<Option<Identity>, HttpConfigError> {
-        let (Some((cert, cert_from)), Some((key, key_from))) = (&self.cert, &self.key) else { return Ok(None) };
+        let Some((cert, cert_from)) = &self.cert else { return Ok(None) };
+        let Some((key, key_from)) = &self.key else { return Ok(None) };
+
         Identity::from_pem(cert.as_bytes(), key.as_bytes()).map(Some).map_err(|why| {
             tls_error(format!("unable to use specified client cert ({cert_from}) & key ({key_from}): tls: {why}"))
         })

@@ -87,6 +87,7 @@ impl Collector {
         let proxy = ProxyConfig { from_environment: true, ..ProxyConfig::default() };
         // `tls_config` does not apply with `insecure`.
         let tls = if config.insecure { TlsConfig::default() } else { config.tls.clone() };
+
         let transport = match config.client {
             TracingClient::Grpc => {
                 Transport::Grpc(Box::new(Channel::new(!config.insecure, &authority, &tls, &proxy, options)?))
@@ -108,6 +109,7 @@ impl Collector {
                 Transport::Http { client: Client::new(&http, "tracing", options)?, url }
             }
         };
+
         let timeout = config.timeout.unwrap_or(TIMEOUT);
         let headers = headers(config, timeout)?;
         Ok(Collector { transport, headers, gzip: config.gzip, timeout })
@@ -117,6 +119,7 @@ impl Collector {
     pub async fn send(&self, message: &[u8]) -> Result<Option<PartialSuccess>, ExportError> {
         let compressed = if self.gzip { Some(compress(message)?) } else { None };
         let message = compressed.as_deref().unwrap_or(message);
+
         match &self.transport {
             Transport::Grpc(channel) => {
                 let body = framed(message, self.gzip)?;
@@ -151,22 +154,32 @@ pub fn check(config: &TracingConfig) -> Result<(), SetupError> {
 /// `host:port` of the endpoint, as a URL would have it.
 fn authority(config: &TracingConfig) -> Result<String, SetupError> {
     let given = config.endpoint.as_str();
-    // `dns:///` names gRPC's default resolver.
-    let endpoint = given.strip_prefix("dns:///").filter(|_| config.client == TracingClient::Grpc).unwrap_or(given);
+    let endpoint = match config.client {
+        // `dns:///` names gRPC's default resolver.
+        TracingClient::Grpc => given.strip_prefix("dns:///").unwrap_or(given),
+        TracingClient::Http => given,
+    };
     if endpoint.contains(|c: char| "/?#@".contains(c) || c.is_whitespace() || c.is_control()) {
-        let login = given.rsplit_once('@').map(|(before, host)| (before.rsplit('/').next().unwrap_or(before), host));
-        let shown = match login.and_then(|(login, host)| Some((login.split_once(':')?.0, host))) {
-            Some((user, host)) => format!("{user}:xxxxx@{host}"),
-            None => given.to_owned(),
-        };
-        return Err(SetupError::Endpoint(shown));
+        return Err(SetupError::Endpoint(redacted(given)));
     }
+
     let host = if endpoint.starts_with(':') { "localhost" } else { "" };
     let has_port = endpoint.rsplit(']').next().is_some_and(|after| after.contains(':'));
     Ok(match config.client {
         TracingClient::Grpc if !has_port => format!("{endpoint}:{GRPC_PORT}"),
         _ => format!("{host}{endpoint}"),
     })
+}
+
+/// The endpoint without its password, if it has one.
+fn redacted(endpoint: &str) -> String {
+    let Some((before, host)) = endpoint.rsplit_once('@') else { return endpoint.to_owned() };
+
+    let login = before.rsplit('/').next().unwrap_or(before);
+    match login.split_once(':') {
+        Some((user, _)) => format!("{user}:xxxxx@{host}"),
+        None => endpoint.to_owned(),
+    }
 }
 
 fn headers(config: &TracingConfig, timeout: Duration) -> Result<HeaderMap, SetupError> {
@@ -179,11 +192,13 @@ fn headers(config: &TracingConfig, timeout: Duration) -> Result<HeaderMap, Setup
             Some(HeaderValueSource::Secret(secret)) => &secret.0,
             Some(HeaderValueSource::File(_)) => return Err(SetupError::HeaderFile(name.clone())),
         };
+
         let bad = || SetupError::Header(name.clone());
         let mut value = HeaderValue::from_str(text).map_err(|_| bad())?;
         value.set_sensitive(true);
         headers.insert(HeaderName::from_bytes(name.as_bytes()).map_err(|_| bad())?, value);
     }
+
     let mut set = |name: HeaderName, value: &'static str| headers.insert(name, HeaderValue::from_static(value));
     match config.client {
         TracingClient::Grpc => {
@@ -193,8 +208,9 @@ fn headers(config: &TracingConfig, timeout: Duration) -> Result<HeaderMap, Setup
             if config.gzip {
                 set(HeaderName::from_static("grpc-encoding"), "gzip");
             }
-            let limit = HeaderValue::try_from(grpc_timeout(timeout));
-            headers.extend(limit.ok().map(|limit| (HeaderName::from_static("grpc-timeout"), limit)));
+            if let Ok(limit) = HeaderValue::try_from(grpc_timeout(timeout)) {
+                headers.insert(HeaderName::from_static("grpc-timeout"), limit);
+            }
         }
         TracingClient::Http => {
             set(CONTENT_TYPE, "application/x-protobuf");
@@ -204,6 +220,7 @@ fn headers(config: &TracingConfig, timeout: Duration) -> Result<HeaderMap, Setup
             }
         }
     }
+
     Ok(headers)
 }
 
@@ -224,6 +241,7 @@ fn compress(message: &[u8]) -> Result<Vec<u8>, ExportError> {
 fn framed(message: &[u8], gzip: bool) -> Result<Bytes, ExportError> {
     let length = u32::try_from(message.len());
     let length = length.map_err(|_| ExportError::permanent("the request is longer than 4 GiB".to_owned()))?;
+
     let mut frame = Vec::with_capacity(FRAME_HEAD + message.len());
     frame.push(u8::from(gzip));
     frame.extend_from_slice(&length.to_be_bytes());
@@ -240,14 +258,17 @@ async fn grpc_result(response: http::Response<Incoming>) -> Result<Option<Partia
     if let Some(status) = GrpcStatus::of(&parts.headers) {
         return status.into_result().map(|()| None);
     }
+
     let collected = Limited::new(body, RESPONSE_BYTES_MAX).collect().await.map_err(|error| ExportError {
         why: format!("the answer broke off: {error}"),
         retry: true,
         after: None,
     })?;
-    let status = collected.trailers().and_then(GrpcStatus::of);
-    let status = status.ok_or_else(|| ExportError::permanent("not a gRPC response: grpc-status is missing".to_owned()));
-    status?.into_result()?;
+    let Some(status) = collected.trailers().and_then(GrpcStatus::of) else {
+        return Err(ExportError::permanent("not a gRPC response: grpc-status is missing".to_owned()));
+    };
+    status.into_result()?;
+
     let mut frame = collected.to_bytes();
     // No compression was offered, so the flag is 0.
     if frame.len() < FRAME_HEAD {
@@ -268,7 +289,7 @@ struct GrpcStatus {
 impl GrpcStatus {
     fn of(headers: &HeaderMap) -> Option<Self> {
         let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
-        // 2: unknown.
+        // A code that cannot be read counts as 2, which gRPC calls "unknown".
         let code = text("grpc-status")?.parse().unwrap_or(2);
         let message = text("grpc-message").map(|text| percent_decode_str(text).decode_utf8_lossy().into_owned());
         let details = text("grpc-status-details-bin").and_then(details);
@@ -304,6 +325,7 @@ fn http_result(status: u16, headers: &HeaderMap, body: &[u8]) -> Result<Option<P
     if (200..300).contains(&status) {
         return Ok(wire::rejected(body));
     }
+
     let after = headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
     let retry = matches!(status, 429 | 502..=504);
     Err(ExportError { why: format!("HTTP status {status}"), retry, after: after.map(Duration::from_secs) })
@@ -347,6 +369,7 @@ mod tests {
         ] {
             assert_eq!(authority(&config(client, endpoint)).as_deref(), Ok(want), "{endpoint}");
         }
+
         for endpoint in ["http://collector:4318", "collector:4318/v1/traces", "user@collector:1", "unix:///socket"] {
             for client in [Grpc, Http] {
                 let wrong = Err(SetupError::Endpoint(endpoint.to_owned()));
@@ -362,8 +385,10 @@ mod tests {
         config.headers = vec![("X-A".to_owned(), vec![plain("1"), plain("2")]), ("X-B".to_owned(), vec![])];
         let sent = headers(&config, TIMEOUT).unwrap();
         assert_eq!((sent.get("x-a").unwrap(), sent.get("x-b")), (&HeaderValue::from_static("1"), None));
+
         config.headers = vec![("X-C".to_owned(), vec![HeaderValueSource::File("/f".into())])];
         assert_eq!(headers(&config, TIMEOUT), Err(SetupError::HeaderFile("X-C".to_owned())));
+
         config.headers = vec![("X D".to_owned(), vec![plain("1")])];
         assert_eq!(headers(&config, TIMEOUT), Err(SetupError::Header("X D".to_owned())));
     }
@@ -384,6 +409,7 @@ mod tests {
             assert_eq!(result(code, false), Err([1, 4, 10, 11, 14, 15].contains(&code)), "{code}");
         }
         assert_eq!(result(8, true), Err(true));
+
         let http = |status| http_result(status, &HeaderMap::new(), b"").map_err(|error| error.retry);
         assert_eq!(
             (http(200).is_ok(), http(503).err(), http(400).err(), http(500).err()),
@@ -399,6 +425,7 @@ mod tests {
         headers.insert("grpc-message", HeaderValue::from_static("too%20much"));
         let status = GrpcStatus::of(&headers).unwrap();
         assert_eq!((status.message.as_str(), status.is_temporary), ("too much", false));
+
         let details = STANDARD.encode(b"\x08\x08\x1a\x2a\n\x28type.googleapis.com/google.rpc.RetryInfo");
         headers.insert("grpc-status-details-bin", HeaderValue::try_from(details).unwrap());
         assert!(GrpcStatus::of(&headers).unwrap().is_temporary);

@@ -56,12 +56,14 @@ impl Exporter {
                 if batch.is_empty() {
                     break;
                 }
+
                 self.deliver(batch).await;
                 self.warn_of_overflow();
                 if is_open && self.queue.len() < BATCH_MAX {
                     break;
                 }
             }
+
             if !is_open {
                 return;
             }
@@ -71,6 +73,7 @@ impl Exporter {
     async fn deliver(&mut self, batch: Vec<Span>) {
         let count = batch.len() as u64;
         let message = wire::request(&self.resource, &self.scope, batch);
+
         let mut backoff = BACKOFF;
         for attempt in 1..=ATTEMPTS_MAX {
             let error = match self.attempt(&message).await {
@@ -84,6 +87,7 @@ impl Exporter {
                 self.count_lost(count, &error.why);
                 return;
             }
+
             tracing::debug!(component = "tracing", attempt, err = error.why, "span export failed, retrying");
             // Jitter keeps the nodes from retrying together.
             let jittered = backoff.mul_f64(0.5 + self.random.unit_f64());
@@ -97,6 +101,7 @@ impl Exporter {
         let limit = self.collector.timeout;
         let late = |_| ExportError { why: format!("no answer within {limit:?}"), retry: true, after: None };
         let Some(partial) = timeout(limit, self.collector.send(message)).await.map_err(late)?? else { return Ok(0) };
+
         let rejected = u64::try_from(partial.rejected_spans).unwrap_or_default();
         self.count_lost(rejected, &format!("partial success: {}", partial.error_message));
         Ok(rejected)
@@ -128,6 +133,7 @@ impl LossWarnings {
         if self.warned_at.is_some_and(|warned_at| now.saturating_duration_since(warned_at) < WARNING_INTERVAL) {
             return None;
         }
+
         self.warned_at = Some(now);
         Some(mem::take(&mut self.lost))
     }

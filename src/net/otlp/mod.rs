@@ -91,11 +91,13 @@ impl TraceMetrics {
         let exported = IntCounter::new(name, "Spans that the collector accepted.").expect("a valid metric");
         let lost = Opts::new("alertmanager_tracing_spans_lost_total", "Spans that were dropped or rejected.");
         let lost = IntCounterVec::new(lost, &["reason"]).expect("a valid metric");
+
         registry.register(Box::new(exported.clone())).expect("a metric of a new name");
         registry.register(Box::new(lost.clone())).expect("a metric of a new name");
         for reason in ["queue", "collector"] {
             lost.with_label_values(&[reason]);
         }
+
         TraceMetrics { exported, lost }
     }
 }
@@ -128,16 +130,19 @@ impl TraceExport {
         if setup.config.as_ref() == config && !has_tls {
             return Ok(());
         }
+
         let next = config.map(|config| self.start(config, options)).transpose()?;
         match (&next, config) {
             (Some(running), Some(config)) => self.tracer.record(Arc::clone(&running.queue), config.sampling_fraction),
             _ => self.tracer.stop(),
         }
         setup.config = config.cloned();
+
         setup.draining.retain(|draining| !draining.is_finished());
         if let Some(old) = std::mem::replace(&mut setup.running, next) {
             setup.draining.push(tokio::spawn(old.close(CLOSE_GRACE)));
         }
+
         match config {
             None => tracing::info!(component = "tracing", "Tracing provider uninstalled."),
             Some(config) => tracing::info!(
@@ -153,6 +158,7 @@ impl TraceExport {
     /// Stops the tracer. Returns when the collector has all finished spans, or after a few seconds.
     pub async fn close(&self) {
         self.tracer.stop();
+
         let Setup { running, draining, .. } = std::mem::take(&mut *self.setup.lock());
         if let Some(running) = running {
             running.close(CLOSE_GRACE).await;
@@ -167,6 +173,7 @@ impl TraceExport {
         let collector = Collector::new(config, options)?;
         let metrics = self.metrics.get_or_init(|| TraceMetrics::new(&self.registry));
         let queue = Arc::new(Queue::counting(metrics.lost.with_label_values(&["queue"])));
+
         let exporter = Exporter {
             collector,
             queue: Arc::clone(&queue),

@@ -16,6 +16,7 @@ pub fn exactly_one(keys: [(&str, bool); 2]) -> Result<(), Stop> {
     if keys.iter().any(|(_, given)| *given) {
         return at_most_one(&keys);
     }
+
     let [(first, _), (second, _)] = keys;
     Err(Stop::because(format!("one of {first} or {second} must be configured")))
 }

@@ -147,6 +147,7 @@ fn has_secret_ref(file: &Http) -> bool {
     let oauth2 = |auth: &http::OAuth2| {
         !auth.client_secret_ref.is_empty() || !auth.client_certificate_key_ref.is_empty() || tls(&auth.tls_config)
     };
+
     tls(&file.tls_config)
         || file.basic_auth.as_ref().is_some_and(basic)
         || file.authorization.as_ref().is_some_and(|authorization| !authorization.credentials_ref.is_empty())
@@ -168,6 +169,7 @@ pub fn oauth2_config(file: &http::OAuth2) -> OAuth2 {
         audience: file.audience.clone(),
         claims: file.claims.iter().map(|(name, value)| (name.clone(), yaml::payload(value))).collect(),
     };
+
     OAuth2 {
         client_id: file.client_id.clone(),
         client_secret: file.client_secret.or_file(&file.client_secret_file),
@@ -203,6 +205,7 @@ pub fn headers(file: &Headers) -> Vec<(String, Vec<HeaderValueSource>)> {
         let files = header.files.iter().map(|file| HeaderValueSource::File(PathBuf::from(file)));
         values.chain(secrets).chain(files).collect()
     };
+
     file.0.iter().map(|(name, header)| (http::canonical_header(name), sources(header))).collect()
 }
 

@@ -17,6 +17,7 @@ pub fn text_of(bytes: Vec<u8>) -> Result<String, usize> {
 pub fn any_text(bytes: &[u8]) -> String {
     /// Bytes 0x80 to 0x9f. The others are Latin-1.
     const WINDOWS: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
+
     let letter = |byte: &u8| WINDOWS.chars().nth(usize::from(byte.wrapping_sub(0x80))).unwrap_or(char::from(*byte));
     let chunks = bytes.utf8_chunks().flat_map(|chunk| chunk.valid().chars().chain(chunk.invalid().iter().map(letter)));
     let text = text_of(bytes.to_vec()).unwrap_or_else(|_| chunks.collect());
@@ -29,6 +30,7 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, usize> {
     if !rest.is_empty() {
         return Err(bytes.len() - 1);
     }
+
     let mut text = String::with_capacity(units.len());
     let mut at = 2;
     for found in char::decode_utf16(units.iter().skip(1).map(|pair| unit(*pair))) {

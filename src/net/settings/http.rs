@@ -140,6 +140,7 @@ impl Decode for TlsVersion {
         if !self.0.decode(decoder, id)? {
             return Ok(false);
         }
+
         if matches!(self.0.as_str(), "TLS10" | "TLS11" | "TLS12" | "TLS13") {
             return Ok(true);
         }
@@ -167,6 +168,7 @@ impl Decode for Headers {
         if !self.0.decode(decoder, id)? {
             return Ok(false);
         }
+
         for name in self.0.keys().map(|name| canonical_header(name)) {
             if RESERVED_HEADERS.contains(&name.as_str()) {
                 let reason = format!("setting header {} is not allowed", crate::go::text::quote(&name));
@@ -203,14 +205,14 @@ pub fn canonical_header(name: &str) -> String {
     if name.is_empty() || !name.chars().all(token) {
         return name.to_owned();
     }
-    let mut first = true;
-    name.chars()
-        .map(|c| {
-            let c = if first { c.to_ascii_uppercase() } else { c.to_ascii_lowercase() };
-            first = c == '-';
-            c
-        })
-        .collect()
+
+    let mut canonical = String::with_capacity(name.len());
+    let mut starts_word = true;
+    for c in name.chars() {
+        canonical.push(if starts_word { c.to_ascii_uppercase() } else { c.to_ascii_lowercase() });
+        starts_word = c == '-';
+    }
+    canonical
 }
 
 impl Http {
@@ -220,6 +222,7 @@ impl Http {
             ("bearer_token", !self.bearer_token.is_empty()),
             ("bearer_token_file", !self.bearer_token_file.is_empty()),
         ])?;
+
         let basic = self.basic_auth.is_some();
         if bearer && (basic || self.oauth2.is_some()) {
             return Err(Stop::because(
@@ -229,6 +232,7 @@ impl Http {
         if let Some(auth) = &self.basic_auth {
             auth.check()?;
         }
+
         let one_scheme = "at most one of basic_auth, oauth2 & authorization must be configured";
         if let Some(authorization) = &mut self.authorization {
             required(!bearer, "authorization is not compatible with bearer_token & bearer_token_file")?;
@@ -242,10 +246,12 @@ impl Http {
                 credentials_ref: String::new(),
             });
         }
+
         if let Some(oauth2) = &self.oauth2 {
             required(!basic, one_scheme)?;
             oauth2.check_credentials()?;
         }
+
         check_proxy(self.proxy_url.as_ref(), &self.no_proxy, self.proxy_from_environment, &self.proxy_connect_header)
     }
 }
@@ -274,6 +280,7 @@ impl Authorization {
                 "at most one of authorization credentials & credentials_file must be configured",
             ));
         }
+
         self.kind = match self.kind.trim() {
             "" => "Bearer".to_owned(),
             kind => kind.to_owned(),
@@ -297,6 +304,7 @@ impl OAuth2 {
     pub fn check_credentials(&self) -> Result<(), Stop> {
         required(!self.client_id.is_empty(), "oauth2 client_id must be configured")?;
         required(!self.token_url.0.is_empty(), "oauth2 token_url must be configured")?;
+
         let (keys, grant) = if self.grant_type == GRANT_JWT {
             let algorithm = self.signature_algorithm.as_str();
             required(
@@ -317,6 +325,7 @@ impl OAuth2 {
             ];
             (keys, "client_credentials")
         };
+
         at_most_one(&keys).map_err(|stop| Stop::because(format!("{} using grant-type={grant}", stop.reason)))
     }
 }
@@ -325,13 +334,17 @@ impl Tls {
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
         let given = |text: &str| !text.is_empty();
         at_most_one(&[("ca", given(&self.ca)), ("ca_file", given(&self.ca_file)), ("ca_ref", given(&self.ca_ref))])?;
+
         let certs =
             [("cert", given(&self.cert)), ("cert_file", given(&self.cert_file)), ("cert_ref", given(&self.cert_ref))];
         let keys =
             [("key", !self.key.is_empty()), ("key_file", given(&self.key_file)), ("key_ref", given(&self.key_ref))];
         at_most_one(&certs)?;
         at_most_one(&keys)?;
-        match (certs.iter().any(|(_, given)| *given), keys.iter().any(|(_, given)| *given)) {
+
+        let has_cert = certs.iter().any(|(_, given)| *given);
+        let has_key = keys.iter().any(|(_, given)| *given);
+        match (has_cert, has_key) {
             (true, false) => Err(Stop::because(
                 "exactly one of key or key_file must be configured when a client certificate is configured",
             )),
@@ -354,6 +367,7 @@ fn check_proxy(
         connect_header.is_empty() || from_environment || has_url,
         "if proxy_connect_header is configured, proxy_url or proxy_from_environment must also be configured",
     )?;
+
     if from_environment {
         required(!has_url, "if proxy_from_environment is configured, proxy_url must not be configured")?;
         return required(
@@ -361,6 +375,7 @@ fn check_proxy(
             "if proxy_from_environment is configured, no_proxy must not be configured",
         );
     }
+
     required(no_proxy.is_empty() || url.is_some(), "if no_proxy is configured, proxy_url must also be configured")
 }
 

@@ -9,6 +9,7 @@ pub fn join(dir: &Path, path: &mut String) {
     if path.is_empty() || Path::new(path).is_absolute() {
         return;
     }
+
     let mut clean = PathBuf::new();
     for component in dir.join(&*path).components() {
         match component {
@@ -21,6 +22,7 @@ pub fn join(dir: &Path, path: &mut String) {
             other => clean.push(other),
         }
     }
+
     *path = clean.to_string_lossy().into_owned();
 }
 
@@ -55,6 +57,7 @@ impl Http {
         if let Some(oauth2) = &mut self.oauth2 {
             oauth2.join_paths(dir);
         }
+
         self.tls_config.join_paths(dir);
         for header in self.http_headers.iter_mut().flat_map(|headers| headers.0.values_mut()) {
             for path in &mut header.files {

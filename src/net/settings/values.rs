@@ -33,10 +33,12 @@ fn decode_text<T: FromText + Default>(into: &mut T, decoder: &mut Decoder<'_>, i
         *into = T::default();
         return Ok(true);
     }
+
     let mut text = String::new();
     if !text.decode(decoder, id)? {
         return Ok(false);
     }
+
     *into = T::from_text(&text).map_err(|stop| decoder.at(stop, id))?;
     Ok(true)
 }
@@ -109,6 +111,7 @@ impl Decode for GoDuration {
             }
             Ok(Some(parsed))
         })?;
+
         match from_text {
             Some(Some(duration)) => *self = duration,
             Some(None) => return Ok(false),
@@ -395,10 +398,12 @@ impl FromText for HostPort {
         if text.is_empty() {
             return Ok(HostPort::default());
         }
+
         let refused = |reason: &str| Stop::because(format!("address {text}: {reason}"));
         let colon = text.rfind(':').ok_or_else(|| refused("missing port in address"))?;
         let host = &text[..colon];
         let port = &text[colon + 1..];
+
         let host = match host.strip_prefix('[') {
             Some(inner) => match inner.find(']') {
                 Some(end) if end + 1 == inner.len() => &inner[..end],
@@ -410,12 +415,14 @@ impl FromText for HostPort {
             None if host.contains(':') => return Err(refused("too many colons in address")),
             None => host,
         };
+
         if host.contains(['[', ']']) || port.contains(['[', ']']) {
             return Err(refused("unexpected bracket in address"));
         }
         if port.is_empty() {
             return Err(Stop::because(format!("address {}: port cannot be empty", text::quote(text))));
         }
+
         Ok(HostPort { host: host.to_owned(), port: port.to_owned() })
     }
 }
@@ -478,6 +485,7 @@ impl Decode for MatcherList {
         if !lines.decode(decoder, id)? {
             return Ok(false);
         }
+
         self.0.clear();
         for (index, line) in lines.iter().enumerate() {
             let parsed = match matcher::parse_with_notice(decoder.context.option(), line) {
@@ -492,6 +500,7 @@ impl Decode for MatcherList {
             }
             self.0.extend(parsed.matchers);
         }
+
         self.0 = matcher::Matchers::new(std::mem::take(&mut self.0)).to_vec();
         Ok(true)
     }

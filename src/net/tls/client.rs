@@ -50,6 +50,7 @@ impl Client {
                 Some(Verdict::ask(&mut ssl, SslVerifyMode::PEER, move |chain| verify::server(chain, &roots, &name)))
             }
         };
+
         ssl.set_connect_state();
         Stream::handshake(ssl, io, verdict).await
     }
@@ -58,6 +59,7 @@ impl Client {
         let mut ssl = Ssl::new(shared_context()?)?;
         ssl.set_min_proto_version(context::protocol(self.versions.min))?;
         ssl.set_max_proto_version(context::protocol(self.versions.max))?;
+
         if !self.alpn.is_empty() {
             ssl.set_alpn_protos(self.alpn)?;
         }
@@ -67,6 +69,7 @@ impl Client {
         if let Some(identity) = &self.identity {
             identity.present(&mut ssl)?;
         }
+
         Ok(ssl)
     }
 }
@@ -76,6 +79,7 @@ fn shared_context() -> Result<&'static SslContext, ErrorStack> {
     if let Some(context) = CONTEXT.get() {
         return Ok(context);
     }
+
     let mut builder = context::builder(SslMethod::tls_client())?;
     builder.set_options(SslOptions::NO_TICKET);
     Ok(CONTEXT.get_or_init(|| builder.build()))

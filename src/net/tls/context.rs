@@ -69,6 +69,7 @@ impl Versions {
             "TLS13" => Ok(Some(TlsVersion::Tls13)),
             other => Err(format!("unknown TLS version: {other}")),
         };
+
         Versions::new(version(min)?, version(max)?)
     }
 }
@@ -85,19 +86,23 @@ pub(super) fn protocol(version: TlsVersion) -> Option<SslVersion> {
 /// A context with Go's defaults, and with no roots: `verify` has those.
 pub(super) fn builder(method: SslMethod) -> Result<SslContextBuilder, ErrorStack> {
     let mut builder = SslContextBuilder::new(method)?;
+
     // Level 1 would forbid TLS 1.0 even where it is configured, and judge certificates under `insecure_skip_verify`.
     // The lists below and `verify` set the limits instead.
     builder.set_security_level(0);
     builder.set_cipher_list(&SUITES.map(|(_, name)| name).join(":"))?;
     builder.set_ciphersuites(&SUITES_OF_TLS13.join(":"))?;
+
     // OpenSSL refuses a whole list for one entry that it lacks, as it lacks X25519 in FIPS mode.
     let curves = CURVES.split(':').filter(|name| builder.set_groups_list(name).is_ok()).collect::<Vec<_>>().join(":");
     // Since OpenSSL 3.5 a star sends a key share, which saves a round trip.
     builder
         .set_groups_list(&format!("*{}", curves.replacen(':', ":*", 1)))
         .or_else(|_| builder.set_groups_list(&curves))?;
+
     let signatures: Vec<&str> = SIGNATURES.split(':').filter(|name| builder.set_sigalgs_list(name).is_ok()).collect();
     builder.set_sigalgs_list(&signatures.join(":"))?;
+
     builder
         .clear_options(SslOptions::NO_TLSV1 | SslOptions::NO_TLSV1_1 | SslOptions::NO_TLSV1_2 | SslOptions::NO_TLSV1_3);
     builder.set_options(
@@ -106,11 +111,13 @@ pub(super) fn builder(method: SslMethod) -> Result<SslContextBuilder, ErrorStack
             | SslOptions::IGNORE_UNEXPECTED_EOF
             | LEGACY_SERVER_CONNECT,
     );
+
     // The first two are what `AsyncWrite` allows its callers.
     builder.set_mode(SslMode::ENABLE_PARTIAL_WRITE | SslMode::ACCEPT_MOVING_WRITE_BUFFER | SslMode::RELEASE_BUFFERS);
     // Sends the chain as configured, without trying to complete it in each handshake.
     builder.set_mode(SslMode::NO_AUTO_CHAIN);
     builder.set_read_ahead(true);
     builder.set_session_cache_mode(SslSessionCacheMode::OFF);
+
     Ok(builder)
 }

@@ -65,10 +65,12 @@ pub(super) fn library_text(stack: &ErrorStack) -> String {
     let errors = stack.errors();
     let of_protocol = errors.iter().find(|error| error.library() == Some("SSL routines"));
     let Some(error) = of_protocol.or(errors.first()) else { return "tls: internal error".to_owned() };
+
     let reason = error.reason().unwrap_or("internal error");
     if of_protocol.is_some() && (ALERT_OFFSET..ALERT_OFFSET + 256).contains(&error.reason_code()) {
         return alert_text(error.reason_code() - ALERT_OFFSET, reason);
     }
+
     match reason {
         "wrong version number" | "packet length too long" => {
             "tls: first record does not look like a TLS handshake".to_owned()
@@ -98,6 +100,7 @@ pub(super) fn library_text(stack: &ErrorStack) -> String {
 fn alert_text(number: i32, reason: &str) -> String {
     let known = REFUSALS.iter().find(|(known, _)| *known == number);
     let name = known.map_or_else(|| reason.rsplit("alert ").next().unwrap_or(reason), |(_, name)| name);
+
     match number {
         40 | 71 => format!("{REMOTE}{name} (a client certificate is missing or refused, or else {NOTHING_IN_COMMON})"),
         70 => format!("{REMOTE}{name} ({VERSIONS})"),

@@ -44,6 +44,7 @@ impl<'d> Fields<'d> {
         let [_serial, (_, algorithm), (_, issuer), _validity, (_, subject), _key, optional @ ..] = rest else {
             return None;
         };
+
         let mut extensions = Vec::new();
         for (_, list) in optional.iter().filter(|(tag, _)| is_version_3 && *tag == EXTENSIONS) {
             for (_, extension) in sequence(list)? {
@@ -52,6 +53,7 @@ impl<'d> Fields<'d> {
                 extensions.push((id, value));
             }
         }
+
         extensions.sort_unstable();
         let is_unique = extensions.windows(2).all(|pair| pair[0].0 != pair[1].0);
         is_unique.then_some(Fields { issuer, subject, algorithm, extensions })
@@ -77,11 +79,16 @@ impl<'d> Fields<'d> {
 
     /// For a signature by RSA-PSS: whether its parameters name SHA-256, SHA-384 or SHA-512. The default is SHA-1.
     pub fn is_pss_with_sha2(&self) -> bool {
-        let hash = || {
-            let ((tag, hash), _) = element(elements(self.algorithm)?.get(1)?.1)?;
-            sequence(hash).filter(|_| tag == FIRST_OPTION)?.first()?.1.strip_prefix(id::HASHES)
-        };
-        matches!(hash(), Some([1..=3]))
+        matches!(self.pss_hash(), Some([1..=3]))
+    }
+
+    /// What follows [`id::HASHES`] in the identifier of the hash that the parameters of RSA-PSS name.
+    fn pss_hash(&self) -> Option<&'d [u8]> {
+        let (_, parameters) = *elements(self.algorithm)?.get(1)?;
+        let ((FIRST_OPTION, hash), _) = element(parameters)? else { return None };
+
+        let (_, identifier) = *sequence(hash)?.first()?;
+        identifier.strip_prefix(id::HASHES)
     }
 
     fn extension(&self, id: &[u8]) -> Option<&'d [u8]> {
@@ -106,6 +113,7 @@ fn element(data: &[u8]) -> Option<(Element<'_>, &[u8])> {
             (bytes.iter().fold(0, |length, byte| length << 8 | usize::from(*byte)), rest)
         }
     };
+
     let (value, rest) = rest.split_at_checked(length)?;
     Some(((*tag, value), rest))
 }
@@ -156,19 +164,21 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), cases: 2000, ..ProptestConfig::default() })]
+            #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), cases: 2000, ..ProptestConfig::default() })]
 
-        #[test]
-        fn no_certificate_panics(changes in proptest::collection::vec(any::<(prop::sample::Index, u8)>(), 1..5)) {
-            let mut der = certificate();
-            for (at, byte) in changes {
-                *at.get_mut(&mut der) = byte;
-            }
-            if let Some(fields) = Fields::read(&der) {
-                let _ = (fields.is_authority(), fields.policies(), fields.requires_policy(1));
+            #[test]
+            fn no_certificate_panics(changes in proptest::collection::vec(any::<(prop::sample::Index, u8)>(), 1..5)) {
+                let mut der = certificate();
+                for (at, byte) in changes {
+                    *at.get_mut(&mut der) = byte;
+                }
 
-                let _ = fields.is_pss_with_sha2();
+                if let Some(fields) = Fields::read(&der) {
+    let _ = fields.is_authority();
+    let _ = fields.policies();
+    let _ = fields.requires_policy(1);
+                    let _ = fields.is_pss_with_sha2();
+                }
             }
         }
-    }
 }

@@ -40,18 +40,23 @@ impl Identity {
             blocks::<CertificateDer<'_>>(certificate).map(|der| X509::from_der(&der)).collect();
         let mut chain = chain.map_err(|_| "malformed certificate")?.into_iter();
         let certificate = chain.next().ok_or("failed to find any PEM data in certificate input")?;
+
         let key = private_key(key)?;
         check_key(&key).map_err(|why| format!("the private key {why}"))?;
         if !certificate.public_key().is_ok_and(|public| public.public_eq(&key)) {
             return Err("private key does not match public key".to_owned());
         }
+
         Ok(Identity { certificate, chain: chain.collect(), key })
     }
 
     pub(super) fn present(&self, ssl: &mut SslRef) -> Result<(), ErrorStack> {
         ssl.set_certificate(&self.certificate)?;
         ssl.set_private_key(&self.key)?;
-        self.chain.iter().try_for_each(|certificate| ssl.add_chain_cert(certificate.clone()))
+        for certificate in &self.chain {
+            ssl.add_chain_cert(certificate.clone())?;
+        }
+        Ok(())
     }
 }
 
@@ -69,6 +74,7 @@ fn private_key(pem: &[u8]) -> Result<PKey<Private>, &'static str> {
 /// Whether Go works with such a key. The error continues a sentence about the key.
 pub(super) fn check_key(key: &PKeyRef<impl HasPublic>) -> Result<(), String> {
     const CURVES: [Nid; 4] = [Nid::SECP224R1, Nid::X9_62_PRIME256V1, Nid::SECP384R1, Nid::SECP521R1];
+
     let curve = || key.ec_key().ok()?.group().curve_name();
     match key.id() {
         Id::RSA if key.bits() < RSA_BITS_MIN => Err(format!("has only {} bits: use RSA with 2048 or more", key.bits())),

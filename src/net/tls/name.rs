@@ -24,6 +24,7 @@ impl<'d> AlternativeName<'d> {
             let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
             return v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok().map(AlternativeName::Address);
         }
+
         name.dnsname().map(AlternativeName::Host).or(name.email().or(name.uri()).map(AlternativeName::MailOrUri))
     }
 }
@@ -56,6 +57,7 @@ impl ServerName {
         if let Ok(address) = without_zone.parse::<IpAddr>() {
             return Some(address.into());
         }
+
         let host = text.trim_end_matches('.');
         let can_be_sent = (1..=HOST_BYTES_MAX).contains(&host.len()) && !host.contains(char::is_control);
         can_be_sent.then(|| ServerName(Kind::Host(host.to_owned())))
@@ -101,6 +103,7 @@ fn matches_wildcard(host: &str, pattern: &str) -> bool {
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
         !label.is_empty() && !label.starts_with('-') && label.bytes().all(is_allowed)
     };
+
     let domains = pattern.strip_prefix("*.").zip(host.split_once('.'));
     domains.is_some_and(|(wanted, (_, domain))| wanted.eq_ignore_ascii_case(domain)) && host.split('.').all(is_label)
 }

@@ -33,6 +33,7 @@ impl Refusals {
         let key = (peer, reason);
         let mut warned = self.0.lock();
         warned.retain(|_, at| now.saturating_duration_since(*at) < AGAIN_AFTER);
+
         let is_due = warned.len() < WARNINGS_MAX && !warned.contains_key(&key);
         if is_due {
             warned.insert(key, now);
@@ -51,6 +52,7 @@ mod tests {
         let is_due = |host: u8, reason: &str| refusals.is_due([10, 0, 0, host].into(), reason.to_owned());
         assert_eq!([is_due(0, "a"), is_due(0, "a"), is_due(0, "b"), is_due(1, "a")], [true, false, true, true]);
         assert_eq!((2..200).filter(|host| is_due(*host, "a")).count(), WARNINGS_MAX - 3);
+
         tokio::time::advance(AGAIN_AFTER).await;
         assert!(is_due(0, "a"));
     }

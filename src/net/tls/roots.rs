@@ -48,6 +48,7 @@ impl Roots {
     /// The system's, read at the first call.
     pub fn system() -> Arc<Self> {
         static SYSTEM: OnceLock<Arc<Roots>> = OnceLock::new();
+
         let load = || {
             let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
             let roots = Roots::read(variable("SSL_CERT_FILE").as_deref(), variable("SSL_CERT_DIR").as_deref());
@@ -56,6 +57,7 @@ impl Roots {
             }
             Arc::new(roots)
         };
+
         Arc::clone(SYSTEM.get_or_init(load))
     }
 
@@ -63,8 +65,10 @@ impl Roots {
     pub(super) fn read(file: Option<&str>, folders: Option<&str>) -> Self {
         let files = file.map_or(SYSTEM_FILES.to_vec(), |file| vec![file]);
         let bundle = files.iter().find_map(|file| fs::read(file).ok());
+
         let entries = folders.unwrap_or(SYSTEM_FOLDERS).split(':').flat_map(fs::read_dir).flatten().flatten();
         let paths: BTreeSet<PathBuf> = entries.flat_map(|entry| entry.path().canonicalize()).collect();
+
         let mut certificates = BTreeSet::new();
         for pem in bundle.into_iter().chain(paths.iter().filter(|path| path.is_file()).flat_map(fs::read)) {
             certificates.extend(with_subjects(&pem));
@@ -80,7 +84,8 @@ impl Roots {
 
     /// Those that a server names when it asks for a certificate. The system's are too many.
     pub(super) fn to_announce(&self) -> impl Iterator<Item = X509> {
-        self.certificates.iter().filter(|_| !self.is_system).flat_map(|(_, der)| X509::from_der(der))
+        let announced = if self.is_system { None } else { Some(&self.certificates) };
+        announced.into_iter().flatten().flat_map(|(_, der)| X509::from_der(der))
     }
 }
 

@@ -67,11 +67,13 @@ impl Server {
         let failed = |error| io::Error::other(library_text(&error));
         let mut ssl = Ssl::new(&self.context).map_err(failed)?;
         self.identity.present(&mut ssl).map_err(failed)?;
+
         let verdict = self.clients.clone().map(|check| {
             let mut mode = SslVerifyMode::PEER;
             mode.set(SslVerifyMode::FAIL_IF_NO_PEER_CERT, check.is_required || check.allowed_names.is_some());
             Verdict::ask(&mut ssl, mode, move |chain| verify::client(chain, &check))
         });
+
         ssl.set_accept_state();
         Stream::handshake(ssl, io, verdict).await
     }
@@ -84,10 +86,12 @@ fn builder(options: &ServerOptions<'_>) -> Result<SslContextBuilder, ErrorStack>
     if options.prefer_server_order {
         builder.set_options(SslOptions::CIPHER_SERVER_PREFERENCE);
     }
+
     let own = options.alpn;
     if !own.is_empty() {
         builder.set_alpn_select_callback(move |_, offered| select_next_proto(own, offered).ok_or(AlpnError::NOACK));
     }
+
     if let Some(check) = &options.clients {
         // A resumed session would skip the check, also after the certificate has expired.
         builder.set_options(SslOptions::NO_TICKET);
@@ -96,6 +100,7 @@ fn builder(options: &ServerOptions<'_>) -> Result<SslContextBuilder, ErrorStack>
             builder.add_client_ca(&root)?;
         }
     }
+
     Ok(builder)
 }
 
@@ -103,11 +108,13 @@ fn restrict_suites(builder: &mut SslContextBuilder, names: &[String], versions: 
     if names.is_empty() {
         return Ok(());
     }
+
     let mut suites = Vec::new();
     for name in names.iter().filter(|name| !SUITES_OF_TLS13.contains(&name.as_str())) {
         let suite = SUITES.iter().find(|(known, _)| known == name);
         suites.push(suite.ok_or_else(|| format!("unknown cipher: {name}"))?.1);
     }
+
     let restricted = if !suites.is_empty() {
         builder.set_cipher_list(&suites.join(":"))
     } else if versions.max == TlsVersion::Tls13 {
@@ -122,6 +129,7 @@ fn restrict_curves(builder: &mut SslContextBuilder, names: &[String]) -> Result<
     if names.is_empty() {
         return Ok(());
     }
+
     let mut curves = Vec::new();
     for name in names {
         let curve = match name.as_str() {
@@ -136,6 +144,7 @@ fn restrict_curves(builder: &mut SslContextBuilder, names: &[String]) -> Result<
             curves.push(curve);
         }
     }
+
     if curves.is_empty() {
         return Err(format!("curve_preferences: {} has none of these; add CurveP256", openssl::version::version()));
     }

@@ -29,10 +29,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
         let inner = SslStream::new(ssl, io).map_err(|error| io::Error::other(library_text(&error)))?;
         let mut stream = Stream { inner, is_shut_down: false };
         let done = poll_fn(|context| stream.ready().poll_do_handshake(context)).await;
-        let refusal =
-            verdict.and_then(
-                |verdict| if done.is_ok() { verdict.conclude(stream.inner.ssl()).err() } else { verdict.refusal() },
-            );
+
+        let refusal = match verdict {
+            Some(verdict) if done.is_ok() => verdict.conclude(stream.inner.ssl()).err(),
+            Some(verdict) => verdict.refusal(),
+            None => None,
+        };
         match refusal {
             Some(refusal) => Err(refused(refusal.to_string())),
             None => done.map(|()| stream).map_err(error::of_handshake),
@@ -75,6 +77,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Stream<S> {
         if this.is_shut_down {
             return Poll::Ready(Ok(()));
         }
+
         let done = ready!(this.ready().poll_shutdown(context));
         this.is_shut_down = true;
         Poll::Ready(done.map_err(error::of_stream))

@@ -29,6 +29,7 @@ fn authority(name: &str, issuer: Option<&Authority>, change: impl FnOnce(&mut Ce
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.distinguished_name.push(DnType::CommonName, name);
     change(&mut params);
+
     match issuer {
         Some(issuer) => CertifiedIssuer::signed_by(params, key, issuer).unwrap(),
         None => CertifiedIssuer::self_signed(params, key).unwrap(),
@@ -43,6 +44,7 @@ fn peer(issuers: &[&Authority], change: impl FnOnce(&mut CertificateParams)) -> 
     let mut params = CertificateParams::new([NAME.to_owned()]).unwrap();
     let key = KeyPair::generate().unwrap();
     change(&mut params);
+
     let own = params.signed_by(&key, issuers[0]).unwrap().pem();
     Peer(issuers.iter().fold(own, |chain, issuer| chain + &issuer.pem()), key.serialize_pem())
 }
@@ -65,12 +67,10 @@ fn versions() -> Versions {
 }
 
 fn options<'a>() -> ServerOptions<'a> {
-    let cipher_suites = &[][..];
-    let curves = &[][..];
     ServerOptions {
         versions: versions(),
-        cipher_suites,
-        curves,
+        cipher_suites: &[],
+        curves: &[],
         prefer_server_order: true,
         alpn: alpn::NONE,
         clients: None,
@@ -82,8 +82,10 @@ async fn connect(server: &Peer, roots: Option<&str>, version: Version) -> io::Re
     let config = rustls::ServerConfig::builder_with_provider(default_provider().into());
     let config = config.with_protocol_versions(&[version]).unwrap().with_no_client_auth();
     let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config.with_cert_resolver(server.for_rustls())));
+
     let trust = roots.map_or(Trust::Anyone, |pem| Trust::Roots(Roots::from_pem(pem.as_bytes()).unwrap()));
     let client = Client { trust, identity: None, versions: versions(), alpn: alpn::NONE };
+
     let (near, far) = duplex(1 << 16);
     let name = ServerName::new(NAME).unwrap();
     tokio::join!(client.connect(&name, near), acceptor.accept(far)).0.map(drop)
@@ -97,11 +99,13 @@ async fn accept(client: &Peer, roots: Option<&str>, version: Version) -> io::Res
     let clients = Some(ClientCheck { is_required: true, roots, allowed_names: None });
     let identity = Identity::from_pem(own.0.as_bytes(), own.1.as_bytes()).unwrap();
     let server = Server::new(identity, ServerOptions { clients, ..options() }).unwrap();
+
     let mut trusted = rustls::RootCertStore::empty();
     trusted.add(own_authority.der().clone()).unwrap();
     let config = rustls::ClientConfig::builder_with_provider(default_provider().into());
     let config = config.with_protocol_versions(&[version]).unwrap().with_root_certificates(trusted);
     let connector = tokio_rustls::TlsConnector::from(Arc::new(config.with_client_cert_resolver(client.for_rustls())));
+
     let (near, far) = duplex(1 << 16);
     tokio::join!(server.accept(near), connector.connect(NAME.try_into().unwrap(), far)).0.map(drop)
 }
@@ -126,6 +130,7 @@ async fn a_signature_made_with_another_key_is_refused_even_without_verification(
     let root = authority("root", None, |_| {});
     let genuine = peer(&[&root], |_| {});
     let copied = Peer(genuine.0.clone(), KeyPair::generate().unwrap().serialize_pem());
+
     for roots in [Some(&*root.pem()), None] {
         expect(&genuine, roots, None).await;
         expect(&copied, roots, Some("not made with the key of its certificate")).await;
@@ -144,13 +149,16 @@ async fn every_root_of_a_name_is_tried_and_the_name_alone_is_not_enough() {
 #[tokio::test]
 async fn every_link_of_a_chain_is_checked() {
     let root = authority("root", None, |_| {});
-    let (middle, twin) = (authority("middle", Some(&root), |_| {}), authority("middle", None, |_| {}));
+    let middle = authority("middle", Some(&root), |_| {});
     let genuine = peer(&[&middle], |_| {});
     expect(&genuine, Some(&root.pem()), None).await;
     expect(&genuine, Some(&middle.pem()), None).await;
+
+    let twin = authority("middle", None, |_| {});
     let forged = peer(&[&twin], |_| {});
     let forged = Peer(forged.0.replace(&twin.pem(), &middle.pem()), forged.1);
     expect(&forged, Some(&root.pem()), Some("signature failure")).await;
+
     let no_authority = authority("middle", Some(&root), |params| params.is_ca = IsCa::NoCa);
     expect(&peer(&[&no_authority], |_| {}), Some(&root.pem()), Some("not authorized to sign")).await;
 }
@@ -166,10 +174,12 @@ async fn every_copy_of_a_cross_signed_intermediate_is_tried() {
         change(&mut params);
         CertifiedIssuer::signed_by(params, KeyPair::from_pem(&key).unwrap(), root).unwrap()
     };
+
     let sent = peer(&[&copy(&roots[0], |_| {}), &copy(&roots[1], expire), &copy(&roots[1], |_| {})], |_| {});
     for (root, refusal) in roots.iter().zip([None, None, Some(UNKNOWN)]) {
         expect(&sent, Some(&root.pem()), refusal).await;
     }
+
     // These 30 have all signed each other, so they form more paths than could ever be tried.
     let first = copy(&roots[0], |_| {});
     let circle: Vec<Authority> = (0..30).map(|_| copy(&first, |_| {})).collect();
@@ -222,12 +232,14 @@ async fn data_passes_a_narrow_pipe_and_the_answer_follows_a_half_close() {
     let client = Client { trust: Trust::Anyone, identity: None, versions: versions(), alpn: alpn::NONE };
     let (near, far) = duplex(1000);
     let sent: Vec<u8> = (0..=250).cycle().take(200_000).collect();
+
     let echo = async {
         let mut stream = server.accept(far).await.unwrap();
         let mut all = Vec::new();
         stream.read_to_end(&mut all).await.unwrap();
         stream.write_all(&all).await.unwrap();
     };
+
     let ask = async {
         let mut stream = client.connect(&ServerName::new(NAME).unwrap(), near).await.unwrap();
         let mut all = Vec::new();
@@ -238,6 +250,7 @@ async fn data_passes_a_narrow_pipe_and_the_answer_follows_a_half_close() {
         stream.read_to_end(&mut all).await.unwrap();
         all
     };
+
     assert!(tokio::join!(echo, ask).1 == sent);
 }
 
@@ -250,6 +263,7 @@ fn a_named_bundle_and_the_folders_both_count() {
         std::fs::write(path(name), authority(name, None, |_| {}).pem()).unwrap();
     }
     std::os::unix::fs::symlink(path("folder/one"), path("folder/link")).unwrap();
+
     let roots = Roots::read(Some(&path("bundle")), Some(&format!("{}:{}", path("missing"), path("folder"))));
     assert_eq!(format!("{roots:?}"), "Roots(2)");
 }
@@ -259,10 +273,12 @@ fn settings_that_cannot_work_are_errors() {
     let own = peer(&[&authority("root", None, |_| {})], |_| {});
     let identity = Identity::from_pem(own.0.as_bytes(), own.1.as_bytes()).unwrap();
     let error = |options| Server::new(identity.clone(), options).unwrap_err();
+
     let unknown = ["FOO".to_owned()];
     let new = ["TLS_AES_128_GCM_SHA256".to_owned()];
     assert_eq!(error(ServerOptions { cipher_suites: &unknown, ..options() }), "unknown cipher: FOO");
     assert_eq!(error(ServerOptions { curves: &unknown, ..options() }), "unknown curve: FOO");
+
     let versions = Versions::parse(None, Some("TLS12")).unwrap();
     assert!(error(ServerOptions { cipher_suites: &new, versions, ..options() }).contains("only suites of TLS13"));
     assert!(Versions::parse(None, Some("TLS11")).unwrap_err().contains("set min_version too"));

@@ -15,7 +15,8 @@ use openssl::{
     ssl::{SslRef, SslVerifyMode},
     stack::Stack,
     x509::{
-        GeneralName, X509, X509ExtendedKeyUsage, X509KeyUsage, X509Ref, X509StoreContext, X509VerifyResult,
+        GeneralName, X509, X509ExtendedKeyUsage, X509KeyUsage, X509Ref, X509StoreContext, X509StoreContextRef,
+        X509VerifyResult,
         store::X509StoreBuilder,
         verify::{X509CheckFlags, X509VerifyFlags, X509VerifyParam},
     },
@@ -87,17 +88,10 @@ impl Verdict {
         check: impl Fn(&[Certificate<'_>]) -> Result<(), Refusal> + Send + Sync + 'static,
     ) -> Self {
         let verdict = Verdict { check: Arc::new(check), early: Arc::default() };
+
         let shared = verdict.clone();
         ssl.set_verify_callback(mode, move |_, context| {
-            let early = shared.early.get_or_init(|| {
-                let ssl = X509StoreContext::ssl_idx().ok().and_then(|index| context.ex_data(index));
-                if let Some(sent) = ssl.filter(|ssl| !ssl.is_server()).and_then(SslRef::peer_cert_chain) {
-                    return Some(shared.judge(sent.iter()));
-                }
-                // Until the handshake is over, a server sees only one of the paths that its client sent.
-                let path = context.chain()?;
-                Some(shared.judge(path.iter())).filter(|verdict| verdict.is_ok() || path.len() == 1)
-            });
+            let early = shared.early.get_or_init(|| shared.judge_early(context));
             match early {
                 None | Some(Ok(())) => context.set_error(X509VerifyResult::OK),
                 Some(Err(Refusal { code: Some(code), .. })) => context.set_error(*code),
@@ -105,6 +99,7 @@ impl Verdict {
             }
             !matches!(early, Some(Err(_)))
         });
+
         verdict
     }
 
@@ -124,10 +119,25 @@ impl Verdict {
         }
     }
 
+    /// The verdict during the handshake; `None` if it has to wait for the handshake's end.
+    fn judge_early(&self, context: &X509StoreContextRef) -> Option<Result<(), Refusal>> {
+        let ssl = X509StoreContext::ssl_idx().ok().and_then(|index| context.ex_data(index));
+        if let Some(sent) = ssl.filter(|ssl| !ssl.is_server()).and_then(SslRef::peer_cert_chain) {
+            return Some(self.judge(sent.iter()));
+        }
+
+        // Until the handshake is over, a server sees only one of the paths that its client sent.
+        let path = context.chain()?;
+        let verdict = self.judge(path.iter());
+        let is_final = verdict.is_ok() || path.len() == 1;
+        is_final.then_some(verdict)
+    }
+
     fn judge<'c>(&self, sent: impl Iterator<Item = &'c X509Ref>) -> Result<(), Refusal> {
         let encoded = sent.map(|x509| Ok((x509, x509.to_der()?))).collect::<Result<Vec<_>, ErrorStack>>()?;
         let mut read = encoded.iter().map(|(x509, der)| Certificate::new((*x509).to_owned(), der));
         let own = read.next().ok_or_else(no_certificate)??;
+
         let verdict = (self.check)(&[own].into_iter().chain(read.flatten()).collect::<Vec<_>>());
         // An error left in the thread's queue would end the handshake.
         drop(ErrorStack::get());
@@ -170,6 +180,7 @@ pub(super) fn server(chain: &[Certificate<'_>], roots: &Roots, name: &ServerName
     if !names.iter().any(|own| name.matches(own)) {
         return Err(Refusal::of_use(format!("certificate is valid for {}, not {name}", listed(&names))));
     }
+
     trusted(chain, roots, (X509ExtendedKeyUsage::SSL_SERVER, "serverAuth"))
 }
 
@@ -178,8 +189,10 @@ pub(super) fn client(chain: &[Certificate<'_>], check: &ClientCheck) -> Result<(
     if let Some(roots) = &check.roots {
         trusted(chain, roots, (X509ExtendedKeyUsage::SSL_CLIENT, "clientAuth"))?;
     }
+
     let names = first(chain)?.alternative_names();
-    if check.allowed_names.as_ref().is_none_or(|allowed| names.iter().any(|name| allowed.contains(&name.to_string()))) {
+    let has_one_of = |allowed: &[String]| names.iter().any(|name| allowed.contains(&name.to_string()));
+    if check.allowed_names.as_deref().is_none_or(has_one_of) {
         return Ok(());
     }
     Err(Refusal::of_use(format!("could not find allowed SANs in client cert, found: [{}]", listed(&names))))
@@ -195,6 +208,7 @@ fn trusted(chain: &[Certificate<'_>], roots: &Roots, usage: Usage) -> Result<(),
     if roots.named(own.fields.subject).any(|root| root == own.der) {
         return validate(&[own]).and_then(|()| check_usage(own, usage));
     }
+
     let mut search = Search { sent: chain, roots, usage, signatures: 0, first_refusal: None };
     if search.reaches_root(&[own]) {
         return Ok(());
@@ -214,6 +228,7 @@ struct Search<'a> {
 impl<'a> Search<'a> {
     fn reaches_root(&mut self, path: &[&'a Certificate<'a>]) -> bool {
         let Some(&top) = path.last() else { return false };
+
         let roots = self.roots.named(top.fields.issuer);
         for root in roots.flat_map(|der| Certificate::new(X509::from_der(der)?, der)) {
             if self.has_signed(&root, top) {
@@ -221,6 +236,7 @@ impl<'a> Search<'a> {
                 self.first_refusal.get_or_insert(refusal);
             }
         }
+
         let is_named = |other: &&Certificate<'_>| {
             other.x509.subject_name().try_cmp(top.x509.issuer_name()).is_ok_and(|order| order.is_eq())
         };
@@ -232,6 +248,7 @@ impl<'a> Search<'a> {
                 Refusal::new(format!("certificate {}: certificate signature failure", top.name()))
             });
         }
+
         issuers.into_iter().any(|issuer| self.reaches_root(&[path, &[*issuer]].concat()))
     }
 
@@ -245,22 +262,33 @@ impl<'a> Search<'a> {
 /// Each certificate of `path` is signed by the next, and the last one by `root`.
 fn check_path(path: &[&Certificate<'_>], root: &Certificate<'_>, usage: Usage) -> Result<(), Refusal> {
     let whole = [path, &[root]].concat();
-    path.iter().copied().try_for_each(check_algorithm)?;
+    for certificate in path {
+        check_algorithm(certificate)?;
+    }
     for (between, issuer) in whole.iter().skip(1).enumerate() {
         check_issuer(issuer, between, between + 1 == path.len())?;
     }
+
     // OpenSSL sees together only what name constraints cover. It would refuse an authority that was renewed under
     // another serial number, or that has version 1 and an issuer of its own.
     let constrained = whole.iter().rposition(|certificate| certificate.fields.has(id::NAME_CONSTRAINTS)).unwrap_or(0);
     let (together, apart) = whole.split_at(constrained + 1);
-    [together].into_iter().chain(apart.chunks(1)).try_for_each(validate)?;
-    whole.iter().try_for_each(|certificate| check_usage(certificate, usage))?;
+    validate(together)?;
+    for alone in apart.chunks(1) {
+        validate(alone)?;
+    }
+
+    for certificate in &whole {
+        check_usage(certificate, usage)?;
+    }
     check_policy(path)
 }
 
 /// OpenSSL's validation of a path whose last certificate is trusted.
 fn validate(path: &[&Certificate<'_>]) -> Result<(), Refusal> {
-    let (Some(own), Some((top, below))) = (path.first(), path.split_last()) else { return Err(no_certificate()) };
+    let own = path.first().ok_or_else(no_certificate)?;
+    let (top, below) = path.split_last().ok_or_else(no_certificate)?;
+
     let mut store = X509StoreBuilder::new()?;
     store.add_cert(top.x509.clone())?;
     let mut settings = X509VerifyParam::new()?;
@@ -268,29 +296,38 @@ fn validate(path: &[&Certificate<'_>]) -> Result<(), Refusal> {
     // Name constraints do not apply to the Common Name, which never counts as a host.
     settings.set_hostflags(X509CheckFlags::NEVER_CHECK_SUBJECT);
     store.set_param(&settings)?;
+
     let mut between = Stack::new()?;
-    below.iter().skip(1).try_for_each(|certificate| between.push(certificate.x509.clone()))?;
+    for certificate in below.iter().skip(1) {
+        between.push(certificate.x509.clone())?;
+    }
+
     X509StoreContext::new()?.init(&store.build(), &own.x509, &between, |context| {
         if context.verify_cert()? {
             return Ok(Ok(()));
         }
-        let code = context.error();
-        let at_fault = context.current_cert().unwrap_or(&own.x509);
-        let name = common_name(at_fault);
-        let text = if OUT_OF_DATE.contains(&code.as_raw()) {
-            let mut text = format!("certificate has expired or is not yet valid: {name}");
-            // Fails for a malformed date, where `format!` would panic.
-            let _ = write!(text, " is valid from {} until {}", at_fault.not_before(), at_fault.not_after());
-            text
-        } else {
-            format!("certificate {name}: {}", code.error_string())
-        };
-        Ok(Err(Refusal { text, code: Some(code) }))
+        Ok(Err(library_refusal(context.error(), context.current_cert().unwrap_or(&own.x509))))
     })?
+}
+
+/// Says in words why OpenSSL has refused a certificate.
+fn library_refusal(code: X509VerifyResult, at_fault: &X509Ref) -> Refusal {
+    let name = common_name(at_fault);
+    let text = if OUT_OF_DATE.contains(&code.as_raw()) {
+        let mut text = format!("certificate has expired or is not yet valid: {name}");
+        // Fails for a malformed date, where `format!` would panic.
+        let _ = write!(text, " is valid from {} until {}", at_fault.not_before(), at_fault.not_after());
+        text
+    } else {
+        format!("certificate {name}: {}", code.error_string())
+    };
+
+    Refusal { text, code: Some(code) }
 }
 
 fn check_algorithm(certificate: &Certificate<'_>) -> Result<(), Refusal> {
     const ED25519: Nid = Nid::from_raw(1087);
+
     let algorithm = certificate.x509.signature_algorithm().object().nid();
     match algorithm {
         Nid::SHA256WITHRSAENCRYPTION
@@ -312,6 +349,7 @@ fn check_algorithm(certificate: &Certificate<'_>) -> Result<(), Refusal> {
 /// `between`: the number of certificates between this one and the peer's own.
 fn check_issuer(issuer: &Certificate<'_>, between: usize, is_root: bool) -> Result<(), Refusal> {
     let refuse = |why: &str| Err(Refusal::new(format!("certificate {} {why}", issuer.name())));
+
     // A certificate before version 3 cannot say that it is an authority. Only trust makes it one.
     let is_authority = if issuer.x509.version() == 2 { issuer.fields.is_authority() } else { is_root };
     if !is_authority {
@@ -323,6 +361,7 @@ fn check_issuer(issuer: &Certificate<'_>, between: usize, is_root: bool) -> Resu
     if issuer.x509.pathlen().is_some_and(|max| usize::try_from(max).is_ok_and(|max| between > max)) {
         return refuse("has too many intermediates for its path length constraint");
     }
+
     check_strength(issuer)
 }
 
@@ -346,6 +385,7 @@ fn check_policy(path: &[&Certificate<'_>]) -> Result<(), Refusal> {
     if !path.iter().enumerate().any(|(below, certificate)| certificate.fields.requires_policy(below)) {
         return Ok(());
     }
+
     let somewhere = |id| path.iter().any(|certificate| certificate.fields.has(id));
     let any_counts = !somewhere(id::INHIBIT_ANY_POLICY);
     let lists: Vec<Vec<&[u8]>> = path.iter().map(|certificate| certificate.fields.policies()).collect();
@@ -355,6 +395,7 @@ fn check_policy(path: &[&Certificate<'_>]) -> Result<(), Refusal> {
     if !somewhere(id::POLICY_MAPPINGS) && lists.iter().flatten().any(|policy| is_shared(policy)) {
         return Ok(());
     }
+
     Err(Refusal::new(
         "an authority requires a certificate policy, and the chain shares none without mappings: add the authority \
          that issued the certificate to the CA file",

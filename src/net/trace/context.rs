@@ -27,8 +27,12 @@ impl Context {
     #[must_use]
     pub fn of(headers: &HeaderMap) -> Option<Self> {
         let mut given = headers.get_all(TRACEPARENT).iter();
-        let (parent, None) = (given.next()?, given.next()) else { return None };
+        let parent = given.next()?;
+        if given.next().is_some() {
+            return None;
+        }
         let context = Context::parse(parent.as_bytes())?;
+
         let states: Vec<&str> = headers.get_all(TRACESTATE).iter().filter_map(|value| value.to_str().ok()).collect();
         let state = states.join(",");
         let is_kept = !state.is_empty() && state.len() <= STATE_BYTES_MAX;
@@ -44,6 +48,7 @@ impl Context {
         if version == 0xff || !is_whole || !has_dashes {
             return None;
         }
+
         let trace = from_hex::<16>(fixed.get(3..35)?)?;
         let span = from_hex::<8>(fixed.get(36..52)?)?;
         let [flags] = from_hex::<1>(fixed.get(53..)?)?;
@@ -56,6 +61,7 @@ impl Context {
         if headers.contains_key(TRACEPARENT) {
             return;
         }
+
         let text = format!("00-{}-{}-0{}", hex::encode(self.trace), hex::encode(self.span), u8::from(self.sampled));
         if let Ok(value) = HeaderValue::try_from(text) {
             headers.insert(TRACEPARENT, value);
@@ -126,6 +132,7 @@ mod tests {
             let given = headers(&[("traceparent", &parent), ("tracestate", "a=1"), ("tracestate", "b=2")]);
             let context = Context::of(&given).unwrap();
             assert_eq!(context.sampled, flags == "01");
+
             let injected = injected(&context);
             assert_eq!(injected["traceparent"], parent.as_str());
             assert_eq!(injected["tracestate"], "a=1,b=2");
@@ -156,6 +163,7 @@ mod tests {
         ] {
             assert_eq!(Context::of(&headers(&[("traceparent", &bad)])), None, "{bad}");
         }
+
         let twice = format!("00-{TRACE}-{SPAN}-01");
         assert_eq!(Context::of(&headers(&[("traceparent", &twice), ("traceparent", &twice)])), None);
     }
@@ -183,6 +191,7 @@ mod tests {
             trace[8..].copy_from_slice(&second.to_be_bytes());
             trace
         };
+
         assert!(Sampler::of(1.0).samples(trace(u64::MAX)) && Sampler::of(7.0).samples(trace(u64::MAX)));
         assert!(Sampler::of(0.5).samples(trace(u64::MAX / 2)) && !Sampler::of(0.5).samples(trace(u64::MAX / 2 + 2)));
         for nothing in [0.0, -1.0, f64::NAN] {

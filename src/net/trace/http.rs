@@ -11,15 +11,17 @@ impl Tracer {
     /// any.
     #[must_use]
     pub fn incoming<B>(&self, request: &Request<B>, route: impl FnOnce() -> Option<&'static str>) -> Span {
-        let Some(inner) = self.0.as_ref().filter(|_| self.is_on()) else { return Span::default() };
+        let Some(inner) = self.active() else { return Span::default() };
         let parent = Context::of(request.headers());
         let begins = parent.is_none();
         if begins && self.level() < Level::Roots as u8 {
             return Span::default();
         }
+
         let method = request.method();
         let route = route();
         let name = route.map_or_else(|| method.to_string(), |route| format!("{method} {route}"));
+
         let start = inner.clock.now();
         let span = match parent {
             Some(parent) => inner.child_of(&parent, true, name, Kind::Server, start),
@@ -38,6 +40,7 @@ fn describe<B>(span: &Span, request: &Request<B>, route: Option<&'static str>) {
     if let Some(route) = route {
         span.set("http.route", route);
     }
+
     let text = |name| request.headers().get(name).and_then(|value| value.to_str().ok());
     if let Some(host) = text(header::HOST) {
         set_server(span, host);
@@ -62,9 +65,11 @@ pub fn outgoing(method: &Method, url: &str, headers: &mut HeaderMap) -> Span {
     if parent.is_none() {
         return parent;
     }
+
     let name = format!("HTTP {method}");
     let span = parent.child(name, Kind::Client);
     span.inject(headers);
+
     if span.is_recording() {
         span.set("http.request.method", method.as_str());
         // A text that is not a URL may be a secret from the wrong file.
@@ -84,6 +89,7 @@ fn host_and_port(url: &str) -> (&str, Option<u16>) {
         "https" => Some(443),
         _ => None,
     };
+
     match host.rsplit_once(':') {
         Some((host, port)) if !port.contains(']') => (host, port.parse().ok().or(default_port)),
         _ => (host, default_port),

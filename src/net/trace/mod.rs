@@ -94,6 +94,7 @@ impl Tracer {
     pub(crate) fn record(&self, queue: Arc<Queue>, fraction: f64) {
         let Some(inner) = &self.0 else { return };
         inner.queue.store(Some(queue));
+
         let sampler = Sampler::of(fraction);
         inner.sampler.store(Arc::new(sampler));
         let level = if sampler.is_none() { Level::Parents } else { Level::Roots };
@@ -111,6 +112,11 @@ impl Tracer {
     #[must_use]
     pub fn is_on(&self) -> bool {
         self.level() != Level::Nothing as u8
+    }
+
+    /// `None` while nothing may be traced.
+    fn active(&self) -> Option<&Arc<Inner>> {
+        if self.is_on() { self.0.as_ref() } else { None }
     }
 
     fn level(&self) -> u8 {
@@ -139,7 +145,8 @@ impl Tracer {
     /// nothing.
     #[must_use]
     pub fn call(&self, name: &'static str) -> Span {
-        let Some(inner) = self.0.as_ref().filter(|_| self.is_on()) else { return Span::default() };
+        let Some(inner) = self.active() else { return Span::default() };
+
         let parent = current();
         if parent.is_none() {
             return Span::unsampled(Context { sampled: false, ..inner.new_trace() });
@@ -151,9 +158,10 @@ impl Tracer {
 impl Inner {
     /// The context of a new trace.
     fn new_trace(&self) -> Context {
-        let [a, b] = [self.random.next_u64(), self.random.next_u64()];
         let mut trace = [0; 16];
-        trace.iter_mut().zip(a.to_be_bytes().into_iter().chain(b.to_be_bytes())).for_each(|(to, from)| *to = from);
+        trace[..8].copy_from_slice(&self.random.next_u64().to_be_bytes());
+        trace[8..].copy_from_slice(&self.random.next_u64().to_be_bytes());
+
         Context { trace, span: self.span_id(), sampled: self.sampler.load().samples(trace), state: None }
     }
 
@@ -181,6 +189,7 @@ impl Inner {
         if !parent.sampled {
             return Span::unsampled(parent.clone());
         }
+
         let context = Context { span: self.span_id(), ..parent.clone() };
         Span::recording(self, context, Some(Parent { span: parent.span, remote }), name, kind, start)
     }

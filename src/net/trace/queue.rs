@@ -57,9 +57,11 @@ impl Queue {
             }
             state.spans.pop_front();
         }
+
         state.spans.push_back(span);
         let wakes = matches!(state.spans.len(), 1 | BATCH_MAX);
         drop(state);
+
         if wakes {
             self.wake.notify_one();
         }
@@ -98,8 +100,9 @@ impl Queue {
             if closed || waiting >= BATCH_MAX {
                 return !closed;
             }
-            if waiting > 0 {
-                deadline = deadline.or_else(|| Some(clock.monotonic() + DELAY_MAX));
+
+            if waiting > 0 && deadline.is_none() {
+                deadline = Some(clock.monotonic() + DELAY_MAX);
             }
             match deadline {
                 None => self.wake.notified().await,
@@ -127,9 +130,11 @@ mod tests {
         let queue = Queue::default();
         let clock = Clock::system();
         let began = clock.monotonic();
+
         queue.push(span("a"));
         assert!(queue.until_due(&clock).await);
         assert_eq!(began.elapsed(), DELAY_MAX);
+
         for _ in 0..BATCH_MAX {
             queue.push(span("b"));
         }
@@ -144,6 +149,7 @@ mod tests {
         for _ in 1..QUEUE_MAX {
             assert!(queue.push(span("x")));
         }
+
         assert!(!queue.push(span("new")));
         assert_eq!((queue.len(), queue.take_dropped(), queue.take_dropped()), (QUEUE_MAX, 1, 0));
         let all = queue.take(usize::MAX);
@@ -156,6 +162,7 @@ mod tests {
         let clock = Clock::system();
         queue.push(span("a"));
         queue.close();
+
         assert!(!queue.until_due(&clock).await);
         assert!(!queue.push(span("b")));
         assert_eq!(queue.take(9).len(), 1);

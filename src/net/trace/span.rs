@@ -228,6 +228,7 @@ impl Drop for Recording {
     fn drop(&mut self) {
         let details = std::mem::take(self.details.get_mut());
         let is_remote = self.parent.is_some_and(|parent| parent.remote);
+
         self.tracer.finish(wire::Span {
             trace_id: self.context.trace.to_vec(),
             span_id: self.context.span.to_vec(),

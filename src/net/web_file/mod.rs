@@ -56,6 +56,7 @@ struct Stamp {
 impl Stamp {
     fn of(path: &Path) -> Result<Self, WebFileError> {
         use std::os::unix::fs::MetadataExt as _;
+
         let data = fs::metadata(path).map_err(|error| WebFileError::read(path, &error))?;
         Ok(Stamp {
             device: data.dev(),
@@ -85,17 +86,18 @@ impl WebFile {
     pub fn current(&self) -> ReadResult {
         let stamp = Stamp::of(&self.path)?;
         let mut last = self.last.lock();
-        match &*last {
-            Some((known, settings)) if *known == stamp => settings.clone(),
-            _ => {
-                let settings = self.read().map(Arc::new);
-                if let Err(error) = &settings {
-                    tracing::error!(err = %error, "Loading web configuration file failed");
-                }
-                *last = Some((stamp, settings.clone()));
-                settings
-            }
+        if let Some((known, settings)) = &*last
+            && *known == stamp
+        {
+            return settings.clone();
         }
+
+        let settings = self.read().map(Arc::new);
+        if let Err(error) = &settings {
+            tracing::error!(err = %error, "Loading web configuration file failed");
+        }
+        *last = Some((stamp, settings.clone()));
+        settings
     }
 
     fn read(&self) -> Result<Settings, WebFileError> {
@@ -118,10 +120,13 @@ mod tests {
         let file = WebFile::new(path.clone());
         let first = file.current().unwrap();
         assert!(Arc::ptr_eq(&first, &file.current().unwrap()));
+
         fs::write(&path, "http_server_config: {headers: {X-Frame-Options: deny}}").unwrap();
         assert_eq!(file.current().unwrap().headers.len(), 1);
+
         fs::write(&path, "nonsense: 1").unwrap();
         assert!(file.current().is_err());
+
         fs::remove_file(&path).unwrap();
         assert!(matches!(file.current(), Err(WebFileError::Read { .. })));
     }

@@ -132,6 +132,7 @@ impl Settings {
         let section: FileSection = crate::go::yaml::from_str(text)
             .map_err(|error| WebFileError::Yaml { path: path.to_owned(), why: error.to_string().into() })?;
         let http = section.http_server_config.unwrap_or_default();
+
         let users = check_users(section.basic_auth_users.unwrap_or_default())?;
         let read_only = section.read_only_users.unwrap_or_default();
         let send_only = section.send_only_users.unwrap_or_default();
@@ -143,6 +144,7 @@ impl Settings {
         if let Some(name) = send_only.intersection(&read_only).next() {
             return Err(WebFileError::setting(format!("send_only_users: {name:?} is among read_only_users too")));
         }
+
         Ok(Settings {
             tls: section.tls_server_config.map(|tls| tls.check(path)).transpose()?.flatten(),
             http2: http.http2.unwrap_or(true),
@@ -166,12 +168,14 @@ impl TlsSection {
         if cert.is_none() && key.is_none() && client_ca.is_none() && client_auth.is_empty() {
             return Ok(None);
         }
+
         let cert = cert.ok_or_else(|| WebFileError::setting("missing one of cert or cert_file"))?;
         let key = key.ok_or_else(|| WebFileError::setting("missing one of key or key_file"))?;
         let client_auth = check_client_auth(&client_auth)?;
         if client_ca.is_some() && client_auth == ClientAuth::NoClientCert {
             return Err(WebFileError::setting("Client CA's have been configured without a Client Auth Policy"));
         }
+
         let versions =
             Versions::parse(self.min_version.as_deref(), self.max_version.as_deref()).map_err(WebFileError::setting)?;
         Ok(Some(TlsSettings {
@@ -208,11 +212,13 @@ fn check_headers(headers: BTreeMap<String, Option<String>>) -> Result<Vec<(Heade
         (header::X_XSS_PROTECTION, &[]),
         (header::CONTENT_SECURITY_POLICY, &[]),
     ];
+
     let mut checked = Vec::new();
     for (name, value) in headers {
         let Some((known, values)) = allowed.iter().find(|(known, _)| name.eq_ignore_ascii_case(known.as_str())) else {
             return Err(WebFileError::setting(format!("HTTP header {name:?} can not be configured")));
         };
+
         // Go writes the line breaks of a block or a folded text as spaces.
         let value = value.unwrap_or_default().trim().replace(['\r', '\n'], " ");
         if value.is_empty() {
@@ -223,10 +229,12 @@ fn check_headers(headers: BTreeMap<String, Option<String>>) -> Result<Vec<(Heade
             let text = format!("invalid value for {name}. Expected one of: [{expected}], but got: {value:?}");
             return Err(WebFileError::setting(text));
         }
+
         let header = HeaderValue::from_str(&value);
         let header = header.map_err(|_| WebFileError::setting(format!("invalid value for HTTP header {name:?}")))?;
         checked.push((known.clone(), header));
     }
+
     Ok(checked)
 }
 
@@ -241,22 +249,30 @@ fn check_users(users: BTreeMap<String, Option<String>>) -> Result<BTreeMap<Strin
             }
         }
     };
+
     users.into_iter().map(check).collect()
 }
 
 impl RateSection {
     fn check(self) -> Result<Option<(Duration, u32)>, WebFileError> {
         let Some(text) = self.interval.filter(|text| !text.is_empty()) else { return Ok(None) };
+
         // A plain number is in nanoseconds, as in Go.
         let interval = match crate::go::yaml::from_str::<i64>(&text) {
-            Ok(nanos) => Ok(Duration::from_nanos(nanos.max(0).cast_unsigned())),
-            Err(_) => parse_go_duration(&text)
-                .map_err(|error| WebFileError::setting(format!("rate_limit.interval: {error}")))
+            Ok(nanos) => Duration::from_nanos(nanos.max(0).cast_unsigned()),
+            Err(_) => {
+                let interval = parse_go_duration(&text)
+                    .map_err(|error| WebFileError::setting(format!("rate_limit.interval: {error}")))?;
                 // A negative interval means no limit, like zero.
-                .map(|interval| interval.to_std().unwrap_or_default()),
-        }?;
-        Ok((!interval.is_zero())
-            .then_some((interval, u32::try_from(self.burst.unwrap_or(0).max(0)).unwrap_or(u32::MAX))))
+                interval.to_std().unwrap_or_default()
+            }
+        };
+        if interval.is_zero() {
+            return Ok(None);
+        }
+
+        let burst = self.burst.unwrap_or(0).max(0);
+        Ok(Some((interval, u32::try_from(burst).unwrap_or(u32::MAX))))
     }
 }
 
@@ -319,6 +335,7 @@ mod tests {
             "rate_limit: {interval: 100ms, burst: 3}\n",
         ))
         .unwrap();
+
         let tls = settings.tls.unwrap();
         assert_eq!((tls.client_auth, tls.allowed_sans.unwrap().len()), (ClientAuth::RequireAnyClientCert, 1));
         assert_eq!((settings.http2, settings.headers.len(), settings.users.len()), (false, 1, 1));

@@ -40,17 +40,18 @@ impl Acceptor {
             WebFileError::setting("TLS was removed from the web configuration file; restart to serve plain HTTP")
         })?;
         let stamps = tls.files().map(Stamp::of).collect::<Result<Vec<_>, _>>()?;
+
         let mut built = self.built.lock();
-        match &*built {
-            Some(known) if Arc::ptr_eq(&known.settings, &settings) && known.stamps == stamps => {
-                Ok(Arc::clone(&known.config))
-            }
-            _ => {
-                let config = Arc::new(tls.build(if self.http2 { alpn::HTTP2_AND_1 } else { alpn::HTTP1 })?);
-                *built = Some(Built { settings: Arc::clone(&settings), stamps, config: Arc::clone(&config) });
-                Ok(config)
-            }
+        if let Some(known) = &*built
+            && Arc::ptr_eq(&known.settings, &settings)
+            && known.stamps == stamps
+        {
+            return Ok(Arc::clone(&known.config));
         }
+
+        let config = Arc::new(tls.build(if self.http2 { alpn::HTTP2_AND_1 } else { alpn::HTTP1 })?);
+        *built = Some(Built { settings: Arc::clone(&settings), stamps, config: Arc::clone(&config) });
+        Ok(config)
     }
 }
 
@@ -76,6 +77,7 @@ impl TlsSettings {
     pub(super) fn build(&self, alpn: &'static [u8]) -> Result<Server, WebFileError> {
         let identity = Identity::from_pem(&self.cert.read("cert_file")?, &self.key.read("key_file")?)
             .map_err(|why| WebFileError::setting(format!("cert_file and key_file: {why}")))?;
+
         let options = ServerOptions {
             versions: self.versions,
             cipher_suites: &self.cipher_suites,
@@ -95,6 +97,7 @@ impl TlsSettings {
             ClientAuth::VerifyClientCertIfGiven => (false, Some(self.roots()?)),
             ClientAuth::RequireAndVerifyClientCert => (true, Some(self.roots()?)),
         };
+
         Ok(Some(ClientCheck { is_required, roots, allowed_names: self.allowed_sans.clone() }))
     }
 

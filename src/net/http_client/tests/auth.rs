@@ -53,11 +53,13 @@ async fn files_are_read_at_each_request() {
     let path = dir.path().join("token");
     let server = Server::start(|_| Answer::ok()).await;
     let client = client(&scheme("ApiKey", SecretSource::File(path.clone())));
+
     for content in ["one\n", " two "] {
         std::fs::write(&path, content).unwrap();
         client.send(post(server.url("/"))).await.unwrap();
         assert_eq!(server.last().header("authorization").unwrap(), format!("ApiKey {}", content.trim()));
     }
+
     std::fs::remove_file(&path).unwrap();
     let error = client.send(post(server.url("/"))).await.unwrap_err();
     assert_eq!((error.kind, error.sent), (ErrorKind::Secret, false));
@@ -68,10 +70,12 @@ async fn files_are_read_at_each_request() {
 async fn credentials_of_the_request_or_url_take_precedence() {
     let server = Server::start(|_| Answer::ok()).await;
     let client = client(&scheme("Bearer", SecretSource::Inline(secret("configured"))));
+
     let mut request = post(server.url("/"));
     request.headers.insert("authorization", HeaderValue::from_static("GenieKey own"));
     client.send(request).await.unwrap();
     assert_eq!(server.last().header("authorization"), Some("GenieKey own"));
+
     client.send(post(server.url("/").replace("http://", "http://u:p%40@"))).await.unwrap();
     assert_eq!(server.last().header("authorization"), Some("Basic dTpwQA=="));
     assert_eq!(server.last().header("host"), Some(server.address.to_string().as_str()));
@@ -129,11 +133,13 @@ fn paths(server: &Server) -> Vec<String> {
 async fn a_token_is_fetched_once_and_sent_until_it_is_refused() {
     let server = token_server().await;
     let client = client(&with_oauth2(oauth2(&server, SecretSource::Inline(secret("s/c")))));
+
     for path in ["/1", "/no", "/2"] {
         client.send(post(server.url(path))).await.unwrap();
     }
     // The refused request is repeated once, with a new token.
     assert_eq!(paths(&server), ["/token", "/1", "/no", "/token", "/no", "/token", "/2"]);
+
     let seen = server.seen();
     assert_eq!(seen[0].body, "audience=x+y&grant_type=client_credentials&scope=s1+s2");
     assert_eq!(seen[0].header("content-type"), Some("application/x-www-form-urlencoded"));
@@ -153,6 +159,7 @@ async fn a_changed_secret_file_discards_the_token() {
     let server = token_server().await;
     let client = client(&with_oauth2(oauth2(&server, SecretSource::File(path.clone()))));
     client.send(post(server.url("/1"))).await.unwrap();
+
     std::fs::write(&path, "two").unwrap();
     client.send(post(server.url("/2"))).await.unwrap();
     assert_eq!(paths(&server), ["/token", "/1", "/token", "/2"]);
@@ -167,6 +174,7 @@ async fn a_server_that_wants_the_secret_in_the_form_gets_it_there() {
     })
     .await;
     let client = client(&with_oauth2(oauth2(&server, SecretSource::Inline(secret("sec")))));
+
     client.send(post(server.url("/1"))).await.unwrap();
     assert_eq!(paths(&server), ["/token", "/token", "/1"]);
     let seen = server.seen();
@@ -183,6 +191,7 @@ async fn a_refused_token_request_sends_nothing_and_shows_no_secret() {
         Server::start(|_| Answer::status(400).body(r#"{"error":"invalid_client","error_description":"bad hunter2"}"#))
             .await;
     let client = client(&with_oauth2(oauth2(&server, SecretSource::Inline(secret("hunter2")))));
+
     let error = client.send(post(server.url("/1"))).await.unwrap_err();
     assert_eq!((error.kind, error.sent), (ErrorKind::Token, false));
     assert!(error.message.contains("oauth2: \"invalid_client\""), "{error}");
@@ -204,6 +213,7 @@ async fn the_jwt_grant_signs_its_assertion() {
         claims: BTreeMap::from([("extra".to_owned(), Payload::List(vec![Payload::Int(1)]))]),
     };
     let client = client(&with_oauth2(OAuth2 { jwt: Some(jwt), ..oauth2(&server, SecretSource::Inline(secret(""))) }));
+
     client.send(post(server.url("/1"))).await.unwrap();
     assert_eq!(server.last().header("authorization"), Some("Bearer t1"));
 
@@ -212,6 +222,7 @@ async fn the_jwt_grant_signs_its_assertion() {
     assert_eq!(form["grant_type"], "urn:ietf:params:oauth:grant-type:jwt-bearer");
     let parts: Vec<&str> = form["assertion"].split('.').collect();
     let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).unwrap();
+
     let key =
         RsaKeyPair::from_pkcs8(PrivatePkcs8KeyDer::from_pem_slice(RSA_KEY.as_bytes()).unwrap().secret_pkcs8_der())
             .unwrap();
@@ -220,6 +231,7 @@ async fn the_jwt_grant_signs_its_assertion() {
 
     let header: serde_json::Value = serde_json::from_slice(&decode(parts[0])).unwrap();
     assert_eq!(header, serde_json::json!({ "alg": "RS384", "kid": "k1", "typ": "JWT" }));
+
     let claims: serde_json::Value = serde_json::from_slice(&decode(parts[1])).unwrap();
     assert_eq!(claims["iss"], "a:b");
     assert_eq!(claims["sub"], "a:b");

@@ -45,6 +45,7 @@ async fn serve(
 ) -> std::io::Result<()> {
     stream.read_exact(&mut [0; 24]).await?;
     stream.write_all(&frame(SETTINGS, 0, 0, &[])).await?;
+
     loop {
         let head = stream.read_u32().await?;
         let _flags = stream.read_u8().await?;
@@ -53,6 +54,7 @@ async fn serve(
         if head.to_be_bytes()[3] != HEADERS {
             continue;
         }
+
         let reply = next();
         let go_away = |last: u32| frame(GOAWAY, 0, 0, &[last.to_be_bytes(), [0; 4]].concat());
         let bytes = match reply {
@@ -65,6 +67,7 @@ async fn serve(
             Reply::AcceptAndClose => go_away(id),
             Reply::InternalError => frame(RST_STREAM, 0, id, &[0, 0, 0, 2]),
         };
+
         stream.write_all(&bytes).await?;
         if matches!(reply, Reply::AcceptAndClose) {
             stream.shutdown().await?;
@@ -79,6 +82,7 @@ async fn outcome(replies: &'static [Reply]) -> (Result<u16, HttpError>, usize) {
     let acceptor = TlsAcceptor::from(server_config(&authority.identity("127.0.0.1"), None));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("https://{}/", listener.local_addr().unwrap());
+
     let count = Arc::clone(&seen);
     tokio::spawn(async move {
         loop {
@@ -87,6 +91,7 @@ async fn outcome(replies: &'static [Reply]) -> (Result<u16, HttpError>, usize) {
             tokio::spawn(serve(stream, move || replies[count.fetch_add(1, Ordering::SeqCst).min(replies.len() - 1)]));
         }
     });
+
     let response = client(&HttpConfig { tls: authority.tls(), ..plain() }).send(post(url)).await;
     (response.map(|response| response.status), seen.load(Ordering::SeqCst))
 }

@@ -22,6 +22,7 @@ async fn a_plain_request_goes_to_the_proxy_in_absolute_form() {
     let mut config = through(&format!("http://pu:pp@{}", proxy.address));
     config.connect_header = vec![("X-Tunnel".to_owned(), vec![secret("t1")])];
     let client = client(&via(config));
+
     for host in ["hooks.example.org", "other.example.org"] {
         client.send(post(format!("http://{host}/in?x=1"))).await.unwrap();
         let seen = proxy.last();
@@ -42,6 +43,7 @@ async fn the_environment_is_followed_only_when_asked() {
         ProxyEnvironment { http_proxy: format!("http://{}", proxy.address), ..ProxyEnvironment::default() };
     let config = via(ProxyConfig { from_environment: true, ..ProxyConfig::default() });
     let following = Client::new(&config, "test", &options).unwrap();
+
     following.send(post("http://hooks.example.org/in".to_owned())).await.unwrap();
     following.send(post(target.url("/loopback"))).await.unwrap();
     Client::new(&plain(), "test", &options).unwrap().send(post(target.url("/direct"))).await.unwrap();
@@ -56,6 +58,7 @@ async fn connect_proxy(
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let (tell, told) = mpsc::unbounded_channel();
+
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             let mut stream = BufReader::new(stream);
@@ -68,6 +71,7 @@ async fn connect_proxy(
                     line => lines.push(line.to_owned()),
                 }
             }
+
             tell.send(lines).unwrap();
             stream.write_all(answer.as_bytes()).await.unwrap();
             if let Some(target) = target {
@@ -76,6 +80,7 @@ async fn connect_proxy(
             }
         }
     });
+
     (address, told)
 }
 
@@ -86,9 +91,11 @@ async fn an_https_target_is_reached_through_a_tunnel() {
     let target = Server::with_tls(Some(server_config(&identity, None)), |_| Answer::ok()).await;
     let (proxy, mut told) =
         connect_proxy("HTTP/1.1 200 Connection established\r\nVia: x\r\n\r\n", Some(target.address)).await;
+
     let mut config = through(&format!("http://pu:pp@{proxy}"));
     config.connect_header = vec![("X-Tunnel".to_owned(), vec![secret("t1"), secret("t2")])];
     let config = HttpConfig { tls: authority.tls(), ..via(config) };
+
     client(&config).send(post("https://hooks.example.org/in".to_owned())).await.unwrap();
     assert_eq!(target.last().header("proxy-authorization"), None);
     assert_eq!(
@@ -138,25 +145,31 @@ async fn socks5_resolves_names_at_the_proxy_and_takes_a_password() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let proxy = listener.local_addr().unwrap();
     let to = target.address;
+
     let dialogue = tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.unwrap();
         let mut greeting = [0; 4];
         stream.read_exact(&mut greeting).await.unwrap();
         stream.write_all(&[5, 2]).await.unwrap();
+
         let mut login = [0; 7];
         stream.read_exact(&mut login).await.unwrap();
         stream.write_all(&[1, 0]).await.unwrap();
+
         let mut request = [0; 5 + 17 + 2];
         stream.read_exact(&mut request).await.unwrap();
         stream.write_all(&[5, 0, 0, 1, 0, 0, 0, 0, 0, 0]).await.unwrap();
+
         tokio::spawn(async move {
             let mut upstream = TcpStream::connect(to).await.unwrap();
             let _ = copy_bidirectional(&mut stream, &mut upstream).await;
         });
         (login, request)
     });
+
     let config = via(through(&format!("socks5://us:pw@{proxy}")));
     client(&config).send(post("http://hooks.example.org:81/in".to_owned())).await.unwrap();
+
     let (login, request) = dialogue.await.unwrap();
     assert_eq!(&login, b"\x01\x02us\x02pw");
     assert_eq!(&request[..], b"\x05\x01\x00\x03\x11hooks.example.org\x00\x51");

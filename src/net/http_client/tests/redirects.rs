@@ -51,8 +51,10 @@ async fn a_message_that_a_redirect_loses_is_not_taken_for_delivered() {
     })
     .await;
     let client = client(&plain());
+
     assert_eq!(client.send(post(front.url("/hook"))).await.unwrap().lost_at.as_deref(), Some("127.0.0.1"));
     assert_eq!(client.send(post(front.url("/other"))).await.unwrap().lost_at.as_deref(), Some("127.0.0.1"));
+
     // Only the server's name has changed.
     assert_eq!(client.send(post(front.url("/new"))).await.unwrap().lost_at, None);
     assert_eq!((target.last().method.as_str(), target.last().body.as_str()), ("POST", "{\"a\":1}"));
@@ -141,6 +143,7 @@ async fn credentials_do_not_leave_the_host() {
         ("X-Env".to_owned(), vec![HeaderValueSource::Plain("prod".to_owned())]),
     ];
     let client = client(&config);
+
     for (path, kept) in [("/here", true), ("/away", false), ("/away-and-back", false)] {
         client.send(post(server.url(path))).await.unwrap();
         let last = server.last();

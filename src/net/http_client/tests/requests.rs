@@ -15,11 +15,13 @@ async fn a_post_has_its_body_and_no_extra_headers() {
     let server = Server::start(|_| Answer::status(202).body("taken")).await;
     let response = client(&plain()).send(post(server.url("/a/../b?x=%2F&y=1"))).await.unwrap();
     assert_eq!((response.status, response.body.as_ref(), response.body_complete), (202, &b"taken"[..], true));
+
     let seen = server.last();
     assert_eq!(
         (seen.method.as_str(), seen.uri.as_str(), seen.body.as_str()),
         ("POST", "/a/../b?x=%2F&y=1", "{\"a\":1}")
     );
+
     let mut names: Vec<&str> = seen.headers.keys().map(|name| name.as_str()).collect();
     names.sort_unstable();
     assert_eq!(names, ["content-length", "content-type", "host", "user-agent"]);
@@ -87,6 +89,7 @@ async fn a_refused_connection_has_sent_nothing() {
     let closed = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     let options = options();
     let client = Client::new(&plain(), "test", &options).unwrap();
+
     let error = client.send(post(format!("http://{closed}/secret"))).await.unwrap_err();
     assert_eq!((error.kind, error.sent), (ErrorKind::Connect, false));
     assert_eq!(error.message, format!("Post \"<redacted>\": dial tcp {closed}: connect: connection refused"));
@@ -105,6 +108,7 @@ async fn an_unusable_url_has_sent_nothing() {
 async fn raw_server(answers: &'static [&'static str]) -> std::net::SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
+
     tokio::spawn(async move {
         for answer in answers {
             let (mut stream, _) = listener.accept().await.unwrap();
@@ -114,6 +118,7 @@ async fn raw_server(answers: &'static [&'static str]) -> std::net::SocketAddr {
             stream.shutdown().await.unwrap();
         }
     });
+
     address
 }
 
@@ -138,6 +143,7 @@ async fn an_answer_that_is_not_http_is_ambiguous() {
 async fn irregular_response_heads_are_accepted() {
     let many: String = (0..500).map(|n| format!("Set-Cookie: {n}\r\n")).collect();
     let long = format!("X-Long: {}\r\n", "x".repeat(500_000));
+
     for headers in [&many, &long, "X-Folded: a\r\n b\r\n", "Server : x\r\n", "A Blank: x\r\n", "Content-Length:\r\n"] {
         let answer: &str = format!("HTTP/1.1 200 OK\r\n{headers}Content-Length: 2\r\n\r\nok").leak();
         let address = raw_server(vec![answer].leak()).await;
@@ -164,17 +170,21 @@ async fn a_connection_idle_for_five_minutes_is_closed() {
     let options = options();
     let client = Client::new(&plain(), "test", &options).unwrap();
     client.send(post(server.url("/"))).await.unwrap();
+
     let minutes = |n: u64| async move {
         tokio::time::pause();
         tokio::time::advance(Duration::from_secs(60 * n + 1)).await;
         tokio::time::resume();
         tokio::time::sleep(Duration::from_millis(20)).await;
     };
+
     minutes(4).await;
     assert_eq!(options.dials.closed.with_label_values(&["test"]).get(), 0);
+
     minutes(1).await;
     minutes(1).await;
     assert_eq!(options.dials.closed.with_label_values(&["test"]).get(), 1);
+
     client.send(post(server.url("/"))).await.unwrap();
     assert_eq!(server.connections(), 2);
 }
@@ -184,9 +194,11 @@ async fn connections_are_counted_from_start_to_end() {
     let server = Server::start(|_| Answer::ok()).await;
     let options = options();
     let client = Client::new(&plain(), "test", &options).unwrap();
+
     client.send(post(server.url("/"))).await.unwrap();
     assert_eq!(options.dials.established.with_label_values(&["test"]).get(), 1);
     assert_eq!(options.dials.closed.with_label_values(&["test"]).get(), 0);
+
     drop(client);
     tokio::time::sleep(Duration::from_millis(50)).await;
     assert_eq!(options.dials.closed.with_label_values(&["test"]).get(), 1);
@@ -197,6 +209,7 @@ async fn requests_that_hang_do_not_delay_another() {
     let hangs = Server::start(|_| Answer { delay: Duration::from_secs(600), ..Answer::ok() }).await;
     let works = Server::start(|_| Answer::ok()).await;
     let client = client(&plain());
+
     let hanging = futures_util::future::join_all((0..100).map(|_| client.send(post(hangs.url("/")))));
     tokio::select! {
         biased;

@@ -22,6 +22,7 @@ impl Blackhole {
         socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let listener = socket.listen(0).unwrap();
         let address = listener.local_addr().unwrap();
+
         // Fills the accept queue.
         let only = TcpStream::connect(address).await.unwrap();
         Blackhole { address, _queue: (listener, only) }
@@ -44,6 +45,7 @@ pub(crate) async fn silent_server() -> SocketAddr {
 async fn failure(config: HttpConfig, request: Request) -> (HttpError, u64) {
     let options = options();
     let client = Client::new(&config, "test", &options).unwrap();
+
     let began = options.clock.monotonic();
     let error = client.send(request).await.unwrap_err();
     assert!(!error.sent, "{error}");
@@ -54,6 +56,7 @@ async fn failure(config: HttpConfig, request: Request) -> (HttpError, u64) {
 async fn a_receiver_whose_packets_vanish_is_given_up_after_five_seconds() {
     let receiver = Blackhole::new().await;
     tokio::time::pause();
+
     let (error, seconds) = failure(plain(), post(format!("http://{}/secret", receiver.address))).await;
     assert_eq!((error.kind, seconds), (ErrorKind::Connect, 5));
     let to = receiver.address;
@@ -84,11 +87,13 @@ async fn a_silent_proxy_is_named() {
     for scheme in ["http", "socks5"] {
         let proxy = silent_server().await;
         let config = HttpConfig { proxy: through(&format!("{scheme}://{proxy}")), ..plain() };
+
         let (error, seconds) = failure(config, post("https://hooks.example.org/".to_owned())).await;
         assert_eq!((error.kind, seconds), (ErrorKind::Proxy, 5));
         let way = format!("hooks.example.org:443 through the proxy {proxy}");
         let text = format!("not connected to {way} within 5 s: no answer from the proxy");
         assert!(error.message.ends_with(&text), "{error}");
+
         tokio::time::resume();
     }
 }

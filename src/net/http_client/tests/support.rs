@@ -88,6 +88,7 @@ impl Answer {
         } else {
             Full::new(Bytes::from(self.body)).boxed()
         };
+
         let mut response = http::Response::new(body);
         *response.status_mut() = http::StatusCode::from_u16(self.status).unwrap();
         for (name, value) in self.headers {
@@ -132,6 +133,7 @@ impl Server {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let server =
             Server { address: listener.local_addr().unwrap(), seen: Arc::default(), connections: Arc::default() };
+
         let seen = Arc::clone(&server.seen);
         let connections = Arc::clone(&server.connections);
         let handler: Arc<Handler> = Arc::new(handler);
@@ -139,6 +141,7 @@ impl Server {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
                 connections.fetch_add(1, Ordering::SeqCst);
+
                 let seen = Arc::clone(&seen);
                 let handler = Arc::clone(&handler);
                 let tls = tls.clone();
@@ -154,6 +157,7 @@ impl Server {
                 });
             }
         });
+
         server
     }
 
@@ -195,12 +199,14 @@ where
                 headers: parts.headers,
                 body: String::from_utf8(body.to_vec()).unwrap(),
             };
+
             let answer = handler(&one);
             seen.lock().unwrap().push(one);
             tokio::time::sleep(answer.delay).await;
             Ok::<_, Infallible>(answer.into_response())
         }
     });
+
     let builder = hyper_util::server::conn::auto::Builder::new(TokioExecutor::new());
     let _ = builder.serve_connection(TokioIo::new(stream), service).await;
 }
@@ -305,6 +311,7 @@ pub(crate) fn server_config(identity: &Identity, clients: Option<&Authority>) ->
             builder.with_client_cert_verifier(verifier)
         }
     };
+
     let chain = vec![CertificateDer::from_pem_slice(identity.cert.as_bytes()).unwrap()];
     let key = PrivateKeyDer::from_pem_slice(identity.key.as_bytes()).unwrap();
     let mut config = builder.with_single_cert(chain, key).unwrap();

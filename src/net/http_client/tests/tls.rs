@@ -38,6 +38,7 @@ async fn a_body_may_end_without_close_notify() {
     let config = server_config(&authority.identity("127.0.0.1"), None);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
+
     tokio::spawn(async move {
         for head in ["HTTP/1.1 200 OK\r\n\r\n", "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n"] {
             let (stream, _) = listener.accept().await.unwrap();
@@ -49,6 +50,7 @@ async fn a_body_may_end_without_close_notify() {
             stream.get_mut().0.shutdown().await.unwrap();
         }
     });
+
     let client = client(&HttpConfig { enable_http2: false, ..with(authority.tls()) });
     for is_whole in [true, false] {
         let response = client.send(post(format!("https://{address}/"))).await.unwrap();
@@ -84,6 +86,7 @@ async fn the_name_is_checked_and_can_be_given() {
     let server = serving(&authority.identity("inner.example.org"), None).await;
     let error = client(&with(authority.tls())).send(post(server.https_url("/x"))).await.unwrap_err();
     assert!(error.message.contains("valid for inner.example.org, not 127.0.0.1"), "{error}");
+
     let tls = TlsConfig { server_name: "inner.example.org".to_owned(), ..authority.tls() };
     client(&with(tls)).send(post(server.https_url("/x"))).await.unwrap();
 }
@@ -101,6 +104,7 @@ async fn a_self_signed_authority_may_serve_its_own_certificate() {
     let server = serving(&identity, None).await;
     let tls = TlsConfig { ca: Some(TextSource::Inline(identity.cert.clone())), ..TlsConfig::default() };
     client(&with(tls.clone())).send(post(server.https_url("/x"))).await.unwrap();
+
     let other = serving(&self_signed_ca("127.0.0.1"), None).await;
     assert!(client(&with(tls)).send(post(other.https_url("/x"))).await.is_err());
 }
@@ -138,6 +142,7 @@ fn a_key_that_does_not_fit_its_certificate_fails_the_build() {
         key: Some(SecretSource::Inline(secret(&authority.identity("b").key))),
         ..authority.tls()
     };
+
     let error = crate::net::http_client::Client::new(&with(tls), "test", &super::support::options()).unwrap_err();
     assert_eq!(
         error.to_string(),
@@ -155,6 +160,7 @@ async fn changed_certificate_files_are_used_from_the_next_request() {
     let path = dir.path().join("ca.pem");
     std::fs::write(&path, first.pem()).unwrap();
     let client = client(&with(TlsConfig { ca: Some(TextSource::File(path.clone())), ..TlsConfig::default() }));
+
     client.send(post(old.https_url("/x"))).await.unwrap();
     assert!(client.send(post(new.https_url("/x"))).await.is_err());
 

@@ -67,6 +67,7 @@ impl Mock {
     pub async fn with_tls(tls: Option<Arc<ServerConfig>>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mock = Mock { address: listener.local_addr().unwrap(), state: Arc::default() };
+
         let state = Arc::clone(&mock.state);
         tokio::spawn(async move {
             loop {
@@ -85,6 +86,7 @@ impl Mock {
                 });
             }
         });
+
         mock
     }
 
@@ -110,6 +112,7 @@ async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(stream: S, st
             let body = body.collect().await.unwrap().to_bytes();
             let is_grpc = parts.headers["content-type"] == "application/grpc";
             let message = if is_grpc { unframed(&parts.headers, &body) } else { decompressed(&parts.headers, &body) };
+
             let reply = {
                 let mut state = state.lock().unwrap();
                 state.received.push(Received {
@@ -122,6 +125,7 @@ async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(stream: S, st
             Ok::<_, Infallible>(answer(is_grpc, reply).await)
         }
     });
+
     let builder = hyper_util::server::conn::auto::Builder::new(TokioExecutor::new());
     let _ = builder.serve_connection(TokioIo::new(stream), service).await;
 }
@@ -130,6 +134,7 @@ fn unframed(headers: &HeaderMap, body: &[u8]) -> Vec<u8> {
     let (head, message) = body.split_at(5);
     assert_eq!(u32::from_be_bytes(head[1..].try_into().unwrap()) as usize, message.len());
     assert_eq!(headers["te"], "trailers");
+
     let is_packed = headers.get("grpc-encoding").is_some_and(|encoding| encoding == "gzip");
     assert_eq!(head[0], u8::from(is_packed));
     if is_packed { gunzip(message) } else { message.to_vec() }
@@ -154,6 +159,7 @@ fn read(message: &[u8]) -> Received {
         crate::net::trace::wire::Value::Text(text) => (attribute.key, text),
         other => panic!("{other:?}"),
     };
+
     Received {
         path: String::new(),
         headers: HeaderMap::new(),
@@ -196,9 +202,11 @@ fn grpc(code: u8, reply: &str, message: Vec<u8>) -> Response<Body> {
     let mut frame = vec![0];
     frame.extend_from_slice(&u32::try_from(message.len()).unwrap().to_be_bytes());
     frame.extend_from_slice(&message);
+
     let mut trailers = HeaderMap::new();
     trailers.insert("grpc-status", code.to_string().parse().unwrap());
     trailers.insert("grpc-message", reply.parse().unwrap());
+
     let body = Full::new(Bytes::from(frame)).with_trailers(async move { Some(Ok(trailers)) });
     Response::builder().header("content-type", "application/grpc").body(body.boxed()).unwrap()
 }

@@ -68,9 +68,11 @@ async fn spans_are_sent_by_grpc_and_http_with_and_without_gzip() {
             let secret = HeaderValueSource::Secret(Secret("Bearer x".into()));
             let headers = vec![("X-Tenant".to_owned(), vec![plain]), ("Authorization".to_owned(), vec![secret])];
             let (export, registry) = applied(&TracingConfig { gzip, headers, ..section(client, &mock) });
+
             one_span(&export, "a");
             one_span(&export, "b");
             export.close().await;
+
             let [received] = mock.received().try_into().unwrap();
             let path = match client {
                 TracingClient::Grpc => "/opentelemetry.proto.collector.trace.v1.TraceService/Export",
@@ -82,6 +84,7 @@ async fn spans_are_sent_by_grpc_and_http_with_and_without_gzip() {
             {
                 assert_eq!(received.headers[name], value);
             }
+
             assert_eq!(mock.names(), ["a", "b"]);
             for (key, value) in
                 [("service.name", "alertmanager"), ("service.version", "1.2.3"), ("service.instance.id", "node-a")]
@@ -97,6 +100,7 @@ async fn spans_are_sent_by_grpc_and_http_with_and_without_gzip() {
 async fn tls_config_provides_the_ca_and_the_client_certificate() {
     let authority = Authority::new();
     let client = authority.identity("carillon");
+
     for kind in BOTH {
         let identity = authority.identity("collector.example");
         let mock = Mock::with_tls(Some(server_config(&identity, Some(&authority)))).await;
@@ -110,6 +114,7 @@ async fn tls_config_provides_the_ca_and_the_client_certificate() {
         one_span(&export, "a");
         export.close().await;
         assert_eq!(mock.names(), ["a"]);
+
         // A collector of another authority receives no spans.
         let tls = TlsConfig { server_name: "collector.example".to_owned(), ..Authority::new().tls() };
         let (export, _) = applied(&TracingConfig { insecure: false, tls, ..section(kind, &mock) });
@@ -151,6 +156,7 @@ async fn a_partial_success_counts_the_rejected_spans() {
         let mock = Mock::start().await;
         mock.replies([Reply::Partly(1)]);
         let (export, registry) = applied(&section(client, &mock));
+
         one_span(&export, "a");
         one_span(&export, "b");
         export.close().await;
@@ -165,6 +171,7 @@ async fn a_timeout_is_retried() {
         mock.replies([Reply::Nothing]);
         let timeout = Some(Duration::from_millis(50));
         let (export, registry) = applied(&TracingConfig { timeout, ..section(client, &mock) });
+
         one_span(&export, "a");
         export.close().await;
         assert_eq!((mock.names().len(), counts(&registry)), (2, [1, 0, 0]));
@@ -177,6 +184,7 @@ async fn a_hanging_collector_does_not_block_shutdown() {
     mock.replies([Reply::Nothing, Reply::Nothing]);
     let (export, _) = applied(&section(TracingClient::Grpc, &mock));
     one_span(&export, "a");
+
     let began = Clock::system().monotonic();
     export.close().await;
     let took = began.elapsed();
@@ -190,12 +198,14 @@ async fn many_spans_go_in_batches_on_one_connection_without_waiting() {
     for _ in 0..1100 {
         one_span(&export, "a");
     }
+
     let began = Clock::system().monotonic();
     while mock.names().len() < 1024 {
         tokio::time::sleep(Duration::from_millis(10)).await;
         assert!(began.elapsed() < Duration::from_secs(4), "whole batches do not wait");
     }
     assert_eq!(mock.received().iter().map(|received| received.spans.len()).collect::<Vec<_>>(), [512, 512]);
+
     export.close().await;
     assert_eq!((mock.names().len(), counts(&registry)), (1100, [1100, 0, 0]));
 }
@@ -204,12 +214,14 @@ async fn many_spans_go_in_batches_on_one_connection_without_waiting() {
 async fn when_too_many_wait_the_oldest_are_dropped_and_counted() {
     let mock = Mock::start().await;
     let (export, registry) = applied(&section(TracingClient::Http, &mock));
+
     one_span(&export, "old");
     // No task runs meanwhile: the test's runtime has one thread.
     for _ in 0..QUEUE_MAX {
         one_span(&export, "new");
     }
     export.close().await;
+
     assert!(!mock.names().contains(&"old".to_owned()));
     assert_eq!(counts(&registry), [QUEUE_MAX as u64, 1, 0]);
 }

@@ -20,12 +20,15 @@ async fn queued_spans_go_to_the_old_collector_and_later_ones_to_the_new() {
     let old = Mock::start().await;
     let new = Mock::start().await;
     let (export, _) = applied(&section(TracingClient::Grpc, &old));
+
     one_span(&export, "before");
     let lasting = export.tracer.root("lasting", Clock::system().now());
+
     export.apply(Some(&section(TracingClient::Http, &new)), &options()).unwrap();
     one_span(&export, "after");
     drop(lasting);
     export.close().await;
+
     assert_eq!(old.names(), ["before"]);
     assert_eq!(new.names(), ["after", "lasting"]);
 }
@@ -35,6 +38,7 @@ async fn an_unusable_section_leaves_the_old_one_active() {
     let mock = Mock::start().await;
     let good = section(TracingClient::Grpc, &mock);
     let (export, _) = applied(&good);
+
     let file = HeaderValueSource::File("/f".into());
     let no_ca = TlsConfig { ca: Some(TextSource::File("/no/ca".into())), ..TlsConfig::default() };
     for (bad, why) in [
@@ -57,6 +61,7 @@ async fn an_unusable_section_leaves_the_old_one_active() {
             assert_eq!(error.to_string(), why);
         }
     }
+
     one_span(&export, "a");
     export.close().await;
     assert_eq!(mock.names(), ["a"]);
@@ -67,9 +72,11 @@ async fn without_a_section_nothing_is_recorded_any_more() {
     let mock = Mock::start().await;
     let (export, _) = applied(&section(TracingClient::Grpc, &mock));
     assert!(export.tracer.is_on());
+
     export.apply(None, &options()).unwrap();
     assert!(!export.tracer.is_on());
     one_span(&export, "a");
+
     // And back.
     export.apply(Some(&section(TracingClient::Grpc, &mock)), &options()).unwrap();
     one_span(&export, "b");
@@ -84,12 +91,14 @@ async fn the_same_section_again_changes_nothing() {
     let registry = Registry::new();
     let export = exporting(&registry);
     assert!(registry.gather().is_empty(), "no metrics where there is nothing to count");
+
     let same = section(TracingClient::Grpc, &mock);
     export.apply(Some(&same), &options()).unwrap();
     one_span(&export, "a");
     export.apply(Some(&same), &options()).unwrap();
     one_span(&export, "b");
     export.close().await;
+
     assert_eq!(mock.received().len(), 1, "one exporter has both");
     assert_eq!(mock.names(), ["a", "b"]);
 }

@@ -50,6 +50,7 @@ impl From<wire::Span> for RecordedSpan {
             };
             (attribute.key, value)
         };
+
         RecordedSpan {
             name: span.name,
             trace: span.trace_id,
@@ -102,6 +103,7 @@ pub(crate) fn foreign(sampled: bool) -> Context {
 async fn spans_within_spans_make_a_tree() {
     let clock = Clock::simulated(crate::base::clock::Time::from_timestamp(1_800_000_000, 0).unwrap());
     let (tracer, recorder) = recording_tracer(&clock, 1.0);
+
     let root = tracer.root("root", clock.now());
     root.set("count", 3_usize);
     root.enter(async {
@@ -117,6 +119,7 @@ async fn spans_within_spans_make_a_tree() {
     .await;
     drop(root);
     assert!(super::current().is_none());
+
     let [leaf, part, root] = recorder.take().try_into().unwrap();
     assert_eq!((leaf.name.as_str(), part.name.as_str(), root.name.as_str()), ("leaf", "part", "root"));
     assert!(leaf.is_child_of(&part) && part.is_child_of(&root) && root.parent.is_empty());
@@ -143,6 +146,7 @@ async fn fraction_zero_records_only_traces_that_the_caller_sampled() {
     let clock = Clock::system();
     let (tracer, recorder) = recording_tracer(&clock, 0.0);
     assert!(tracer.root("root", clock.now()).is_none());
+
     let request = |parent: Option<Context>| {
         let mut request = http::Request::new(());
         if let Some(parent) = parent {
@@ -153,6 +157,7 @@ async fn fraction_zero_records_only_traces_that_the_caller_sampled() {
     assert!(tracer.incoming(&request(None), || None).is_none());
     let unsampled = tracer.incoming(&request(Some(foreign(false))), || None);
     assert!(!unsampled.is_none() && !unsampled.is_recording());
+
     drop(tracer.incoming(&request(Some(foreign(true))), || Some("/api/v2/alerts")));
     let [recorded] = recorder.take().try_into().unwrap();
     assert_eq!((recorded.name.as_str(), recorded.kind), ("GET /api/v2/alerts", 2));
@@ -160,6 +165,7 @@ async fn fraction_zero_records_only_traces_that_the_caller_sampled() {
         (recorded.trace.as_slice(), recorded.parent.as_slice(), recorded.is_remote),
         (&[7; 16][..], &[8; 8][..], true)
     );
+
     // The callee gets an unsampled context.
     let call = tracer.call("call");
     assert!(!call.context().unwrap().sampled);
@@ -175,6 +181,7 @@ async fn sampled_traces_are_recorded_completely() {
         let root = tracer.root("root", clock.now());
         drop(root.child("part", super::Kind::Internal));
     }
+
     let recorded = recorder.take();
     let roots = recorded.iter().filter(|recorded| recorded.name == "root").count();
     assert!((60..140).contains(&roots), "{roots}");
@@ -185,10 +192,12 @@ async fn sampled_traces_are_recorded_completely() {
 async fn long_texts_are_cut() {
     let clock = Clock::system();
     let (tracer, recorder) = recording_tracer(&clock, 1.0);
+
     let root = tracer.root("root", clock.now());
     root.set("text", "ä".repeat(5000));
     root.fail(&"x".repeat(5000));
     drop(root);
+
     let [recorded] = recorder.take().try_into().unwrap();
     assert_eq!((recorded.attribute("text").len(), recorded.failure.unwrap().len()), (4096, 4096));
 }
@@ -200,6 +209,7 @@ async fn outgoing_requests_propagate_the_context_and_record_no_path() {
     let mut headers = http::HeaderMap::new();
     drop(super::outgoing(&http::Method::POST, "http://h/", &mut headers));
     assert!(headers.is_empty(), "nothing is shown where nothing is traced");
+
     let root = tracer.root("root", clock.now());
     root.enter(async {
         let span = super::outgoing(&http::Method::POST, "https://hooks.example/secret", &mut headers);
@@ -207,9 +217,11 @@ async fn outgoing_requests_propagate_the_context_and_record_no_path() {
     })
     .await;
     drop(root);
+
     let [call, root] = recorder.take().try_into().unwrap();
     assert_eq!((call.name.as_str(), call.kind, call.failure.as_deref()), ("HTTP POST", 3, Some("")));
     assert!(call.is_child_of(&root));
+
     let context = Context::of(&headers).unwrap();
     assert_eq!((context.span.as_slice(), context.sampled), (call.span.as_slice(), true));
     assert!(!format!("{call:?}").contains("secret"), "{call:?}");

@@ -27,6 +27,7 @@ fn request(method: Method, path: &str, parent: Option<&Context>, body: &'static 
     let mut request = Request::new(Full::from(body));
     *request.method_mut() = method;
     *request.uri_mut() = path.parse().unwrap();
+
     let headers = request.headers_mut();
     headers.insert("content-type", "application/json".parse().unwrap());
     headers.insert("host", "am.example:9093".parse().unwrap());
@@ -44,6 +45,7 @@ async fn a_request_continues_the_callers_trace_with_child_spans() {
     let parent = Context { state: Some("vendor=1".into()), ..foreign(true) };
     let answer = server.answer(request(Method::POST, "/api/v2/alerts", Some(&parent), alerts)).await;
     assert_eq!(answer.status(), 200);
+
     let [routed, handler, request] = recorder.take().try_into().unwrap();
     assert_eq!((request.name.as_str(), request.kind, request.is_remote), ("POST /api/v2/alerts", 2, true));
     assert_eq!((request.trace.as_slice(), request.parent.as_slice()), (&[7; 16][..], &[8; 8][..]));
@@ -59,6 +61,7 @@ async fn a_request_continues_the_callers_trace_with_child_spans() {
     ] {
         assert_eq!(request.attribute(key), value);
     }
+
     assert_eq!(
         (handler.name.as_str(), routed.name.as_str()),
         ("api.postAlertsHandler", "dispatch.Dispatcher.routeAlert")
@@ -72,6 +75,7 @@ async fn what_a_sender_does_not_record_is_not_recorded_here() {
     let (server, recorder) = server(1.0);
     server.answer(request(Method::GET, "/-/healthy", Some(&foreign(false)), "")).await;
     assert!(recorder.take().is_empty());
+
     server.answer(request(Method::GET, "/-/healthy", None, "")).await;
     assert_eq!(recorder.names(), ["GET /-/healthy"]);
 }
@@ -83,9 +87,11 @@ async fn a_refused_request_says_why_and_an_unknown_path_makes_no_names() {
     let [handler, refused] = recorder.take().try_into().unwrap();
     assert!(handler.failure.is_some_and(|why| !why.is_empty()));
     assert_eq!((refused.attribute("http.response.status_code"), refused.failure.as_deref()), ("400", None));
+
     server.answer(request(Method::GET, "/no/such/place", None, "")).await;
     let id = "/api/v2/silence/00000000-0000-0000-0000-000000000000?x=secret";
     server.answer(request(Method::GET, id, None, "")).await;
+
     let recorded = recorder.take();
     let names: Vec<&str> = recorded.iter().map(|recorded| recorded.name.as_str()).collect();
     assert_eq!(names, ["GET", "api.getSilenceHandler", "GET /api/v2/silence/{silenceID}"]);
@@ -97,12 +103,14 @@ async fn call(tracer: &Tracer, recorder: &Recorder, answer: Answer) -> (Option<C
     let server = Server::start(move |_| answer.clone()).await;
     let root = tracer.root("root", Clock::system().now());
     let url = server.url("/token");
+
     root.enter(async {
         let span = tracer.call("notify.Integration.Notify");
         let _ = span.enter(client(&plain()).send(post(url))).await;
     })
     .await;
     drop(root);
+
     (Context::of(&server.last().headers), recorder.take())
 }
 
@@ -113,12 +121,14 @@ async fn a_receiver_gets_the_context_of_its_request() {
     let [http, notify, root] = recorded.try_into().unwrap();
     assert_eq!((http.name.as_str(), http.kind, http.attribute("http.response.status_code")), ("HTTP POST", 3, "200"));
     assert!(http.is_child_of(&notify) && notify.is_child_of(&root));
+
     let injected = injected.unwrap();
     assert_eq!(
         (injected.trace.to_vec(), injected.span.to_vec(), injected.sampled),
         (http.trace.clone(), http.span.clone(), true)
     );
     assert!(!format!("{http:?}").contains("token"));
+
     let (_, recorded) = call(&tracer, &recorder, Answer::status(503)).await;
     assert_eq!(recorded[0].failure.as_deref(), Some(""));
 }
@@ -128,6 +138,7 @@ async fn an_unsampled_context_is_propagated_only_with_tracing_on() {
     let (tracer, recorder) = recording_tracer(&Clock::system(), 0.0);
     let (injected, recorded) = call(&tracer, &recorder, Answer::ok()).await;
     assert!(!injected.unwrap().sampled && recorded.is_empty());
+
     let (injected, _) = call(&Tracer::off(), &recorder, Answer::ok()).await;
     assert_eq!(injected, None);
 }
