@@ -70,13 +70,18 @@ impl Visitor {
             |proxy: &&TrustedProxy| from.is_some_and(|from| proxy.networks.iter().any(|net| net.contains(&from)));
         let proxy = options.proxy.as_ref().filter(is_trusted);
         let proxied = proxy.map(|proxy| user_name(proxy, headers)).transpose()?.flatten();
+
         let is_unnamed = proxied.is_none() && proxy.is_some_and(|proxy| is_forwarded(proxy, headers));
         let unnamed = if options.rules.is_empty() { Role::UnnamedSender } else { Role::Unnamed };
         let role = if is_unnamed && role == Role::Full { unnamed } else { role };
+
         let name = proxied.map(str::to_owned).or(login);
-        let groups = proxy.filter(|_| proxied.is_some()).into_iter().flat_map(|proxy| groups(proxy, headers));
+        // Groups count only together with the name of their user.
+        let naming_proxy = if proxied.is_some() { proxy } else { None };
+        let groups = naming_proxy.into_iter().flat_map(|proxy| groups(proxy, headers));
         let names: Vec<&str> = groups.chain(name.as_deref()).collect();
         let rights = if role == Role::Full { Rights::of(&options.rules, &names) } else { Rights::NONE };
+
         Ok(Visitor { user: User { name, is_author: proxied.is_some(), rights }, role })
     }
 
@@ -126,8 +131,10 @@ fn user_name<'h>(proxy: &TrustedProxy, headers: &'h HeaderMap) -> Result<Option<
     if values.next().is_some() {
         return Err(format!("The header {header} is repeated."));
     }
+
     match std::str::from_utf8(value.as_bytes()).map(str::trim) {
-        Ok(name) if name.len() <= NAME_BYTES_MAX => Ok(Some(name).filter(|name| !name.is_empty())),
+        Ok("") => Ok(None),
+        Ok(name) if name.len() <= NAME_BYTES_MAX => Ok(Some(name)),
         _ => Err(format!("The header {header} must be UTF-8 of at most {NAME_BYTES_MAX} bytes.")),
     }
 }
@@ -147,20 +154,28 @@ fn split_groups(list: &str) -> Vec<&str> {
         parts.iter().skip(1).all(|part| part.starts_with(' ')) && parts.iter().all(|part| !part.trim().contains(' '));
     let is_common_name = |part: &str| part.trim_start().get(..3).is_some_and(|start| start.eq_ignore_ascii_case("cn="));
     let has_directory_names = parts.iter().any(|part| is_common_name(part));
-    let is_one_name = |left: &&str, right: &&str| match () {
-        () if left.ends_with('\\') => true,
-        // A directory name, such as CN=dba,OU=Groups,DC=example.
-        () if right.contains('=') && !is_common_name(right) => has_directory_names,
-        () if is_common_name(right) => is_common_name(left),
-        () => right.starts_with(' ') && !is_spaced,
+
+    let is_one_name = |left: &&str, right: &&str| {
+        if left.ends_with('\\') {
+            true
+        } else if is_common_name(right) {
+            is_common_name(left)
+        } else if right.contains('=') {
+            // This may continue a directory name, such as CN=dba,OU=Groups,DC=example.
+            has_directory_names
+        } else {
+            right.starts_with(' ') && !is_spaced
+        }
     };
+
+    let mut names = Vec::new();
     let mut start = 0;
-    let names = parts.chunk_by(is_one_name).filter_map(|name| {
-        let from = start;
-        start += name.iter().map(|part| part.len() + 1).sum::<usize>();
-        list.get(from..start - 1).map(str::trim)
-    });
-    names.collect()
+    for name in parts.chunk_by(is_one_name) {
+        let next = start + name.iter().map(|part| part.len() + 1).sum::<usize>();
+        names.extend(list.get(start..next - 1).map(str::trim));
+        start = next;
+    }
+    names
 }
 
 #[cfg(test)]
@@ -178,6 +193,7 @@ mod tests {
         ] {
             assert_eq!(split_groups(&names.join(",")), names);
         }
+
         assert_eq!(split_groups("all, sre"), ["all", "sre"]);
     }
 }

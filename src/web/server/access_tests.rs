@@ -55,11 +55,13 @@ fn server() -> (TestServer, tempfile::NamedTempFile) {
     let users = json!({"proxy": hash, "robot": hash, "reader": hash, "sender": hash});
     let settings = json!({"basic_auth_users": users, "read_only_users": ["reader"], "send_only_users": ["sender"], "probes_need_login": true});
     std::fs::write(&file, settings.to_string()).unwrap();
+
     let flags = "trusted-proxy=192.0.2.1 user-header=X-User groups-header=X-Groups may-silence=sre{} \
                  may-silence=db{team=\"db\"} may-silence=robot{team=\"db\"}";
     let Ok(Command::Run(options)) = parse(flags.split_whitespace().map(|flag| format!("--web.{flag}")), "") else {
         panic!()
     };
+
     let options =
         WebOptions { config_file: Some(file.path().into()), access: options.web.access, ..Default::default() };
     (TestServer::new(&api("route: {receiver: r}\nreceivers: [{name: r}]"), &options), file)
@@ -79,6 +81,7 @@ async fn ask(server: &TestServer, (from, headers): Caller, method: &str, path: &
             _ => request.header(*name, *value),
         };
     }
+
     let answer = server.answer_from(from, request.body(Full::from(body.to_string())).unwrap()).await;
     if path == "/ui/stream" && answer.status() == 200 { (200, String::new()) } else { text(answer).await }
 }
@@ -92,21 +95,26 @@ async fn every_route_has_a_verdict_for_every_role() {
     let labels: BTreeSet<&str> =
         labels.filter(|label| label.starts_with('/')).chain(PAGES.map(|page| page.0)).collect();
     assert!(labels.len() > 40, "{labels:?}");
+
     for (label, method) in
         labels.iter().flat_map(|label| ["GET", "POST", "PUT", "PATCH", "DELETE"].map(|method| (label, method)))
     {
         let segment =
             |part| if str::starts_with(part, [':', '{', '*']) { "00000000-0000-4000-8000-000000000000" } else { part };
         let path = label.split('/').map(segment).collect::<Vec<_>>().join("/");
-        let form = crate::web::ui::Endpoint::of(&path).and_then(|page| page.form_path()).filter(|_| method == "POST");
-        let path = form.map_or(path, |form| format!("/api/v2{form}"));
+        let path = match crate::web::ui::Endpoint::of(&path).and_then(|page| page.form_path()) {
+            Some(form) if method == "POST" => format!("/api/v2{form}"),
+            _ => path,
+        };
         if ask(&server, SRE, method, &path, &Value::Null).await.0 == 405 {
             continue;
         }
+
         let route = format!("{method} {label} ");
         let listed =
             VERDICTS.iter().find(|(routes, _)| format!("{routes} ").contains(&route)).map(|(_, verdict)| *verdict);
         let expected = listed.or((method == "GET").then_some(READ)).unwrap_or_else(|| panic!("{route}has no verdict"));
+
         let mut found = String::new();
         for caller in CALLERS {
             let (status, text) = ask(&server, caller, method, &path, &Value::Null).await;
@@ -137,20 +145,26 @@ async fn a_silence_keeps_its_author_names_who_changed_it_and_is_changed_only_wit
         let stored: Value = serde_json::from_str(&call(GUEST, "GET", id).await.1).unwrap();
         ["createdBy", "update", "updatedBy"].map(|field| stored[field].as_str().unwrap()).join(" ")
     };
+
     let refusal = "d may silence only alerts with team=\"db\". Add that matcher.";
     assert_eq!(post(DB, silence("web", 2091), "").await, (403, refusal.to_owned()));
+
     let own = post(DB, silence("db", 2091), "").await.1;
     let foreign = post(SRE, silence("web", 2091), "").await.1;
     assert_eq!(post(DB, silence("web", 2091), &own).await.0, 403);
     assert_eq!(post(DB, silence("db", 2091), &foreign).await.0, 403);
     assert_eq!(call(DB, "DELETE", &foreign).await.0, 403);
     assert_eq!([names(&own).await, names(&foreign).await], ["d created d", "s created s"]);
+
     post(SRE, silence("db", 2092), &own).await;
     assert_eq!(names(&own).await, "d extended s");
+
     let moved = post(SRE, silence("other", 2092), &own).await.1;
     assert_eq!([names(&own).await, names(&moved).await], ["d ended s", "d edited s"]);
+
     let by_login = post(LOGIN, silence("db", 2091), "").await.1;
     assert_eq!(names(&by_login).await, "given created robot");
+
     call(DB, "DELETE", &by_login).await;
     let page = ask(&server, GUEST, "GET", &format!("/silences/{by_login}"), &Value::Null).await.1;
     assert!(page.contains("<bdi>given</bdi>, ended by <bdi>d</bdi> at"), "{page}");
@@ -161,6 +175,7 @@ async fn only_one_header_of_exactly_that_name_names_the_user() {
     let (server, _file) = server();
     let repeated: Caller = (PROXY, &[("login", "proxy"), ("x-user", "s"), ("x-user", "g")]);
     assert_eq!(ask(&server, repeated, "GET", "/", &Value::Null).await.0, 400);
+
     let underscore: Caller = (PROXY, &[("login", "proxy"), ("x_user", "sre"), ("x-groups", "sre")]);
     assert_eq!(ask(&server, underscore, "POST", "/api/v2/silences", &Value::Null).await.0, 403);
 }

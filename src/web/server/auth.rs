@@ -55,15 +55,19 @@ impl Passwords {
         if let Some(known) = self.known(&key) {
             return known;
         }
+
         let _guard = self.checking.lock().await;
         // Another request may have checked the same login meanwhile.
         if let Some(known) = self.known(&key) {
             return known;
         }
+
         let hash = hash.to_owned();
         let checked = tokio::task::spawn_blocking(move || bcrypt::verify(password, &hash).unwrap_or(false)).await;
         let good = checked.unwrap_or(false) && users.contains_key(&name);
-        (if good { &self.good } else { &self.bad }).add(key);
+
+        let results = if good { &self.good } else { &self.bad };
+        results.add(key);
         good
     }
 
@@ -80,7 +84,10 @@ pub(super) fn name(headers: &HeaderMap) -> Option<String> {
 fn credentials(headers: &HeaderMap) -> Option<(String, String)> {
     let value = headers.get(header::AUTHORIZATION)?.to_str().ok()?;
     let (scheme, encoded) = value.split_once(' ')?;
-    scheme.eq_ignore_ascii_case("basic").then_some(())?;
+    if !scheme.eq_ignore_ascii_case("basic") {
+        return None;
+    }
+
     let decoded = String::from_utf8(BASE64_STANDARD.decode(encoded.trim()).ok()?).ok()?;
     let (name, password) = decoded.split_once(':')?;
     Some((name.to_owned(), password.to_owned()))

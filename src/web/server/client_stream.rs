@@ -46,6 +46,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for ClientStream<S> {
             buffer.set_filled(before);
             this.pending = changed;
         }
+
         let fits = this.pending.len().min(buffer.remaining());
         buffer.put_slice(&this.pending[..fits]);
         this.pending.drain(..fits);
@@ -82,6 +83,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for ClientStream<S> {
                 return Poll::Ready(Ok(()));
             }
         }
+
         let time = this.linger.get_or_insert_with(|| Box::pin(tokio::time::sleep(LINGER_MAX)));
         let mut discarded = [0; 16 << 10];
         while time.as_mut().poll(context).is_pending() {

@@ -34,6 +34,7 @@ pub(super) fn preflight<B>(request: &Request<B>) -> Option<Answer> {
     if request.method() != Method::OPTIONS || !request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_METHOD) {
         return None;
     }
+
     let mut answer = Answer::new(Body::empty());
     *answer.status_mut() = StatusCode::NO_CONTENT;
     let out = answer.headers_mut();
@@ -50,6 +51,7 @@ pub(super) fn preflight<B>(request: &Request<B>) -> Option<Answer> {
 pub(super) fn add_headers(answer: &mut Answer, permission: Option<Permission>) {
     let out = answer.headers_mut();
     out.insert(header::VARY, HeaderValue::from_static("Origin"));
+
     let Some(Permission { origin, credentials }) = permission else { return };
     out.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
     if credentials {

@@ -55,10 +55,13 @@ impl Framing {
             let is_request_line = matches!(self.at, At::RequestLine(_));
             let length = self.step(rest);
             let (done, left) = rest.split_at(length.clamp(1, rest.len()));
+
             let is_odd = is_request_line && memchr3(b'"', b'<', b'>', done).is_some();
             if is_odd {
                 let out = changed.get_or_insert_with(|| bytes[..bytes.len() - rest.len()].to_vec());
-                done.iter().for_each(|byte| encode(*byte, out));
+                for byte in done {
+                    encode(*byte, out);
+                }
             } else if let Some(out) = &mut changed {
                 out.extend_from_slice(done);
             }
@@ -134,6 +137,7 @@ impl Framing {
         let Some(colon) = memchr(b':', &self.line) else { return };
         let name = &self.line[..colon];
         let value = self.line[colon + 1..].trim_ascii();
+
         if name.eq_ignore_ascii_case(b"transfer-encoding") {
             self.body = Length::Chunked;
         } else if name.eq_ignore_ascii_case(b"content-length") && self.body != Length::Chunked {
@@ -184,6 +188,7 @@ mod tests {
     fn request_lines_are_escaped_and_nothing_else_is_changed() {
         let known = "POST /a HTTP/1.1\r\ncontent-LENGTH: 14\r\n\r\nGET \"<b>\"\r\n\r\n\r";
         let chunked = "POST /a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n5;x=\"y\"\r\n\"<b>\"\r\nA\r\nGET \"<b>\"\n\r\n0\r\nT: \"\r\n\r\n";
+
         for between in ["", "\r\n", known, chunked] {
             let sent = format!("{QUOTED}{between}{QUOTED}");
             let wanted = format!("{ENCODED}{between}{ENCODED}");

@@ -18,6 +18,7 @@ pub(super) fn add_configured(headers: &mut HeaderMap, configured: &[(HeaderName,
             headers.insert(CONTENT_SECURITY_POLICY, policy);
         }
     }
+
     for (name, value) in configured {
         if name == CONTENT_SECURITY_POLICY {
             headers.append(name, value.clone());

@@ -51,6 +51,7 @@ impl GetLimit {
             self.refused.inc();
             return Err(format!("Limit of concurrent GET requests reached ({}), try again later.\n", self.max));
         };
+
         self.in_flight.inc();
         Ok(GetPermit { in_flight: self.in_flight.clone(), _permit: permit })
     }
@@ -61,23 +62,32 @@ impl GetLimit {
 pub(super) struct RateLimit {
     interval: Duration,
     burst: f64,
-    level: Mutex<(f64, Instant)>,
+    level: Mutex<Level>,
+}
+
+/// How many tokens the bucket held, and when.
+#[derive(Debug)]
+struct Level {
+    tokens: f64,
+    at: Instant,
 }
 
 impl RateLimit {
     pub fn new(interval: Duration, burst: u32, now: Instant) -> Self {
         let burst = f64::from(burst);
-        RateLimit { interval, burst, level: Mutex::new((burst, now)) }
+        RateLimit { interval, burst, level: Mutex::new(Level { tokens: burst, at: now }) }
     }
 
     /// Takes a token if there is one.
     pub fn admit(&self, now: Instant) -> bool {
         let mut level = self.level.lock();
-        let gained = now.saturating_duration_since(level.1).as_secs_f64() / self.interval.as_secs_f64();
-        *level = ((level.0 + gained).min(self.burst), now.max(level.1));
-        let admitted = level.0 >= 1.0;
+        let gained = now.saturating_duration_since(level.at).as_secs_f64() / self.interval.as_secs_f64();
+        level.tokens = (level.tokens + gained).min(self.burst);
+        level.at = now.max(level.at);
+
+        let admitted = level.tokens >= 1.0;
         if admitted {
-            level.0 -= 1.0;
+            level.tokens -= 1.0;
         }
         admitted
     }
@@ -93,6 +103,7 @@ mod tests {
         let start = Clock::system().monotonic();
         let at = |ms| start + Duration::from_millis(ms);
         let limit = RateLimit::new(Duration::from_millis(100), 2, start);
+
         assert_eq!([0, 1, 2].map(|ms| limit.admit(at(ms))), [true, true, false]);
         assert_eq!([150, 160].map(|ms| limit.admit(at(ms))), [true, false]);
         assert_eq!([10_000; 3].map(|ms| limit.admit(at(ms))), [true, true, false]);

@@ -36,20 +36,25 @@ pub enum ListenError {
 /// Opens a socket for each of `texts`, in their order.
 pub(super) async fn open(texts: &[String]) -> Result<Vec<TcpListener>, ListenError> {
     let addresses = resolve_all(texts).await?;
-    let one = |(text, at): (&String, &SocketAddr)| {
+
+    let mut listeners = Vec::new();
+    for (text, at) in texts.iter().zip(&addresses) {
         // A socket of both families would take the port from the flag that names an IPv6 address.
         let is_shared = at.port() != 0 && addresses.iter().any(|other| other.is_ipv6() && other.port() == at.port());
         let wildcard = if is_shared { Wildcard::OwnFamily } else { Wildcard::BothFamilies };
-        sockets::tcp(*at, wildcard).map_err(|source| ListenError::Bind { address: text.clone(), source })
-    };
-    texts.iter().zip(&addresses).map(one).collect()
+        let listener =
+            sockets::tcp(*at, wildcard).map_err(|source| ListenError::Bind { address: text.clone(), source })?;
+        listeners.push(listener);
+    }
+    Ok(listeners)
 }
 
 /// What [`open`] does, short of taking the ports.
 pub(super) async fn rehearse(texts: &[String]) -> Result<(), ListenError> {
-    texts.iter().zip(resolve_all(texts).await?).try_for_each(|(text, at)| {
-        sockets::check(at).map_err(|source| ListenError::Bind { address: text.clone(), source })
-    })
+    for (text, at) in texts.iter().zip(resolve_all(texts).await?) {
+        sockets::check(at).map_err(|source| ListenError::Bind { address: text.clone(), source })?;
+    }
+    Ok(())
 }
 
 async fn resolve_all(texts: &[String]) -> Result<Vec<SocketAddr>, ListenError> {
@@ -65,10 +70,15 @@ async fn resolve(text: &str) -> Result<SocketAddr, ListenError> {
     if text.starts_with("vsock://") {
         return Err(ListenError::Vsock(text.to_owned()));
     }
+
     let address = parse(text, || std::fs::read_to_string("/etc/services").unwrap_or_default())?;
-    if let Some(ip) = address.ip().or(address.host.is_empty().then_some(Ipv4Addr::UNSPECIFIED.into())) {
+    if address.host.is_empty() {
+        return Ok(SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), address.port));
+    }
+    if let Some(ip) = address.ip() {
         return Ok(SocketAddr::new(ip, address.port));
     }
+
     let to_error = |source| ListenError::Lookup { host: address.host.clone(), source };
     let found = tokio::net::lookup_host((address.host.as_str(), address.port)).await.map_err(to_error)?;
     found
@@ -81,6 +91,7 @@ fn parse(text: &str, services: impl FnOnce() -> String) -> Result<HostPort, Host
     let text = if text.is_empty() { ":" } else { text };
     let parsed = text.parse();
     let Err(HostPortError::BadPort(_, name)) = &parsed else { return parsed };
+
     let port = match name.as_str() {
         "" => Some(0),
         "http" => Some(80),
@@ -98,7 +109,9 @@ fn port_of_service(line: &str, wanted: &str) -> Option<u16> {
     let mut words = line.split('#').next()?.split_whitespace();
     let name = words.next()?;
     let port = words.next()?.strip_suffix("/tcp")?;
-    words.chain([name]).any(|name| name.eq_ignore_ascii_case(wanted)).then(|| port.parse().ok())?
+
+    let is_wanted = words.chain([name]).any(|name| name.eq_ignore_ascii_case(wanted));
+    if is_wanted { port.parse().ok() } else { None }
 }
 
 /// The sockets that systemd opened for this process (`LISTEN_FDS`).
@@ -112,6 +125,7 @@ pub(super) fn from_systemd() -> Result<Vec<TcpListener>, ListenError> {
             listeners.push(TcpListener::from_std(listener).map_err(to_error)?);
         }
     }
+
     if listeners.is_empty() { Err(ListenError::NoSystemdSockets) } else { Ok(listeners) }
 }
 
@@ -158,6 +172,7 @@ mod tests {
     async fn errors_name_the_address() {
         assert!(opened("vsock://:9093").await.unwrap_err().contains("vsock"));
         assert_eq!(opened("9093").await.unwrap_err(), "listen tcp: address 9093: missing port in address");
+
         let held = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let port = held.local_addr().unwrap().port();
         assert!(opened(&format!("127.0.0.1:{port}")).await.unwrap_err().contains("in use"));

@@ -101,12 +101,14 @@ impl Web {
     /// A file is unreadable or invalid, or an address cannot be bound; the text names it.
     pub async fn bind(options: WebOptions) -> Result<Self, WebError> {
         let file = service::open_file(options.config_file.as_ref())?;
-        let tls = file.as_ref().and_then(|(file, settings)| {
-            settings.tls.is_some().then(|| Acceptor::new(Arc::clone(file), settings.http2))
-        });
+        let tls = match &file {
+            Some((file, settings)) if settings.tls.is_some() => Some(Acceptor::new(Arc::clone(file), settings.http2)),
+            _ => None,
+        };
         if let Some(tls) = &tls {
             tls.current()?;
         }
+
         let listeners = match (options.systemd_socket, options.is_rehearsal) {
             (true, false) => listen::from_systemd()?,
             (false, false) => listen::open(&options.listen_addresses).await?,
@@ -138,10 +140,12 @@ impl Web {
             tracing::info!(%address, "Listening on");
             tracing::info!(http2, %address, "{encryption}");
         }
+
         let metrics = Arc::clone(&api.metrics);
         let service = Arc::new(Service::new(&self.options, self.file, api, Arc::clone(&ui), reload));
         let permits = Arc::new(Semaphore::new(serve::connections_max(self.options.open_files_max)));
         let server = Arc::new(Server { service, tls: self.tls, metrics, permits });
+
         let mut loops = JoinSet::new();
         for listener in self.listeners {
             loops.spawn(Arc::clone(&server).run(listener, stop.clone(), drain));

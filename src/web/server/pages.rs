@@ -65,6 +65,7 @@ pub(super) fn methods(method: &Method, allowed: &[&str]) -> Answer {
         Method::OPTIONS => empty_ok(),
         _ => error(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed"),
     };
+
     if let Ok(value) = HeaderValue::from_str(&allowed.join(", ")) {
         answer.headers_mut().insert(header::ALLOW, value);
     }
@@ -83,6 +84,7 @@ pub(super) fn redirect(status: StatusCode, method: &Method, path: &str, query: O
         *answer.status_mut() = status;
         answer
     };
+
     if let Ok(value) = HeaderValue::from_str(&location) {
         answer.headers_mut().insert(header::LOCATION, value);
     }
@@ -121,14 +123,15 @@ pub(super) fn metrics(metrics: &Metrics, headers: &HeaderMap) -> Answer {
         }
     };
     metrics.promhttp_requests_total.with_label_values(&["200"]).inc();
-    match takes_gzip(headers).then(|| gzipped(&text)).flatten() {
-        Some(packed) => {
-            let mut answer = answer(StatusCode::OK, METRICS_TEXT, packed);
-            answer.headers_mut().insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-            answer
-        }
-        None => answer(StatusCode::OK, METRICS_TEXT, text),
+
+    if takes_gzip(headers)
+        && let Some(packed) = gzipped(&text)
+    {
+        let mut answer = answer(StatusCode::OK, METRICS_TEXT, packed);
+        answer.headers_mut().insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+        return answer;
     }
+    answer(StatusCode::OK, METRICS_TEXT, text)
 }
 
 pub(super) fn gzipped(text: &[u8]) -> Option<Vec<u8>> {
@@ -143,10 +146,12 @@ pub(super) async fn compressed(answer: Answer) -> Answer {
     if answer.body().known_len().is_none_or(|length| length < BYTES_MIN) {
         return answer;
     }
+
     let (mut parts, body) = answer.into_parts();
     // This does not wait, because a body of known length is in memory.
     let Ok(whole) = body.collect().await;
     let whole = whole.to_bytes();
+
     match gzipped(&whole) {
         Some(packed) => {
             parts.headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));

@@ -66,6 +66,7 @@ impl<F: Future + Unpin> Future for Repoll<F> {
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
         let this = self.get_mut();
         this.state.task.register(cx.waker());
+
         for _ in 0..POLLS_MAX {
             this.state.polling.store(true, Ordering::SeqCst);
             this.state.woken.store(false, Ordering::SeqCst);
@@ -75,6 +76,7 @@ impl<F: Future + Unpin> Future for Repoll<F> {
                 return polled;
             }
         }
+
         cx.waker().wake_by_ref();
         Poll::Pending
     }
@@ -106,6 +108,7 @@ mod tests {
             }
             Poll::<()>::Pending
         }));
+
         let waker = Arc::clone(&count).into();
         assert!(Pin::new(&mut future).poll(&mut Context::from_waker(&waker)).is_pending());
         drop(future);
@@ -125,9 +128,9 @@ mod tests {
 
     #[tokio::test]
     async fn wake_ups_from_other_tasks_arrive() {
-        let (sender, receiver) = tokio::sync::oneshot::channel();
-        let mut receiver = receiver;
+        let (sender, mut receiver) = tokio::sync::oneshot::channel();
         let future = Repoll::new(poll_fn(move |cx| Pin::new(&mut receiver).poll(cx)));
+
         tokio::spawn(async move {
             tokio::time::sleep(Duration::from_millis(5)).await;
             sender.send(7).unwrap();

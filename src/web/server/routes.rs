@@ -85,6 +85,7 @@ impl Routes {
         if !path.starts_with('/') || go::url::validate_escapes(path).is_err() {
             return Target::Malformed;
         }
+
         if let Some(rest) = path.strip_prefix(self.prefix.as_str()).and_then(|rest| rest.strip_prefix("/api/v2")) {
             if rest.is_empty() {
                 return Target::Moved(format!("{}/api/v2/", self.prefix));
@@ -97,6 +98,7 @@ impl Routes {
                 };
             }
         }
+
         if let Some(endpoint) = path.strip_prefix(self.prefix.as_str()).and_then(Endpoint::of) {
             return if method == Method::OPTIONS {
                 Target::Methods(names(endpoint.methods()))
@@ -104,11 +106,18 @@ impl Routes {
                 Target::Ui(endpoint)
             };
         }
+
+        self.own_target(method, path)
+    }
+
+    /// The handler for a path that neither the API nor the web interface has.
+    fn own_target(&self, method: &Method, path: &str) -> Target<'static> {
         let decoded = percent_decode_str(path).decode_utf8_lossy();
         let clean = cleaned(&decoded);
         if *clean != *decoded {
             return Target::Moved(escaped(&clean));
         }
+
         if let Some((page, label, methods)) = self.find(&decoded)
             && methods.contains(method)
         {
@@ -122,6 +131,7 @@ impl Routes {
                 Target::Methods(names(methods))
             };
         }
+
         if let Some(near) = self.near(method, &decoded) {
             return Target::Near(escaped(&near));
         }
@@ -166,14 +176,18 @@ impl Routes {
         if [Method::GET, Method::HEAD].contains(method) && self.is_ui(&other) {
             return Some(other);
         }
-        [path, &other].into_iter().find_map(|path| {
-            let known = PAGES.iter().find_map(|(pattern, ..)| {
-                let stem = format!("{}{}", self.prefix, pattern.trim_end_matches('*'));
-                let head = path.get(..stem.len())?;
-                let tail = path.get(stem.len()..)?;
-                (head.eq_ignore_ascii_case(&stem) && (tail.is_empty() != pattern.ends_with('*'))).then(|| stem + tail)
-            })?;
-            has(&known).then_some(known)
+
+        [path, &other].into_iter().filter_map(|path| self.in_right_case(path)).find(|known| has(known))
+    }
+
+    /// The path of a page that differs from `path` at most in case.
+    fn in_right_case(&self, path: &str) -> Option<String> {
+        PAGES.iter().find_map(|(pattern, ..)| {
+            let stem = format!("{}{}", self.prefix, pattern.trim_end_matches('*'));
+            let (head, tail) = path.split_at_checked(stem.len())?;
+
+            let tail_fits = tail.is_empty() != pattern.ends_with('*');
+            (head.eq_ignore_ascii_case(&stem) && tail_fits).then(|| stem + tail)
         })
     }
 
@@ -198,6 +212,7 @@ fn cleaned(path: &str) -> Cow<'_, str> {
     if path.starts_with('/') && is_clean(path) {
         return Cow::Borrowed(path);
     }
+
     let mut segments = Vec::new();
     for segment in path.split('/') {
         match segment {
@@ -206,6 +221,7 @@ fn cleaned(path: &str) -> Cow<'_, str> {
             other => segments.push(other),
         }
     }
+
     let end = if path.ends_with('/') && !segments.is_empty() { "/" } else { "" };
     Cow::Owned(format!("/{}{end}", segments.join("/")))
 }
@@ -252,6 +268,7 @@ mod tests {
         assert_eq!(get("/api/v1/silence/x"), Target::Page(Page::V1Gone, "/silence/:sid"));
         assert_eq!(get("/api/v2/alerts/"), Target::Api("/alerts/"));
         assert_eq!(get("/api/v2/"), Target::Api("/"));
+
         for path in [
             "/nosuch",
             "/Api/v2/alerts",
@@ -277,6 +294,7 @@ mod tests {
         ] {
             assert_eq!(get(path), near(to), "{path}");
         }
+
         assert_eq!(Routes::new("").target(&Method::POST, "/-/Reload"), near("/-/reload"));
         assert_eq!(Routes::new("").target(&Method::POST, "/metrics/"), Target::NotFound);
     }
@@ -330,7 +348,8 @@ mod tests {
         fn no_path_panics(path in any::<String>(), near in "(/|%2[fF]|\\.|api|v2|v1|silence|-|METRICS|ü|%){0,9}") {
             for prefix in ["", "/ü", "/a/b"] {
                 for method in [Method::GET, Method::POST] {
-                    let _ = (Routes::new(prefix).target(&method, &path), Routes::new(prefix).target(&method, &near));
+                    let _ = Routes::new(prefix).target(&method, &path);
+                    let _ = Routes::new(prefix).target(&method, &near);
                 }
             }
         }

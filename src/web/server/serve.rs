@@ -82,10 +82,12 @@ impl Server {
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             }
+
             while let Some(ended) = connections.try_join_next() {
                 report(&ended);
             }
         }
+
         drop(listener);
         let finished = async {
             while let Some(ended) = connections.join_next().await {
@@ -107,6 +109,7 @@ impl Server {
                 Arc::clone(&self.permits).acquire_owned().await.map_err(io::Error::other)?
             }
         };
+
         let (stream, from) = listener.accept().await?;
         Ok((stream, crate::base::sockets::unmapped(from), permit))
     }
@@ -122,11 +125,13 @@ impl Server {
         let _ = stream.set_nodelay(true);
         #[cfg(target_os = "linux")]
         let _ = socket2::SockRef::from(&stream).set_tcp_user_timeout(Some(STALL_TIME));
+
         let Some(acceptor) = &self.tls else { return self.http1(stream, from, stop).await };
         let config = match acceptor.current() {
             Ok(config) => config,
             Err(error) => return tracing::error!(%from, err = %error, "Loading TLS configuration failed"),
         };
+
         let handshake = async { config.accept(refuse_plain_http(stream).await?).await };
         match tokio::time::timeout(HANDSHAKE_TIME, handshake).await {
             Ok(Ok(stream)) if stream.is_http2() => self.http2(stream, from, stop).await,
@@ -150,6 +155,7 @@ impl Server {
             .half_close(true)
             .title_case_headers(true)
             .serve_connection(TokioIo::new(ClientStream::new(stream)), service);
+
         let mut connection = Repoll::new(connection);
         let ended = tokio::select! {
             ended = &mut connection => ended,
@@ -171,12 +177,14 @@ impl Server {
             request_seen.send_replace(());
             service.call(request)
         });
+
         let connection = http2::Builder::new(TokioExecutor::new())
             .timer(TokioTimer::new())
             .max_concurrent_streams(HTTP2_STREAMS_MAX)
             .max_header_list_size(HTTP2_HEADERS_BYTES_MAX)
             .keep_alive_interval(HEAD_TIME)
             .serve_connection(TokioIo::new(stream), service);
+
         let mut connection = std::pin::pin!(connection);
         let ended = tokio::select! {
             ended = &mut connection => ended,
@@ -206,6 +214,7 @@ impl Server {
             {
                 return Either::Left(ready(Ok(answer)));
             }
+
             service.note_sender(&mut request, from.ip());
             let service = Arc::clone(&service);
             // Boxed, because the future is large and moved several times before it runs.
@@ -214,6 +223,7 @@ impl Server {
                 let is_http1 = head.version < Version::HTTP_2;
                 let waits = head.headers.contains_key(header::EXPECT);
                 let mut answer = service.answer(Request::from_parts(head, &mut body)).await;
+
                 // hyper closes a connection with an unread body. Unless it is told, a proxy sends its next request into
                 // that.
                 if is_http1 && !body.is_end_stream() && (waits || !skip(&mut body).await) {
@@ -233,6 +243,7 @@ async fn refuse_plain_http(mut stream: TcpStream) -> io::Result<TcpStream> {
     if !first[0].is_ascii_uppercase() {
         return Ok(stream);
     }
+
     stream.write_all(b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n").await?;
     stream.shutdown().await?;
     // Closing with unread data would reset the connection, and the answer could be lost.
@@ -291,6 +302,7 @@ mod tests {
         let (_keep, mut stop) = watch::channel(false);
         let (request_seen, mut requests) = watch::channel(());
         let began = crate::base::clock::Clock::system().monotonic();
+
         let client = async {
             for _ in 0..3 {
                 tokio::time::sleep(HEAD_TIME / 2).await;
@@ -298,6 +310,7 @@ mod tests {
             }
             std::future::pending::<()>().await;
         };
+
         tokio::select! {
             () = client => {}
             () = stopped_or_idle(&mut stop, &mut requests) => {}

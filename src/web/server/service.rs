@@ -84,6 +84,7 @@ impl Service {
             rate: settings.rate.map(|(interval, burst)| RateLimit::new(interval, burst, clock.monotonic())),
             has_tls: settings.tls.is_some(),
         });
+
         Service {
             routes: Routes::new(&options.route_prefix),
             cors_origin: options.cors_origin.clone(),
@@ -106,6 +107,7 @@ impl Service {
         if self.guard.is_some() || self.api.tracer.is_on() {
             return None;
         }
+
         let started = self.clock.monotonic();
         let method = request.method();
         let headers = request.headers();
@@ -131,6 +133,7 @@ impl Service {
         if request.method() == Method::OPTIONS && request.uri().path() == "*" {
             return pages::empty_ok();
         }
+
         let is_head = request.method() == Method::HEAD;
         let span = self.api.tracer.incoming(&request, || self.routes.label(request.method(), request.uri().path()));
         let is_api = || matches!(self.routes.target(request.method(), request.uri().path()), Target::Api(_));
@@ -138,6 +141,7 @@ impl Service {
             Some(allowed) if is_api() => span.enter(Box::pin(self.with_cors(allowed, request))).await,
             _ => span.enter(self.admitted(request)).await,
         };
+
         if is_head {
             remove_body(&mut answer);
         }
@@ -154,7 +158,7 @@ impl Service {
         B: HttpBody<Data = Bytes>,
     {
         let permission = Permission::of(allowed, request.headers());
-        let preflight = permission.as_ref().and_then(|_| cors::preflight(&request));
+        let preflight = if permission.is_some() { cors::preflight(&request) } else { None };
         let mut answer = match preflight {
             Some(answer) => answer,
             None => self.admitted(request).await,
@@ -188,17 +192,20 @@ impl Service {
         let Ok(settings) = guard.file.current() else {
             return pages::error(StatusCode::INTERNAL_SERVER_ERROR, "Internal Server Error");
         };
+
         // Kubernetes sends no password, and would restart the program again and again.
         let page = self.routes.page(request.method(), request.uri().path());
         let is_open = !settings.probes_need_login && page.is_some_and(|(page, _)| is_probe(page));
         let needs_login = !settings.users.is_empty() && !is_open;
         let admitted = !needs_login || guard.passwords.admit(&settings.users, request.headers()).await;
-        let login = auth::name(request.headers()).filter(|_| needs_login);
+
+        let login = if needs_login { auth::name(request.headers()) } else { None };
         let role = match &login {
             Some(name) if settings.read_only.contains(name) => Role::ReadOnly,
             Some(name) if settings.send_only.contains(name) => Role::SendOnly,
             _ => Role::Full,
         };
+
         if guard.has_tls {
             request.extensions_mut().insert(OverTls);
         }
@@ -211,7 +218,9 @@ impl Service {
         let now = self.clock.monotonic();
         let mut warned = self.warned_at.lock();
         let is_due = warned.get(&key).is_none_or(|at| now >= *at + WARNING_INTERVAL);
-        warned.extend(is_due.then_some((key, now)));
+        if is_due {
+            warned.insert(key, now);
+        }
         is_due
     }
 
@@ -225,30 +234,40 @@ impl Service {
             Ok(visitor) => visitor,
             Err(text) => return pages::error(StatusCode::BAD_REQUEST, &text),
         };
+
         let method = request.method();
         let path = request.uri().path();
         let need = self.routes.need(method, path);
         if self.api.shadow.is_some() {
-            visitor.user.rights = if need == Need::Read { Rights::NONE } else { visitor.user.rights };
-            if need != Need::Read && !matches!(self.routes.target(method, path), Target::Page(Page::Reload, _)) {
+            if need == Need::Read {
+                visitor.user.rights = Rights::NONE;
+            } else if !matches!(self.routes.target(method, path), Target::Page(Page::Reload, _)) {
                 return api::forbidden("This is a shadow, which only reads. Send this to its Alertmanager.");
             }
         }
+
         if let Err(text) = visitor.may(need) {
-            let is_unnamed = matches!(visitor.role, Role::Unnamed | Role::UnnamedSender);
-            if need == Need::PostAlerts && path.trim_end_matches('/').ends_with("/alerts") {
-                self.note_turned_away(&text);
-            } else if is_unnamed && self.is_warning_due(("unnamed", false)) {
-                tracing::warn!(path, %method, "refused a change that a trusted proxy passed on without --web.user-header");
-            }
-            return match self.routes.target(method, path) {
-                // Clients of the API decode its errors as JSON.
-                Target::Api(_) if is_unnamed || visitor.role == Role::Full => api::forbidden(&text),
-                _ => pages::error(StatusCode::FORBIDDEN, &text),
-            };
+            return self.forbidden(method, path, need, visitor.role, &text);
         }
+
         request.extensions_mut().insert(visitor);
         self.limited(request).await
+    }
+
+    /// The response to a request that its sender may not make. Logs the refusals that an operator must know of.
+    fn forbidden(&self, method: &Method, path: &str, need: Need, role: Role, text: &str) -> Answer {
+        let is_unnamed = matches!(role, Role::Unnamed | Role::UnnamedSender);
+        if need == Need::PostAlerts && path.trim_end_matches('/').ends_with("/alerts") {
+            self.note_turned_away(text);
+        } else if is_unnamed && self.is_warning_due(("unnamed", false)) {
+            tracing::warn!(path, %method, "refused a change that a trusted proxy passed on without --web.user-header");
+        }
+
+        match self.routes.target(method, path) {
+            // Clients of the API decode its errors as JSON.
+            Target::Api(_) if is_unnamed || role == Role::Full => api::forbidden(text),
+            _ => pages::error(StatusCode::FORBIDDEN, text),
+        }
     }
 
     /// The sender loses all its alerts, and only its own log would say so.
@@ -273,6 +292,7 @@ impl Service {
             Ok(permit) => permit,
             Err(text) => return pages::error(StatusCode::SERVICE_UNAVAILABLE, &text),
         };
+
         let routed = pin!(self.routed(request));
         let mut answer = match self.timeout {
             None => routed.await,
@@ -281,6 +301,7 @@ impl Service {
                 pages::text(StatusCode::SERVICE_UNAVAILABLE, text)
             }),
         };
+
         if answer.body().is_generated() {
             answer.body_mut().hold(permit);
         }
@@ -299,6 +320,7 @@ impl Service {
         let started = self.clock.monotonic();
         let method = request.method().clone();
         let uri = request.uri().clone();
+
         // Large futures are boxed, because this one is moved several times before it runs.
         match self.routes.target(&method, uri.path()) {
             Target::Api(path) => {
@@ -316,8 +338,9 @@ impl Service {
             Target::Page(page, label) => match self.page(page, label, &method, request.headers(), started) {
                 Some(answer) => answer,
                 None => {
-                    let user = request.extensions().get::<Visitor>().and_then(Visitor::name);
-                    user.inspect(|user| tracing::info!(user, "Reload requested"));
+                    if let Some(user) = request.extensions().get::<Visitor>().and_then(Visitor::name) {
+                        tracing::info!(user, "Reload requested");
+                    }
                     let answer = Box::pin(self.reload()).await;
                     self.observed_with_size(label, &method, started, answer)
                 }
@@ -366,6 +389,7 @@ impl Service {
             }
             Page::Reload => return None,
         };
+
         Some(self.observed_with_size(label, method, started, answer))
     }
 
@@ -384,6 +408,7 @@ impl Service {
             Ok(()) => result.await.ok(),
             Err(_) => None,
         };
+
         match result {
             Some(Ok(())) => pages::empty_ok(),
             Some(Err(why)) => {
@@ -408,6 +433,7 @@ impl Service {
         let status = answer.status();
         let labels = [handler, method_label(method), status.as_str()];
         let duration = self.metrics.http_request_duration_seconds.with_label_values(&labels);
+
         let clock = self.clock.clone();
         let done = OnDrop(move || duration.observe(clock.monotonic().saturating_duration_since(started).as_secs_f64()));
         if answer.body().is_generated() {

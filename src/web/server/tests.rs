@@ -63,6 +63,7 @@ async fn probes_are_answered_and_counted() {
         assert_eq!(get(&service, path).await, (200, "OK".into()));
         assert_eq!(text(service.answer(request("HEAD", path)).await).await, (200, String::new()));
     }
+
     let (_, metrics) = get(&service, "/metrics").await;
     assert!(
         metrics.contains(
@@ -80,11 +81,13 @@ async fn requests_are_answered_while_writes_to_disk_block() {
     let file = service::open_file(options.config_file.as_ref()).unwrap();
     let api = api_on(disk.clone(), CONFIG);
     let service = Service::new(&options, file, Arc::clone(&api), ui(&api), mpsc::channel(1).0);
+
     let frozen = disk.freeze(Duration::from_secs(5));
     let post = |path: &str, body: String| {
         let request = Request::post(path).header(header::CONTENT_TYPE, "application/json");
         service.answer(request.body(Full::from(body)).unwrap())
     };
+
     let clock = Clock::system();
     let began = clock.monotonic();
     let matcher = r#"{"name": "a", "value": "b", "isRegex": false}"#;
@@ -98,6 +101,7 @@ async fn requests_are_answered_while_writes_to_disk_block() {
             assert_eq!(get(&service, "/-/healthy").await.0, 200);
         }
     };
+
     tokio::select! {
         biased;
         answer = silence => panic!("{}: it is not on disk", answer.status()),
@@ -113,6 +117,7 @@ async fn api_v1_is_gone_and_unknown_paths_are_answered_in_plain_text() {
     let (service, _reload) = service(&WebOptions::default());
     let (status, body) = get(&service, "/api/v1/alerts").await;
     assert_eq!((status, body.contains("\"status\":\"deprecated\"")), (410, true));
+
     let unknown = service.answer(request("GET", "/nosuch")).await;
     assert_eq!(header_of(&unknown, header::CONTENT_TYPE), Some("text/plain; charset=utf-8"));
     assert_eq!(text(unknown).await, (404, "404 page not found\n".into()));
@@ -154,6 +159,7 @@ async fn no_response_to_head_has_a_body() {
     for path in ["/", "/metrics", "/nosuch", "/api/v2/status", "/ui", "/ui/stream"] {
         assert_eq!(text(service.answer(request("HEAD", path)).await).await.1, "", "{path}");
     }
+
     let running = plain().await;
     let answer = exchange(running.address, "HEAD /nosuch HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n").await;
     assert!(answer.contains("Content-Length: 19\r\n") && answer.ends_with("\r\n\r\n"), "{answer}");
@@ -171,6 +177,7 @@ async fn a_reload_answers_with_its_result() {
         let ask = || async { text(service.answer(request("POST", "/-/reload")).await).await };
         (ask().await, ask().await, ask().await.0)
     };
+
     let ((), answers) = tokio::join!(app, client);
     assert_eq!(answers, ((200, String::new()), (500, "failed to reload config: bad file\n".into()), 503));
 }
@@ -182,16 +189,19 @@ async fn too_many_concurrent_get_requests_are_refused() {
     assert_eq!(held.status(), 200);
     // A response that is complete does not count any more, even if it has not been dropped.
     assert_eq!(get(&service, "/-/ready").await.0, 200);
+
     let alerts: Vec<_> = (0..300).map(|n| format!(r#"{{"labels":{{"n":"{n}","x":"{}"}}}}"#, "y".repeat(300))).collect();
     let body = Full::from(format!("[{}]", alerts.join(",")));
     let post = Request::post("/api/v2/alerts").header("content-type", "application/json").body(body).unwrap();
     assert_eq!(service.answer(post).await.status(), 200);
+
     let long = service.answer(request("GET", "/api/v2/alerts")).await;
     assert_eq!(get(&service, "/-/ready").await.0, 200, "probes need no permit");
     assert_eq!(
         get(&service, "/metrics").await,
         (503, "Limit of concurrent GET requests reached (1), try again later.\n\n".into())
     );
+
     drop(long);
     assert_eq!(get(&service, "/metrics").await.0, 200);
     reload.close();
@@ -228,22 +238,28 @@ async fn the_web_configuration_file_sets_passwords_and_headers() {
         &format!("basic_auth_users: {{ann: {hash}}}\nhttp_server_config: {{headers: {{X-Frame-Options: deny}}}}"),
     );
     let (service, _reload) = service(&options);
+
     let mut probe = request("GET", "/-/ready");
     probe.headers_mut().insert(header::AUTHORIZATION, HeaderValue::from_static("Basic bm9ib2R5Ong="));
     assert_eq!((get(&service, "/-/ready").await.0, service.answer(probe).await.status().as_u16()), (200, 200));
+
     let refused = service.answer(request("GET", "/metrics")).await;
     assert_eq!(header_of(&refused, header::WWW_AUTHENTICATE), Some("Basic"));
     assert_eq!(header_of(&refused, header::X_FRAME_OPTIONS), Some("deny"));
     assert_eq!(text(refused).await, (401, "Unauthorized\n".into()));
+
     let mut asked = request("GET", "/metrics");
     let credentials = format!("Basic {}", BASE64_STANDARD.encode("ann:secret"));
     asked.headers_mut().insert(header::AUTHORIZATION, HeaderValue::from_str(&credentials).unwrap());
     assert_eq!(service.answer(asked).await.status(), 200);
+
     fs::write(dir.path().join("web.yml"), format!("basic_auth_users: {{ann: {hash}}}\nprobes_need_login: true"))
         .unwrap();
     assert_eq!(get(&service, "/-/ready").await.0, 401);
+
     fs::write(dir.path().join("web.yml"), "nonsense: 1").unwrap();
     assert_eq!(get(&service, "/-/ready").await, (500, "Internal Server Error\n".into()));
+
     fs::write(dir.path().join("web.yml"), "").unwrap();
     assert_eq!(get(&service, "/-/ready").await.0, 200);
 }
@@ -272,6 +288,7 @@ async fn start(options: WebOptions) -> Running {
     let (stop, stopped) = watch::channel(false);
     let web = Web::bind(options).await.unwrap();
     let address = web.addresses()[0];
+
     let api = api(CONFIG);
     let task = tokio::spawn(web.serve(Arc::clone(&api), ui(&api), sender, stopped, Duration::from_secs(5)));
     Running { address, stop, task, _reload: reload }
@@ -315,6 +332,7 @@ async fn a_client_may_close_its_sending_side_after_the_request() {
     let head = "POST /api/v2/alerts HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length:";
     stream.write_all(format!("{head} {}\r\n\r\n{alert}", alert.len()).as_bytes()).await.unwrap();
     stream.shutdown().await.unwrap();
+
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await.unwrap();
     assert!(answer.starts_with("HTTP/1.1 200 OK\r\n"), "{answer}");
@@ -328,11 +346,13 @@ async fn a_client_can_read_why_its_body_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     let hash = bcrypt::hash("secret", 4).unwrap();
     let running = start(with_file(dir.path(), &format!("basic_auth_users: {{ann: {hash}}}"))).await;
+
     let mut stream = TcpStream::connect(running.address).await.unwrap();
     let body = vec![b' '; 20 << 20];
     let head = format!("POST /api/v2/alerts HTTP/1.1\r\nHost: x\r\nContent-Length: {}\r\n\r\n", body.len());
     stream.write_all(head.as_bytes()).await.unwrap();
     stream.write_all(&body).await.unwrap();
+
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await.unwrap();
     assert!(answer.starts_with("HTTP/1.1 401 Unauthorized\r\n"), "{answer}");
@@ -353,8 +373,10 @@ async fn stopping_closes_idle_connections_at_once() {
     idle.write_all(b"GET /-/healthy HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();
     let mut first = [0; 256];
     assert!(idle.read(&mut first).await.unwrap() > 0);
+
     running.stop.send(true).unwrap();
     tokio::time::timeout(Duration::from_secs(2), running.task).await.unwrap().unwrap();
+
     let mut rest = Vec::new();
     idle.read_to_end(&mut rest).await.unwrap();
     assert!(TcpStream::connect(running.address).await.is_err());
@@ -398,6 +420,7 @@ async fn over_tls(
         None => builder.with_no_client_auth(),
     };
     config.alpn_protocols = alpn.iter().map(|name| name.to_vec()).collect();
+
     let stream = TcpStream::connect(address).await.map_err(|error| error.to_string())?;
     let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
     let name = ServerName::try_from("am.example").unwrap();
@@ -405,6 +428,7 @@ async fn over_tls(
     if stream.get_ref().1.alpn_protocol() == Some(b"h2") {
         return Ok("h2".into());
     }
+
     let sent = b"GET /-/healthy HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
     stream.write_all(sent).await.map_err(|error| error.to_string())?;
     let mut received = Vec::new();
@@ -419,8 +443,10 @@ async fn a_new_certificate_is_used_for_the_next_connection() {
     let second = identity(&["am.example"]);
     write_identity(dir.path(), &first);
     let running = start(with_file(dir.path(), "tls_server_config: {cert_file: cert.pem, key_file: key.pem}")).await;
+
     assert!(over_tls(running.address, &first, None, &[]).await.unwrap().ends_with("OK"));
     assert_eq!(over_tls(running.address, &first, None, &[b"h2"]).await.unwrap(), "h2");
+
     write_identity(dir.path(), &second);
     assert!(over_tls(running.address, &first, None, &[]).await.is_err());
     assert!(over_tls(running.address, &second, None, &[]).await.is_ok());
@@ -444,6 +470,7 @@ async fn clients_need_the_certificate_that_the_file_demands() {
     let stranger = identity(&["other.example"]);
     write_identity(dir.path(), &server);
     fs::write(dir.path().join("ca.pem"), &known.cert).unwrap();
+
     let file = |rest: &str| format!("tls_server_config: {{cert_file: cert.pem, key_file: key.pem, {rest}}}");
     for (rest, nobody, anybody, right) in [
         ("client_auth_type: RequestClientCert", true, true, true),
@@ -473,6 +500,7 @@ async fn an_invalid_file_is_an_error_at_start() {
         let error = Web::bind(with_file(dir.path(), content)).await.err().unwrap().to_string();
         assert!(error.contains(part), "{content}: {error}");
     }
+
     let missing = WebOptions { config_file: Some(dir.path().join("none.yml")), ..WebOptions::default() };
     assert!(Web::bind(missing).await.is_err());
 }
@@ -504,6 +532,7 @@ async fn only_matching_origins_may_use_the_api_and_only_literal_ones_get_credent
         let cors_origin = pattern.map(|pattern| Anchored::new(pattern).unwrap());
         let (service, _reload) =
             service(&WebOptions { cors_origin, route_prefix: "/am".into(), ..WebOptions::default() });
+
         for method in ["GET", "OPTIONS"] {
             let answer = service.answer(from_origin(method, path, origin)).await;
             let got = [header::ACCESS_CONTROL_ALLOW_ORIGIN, header::ACCESS_CONTROL_ALLOW_CREDENTIALS]
@@ -519,6 +548,7 @@ async fn only_the_preflight_of_an_allowed_origin_needs_no_login() {
     let users = format!("basic_auth_users: {{u: '{}'}}", bcrypt::hash("p", 4).unwrap());
     let cors_origin = Anchored::new("http://karma").ok();
     let (service, _reload) = service(&WebOptions { cors_origin, ..with_file(dir.path(), &users) });
+
     for (method, origin, status) in
         [("OPTIONS", "http://karma", 204), ("GET", "http://karma", 401), ("OPTIONS", "http://other", 401)]
     {
@@ -533,6 +563,7 @@ async fn a_page_of_another_origin_cannot_reload() {
         assert_eq!(service.answer(from_origin("POST", "/-/reload", origin)).await.status(), 403);
     }
     assert!(reload.try_recv().is_err());
+
     tokio::spawn(async move { reload.recv().await.unwrap().send(Ok(())) });
     assert_eq!(service.answer(from_origin("POST", "/-/reload", "http://am.example")).await.status(), 200);
 }
@@ -548,6 +579,7 @@ async fn the_web_file_decides_whether_pages_may_be_framed() {
         let (service, _reload) =
             service(&with_file(dir.path(), &format!("http_server_config:\n  headers:\n    {header}")));
         let answer = service.answer(Request::get("/").body(http_body_util::Empty::<Bytes>::new()).unwrap()).await;
+
         let all = |name| {
             Vec::from_iter(answer.headers().get_all(name).iter().map(|value| value.to_str().unwrap())).join(", ")
         };
