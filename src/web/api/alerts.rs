@@ -48,6 +48,7 @@ pub(super) async fn get(handles: &Handles, query: &Query<'_>) -> Result<Answer, 
     let filter = AlertFilter::parse(query, handles.mode)?;
     let now = handles.clock.now();
     let wanted = filter.receivers().map(|receivers| receivers.select(&handles.config.load().config.receivers));
+
     let mut entries = Vec::new();
     let all = Lookahead::new(handles.alerts.fingerprinted()).prefetching(|few| {
         if filter.has_matchers() {
@@ -64,6 +65,7 @@ pub(super) async fn get(handles: &Handles, query: &Query<'_>) -> Result<Answer, 
         }
     }
     entries.sort_unstable_by_key(|(fingerprint, _)| *fingerprint);
+
     let silences = Arc::clone(&handles.silences);
     let dispatcher = handles.dispatcher.clone();
     let inhibitor = handles.dispatcher.inhibitor();
@@ -71,6 +73,7 @@ pub(super) async fn get(handles: &Handles, query: &Query<'_>) -> Result<Answer, 
         prefetch_listed(&silences, few.iter().map(|(_, entry)| &**entry));
         dispatcher.prefetch(few.iter().map(|(fingerprint, _)| *fingerprint));
     });
+
     let silences = Arc::clone(&handles.silences);
     let dispatcher = handles.dispatcher.clone();
     Ok(list(entries, move |out, (_, entry)| {
@@ -81,6 +84,7 @@ pub(super) async fn get(handles: &Handles, query: &Query<'_>) -> Result<Answer, 
         if !muted.is_wanted(&filter) {
             return false;
         }
+
         let receivers = dispatcher.receivers_of(entry.fingerprint(), entry.labels());
         push_alert(out, &entry, &entry.lock(), receivers.iter().map(|name| &**name), &muted, &[]);
         true
@@ -130,18 +134,21 @@ pub(super) fn push_alert<'a>(
     push_time(out, alert.ends_at.unwrap_or_default());
     out.extend_from_slice(b",\"fingerprint\":\"");
     push_fingerprint(out, entry.fingerprint());
+
     out.extend_from_slice(b"\",\"receivers\":");
     push_array(out, receivers, |out, name| {
         out.extend_from_slice(b"{\"name\":");
         push_html_safe(out, name);
         out.push(b'}');
     });
+
     out.extend_from_slice(b",\"startsAt\":");
     push_time(out, alert.starts_at);
     out.extend_from_slice(b",\"status\":");
     push_status(out, muted, muted_by);
     out.extend_from_slice(b",\"updatedAt\":");
     push_time(out, alert.updated_at);
+
     if !alert.generator_url.is_empty() {
         out.extend_from_slice(b",\"generatorURL\":");
         push_html_safe(out, &alert.generator_url);
@@ -156,12 +163,14 @@ fn push_status(out: &mut Vec<u8>, muted: &Muted, muted_by: &[Arc<str>]) {
         out.extend_from_slice(b"{\"inhibitedBy\":[],\"mutedBy\":[],\"silencedBy\":[],\"state\":\"active\"}");
         return;
     }
+
     out.extend_from_slice(b"{\"inhibitedBy\":");
     push_array(out, muted.inhibited_by, |out, source| {
         out.push(b'"');
         push_fingerprint(out, source);
         out.push(b'"');
     });
+
     out.extend_from_slice(b",\"mutedBy\":");
     push_array(out, muted_by, |out, name| push_html_safe(out, name));
     out.extend_from_slice(b",\"silencedBy\":");

@@ -82,6 +82,7 @@ impl HttpBody for Body {
             Content::Chunks(chunks) => chunks.next(),
             Content::Events(events) => ready!(events.poll_recv(cx)),
         };
+
         if next.is_none() {
             self.held.clear();
         }
@@ -152,7 +153,11 @@ impl Fault {
         text.extend_from_slice(b",\"message\":");
         json::push_html_safe(&mut text, &self.message);
         text.push(b'}');
-        let status = StatusCode::from_u16(self.code).ok().filter(|_| self.code < 600);
-        json_body(status.unwrap_or(StatusCode::UNPROCESSABLE_ENTITY), Body::whole(text))
+
+        let status = match StatusCode::from_u16(self.code) {
+            Ok(status) if self.code < 600 => status,
+            _ => StatusCode::UNPROCESSABLE_ENTITY,
+        };
+        json_body(status, Body::whole(text))
     }
 }

@@ -57,6 +57,7 @@ impl AlertFilter {
                 None => open.push(matcher),
             }
         }
+
         if open.is_empty() {
             return Selection::All;
         }

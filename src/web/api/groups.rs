@@ -25,6 +25,7 @@ pub(super) fn get(handles: &Handles, query: &Query<'_>) -> Result<Answer, BadPar
     let filter = AlertFilter::parse(query, handles.mode)?;
     let show_muted = query.flag("muted", true);
     let now = handles.clock.now();
+
     let wanted = filter.receivers().map(|receivers| receivers.select(&handles.config.load().config.receivers));
     let mut groups = handles.dispatcher.groups(|labels, receiver| {
         let is_wanted = wanted.as_ref().is_none_or(|wanted| wanted.has(&receiver.name));
@@ -32,6 +33,7 @@ pub(super) fn get(handles: &Handles, query: &Query<'_>) -> Result<Answer, BadPar
     });
     let receivers = Receivers::of(&groups);
     groups.retain(|group| show_muted || group.muted_by.is_empty());
+
     let writer = Writer {
         silences: Arc::clone(&handles.silences),
         inhibitor: handles.dispatcher.inhibitor(),
@@ -60,6 +62,7 @@ impl Receivers {
         if fingerprints.is_sorted_by(|one, next| one < next) {
             return Receivers::OwnGroup;
         }
+
         let mut by_alert: FingerprintMap<Vec<Arc<str>>> = FingerprintMap::default();
         for group in groups {
             for (fingerprint, _) in &group.alerts {
@@ -69,6 +72,7 @@ impl Receivers {
         for names in by_alert.values_mut() {
             names.sort_unstable();
         }
+
         Receivers::ByAlert(by_alert)
     }
 }
@@ -104,6 +108,7 @@ impl Writer {
             self.open = Some(Open { view, entries, wrote_alert: false });
             return true;
         };
+
         // The first alert is not prefetched here, because it was together with its group.
         let rest =
             |few: &[(_, Arc<Entry>)]| prefetch_listed(&self.silences, few.iter().skip(1).map(|(_, entry)| &**entry));
@@ -125,6 +130,7 @@ impl Writer {
         if !muted.is_wanted(&self.filter) {
             return;
         }
+
         let before: &[u8] = match (open.wrote_alert, self.wrote_group) {
             (true, _) => b",",
             (false, true) => b",{\"alerts\":[",
@@ -133,6 +139,7 @@ impl Writer {
         out.extend_from_slice(before);
         open.wrote_alert = true;
         self.wrote_group = true;
+
         let own = [Arc::clone(&open.view.receiver.name)];
         let names: &[Arc<str>] = match &self.receivers {
             Receivers::OwnGroup => &own,
@@ -148,6 +155,7 @@ fn close(out: &mut Vec<u8>, open: &Open) {
     if !open.wrote_alert {
         return;
     }
+
     out.extend_from_slice(b"],\"labels\":");
     push_labels(out, &open.view.labels, push_string);
     out.extend_from_slice(b",\"receiver\":{\"name\":");

@@ -52,8 +52,9 @@ impl Counters {
 
     fn new(metrics: &Metrics) -> Self {
         let received = |status| metrics.alerts_received_total.with_label_values(&[status, "v2"]);
-        // Exists from the start.
+        // This series exists from the start.
         metrics.alerts_subscriber_channel_writes_total.with_label_values(&["inhibitor"]);
+
         Counters {
             firing: received("firing"),
             resolved: received("resolved"),
@@ -95,15 +96,21 @@ impl Ingest {
     pub fn post(&self, body: &ReadBody, resolve_timeout: Duration) -> Result<Answer, Fault> {
         let text = body_text(body);
         let now = self.clock.now();
+
         let mut warning = None;
         let mut errors = Vec::new();
         let mut no_room = 0;
         let read = alerts_body::read(&text, &mut |drafts| {
-            warning = warning.take().or_else(|| drafts.iter().find_map(|draft| draft.warning(now)));
+            if warning.is_none() {
+                warning = drafts.iter().find_map(|draft| draft.warning(now));
+            }
             self.counters.last_received_ms.store(now.timestamp_millis(), Ordering::Relaxed);
             self.alerts.note_post();
-            no_room += self.intake.accept(&self.validate(drafts, now, resolve_timeout, &mut errors), now);
+
+            let valid = self.validate(drafts, now, resolve_timeout, &mut errors);
+            no_room += self.intake.accept(&valid, now);
         });
+
         let bad_link = read.inspect_err(|fault| log_invalid(&fault.message))?;
         if no_room > 0 {
             return Ok(refused(StatusCode::TOO_MANY_REQUESTS, &self.intake.refusal(no_room)));
@@ -118,6 +125,12 @@ impl Ingest {
             log_invalid(&errors);
             return Ok(refused(StatusCode::BAD_REQUEST, &errors));
         }
+
+        Ok(self.accepted(warning, now))
+    }
+
+    /// The response to valid alerts, with the warnings that their sender should see.
+    fn accepted(&self, warning: Option<String>, now: Time) -> Answer {
         let mut answer = answer::ok();
         if let Some(warning) = warning {
             self.counters.warn(&warning, now);
@@ -126,10 +139,11 @@ impl Ingest {
                 answer.headers_mut().append(header::WARNING, value);
             }
         }
+
         if self.metrics.store_degraded.get() != 0 {
             answer.headers_mut().append(header::WARNING, NOT_STORED);
         }
-        Ok(answer)
+        answer
     }
 
     /// See [`super::Api::take_unknown_alerts`].
@@ -138,12 +152,14 @@ impl Ingest {
         let is_new = |posted: &Posted<'_>| {
             alerts_body::check(posted, self.mode).is_ok() && self.alerts.get(posted.fingerprint).is_none()
         };
+
         let read = alerts_body::read(list, &mut |drafts| {
             // Each listed alert has an end, so none needs `resolve_timeout`.
             let listed = drafts.into_iter().map(|draft| draft.complete(read_at, Duration::ZERO));
             let batch: Vec<_> = listed.filter(is_new).collect();
             count += batch.len() - self.intake.accept(&batch, read_at);
         });
+
         if let Err(fault) = read {
             log_invalid(&fault.message);
         }
@@ -153,7 +169,7 @@ impl Ingest {
     /// When alerts were last posted to this node since its start.
     pub fn last_received_at(&self) -> Option<Time> {
         let at = self.counters.last_received_ms.load(Ordering::Relaxed);
-        (at != 0).then(|| Time::from_timestamp_millis(at)).flatten()
+        if at == 0 { None } else { Time::from_timestamp_millis(at) }
     }
 
     /// Returns the valid alerts, adds the errors of the others to `errors`, and counts both.
@@ -169,13 +185,19 @@ impl Ingest {
         let mut resolved = 0;
         for draft in drafts {
             let posted = draft.complete(now, resolve_timeout);
-            *(if posted.ends_at > now { &mut firing } else { &mut resolved }) += 1;
+            if posted.ends_at > now {
+                firing += 1;
+            } else {
+                resolved += 1;
+            }
+
             match alerts_body::check(&posted, self.mode) {
                 Ok(()) => batch.push(posted),
                 Err(error) if errors.len() < ERRORS_MAX => errors.push(error),
                 Err(_) => {}
             }
         }
+
         self.counters.firing.inc_by(firing);
         self.counters.resolved.inc_by(resolved);
         self.counters.invalid.inc_by(firing + resolved - batch.len() as u64);

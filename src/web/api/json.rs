@@ -49,8 +49,12 @@ pub(super) fn push_array<T>(
 
 /// Writes a time in UTC with milliseconds, not rounded.
 pub(super) fn push_time(out: &mut Vec<u8>, time: Time) {
-    // The zeros are replaced by digits, which is faster than formatting.
-    let mut text = *b"\"0000-00-00T00:00:00.000Z\"";
+    out.extend_from_slice(&quoted_time(time));
+}
+
+/// What [`push_time`] writes.
+#[inline]
+pub(super) fn quoted_time(time: Time) -> [u8; 26] {
     // `DateTime` would apply its time zone again for each field.
     let time = time.naive_utc();
     let year = time.year().clamp(0, 9999).unsigned_abs();
@@ -65,12 +69,15 @@ pub(super) fn push_time(out: &mut Vec<u8>, time: Time) {
         (18, time.second()),
         (21, ms / 10),
     ];
+
+    // The zeros are replaced by digits, which is faster than formatting.
+    let mut text = *b"\"0000-00-00T00:00:00.000Z\"";
     for (at, value) in fields {
         text[at] = digit(value / 10);
         text[at + 1] = digit(value);
     }
     text[23] = digit(ms);
-    out.extend_from_slice(&text);
+    text
 }
 
 fn digit(value: u32) -> u8 {

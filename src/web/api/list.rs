@@ -34,6 +34,7 @@ where
             State::Middle => Vec::with_capacity(PIECE_BYTES + PIECE_BYTES / 8),
             State::Done => return None,
         };
+
         self.state = State::Middle;
         while out.len() < PIECE_BYTES {
             if !(self.step)(&mut self.writer, &mut out) {
@@ -70,6 +71,7 @@ where
 {
     stream((items, false), move |(items, wrote), out| {
         let Some(item) = items.next() else { return false };
+
         let before = out.len();
         if *wrote {
             out.push(b',');
@@ -95,6 +97,7 @@ mod tests {
             out.extend_from_slice(format!("\"{item:0>100}\"").as_bytes());
             keep(item)
         });
+
         let mut body = answer.into_body();
         let mut pieces = Vec::new();
         while let Some(Ok(frame)) = body.frame().await {

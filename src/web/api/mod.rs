@@ -1,8 +1,9 @@
 //! Alertmanager's HTTP API, version 2, and Carillon's additions below `/carillon` (tests/alertmanager/api.md).
 //!
 //! Turns a request whose path is below `/api/v2` into an [`Answer`]. Handlers reach the other modules through
-//! [`Handles`]. Sockets, TLS, authentication, the route prefix and limits of requests are the business of `web`. JSON
-//! is read and written by hand, because requests may contain hundreds of thousands of alerts.
+//! [`Handles`]. Sockets, TLS, authentication, the route prefix and limits of requests are the business of `web`. The
+//! JSON of Alertmanager's routes is read and written by hand, because requests may contain hundreds of thousands of
+//! alerts. Carillon's own routes derive `Serialize`.
 //!
 //! After a 200, a silence is on disk; if it cannot be written, the response is a 500. Alerts are accepted in memory and
 //! written in the background, because they are notified with or without a disk and senders repeat them. While the disk
@@ -22,6 +23,7 @@ mod reachability;
 mod receiver_test;
 mod receivers;
 mod report;
+mod serialized;
 mod silences;
 mod status;
 
@@ -144,6 +146,7 @@ impl<'p> Endpoint<'p> {
                 if let Some(name) = of_receiver {
                     return (!name.is_empty() && !name.contains('/')).then_some(Endpoint::ReceiverTest(name));
                 }
+
                 let id = path.strip_prefix("/silence/")?;
                 (!id.is_empty() && !id.contains('/')).then_some(Endpoint::Silence(id))
             }
@@ -283,11 +286,13 @@ impl Api {
         let (parts, body) = request.into_parts();
         let endpoint = if self.tracer.is_on() { Endpoint::of(path) } else { None };
         let span = endpoint.map_or_else(Default::default, |endpoint| trace::child(endpoint.handler(&parts.method)));
+
         let answer = span.enter(self.answer(path, full_path, &parts, body)).await;
         let mut answer = answer.unwrap_or_else(|fault| {
             span.fail(&fault.message);
             fault.answer()
         });
+
         answer.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
         answer.headers_mut().insert(header::VARY, HeaderValue::from_static("Origin"));
         answer
@@ -306,11 +311,13 @@ impl Api {
         } else {
             media::check_content_type(&parts.headers)?;
         }
+
         let query = parts.uri.query().unwrap_or_default();
         let query = || Query::parse(query);
         let Handles { clock, mode, config, alerts, silences, decisions, .. } = &self.handles;
         let nobody = Visitor::default();
         let user = &parts.extensions.get::<Visitor>().unwrap_or(&nobody).user;
+
         let answer = match (endpoint, &parts.method) {
             (Endpoint::Status, _) => Ok(status::get(&self.handles, &self.status_text)),
             (Endpoint::Receivers, _) => receivers::get(Arc::clone(&config.load().config), *mode, &query()),
@@ -322,15 +329,17 @@ impl Api {
             }
             (Endpoint::Alerts, _) => alerts::get(&self.handles, &query()).await,
             (Endpoint::Silences, &Method::POST) => {
-                Ok(silences::post(silences, user, &self.budget.read(body).await?).await?)
+                let body = self.budget.read(body).await?;
+                Ok(silences::post(silences, user, &body).await?)
             }
             (Endpoint::Silences, _) => silences::get_all(silences, *mode, &query()),
             (Endpoint::Decisions, _) => decisions::get(decisions, alerts, *mode, clock.now(), &query()).await,
             (Endpoint::Report, _) => report::get(&self.handles, &query()).await,
             (Endpoint::Reachability, _) => Ok(reachability::get(&self.reachability_reports().await)),
             (Endpoint::ReceiverTest(name), _) => {
-                Ok(receiver_test::post(self.receiver_tests.get(), name, parts, user, &self.budget.read(body).await?)
-                    .await?)
+                let tests = self.receiver_tests.get();
+                let body = self.budget.read(body).await?;
+                Ok(receiver_test::post(tests, name, parts, user, &body).await?)
             }
             (Endpoint::Silence(id), &Method::DELETE) => Ok(silences::delete(silences, user, &silence_id(id)?).await),
             (Endpoint::Silence(id), _) => Ok(silences::get(silences, &silence_id(id)?)),
@@ -342,11 +351,13 @@ impl Api {
 /// Reads the id in the path of a silence, a UUID with or without hyphens, and returns it in the usual form.
 fn silence_id(escaped: &str) -> Result<String, Fault> {
     let id = percent_decode_str(escaped).decode_utf8_lossy();
-    let parsed = uuid::Uuid::try_parse(&id).ok().filter(|_| !id.starts_with(['{', 'u']));
-    parsed.map(|uuid| uuid.to_string()).ok_or_else(|| {
-        let quoted = crate::go::text::quote(&id);
-        Fault::new(601, format!("silenceID in path must be of type uuid: {quoted}"))
-    })
+    let is_braced_or_urn = id.starts_with(['{', 'u']);
+    if !is_braced_or_urn && let Ok(uuid) = uuid::Uuid::try_parse(&id) {
+        return Ok(uuid.to_string());
+    }
+
+    let quoted = crate::go::text::quote(&id);
+    Err(Fault::new(601, format!("silenceID in path must be of type uuid: {quoted}")))
 }
 
 fn not_allowed(method: &Method, allowed: &[Method]) -> Answer {

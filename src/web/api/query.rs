@@ -10,14 +10,11 @@ pub(super) struct Query<'a>(Vec<(Cow<'a, str>, Cow<'a, str>)>);
 impl<'a> Query<'a> {
     pub fn parse(text: &'a str) -> Self {
         let pairs = text.split('&').filter(|pair| !pair.is_empty() && !pair.contains(';'));
-        Query(
-            pairs
-                .filter_map(|pair| {
-                    let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-                    Some((query_unescape(name).ok()?, query_unescape(value).ok()?))
-                })
-                .collect(),
-        )
+        let decoded = pairs.filter_map(|pair| {
+            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+            Some((query_unescape(name).ok()?, query_unescape(value).ok()?))
+        });
+        Query(decoded.collect())
     }
 
     /// All values of `name` in their order.

@@ -3,12 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
-use http::StatusCode;
+use serde::Serialize;
 
-use super::{
-    answer::{Answer, Body, json_body},
-    json::{push_array, push_string},
-};
+use super::{answer::Answer, serialized};
 
 /// One node's report about the others.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,45 +34,59 @@ pub struct SeenPeer {
 /// Asks all known nodes for their reports, this one included.
 pub type ReachabilitySource = Arc<dyn Fn() -> BoxFuture<'static, Vec<ReachabilityReport>> + Send + Sync>;
 
-impl ReachabilityReport {
-    fn push(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(b"{\"name\":");
-        push_string(out, &self.node);
-        out.extend_from_slice(b",\"state\":");
-        push_string(out, if self.sees.is_some() { "answered" } else { "no answer" });
-        if let Some(sees) = &self.sees {
-            out.extend_from_slice(b",\"sees\":");
-            push_array(out, sees, |out, peer| peer.push(out));
+#[derive(Serialize)]
+struct NodesView<'a> {
+    nodes: Vec<NodeView<'a>>,
+}
+
+#[derive(Serialize)]
+struct NodeView<'a> {
+    name: &'a str,
+    state: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sees: Option<Vec<PeerView<'a>>>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct PeerView<'a> {
+    name: &'a str,
+    state: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    udp: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tcp: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    udp_seconds: Option<f64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tcp_seconds: Option<f64>,
+}
+
+impl<'a> NodeView<'a> {
+    fn of(report: &'a ReachabilityReport) -> Self {
+        NodeView {
+            name: &report.node,
+            state: if report.sees.is_some() { "answered" } else { "no answer" },
+            sees: report.sees.as_ref().map(|peers| peers.iter().map(PeerView::of).collect()),
         }
-        out.push(b'}');
     }
 }
 
-impl SeenPeer {
-    fn push(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(b"{\"name\":");
-        push_string(out, &self.name);
-        out.extend_from_slice(b",\"state\":");
-        push_string(out, self.state);
-        for (key, works) in [("udp", self.udp), ("tcp", self.tcp)] {
-            if let Some(works) = works {
-                out.extend_from_slice(format!(",\"{key}\":{works}").as_bytes());
-            }
+impl<'a> PeerView<'a> {
+    fn of(peer: &'a SeenPeer) -> Self {
+        PeerView {
+            name: &peer.name,
+            state: peer.state,
+            udp: peer.udp,
+            tcp: peer.tcp,
+            udp_seconds: peer.udp_took.as_ref().map(Duration::as_secs_f64),
+            tcp_seconds: peer.tcp_took.as_ref().map(Duration::as_secs_f64),
         }
-        for (key, took) in [("udpSeconds", self.udp_took), ("tcpSeconds", self.tcp_took)] {
-            if let Some(took) = took {
-                out.extend_from_slice(format!(",\"{key}\":{:.6}", took.as_secs_f64()).as_bytes());
-            }
-        }
-        out.push(b'}');
     }
 }
 
 pub(super) fn get(nodes: &[ReachabilityReport]) -> Answer {
-    let mut out = b"{\"nodes\":".to_vec();
-    push_array(&mut out, nodes, |out, report| report.push(out));
-    out.extend_from_slice(b"}\n");
-    json_body(StatusCode::OK, Body::whole(out))
+    serialized::answer(&NodesView { nodes: nodes.iter().map(NodeView::of).collect() })
 }
 
 #[cfg(test)]
@@ -93,12 +104,13 @@ mod tests {
         let path = "/carillon/reachability";
         let get = || async { text(api.handle(path, path, request("GET", path, "")).await).await };
         assert_eq!(get().await, (200, "{\"nodes\":[]}\n".to_owned()), "without a cluster");
+
         let peer = |name: &str, state, udp: Option<bool>, tcp| SeenPeer {
             name: name.to_owned(),
             state,
             udp,
             tcp,
-            udp_took: udp.filter(|works| *works).map(|_| Duration::from_micros(417)),
+            udp_took: (udp == Some(true)).then_some(Duration::from_micros(417)),
             tcp_took: None,
         };
         api.set_reachability_source(Arc::new(move || {
@@ -107,6 +119,7 @@ mod tests {
             let all = all.map(|(node, sees)| ReachabilityReport { node: node.to_owned(), sees, config_hash: None });
             Box::pin(async move { all.to_vec() })
         }));
+
         let expected = concat!(
             r#"{"nodes":[{"name":"a","state":"answered","sees":[{"name":"b\"","state":"alive","udp":true,"udpSeconds":0.000417},"#,
             r#"{"name":"c","state":"down","udp":false,"tcp":false}]},{"name":"b\"","state":"no answer"}]}"#,

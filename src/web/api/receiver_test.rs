@@ -107,11 +107,13 @@ pub(super) async fn post(
     }
     let tests = tests.filter(|tests| tests.open || user.name.is_some());
     let Some(tests) = tests else { return Ok(refused(StatusCode::FORBIDDEN, DISABLED)) };
+
     let request = if body.bytes.is_empty() { Ok(TestRequest::default()) } else { serde_json::from_slice(&body.bytes) };
     let request = match request {
         Ok(request) => request,
         Err(error) => return Ok(refused(StatusCode::BAD_REQUEST, &error.to_string())),
     };
+
     let name = percent_decode_str(name).decode_utf8_lossy().into_owned();
     Ok(match run_test(&tests.run, user, name, request).await {
         Ok(report) => {
@@ -143,6 +145,7 @@ mod tests {
             let user = User { name: Some("login".to_owned()), ..User::default() };
             request.extensions_mut().insert(crate::web::access::Visitor { user, ..Default::default() });
         }
+
         testing::text(api.handle(path, path, request).await).await
     }
 
@@ -152,10 +155,16 @@ mod tests {
                 if receiver != "a/b" {
                     return Err(TestError::NoSuchReceiver(receiver));
                 }
+
                 let outcome = if request.dry_run { TestOutcome::Rehearsed } else { TestOutcome::Sent };
-                let message = String::new();
-                let attempt =
-                    TestAttempt { integration: "webhook", index: 0, attempt: 1, outcome, message, seconds: 0.5 };
+                let attempt = TestAttempt {
+                    integration: "webhook",
+                    index: 0,
+                    attempt: 1,
+                    outcome,
+                    message: String::new(),
+                    seconds: 0.5,
+                };
                 Ok(TestReport { receiver, attempts: vec![attempt] })
             })
         });
@@ -166,11 +175,13 @@ mod tests {
     async fn a_test_needs_a_login_or_the_flag() {
         let api = testing::api(CONFIG);
         assert_eq!(post(&api, "/carillon/receivers/a%2Fb/test", true, "{}").await.0, 403);
+
         enable(&api, false);
         let (status, text) = post(&api, "/carillon/receivers/a%2Fb/test", false, "{}").await;
         assert_eq!(status, 403);
         assert!(text.contains("--web.enable-receiver-test"), "{text}");
         assert_eq!(post(&api, "/carillon/receivers/a%2Fb/test", true, "{}").await.0, 200);
+
         let api = testing::api(CONFIG);
         enable(&api, true);
         assert_eq!(post(&api, "/carillon/receivers/a%2Fb/test", false, "").await.0, 200);
@@ -189,6 +200,7 @@ mod tests {
     async fn the_report_lists_each_attempt() {
         let api = testing::api(CONFIG);
         enable(&api, true);
+
         assert_eq!(
             post(&api, "/carillon/receivers/a%2Fb/test", false, "{\"dryRun\":true}").await.1,
             r#"{"receiver":"a/b","attempts":[{"integration":"webhook","index":0,"attempt":1,"outcome":"rehearsed","seconds":0.5}]}"#

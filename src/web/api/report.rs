@@ -25,6 +25,7 @@ pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Resul
     let since = since.unwrap_or(until.unwrap_or(now) - TimeDelta::days(7));
     let terms = Terms::read(text("by"), text("night"), text("tz"))
         .map_err(|(name, why)| BadParameter(format!("bad {name}: {why}")))?;
+
     let format = text("format").unwrap_or("json");
     if !matches!(format, "json" | "csv") {
         return Err(BadParameter("bad parameter format: neither json nor csv".to_owned()));
@@ -32,24 +33,31 @@ pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Resul
     if since >= until.unwrap_or(now) {
         return Err(BadParameter("bad parameter since: the period is empty".to_owned()));
     }
+
     let words = parameters.all("word").map(str::to_lowercase).collect();
     let query = Query { matchers, words, receiver, since: Some(since), until, ..Query::default() };
     let has_heartbeats: bool = text("heartbeats")
         .map_or(Ok(true), str::parse)
         .map_err(|_| BadParameter("bad parameter heartbeats: neither true nor false".to_owned()))?;
+
     let mut account = Account::read(&handles.decisions, &query, now).await;
     let heartbeats_left_out = if has_heartbeats { 0 } else { account.leave_out_heartbeats() };
     let report = Report::of(&account, since, &terms, &handles.silences.all(), handles.silences.kept_from(now));
     let shadow = handles.shadow.as_ref().map(|log| log.compare(&query, &terms, now));
     let report = Report { heartbeats_left_out, shadow, ..report };
-    if format == "json" {
-        return Ok(json_body(StatusCode::OK, Body::whole(format!("{}\n", serde_json::json!(report)))));
+
+    if format == "csv" {
+        return Ok(csv_file(&report));
     }
+    Ok(json_body(StatusCode::OK, Body::whole(format!("{}\n", serde_json::json!(report)))))
+}
+
+fn csv_file(report: &Report) -> Answer {
     // Spreadsheets take the encoding from the byte order mark.
     let mut answer = Answer::new(Body::whole(format!("\u{feff}{}", report.csv())));
-    answer.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("text/csv; charset=utf-8"));
+
+    let headers = answer.headers_mut();
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/csv; charset=utf-8"));
+    headers.insert(header::CONTENT_DISPOSITION, HeaderValue::from_static("attachment; filename=report.csv"));
     answer
-        .headers_mut()
-        .insert(header::CONTENT_DISPOSITION, HeaderValue::from_static("attachment; filename=report.csv"));
-    Ok(answer)
 }

@@ -28,6 +28,7 @@ pub(super) fn get_all(silences: &Silences, mode: ParseMode, query: &Query<'_>) -
         pending: query.flag("pending", true),
         expired: query.flag("expired", true),
     };
+
     let found = silences.query(&wanted);
     if let Some((silence, _)) = found.iter().find(|(silence, _)| silence.matchers().is_none()) {
         return Ok(several_sets(silence));
@@ -37,6 +38,7 @@ pub(super) fn get_all(silences: &Silences, mode: ParseMode, query: &Query<'_>) -
 
 pub(super) fn get(silences: &Silences, id: &str) -> Answer {
     let Some((silence, state)) = silences.get(id) else { return empty(StatusCode::NOT_FOUND) };
+
     let mut out = Vec::with_capacity(512);
     if !push_silence(&mut out, &silence, state) {
         return several_sets(&silence);
@@ -87,6 +89,7 @@ fn draft(body: SilenceBody<'_>) -> Draft {
     let given = |time| (!is_go_zero(time)).then_some(time);
     let matchers = body.matchers.into_iter();
     let annotations = body.annotations.into_iter();
+
     Draft {
         id: (!body.id.is_empty()).then(|| body.id.into_owned()),
         matchers: matchers
@@ -103,12 +106,14 @@ fn draft(body: SilenceBody<'_>) -> Draft {
 /// Returns false, and writes nothing, for a silence with several sets of matchers.
 fn push_silence(out: &mut Vec<u8>, silence: &Silence, state: State) -> bool {
     let Some(matchers) = silence.matchers() else { return false };
+
     out.extend_from_slice(b"{\"id\":");
     push_html_safe(out, silence.id.as_str());
     out.extend_from_slice(b",\"status\":{\"state\":\"");
     out.extend_from_slice(state.as_str().as_bytes());
     out.extend_from_slice(b"\"},\"updatedAt\":");
     push_time(out, silence.updated_at);
+
     if let Some(update) = silence.last_update() {
         out.extend_from_slice(b",\"updatedBy\":");
         push_html_safe(out, &update.by);
@@ -119,6 +124,7 @@ fn push_silence(out: &mut Vec<u8>, silence: &Silence, state: State) -> bool {
         out.extend_from_slice(b",\"annotations\":");
         push_object(out, silence.annotations.iter().map(|(name, value)| (&**name, &**value)), push_html_safe);
     }
+
     out.extend_from_slice(b",\"comment\":");
     push_html_safe(out, &silence.comment);
     out.extend_from_slice(b",\"createdBy\":");
@@ -141,6 +147,7 @@ fn push_matcher(out: &mut Vec<u8>, matcher: &Matcher) {
         b"{\"isEqual\":false,\"isRegex\":"
     });
     out.extend_from_slice(if op.is_regex() { b"true,\"name\":" } else { b"false,\"name\":" });
+
     push_html_safe(out, matcher.name());
     out.extend_from_slice(b",\"value\":");
     push_html_safe(out, matcher.value());

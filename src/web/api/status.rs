@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use super::{
     Handles,
     answer::{Answer, Body, json_body},
-    json::{push_array, push_string, push_time},
+    json::{push_array, push_object, push_string, push_time},
 };
 use crate::{
     base::{clock::Time, metrics::BuildInfo},
@@ -100,6 +100,7 @@ impl MemberStatus {
         text("{\"name\":", &self.name);
         text(",\"address\":", &self.address);
         text(",\"state\":", self.state);
+
         let program = match self.program {
             Program::Carillon => "carillon",
             Program::Alertmanager => "alertmanager",
@@ -108,8 +109,10 @@ impl MemberStatus {
         if !self.version.is_empty() {
             text(",\"version\":", &self.version);
         }
+
         let seconds = |duration: Duration| format!("{:.3}", duration.as_secs_f64());
         let offset = self.clock_offset.map(|offset| format!("{}", offset.num_milliseconds()));
+        let of_peer = |works: Option<bool>| if self.is_self { None } else { works.map(|works| works.to_string()) };
         let numbers = [
             ("self", Some(self.is_self.to_string())),
             ("position", self.position.map(|position| position.to_string())),
@@ -117,9 +120,10 @@ impl MemberStatus {
             ("roundTripSeconds", self.round_trip.map(|time| format!("{:.6}", time.as_secs_f64()))),
             ("clockOffsetMilliseconds", offset),
             ("unacknowledgedDeltas", (!self.is_self).then(|| self.unacknowledged.to_string())),
-            ("udp", self.udp.filter(|_| !self.is_self).map(|works| works.to_string())),
-            ("tcp", self.tcp.filter(|_| !self.is_self).map(|works| works.to_string())),
+            ("udp", of_peer(self.udp)),
+            ("tcp", of_peer(self.tcp)),
         ];
+
         for (key, value) in numbers {
             if let Some(value) = value {
                 out.extend_from_slice(format!(",\"{key}\":{value}").as_bytes());
@@ -144,6 +148,7 @@ impl ClusterStatus {
             push_string(out, name);
             out.push(b',');
         }
+
         out.extend_from_slice(b"\"peers\":");
         push_array(out, &self.peers, |out, peer| {
             out.extend_from_slice(b"{\"address\":");
@@ -152,15 +157,15 @@ impl ClusterStatus {
             push_string(out, &peer.name);
             out.push(b'}');
         });
+
+        let status = match (&self.name, self.settled) {
+            (None, _) => "disabled",
+            (Some(_), false) => "settling",
+            (Some(_), true) => "ready",
+        };
         out.extend_from_slice(b",\"status\":");
-        push_string(
-            out,
-            match (&self.name, self.settled) {
-                (None, _) => "disabled",
-                (Some(_), false) => "settling",
-                (Some(_), true) => "ready",
-            },
-        );
+        push_string(out, status);
+
         if !self.members.is_empty() {
             out.extend_from_slice(b",\"members\":");
             push_array(out, &self.members, |out, member| member.push(out));
@@ -186,14 +191,15 @@ type Cached = (Arc<str>, Arc<[u8]>);
 impl StatusText {
     fn get(&self, original: &Arc<str>, make: impl FnOnce() -> Vec<u8>) -> Arc<[u8]> {
         let mut cached = self.0.lock();
-        match &*cached {
-            Some((of, text)) if Arc::ptr_eq(of, original) => Arc::clone(text),
-            _ => {
-                let text: Arc<[u8]> = make().into();
-                *cached = Some((Arc::clone(original), Arc::clone(&text)));
-                text
-            }
+        if let Some((of, text)) = &*cached
+            && Arc::ptr_eq(of, original)
+        {
+            return Arc::clone(text);
         }
+
+        let text: Arc<[u8]> = make().into();
+        *cached = Some((Arc::clone(original), Arc::clone(&text)));
+        text
     }
 }
 
@@ -201,8 +207,13 @@ impl StatusText {
 /// of the configuration leaves out `group_by: []`.
 fn ungrouped<'r>(route: &'r Route, is_grouped_above: bool, found: &mut Vec<&'r str>) {
     let is_grouped = route.group_by_all || !route.group_by.is_empty();
-    found.extend(Some(&*route.id).filter(|_| is_grouped_above && !is_grouped));
-    route.routes.iter().for_each(|child| ungrouped(child, is_grouped_above || is_grouped, found));
+    if is_grouped_above && !is_grouped {
+        found.push(&route.id);
+    }
+
+    for child in &route.routes {
+        ungrouped(child, is_grouped_above || is_grouped, found);
+    }
 }
 
 fn rest(loaded: &Loaded, started_at: Time, build: BuildInfo) -> Vec<u8> {
@@ -210,40 +221,35 @@ fn rest(loaded: &Loaded, started_at: Time, build: BuildInfo) -> Vec<u8> {
     let mut out = Vec::with_capacity(original.len() + original.len() / 8 + 256);
     out.extend_from_slice(b",\"config\":{\"original\":");
     push_string(&mut out, original);
+
     let mut routes = Vec::new();
     ungrouped(&loaded.config.route, false, &mut routes);
     if !routes.is_empty() {
         out.extend_from_slice(b",\"ungroupedRoutes\":");
         push_array(&mut out, &routes, |out, id| push_string(out, id));
     }
+
     out.extend_from_slice(b"},\"uptime\":");
     push_time(&mut out, started_at);
-    out.extend_from_slice(b",\"versionInfo\":{");
-    for (index, (name, value)) in [
+
+    let version_info = [
         ("branch", build.branch),
         ("buildDate", build.build_date),
         ("buildUser", build.build_user),
         ("goVersion", build.go_version),
         ("revision", build.revision),
         ("version", build.version),
-    ]
-    .into_iter()
-    .enumerate()
-    {
-        if index > 0 {
-            out.push(b',');
-        }
-        push_string(&mut out, name);
-        out.push(b':');
-        push_string(&mut out, value);
-    }
-    out.extend_from_slice(b"}}\n");
+    ];
+    out.extend_from_slice(b",\"versionInfo\":");
+    push_object(&mut out, version_info.into_iter(), push_string);
+    out.extend_from_slice(b"}\n");
     out
 }
 
 pub(super) fn get(handles: &Handles, cache: &StatusText) -> Answer {
     let loaded = handles.config.load();
     let rest = cache.get(&loaded.original, || rest(&loaded, handles.started_at, handles.build));
+
     let mut out = Vec::with_capacity(rest.len() + 128);
     out.extend_from_slice(b"{\"cluster\":");
     let held_ends = handles.dispatcher.held_ends(handles.clock.now());

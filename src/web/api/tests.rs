@@ -61,6 +61,7 @@ async fn a_posted_alert_is_listed_byte_for_byte_as_by_alertmanager() {
     let alert = json!({"labels": {"team": "x", "alertname": "a<&>"}, "annotations": {"s": "é\u{2028}"}, "generatorURL": "http://x/?a&b",
         "startsAt": "2026-01-01T02:00:00.1239+02:00", "endsAt": "2999-01-01T00:00:00Z"});
     post(&api, json!([alert])).await;
+
     let (status, body) = ask(&api, "GET", "/api/v2/alerts", "").await;
     let updated = serde_json::from_str::<Value>(&body).unwrap()[0]["updatedAt"].as_str().unwrap().to_owned();
     assert_eq!(status, 200);
@@ -86,6 +87,7 @@ async fn of_a_mixed_batch_valid_alerts_are_accepted_and_all_errors_returned() {
     let body = r#"[{"labels":{"alertname":"good"}},{"labels":{"alertname":""}},{"labels":{"":"x"}}]"#;
     let error = "\"at least one label pair required\\ninvalid label set: invalid name \\\"\\\"\"\n";
     assert_eq!(ask(&api, "POST", "/api/v2/alerts", body).await, (400, error.into()));
+
     assert_eq!(names(&get(&api, "alerts").await), ["good"]);
     assert_eq!(api.metrics.alerts_received_total.with_label_values(&["firing", "v2"]).get(), 3);
     assert_eq!(api.metrics.alerts_invalid_total.with_label_values(&["v2"]).get(), 2);
@@ -105,6 +107,7 @@ async fn alerts_are_selected_by_labels_receivers_and_state() {
         ]),
     )
     .await;
+
     for (query, want) in [
         ("", vec!["both", "src", "tgt", "y"]),
         ("?filter=team%3D%22x%22", vec!["both"]),
@@ -119,6 +122,7 @@ async fn alerts_are_selected_by_labels_receivers_and_state() {
     ] {
         assert_eq!(names(&get(&api, &format!("alerts{query}")).await), want, "{query}");
     }
+
     let target = &get(&api, "alerts?active=false").await[0];
     assert_eq!(target["status"]["inhibitedBy"][0], get(&api, "alerts?filter=alertname%3Dsrc").await[0]["fingerprint"]);
     assert_eq!(target["status"]["state"], "suppressed");
@@ -157,6 +161,7 @@ async fn groups_list_their_alerts_with_all_receivers_of_each() {
         ]),
     )
     .await;
+
     let groups = get(&api, "alerts/groups").await;
     let shape: Vec<_> = groups
         .as_array()
@@ -173,6 +178,7 @@ async fn groups_list_their_alerts_with_all_receivers_of_each() {
     assert_eq!(shape, [("a", "default", 2), ("b", "team-x", 1), ("b", "team-y", 1)]);
     assert_eq!(groups[1]["alerts"][0]["receivers"], json!([{"name": "team-x"}, {"name": "team-y"}]));
     assert_eq!(groups[0]["routeLabels"], json!({}));
+
     let of_y = get(&api, "alerts/groups?receiver=team-y").await;
     assert_eq!(of_y[0]["alerts"][0]["receivers"], json!([{"name": "team-y"}]));
     assert_eq!(get(&api, "alerts/groups?filter=n%3D9").await, json!([]));
@@ -183,20 +189,24 @@ async fn groups_list_their_alerts_with_all_receivers_of_each() {
 async fn a_silence_is_created_listed_and_deleted() {
     let api = api(CONFIG);
     post(&api, json!([{"labels": {"alertname": "a"}}])).await;
+
     let silence = json!({"matchers": [{"name": "alertname", "value": "a", "isRegex": false}], "startsAt": "2020-01-01T00:00:00Z",
         "endsAt": "2999-01-01T00:00:00Z", "createdBy": "m<e", "comment": "c"});
     let (status, body) = ask(&api, "POST", "/api/v2/silences", &silence.to_string()).await;
     let id = serde_json::from_str::<Value>(&body).unwrap()["silenceID"].as_str().unwrap().to_owned();
     assert_eq!(status, 200);
+
     let (_, one) = ask(&api, "GET", &format!("/api/v2/silence/{}", id.to_uppercase()), "").await;
     assert!(
         one.starts_with(&format!("{{\"id\":\"{id}\",\"status\":{{\"state\":\"active\"}},\"updatedAt\":\"")),
         "{one}"
     );
     assert!(one.contains(r#""comment":"c","createdBy":"m\u003ce","endsAt":"2999-01-01T00:00:00.000Z","matchers":[{"isEqual":true,"isRegex":false,"name":"alertname","value":"a"}],"startsAt":""#), "{one}");
+
     assert_eq!(get(&api, "alerts").await[0]["status"]["silencedBy"], json!([id]));
     assert_eq!(get(&api, "alerts?silenced=false").await, json!([]));
     assert_eq!(get(&api, "silences?filter=alertname%3Da").await.as_array().unwrap().len(), 1);
+
     assert_eq!(ask(&api, "DELETE", &format!("/api/v2/silence/{id}"), "").await, (200, String::new()));
     assert_eq!(get(&api, "silences").await[0]["status"]["state"], "expired");
     assert_eq!(get(&api, "silences?expired=false").await, json!([]));
@@ -214,6 +224,7 @@ async fn unknown_and_invalid_silences_are_refused() {
             (422, r#"{"code":601,"message":"silenceID in path must be of type uuid: \"abc\""}"#)
         );
     }
+
     let silence = |id: &str, value: &str, end: &str| {
         json!({"id": id, "matchers": [{"name": "a", "value": value, "isRegex": true}], "startsAt": "2020-01-01T00:00:00Z",
             "endsAt": end, "createdBy": "", "comment": ""}).to_string()
@@ -237,12 +248,14 @@ async fn paths_methods_and_media_types_are_checked_in_that_order() {
     let api = api(CONFIG);
     let not_found = r#"{"code":404,"message":"path /api/v2/a\u0026b was not found"}"#;
     assert_eq!(ask(&api, "PUT", "/api/v2/a&b", "").await, (404, not_found.into()));
+
     let put = answer(&api, request("PUT", "/api/v2/alerts", "")).await;
     assert_eq!(
         (put.status().as_u16(), &put.headers()[header::ALLOW]),
         (405, &header::HeaderValue::from_static("GET,POST"))
     );
     assert_eq!(text(put).await.1, r#"{"code":405,"message":"method PUT is not allowed, but [GET,POST] are"}"#);
+
     let with = |name: &str, value: &str, body: &str| {
         Request::post("/api/v2/alerts").header(name, value).body(Full::from(body.to_owned())).unwrap()
     };
@@ -270,14 +283,17 @@ async fn a_storm_is_refused_and_what_gives_way_leaves_its_group() {
             "x".repeat(1 << 20)
         )
     };
+
     let mut answers = Vec::new();
     for (name, number) in (0..70).map(|number| ("Storm", number)).chain([("Other", 0)]) {
         answers.push(ask(&api, "POST", "/api/v2/alerts", &format!("[{}]", alert(name, number))).await);
     }
+
     let (status, text) = &answers[69];
     assert!(*status == 429 && text.contains("--alerts.max-memory=64MB") && text.contains("Storm"), "{status} {text}");
     assert_eq!((answers[0].0, answers[70].0), (200, 200));
     assert_eq!((api.metrics.alerts_refused_total.get(), api.metrics.alerts_evicted_total.get()), (7, 1));
+
     let grouped: usize = api
         .dispatcher
         .groups(|_, _| crate::pipeline::dispatch::Selection::<fn(&crate::alert::Labels) -> bool>::All)
@@ -298,6 +314,7 @@ async fn a_body_that_is_too_large_is_refused() {
 async fn alerts_are_accepted_without_a_disk_with_a_warning() {
     let api = api(CONFIG);
     api.metrics.store_degraded.set(1);
+
     let body = r#"[{"labels":{"alertname":"a"}}]"#;
     let taken = answer(&api, request("POST", "/api/v2/alerts", body)).await;
     let warning = taken.headers()[header::WARNING].to_str().unwrap();
@@ -312,6 +329,7 @@ async fn status_and_receivers_show_the_configuration() {
     assert_eq!(status["cluster"], json!({"peers": [], "status": "disabled"}));
     assert_eq!(status["versionInfo"]["version"], crate::app::BUILD.version);
     assert_eq!(status["config"]["original"], *api.config.load().original);
+
     assert_eq!(
         get(&api, "receivers?receiver_matchers=owner%3Dxavier").await,
         json!([{"labels": {"name": "team-x", "owner": "xavier"}, "name": "team-x"}])
@@ -326,6 +344,7 @@ async fn a_long_list_is_streamed_completely() {
         .map(|n| json!({"labels": {"alertname": "a", "n": n.to_string()}, "annotations": {"x": "y".repeat(300)}}))
         .collect();
     post(&api, json!(alerts)).await;
+
     let long = answer(&api, request("GET", "/api/v2/alerts", "")).await;
     assert_eq!(long.body().known_len(), None);
     assert_eq!(serde_json::from_str::<Value>(&text(long).await.1).unwrap().as_array().unwrap().len(), 500);

@@ -66,6 +66,7 @@ pub fn read<'a>(text: &'a str, take: &mut dyn FnMut(Vec<Draft<'a>>)) -> Result<O
     if Reader::is_blank(text) {
         return Err(Fault::required("alerts", "body"));
     }
+
     let parse = |take: &mut dyn FnMut(Vec<Draft<'a>>)| {
         let mut list = List::default();
         list.read(&mut Reader::new(text), take).map_err(|error| fault(&error.to_string()))?;
@@ -75,6 +76,7 @@ pub fn read<'a>(text: &'a str, take: &mut dyn FnMut(Vec<Draft<'a>>)) -> Result<O
             (None, None) => Ok((list.drafts, list.bad_link)),
         }
     };
+
     // A long list is read twice, since an error at its end refuses all of it.
     let mut is_long = false;
     let checked = parse(&mut |_| is_long = true)?;
@@ -118,6 +120,7 @@ impl<'a> List<'a> {
         if self.type_error.is_some() {
             return reader.skip();
         }
+
         let mut element = Element::default();
         match reader.kind()? {
             Kind::Object => reader.object(|reader, name| element.field(reader, &name))?,
@@ -131,6 +134,7 @@ impl<'a> List<'a> {
                 return reader.skip();
             }
         }
+
         let mut draft = element.draft;
         self.type_error = element.times_error.or(element.labels_error).map(|error| draft.with_alert(index, &error));
         if self.schema.is_none() {
@@ -166,12 +170,11 @@ struct Element<'a> {
 
 impl<'a> Element<'a> {
     fn field(&mut self, reader: &mut Reader<'a>, name: &str) -> Result<(), SyntaxError> {
-        let Some(field) = ["labels", "annotations", "startsAt", "endsAt", "generatorURL", "status"]
-            .iter()
-            .find(|known| name == **known || name.eq_ignore_ascii_case(known))
-        else {
+        let known = ["labels", "annotations", "startsAt", "endsAt", "generatorURL", "status"];
+        let Some(field) = known.iter().find(|known| name == **known || name.eq_ignore_ascii_case(known)) else {
             return reader.skip();
         };
+
         let draft = &mut self.draft;
         match *field {
             "labels" => keep(&mut self.labels_error, read_map(reader, "Alert.labels", &mut draft.labels)?),
@@ -228,6 +231,7 @@ pub fn read_map<'a>(reader: &mut Reader<'a>, place: &str, map: &mut Option<Pairs
                         return reader.skip();
                     }
                 };
+
                 pairs.push((name, value));
                 Ok(())
             })?;
@@ -249,13 +253,11 @@ fn read_zoned_time(reader: &mut Reader<'_>, time: &mut Option<Time>, zone: &mut 
     match reader.kind()? {
         Kind::String => {
             let text = reader.string()?;
-            Ok(match parse_zoned_time(&text) {
-                Ok((read, minutes)) => {
-                    (*time, *zone) = (Some(read), Zone(minutes));
-                    Ok(())
-                }
-                Err(_) => Err(gotime::parse_error(&text)),
-            })
+            let Ok((read, minutes)) = parse_zoned_time(&text) else { return Ok(Err(gotime::parse_error(&text))) };
+
+            *time = Some(read);
+            *zone = Zone(minutes);
+            Ok(Ok(()))
         }
         Kind::Null => reader.skip().map(Ok),
         kind => {
@@ -286,6 +288,7 @@ impl<'a> Draft<'a> {
         if url.is_empty() || is_request_uri(url) {
             return None;
         }
+
         let message = format!("{index}.generatorURL in body must be of type uri: {}", quote(url));
         self.generator_url = Cow::Borrowed("");
         Some(Fault::new(601, message))
@@ -317,9 +320,11 @@ impl<'a> Draft<'a> {
         sort_pairs(&mut labels);
         let mut annotations = self.annotations;
         sort_pairs(&mut annotations);
+
         let starts_at = self.starts_at.filter(|start| !is_go_zero(*start));
         let ends_at = self.ends_at.filter(|end| !is_go_zero(*end));
         let end = if ends_at.is_some() { self.zones.end } else { Zone::LOCAL };
+
         Posted {
             fingerprint: fingerprint_of(labels.iter().map(|(name, value)| (&**name, &**value))),
             labels,
@@ -346,6 +351,7 @@ pub fn check(posted: &Posted<'_>, mode: ParseMode) -> Result<(), String> {
     if posted.labels.is_empty() {
         return Err("at least one label pair required".into());
     }
+
     check_names(&posted.labels, mode).map_err(|name| format!("invalid label set: invalid name {}", quote(name)))?;
     check_names(&posted.annotations, mode).map_err(|name| format!("invalid annotations: invalid name {}", quote(name)))
 }
@@ -402,6 +408,7 @@ mod tests {
         let warning = |body: &str| read(body).unwrap().0.remove(0).warning(now());
         let resolved = r#"[{"labels":{"alertname":"A"},"status":"resolved"}]"#;
         assert_eq!(warning(resolved).unwrap(), "\"A\" says resolved without endsAt: it is taken for firing");
+
         let old = (now() - TimeDelta::hours(2)).to_rfc3339();
         let late = format!(r#"[{{"labels":{{"alertname":"A"}},"endsAt":"{old}"}}]"#);
         assert_eq!(warning(&late).unwrap(), "\"A\" ended 120 minutes ago: is the sender's clock behind?");
@@ -433,6 +440,7 @@ mod tests {
         ] {
             assert_eq!(refused(body), (400, message.to_owned()), "{body}");
         }
+
         assert!(refused("[1]").1.starts_with(
             "… json: cannot unmarshal number into Go value of type struct { Annotations models.LabelSet \"json:\\\"ann"
         ));
@@ -470,8 +478,10 @@ mod tests {
         let minutes = |n: u64| now() + delta(Duration::from_secs(60 * n));
         let alert = posted(r#"[{"labels":{"a":"b"},"endsAt":"0001-01-01T00:00:00.000Z"}]"#);
         assert_eq!((alert.starts_at, alert.ends_at, alert.timeout), (now(), minutes(5), true));
+
         let alert = posted(r#"[{"labels":{"a":"b"},"endsAt":"2026-01-01T00:07:00Z"}]"#);
         assert_eq!((alert.starts_at, alert.ends_at, alert.timeout), (minutes(7), minutes(7), false));
+
         let alert = posted(r#"[{"labels":{"a":"b"},"endsAt":""}]"#);
         assert_eq!(alert.ends_at, DateTime::UNIX_EPOCH);
     }

@@ -15,12 +15,14 @@ pub fn parse_error(text: &str) -> String {
                 quote(element)
             );
         };
+
         let read = rest.get(..width).unwrap_or_default();
         if element == "01" && !("01"..="12").contains(&read) {
             return format!("parsing time {shown}: month out of range");
         }
         rest = after;
     }
+
     if rest.is_empty() {
         return format!("parsing time {shown}: day out of range");
     }

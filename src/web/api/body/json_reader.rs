@@ -103,6 +103,7 @@ impl<'a> Reader<'a> {
                 }
             }
         }
+
         self.leave();
         Ok(())
     }
@@ -120,6 +121,7 @@ impl<'a> Reader<'a> {
                     return Err(self.unexpected("after object key"));
                 }
                 self.at += 1;
+
                 field(self, name)?;
                 match self.next_byte()? {
                     b',' => self.at += 1,
@@ -128,6 +130,7 @@ impl<'a> Reader<'a> {
                 }
             }
         }
+
         self.leave();
         Ok(())
     }
@@ -141,6 +144,7 @@ impl<'a> Reader<'a> {
             self.at += 1;
             return Ok(Cow::Borrowed(text));
         }
+
         self.string_with_escapes(start)
     }
 
@@ -159,6 +163,7 @@ impl<'a> Reader<'a> {
                 Some(_) => return Err(self.unexpected("in string")),
                 None => return Err(end()),
             }
+
             copied = self.at;
             self.at += plain_length(self.rest_from(self.at));
         }
@@ -181,6 +186,7 @@ impl<'a> Reader<'a> {
             }
             _ => return Err(self.bad_escape(start)),
         };
+
         self.at += 1;
         text.push(plain);
         Ok(())
@@ -191,6 +197,7 @@ impl<'a> Reader<'a> {
         if let Some(character) = char::from_u32(u32::from(unit)) {
             return character;
         }
+
         let place = self.at;
         if self.rest_from(place).starts_with(b"\\u") {
             self.at += 1;
@@ -199,6 +206,7 @@ impl<'a> Reader<'a> {
                 return character;
             }
         }
+
         self.at = place;
         char::REPLACEMENT_CHARACTER
     }
@@ -217,6 +225,7 @@ impl<'a> Reader<'a> {
             };
             unit = unit << 4 | u16::from(digit);
         }
+
         self.at += 1;
         Ok(unit)
     }
@@ -236,10 +245,12 @@ impl<'a> Reader<'a> {
         } else {
             self.digits()?;
         }
+
         if self.byte() == Some(b'.') {
             self.at += 1;
             self.digits()?;
         }
+
         if matches!(self.byte(), Some(b'e' | b'E')) {
             self.at += 1;
             if matches!(self.byte(), Some(b'+' | b'-')) {
@@ -257,6 +268,7 @@ impl<'a> Reader<'a> {
             Some(_) => return Err(self.unexpected("in numeric literal")),
             None => return Err(end()),
         }
+
         while matches!(self.byte(), Some(b'0'..=b'9')) {
             self.at += 1;
         }
@@ -329,6 +341,7 @@ fn plain_length(bytes: &[u8]) -> usize {
     const ONES: u64 = 0x0101_0101_0101_0101;
     const HIGHS: u64 = 0x8080_8080_8080_8080;
     let zero_bytes = |word: u64| word.wrapping_sub(ONES) & !word & HIGHS;
+
     let (words, tail) = bytes.as_chunks::<8>();
     for (index, word) in words.iter().enumerate() {
         let word = u64::from_le_bytes(*word);
@@ -341,6 +354,7 @@ fn plain_length(bytes: &[u8]) -> usize {
             return 8 * index + found.trailing_zeros() as usize / 8;
         }
     }
+
     let plain = |byte: &&u8| !matches!(**byte, b'"' | b'\\' | 0..0x20);
     bytes.len() - tail.len() + tail.iter().take_while(plain).count()
 }
@@ -398,7 +412,8 @@ mod tests {
     proptest! {
         #[test]
         fn no_text_panics(text in any::<String>(), near in "[\\[\\]{}\":,\\\\ul0-9e.\\- \\n]{0,40}") {
-            let _ = (Reader::new(&text).skip(), Reader::new(&near).skip());
+            let _ = Reader::new(&text).skip();
+            let _ = Reader::new(&near).skip();
         }
 
         #[test]

@@ -12,11 +12,13 @@ pub fn check_content_type(headers: &HeaderMap) -> Result<(), Fault> {
     if value == "application/json" {
         return Ok(());
     }
+
     let text = String::from_utf8_lossy(value.as_bytes());
     let malformed = |why: &str| {
         let quoted = crate::go::text::quote(&text);
         Fault::new(400, format!("parsing Content-Type header from {quoted} failed, because {why}"))
     };
+
     let (media, parameters) = text.split_once(';').unwrap_or((&text, ""));
     let media = media.trim().to_ascii_lowercase();
     if media.is_empty() {
@@ -31,6 +33,7 @@ pub fn check_content_type(headers: &HeaderMap) -> Result<(), Fault> {
     if !are_parameters(parameters) {
         return Err(malformed("mime: invalid media parameter"));
     }
+
     if media == "application/json" { Ok(()) } else { Err(unsupported(&media)) }
 }
 
@@ -49,14 +52,16 @@ fn are_parameters(text: &str) -> bool {
         if parameter.is_empty() {
             return index == 0 && !text.contains(';');
         }
+
         parameter.split_once('=').is_some_and(|(name, value)| {
-            let quoted = value.len() >= 2 && value.starts_with('"') && value.ends_with('"');
-            !name.is_empty()
-                && name.bytes().all(is_token_byte)
-                && !value.is_empty()
-                && (quoted || value.bytes().all(is_token_byte))
+            let is_quoted = value.len() >= 2 && value.starts_with('"') && value.ends_with('"');
+            is_token(name) && (is_quoted || is_token(value))
         })
     })
+}
+
+fn is_token(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(is_token_byte)
 }
 
 /// Requires a client that accepts JSON. Called only for requests without a body.
@@ -115,6 +120,7 @@ mod tests {
             content_type(""),
             Err("415 unsupported media type \"application/octet-stream\", only [application/json] are allowed".into())
         );
+
         for (value, why) in [
             ("json", "mediatype: malformed: \"json\" has no subtype"),
             (";", "mime: no media type"),

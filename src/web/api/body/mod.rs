@@ -68,6 +68,7 @@ impl BodyBudget {
         if expected > self.body_bytes_max {
             return Err(self.too_large());
         }
+
         let mut share = self.share(expected.min(RESERVED_BYTES_MAX))?;
         let mut bytes = BytesMut::new();
         while let Some(frame) = std::future::poll_fn(|cx| body.as_mut().poll_frame(cx)).await {
@@ -80,6 +81,7 @@ impl BodyBudget {
             if bytes.len() + data.len() > self.body_bytes_max {
                 return Err(self.too_large());
             }
+
             if bytes.is_empty() {
                 bytes.reserve(expected.clamp(data.len(), RESERVED_BYTES_MAX.max(data.len())));
             }
@@ -90,6 +92,7 @@ impl BodyBudget {
             }
             bytes.extend_from_slice(&data);
         }
+
         Ok(ReadBody { bytes: bytes.freeze(), _share: share })
     }
 
@@ -111,11 +114,13 @@ impl BodyBudget {
         if missing == 0 {
             return Ok(());
         }
+
         let more = u32::try_from(missing).ok().and_then(|n| Arc::clone(&self.pieces).try_acquire_many_owned(n).ok());
         let Some(more) = more else {
             self.too_many.inc();
             return Err(Fault::new(503, "too many large request bodies at once, try again later"));
         };
+
         match share {
             Some(share) => share.merge(more),
             None => *share = Some(more),
@@ -156,6 +161,7 @@ mod tests {
     async fn a_body_that_stalls_times_out_and_frees_its_share() {
         let metrics = Metrics::new(MetricsOptions::default(), BUILD, &Clock::system());
         let budget = BodyBudget::new(32 << 20, &metrics);
+
         let Err(fault) = budget.read(Stalls(Some(Bytes::from(vec![b' '; 1 << 20])))).await else {
             panic!("it was read")
         };

@@ -27,6 +27,7 @@ pub fn read(text: &str) -> Result<SilenceBody<'_>, Fault> {
     if Reader::is_blank(text) {
         return Err(Fault::required("silence", "body"));
     }
+
     let mut draft = Draft::default();
     draft.read(&mut Reader::new(text)).map_err(|error| fault(&error.to_string()))?;
     match draft.id_error.take().or(draft.error.take()) {
@@ -102,6 +103,7 @@ impl<'a> Draft<'a> {
         if matchers.is_empty() {
             return Err(Fault::new(612, "matchers in body should have at least 1 items"));
         }
+
         let matchers = matchers.into_iter().enumerate().map(|(index, draft)| MatcherDraft::complete(draft, index));
         Ok(SilenceBody {
             id: self.id.unwrap_or_default(),
@@ -125,6 +127,7 @@ impl<'a> MatcherDraft<'a> {
     ) -> Result<(), SyntaxError> {
         let known = ["name", "value", "isRegex", "isEqual"].into_iter().find(|known| name.eq_ignore_ascii_case(known));
         let place = format!("Silence.matchers.{index}.{}", known.unwrap_or_default());
+
         match known {
             Some("name") => keep(error, read_string(reader, &place, &mut self.name)?),
             Some("value") => keep(error, read_string(reader, &place, &mut self.value)?),
@@ -141,6 +144,7 @@ impl<'a> MatcherDraft<'a> {
         let is_regex = draft.is_regex.ok_or_else(|| required(".isRegex"))?;
         let name = draft.name.ok_or_else(|| required(".name"))?;
         let value = draft.value.ok_or_else(|| required(".value"))?;
+
         Ok((MatchOp::from_flags(is_regex, draft.is_equal.unwrap_or(true)), name, value))
     }
 }
@@ -174,6 +178,7 @@ fn read_matchers<'a>(reader: &mut Reader<'a>, into: &mut Option<Vec<Option<Match
             return Ok(Err(cannot(kind, "Go struct field Silence.matchers of type models.Matchers")));
         }
     }
+
     *into = Some(matchers);
     Ok(error.map_or(Ok(()), Err))
 }
@@ -278,7 +283,8 @@ mod tests {
     proptest! {
         #[test]
         fn no_body_panics(text in any::<String>(), near in "\\{(\"(id|matchers|endsAt|comment)\":(\"x\"|null|1|\\[(\\{\"name\":(\"a\"|1)\\}|null),?\\]),?){0,4}\\}?") {
-            let _ = (read(&text), read(&near));
+            let _ = read(&text);
+            let _ = read(&near);
         }
     }
 }
