@@ -44,6 +44,7 @@ pub fn title(text: &str) -> String {
             at += 1;
             continue;
         }
+
         let end = word_end(&chars, at);
         let word: String = chars.get(at..end).unwrap_or(&[]).iter().collect();
         push_titled(&mut out, &word);
@@ -55,29 +56,30 @@ pub fn title(text: &str) -> String {
 /// Letters, digits, underscores, and punctuation that may occur inside a word.
 fn word_end(chars: &[char], start: usize) -> usize {
     let mut at = start;
-    while let Some(c) = chars.get(at).copied() {
-        let joined = || {
-            let before = at.checked_sub(1).and_then(|i| chars.get(i)).copied();
-            let after = chars.get(at + 1).copied();
-            let both = |test: fn(char) -> bool| before.is_some_and(test) && after.is_some_and(test);
-            match c {
-                '\'' | '.' | '\u{2018}' | '\u{2019}' | '\u{2024}' | '\u{fe52}' | '\u{ff07}' | '\u{ff0e}' => {
-                    both(char::is_alphabetic) || both(char::is_numeric)
-                }
-                ':' | '\u{b7}' | '\u{387}' | '\u{55f}' | '\u{5f4}' | '\u{2027}' | '\u{fe13}' | '\u{fe55}'
-                | '\u{ff1a}' => both(char::is_alphabetic),
-                ',' | ';' | '\u{37e}' | '\u{589}' | '\u{60c}' | '\u{60d}' | '\u{66c}' | '\u{7f8}' | '\u{2044}' => {
-                    both(char::is_numeric)
-                }
-                _ => false,
-            }
-        };
-        if !is_word(c) && !joined() {
-            break;
-        }
+    while chars.get(at).is_some_and(|c| is_word(*c) || joins_neighbours(chars, at)) {
         at += 1;
     }
     at
+}
+
+/// Whether the character at `at` is punctuation inside a word or a number.
+fn joins_neighbours(chars: &[char], at: usize) -> bool {
+    let before = at.checked_sub(1).and_then(|i| chars.get(i)).copied();
+    let after = chars.get(at + 1).copied();
+    let both = |test: fn(char) -> bool| before.is_some_and(test) && after.is_some_and(test);
+
+    match chars[at] {
+        '\'' | '.' | '\u{2018}' | '\u{2019}' | '\u{2024}' | '\u{fe52}' | '\u{ff07}' | '\u{ff0e}' => {
+            both(char::is_alphabetic) || both(char::is_numeric)
+        }
+        ':' | '\u{b7}' | '\u{387}' | '\u{55f}' | '\u{5f4}' | '\u{2027}' | '\u{fe13}' | '\u{fe55}' | '\u{ff1a}' => {
+            both(char::is_alphabetic)
+        }
+        ',' | ';' | '\u{37e}' | '\u{589}' | '\u{60c}' | '\u{60d}' | '\u{66c}' | '\u{7f8}' | '\u{2044}' => {
+            both(char::is_numeric)
+        }
+        _ => false,
+    }
 }
 
 fn is_word(c: char) -> bool {
@@ -94,12 +96,14 @@ fn push_titled(out: &mut String, word: &str) {
         out.push_str(word);
         return;
     };
+
     let (before, rest) = word.split_at(first);
     out.push_str(before);
     let Some(letter) = rest.chars().next() else {
         return;
     };
     push_title_letter(out, letter);
+
     // Lowercased as a whole word, so that a sigma at its end becomes a final sigma.
     let lowered = rest.to_lowercase();
     let skipped: usize = letter.to_lowercase().map(char::len_utf8).sum();
@@ -126,6 +130,7 @@ fn push_title_letter(out: &mut String, c: char) {
         out.push(title);
         return;
     }
+
     // A letter that becomes several ("ß" to "SS") keeps only its first in upper case.
     let mut seen = false;
     for upper in c.to_uppercase() {

@@ -64,6 +64,7 @@ impl Markup {
         if !url.starts_with("http://") && !url.starts_with("https://") {
             return String::new();
         }
+
         let text = self.escape(text);
         let url = utf8_percent_encode(url, UNSAFE_IN_LINK).to_string();
         match self {
@@ -78,10 +79,12 @@ impl Markup {
         if self == Markup::Matrix {
             return html_escaped(line);
         }
+
         let mut out = String::with_capacity(line.len() + 8);
         if self != Markup::Text && starts_block(line) {
             out.push(ZERO_WIDTH_SPACE);
         }
+
         let mut chars = line.char_indices().peekable();
         let mut before = '\n';
         let mut url_end = 0;
@@ -89,9 +92,13 @@ impl Markup {
             if at >= url_end {
                 url_end = at + url_length(&line[at..]);
             }
+
             let after = chars.peek().map_or('\n', |(_, after)| *after);
-            let push = if at < url_end { Self::push_in_url } else { Self::push_escaped };
-            push(self, &mut out, before, c, after);
+            if at < url_end {
+                self.push_in_url(&mut out, before, c, after);
+            } else {
+                self.push_escaped(&mut out, before, c, after);
+            }
             before = c;
         }
         out
@@ -107,6 +114,7 @@ impl Markup {
             ']' => after == '(',
             _ => false,
         };
+
         if is_markup {
             // Writing to a String does not fail.
             let _ = write!(out, "%{:02X}", u32::from(c));
@@ -118,6 +126,7 @@ impl Markup {
     fn push_escaped(self, out: &mut String, before: char, c: char, after: char) {
         let is_spaced = before == ' ' && after == ' ';
         let is_in_word = before.is_ascii_alphanumeric() && after.is_ascii_alphanumeric();
+
         match (self, c) {
             (Markup::DingTalk, '\\' | '_' | '*' | '`') => out.extend(['\\', c]),
             (Markup::DingTalk, '&') => out.push_str("&amp;"),
@@ -148,6 +157,7 @@ pub fn url_length(text: &str) -> usize {
     if !text.starts_with("http://") && !text.starts_with("https://") {
         return 0;
     }
+
     let is_end = |c: char| if c.is_ascii() { !c.is_ascii_graphic() || "<>`".contains(c) } else { !c.is_alphanumeric() };
     text.find(is_end).unwrap_or(text.len())
 }
@@ -156,9 +166,8 @@ pub fn url_length(text: &str) -> usize {
 fn starts_block(line: &str) -> bool {
     let word = line.split_whitespace().next().unwrap_or_default();
     let is_numbered = word.strip_suffix(['.', ')']).is_some_and(|number| number.bytes().all(|b| b.is_ascii_digit()));
-    is_numbered
-        || line.starts_with(['#', '>', '-', '+', '=', '|', ':'])
-        || (line.starts_with('[') && line.contains("]:"))
+    let is_link_definition = line.starts_with('[') && line.contains("]:");
+    is_numbered || is_link_definition || line.starts_with(['#', '>', '-', '+', '=', '|', ':'])
 }
 
 #[cfg(test)]

@@ -94,16 +94,20 @@ impl Data {
         if count >= list.items.len() {
             return self.clone();
         }
+
         let firing = list.items.iter().filter(|value| fires(value)).count();
         let mut firing_left = count.min(firing);
         let mut others_left = count.saturating_sub(firing);
-        let kept = list.items.iter().filter(|value| {
-            let left = if fires(value) { &mut firing_left } else { &mut others_left };
-            let is_kept = *left > 0;
-            *left = left.saturating_sub(1);
-            is_kept
-        });
-        Data { alerts: Value::flat_list(ListKind::Alerts, kept.cloned().collect()), ..self.clone() }
+        let mut kept = Vec::with_capacity(count);
+        for alert in &list.items {
+            let left = if fires(alert) { &mut firing_left } else { &mut others_left };
+            if *left > 0 {
+                *left -= 1;
+                kept.push(alert.clone());
+            }
+        }
+
+        Data { alerts: Value::flat_list(ListKind::Alerts, kept), ..self.clone() }
     }
 
     /// A copy whose firing alerts come before the others.
@@ -228,6 +232,7 @@ fn common<'a>(mut sets: impl Iterator<Item = &'a Labels>) -> Labels {
     let Some(first) = sets.next() else {
         return Labels::default();
     };
+
     let mut shared: Vec<(&str, &str)> = first.iter().collect();
     for set in sets {
         if shared.is_empty() {

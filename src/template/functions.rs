@@ -34,6 +34,7 @@ pub fn is_own(name: &str) -> bool {
 
 pub fn signature(name: &str) -> Option<Signature> {
     use Param::{Any, AnyList, Text, Time};
+
     let (fixed, variadic): (&'static [Param], _) = match name {
         "toUpper" | "toLower" | "title" | "trimSpace" | "safeHtml" | "safeUrl" | "urlUnescape" | "base64encode"
         | "base64decode" | "routeLabels" => (&[Text], None),
@@ -60,6 +61,7 @@ pub fn call(name: &str, args: &[Value], is_printed: bool, environment: &mut Envi
         Some(Value::Time(moment)) => moment.clone(),
         _ => Moment::utc(gotime::zero_time()),
     };
+
     Ok(match name {
         "toUpper" => Value::text(casing::upper(text(0))),
         "toLower" => Value::text(casing::lower(text(0))),
@@ -127,6 +129,7 @@ fn add_duration(args: &[Value]) -> Result<Value, String> {
         let types: Vec<_> = args.iter().map(Value::type_name).collect();
         return Err(format!("expected string and time.Time; got {}", types.join(" and ")));
     };
+
     let duration = parse_go_duration(duration).map_err(|error| error.to_string())?;
     let sum = time.at.checked_add_signed(duration).ok_or("time out of range")?;
     Ok(Value::Int(sum.timestamp_millis(), IntType::Int64))
@@ -145,6 +148,7 @@ fn dict(args: &[Value]) -> Result<Value, String> {
     if !args.len().is_multiple_of(2) {
         return Err("dict requires an even number of arguments".to_owned());
     }
+
     let mut entries = BTreeMap::new();
     for pair in args.chunks(2) {
         let [Value::Text(key), value] = pair else {
@@ -167,6 +171,7 @@ fn replace_all(regex: &Regex, replacement: &str, text: &str) -> Result<String, S
         let Some(whole) = captures.get(0) else {
             continue;
         };
+
         out.push_str(text.get(copied..whole.start()).unwrap_or(""));
         expand(&mut out, replacement, &captures);
         copied = whole.end();
@@ -174,6 +179,7 @@ fn replace_all(regex: &Regex, replacement: &str, text: &str) -> Result<String, S
             return Err(format!("text longer than {TEXT_BYTES_MAX} bytes"));
         }
     }
+
     out.push_str(text.get(copied..).unwrap_or(""));
     Ok(out)
 }
@@ -189,12 +195,14 @@ fn expand(out: &mut String, replacement: &str, captures: &Captures<'_>) {
             rest = after;
             continue;
         }
+
         let Some((name, after)) = group_name(rest) else {
             // Malformed: the dollar is text.
             out.push('$');
             continue;
         };
         rest = after;
+
         let group = match name.parse::<usize>() {
             Ok(number) => captures.get(number),
             Err(_) => captures.name(name),
@@ -212,6 +220,7 @@ fn group_name(text: &str) -> Option<(&str, &str)> {
     if name.is_empty() {
         return None;
     }
+
     Some((name, if braced.is_some() { after.strip_prefix('}')? } else { after }))
 }
 
@@ -251,6 +260,7 @@ fn humanized(mut seconds: f64) -> String {
         let sign = if value < 0.0 { "-" } else { "" };
         format!("{sign}{}", floats::unsigned(value.abs(), 'g', Some(4)))
     };
+
     if seconds.is_nan() {
         return "NaN".to_owned();
     }
@@ -260,6 +270,7 @@ fn humanized(mut seconds: f64) -> String {
     if seconds == 0.0 {
         return "0s".to_owned();
     }
+
     if seconds.abs() < 1.0 {
         let mut prefix = "";
         for next in ["m", "u", "n", "p", "f", "a", "z", "y"] {
@@ -271,6 +282,7 @@ fn humanized(mut seconds: f64) -> String {
         }
         return format!("{}{prefix}s", four_digits(seconds));
     }
+
     let sign = if seconds < 0.0 { "-" } else { "" };
     let seconds = seconds.abs();
     let whole = seconds as i64;
@@ -278,6 +290,7 @@ fn humanized(mut seconds: f64) -> String {
     let m = whole / 60 % 60;
     let h = whole / 3600 % 24;
     let d = whole / 86_400;
+
     if d != 0 {
         format!("{sign}{d}d {h}h {m}m {s}s")
     } else if h != 0 {

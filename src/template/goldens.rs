@@ -33,11 +33,13 @@ fn render(case: &BTreeMap<String, Json>, sets: &BTreeMap<String, Json>) -> Resul
     }
     let pattern = case.get("glob").and_then(Json::as_str).unwrap_or("*.tmpl");
     let templates = Templates::load(&[folder.path().join(pattern)]).map_err(|e| e.to_string())?;
+
     let data = match &case["data"] {
         Json::String(name) => sets[name].clone(),
         inline => inline.clone(),
     };
     let data = Data::from_json(&data.to_string()).map_err(|e| e.to_string())?;
+
     let text = case["text"].as_str().unwrap();
     let html = case.get("type").and_then(Json::as_str) == Some("html");
     if html { templates.html(text, &data) } else { templates.text(text, &data) }.map_err(|e| e.to_string())
@@ -47,8 +49,8 @@ fn render(case: &BTreeMap<String, Json>, sets: &BTreeMap<String, Json>) -> Resul
 fn check(golden: &Golden, result: &Result<String, String>) -> Option<String> {
     match (&golden.output, result) {
         // YAML readers disagree on how U+2028 folds.
-        (Some(wanted), Ok(output)) => (wanted.replace("\u{2028}    ", "\u{2028}") != *output)
-            .then(|| format!("wanted {wanted:?}\n   got    {output:?}")),
+        (Some(wanted), Ok(output)) if wanted.replace("\u{2028}    ", "\u{2028}") == *output => None,
+        (Some(wanted), Ok(output)) => Some(format!("wanted {wanted:?}\n   got    {output:?}")),
         (Some(_), Err(error)) => Some(format!("fails: {error}")),
         (None, Ok(output)) => Some(format!("wanted an error, got {output:?}")),
         (None, Err(error)) => {
@@ -58,6 +60,7 @@ fn check(golden: &Golden, result: &Result<String, String>) -> Option<String> {
                 Json::Array(any) => !any.iter().any(said),
                 word => !said(word),
             });
+
             let amtool = golden.alertmanager_says.as_deref().unwrap_or("").trim_start_matches("amtool: error: ");
             if missing.is_none() && amtool != error && !amtool.is_empty() {
                 println!("other words than amtool's:\n  amtool       {amtool}\n  carillonctl  {error}");
@@ -73,12 +76,14 @@ fn every_template_golden_is_met() {
     let sets: BTreeMap<String, Json> = read(&folder.join("data.yml"));
     let mut passed = 0;
     let mut failed = Vec::new();
+
     for entry in std::fs::read_dir(folder.join("templates")).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_string_lossy().into_owned();
         let Some(topic) = name.strip_suffix(".yml").filter(|topic| !topic.ends_with(".golden")) else {
             continue;
         };
+
         let cases: Cases = read(&path);
         let goldens: BTreeMap<String, Golden> = read(&path.with_file_name(format!("{topic}.golden.yml")));
         for (name, case) in cases.cases {
@@ -87,6 +92,7 @@ fn every_template_golden_is_met() {
                 Json::Object(fields) => whole.extend(fields),
                 text => drop(whole.insert("text".to_owned(), text)),
             }
+
             let name = format!("{topic}#{name}");
             let golden = &goldens[name.split_once('#').unwrap().1];
             match check(golden, &render(&whole, &sets)) {
@@ -95,6 +101,7 @@ fn every_template_golden_is_met() {
             }
         }
     }
+
     println!("{passed} passed, {} failed", failed.len());
     assert!(failed.is_empty(), "{}", failed.join("\n"));
 }

@@ -105,6 +105,7 @@ impl Moment {
         if name.is_empty() {
             name = layout::numeric_zone(seconds);
         }
+
         let fixed = FixedOffset::east_opt(seconds).unwrap_or_else(|| Utc.fix());
         (self.at.with_timezone(&fixed), seconds, name)
     }
@@ -133,6 +134,7 @@ impl Moment {
         if unit <= 0 {
             return self.clone();
         }
+
         let since_zero = self.at - zero_time();
         let unit_wide = i128::from(unit);
         let nanos = i128::from(since_zero.num_seconds()) * 1_000_000_000 + i128::from(since_zero.subsec_nanos());
@@ -146,6 +148,7 @@ impl Moment {
         let month_index = i64::from(local.month0()).saturating_add(months);
         let year = i64::from(local.year()).saturating_add(years).saturating_add(month_index.div_euclid(12));
         let month = u32::try_from(month_index.rem_euclid(12) + 1).unwrap_or(1);
+
         let moved = i32::try_from(year)
             .ok()
             .and_then(|year| NaiveDate::from_ymd_opt(year, month, 1))
@@ -163,6 +166,7 @@ impl Moment {
             Zone::Named(zone) if zone.name() == time_zones::LOCAL => "time.Local".to_owned(),
             zone => format!("time.Location({})", super::engine::ast::quoted(&zone.name())),
         };
+
         format!(
             "time.Date({}, time.{}, {}, {}, {}, {}, {}, {zone})",
             local.year(),
@@ -181,6 +185,7 @@ impl Moment {
         if !(0..=9999).contains(&local.year()) {
             return Err("Time.MarshalJSON: year outside of range [0,9999]".to_owned());
         }
+
         Ok(self.format("2006-01-02T15:04:05.999999999Z07:00"))
     }
 }

@@ -27,6 +27,7 @@ fn write(out: &mut Out, value: &Value) -> Result<(), String> {
     if out.overflowed {
         return Ok(());
     }
+
     match value {
         Value::Nil | Value::NilAny => out.push_str("null"),
         Value::Bool(value) => out.push_str(if *value { "true" } else { "false" }),

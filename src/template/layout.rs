@@ -4,7 +4,10 @@ use std::fmt::Write as _;
 
 use chrono::{DateTime, Datelike, FixedOffset, NaiveDate, TimeDelta, Timelike, Utc};
 
-use super::gotime::{Moment, Zone};
+use super::{
+    engine::ast::quoted,
+    gotime::{Moment, Zone},
+};
 
 const MONTHS: [&str; 12] = [
     "January",
@@ -138,10 +141,12 @@ fn element_at(rest: &str, first: char) -> Option<(Element, usize)> {
     if matches!(first, '.' | ',') {
         return fraction_at(rest);
     }
+
     for (text, element) in ELEMENTS {
         if !rest.starts_with(text) {
             continue;
         }
+
         let after = rest.get(text.len()..).unwrap_or("");
         match element {
             // "Janus" is text.
@@ -151,6 +156,7 @@ fn element_at(rest: &str, first: char) -> Option<(Element, usize)> {
             _ => return Some((element, text.len())),
         }
     }
+
     rest.starts_with("Z07").then_some((HOUR_ONLY_Z, 3))
 }
 
@@ -162,6 +168,7 @@ fn fraction_at(rest: &str) -> Option<(Element, usize)> {
     if after.starts_with(|c: char| c.is_ascii_digit()) {
         return None;
     }
+
     let element = Element::Fraction { digits, trims: digit == '9', comma: rest.starts_with(',') };
     Some((element, digits + 1))
 }
@@ -171,6 +178,7 @@ pub fn format(moment: &Moment, layout: &str) -> String {
     let (local, offset, zone) = moment.local();
     let mut out = String::with_capacity(layout.len() + 8);
     let mut rest = layout;
+
     while let Some((before, element, after)) = split(rest) {
         out.push_str(before);
         push_element(&mut out, element, &local, offset, &zone);
@@ -185,6 +193,7 @@ fn push_element(out: &mut String, element: Element, t: &DateTime<FixedOffset>, o
     let month = month_name(i64::from(t.month()));
     let day = weekday_name(i64::from(t.weekday().num_days_from_sunday()));
     let year = t.year();
+
     // Writing to a String cannot fail.
     let _ = match element {
         Element::LongMonth => write!(out, "{month}"),
@@ -227,6 +236,7 @@ fn push_offset(out: &mut String, offset: i32, colon: bool, minutes: bool, second
     let colon = if colon { ":" } else { "" };
     let total = offset.abs();
     let _ = write!(out, "{}{:02}", if offset < 0 { '-' } else { '+' }, total / 3600);
+
     if minutes {
         let _ = write!(out, "{colon}{:02}", total / 60 % 60);
     }
@@ -244,55 +254,42 @@ fn push_fraction(out: &mut String, nanos: u32, digits: usize, trims: bool, comma
     if text.is_empty() {
         return;
     }
+
     out.push(if comma { ',' } else { '.' });
     out.push_str(&text);
 }
 
 /// `time.Parse`: UTC where the text names no zone.
 pub fn parse(layout: &str, text: &str) -> Result<Moment, String> {
+    let failure = |part: &str, element: &str| {
+        format!(
+            "parsing time {} as {}: cannot parse {} as {}",
+            quoted(text),
+            quoted(layout),
+            quoted(part),
+            quoted(element)
+        )
+    };
+
     let mut parts = Parts::default();
     let mut rest = text;
     let mut pattern = layout;
-    let fail = |part: &str, element: &str| {
-        let quote = super::engine::ast::quoted;
-        Err(format!(
-            "parsing time {} as {}: cannot parse {} as {}",
-            quote(text),
-            quote(layout),
-            quote(part),
-            quote(element)
-        ))
-    };
-    loop {
-        let Some((before, element, after)) = split(pattern) else {
-            return match skip_literal(rest, pattern) {
-                Some("") => parts
-                    .moment()
-                    .map_err(|problem| format!("parsing time {}: {problem}", super::engine::ast::quoted(text))),
-                Some(extra) => Err(format!(
-                    "parsing time {}: extra text: {}",
-                    super::engine::ast::quoted(text),
-                    super::engine::ast::quoted(extra)
-                )),
-                None => fail(rest, pattern),
-            };
-        };
-        let Some(value) = skip_literal(rest, before) else {
-            return fail(rest, before);
-        };
+    while let Some((before, element, after)) = split(pattern) {
+        let value = skip_literal(rest, before).ok_or_else(|| failure(rest, before))?;
         let shown = pattern.get(before.len()..pattern.len() - after.len()).unwrap_or("");
-        match parts.take(element, value, after) {
-            Some(remaining) => rest = remaining,
-            None => return fail(value, shown),
-        }
+        rest = parts.take(element, value, after).ok_or_else(|| failure(value, shown))?;
         pattern = after;
     }
+
+    let extra = skip_literal(rest, pattern).ok_or_else(|| failure(rest, pattern))?;
+    if !extra.is_empty() {
+        return Err(format!("parsing time {}: extra text: {}", quoted(text), quoted(extra)));
+    }
+    parts.moment().map_err(|problem| format!("parsing time {}: {problem}", quoted(text)))
 }
 
 /// Skips the text between elements. A space in the layout matches any number of spaces.
-fn skip_literal<'a>(text: &'a str, literal: &str) -> Option<&'a str> {
-    let mut text = text;
-    let mut literal = literal;
+fn skip_literal<'a>(mut text: &'a str, mut literal: &str) -> Option<&'a str> {
     while let Some(c) = literal.chars().next() {
         if c == ' ' {
             if !text.is_empty() && !text.starts_with(' ') {
@@ -302,6 +299,7 @@ fn skip_literal<'a>(text: &'a str, literal: &str) -> Option<&'a str> {
             literal = literal.trim_start_matches(' ');
             continue;
         }
+
         text = text.strip_prefix(c)?;
         literal = literal.get(c.len_utf8()..).unwrap_or("");
     }
@@ -349,6 +347,7 @@ impl Parts {
             }
             Element::Fraction { digits, trims, .. } => return self.take_fraction(text, digits, trims),
         };
+
         match element {
             Element::LongMonth | Element::ShortMonth => self.month = Some(value + 1),
             Element::NumericMonth | Element::PaddedMonth => self.month = Some(value),
@@ -385,11 +384,13 @@ impl Parts {
         let Some(tail) = text.strip_prefix(['.', ',']) else {
             return trims.then_some(text);
         };
+
         let found = tail.len() - tail.trim_start_matches(|c: char| c.is_ascii_digit()).len();
         let length = if trims { found } else { wanted };
         if length == 0 || length > found {
             return None;
         }
+
         let nine: String = tail.chars().take(length).chain(std::iter::repeat('0')).take(9).collect();
         self.nanos = nine.parse().ok()?;
         tail.get(length..)
@@ -398,13 +399,11 @@ impl Parts {
     fn take_pm<'a>(&mut self, element: Element, text: &'a str) -> Option<&'a str> {
         let (pm, am) = if element == Element::UpperPm { ("PM", "AM") } else { ("pm", "am") };
         let (first, rest) = text.split_at_checked(2)?;
-        self.pm = Some(if first == pm {
-            true
-        } else if first == am {
-            false
-        } else {
+        if first != pm && first != am {
             return None;
-        });
+        }
+
+        self.pm = Some(first == pm);
         Some(rest)
     }
 
@@ -415,6 +414,7 @@ impl Parts {
             self.zone = Some(name.to_owned());
             return Some(rest);
         }
+
         // "+03": a zone that is abbreviated by its offset.
         let sign = text.chars().next().filter(|c| matches!(c, '+' | '-'))?;
         let (rest, hours) = digits(text.get(1..)?, 2, 2)?;
@@ -435,11 +435,13 @@ impl Parts {
             self.offset = Some(0);
             return Some(rest);
         }
+
         let sign = match text.chars().next()? {
             '+' => 1,
             '-' => -1,
             _ => return None,
         };
+
         let (mut rest, hours) = digits(text.get(1..)?, 2, 2)?;
         let mut total = hours * 3600;
         for (wanted, unit) in [(minutes, 60), (seconds, 1)] {
@@ -452,6 +454,7 @@ impl Parts {
                 total += value * unit;
             }
         }
+
         self.offset = Some(sign * i32::try_from(total).ok()?);
         Some(rest)
     }
@@ -462,6 +465,7 @@ impl Parts {
             Some(false) if self.hour == 12 => 0,
             _ => self.hour,
         };
+
         let year = self.year.unwrap_or(0);
         let date = match self.year_day {
             Some(day) if self.month.is_none() => NaiveDate::from_yo_opt(year, day).ok_or("day-of-year out of range")?,
@@ -474,6 +478,7 @@ impl Parts {
             }
         };
         let naive = date.and_hms_nano_opt(hour, self.minute, self.second, self.nanos).ok_or("hour out of range")?;
+
         let offset = self.offset.unwrap_or(0);
         let at: DateTime<Utc> =
             naive.checked_sub_signed(TimeDelta::seconds(i64::from(offset))).ok_or("time out of range")?.and_utc();
@@ -492,6 +497,7 @@ fn digits(text: &str, min: usize, max: usize) -> Option<(&str, u32)> {
     if found < min {
         return None;
     }
+
     let (digits, rest) = text.split_at_checked(found)?;
     Some((rest, digits.parse().ok()?))
 }
@@ -546,6 +552,7 @@ mod tests {
             let t = moment("2024-05-06T17:08:09+02:00");
             assert_eq!(parse(layout, &t.format(layout)).map(|read| read.at), Ok(t.at), "{layout}");
         }
+
         assert_eq!(
             parse("2006-01-02", "2024-05-06").map(|t| t.to_string()).as_deref(),
             Ok("2024-05-06 00:00:00 +0000 UTC")

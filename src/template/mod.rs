@@ -109,6 +109,7 @@ impl Parsed {
     fn insert(&mut self, source: &str, program: Arc<Program>) {
         self.uses += 1;
         self.by_source.insert(source.into(), (program, self.uses));
+
         if self.by_source.len() > limits::PARSED_MAX {
             let oldest = self.by_source.values().map(|(_, used)| *used).min();
             self.by_source.retain(|_, (_, used)| Some(*used) != oldest);
@@ -182,6 +183,7 @@ impl Templates {
         if !source.contains("{{") {
             return Ok(Rendered::whole(source.to_owned()));
         }
+
         let program = self.program(source)?;
         exec::render_text(&self.set, &program, data, &self.clock, &exec::FinishedLabels(&data.route_labels), bytes)
     }
@@ -196,6 +198,7 @@ impl Templates {
         if source.is_empty() {
             return Ok(Rendered::whole(String::new()));
         }
+
         let program = self.program(source)?;
         html::render(&self.set, &program, data, &self.clock, bytes)
     }
@@ -211,6 +214,7 @@ impl Templates {
         if let Some(program) = self.lock().get(source) {
             return Ok(program);
         }
+
         let program = Arc::new(Program::parse(source)?);
         self.lock().insert(source, Arc::clone(&program));
         Ok(program)

@@ -44,6 +44,7 @@ impl Set {
         for (name, text) in SHIPPED {
             set.add(name, text)?;
         }
+
         set.shipped = set.trees.keys().cloned().collect();
         Ok(set)
     }
@@ -106,6 +107,7 @@ pub fn matches(pattern: &Path) -> Result<Vec<PathBuf>, TemplateError> {
     };
     let text = collapse_stars(&text);
     let paths = glob::glob_with(&text, options).map_err(|_| TemplateError::new("syntax error in pattern"))?;
+
     // Unreadable paths do not match, as in Go.
     let mut found: Vec<PathBuf> = paths.filter_map(Result::ok).collect();
     found.sort();
@@ -146,6 +148,7 @@ impl Program {
         if name.is_empty() {
             return Some(&self.main);
         }
+
         match (self.local.get(name), set.get(name)) {
             (Some(own), None) => Some(own),
             (Some(own), Some(_)) if !own.is_empty() => Some(own),
@@ -178,10 +181,12 @@ impl Rendering<'_> {
         if let Some(done) = self.done.borrow().get(name) {
             return done.clone();
         }
+
         self.check_open(name)?;
         self.open.borrow_mut().push(name.to_owned());
         let result = self.evaluate(source);
         self.open.borrow_mut().pop();
+
         self.done.borrow_mut().insert(name.to_owned(), result.clone());
         result
     }
@@ -193,6 +198,7 @@ impl Rendering<'_> {
             circle.push(name);
             return Err(TemplateError::new(format!("route label cycle detected: {}", circle.join(" -> "))));
         }
+
         if open.len() >= limits::ROUTE_LABEL_DEPTH_MAX {
             return Err(TemplateError::new("route labels call each other too deeply"));
         }
@@ -220,6 +226,7 @@ pub fn render_route_labels(
         done: RefCell::default(),
         open: RefCell::default(),
     };
+
     let mut finished = Vec::new();
     let mut failed = Vec::new();
     for (name, _) in configured {

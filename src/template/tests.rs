@@ -99,6 +99,7 @@ fn a_later_definition_replaces_a_shipped_one_in_both_engines_unless_it_is_empty(
         ("b.tmpl", r#"{{ define "__subject" }}{{ end }}"#),
     ])
     .unwrap();
+
     assert_eq!(templates.text(r#"{{ template "slack.default.title" . }}"#, &data()).unwrap(), "own <b>");
     assert_eq!(templates.html(r#"{{ template "slack.default.title" . }}"#, &data()).unwrap(), "own <b>");
     assert_eq!(templates.text(r#"{{ template "slack.default.color" . }}"#, &data()).unwrap(), "danger");
@@ -146,6 +147,7 @@ fn functions_since_0_34_work() {
     ] {
         assert_eq!(text(source).as_deref(), Ok(output), "{source}");
     }
+
     assert!(text(r#"{{ mustToDate "2006" "x" }}"#).unwrap_err().contains("error calling mustToDate: parsing time"));
     assert!(text(r#"{{ base64decode "*" }}"#).unwrap_err().contains("illegal base64 data at input byte 0"));
 }
@@ -163,6 +165,7 @@ fn route_labels_are_rendered_once_and_cycles_are_left_out() {
         ],
         &data(),
     );
+
     assert_eq!(labels.iter().collect::<Vec<_>>(), [("a", "A/unknown!"), ("b", "A/unknown"), ("z", "")]);
     assert_eq!(failed.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>(), ["x", "y"]);
     assert!(failed.iter().all(|(_, error)| error.message().contains("route label cycle detected: x -> y -> x")));
@@ -173,6 +176,7 @@ fn templates_that_call_themselves_end_in_an_error() {
     let endless = r#"{{ define "a" }}{{ template "a" . }}{{ end }}{{ template "a" . }}"#;
     assert!(text(endless).unwrap_err().ends_with("exceeded maximum template depth (10000)"));
     assert!(html(endless).unwrap_err().contains("exceeded maximum template depth"));
+
     let deep = r#"{{ define "r" }}{{ if . }}{{ template "r" (slice . 1) }}{{ end }}x{{ end }}{{ template "r" (printf "%1000d" 1) }}"#;
     assert_eq!(text(deep).map(|output| output.len()), Ok(1001));
     let shallow = deep.replace("1000", "60");
@@ -188,6 +192,7 @@ fn nesting_is_bounded_before_it_can_overflow_the_stack() {
         assert!(text(&source).unwrap_err().contains("nested deeper than 100 levels"));
         assert!(html(&source).is_err());
     }
+
     let lists = "{{ $l := list }}{{ range 1000 }}{{ $l = list $l }}{{ end }}{{ $l }}";
     assert!(text(lists).unwrap_err().contains("lists and maps nested deeper than 100 levels"));
 }
@@ -205,10 +210,12 @@ fn work_and_text_are_bounded() {
         let error = text(source).unwrap_err();
         assert!(error.contains(problem), "{source}: {error}");
     }
+
     assert_eq!(text(r#"{{ printf "%1000000000d" 1 }}"#).as_deref(), Ok("%!(NOVERB)%!(EXTRA int=1)"));
     assert_eq!(text(r#"{{ printf "%.9223372036854775808f" 1.5 }}"#).as_deref(), Ok("%!(NOVERB)%!(EXTRA float64=1.5)"));
     assert_eq!(text(r#"{{ printf "%*d" -9223372036854775808 1 }}"#).as_deref(), Ok("%!(BADWIDTH)1"));
     assert_eq!(text(r#"{{ len (printf "%1000000d" 1) }}"#).as_deref(), Ok("1000000"));
+
     let lengths = [
         ("%.100000f", "1.5", 100_002),
         ("%.100000e", "1.5", 100_006),
@@ -230,6 +237,7 @@ fn html_analysis_stays_small_however_ranges_nest() {
         r#"{chain}{{{{ define "t40" }}}}x{{{{ end }}}}{{{{ if false }}}}{{{{ template "t0" . }}}}{{{{ end }}}}y"#
     );
     assert_eq!(html(&source).as_deref(), Ok("y"));
+
     let nested = format!("{}x{}", "{{ range list }}".repeat(20), "{{ end }}".repeat(20));
     assert!(html(&nested).unwrap_err().contains("ranges inside each other"));
     assert_eq!(text(&nested).as_deref(), Ok(""));
@@ -245,10 +253,13 @@ fn html_analysis_cannot_overflow_the_stack() {
             r#"{links}{{{{ define "t{length}" }}}}x{{{{ end }}}}{{{{ if false }}}}{{{{ template "t0" . }}}}{{{{ end }}}}y"#
         )
     };
+
     assert_eq!(html(&chain(140)).as_deref(), Ok("y"));
     assert!(html(&chain(5000)).unwrap_err().contains("levels deep"));
+
     let literals = r#"{{ define "a" }}`${ {{ template "a" }} {{ end }}<script>{{ template "a" }}"#;
     assert!(html(literals).unwrap_err().contains("backquotes"));
+
     let changing = r#"{{ define "a" }}<a title="{{ if false }}{{ template "a" }}{{ end }}{{ end }}{{ template "a" }}"#;
     assert!(html(changing).is_err());
 }
@@ -278,10 +289,12 @@ fn the_cache_of_parsed_strings_is_bounded_and_keeps_what_is_used() {
     let templates = shipped();
     let data = data();
     let used = templates.program("{{ .Status }}").unwrap();
+
     for i in 0..super::engine::limits::PARSED_MAX + 10 {
         assert_eq!(templates.text(&format!("{{{{ {i} }}}}"), &data).unwrap(), i.to_string());
         assert!(std::sync::Arc::ptr_eq(&used, &templates.program("{{ .Status }}").unwrap()));
     }
+
     assert_eq!(templates.lock().by_source.len(), super::engine::limits::PARSED_MAX);
     assert!(!templates.lock().by_source.contains_key("{{ 0 }}"));
 }
@@ -299,6 +312,7 @@ fn an_analysis_that_got_no_thread_is_tried_again() {
     let templates = shipped();
     let source = "<b>{{ 1 }}</b>";
     let program = templates.program(source).unwrap();
+
     // No address space has room for such a stack.
     let error = super::engine::html::Plan::of(&templates.set, &program, 1 << 60).err().unwrap();
     assert!(error.message().contains("cannot start the analysis"), "{error}");
@@ -446,11 +460,13 @@ fn a_million_templates_do_not_panic() {
         strategy::ValueTree,
         test_runner::{Config, TestRunner},
     };
+
     let count = crate::base::random::count_from("CARILLON_FUZZ_INPUTS", 1_000_000) as usize;
     let templates = shipped();
     let data = data();
     let mut runner = TestRunner::new(Config::default());
     let wild = prop::collection::vec(piece(), 0..30).prop_map(|pieces| pieces.concat());
+
     let start = Instant::now();
     for i in 0..count {
         let source = if i % 2 == 0 {
@@ -479,6 +495,7 @@ fn add_duration_gives_unix_milliseconds_for_either_order_of_arguments() {
     {
         assert_eq!(of_alert(action).unwrap(), "1714977489123");
     }
+
     assert!(of_alert(r#"addDuration "1d" .StartsAt"#).unwrap_err().contains("unknown unit"));
     assert!(of_alert("addDuration 5 .StartsAt").unwrap_err().ends_with("got int and time.Time"));
 }
@@ -488,6 +505,7 @@ fn a_syntax_error_does_not_quote_a_secret_url() {
     let error = |action: &str| check_builtin_syntax(&format!("http://h/{{{{ {action} }}}}")).unwrap_err().to_string();
     assert_eq!(error("zq7"), "template: :1: function <secret> not defined");
     assert_eq!(error("toUpper .Status"), "template: :1: function \"toUpper\" not defined");
+
     for action in [
         "$zq7",
         "7zq",
@@ -513,6 +531,7 @@ async fn the_manual_has_every_function_with_a_true_example() {
         let source = ["{{ $start := (index .Alerts 0).StartsAt }}", &example.replace(r"\|", "|")].concat();
         assert_eq!(templates.text(&source, &data()).unwrap(), result, "{name}");
     }
+
     // The names exist only as patterns of a `match`, so they are taken from the source.
     let source =
         concat!(include_str!("functions.rs"), include_str!("sprig/mod.rs"), include_str!("engine/builtins.rs"));

@@ -113,6 +113,7 @@ impl fmt::Display for Pipe {
         if !self.declared.is_empty() {
             write!(f, "{} {} ", self.declared.join(", "), if self.assign { "=" } else { ":=" })?;
         }
+
         for (i, command) in self.commands.iter().enumerate() {
             write!(f, "{}{command}", if i > 0 { " | " } else { "" })?;
         }

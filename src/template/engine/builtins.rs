@@ -86,6 +86,7 @@ fn index(value: &Value, keys: &[Value]) -> Result<Value, String> {
     if value.is_nil() {
         return Err("index of untyped nil".to_owned());
     }
+
     let mut item = value.clone();
     for key in keys {
         let key = if key.is_nil() { &Value::Nil } else { key };
@@ -127,10 +128,12 @@ fn slice(value: &Value, bounds: &[Value]) -> Result<Value, String> {
         Value::List(list) => list.items.len(),
         other => return Err(format!("can't slice item of type {}", other.type_name())),
     };
+
     let mut at = [0, capacity, capacity];
     for (place, bound) in at.iter_mut().zip(bounds) {
         *place = bounded(bound, capacity)?;
     }
+
     let [from, to, max] = at;
     if from > to {
         return Err(format!("invalid slice index: {from} > {to}"));
@@ -138,6 +141,7 @@ fn slice(value: &Value, bounds: &[Value]) -> Result<Value, String> {
     if bounds.len() == 3 && to > max {
         return Err(format!("invalid slice index: {to} > {max}"));
     }
+
     match value {
         Value::List(list) => {
             let items = list.items.get(from..to).unwrap_or(&[]).to_vec();

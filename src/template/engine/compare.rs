@@ -20,6 +20,7 @@ pub fn equal(args: &[Value]) -> Result<bool, String> {
     if others.is_empty() {
         return Err(MISSING.to_owned());
     }
+
     for other in others {
         if equal_pair(first, other)? {
             return Ok(true);
@@ -38,6 +39,7 @@ fn equal_pair(a: &Value, b: &Value) -> Result<bool, String> {
         }
         return Err(format!("{INCOMPATIBLE}: {} and {}", a.type_name(), b.type_name()));
     }
+
     Ok(match (a, b) {
         (Value::Bool(x), Value::Bool(y)) => x == y,
         (Value::Int(x, _), Value::Int(y, _)) => x == y,
@@ -80,6 +82,7 @@ fn shape(value: &Value) -> Shape {
 fn equal_others(a: &Value, b: &Value) -> Result<bool, String> {
     let shown = |value: &Value| print_value(value, limits::TEXT_BYTES_MAX);
     let as_text = |value: &Value| sprintf("%s", std::slice::from_ref(value), limits::TEXT_BYTES_MAX);
+
     if a.is_nil() || b.is_nil() {
         return Ok(a.is_nil() && b.is_nil());
     }
@@ -92,6 +95,7 @@ fn equal_others(a: &Value, b: &Value) -> Result<bool, String> {
             shown(b)?
         ));
     }
+
     match (a, b) {
         (Value::Pair(name, text), Value::Pair(other_name, other_text)) => Ok(name == other_name && text == other_text),
         (Value::Zone(x), Value::Zone(y)) => Ok(x == y),
@@ -114,6 +118,7 @@ pub fn order(a: &Value, b: &Value) -> Result<Option<Ordering>, String> {
             _ => Err(format!("{INCOMPATIBLE}: {} and {}", a.type_name(), b.type_name())),
         };
     }
+
     match (a, b) {
         (Value::Int(x, _), Value::Int(y, _)) => Ok(Some(x.cmp(y))),
         (Value::Float(x), Value::Float(y)) => Ok(x.partial_cmp(y)),

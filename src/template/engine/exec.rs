@@ -87,9 +87,11 @@ impl<'a> Environment<'a> {
     /// Compiles a pattern, with a cache: loops over alerts use the same few repeatedly.
     pub fn regex(&mut self, pattern: &str) -> Result<Regex, String> {
         const KEPT: usize = 64;
+
         if let Some(regex) = self.regexes.get(pattern) {
             return Ok(regex.clone());
         }
+
         let regex = re2::compile(pattern).map_err(|error| error.to_string())?;
         if self.regexes.len() < KEPT {
             self.regexes.insert(pattern.to_owned(), regex.clone());
@@ -101,6 +103,7 @@ impl<'a> Environment<'a> {
     pub fn spend(&mut self, steps: usize, bytes: usize) -> Result<(), String> {
         self.steps = self.steps.saturating_add(steps as u64);
         self.bytes = self.bytes.saturating_add(bytes as u64);
+
         if self.steps > limits::STEPS_MAX {
             return Err(format!("the template takes more than {} steps", limits::STEPS_MAX));
         }
@@ -178,6 +181,7 @@ fn walk(
         sink,
         depth_max,
     };
+
     walker.enter(&tree.root, data, 1, Kind::Block)?;
     if !walker.run(limits::QUICK_STEPS)? {
         blocking::run(|| walker.run(u64::MAX))?;
@@ -291,20 +295,25 @@ impl<'t> Walker<'t> {
         if self.frames.len() >= self.depth_max {
             return self.error(format!("exceeded maximum template depth ({})", self.depth_max));
         }
+
         self.frames.push(Frame { nodes, next: 0, dot, mark, kind });
         Ok(())
     }
 
     /// Continues until the given number of steps is exceeded or the template ends. Returns whether it ended.
     fn run(&mut self, steps: u64) -> Walked<bool> {
-        while let Some(frame) = self.frames.last_mut().filter(|_| !self.environment.is_cut) {
+        while !self.environment.is_cut
+            && let Some(frame) = self.frames.last_mut()
+        {
             if self.environment.steps > steps {
                 return Ok(false);
             }
+
             let Some(node) = frame.nodes.get(frame.next) else {
                 self.frame_end()?;
                 continue;
             };
+
             frame.next += 1;
             let dot = frame.dot.clone();
             self.spend(1, 0)?;
@@ -314,9 +323,11 @@ impl<'t> Walker<'t> {
     }
 
     fn frame_end(&mut self) -> Walked<()> {
-        if matches!(self.frames.last(), Some(Frame { kind: Kind::Range(_), .. })) && self.next_round()? {
+        let is_range = matches!(self.frames.last(), Some(Frame { kind: Kind::Range(_), .. }));
+        if is_range && self.next_round()? {
             return Ok(());
         }
+
         self.leave();
         Ok(())
     }
@@ -326,6 +337,7 @@ impl<'t> Walker<'t> {
         let Some(frame) = self.frames.pop() else {
             return;
         };
+
         self.variables.truncate(frame.mark);
         if let Kind::Call { base, tree } = frame.kind {
             self.base = base;
@@ -346,40 +358,48 @@ impl<'t> Walker<'t> {
             Node::Range(branch) => self.range(branch, dot),
             Node::Template { name, pipe, .. } => self.call(node, name, pipe.as_ref(), &dot),
             Node::Break(_) => {
-                while let Some(frame) = self.frames.last() {
-                    let is_loop = matches!(frame.kind, Kind::Range(_));
-                    self.leave();
-                    if is_loop {
-                        break;
-                    }
-                }
+                self.break_range();
                 Ok(())
             }
             Node::Continue(_) => {
-                while let Some(frame) = self.frames.last_mut() {
-                    if matches!(frame.kind, Kind::Range(_)) {
-                        frame.next = frame.nodes.len();
-                        break;
-                    }
-                    self.leave();
-                }
+                self.continue_range();
                 Ok(())
             }
+        }
+    }
+
+    /// Leaves the innermost range, and the blocks inside it.
+    fn break_range(&mut self) {
+        while let Some(frame) = self.frames.last() {
+            let is_loop = matches!(frame.kind, Kind::Range(_));
+            self.leave();
+            if is_loop {
+                break;
+            }
+        }
+    }
+
+    /// Leaves the blocks inside the innermost range, and skips the rest of its round.
+    fn continue_range(&mut self) {
+        while let Some(frame) = self.frames.last_mut() {
+            if matches!(frame.kind, Kind::Range(_)) {
+                frame.next = frame.nodes.len();
+                break;
+            }
+            self.leave();
         }
     }
 
     fn print_text(&mut self, text: &str) -> Walked<()> {
         self.spend(0, text.len())?;
         self.environment.count_printed(text.len());
-        let full = match &mut self.sink {
-            Sink::Text(out) if out.len() + text.len() <= limits::TEXT_BYTES_MAX => {
-                out.push_str(text);
-                false
-            }
-            Sink::Text(_) => true,
-            Sink::Record(_) => false,
-        };
-        if full { self.error(format!("output longer than {} bytes", limits::TEXT_BYTES_MAX)) } else { Ok(()) }
+
+        let Sink::Text(out) = &mut self.sink else { return Ok(()) };
+        if out.len() + text.len() > limits::TEXT_BYTES_MAX {
+            return self.error(format!("output longer than {} bytes", limits::TEXT_BYTES_MAX));
+        }
+        out.push_str(text);
+        Ok(())
     }
 
     fn print(&mut self, pipe: &'t Pipe, value: Value) -> Walked<()> {
@@ -391,6 +411,7 @@ impl<'t> Walker<'t> {
             self.record(Event::Print(value));
             return Ok(());
         }
+
         if let Value::Text(text) = &value {
             return self.print_text(text);
         }
@@ -405,9 +426,15 @@ impl<'t> Walker<'t> {
         let value = self.pipeline(&dot, &branch.pipe, false)?;
         let truth = value.truth();
         self.record(Event::Truth(truth));
+
         if truth {
             return self.enter(&branch.body, if with { value } else { dot }, mark, Kind::Block);
         }
+        self.otherwise(branch, dot, mark)
+    }
+
+    /// Enters the `else` part. Without one, the variables declared since `mark` end here.
+    fn otherwise(&mut self, branch: &'t Branch, dot: Value, mark: usize) -> Walked<()> {
         match &branch.otherwise {
             Some(nodes) => self.enter(nodes, dot, mark, Kind::Block),
             None => {
@@ -442,16 +469,12 @@ impl<'t> Walker<'t> {
                 return self.error(format!("range can't iterate over {shown}"));
             }
         };
+
         let event = self.record(Event::Times(0));
         if items.get(0).is_none() {
-            return match &branch.otherwise {
-                Some(nodes) => self.enter(nodes, dot, mark, Kind::Block),
-                None => {
-                    self.variables.truncate(mark);
-                    Ok(())
-                }
-            };
+            return self.otherwise(branch, dot, mark);
         }
+
         let inner = self.variables.len();
         let rounds = Loop { pipe: &branch.pipe, items, next: 0, mark: inner, event };
         self.enter(&branch.body, Value::Nil, mark, Kind::Range(rounds))?;
@@ -466,15 +489,16 @@ impl<'t> Walker<'t> {
         let Some((key, element)) = rounds.items.get(rounds.next) else {
             return Ok(false);
         };
+
         rounds.next += 1;
         *next = 0;
         *dot = element.clone();
-        let pipe = rounds.pipe;
-        let mark = rounds.mark;
-        let event = rounds.event;
+
+        let Loop { pipe, mark, event, .. } = *rounds;
         self.variables.truncate(mark);
         self.spend(1, 0)?;
         self.set_loop_variables(pipe, key, element)?;
+
         if let (Sink::Record(events), Some(at)) = (&mut self.sink, event)
             && let Some(Event::Times(times)) = events.get_mut(at)
         {
@@ -489,12 +513,14 @@ impl<'t> Walker<'t> {
             1 => vec![element],
             _ => vec![key, element],
         };
+
         if pipe.assign {
             for (name, value) in pipe.declared.iter().zip(values) {
                 self.set_variable(name, value)?;
             }
             return Ok(());
         }
+
         // The pipeline has just declared them, so they are on top of the stack.
         let top = self.variables.len() - values.len().min(self.variables.len());
         for ((_, place), value) in self.variables.iter_mut().skip(top).zip(values) {
@@ -505,11 +531,10 @@ impl<'t> Walker<'t> {
 
     fn call(&mut self, node: &'t Node, name: &str, pipe: Option<&'t Pipe>, dot: &Value) -> Walked<()> {
         self.at = At::Template(node);
-        let set = self.set;
-        let program = self.program;
-        let Some(tree) = program.find(set, name) else {
+        let Some(tree) = self.program.find(self.set, name) else {
             return self.error(format!("template {} not defined", super::ast::quoted(name)));
         };
+
         // Checked before the argument is evaluated, so that the error names the call.
         if self.frames.len() >= self.depth_max {
             return self.error(format!("exceeded maximum template depth ({})", self.depth_max));
@@ -518,6 +543,7 @@ impl<'t> Walker<'t> {
             Some(pipe) => self.pipeline(dot, pipe, false)?,
             None => Value::Nil,
         };
+
         // Variables declared in the argument's pipeline belong to the caller.
         let mark = self.variables.len();
         self.variables.push((Arc::from("$"), argument.clone()));

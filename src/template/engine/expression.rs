@@ -81,6 +81,7 @@ impl<'t> Walker<'t> {
                 value => value,
             });
         }
+
         let value = value.unwrap_or(Value::Nil);
         for name in &pipe.declared {
             if pipe.assign {
@@ -114,6 +115,7 @@ impl<'t> Walker<'t> {
         let Some((first, given)) = command.args.split_first() else {
             return self.error("empty command");
         };
+
         let arguments = Arguments { given, piped };
         match &first.kind {
             OperandKind::Field(names) => {
@@ -162,10 +164,12 @@ impl<'t> Walker<'t> {
         let OperandKind::Number(number) = &operand.kind else {
             return self.error(format!("can't evaluate command {operand}"));
         };
+
         let looks_like_float = number.text.contains(['.', 'e', 'E', 'p', 'P']);
         let is_hex = number.text.trim_start_matches(['+', '-']).to_ascii_lowercase().starts_with("0x")
             && !number.text.contains(['p', 'P']);
         let is_char = number.text.starts_with('\'');
+
         if let Some((real, imaginary)) = number.complex {
             return Ok(Value::Complex(real, imaginary));
         }
@@ -187,6 +191,7 @@ impl<'t> Walker<'t> {
         let Some((first, fields)) = names.split_first() else {
             return self.error("undefined variable");
         };
+
         let value = self.variable(first)?;
         if fields.is_empty() {
             self.refuse_arguments(node, arguments)?;
@@ -238,6 +243,7 @@ impl<'t> Walker<'t> {
             Value::NilAny => return self.error(format!("nil pointer evaluating interface {{}}.{name}")),
             _ => {}
         }
+
         let has_arguments = arguments.count() > 0;
         match members::member(receiver, name) {
             Member::Method(method) => {
@@ -245,6 +251,7 @@ impl<'t> Walker<'t> {
                 if let Err(problem) = signature.check_count(name, arguments.count()) {
                     return self.error(problem);
                 }
+
                 let args = self.arguments(dot, &signature, arguments)?;
                 self.finish_call(name, At::Operand(node), (method.call)(receiver, &args))
             }
@@ -271,6 +278,7 @@ impl<'t> Walker<'t> {
                 return self.error(format!("can't evaluate field {name} in type {}", other.type_name()));
             }
         };
+
         if has_arguments {
             return self.error(format!("{name} is not a method but has arguments"));
         }
@@ -292,11 +300,13 @@ impl<'t> Walker<'t> {
         if let Err(problem) = signature.check_count(name, arguments.count()) {
             return self.error(problem);
         }
+
         match name {
             "and" | "or" => return self.short_circuit(dot, name == "or", arguments),
             "call" => return self.call_value(dot, call, arguments),
             _ => {}
         }
+
         let args = self.arguments(dot, &signature, arguments)?;
         self.spend(1 + args.len(), 0)?;
         let result = if builtin.is_some() {
@@ -353,6 +363,7 @@ impl<'t> Walker<'t> {
             }
             (None, None) => (Value::Nil, String::new()),
         };
+
         self.at = call;
         if first.is_nil() {
             return self.error("error calling call: call of nil");
@@ -371,6 +382,7 @@ impl<'t> Walker<'t> {
         for (i, operand) in arguments.given.iter().enumerate() {
             values.push(self.argument(dot, Some(signature.param(i)), operand)?);
         }
+
         if let Some(piped) = arguments.piped {
             values.push(self.checked(piped.clone(), Some(signature.param(arguments.given.len())))?);
         }
@@ -399,6 +411,7 @@ impl<'t> Walker<'t> {
                 return self.constant_argument(param.unwrap_or(Param::Any), operand);
             }
         };
+
         self.checked(value, param)
     }
 
@@ -424,12 +437,14 @@ impl<'t> Walker<'t> {
         let Some(param) = param else {
             return Ok(value);
         };
+
         if matches!(value, Value::Nil) {
             if param.takes_nil() {
                 return Ok(value);
             }
             return self.error(format!("invalid value; expected {}", param.type_name()));
         }
+
         if param.takes(&value) {
             return Ok(value);
         }

@@ -15,6 +15,7 @@ pub fn float(out: &mut Out, value: f64, spec: &Spec) -> bool {
         'b' | 'x' | 'X' => (spec.verb, None),
         _ => return false,
     };
+
     print(out, value, form, spec.precision.or(precision), spec, spec.plus);
     true
 }
@@ -23,6 +24,7 @@ pub fn complex(out: &mut Out, real: f64, imaginary: f64, spec: &Spec) -> bool {
     if !matches!(spec.verb, 'v' | 'b' | 'x' | 'X' | 'g' | 'G' | 'e' | 'E' | 'f' | 'F') {
         return false;
     }
+
     out.push('(');
     float(out, real, spec);
     float(out, imaginary, &Spec { plus: true, ..spec.clone() });
@@ -37,6 +39,7 @@ fn print(out: &mut Out, value: f64, form: char, precision: Option<usize>, spec: 
         false if spec.space => " ",
         false => "",
     };
+
     if !value.is_finite() {
         let name = match (value.is_nan(), sign) {
             (true, sign) => format!("{sign}NaN"),
@@ -46,10 +49,12 @@ fn print(out: &mut Out, value: f64, form: char, precision: Option<usize>, spec: 
         padded(out, &name, &Spec { zero: false, ..spec.clone() });
         return;
     }
+
     let mut digits = unsigned(value.abs(), form, precision);
     if spec.sharp && form != 'b' {
         digits = with_point(digits, form, precision);
     }
+
     let missing = spec.width.unwrap_or(0).saturating_sub(sign.len() + digits.len());
     if spec.zero && !spec.minus {
         out.push_str(sign);
@@ -103,9 +108,11 @@ fn hexadecimal(value: f64, form: char, precision: Option<usize>) -> String {
         mantissa <<= shift;
         exponent += 60 - i64::from(shift);
     }
+
     if let Some(precision) = precision.filter(|precision| *precision < 15) {
         (mantissa, exponent) = rounded(mantissa, exponent, precision);
     }
+
     let mut digits = format!("{:015x}", mantissa & ((1 << 60) - 1));
     match precision {
         Some(precision) => {
@@ -114,6 +121,7 @@ fn hexadecimal(value: f64, form: char, precision: Option<usize>) -> String {
         }
         None => digits.truncate(digits.trim_end_matches('0').len()),
     }
+
     let point = if digits.is_empty() { "" } else { "." };
     let sign = if exponent < 0 { '-' } else { '+' };
     let text = format!("0x{}{point}{digits}p{sign}{:02}", mantissa >> 60, exponent.abs());
@@ -125,11 +133,13 @@ fn rounded(mantissa: u64, exponent: i64, digits: usize) -> (u64, i64) {
     let dropped_bits = 60 - 4 * u32::try_from(digits).unwrap_or(15).min(15);
     let unit = 1_u64 << dropped_bits;
     let rest = mantissa & (unit - 1);
+
     let mut kept = mantissa - rest;
     let half = unit / 2;
     if rest > half || (rest == half && kept & unit != 0) {
         kept += unit;
     }
+
     if kept >> 61 != 0 { (kept >> 1, exponent + 1) } else { (kept, exponent) }
 }
 
@@ -139,6 +149,7 @@ fn scientific(value: f64, form: char, precision: Option<usize>) -> String {
         Some(digits) => format!("{value:.digits$e}"),
         None => format!("{value:e}"),
     };
+
     let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
     let exponent: i32 = exponent.parse().unwrap_or(0);
     let zeros = "0".repeat(precision.unwrap_or(0) - digits.unwrap_or(0));
@@ -151,10 +162,12 @@ fn general(value: f64, form: char, precision: Option<usize>) -> String {
         Some(precision) => format!("{value:.*e}", (precision.max(1) - 1).min(DIGITS_MAX)),
         None => format!("{value:e}"),
     };
+
     let (mantissa, exponent) = exact.split_once('e').unwrap_or((&exact, "0"));
     let exponent: i64 = exponent.parse().unwrap_or(0);
     let mut digits: String = mantissa.chars().filter(char::is_ascii_digit).collect();
     digits.truncate(digits.trim_end_matches('0').len().max(1));
+
     // The smallest exponent for which scientific notation is used.
     let threshold = match precision.map(|precision| precision.max(1)) {
         None => 6,
@@ -164,6 +177,7 @@ fn general(value: f64, form: char, precision: Option<usize>) -> String {
             if narrows { significant as i64 } else { precision as i64 }
         }
     };
+
     if exponent < -4 || exponent >= threshold {
         return scientific(value, e, Some(digits.len() - 1));
     }
@@ -176,10 +190,12 @@ fn positional(digits: &str, exponent: i64) -> String {
         let zeros = usize::try_from(-exponent - 1).unwrap_or(0);
         return format!("0.{}{digits}", "0".repeat(zeros));
     }
+
     let whole = usize::try_from(exponent + 1).unwrap_or(0);
     if digits.len() <= whole {
         return format!("{digits}{}", "0".repeat(whole - digits.len()));
     }
+
     let (before, after) = digits.split_at(whole);
     format!("{before}.{after}")
 }
@@ -191,6 +207,7 @@ fn with_point(text: String, form: char, precision: Option<usize>) -> String {
         Some(at) => text.split_at(at),
         None => (text.as_str(), ""),
     };
+
     let mut mantissa = mantissa.to_owned();
     let mut missing = 0;
     if matches!(form, 'g' | 'G') {
@@ -201,6 +218,7 @@ fn with_point(text: String, form: char, precision: Option<usize>) -> String {
         let counted = mantissa.chars().skip(1).filter(|c| *c != '.').count();
         missing = precision.unwrap_or(6).saturating_sub(counted);
     }
+
     if !mantissa.contains('.') {
         mantissa.push('.');
     }

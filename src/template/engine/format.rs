@@ -128,6 +128,7 @@ impl Printf<'_> {
                 return;
             }
         }
+
         out.push_str(self.rest);
         if !self.reordered && self.next < self.args.len() {
             self.extra(out);
@@ -140,9 +141,8 @@ impl Printf<'_> {
         Some(c)
     }
 
-    fn directive(&mut self, out: &mut Out) {
+    fn flags(&mut self) -> Spec {
         let mut spec = Spec::new('v');
-        let mut good = true;
         while let Some(flag) = self.rest.chars().next() {
             match flag {
                 '#' => spec.sharp = true,
@@ -154,8 +154,15 @@ impl Printf<'_> {
             }
             self.take();
         }
+        spec
+    }
+
+    fn directive(&mut self, out: &mut Out) {
+        let mut spec = self.flags();
+        let mut good = true;
         let mut indexed = self.index(&mut good);
         self.width(&mut spec, out, indexed, &mut good);
+
         // A point at the very end is the verb.
         if self.rest.len() > 1 && self.rest.starts_with('.') {
             self.take();
@@ -165,6 +172,7 @@ impl Printf<'_> {
             indexed = self.index(&mut good);
             self.precision(&mut spec, out, indexed, &mut good);
         }
+
         if !indexed {
             self.index(&mut good);
         }
@@ -172,6 +180,7 @@ impl Printf<'_> {
             out.push_str("%!(NOVERB)");
             return;
         };
+
         spec.verb = verb;
         if verb == '%' {
             out.push('%');
@@ -201,9 +210,10 @@ impl Printf<'_> {
             }
             return;
         }
+
         spec.width = self.number();
         if indexed && spec.width.is_some() {
-            // "%[3]2d"
+            // A width must not follow an index, as in "%[3]2d".
             *good = false;
         }
     }
@@ -217,6 +227,7 @@ impl Printf<'_> {
             }
             return;
         }
+
         let precision = self.number();
         if indexed && precision.is_some() {
             *good = false;
@@ -240,6 +251,7 @@ impl Printf<'_> {
         if text.is_empty() {
             return None;
         }
+
         match text.parse::<usize>() {
             Ok(number) if number as u64 <= NUMBER_MAX => {
                 self.rest = self.rest.get(digits..).unwrap_or("");
@@ -257,23 +269,20 @@ impl Printf<'_> {
         let Some(inner) = self.rest.strip_prefix('[') else {
             return false;
         };
+
         self.reordered = true;
         let Some((digits, rest)) = inner.split_once(']') else {
             self.rest = inner;
             *good = false;
             return false;
         };
+
         self.rest = rest;
         match digits.parse::<usize>() {
-            Ok(number) if number >= 1 && number <= self.args.len() => {
-                self.next = number - 1;
-                true
-            }
-            _ => {
-                *good = false;
-                true
-            }
+            Ok(number) if number >= 1 && number <= self.args.len() => self.next = number - 1,
+            _ => *good = false,
         }
+        true
     }
 
     fn extra(&self, out: &mut Out) {
@@ -290,6 +299,7 @@ impl Printf<'_> {
                 print_argument(out, arg, &Spec::new('v'));
             }
         }
+
         out.push(')');
     }
 }
@@ -317,6 +327,7 @@ fn print(out: &mut Out, value: &Value, spec: &Spec, erroring: bool) {
     if !erroring && print_own_text(out, value, spec) {
         return;
     }
+
     let printed = match value {
         Value::Nil | Value::NilAny => {
             out.push_str(if spec.sharp_v { "interface {}(nil)" } else { "<nil>" });
@@ -332,6 +343,7 @@ fn print(out: &mut Out, value: &Value, spec: &Spec, erroring: bool) {
             true
         }
     };
+
     if !printed {
         bad_verb(out, value, spec);
     }
@@ -346,6 +358,7 @@ fn print_own_text(out: &mut Out, value: &Value, spec: &Spec) -> bool {
         }
         return false;
     }
+
     if !matches!(spec.verb, 'v' | 's' | 'x' | 'X' | 'q') {
         return false;
     }
@@ -362,6 +375,7 @@ fn print_composite(out: &mut Out, value: &Value, spec: &Spec, erroring: bool) {
             if spec.sharp_v {
                 out.push_str(list.kind.name());
             }
+
             out.push_str(open);
             for (i, item) in list.items.iter().enumerate() {
                 separate(out, i, spec);
@@ -407,6 +421,7 @@ fn print_map<'a>(
     } else {
         out.push_str("map[");
     }
+
     for (i, (key, value)) in entries.enumerate() {
         separate(out, i, spec);
         print(out, &Value::text(key), spec, erroring);
@@ -420,6 +435,7 @@ fn print_struct(out: &mut Out, whole: &Value, fields: &[(&str, Value)], spec: &S
     if spec.sharp_v {
         out.push_str(whole.type_name());
     }
+
     out.push('{');
     for (i, (name, value)) in fields.iter().enumerate() {
         separate(out, i, spec);

@@ -52,6 +52,7 @@ pub fn render(
     let plan = Plan::of(set, program, limits::HTML_ANALYSIS_STACK_BYTES)?;
     let (events, is_whole) = exec::record(set, program, data, clock, wanted_bytes)?;
     let events = Arc::new(events);
+
     let escape = || {
         let in_script = if events.iter().any(is_composite) { plan.probe(&events)? } else { BTreeSet::new() };
         Ok(Rendered { text: plan.replay(&events, &in_script)?, is_whole })
@@ -66,12 +67,13 @@ impl Plan {
         if let Some(plan) = &*known {
             return plan.clone();
         }
+
         let mut builder = Builder { set, program, trees: BTreeMap::new(), places: Vec::new() };
         if let Err(error) = builder.add(program.main()).and_then(|_| reach::check(set, program)) {
             return known.insert(Err(error)).clone();
         }
-        let trees = builder.trees;
-        let places = builder.places;
+        let Builder { trees, places, .. } = builder;
+
         // The analysis recurses along template calls: bounded by the check, but deeper than a worker's stack.
         let analysis = thread::Builder::new().stack_size(stack_bytes);
         thread::scope(|scope| {
@@ -89,27 +91,24 @@ impl Plan {
     fn analyse(mut trees: BTreeMap<String, mirror::ListNode>, places: &[Place]) -> Result<Self, TemplateError> {
         let failed = |error: EngineError| TemplateError::new(error.to_string());
         let trees_max = trees.len() + limits::HTML_COPIES_MAX;
+
         loop {
             let mut template =
                 gotmpl::html::Template::new("").max_range_iters(limits::STEPS_MAX).parse("").map_err(failed)?;
             for (name, tree) in &trees {
                 template = template.add_parse_tree(name, tree.clone()).map_err(failed)?;
             }
+
             // Asking for a template that cannot exist runs the analysis and nothing else.
             let analysed = template.execute_template_fmt(&mut String::new(), "\u{0}", &EngineValue::Nil);
             let Err(EngineError::Escape { name, line, description, .. }) = analysed else {
                 return Ok(Plan { template });
             };
-            let copy = description.rfind("$htmltemplate_").and_then(|at| {
-                let context = description.get(at..)?.strip_suffix('"')?;
-                let mut copies = trees.iter().map(|(name, tree)| (format!("{name}{context}"), tree));
-                let (name, tree) =
-                    copies.find(|(name, _)| description.ends_with(&format!("no such template {name:?}")))?;
-                (trees.len() < trees_max && !trees.contains_key(&name)).then(|| (name, tree.clone()))
-            });
-            let (name, tree) =
-                copy.ok_or_else(|| escape_error(name.as_deref().unwrap_or(""), line, &description, places))?;
-            trees.insert(name, tree);
+
+            match missing_copy(&trees, &description) {
+                Some((name, tree)) if trees.len() < trees_max => trees.insert(name, tree),
+                _ => return Err(escape_error(name.as_deref().unwrap_or(""), line, &description, places)),
+            };
         }
     }
 
@@ -131,6 +130,7 @@ impl Plan {
         let next = EngineValue::Function(Arc::new(move |_| Ok(answers.lock().next_event())));
         let probing = replay.lock().probing;
         let mut output = Output { text: String::new(), full: false, replay: probing.then(|| Arc::clone(replay)) };
+
         let result = self.template.execute_fmt(&mut output, &next);
         if output.full {
             return Err(TemplateError::new(format!("template: output longer than {} bytes", limits::TEXT_BYTES_MAX)));
@@ -140,11 +140,22 @@ impl Plan {
     }
 }
 
+/// The name and the tree of the copy that an error of `gotmpl` asks for. Only its `description` has that name.
+fn missing_copy(trees: &BTreeMap<String, mirror::ListNode>, description: &str) -> Option<(String, mirror::ListNode)> {
+    let at = description.rfind("$htmltemplate_")?;
+    let context = description.get(at..)?.strip_suffix('"')?;
+
+    let mut copies = trees.iter().map(|(name, tree)| (format!("{name}{context}"), tree));
+    let (name, tree) = copies.find(|(name, _)| description.ends_with(&format!("no such template {name:?}")))?;
+    if trees.contains_key(&name) { None } else { Some((name, tree.clone())) }
+}
+
 fn escape_error(name: &str, line: usize, description: &str, places: &[Place]) -> TemplateError {
     let place = line.checked_sub(1).and_then(|index| places.get(index));
     let location = place.map_or(name, |place| &place.location);
     let action = place.map_or("...", |place| &place.action);
     let description = description.replace("{{...}}", &format!("{{{{{action}}}}}"));
+
     TemplateError::new(if location.is_empty() {
         format!("html/template: {description}")
     } else {
@@ -172,10 +183,12 @@ impl Builder<'_> {
         let root = self.list(main, &main.root, 0)?;
         let mut open = reach::called(&main.root);
         self.trees.insert(String::new(), root);
+
         while let Some(name) = open.pop() {
             if self.trees.contains_key(&*name) {
                 continue;
             }
+
             // The analysis reports missing templates.
             let Some(tree) = self.program.find(self.set, &name) else {
                 continue;
@@ -199,20 +212,20 @@ impl Builder<'_> {
                 mirrored.push(node);
             }
         }
-        let pos = mirror::Pos::new(0, 0);
+
+        let opens_comment =
+            |node: &mirror::Node| matches!(node, mirror::Node::Text(node) if node.text.contains("<!--"));
         let mut nodes = Vec::new();
         // The second round of a range would find the calls inside a comment, but no longer the comment around them.
         for run in mirrored.chunk_by(|a, b| !leaves_range(a) && !leaves_range(b)) {
-            if ranges > 0
-                && run.iter().any(|node| matches!(node, mirror::Node::Text(node) if node.text.contains("<!--")))
-            {
+            if ranges > 0 && run.iter().any(opens_comment) {
                 let place = self.place(tree, 0, String::new());
                 nodes.push(self.called(place, run.to_vec()));
             } else {
                 nodes.extend_from_slice(run);
             }
         }
-        Ok(mirror::ListNode { pos, nodes })
+        Ok(mirror::ListNode { pos: mirror::Pos::new(0, 0), nodes })
     }
 
     /// A call of a new template with these nodes. A called template is always analysed as it was written.
@@ -236,6 +249,7 @@ impl Builder<'_> {
                 if !has_escaper || ranges == 0 {
                     return Ok(Some(action));
                 }
+
                 // Once rewritten, `urlquery` is no longer last, which the second round of a range would refuse.
                 self.called(pos, vec![action])
             }
@@ -263,6 +277,7 @@ impl Builder<'_> {
             Some(nodes) => Some(self.list(tree, nodes, ranges)?),
             None => None,
         };
+
         Ok(mirror::BranchNode {
             pos,
             pipe: pipe_of(pos, vec![next_event_call(pos)]),
@@ -349,6 +364,7 @@ impl Replay {
         let Some(event) = self.events.get(at) else {
             return EngineValue::Nil;
         };
+
         match event {
             Event::Truth(truth) => EngineValue::Bool(*truth),
             Event::Times(times) => EngineValue::Int(*times),
@@ -365,7 +381,7 @@ impl Replay {
 /// Whether a value is written in a script as something other than its quoted text.
 fn is_composite(event: &Event) -> bool {
     match event {
-        Event::Print(Value::List(_)) => !matches!(event, Event::Print(value) if own_text(value).is_some()),
+        Event::Print(list @ Value::List(_)) => own_text(list).is_none(),
         Event::Print(Value::Map(_) | Value::Pair(..) | Value::Data(_) | Value::Alert(_)) => true,
         Event::Print(Value::Time(_) | Value::Float(_) | Value::Complex(..)) => true,
         _ => false,
@@ -412,6 +428,7 @@ impl fmt::Write for Output {
             }
             return Ok(());
         }
+
         if self.text.len() + text.len() > limits::TEXT_BYTES_MAX {
             self.full = true;
             return Err(fmt::Error);

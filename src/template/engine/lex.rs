@@ -142,6 +142,7 @@ impl<'a> Lexer<'a> {
             self.emit(Kind::Eof);
             return State::Done;
         };
+
         let text = self.rest().get(..length).unwrap_or("");
         let trims = starts_with_left_trim(self.rest().get(length + LEFT.len()..).unwrap_or(""));
         let kept = if trims { text.trim_end_matches(is_space) } else { text }.len();
@@ -149,6 +150,7 @@ impl<'a> Lexer<'a> {
         if kept > 0 {
             self.emit(Kind::Text);
         }
+
         self.skip(length - kept);
         self.ignore();
         self.left_delim()
@@ -162,6 +164,7 @@ impl<'a> Lexer<'a> {
             self.ignore();
             return self.comment();
         }
+
         self.emit(Kind::LeftDelim);
         self.skip(marker);
         self.ignore();
@@ -174,6 +177,7 @@ impl<'a> Lexer<'a> {
             return self.fail("unclosed comment");
         };
         self.skip(end + 4);
+
         let Some(trims) = self.at_right_delim() else {
             return self.fail("comment ends before closing delimiter");
         };
@@ -205,8 +209,10 @@ impl<'a> Lexer<'a> {
             self.skip(2);
             self.ignore();
         }
+
         self.pos += RIGHT.len();
         self.emit(Kind::RightDelim);
+
         if trims {
             let rest = self.rest();
             self.skip(rest.len() - rest.trim_start_matches(is_space).len());
@@ -222,6 +228,7 @@ impl<'a> Lexer<'a> {
             }
             return self.right_delim(trims);
         }
+
         let Some(c) = self.peek() else {
             return self.fail("unclosed action");
         };
@@ -232,10 +239,14 @@ impl<'a> Lexer<'a> {
             return self.identifier();
         }
         match c {
-            '+' | '-' | '0'..='9' => return self.number(),
-            '.' if self.rest().as_bytes().get(1).is_some_and(u8::is_ascii_digit) => return self.number(),
-            _ => {}
+            '+' | '-' | '0'..='9' => self.number(),
+            '.' if self.rest().as_bytes().get(1).is_some_and(u8::is_ascii_digit) => self.number(),
+            _ => self.punctuation(c),
         }
+    }
+
+    /// Reads the token that begins with `c`, which starts no space, name or number.
+    fn punctuation(&mut self, c: char) -> State {
         self.next();
         match c {
             '=' => self.emit(Kind::Assign),
@@ -276,6 +287,7 @@ impl<'a> Lexer<'a> {
             self.next();
             count += 1;
         }
+
         // The last space belongs to the trim marker of the closing delimiter.
         let tail = self.source.get(before_last..).unwrap_or("");
         if starts_with_right_trim(tail) && tail.get(2..).unwrap_or("").starts_with(RIGHT) {
@@ -287,6 +299,7 @@ impl<'a> Lexer<'a> {
                 return self.right_delim(true);
             }
         }
+
         self.emit(Kind::Space);
         State::Action
     }
@@ -296,6 +309,7 @@ impl<'a> Lexer<'a> {
         if !self.at_terminator() {
             return self.bad_character();
         }
+
         let kind = match self.lexeme() {
             word if KEYWORDS.contains(&word) => Kind::Keyword,
             "true" | "false" => Kind::Bool,
@@ -311,10 +325,12 @@ impl<'a> Lexer<'a> {
             self.emit(alone);
             return State::Action;
         }
+
         self.take_alphanumeric();
         if !self.at_terminator() {
             return self.bad_character();
         }
+
         self.emit(kind);
         State::Action
     }
@@ -350,6 +366,7 @@ impl<'a> Lexer<'a> {
                 Some(_) => {}
             }
         }
+
         self.emit(kind);
         State::Action
     }
@@ -362,6 +379,7 @@ impl<'a> Lexer<'a> {
                 Some(_) => {}
             }
         }
+
         self.emit(Kind::RawQuoted);
         State::Action
     }
@@ -374,10 +392,12 @@ impl<'a> Lexer<'a> {
             self.emit(Kind::Number);
             return State::Action;
         }
-        // 1+2i
+
+        // A sign continues a complex number, such as 1+2i.
         if !self.scan_number() || !self.lexeme().ends_with('i') {
             return self.bad_number();
         }
+
         self.emit(Kind::Complex);
         State::Action
     }
@@ -389,6 +409,7 @@ impl<'a> Lexer<'a> {
     fn scan_number(&mut self) -> bool {
         const DECIMAL: &str = "0123456789_";
         const HEX: &str = "0123456789abcdefABCDEF_";
+
         self.accept("+-");
         let mut digits = DECIMAL;
         if self.accept("0") {
@@ -400,14 +421,17 @@ impl<'a> Lexer<'a> {
                 digits = "01_";
             }
         }
+
         self.accept_run(digits);
         if self.accept(".") {
             self.accept_run(digits);
         }
-        if (digits == DECIMAL && self.accept("eE")) || (digits == HEX && self.accept("pP")) {
+        let has_exponent = (digits == DECIMAL && self.accept("eE")) || (digits == HEX && self.accept("pP"));
+        if has_exponent {
             self.accept("+-");
             self.accept_run(DECIMAL);
         }
+
         self.accept("i");
         if self.peek().is_some_and(is_alphanumeric) {
             self.next();

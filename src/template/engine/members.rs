@@ -36,12 +36,10 @@ pub fn member(value: &Value, name: &str) -> Member {
     if let Some(method) = method(value, name) {
         return Member::Method(method);
     }
+
     match value {
         Value::Data(data) if name == "AtMobiles" => data.at_mobiles.as_ref().map_or(Member::None, |numbers| {
-            Member::Field(Value::flat_list(
-                ListKind::Strings,
-                numbers.iter().map(|number| Value::text(number.as_str())).collect(),
-            ))
+            Member::Field(Value::strings(ListKind::Strings, numbers.iter().map(String::as_str)))
         }),
         Value::Data(data) => field_of(data.fields(), name),
         Value::Alert(alert) => field_of(alert.fields(), name),
@@ -142,6 +140,7 @@ fn alerts_with_status(list: &Value, status: &str) -> Value {
     let Value::List(list) = list else {
         return Value::Nil;
     };
+
     let matching = list.items.iter().filter(|item| matches!(item, Value::Alert(alert) if *alert.status == *status));
     Value::flat_list(ListKind::SomeAlerts, matching.cloned().collect())
 }
@@ -151,12 +150,14 @@ fn pairs_method(name: &str) -> Option<Method> {
         let Value::List(list) = list else {
             return Value::Nil;
         };
+
         let texts = list.items.iter().filter_map(|item| match item {
             Value::Pair(name, value) => Some(part(name, value)),
             _ => None,
         });
         Value::flat_list(ListKind::JoinableStrings, texts.collect())
     }
+
     let call: Call = match name {
         "Names" => |list, _| Ok(strings(list, |name, _| Value::Text(Arc::clone(name)))),
         "Values" => |list, _| Ok(strings(list, |_, value| Value::Text(Arc::clone(value)))),
@@ -234,12 +235,14 @@ fn time_method_with_arguments(name: &str) -> Option<Method> {
             _ => Moment::utc(gotime::zero_time()),
         }
     }
+
     fn number(args: &[Value], at: usize) -> i64 {
         match args.get(at) {
             Some(Value::Int(value, _)) => *value,
             _ => 0,
         }
     }
+
     Some(match name {
         "Format" => Method {
             params: &[Param::Text],
@@ -294,12 +297,14 @@ fn duration_method(name: &str) -> Option<Method> {
             _ => Value::Nil,
         })
     }
+
     fn unit(args: &[Value]) -> i64 {
         match args.first() {
             Some(Value::Int(nanos, _)) => *nanos,
             _ => 0,
         }
     }
+
     const SECOND: f64 = 1e9;
     let call: Call = match name {
         "Nanoseconds" => |d, _| on(d, int64),
@@ -343,6 +348,7 @@ fn rounded(nanos: i64, unit: i64) -> i64 {
     if unit <= 0 {
         return nanos;
     }
+
     let rest = (nanos % unit).abs();
     let towards_zero = nanos - nanos % unit;
     if rest.saturating_add(rest) < unit {

@@ -23,6 +23,7 @@ pub fn constant(literal: &str, is_char: bool) -> Result<Number, String> {
         number.float = Some(f64::from(c));
         return Ok(number);
     }
+
     if literal.ends_with('i') {
         let (real, imaginary) = complex(literal).ok_or_else(|| illegal(literal))?;
         number.complex = Some((real, imaginary));
@@ -31,6 +32,7 @@ pub fn constant(literal: &str, is_char: bool) -> Result<Number, String> {
         }
         return Ok(number);
     }
+
     number.int = parse_int(literal);
     if let Some(int) = number.int {
         number.float = Some(int as f64);
@@ -43,6 +45,7 @@ pub fn constant(literal: &str, is_char: bool) -> Result<Number, String> {
         }
         set_float(&mut number, float);
     }
+
     if number.float.is_none() {
         return Err(illegal(literal));
     }
@@ -77,10 +80,11 @@ fn character(literal: &str) -> Option<u32> {
             if kind.is_digit(8) && inner.len() == 4 {
                 return u32::from_str_radix(inner.get(1..)?, 8).ok().filter(|value| *value < 256);
             }
+
             let text = text::unquote(&format!("\"{inner}\"")).ok()?;
             let mut chars = text.chars();
             let c = chars.next()?;
-            chars.next().is_none().then(|| u32::from(c))
+            if chars.next().is_none() { Some(u32::from(c)) } else { None }
         }
         _ => None,
     }
@@ -88,15 +92,12 @@ fn character(literal: &str) -> Option<u32> {
 
 fn complex(literal: &str) -> Option<(f64, f64)> {
     let body = literal.strip_suffix('i')?;
-    // The sign between the parts, not one of an exponent.
-    let split = body
-        .char_indices()
-        .skip(1)
-        .filter(|(at, c)| matches!(c, '+' | '-') && !body.get(..*at).is_some_and(|b| b.ends_with(['e', 'E', 'p', 'P'])))
-        .map(|(at, _)| at)
-        .next();
-    match split {
-        Some(at) => Some((parse_float(body.get(..at)?)?, parse_float(body.get(at..)?)?)),
+
+    // A sign separates the parts, unless it is that of an exponent.
+    let is_exponent = |at: usize| body.get(..at).is_some_and(|before| before.ends_with(['e', 'E', 'p', 'P']));
+    let sign = body.char_indices().skip(1).find(|(at, c)| matches!(c, '+' | '-') && !is_exponent(*at));
+    match sign {
+        Some((at, _)) => Some((parse_float(body.get(..at)?)?, parse_float(body.get(at..)?)?)),
         None => Some((0.0, parse_float(body)?)),
     }
 }
@@ -108,6 +109,7 @@ fn parts(literal: &str) -> Option<(bool, u32, String)> {
         b'+' => (false, literal.get(1..)?),
         _ => (false, literal),
     };
+
     let lower = rest.to_ascii_lowercase();
     let (base, digits, prefixed) = if let Some(digits) = lower.strip_prefix("0x") {
         (16, digits, true)
@@ -120,6 +122,7 @@ fn parts(literal: &str) -> Option<(bool, u32, String)> {
     } else {
         (10, lower.as_str(), false)
     };
+
     let wrong = digits.ends_with('_') || digits.contains("__") || (digits.starts_with('_') && !prefixed);
     if wrong || digits.is_empty() || digits.contains(['+', '-']) {
         return None;
@@ -147,6 +150,7 @@ pub fn parse_float(literal: &str) -> Option<f64> {
     if literal.len() - unsigned.len() > 1 {
         return None;
     }
+
     let sign = if literal.starts_with('-') { -1.0 } else { 1.0 };
     let lower = unsigned.to_ascii_lowercase();
     if matches!(lower.as_str(), "inf" | "infinity") {
@@ -158,6 +162,7 @@ pub fn parse_float(literal: &str) -> Option<f64> {
     if let Some(hex) = lower.strip_prefix("0x") {
         return parse_hex_float(hex).map(|value| sign * value);
     }
+
     // Go allows underscores only with a base prefix.
     if !lower.bytes().all(|b| matches!(b, b'0'..=b'9' | b'.' | b'e' | b'+' | b'-')) {
         return None;
@@ -171,13 +176,16 @@ fn parse_hex_float(hex: &str) -> Option<f64> {
     if whole.len() + fraction.len() == 0 {
         return None;
     }
+
     let mut value = 0.0_f64;
     for digit in whole.chars().chain(fraction.chars()).filter(|c| *c != '_') {
         value = value * 16.0 + f64::from(digit.to_digit(16)?);
     }
+
     let exponent: i32 = exponent.parse().ok()?;
     let shift = exponent.checked_sub(4 * i32::try_from(fraction.len()).ok()?)?;
-    Some(value * 2.0_f64.powi(shift)).filter(|value| value.is_finite())
+    let value = value * 2.0_f64.powi(shift);
+    value.is_finite().then_some(value)
 }
 
 #[cfg(test)]
@@ -192,6 +200,7 @@ mod tests {
         {
             assert_eq!(int(text), Ok(Some(value)), "{text}");
         }
+
         assert_eq!(int("1.5"), Ok(None));
         assert_eq!(constant("18446744073709551615", false).map(|n| n.unsigned_only), Ok(true));
         assert_eq!(constant("2i", false).map(|n| n.complex), Ok(Some((0.0, 2.0))));

@@ -28,6 +28,7 @@ pub fn parse(name: &str, source: &str, known: &dyn Fn(&str) -> bool) -> Result<T
         action_line: None,
         trees: Trees::new(),
     };
+
     parser.whole()?;
     Ok(parser.trees)
 }
@@ -111,6 +112,7 @@ impl Parser<'_> {
         if token.kind != Kind::Error {
             return self.error(format!("unexpected {} in {context}", describe(token)));
         }
+
         let place = match self.action_line {
             Some(line) if line != token.line => {
                 let short = if token.text.ends_with(" action") { " started at" } else { " in action started at" };
@@ -149,11 +151,13 @@ impl Parser<'_> {
                 }
                 self.next = delim;
             }
+
             match self.text_or_action()? {
                 Item::Node(node) => root.push(node),
                 Item::End(end) => return self.error(format!("unexpected {}", end.text())),
             }
         }
+
         self.define(Arc::clone(&self.name), root)
     }
 
@@ -164,6 +168,7 @@ impl Parser<'_> {
             source: Arc::clone(&self.source),
             root,
         };
+
         match self.trees.get(&name) {
             Some(old) if !old.is_empty() => {
                 if !tree.is_empty() {
@@ -180,10 +185,12 @@ impl Parser<'_> {
         self.enter()?;
         let variables = std::mem::replace(&mut self.variables, vec![Arc::from("$")]);
         let range_depth = std::mem::take(&mut self.range_depth);
+
         let (body, end) = self.list()?;
         if !matches!(end, End::End) {
             return self.error(format!("unexpected {} in {context}", end.text()));
         }
+
         self.variables = variables;
         self.range_depth = range_depth;
         self.nesting -= 1;
@@ -194,6 +201,7 @@ impl Parser<'_> {
         let token = self.take_non_space();
         let name = self.template_name(&token, "define clause")?;
         self.expect(Kind::RightDelim, "define clause")?;
+
         let body = self.separate_body("define clause")?;
         self.define(name, body)
     }
@@ -244,6 +252,7 @@ impl Parser<'_> {
             let pipe = self.pipeline("command", Kind::RightDelim)?;
             return Ok(Item::Node(Node::Action(pipe)));
         }
+
         let node = match token.text.as_str() {
             "end" => {
                 self.expect(Kind::RightDelim, "end")?;
@@ -277,6 +286,7 @@ impl Parser<'_> {
         self.enter()?;
         let variables = self.variables.len();
         let pipe = self.pipeline(context, Kind::RightDelim)?;
+
         let is_range = usize::from(context == "range");
         self.range_depth += is_range;
         let (body, end) = self.list()?;
@@ -285,6 +295,7 @@ impl Parser<'_> {
             End::End => None,
             End::Else => Some(self.otherwise(context)?),
         };
+
         self.variables.truncate(variables);
         self.nesting -= 1;
         Ok(Branch { pipe, body, otherwise })
@@ -298,6 +309,7 @@ impl Parser<'_> {
             // The one `end` closes both.
             return Ok(vec![if context == "if" { Node::If(inner) } else { Node::With(inner) }]);
         }
+
         let (nodes, end) = self.list()?;
         match end {
             End::End => Ok(nodes),
@@ -319,6 +331,7 @@ impl Parser<'_> {
     fn template_control(&mut self) -> Parsed<Node> {
         let token = self.take_non_space();
         let name = self.template_name(&token, "template clause")?;
+
         let pipe = if self.peek_non_space().kind == Kind::RightDelim {
             self.next += 1;
             None
@@ -332,6 +345,7 @@ impl Parser<'_> {
         let token = self.take_non_space();
         let name = self.template_name(&token, "block clause")?;
         let pipe = self.pipeline("block clause", Kind::RightDelim)?;
+
         let body = self.separate_body("block clause")?;
         self.define(Arc::clone(&name), body)?;
         Ok(Node::Template { pos: token.pos, name, pipe: Some(pipe) })
@@ -344,6 +358,7 @@ impl Parser<'_> {
         let pos = self.peek_non_space().pos;
         let mut pipe = Pipe { pos, assign: false, declared: Vec::new(), commands: Vec::new() };
         self.declarations(&mut pipe, context)?;
+
         loop {
             let token = self.take_non_space();
             match token.kind {
@@ -366,6 +381,7 @@ impl Parser<'_> {
                 _ => return self.unexpected(&token, context),
             }
         }
+
         self.nesting -= 1;
         self.check_pipeline(&pipe, context)?;
         Ok(pipe)
@@ -383,6 +399,7 @@ impl Parser<'_> {
                 self.next = before;
                 return Ok(());
             }
+
             self.next += 1;
             pipe.declared.push(Arc::clone(&variable));
             self.variables.push(variable);
@@ -390,6 +407,7 @@ impl Parser<'_> {
                 pipe.assign = kind == Kind::Assign;
                 return Ok(());
             }
+
             if context != "range" || pipe.declared.len() >= 2 {
                 return self.error(format!("too many declarations in {context}"));
             }
@@ -404,6 +422,7 @@ impl Parser<'_> {
         if pipe.commands.is_empty() {
             return self.error(format!("missing value for {context}"));
         }
+
         for (i, command) in pipe.commands.iter().enumerate().skip(1) {
             let fixed = matches!(
                 command.args.first().map(|first| &first.kind),
@@ -429,6 +448,7 @@ impl Parser<'_> {
             if let Some(operand) = self.operand()? {
                 command.args.push(operand);
             }
+
             let token = self.take();
             match token.kind {
                 Kind::Space => continue,
@@ -438,6 +458,7 @@ impl Parser<'_> {
             }
             break;
         }
+
         if command.args.is_empty() {
             return self.error("empty command");
         }
@@ -451,11 +472,13 @@ impl Parser<'_> {
         if self.peek().kind != Kind::Field {
             return Ok(Some(operand));
         }
+
         let pos = self.peek().pos;
         let mut names = Vec::new();
         while self.peek().kind == Kind::Field {
             names.push(field_name(&self.take().text));
         }
+
         let kind = match operand.kind {
             OperandKind::Field(mut first) => {
                 first.append(&mut names);

@@ -59,6 +59,7 @@ pub fn check(set: &Set, program: &Program) -> Result<(), TemplateError> {
     let mut walk =
         Walk { set, program, depths: HashMap::new(), open: HashSet::new(), recursive: false, literals: false };
     walk.visit("", 0)?;
+
     if walk.recursive && walk.literals {
         return Err(TemplateError::new(
             "html/template: templates that call themselves may not contain backquotes: their context cannot be computed",
@@ -91,9 +92,11 @@ impl Walk<'_> {
                 limits::HTML_CHAIN_MAX
             )));
         }
+
         let name: Arc<str> = Arc::from(name);
         self.depths.insert(Arc::clone(&name), depth);
         self.literals |= has_backquote(&tree.root);
+
         self.open.insert(Arc::clone(&name));
         for call in calls(&tree.root) {
             if self.open.contains(&call.name) {

@@ -82,12 +82,14 @@ fn digits(out: &mut Out, value: i64, base: u64, spec: &Spec) {
     if spec.verb == 'X' {
         text.make_ascii_uppercase();
     }
+
     let sign = match value {
         i64::MIN..=-1 => "-",
         _ if spec.plus => "+",
         _ if spec.space => " ",
         _ => "",
     };
+
     let mut wanted = 0;
     if let Some(precision) = spec.precision {
         wanted = precision;
@@ -99,20 +101,23 @@ fn digits(out: &mut Out, value: i64, base: u64, spec: &Spec) {
     } else if spec.zero && !spec.minus && spec.width.is_some() {
         wanted = spec.width.unwrap_or(0).saturating_sub(sign.len());
     }
+
     let mut number = String::from(sign);
     number.push_str(prefix(base, &text, wanted, spec));
     number.extend(std::iter::repeat_n('0', wanted.saturating_sub(text.len())));
     number.push_str(&text);
+
     // Zero padding has already been added.
     padded(out, &number, &Spec { zero: false, ..spec.clone() });
 }
 
 fn prefix(base: u64, text: &str, wanted: usize, spec: &Spec) -> &'static str {
+    let needs_leading_zero = spec.sharp && !text.starts_with('0') && wanted <= text.len();
     match base {
-        _ if spec.verb == 'O' && spec.sharp && !text.starts_with('0') && wanted <= text.len() => "0o0",
+        _ if spec.verb == 'O' && needs_leading_zero => "0o0",
         _ if spec.verb == 'O' => "0o",
         2 if spec.sharp => "0b",
-        8 if spec.sharp && !text.starts_with('0') && wanted <= text.len() => "0",
+        8 if needs_leading_zero => "0",
         16 if spec.sharp && spec.verb == 'X' => "0X",
         16 if spec.sharp => "0x",
         _ => "",
@@ -137,6 +142,7 @@ fn unicode(out: &mut Out, value: i64, spec: &Spec) {
     // A negative number shows as its 64 bits.
     let digits = format!("{:X}", value.cast_unsigned());
     let mut text = format!("U+{}{digits}", "0".repeat(width.saturating_sub(digits.len())));
+
     if spec.sharp
         && let Some(c) = u32::try_from(value).ok().and_then(char::from_u32)
         && is_printable(c)
@@ -161,6 +167,7 @@ fn truncated<'a>(text: &'a str, spec: &Spec) -> &'a str {
     let Some(precision) = spec.precision else {
         return text;
     };
+
     let end = text.char_indices().nth(precision).map_or(text.len(), |(at, _)| at);
     text.get(..end).unwrap_or(text)
 }
@@ -174,6 +181,7 @@ fn quoted(out: &mut Out, text: &str, spec: &Spec) {
     } else {
         crate::go::text::quote(text)
     };
+
     padded(out, &literal, spec);
 }
 
@@ -195,6 +203,7 @@ fn quoted_char(c: char, ascii: bool) -> String {
         '"' => return "'\"'".to_owned(),
         c => crate::go::text::quote(&c.to_string()),
     };
+
     let inner = literal.trim_matches('"');
     format!("'{}'", if ascii { ascii_only(inner) } else { inner.to_owned() })
 }
@@ -206,6 +215,7 @@ fn hex(out: &mut Out, text: &str, spec: &Spec) {
         (true, _) => "0x",
         _ => "",
     };
+
     let mut digits = String::with_capacity(2 * length + 2);
     for (i, byte) in text.bytes().take(length).enumerate() {
         if spec.space && i > 0 {
@@ -216,5 +226,6 @@ fn hex(out: &mut Out, text: &str, spec: &Spec) {
         }
         let _ = if spec.verb == 'X' { write!(digits, "{byte:02X}") } else { write!(digits, "{byte:02x}") };
     }
+
     padded(out, &digits, spec);
 }
