@@ -61,6 +61,7 @@ pub fn run<T>(work: impl FnOnce() -> T) -> T {
     if !is_worker() || HAS_PERMIT.get() {
         return work();
     }
+
     tokio::task::block_in_place(|| {
         let _permit = PERMITS.take();
         work()
@@ -75,10 +76,12 @@ pub fn run_metered<T>(steps: u64, work: impl FnOnce() -> T) -> T {
     if steps < STEPS_FREE {
         return work();
     }
+
     let total = STEPS.take().saturating_add(steps);
     if total >= STEPS_BUDGET {
         return hand_over(work);
     }
+
     STEPS.set(total);
     work()
 }
@@ -129,6 +132,11 @@ mod tests {
                 busy.fetch_sub(1, Relaxed);
             }
         };
-        std::thread::scope(|scope| (0..5).for_each(|_| _ = scope.spawn(calculate)));
+
+        std::thread::scope(|scope| {
+            for _ in 0..5 {
+                scope.spawn(calculate);
+            }
+        });
     }
 }

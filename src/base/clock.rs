@@ -21,8 +21,8 @@ use super::durations::CLOCK_STEP;
 /// Wall-clock time, UTC. Go's zero time (0001-01-01T00:00:00Z) is written as an `Option` that is `None`.
 pub type Time = DateTime<Utc>;
 
-/// Whether `at` is more than `margin` after `other`. For each alert of a post or flush: comparing is far cheaper than
-/// subtracting.
+/// Whether `at` is more than `margin` after `other`. This runs for each alert of a post or flush, so it compares first,
+/// which is far cheaper than subtracting.
 #[must_use]
 #[inline]
 pub fn is_after(at: Time, other: Time, margin: TimeDelta) -> bool {
@@ -68,12 +68,14 @@ impl Correction {
         if correction.abs() <= CLOCK_STEP * 2 {
             return correction;
         }
+
         let mut applied = self.0.applied.lock();
         let now = monotonic();
         let error = applied.map(|(at, time)| own - time - delta(now.saturating_duration_since(at)));
         if error.is_some_and(|error| error.abs() < CLOCK_STEP) {
             return TimeDelta::zero();
         }
+
         *applied = own.checked_add_signed(correction).map(|time| (now, time));
         correction
     }
@@ -117,11 +119,13 @@ impl Clock {
     pub fn coarse(&self, at: Instant) -> Instant {
         /// The wheel started slightly before `began`, and rounds up to whole milliseconds.
         const TICK: Duration = Duration::from_millis(1);
+
         let began = match &self.source {
             Source::System => TIMERS_BEGAN.get().copied(),
             Source::Virtual { origin, .. } => Some(*origin),
         };
         let Some(began) = began else { return at };
+
         let steps = (at + TICK).saturating_duration_since(began).as_nanos().div_ceil(Self::COARSE.as_nanos());
         began + Self::COARSE.saturating_mul(u32::try_from(steps).unwrap_or(u32::MAX)) - TICK
     }

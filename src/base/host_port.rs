@@ -40,6 +40,7 @@ pub fn is_no_such_host(error: &io::Error) -> bool {
         "Name has no usable address",
         "nodename nor servname",
     ];
+
     let text = error.to_string();
     texts.iter().any(|known| text.contains(known))
 }
@@ -58,6 +59,7 @@ impl FromStr for HostPort {
             }
             (host, port)
         };
+
         let number = port.parse().map_err(|_| HostPortError::BadPort(text.to_owned(), port.to_owned()))?;
         Ok(HostPort { host: host.to_owned(), port: number })
     }
@@ -77,7 +79,8 @@ impl fmt::Display for HostPort {
 #[must_use]
 pub fn hostname() -> Option<String> {
     let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
-    Some(name.trim().to_owned()).filter(|name| !name.is_empty())
+    let name = name.trim();
+    if name.is_empty() { None } else { Some(name.to_owned()) }
 }
 
 #[cfg(test)]

@@ -12,9 +12,12 @@ use tracing::{
     field::{Field, Visit},
 };
 use tracing_subscriber::{
+    Layer,
     filter::LevelFilter,
     fmt::{FmtContext, FormatEvent, FormatFields, format::Writer},
+    layer::SubscriberExt,
     registry::LookupSpan,
+    util::SubscriberInitExt,
 };
 
 use self::writer::LogWriter;
@@ -51,10 +54,11 @@ pub fn start(level: LogLevel, format: LogFormat, clock: Clock) -> io::Result<()>
         LogLevel::Warn => LevelFilter::WARN,
         LogLevel::Error => LevelFilter::ERROR,
     };
+
     // Libraries log too much at the same levels.
     let filter = tracing_subscriber::filter::Targets::new().with_target("carillon", level);
     let lines = tracing_subscriber::fmt::layer().with_writer(writer.clone()).event_format(Line { format, clock });
-    use tracing_subscriber::{Layer, layer::SubscriberExt, util::SubscriberInitExt};
+
     // A second start (two servers in one process) keeps the first subscriber.
     if tracing_subscriber::registry().with(lines.with_filter(filter)).try_init().is_ok() {
         let _ = WRITER.set(writer);
@@ -94,10 +98,12 @@ where
             Level::DEBUG | Level::TRACE => "DEBUG",
         };
         let file = meta.file().unwrap_or("unknown").rsplit("src/").next().unwrap_or("unknown");
+        let source = format!("{file}:{}", meta.line().unwrap_or(0));
         let time = self.clock.now().to_rfc3339_opts(SecondsFormat::Millis, true);
+
         let mut fields = Fields::default();
         event.record(&mut fields);
-        let source = format!("{file}:{}", meta.line().unwrap_or(0));
+
         match self.format {
             LogFormat::Logfmt => {
                 write!(writer, "time={time} level={level} source={source} msg=")?;
@@ -126,9 +132,8 @@ fn json(text: &str) -> String {
 
 /// Writes `text`, in quotes if it contains a character that would break logfmt.
 fn write_text(writer: &mut Writer<'_>, text: &str) -> fmt::Result {
-    let plain =
-        !text.is_empty() && text.chars().all(|c| c > ' ' && c != '"' && c != '=' && c != '\\' && !c.is_control());
-    if plain { writer.write_str(text) } else { writer.write_str(&json(text)) }
+    let is_plain = |c: char| c > ' ' && !matches!(c, '"' | '=' | '\\') && !c.is_control();
+    if !text.is_empty() && text.chars().all(is_plain) { writer.write_str(text) } else { writer.write_str(&json(text)) }
 }
 
 enum Value {

@@ -93,19 +93,25 @@ impl Pauses {
 
     fn look<T>(&self, read: impl FnOnce(&mut State, (Instant, Time)) -> T) -> T {
         let mut state = self.state.lock();
-        let now = (self.clock.monotonic(), self.clock.now());
+        let now = self.clock.monotonic();
+        let wall_now = self.clock.now();
+
         if let Some((at, wall)) = state.beat {
-            let gap = now.0.saturating_duration_since(at);
+            let gap = now.saturating_duration_since(at);
             if gap > PAUSE_MIN {
                 state.is_repeated = state.last.is_some_and(|(_, woke_at)| at < woke_at + PAUSE_BACKLOG);
-                (state.last, state.beat) = (Some((at, now.0)), Some(now));
+                state.last = Some((at, now));
+                state.beat = Some((now, wall_now));
                 self.woken.notify_one();
             }
-            if gap > PAUSE_LOSES_POSTS || now.1 - wall > delta(PAUSE_LOSES_POSTS) {
-                (state.missed_since, state.beat) = (state.missed_since.or(Some(wall)), Some(now));
+
+            if gap > PAUSE_LOSES_POSTS || wall_now - wall > delta(PAUSE_LOSES_POSTS) {
+                state.missed_since.get_or_insert(wall);
+                state.beat = Some((now, wall_now));
             }
         }
-        read(&mut state, now)
+
+        read(&mut state, (now, wall_now))
     }
 }
 
@@ -116,12 +122,12 @@ mod tests {
     use chrono::TimeDelta;
 
     use super::*;
+    use crate::base::clock::Correction;
 
     fn longest_wait(pauses: &Pauses) -> Duration {
         let now = pauses.clock.monotonic();
         now - pauses.earliest_sent(now)
     }
-    use crate::base::clock::Correction;
 
     fn pauses() -> (Pauses, Correction) {
         let correction = Correction::default();
@@ -137,9 +143,11 @@ mod tests {
         let (pauses, _) = pauses();
         pass(60).await;
         assert_eq!((longest_wait(&pauses), pauses.take_missed_posts()), (Duration::ZERO, None), "nobody beats");
+
         pauses.beat();
         pass(1).await;
         assert_eq!(pauses.woke_at(), None);
+
         pass(29).await;
         for second in 30..35 {
             assert_eq!(longest_wait(&pauses).as_secs(), second);
@@ -155,6 +163,7 @@ mod tests {
         pauses.beat();
         pass(8).await;
         assert!(pauses.woke_at().is_some() && pauses.take_missed_posts().is_none());
+
         pass(42).await;
         assert_eq!(pauses.take_missed_posts(), Some(Time::UNIX_EPOCH + TimeDelta::seconds(8)));
         assert_eq!(pauses.take_missed_posts(), None);
@@ -166,6 +175,7 @@ mod tests {
         pauses.beat();
         correction.set(TimeDelta::seconds(600));
         assert_eq!((pauses.take_missed_posts(), longest_wait(&pauses)), (Some(Time::UNIX_EPOCH), Duration::ZERO));
+
         correction.set(TimeDelta::zero());
         assert_eq!(pauses.take_missed_posts(), None);
     }

@@ -53,6 +53,7 @@ fn bound(at: SocketAddr, kind: Type, wildcard: Wildcard) -> io::Result<Socket> {
     if !at.ip().is_unspecified() || (at.is_ipv4() && wildcard == Wildcard::OwnFamily) {
         return bound_exactly(at, kind);
     }
+
     match bound_exactly(SocketAddr::from((Ipv6Addr::UNSPECIFIED, at.port())), kind) {
         Err(error) if error.kind() != io::ErrorKind::AddrInUse => {
             bound_exactly(SocketAddr::from((Ipv4Addr::UNSPECIFIED, at.port())), kind)
@@ -67,6 +68,7 @@ fn bound_exactly(at: SocketAddr, kind: Type) -> io::Result<Socket> {
         // The system's default may be either (net.ipv6.bindv6only).
         socket.set_only_v6(false)?;
     }
+
     // A restart must not wait for connections in TIME_WAIT. With UDP it would let two servers share the port.
     socket.set_reuse_address(kind == Type::STREAM)?;
     socket.set_nonblocking(true)?;
@@ -93,6 +95,7 @@ mod tests {
         let listener = tcp(any, Wildcard::BothFamilies).unwrap();
         let datagrams = udp(any).unwrap();
         let taken = listener.local_addr().unwrap();
+
         assert_eq!(tcp(taken, Wildcard::BothFamilies).unwrap_err().kind(), io::ErrorKind::AddrInUse);
         assert_eq!(udp(datagrams.local_addr().unwrap()).unwrap_err().kind(), io::ErrorKind::AddrInUse);
         check(taken).unwrap();

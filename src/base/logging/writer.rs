@@ -40,6 +40,7 @@ impl LogWriter {
     pub fn to(sink: impl Write + Send + 'static) -> io::Result<Self> {
         let (queue, items) = sync_channel(QUEUE_LINES_MAX);
         let writer = LogWriter { queue, dropped: Arc::default() };
+
         let dropped = Arc::clone(&writer.dropped);
         thread::Builder::new().name("log".to_owned()).spawn(move || write(sink, &items, &dropped))?;
         Ok(writer)
@@ -74,10 +75,12 @@ fn write(mut sink: impl Write, items: &Receiver<Item>, dropped: &AtomicU64) {
                     tracing::warn!(lines, "Dropped log lines because standard error was not read fast enough");
                     reported = total;
                 }
+
                 let Ok(item) = items.recv() else { return };
                 item
             }
         };
+
         match item {
             // A failure to write the log cannot be logged.
             Item::Line(line) => drop(sink.write_all(&line)),
@@ -138,12 +141,14 @@ mod tests {
         let writer = LogWriter::to(Reader { may_read, read }).unwrap();
         (&writer).write_all(b"first\n").unwrap();
         assert_eq!(lines.recv().unwrap(), b"first\n");
+
         let total = QUEUE_LINES_MAX + 100;
         for number in 0..total {
             (&writer).write_all(format!("{number}\n").as_bytes()).unwrap();
         }
         writer.flush(Duration::from_millis(10));
         assert_eq!(writer.dropped(), 100);
+
         drop(allow);
         for number in 0..QUEUE_LINES_MAX {
             assert_eq!(lines.recv().unwrap(), format!("{number}\n").as_bytes());
@@ -156,6 +161,7 @@ mod tests {
         let (read, lines) = channel();
         drop(allow);
         let writer = LogWriter::to(Reader { may_read, read }).unwrap();
+
         (&writer).write_all(b"last words\n").unwrap();
         writer.flush(Duration::from_secs(60));
         assert_eq!(lines.try_recv().unwrap(), b"last words\n");

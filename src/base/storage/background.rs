@@ -44,7 +44,9 @@ impl Files {
             let wanted = std::mem::take(&mut state.wanted);
             state.is_writing = true;
             drop(state);
+
             let refused = write(disk, wanted, &mut is_refused);
+
             state = self.state();
             state.is_writing = false;
             let is_done = refused.is_empty() && state.wanted.is_empty();
@@ -53,6 +55,7 @@ impl Files {
                 state.wanted.entry(name).or_insert(content);
             }
             self.changed.notify_all();
+
             if state.is_closed {
                 return;
             }
@@ -93,6 +96,7 @@ impl Background {
         let files = Arc::<Files>::default();
         let of_thread = Arc::clone(&files);
         let its_disk = Arc::clone(&disk);
+
         std::thread::Builder::new().name("files".to_owned()).spawn(move || {
             let _vital = crate::base::tasks::Vital("files");
             of_thread.run(&*its_disk);
@@ -150,8 +154,10 @@ mod tests {
         put(&disk, "old");
         put(&disk, "older than the next");
         assert_eq!(disk.read("name").unwrap().unwrap_or_default().len(), 19);
+
         disk.finish(Duration::from_millis(20));
         assert_eq!(real.read("name").unwrap(), None);
+
         real.fail(None, 0);
         put(&disk, "new");
         disk.finish(Duration::from_secs(20));

@@ -12,15 +12,17 @@ pub(super) struct Reports(Mutex<Vec<(String, String)>>);
 impl Reports {
     pub fn add(&self, file: String, loss: String) {
         let mut reports = self.0.lock();
-        if reports.iter().filter(|(known, _)| *known == file).count() < REPORTS_MAX {
-            tracing::error!(
-                component = "store",
-                file,
-                loss,
-                "a file is damaged; the other files and the peers may have what it lost"
-            );
-            reports.push((file, loss));
+        if reports.iter().filter(|(known, _)| *known == file).count() >= REPORTS_MAX {
+            return;
         }
+
+        tracing::error!(
+            component = "store",
+            file,
+            loss,
+            "a file is damaged; the other files and the peers may have what it lost"
+        );
+        reports.push((file, loss));
     }
 
     pub fn all(&self) -> Vec<(String, String)> {
@@ -31,9 +33,9 @@ impl Reports {
 /// A name for a damaged file under which it replaces no earlier one.
 pub(super) fn aside(name: &str, exists: impl Fn(&str) -> bool) -> String {
     let first = format!("{name}.damaged");
-    if exists(&first) {
-        (2..u32::MAX).map(|number| format!("{first}.{number}")).find(|name| !exists(name)).unwrap_or(first)
-    } else {
-        first
+    if !exists(&first) {
+        return first;
     }
+
+    (2..u32::MAX).map(|number| format!("{first}.{number}")).find(|name| !exists(name)).unwrap_or(first)
 }

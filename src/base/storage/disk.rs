@@ -178,6 +178,7 @@ impl Directory {
         if lock.is_some() {
             return Ok(());
         }
+
         fs::create_dir_all(&self.path)?;
         let directory = File::open(&self.path)?;
         let lease = match directory.try_lock() {
@@ -187,6 +188,7 @@ impl Directory {
                 Some(Lease::take(self.file(LEASE))?.ok_or(DatabaseError::DatabaseAlreadyOpen)?)
             }
         };
+
         *lock = Some((directory, lease));
         Ok(())
     }
@@ -205,6 +207,7 @@ impl Directory {
         let path = self.file(name);
         let is_denied =
             |outcome: &io::Result<T>| outcome.as_ref().is_err_and(|error| error.kind() == ErrorKind::PermissionDenied);
+
         let mut outcome = change(&path);
         if is_denied(&outcome)
             && other_owner(&path).is_some()
@@ -212,6 +215,7 @@ impl Directory {
         {
             outcome = change(&path);
         }
+
         if is_denied(&outcome)
             && let Some((folder, _)) = name.split_once('/')
             && let Some(owner) = other_owner(&self.file(folder))
@@ -225,11 +229,13 @@ impl Directory {
     fn copy_folder(&self, folder: &str, owner: u32) -> io::Result<()> {
         let new = self.file(&format!("{folder}.tmp"));
         let old = self.file(&format!("{folder}.of-user-{owner}"));
+
         optional(fs::remove_dir_all(&new))?;
         self.create_folder(&new)?;
         for (name, _) in self.list(folder)? {
             fs::copy(self.file(folder).join(&name), new.join(name))?;
         }
+
         fs::rename(self.file(folder), &old)?;
         tracing::warn!(component = "store", folder = %old.display(), "copied a folder of another user; that user may delete it");
         fs::rename(new, self.file(folder))
@@ -259,7 +265,8 @@ fn may_recover(error: &io::Error) -> bool {
 }
 
 fn other_owner(path: &Path) -> Option<u32> {
-    Some(path.metadata().ok()?.uid()).filter(|owner| *owner != rustix::process::geteuid().as_raw())
+    let owner = path.metadata().ok()?.uid();
+    if owner == rustix::process::geteuid().as_raw() { None } else { Some(owner) }
 }
 
 fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
@@ -300,12 +307,14 @@ impl SmallFiles for Directory {
 impl Disk for Directory {
     fn open_database(&self, builder: &Builder) -> Result<Database, DatabaseError> {
         self.acquire()?;
+
         let path = self.file(DATABASE);
         if !path.try_exists()? {
             drop(self.new_database(builder)?);
             fs::rename(self.file(NEW_DATABASE), &path)?;
             self.sync_names();
         }
+
         let file = self.as_owner(DATABASE, |path| File::options().read(true).write(true).open(path))?;
         if file.metadata()?.len() == 0 {
             // `create_with_backend` would turn an empty file into a new database instead of reporting it.
@@ -317,7 +326,11 @@ impl Disk for Directory {
     fn database_overlay(&self) -> io::Result<Option<Overlay>> {
         let path = self.file(DATABASE);
         // An empty file holds no data, also if it cannot be read.
-        let Some(file) = (if is_empty(&path) { None } else { optional(File::open(&path))? }) else { return Ok(None) };
+        if is_empty(&path) {
+            return Ok(None);
+        }
+
+        let Some(file) = optional(File::open(&path))? else { return Ok(None) };
         Ok(Some(Overlay::new(file.metadata()?.len(), move |offset, out| file.read_exact_at(out, offset))))
     }
 
@@ -329,6 +342,7 @@ impl Disk for Directory {
         let path = self.file(NEW_DATABASE);
         optional(fs::remove_file(&path))?;
         builder.create_with_backend(WriteBuffer::new(File::create_new(&path)?)?)?.close()?;
+
         let file = File::options().read(true).write(true).open(&path)?;
         builder.create_with_backend(WriteBuffer::new(file)?)
     }
@@ -337,6 +351,7 @@ impl Disk for Directory {
         let path = self.file(DATABASE);
         let aside = super::damage::aside(DATABASE, |name| self.file(name).exists());
         let kept = if keep_old { optional(fs::rename(&path, self.file(&aside)))? } else { None };
+
         fs::rename(self.file(NEW_DATABASE), path)?;
         self.sync_names();
         Ok(kept.map(|()| self.path_of(&aside)))
@@ -345,6 +360,7 @@ impl Disk for Directory {
     fn open_journal(&self) -> io::Result<Box<dyn StorageBackend>> {
         let mut file = self
             .as_owner(JOURNAL, |path| File::options().read(true).write(true).create(true).truncate(false).open(path))?;
+
         let length = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX);
         if length < JOURNAL_BYTES {
             // Written, not just extended: then later writes change no metadata, and succeed on a full disk.
@@ -356,6 +372,7 @@ impl Disk for Directory {
             file.sync_all()?;
             self.sync_names();
         }
+
         Ok(Box::new(FileBackend::new(file).map_err(io::Error::other)?))
     }
 
@@ -366,9 +383,12 @@ impl Disk for Directory {
     fn append(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
         let path = self.file(name);
         let open = || self.as_owner(name, |path| File::options().append(true).create(true).open(path));
+
         let mut file = match open() {
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                path.parent().map_or(Ok(()), |folder| self.create_folder(folder))?;
+                if let Some(folder) = path.parent() {
+                    self.create_folder(folder)?;
+                }
                 open()?
             }
             other => other?,
@@ -405,8 +425,10 @@ fn write_synced(path: &Path, fill: Fill<'_>) -> io::Result<u64> {
     if other_owner(path).is_some() {
         fs::remove_file(path)?;
     }
+
     let mut out = BufWriter::new(File::create(path)?);
     fill(&mut out)?;
+
     let file = out.into_inner().map_err(io::IntoInnerError::into_error)?;
     file.sync_all()?;
     Ok(file.metadata()?.len())

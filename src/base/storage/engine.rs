@@ -157,6 +157,7 @@ impl Engine {
             closed: false,
             reports,
         };
+
         let failure = match guarded(|| checked(engine.disk.open_database(&builder())?)) {
             Ok(database) => {
                 engine.database = Some(database);
@@ -166,6 +167,7 @@ impl Engine {
             Err(EngineError::Redb(error)) => classify(&DatabaseError::from_any(error)),
             Err(error) => Failure::Damaged(error.to_string()),
         };
+
         match failure {
             Failure::Locked => Err(OpenError::Locked { path }),
             Failure::Damaged(reason) => engine.open_damaged(path, reason),
@@ -181,11 +183,13 @@ impl Engine {
             self.read_journal()?;
             return Ok((self, Some(reason)));
         };
+
         match guarded(|| Ok(builder().create_with_backend(file)?)) {
             Ok(copy) => self.copy = Some(copy),
             // The disk's error is the one to report, since it kept the file from being repaired.
             Err(_) => return Err(OpenError::Unusable { path, reason }),
         }
+
         self.read_journal()?;
         Ok((self, Some(reason)))
     }
@@ -200,6 +204,7 @@ impl Engine {
             // the process.
             let _ = guarded(|| Ok(copy.check_integrity()?));
         }
+
         let extent = if self.copy.is_some() { "some" } else { "all" };
         self.reports.add(path, format!("{extent} of its silences, log entries and alerts ({reason})"));
         self.damage = Some(Damage::of(reason.clone()));
@@ -215,6 +220,7 @@ impl Engine {
                 .or_else(|error| self.lose("its place in the journal", &error).map(|()| 0))?,
             None => 0,
         };
+
         let contents = journal::read(bytes.as_deref().unwrap_or_default(), self.applied);
         if contents.lost > 0 {
             self.reports
@@ -222,6 +228,7 @@ impl Engine {
         } else if let Some(length) = bytes.map(|bytes| bytes.len()).filter(|length| *length < journal::JOURNAL_BYTES) {
             self.reports.add(path(), format!("any writes after byte {length}, where it is cut off"));
         }
+
         self.position = contents.position;
         self.last_frame = contents.position.number;
         self.unapplied = contents.changes.into_iter().map(|(table, key, value)| ((table, key), value)).collect();
@@ -241,6 +248,7 @@ impl Engine {
             }
             take(key, stored)
         };
+
         if let Some(database) = self.database.as_ref().or(self.copy.as_ref()) {
             guarded(|| read_each(database, table, &mut take_merged))
                 .unwrap_or_else(|error| self.lose(&format!("the rest of the table {table:?}"), &error))?;
@@ -261,9 +269,11 @@ impl Engine {
     /// Compacts the file if it is more than [`FREE_FACTOR`] times its content. redb alone frees only the file's end.
     pub fn shrink(&mut self) {
         let size = self.disk.database_size();
-        let Some(database) = self.database.as_mut().filter(|_| size > SIZE_MIN && self.damage.is_none()) else {
+        let Some(database) = &mut self.database else { return };
+        if size <= SIZE_MIN || self.damage.is_some() {
             return;
-        };
+        }
+
         let compacted = guarded(|| {
             let transaction = database.begin_write()?;
             let stats = transaction.stats()?;
@@ -273,6 +283,7 @@ impl Engine {
             }
             Ok(())
         });
+
         if let Err(error) = compacted {
             tracing::warn!(%error, "cannot compact the database file");
             // The next commit opens it again.
@@ -297,10 +308,12 @@ impl Engine {
         if self.closed {
             return Err(EngineError::Closed);
         }
+
         let result = self.reopen().and_then(|()| match &self.damage {
             None => self.apply(batch, batch.journaled.number, sources),
             Some(_) => self.rebuild(batch, sources),
         });
+
         match &result {
             Ok(()) => {
                 self.unapplied.clear();
@@ -327,6 +340,7 @@ impl Engine {
             write_changes(&transaction, batch.changes.iter().map(|(table, key, value)| (*table, &**key, value)))?;
             // Last, since the sources are newer than the queued changes.
             write_stale(&transaction, &batch.stale, sources)?;
+
             if number != self.applied {
                 transaction.open_table(META)?.insert(APPLIED, number)?;
             }
@@ -339,6 +353,7 @@ impl Engine {
         if self.database.is_some() || self.damage.is_some() {
             return Ok(());
         }
+
         match guarded(|| Ok(self.disk.open_database(&builder())?)) {
             Ok(database) => {
                 self.database = Some(database);
@@ -361,10 +376,12 @@ impl Engine {
         if sources.len() < Table::ALL.len() {
             return Err(io::Error::other(reason.clone()).into());
         }
+
         self.database = Some(guarded(|| Ok(self.disk.new_database(&builder())?))?);
         batch.stale = Table::ALL.to_vec();
         self.applied = 0;
         self.apply(batch, batch.journaled.number, sources)?;
+
         match self.disk.replace_database(*keep)? {
             Some(file) => tracing::error!(
                 file,
@@ -373,7 +390,8 @@ impl Engine {
             ),
             None => tracing::error!(error = reason, "database file was damaged: wrote a new one from memory"),
         }
-        (self.damage, self.copy) = (None, None);
+        self.damage = None;
+        self.copy = None;
         Ok(())
     }
 
@@ -381,6 +399,7 @@ impl Engine {
         if !self.unapplied.is_empty() && self.apply(&Batch::default(), self.last_frame, &Sources::new()).is_ok() {
             self.unapplied.clear();
         }
+
         self.closed = true;
         self.copy = None;
         discard(self.database.take());
@@ -456,6 +475,7 @@ fn read_each(database: &Database, table: Table, take: Take<'_>) -> Result<Result
         Err(TableError::TableDoesNotExist(_)) => return Ok(Ok(())),
         Err(error) => return Err(error.into()),
     };
+
     for record in table.iter()? {
         let (key, value) = record?;
         if let Err(error) = take(key.value(), value.value()) {
@@ -481,6 +501,7 @@ fn write_changes<'a>(
 ) -> Result<(), EngineError> {
     let mut changes = changes.peekable();
     let mut buffer = Vec::new();
+
     while let Some((table, ..)) = changes.peek() {
         let table = *table;
         let mut records = transaction.open_table(definition(table))?;

@@ -87,12 +87,14 @@ fn frame(number: u64, table: Table, changes: &Changes) -> Option<Vec<u8>> {
     let size: usize = changes.iter().map(|(key, value)| queue::size(key, value)).sum();
     let mut frame = Vec::with_capacity(HEADER + size.min(FRAME_BYTES_MAX));
     frame.resize(HEADER, 0);
+
     for (key, value) in changes {
         append(table, key, value, &mut frame);
         if frame.len() > FRAME_BYTES_MAX {
             return None;
         }
     }
+
     let length = u32::try_from(frame.len() - HEADER).ok()?;
     let checksum = xxh64(&frame[HEADER..], number ^ u64::from(length).rotate_left(32));
     frame[..8].copy_from_slice(&number.to_le_bytes());
@@ -105,8 +107,11 @@ fn frame(number: u64, table: Table, changes: &Changes) -> Option<Vec<u8>> {
 pub(super) fn read(bytes: &[u8], applied: u64) -> Contents {
     let mut contents = Contents { position: Position { offset: 0, number: applied }, ..Contents::default() };
     let used = bytes.chunks(PAGE.len()).rposition(|page| page != PAGE).map_or(0, |last| (last + 1) * PAGE.len());
+
     let mut at = 0;
-    while let Some(rest) = bytes.get(at..).filter(|_| at < used) {
+    while at < used
+        && let Some(rest) = bytes.get(at..)
+    {
         let Position { offset, number: last } = contents.position;
         // The skipped bytes have room for only so many frames.
         let highest = if at == 0 { u64::MAX } else { last.saturating_add(((at - offset) / HEADER) as u64 + 1) };
@@ -114,6 +119,7 @@ pub(super) fn read(bytes: &[u8], applied: u64) -> Contents {
             at += 1;
             continue;
         };
+
         let end = at + HEADER + payload.len();
         if number > last
             && let Some(changes) = read_changes(payload)
@@ -126,6 +132,7 @@ pub(super) fn read(bytes: &[u8], applied: u64) -> Contents {
         }
         at = end;
     }
+
     let Position { offset, number } = contents.position;
     contents.lost += u64::from(was_frame(bytes.get(offset..).unwrap_or_default(), number.wrapping_add(1)));
     if contents.changes.is_empty() {
@@ -143,7 +150,11 @@ fn was_frame(bytes: &[u8], number: u64) -> bool {
 
 fn read_frame(bytes: &[u8], highest: u64) -> Option<(u64, &[u8])> {
     let (number, rest) = bytes.split_first_chunk::<8>()?;
-    let number = Some(u64::from_le_bytes(*number)).filter(|number| (1..=highest).contains(number))?;
+    let number = u64::from_le_bytes(*number);
+    if !(1..=highest).contains(&number) {
+        return None;
+    }
+
     Some((number, read_payload(rest, number)?))
 }
 
@@ -152,8 +163,14 @@ fn read_payload(bytes: &[u8], number: u64) -> Option<&[u8]> {
     let (length, rest) = bytes.split_first_chunk::<4>()?;
     let (checksum, rest) = rest.split_first_chunk::<8>()?;
     let length = u32::from_le_bytes(*length);
-    let payload = rest.get(..usize::try_from(length).ok().filter(|length| *length <= FRAME_BYTES_MAX)?)?;
-    (xxh64(payload, number ^ u64::from(length).rotate_left(32)) == u64::from_le_bytes(*checksum)).then_some(payload)
+    let size = usize::try_from(length).ok()?;
+    if size > FRAME_BYTES_MAX {
+        return None;
+    }
+
+    let payload = rest.get(..size)?;
+    let is_intact = xxh64(payload, number ^ u64::from(length).rotate_left(32)) == u64::from_le_bytes(*checksum);
+    is_intact.then_some(payload)
 }
 
 fn read_changes(mut payload: &[u8]) -> Option<Vec<Change>> {
@@ -168,6 +185,7 @@ fn read_changes(mut payload: &[u8]) -> Option<Vec<Change>> {
             let (bytes, rest) = read_bytes(rest)?;
             (Value::Bytes(bytes.into()), rest)
         };
+
         changes.push((table, key.into(), value));
         payload = rest;
     }
@@ -184,16 +202,19 @@ fn wipe_after(file: &dyn StorageBackend, offset: usize) -> io::Result<()> {
     let zeros = &PAGE;
     let mut found = PAGE;
     let mut is_changed = false;
+
     for at in (offset..JOURNAL_BYTES).step_by(zeros.len()) {
         let length = zeros.len().min(JOURNAL_BYTES - at);
         let zeros = &zeros[..length];
         let found = &mut found[..length];
+
         file.read(at as u64, found)?;
         if found != zeros {
             file.write(at as u64, zeros)?;
             is_changed = true;
         }
     }
+
     if is_changed { file.sync_data() } else { Ok(()) }
 }
 
@@ -220,6 +241,7 @@ impl Unwritten {
         if self.is_too_much || changes.is_empty() {
             return;
         }
+
         let bytes = changes.iter().map(|(key, value)| key.len() + queue::value_size(value)).sum::<usize>();
         self.bytes += bytes;
         if bytes > FRAME_BYTES_MAX || self.bytes > JOURNAL_BYTES {
@@ -261,7 +283,9 @@ impl Journal {
     pub fn write(&mut self, unwritten: Unwritten) {
         self.has_gap |= unwritten.is_too_much;
         for (table, changes) in unwritten.changes {
-            self.has_gap = self.has_gap || !self.try_append(table, &changes);
+            if !self.has_gap && !self.try_append(table, &changes) {
+                self.has_gap = true;
+            }
         }
     }
 
@@ -272,12 +296,14 @@ impl Journal {
         if self.position.offset + frame.len() > JOURNAL_BYTES {
             return false;
         }
+
         // A frame that failed may still be on disk, so its number is not used again.
         self.position.number = number;
         if file.write(self.position.offset as u64, &frame).is_err() {
             self.close();
             return false;
         }
+
         self.position.offset += frame.len();
         true
     }
@@ -285,7 +311,8 @@ impl Journal {
     /// Call it when all urgent changes are taken from the queue.
     pub fn take(&mut self) -> Journaled {
         let has_gap = std::mem::take(&mut self.has_gap);
-        Journaled { file: self.file.clone().filter(|_| !has_gap), number: self.position.number }
+        let file = if has_gap { None } else { self.file.clone() };
+        Journaled { file, number: self.position.number }
     }
 
     /// Stops writing until the database contains every change.
@@ -346,6 +373,7 @@ mod tests {
         let mut bytes = file(&[(5, 10), (6, 10), (7, 10)]);
         let new = file(&[(8, 10)]);
         bytes[..new.len()].copy_from_slice(&new);
+
         assert_eq!((keys(&read(&bytes, 7)), read(&bytes, 7).lost), (vec![10], 0));
         assert_eq!(keys(&read(&bytes, 0)), [10], "nor when the database is lost");
         let all_applied = read(&bytes, 8);
@@ -371,12 +399,14 @@ mod tests {
         journal.append(Table::Log, &changes(1));
         let taken = journal.take();
         assert!(taken.file.is_some());
+
         // While the database writes the first, a second one comes.
         journal.append(Table::Log, &changes(2));
         journal.note_applied(&disk, taken.number);
         journal.append(Table::Log, &changes(3));
         let bytes = || disk.journal_bytes().unwrap().unwrap();
         assert_eq!(keys(&read(&bytes(), taken.number)), [2, 3]);
+
         let taken = journal.take();
         journal.note_applied(&disk, taken.number);
         journal.append(Table::Log, &changes(4));
@@ -388,10 +418,12 @@ mod tests {
         let disk = MemoryDisk::new();
         let mut journal = Journal::default();
         journal.open(&disk);
+
         let big = vec![(Box::from([1u8]) as Box<[u8]>, Value::Bytes(vec![0; FRAME_BYTES_MAX].into()))];
         journal.append(Table::Log, &big);
         journal.append(Table::Log, &changes(1));
         assert!(journal.take().file.is_none());
+
         journal.append(Table::Log, &changes(2));
         assert!(journal.take().file.is_some());
     }
@@ -401,10 +433,14 @@ mod tests {
         let disk = MemoryDisk::new();
         let mut journal = Journal::default();
         journal.open(&disk);
+
         let big = vec![(Box::from([1u8]) as Box<[u8]>, Value::Bytes(vec![0; FRAME_BYTES_MAX / 2].into()))];
         let mut unwritten = Unwritten::default();
-        (0..20).for_each(|_| unwritten.add(Table::Log, &big));
+        for _ in 0..20 {
+            unwritten.add(Table::Log, &big);
+        }
         assert_eq!((unwritten.len(), unwritten.bytes), (0, 0));
+
         journal.write(unwritten);
         assert!(journal.take().file.is_none());
     }
@@ -413,12 +449,14 @@ mod tests {
     fn a_frame_behind_a_lost_one_is_kept_and_comes_before_later_ones() {
         let disk = MemoryDisk::new();
         let file = disk.open_journal().unwrap();
+
         // Frame 2 was lost.
         let first = frame(1, Table::Log, &changes(1)).unwrap();
         let third = frame(3, Table::Log, &changes(3)).unwrap();
         let second = frame(2, Table::Log, &changes(2)).unwrap().len();
         file.write(0, &first).unwrap();
         file.write((first.len() + second) as u64, &third).unwrap();
+
         let read_now = || read(&disk.journal_bytes().unwrap().unwrap(), 0);
         let mut journal = Journal::at(read_now().position);
         journal.open(&disk);

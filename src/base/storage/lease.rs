@@ -17,7 +17,7 @@ use crate::base::random::Random;
 const RENEWAL: Duration = Duration::from_secs(1);
 /// A file that has not changed for so many renewals was left by a crash.
 const MISSED_MAX: u32 = 4;
-/// The log is written by another thread.
+/// The time that the log's thread gets for its last line before the process exits.
 const LAST_WORDS: Duration = Duration::from_millis(50);
 
 #[derive(Debug)]
@@ -38,21 +38,27 @@ impl Lease {
             }
             fs::remove_file(&path)?;
         }
+
         let owner = format!("{:016x}", Random::system().next_u64());
         match File::create_new(&path) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => return Ok(None),
             file => file?.write_all(owner.as_bytes())?,
         }
+
         let (stop, stopped) = mpsc::channel();
         let keep = move || {
-            for count in (0..u64::MAX).take_while(|_| stopped.recv_timeout(RENEWAL) == Err(RecvTimeoutError::Timeout)) {
+            let mut count = 0;
+            while stopped.recv_timeout(RENEWAL) == Err(RecvTimeoutError::Timeout) {
                 renew(&path, &owner, count);
+                count += 1;
             }
             if !is_taken(&path, &owner) {
                 let _ = fs::remove_file(&path);
             }
         };
-        Ok(Some(Lease { stop, thread: Some(thread::Builder::new().name("lease".to_owned()).spawn(keep)?) }))
+
+        let thread = thread::Builder::new().name("lease".to_owned()).spawn(keep)?;
+        Ok(Some(Lease { stop, thread: Some(thread) }))
     }
 }
 
@@ -76,6 +82,7 @@ fn renew(path: &Path, owner: &str, count: u64) {
         // A clean stop would write to the other's files.
         std::process::exit(1);
     }
+
     // NFS shows a change to others when the file is closed. The store reports a disk that fails.
     let file = File::options().write(true).create(true).truncate(false).open(path);
     let _ = file.and_then(|mut file| file.write_all(format!("{owner} {count}\n").as_bytes()));

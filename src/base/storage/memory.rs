@@ -89,6 +89,7 @@ impl MemoryDisk {
             let _ = frozen.send(());
             let _ = thawed.recv_timeout(limit);
         });
+
         let _ = is_frozen.recv();
         thaw
     }
@@ -99,7 +100,9 @@ impl MemoryDisk {
         let mut image = self.image();
         image.cycle += 1;
         image.journal.settle(&mut survives);
-        image.databases.iter_mut().for_each(|database| database.settle(&mut survives));
+        for database in &mut image.databases {
+            database.settle(&mut survives);
+        }
     }
 
     /// Creates the database on another disk and copies it here when it is complete.
@@ -108,6 +111,7 @@ impl MemoryDisk {
         builder.create_with_backend(aside.handle(Which::Database(0)))?.close()?;
         let [made, _] = &mut aside.image().databases;
         let bytes = made.bytes.take().unwrap_or_default();
+
         let mut image = self.image();
         image.may_write()?;
         *image.file(Which::Database(slot)) = FileImage::durable(bytes);
@@ -149,6 +153,7 @@ impl FileImage {
         if self.bytes.is_none() {
             return;
         }
+
         let mut bytes = self.synced.take().unwrap_or_default();
         for change in std::mem::take(&mut self.unsynced) {
             apply_some(&mut bytes, &change, survives);
@@ -237,6 +242,7 @@ impl Handle {
     fn change(&self, change: Change) -> io::Result<()> {
         let mut image = self.image()?;
         image.may_write()?;
+
         let file = image.file(self.which);
         apply_some(file.bytes.get_or_insert_default(), &change, &mut || true);
         file.unsynced.push(change);
@@ -286,6 +292,7 @@ impl SmallFiles for MemoryDisk {
     fn replace(&self, name: &str, fill: Fill<'_>) -> io::Result<u64> {
         let mut content = Vec::new();
         fill(&mut content)?;
+
         let mut image = self.image();
         image.may_write()?;
         let size = content.len() as u64;
@@ -324,13 +331,17 @@ impl Disk for MemoryDisk {
     fn replace_database(&self, keep_old: bool) -> io::Result<Option<String>> {
         let mut image = self.image();
         image.may_write()?;
-        let old = std::mem::take(image.database()).bytes.filter(|_| keep_old);
+
+        let old = std::mem::take(image.database());
         image.current = 1 - image.current;
+        let Some(bytes) = old.bytes else { return Ok(None) };
+        if !keep_old {
+            return Ok(None);
+        }
+
         let name = super::damage::aside(DATABASE, |name| image.files.contains_key(name));
-        Ok(old.map(|bytes| {
-            image.files.insert(name.clone(), bytes);
-            name
-        }))
+        image.files.insert(name.clone(), bytes);
+        Ok(Some(name))
     }
 
     fn open_journal(&self) -> io::Result<Box<dyn StorageBackend>> {
@@ -340,6 +351,7 @@ impl Disk for MemoryDisk {
             image.journal = FileImage::durable(vec![0; JOURNAL_BYTES]);
         }
         drop(image);
+
         Ok(Box::new(self.handle(Which::Journal)))
     }
 

@@ -211,6 +211,7 @@ impl Store {
         let clock = Clock::system();
         let mut has_waited = false;
         let until = clock.monotonic() + limit;
+
         loop {
             match Store::on(Arc::clone(&directory), Arc::clone(metrics), WriterMode::Thread) {
                 Err(OpenError::Locked { path }) if clock.monotonic() < until => {
@@ -319,17 +320,24 @@ impl Store {
                 Err(error) => errors.push(error),
             }
         }
+
         if let Some(first) = errors.first() {
-            let has_other =
-                |name: &str| self.disk().read(name).is_ok_and(|other| other.is_some_and(|other| other != bytes));
-            let copy = damage::aside(name, has_other);
-            let kept = match self.disk().replace(&copy, &mut |out| out.write_all(bytes)) {
-                Ok(_) => format!("it is kept as {copy}"),
-                Err(error) => format!("no copy can be kept: {error}"),
-            };
+            let kept = self.keep_copy(name, bytes);
             self.report_damage(name, format!("the records that cannot be read ({first}); {kept}"));
         }
         Salvaged { records, is_whole: errors.is_empty() }
+    }
+
+    /// Copies a damaged file, and returns the words that say where it is.
+    fn keep_copy(&self, name: &str, bytes: &[u8]) -> String {
+        let has_other =
+            |name: &str| self.disk().read(name).is_ok_and(|other| other.is_some_and(|other| other != bytes));
+        let copy = damage::aside(name, has_other);
+
+        match self.disk().replace(&copy, &mut |out| out.write_all(bytes)) {
+            Ok(_) => format!("it is kept as {copy}"),
+            Err(error) => format!("no copy can be kept: {error}"),
+        }
     }
 
     /// Sets where the whole content of a table comes from if the file has to be rebuilt.

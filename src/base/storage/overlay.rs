@@ -46,6 +46,7 @@ impl Overlay {
         if let Some(page) = state.written.get(&start) {
             return Ok(**page);
         }
+
         let mut page = [0; PAGE_BYTES];
         let stored = within_page(state.file_len.saturating_sub(start));
         if stored > 0 {
@@ -66,8 +67,12 @@ fn pieces(offset: u64, length: usize) -> impl Iterator<Item = (u64, std::ops::Ra
         let at = offset + done as u64;
         let inside = within_page(at % PAGE);
         let count = (PAGE_BYTES - inside).min(length - done);
+        if count == 0 {
+            return None;
+        }
+
         done += count;
-        (count > 0).then(|| (at - at % PAGE, inside..inside + count, done - count..done))
+        Some((at - at % PAGE, inside..inside + count, done - count..done))
     })
 }
 
@@ -87,6 +92,7 @@ impl StorageBackend for Overlay {
         if offset.saturating_add(out.len() as u64) > state.len {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
+
         for (start, in_page, in_out) in pieces(offset, out.len()) {
             out[in_out].copy_from_slice(&self.page(&state, start)?[in_page]);
         }
@@ -95,7 +101,9 @@ impl StorageBackend for Overlay {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         let mut state = self.state.lock();
-        (state.len, state.file_len) = (len, state.file_len.min(len));
+        state.len = len;
+        state.file_len = state.file_len.min(len);
+
         state.written.retain(|start, _| *start < len);
         if let Some(last) = state.written.get_mut(&(len - len % PAGE)) {
             last[within_page(len % PAGE)..].fill(0);
@@ -112,6 +120,7 @@ impl StorageBackend for Overlay {
         if offset.saturating_add(data.len() as u64) > state.len {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
+
         for (start, in_page, in_data) in pieces(offset, data.len()) {
             let mut page = self.page(&state, start)?;
             page[in_page].copy_from_slice(&data[in_data]);
@@ -142,6 +151,7 @@ mod tests {
                     let written = plain.get_mut(offset..offset + length).map(|part| part.fill(byte));
                     prop_assert_eq!(overlay.write(offset as u64, &vec![byte; length]).is_ok(), written.is_some());
                 }
+
                 let mut read = vec![0; plain.len()];
                 overlay.read(0, &mut read).unwrap();
                 prop_assert_eq!(&read, &plain);

@@ -85,6 +85,7 @@ impl Queue {
         } else {
             self.urgent.insert((table, key), value)
         };
+
         if let Some(old) = old {
             self.bytes = self.bytes.saturating_sub(key_len + value_size(&old) + RECORD_OVERHEAD);
         }
@@ -120,15 +121,18 @@ impl Queue {
         if later {
             self.take_later(&mut batch);
         }
+
         let taken: usize = batch.changes.iter().map(|(_, key, value)| size(key, value)).sum();
         let all_taken = self.urgent.is_empty() && self.later.is_empty();
         self.bytes = if all_taken { 0 } else { self.bytes.saturating_sub(taken) };
+
         batch.changes.sort_unstable_by(|a, b| (a.0, &a.1).cmp(&(b.0, &b.1)));
         batch
     }
 
     fn take_later(&mut self, batch: &mut Batch) {
         batch.stale.append(&mut self.stale);
+
         let mut taken = std::mem::take(&mut self.later);
         if self.flushers.is_empty()
             && let Some(first_left) = taken.keys().nth(LATER_BATCH_MAX).cloned()
@@ -137,12 +141,16 @@ impl Queue {
         } else {
             batch.waiters.append(&mut self.flushers);
         }
+
         batch.changes.extend(taken.into_iter().map(|(key, value)| (Table::Alerts, key, value)));
     }
 
     /// Puts back a batch that could not be written. Newer changes of a key stay.
     pub fn put_back(&mut self, batch: Batch) {
-        batch.stale.into_iter().for_each(|table| self.mark_stale(table));
+        for table in batch.stale {
+            self.mark_stale(table);
+        }
+
         for (table, key, value) in batch.changes {
             let is_newer_queued = if table == Table::Alerts {
                 self.later.contains_key(&key)
@@ -209,6 +217,7 @@ mod tests {
         let mut queue = Queue::default();
         queue.put(Table::Alerts, (0..10_000).map(|n| (key(n), bytes("a"))).collect());
         assert_eq!(queue.take(true).changes.len(), LATER_BATCH_MAX);
+
         queue.wait_for_all(oneshot::channel().0);
         assert_eq!(queue.take(true).changes.len(), 10_000 - LATER_BATCH_MAX);
         assert_eq!(queue.bytes, 0);
@@ -221,6 +230,7 @@ mod tests {
         let failed = queue.take(true);
         queue.put(Table::Log, vec![(key(2), bytes("new"))]);
         queue.put_back(failed);
+
         let want = vec![(Table::Log, 1, "old".to_owned()), (Table::Log, 2, "new".to_owned())];
         assert_eq!(texts(&queue.take(true)), want);
         assert_eq!(queue.bytes, 0);

@@ -33,6 +33,7 @@ impl Replies {
         sender.set_nonblocking(true)?;
         receiver.set_nonblocking(true)?;
         let receiver = tokio::net::UnixStream::from_std(receiver)?;
+
         let answers = Arc::new(Mutex::default());
         tokio::spawn(vital("store replies", run(receiver, Arc::clone(&answers))));
         Ok(Replies { sender, answers })
@@ -83,6 +84,7 @@ mod tests {
                 replies.send(vec![waiter], result);
             }
         });
+
         for (number, results) in results.into_iter().enumerate() {
             assert_eq!(results.await.unwrap().is_ok(), number % 2 == 0);
         }

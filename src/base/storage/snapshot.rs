@@ -53,7 +53,11 @@ pub(super) fn records<M: Message + Default>(
     stored: &Stored,
 ) -> impl Iterator<Item = Result<M, SnapshotError>> {
     let framed = std::iter::from_fn(move || {
-        let mut rest = Some(std::mem::take(&mut bytes)).filter(|rest| !rest.is_empty())?;
+        let mut rest = std::mem::take(&mut bytes);
+        if rest.is_empty() {
+            return None;
+        }
+
         let length = prost::encoding::decode_varint(&mut rest).ok().and_then(|length| usize::try_from(length).ok());
         let Some((record, rest)) = length.and_then(|length| rest.split_at_checked(length)) else {
             return Some(Err(SnapshotError::Truncated));
@@ -61,6 +65,7 @@ pub(super) fn records<M: Message + Default>(
         bytes = rest;
         Some(Ok(record))
     });
+
     let new = framed.filter(|record| !record.as_ref().is_ok_and(|record| stored.0.contains(&xxh64(record, 0))));
     new.map(|record| M::decode(record?).map_err(|error| SnapshotError::Decode(error.to_string())))
 }
@@ -75,6 +80,7 @@ pub fn encode(record: &impl Message, buffer: &mut Vec<u8>, out: &mut dyn Write) 
         tracing::warn!(bytes, "a record is left out of a snapshot file, because Alertmanager would not start on it");
         return Ok(());
     }
+
     buffer.clear();
     // Cannot fail, since a `Vec` grows as needed.
     record.encode_length_delimited(buffer).map_err(io::Error::other)?;
@@ -89,7 +95,9 @@ mod tests {
 
     fn file(records: &[Timestamp]) -> Vec<u8> {
         let mut out = Vec::new();
-        records.iter().for_each(|r| encode(r, &mut Vec::new(), &mut out).unwrap());
+        for record in records {
+            encode(record, &mut Vec::new(), &mut out).unwrap();
+        }
         out
     }
 

@@ -30,6 +30,7 @@ async fn changes_survive_a_restart() {
     store.delete(Table::Log, key(1)).await.unwrap();
     store.close().await.unwrap();
     drop(store);
+
     let store = open(&disk).unwrap();
     assert_eq!(content(&store, Table::Log), one(2, &[2]));
     assert_eq!(content(&store, Table::Silences), BTreeMap::new());
@@ -43,6 +44,7 @@ async fn the_file_shrinks_when_most_records_are_gone() {
     let kept = (0..3000).map(|n| (key(n), Value::Bytes(vec![1; 4000].into()))).collect();
     store.write(Table::Alerts, kept).await.unwrap();
     assert!(disk.database_size() > 12_000_000);
+
     store.write_unwatched(Table::Alerts, all(Value::Deleted));
     store.shrink();
     store.flush().await.unwrap();
@@ -67,6 +69,7 @@ async fn alerts_are_written_after_a_delay() {
     store.write_unwatched(Table::Alerts, vec![(key(1), Value::Bytes([1].into()))]);
     tokio::time::sleep(std::time::Duration::from_millis(50)).await;
     assert_eq!(content(&store, Table::Alerts), BTreeMap::new());
+
     tokio::time::sleep(std::time::Duration::from_millis(300)).await;
     assert_eq!(content(&store, Table::Alerts), one(1, &[1]));
 }
@@ -115,13 +118,16 @@ async fn nothing_acknowledged_is_lost_when_the_power_goes_at_any_moment() {
         let random = Random::seeded(seed);
         let disk = MemoryDisk::new();
         let mut acknowledged: BTreeMap<(Table, Vec<u8>), Option<Vec<u8>>> = BTreeMap::new();
+
         for _life in 0..3 {
             let store = open(&disk).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
             check(&store, &acknowledged, seed);
             let memory = Memory::of(&store);
+
             // From some operation on nothing reaches the disk, as if the power were gone at that moment.
             disk.fail(Some(ErrorKind::Other), random.next_u64() % 60);
             load((&store, &memory), &random, &mut acknowledged).await;
+
             // In some lives the disk recovers for a while first.
             if random.next_u64().is_multiple_of(2) {
                 disk.fail(None, 0);
@@ -130,9 +136,11 @@ async fn nothing_acknowledged_is_lost_when_the_power_goes_at_any_moment() {
                 disk.fail(Some(ErrorKind::Other), random.next_u64() % 60);
                 load((&store, &memory), &random, &mut acknowledged).await;
             }
+
             disk.lose_power(|| random.next_u64().is_multiple_of(2));
             disk.fail(None, 0);
         }
+
         check(&open(&disk).unwrap(), &acknowledged, seed);
     }
 }
@@ -152,10 +160,12 @@ async fn load(
             let size = usize::try_from(random.next_u64() % size).unwrap();
             let byte = u8::try_from(random.next_u64() % 256).unwrap();
             let value = (!random.next_u64().is_multiple_of(4)).then(|| vec![byte; size]);
+
             memory.put(table, &key, value.as_ref());
             let change = value.clone().map_or(Value::Deleted, |value| Value::Bytes(value.into()));
             batch.push((table, key.clone(), value, store.write(table, vec![(key, change)])));
         }
+
         let flushed = if random.next_u64().is_multiple_of(2) { Some(store.flush()) } else { None };
         for (table, key, value, durable) in batch {
             let known = (table, key.into_vec());
@@ -184,15 +194,18 @@ async fn a_full_disk_is_reported_at_once_and_the_change_is_written_when_there_is
         let disk = MemoryDisk::new();
         let store = open(&disk).unwrap();
         store.put(Table::Log, key(1), vec![1]).await.unwrap();
+
         disk.fail(Some(failure), 0);
         let refused = store.put(Table::Log, key(1), vec![2]).await;
         assert!(matches!(refused, Err(WriteError::Disk(_))), "{refused:?}");
         assert!(store.is_degraded());
+
         // Callers do not wait for a disk that fails.
         assert!(store.put(Table::Silences, key(3), vec![3]).await.is_err());
         store.write_unwatched(Table::Alerts, vec![(key(4), Value::Bytes([4].into()))]);
         tokio::time::sleep(std::time::Duration::from_secs(30)).await;
         assert!(store.is_degraded());
+
         disk.fail(None, 0);
         tokio::time::sleep(std::time::Duration::from_secs(6)).await;
         assert!(!store.is_degraded());
@@ -211,12 +224,15 @@ async fn a_file_damaged_while_the_server_runs_is_renamed_and_rebuilt_from_memory
     let memory = Memory::of(&store);
     memory.put(Table::Log, &key(1), Some(&vec![7]));
     memory.put(Table::Silences, &key(3), Some(&vec![3]));
+
     disk.fail(Some(ErrorKind::Other), 0);
     assert!(store.put(Table::Silences, key(3), vec![3]).await.is_err());
+
     disk.fail(None, 0);
     disk.set_database(vec![0xAA; 20_000]);
     tokio::time::sleep(std::time::Duration::from_secs(10)).await;
     assert!(!store.is_degraded());
+
     assert_eq!(content(&store, Table::Log), one(1, &[7]));
     assert_eq!(content(&store, Table::Silences), one(3, &[3]));
     assert!(disk.read("carillon.redb.damaged").unwrap().is_some());
@@ -232,6 +248,7 @@ async fn database() -> Vec<u8> {
         }
         store.flush().await.unwrap();
     }
+
     store.close().await.unwrap();
     disk.database_bytes().unwrap()
 }
@@ -248,6 +265,7 @@ async fn a_file_that_can_be_read_but_not_changed_is_rebuilt() {
         let mut expected = content(&store, Table::Alerts);
         expected.extend((0..30).map(|n| (key(n).to_vec(), vec![2; 90])));
         let in_memory = expected.clone();
+
         store.set_source(
             Table::Alerts,
             Box::new(move || {
@@ -257,16 +275,19 @@ async fn a_file_that_can_be_read_but_not_changed_is_rebuilt() {
         );
         store.set_source(Table::Silences, Box::new(Vec::new));
         store.set_source(Table::Log, Box::new(Vec::new));
+
         disk.fail(Some(ErrorKind::Other), 0);
         for n in 0..30 {
             drop(store.put(Table::Alerts, key(n), vec![2; 90]));
         }
         assert!(store.flush().await.is_err());
+
         let mut bytes = whole.clone();
         bytes[at] ^= 0xFF;
         disk.set_database(bytes);
         disk.fail(None, 0);
         tokio::time::sleep(std::time::Duration::from_secs(20)).await;
+
         assert!(!store.is_degraded(), "byte {at}");
         assert_eq!(content(&store, Table::Alerts), expected, "byte {at}");
         rebuilt += usize::from(disk.read("carillon.redb.damaged").unwrap().is_some());
@@ -286,6 +307,7 @@ async fn a_corrupt_file_is_noticed_at_the_start_and_rebuilt() {
         bytes[at] ^= if at == 0 { 0 } else { 0x10 };
         let disk = MemoryDisk::new();
         disk.set_database(bytes);
+
         let store = open(&disk).unwrap();
         let records = store.load(Table::Alerts).unwrap();
         assert_eq!(store.damage().is_empty(), !store.is_degraded(), "byte {at}");
@@ -293,12 +315,14 @@ async fn a_corrupt_file_is_noticed_at_the_start_and_rebuilt() {
             assert_eq!(sound.get_or_insert_with(|| records.clone()), &records, "byte {at}");
             continue;
         }
+
         let in_memory = records.clone();
         let value = |bytes: &Vec<u8>| Value::Bytes(bytes.as_slice().into());
         let source = move || in_memory.iter().map(|(key, bytes)| (key.as_slice().into(), value(bytes))).collect();
         store.set_source(Table::Alerts, Box::new(source));
         tokio::time::sleep(std::time::Duration::from_secs(10)).await;
         assert!(disk.read("carillon.redb.damaged").unwrap().is_none(), "not before everything is in memory");
+
         store.set_source(Table::Silences, Box::new(Vec::new));
         store.set_source(Table::Log, Box::new(Vec::new));
         tokio::time::sleep(std::time::Duration::from_secs(10)).await;
@@ -319,10 +343,14 @@ async fn each_unreadable_database_is_set_aside_and_the_journal_still_counts() {
         open(&disk).unwrap().put(Table::Log, key(1), vec![1]).await.unwrap();
         tokio::time::sleep(Duration::from_secs(1)).await;
         disk.set_database(bytes.clone());
+
         let store = open(&disk).unwrap();
         assert_eq!(content(&store, Table::Log), one(1, &[1]));
         assert!(store.damage()[0].1.starts_with("all of its"), "{:?}", store.damage());
-        Table::ALL.into_iter().for_each(|table| store.set_source(table, Box::new(Vec::new)));
+
+        for table in Table::ALL {
+            store.set_source(table, Box::new(Vec::new));
+        }
         store.close().await.unwrap();
         assert_eq!(disk.read(aside).unwrap(), Some(bytes));
     }
@@ -333,14 +361,17 @@ async fn a_disk_that_cannot_be_written_at_start_is_read_and_written_later() {
     let disk = MemoryDisk::new();
     let store = open(&disk).unwrap();
     store.put(Table::Log, key(1), vec![1]).await.unwrap();
+
     // Not closed, so that the file has to be repaired, which needs writing.
     drop(store);
     disk.lose_power(|| true);
     disk.fail(Some(ErrorKind::StorageFull), 0);
+
     let store = open(&disk).unwrap();
     assert!(store.is_degraded());
     assert_eq!(content(&store, Table::Log), one(1, &[1]));
     assert!(store.put(Table::Log, key(2), vec![2]).await.is_err());
+
     disk.fail(None, 0);
     tokio::time::sleep(std::time::Duration::from_secs(6)).await;
     assert_eq!(content(&store, Table::Log).len(), 2);
@@ -353,10 +384,12 @@ async fn a_first_start_works_without_a_disk_and_writes_later() {
     let store = open(&disk).unwrap();
     assert!(store.is_degraded());
     assert!(store.put(Table::Silences, key(1), vec![1]).await.is_err());
+
     disk.fail(None, 0);
     // A silence brings the next attempt forward.
     store.put(Table::Silences, key(2), vec![2]).await.unwrap();
     assert!(!store.is_degraded());
+
     drop(store);
     assert_eq!(content(&open(&disk).unwrap(), Table::Silences).len(), 2);
 }
@@ -372,12 +405,15 @@ async fn changes_that_a_failed_sync_lost_are_written_again() {
             memory.put(Table::Alerts, &key(n), Some(&vec![1; 900]));
             drop(store.put(Table::Alerts, key(n), vec![1; 900]));
         }
+
         disk.fail(Some(ErrorKind::Other), moment);
         let _ = store.flush().await;
         disk.fail(None, 0);
+
         memory.put(Table::Silences, &key(7), Some(&vec![7]));
         store.put(Table::Silences, key(7), vec![7]).await.unwrap();
         store.flush().await.unwrap();
+
         drop(store);
         disk.lose_power(|| false);
         let store = open(&disk).unwrap();
@@ -397,6 +433,7 @@ async fn a_first_start_that_is_interrupted_at_any_moment_can_be_repeated() {
             drop(open(&disk));
             disk.lose_power(|| random.next_u64().is_multiple_of(2));
             disk.fail(None, 0);
+
             let store = open(&disk).unwrap_or_else(|error| panic!("moment {moment}, seed {seed}: {error}"));
             store.put(Table::Log, key(1), vec![1]).await.unwrap();
         }
@@ -411,11 +448,13 @@ async fn on_a_real_directory_only_one_server_starts_and_files_are_replaced_whole
     store.put(Table::Silences, key(1), vec![1]).await.unwrap();
     let error = Store::open_within(&path, &metrics(), Duration::from_millis(200)).err().unwrap().to_string();
     assert!(error.contains("in use by another process"), "{error}");
+
     store.disk().replace("silences", &mut |out| out.write_all(b"old")).unwrap();
     store.disk().replace("silences", &mut |out| out.write_all(b"new!")).unwrap();
     let failed = store.disk().replace("silences", &mut |_| Err(ErrorKind::StorageFull.into()));
     assert_eq!(failed.map_err(|error| error.kind()), Err(ErrorKind::StorageFull));
     assert_eq!(store.disk().read("silences").unwrap().as_deref(), Some(&b"new!"[..]));
+
     store.close().await.unwrap();
     drop(store);
     let mut names: Vec<_> = std::fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().file_name()).collect();
@@ -443,6 +482,7 @@ async fn a_start_waits_for_a_process_that_is_ending() {
         std::thread::sleep(3 * LOCK_POLL);
         drop((database, directory));
     });
+
     let store = Store::open(place.path(), metrics()).unwrap();
     store.put(Table::Silences, key(1), vec![1]).await.unwrap();
     ending.join().unwrap();
@@ -454,6 +494,7 @@ async fn callers_do_not_wait_for_a_disk_that_hangs() {
     let disk = MemoryDisk::new();
     let store = Store::on(Arc::new(disk.clone()), metrics(), WriterMode::Thread).unwrap();
     store.put(Table::Silences, key(1), vec![1]).await.unwrap();
+
     let frozen = disk.freeze(Duration::from_secs(5));
     let clock = Clock::system();
     let began = clock.monotonic();
@@ -461,11 +502,13 @@ async fn callers_do_not_wait_for_a_disk_that_hangs() {
         drop(store.put(Table::Log, key(n), vec![1]));
         store.write_unwatched(Table::Alerts, vec![(key(n), Value::Bytes([4].into()))]);
     }
+
     let waits = store.put(Table::Silences, key(2), vec![2]);
     let limit = Duration::from_millis(50);
     assert!(matches!(waits.within(limit).await, Err(WriteError::Slow(_))));
     let waited = clock.monotonic() - began;
     assert!(waited < Duration::from_millis(500), "{waited:?}");
+
     drop(frozen);
     store.flush().await.unwrap();
     assert_eq!(content(&store, Table::Log).len(), 100);
@@ -487,6 +530,7 @@ async fn alerts_in_the_journal_are_loaded_in_the_order_of_their_keys() {
     store.write(Table::Alerts, many.collect()).await.unwrap();
     store.put(Table::Alerts, [1], vec![7]).await.unwrap();
     store.delete(Table::Alerts, [2]).await.unwrap();
+
     let mut loaded = Vec::new();
     let mut take = |key: &[u8], value: &[u8]| {
         loaded.push((key[0], value[0]));

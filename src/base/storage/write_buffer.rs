@@ -73,6 +73,7 @@ impl Buffered {
         let mut run: Vec<IoSlice<'_>> = Vec::with_capacity(PARTS_MAX);
         let mut start = 0;
         let mut end = 0;
+
         for (offset, (at, length)) in &self.parts {
             if *offset != end || run.len() == PARTS_MAX {
                 write_run(file, &run, start)?;
@@ -82,6 +83,7 @@ impl Buffered {
             end = offset + *length as u64;
             run.push(IoSlice::new(self.bytes.get(*at..at + length).unwrap_or_default()));
         }
+
         write_run(file, &run, start)
     }
 }
@@ -91,6 +93,7 @@ fn write_run(file: &File, run: &[IoSlice<'_>], start: u64) -> io::Result<()> {
     if run.is_empty() {
         return Ok(());
     }
+
     let mut written = rustix::io::pwritev(file, run, start)?;
     let mut offset = start;
     // The system may have written less than asked; usually nothing is left here.
@@ -171,6 +174,7 @@ impl StorageBackend for WriteBuffer {
 fn without_locks<T>(locking: Result<T, BackendError>, free: T) -> Result<T, BackendError> {
     use rustix::io::Errno;
     static WARNING: std::sync::Once = std::sync::Once::new();
+
     match locking {
         Err(BackendError::Io(error))
             if matches!(
@@ -217,6 +221,7 @@ mod tests {
             let buffer = WriteBuffer::new(file).unwrap();
             buffer.set_len(64).unwrap();
             let mut model = vec![0; 64];
+
             for step in steps {
                 match step {
                     Step::Write(at, data) => {
@@ -238,6 +243,7 @@ mod tests {
                     }
                 }
             }
+
             buffer.close().unwrap();
             prop_assert_eq!(std::fs::read(&path).unwrap(), model);
         }

@@ -73,8 +73,10 @@ struct State {
 
 impl State {
     fn is_ready(&self) -> bool {
-        (self.queue.has_urgent() && self.degraded.is_none())
-            || (self.due && (self.degraded.is_some() || !self.queue.is_empty() || self.wants_shrinking))
+        let is_degraded = self.degraded.is_some();
+        let has_urgent_work = self.queue.has_urgent() && !is_degraded;
+        let has_work = is_degraded || !self.queue.is_empty() || self.wants_shrinking;
+        has_urgent_work || (self.due && has_work)
     }
 
     /// Urgent changes are taken alone, since then a sync of the journal is enough. They alternate with alerts, so that
@@ -83,6 +85,7 @@ impl State {
         let later = self.due && (self.urgent_last || !self.queue.has_urgent() || self.degraded.is_some());
         self.urgent_last = !later;
         self.is_awaited = false;
+
         let batch = Batch { unwritten: std::mem::take(&mut self.unwritten), ..self.queue.take(later) };
         self.due = self.due && self.queue.has_later();
         batch
@@ -122,9 +125,10 @@ impl Shared {
             // Without it the thread wakes the waiters itself, at a higher cost.
             replies: if mode == WriterMode::Thread { Replies::start().ok() } else { None },
         });
+
         match failure {
             Some(reason) => shared.degrade(&mut shared.state.lock(), &reason),
-            // Now, so that the first notification does not wait for it.
+            // The journal is opened now, so that the first notification does not wait for it.
             None => shared.journal.lock().open(&*shared.disk),
         }
         shared.spawn()?;
@@ -133,6 +137,7 @@ impl Shared {
 
     fn spawn(self: &Arc<Self>) -> Result<(), OpenError> {
         tokio::spawn(vital("store timer", Arc::clone(self).run_timer()));
+
         if self.mode == WriterMode::Thread {
             let shared = Arc::clone(self);
             let spawned = std::thread::Builder::new().name("store".to_owned()).spawn(move || shared.run());
@@ -155,6 +160,7 @@ impl Shared {
                 }
                 self.wake.wait(&mut state);
             }
+
             let mut state = self.batch_log_entries(state);
             let batch = state.take();
             drop(state);
@@ -167,6 +173,7 @@ impl Shared {
         let clock = Clock::system();
         let until = clock.monotonic() + LOG_DELAY;
         state.is_batching = true;
+
         while !state.is_awaited && !state.stopped {
             let left = until.saturating_duration_since(clock.monotonic());
             if left.is_zero() {
@@ -176,11 +183,13 @@ impl Shared {
                 self.wake.wait_for(&mut state, left);
                 continue;
             }
+
             let unwritten = std::mem::take(&mut state.unwritten);
             drop(state);
             self.journal.lock().write(unwritten);
             state = self.state.lock();
         }
+
         state.is_batching = false;
         state
     }
@@ -195,6 +204,7 @@ impl Shared {
                 () = self.skip_delay.notified() => {}
                 () = tokio::time::sleep(delay) => {}
             }
+
             let mut state = self.state.lock();
             state.due = true;
             if state.stopped {
@@ -211,11 +221,13 @@ impl Shared {
             self.wake.notify_one();
             return;
         }
+
         loop {
             let mut state = self.state.lock();
             if !state.is_ready() {
                 return;
             }
+
             let batch = state.take();
             drop(state);
             self.commit(batch);
@@ -224,30 +236,7 @@ impl Shared {
 
     fn commit(&self, mut batch: Batch) {
         let waiters = std::mem::take(&mut batch.waiters);
-        let mut journal = self.journal.lock();
-        journal.write(std::mem::take(&mut batch.unwritten));
-        let alerts = || batch.changes.iter().filter(|(table, ..)| !table.is_urgent());
-        let is_small = batch.stale.is_empty() && alerts().count() <= JOURNALED_ALERTS_MAX;
-        if is_small {
-            let mut few = Unwritten::default();
-            few.add(Table::Alerts, &alerts().map(|(_, key, value)| (key.clone(), value.clone())).collect());
-            journal.write(few);
-        }
-        batch.journaled = journal.take();
-        drop(journal);
-        let result = if batch.changes.is_empty() && batch.stale.is_empty() && !self.is_degraded() {
-            Ok(()) // Everything was on disk already.
-        } else if is_small && self.sync_journal(&batch) {
-            self.engine.lock().note_journaled(std::mem::take(&mut batch));
-            Ok(())
-        } else {
-            let result = self.engine.lock().commit(&mut batch, &self.sources.lock());
-            if result.is_ok() {
-                self.journal.lock().note_applied(&*self.disk, batch.journaled.number);
-            }
-            result
-        };
-        match result {
+        match self.make_durable(&mut batch) {
             Ok(()) => {
                 self.note_success();
                 self.answer(waiters, Ok(()));
@@ -257,6 +246,42 @@ impl Shared {
             }
             Err(error) => self.fail(&error, batch, waiters),
         }
+    }
+
+    /// Syncs the journal if that is enough, and commits to the database otherwise.
+    fn make_durable(&self, batch: &mut Batch) -> Result<(), EngineError> {
+        let is_small = self.write_journal(batch);
+
+        let is_on_disk = batch.changes.is_empty() && batch.stale.is_empty() && !self.is_degraded();
+        if is_on_disk {
+            return Ok(());
+        }
+
+        if is_small && self.sync_journal(batch) {
+            self.engine.lock().note_journaled(std::mem::take(batch));
+            return Ok(());
+        }
+
+        self.engine.lock().commit(batch, &self.sources.lock())?;
+        self.journal.lock().note_applied(&*self.disk, batch.journaled.number);
+        Ok(())
+    }
+
+    /// Appends the urgent changes to the journal, and the alerts too if the batch is small. Returns whether it is.
+    fn write_journal(&self, batch: &mut Batch) -> bool {
+        let mut journal = self.journal.lock();
+        journal.write(std::mem::take(&mut batch.unwritten));
+
+        let alerts = || batch.changes.iter().filter(|(table, ..)| !table.is_urgent());
+        let is_small = batch.stale.is_empty() && alerts().count() <= JOURNALED_ALERTS_MAX;
+        if is_small {
+            let mut few = Unwritten::default();
+            few.add(Table::Alerts, &alerts().map(|(_, key, value)| (key.clone(), value.clone())).collect());
+            journal.write(few);
+        }
+
+        batch.journaled = journal.take();
+        is_small
     }
 
     /// Returns whether this made the whole batch durable.
@@ -274,6 +299,7 @@ impl Shared {
         let mut state = self.state.lock();
         self.show_length(&state);
         state.failures = 0;
+
         if state.degraded.take().is_some() {
             self.metrics.store_degraded.set(0);
             tracing::info!("the durable store can be written again; all changes are on disk");
@@ -283,12 +309,14 @@ impl Shared {
     fn fail(&self, error: &EngineError, batch: Batch, mut waiters: Vec<Waiter>) {
         self.metrics.store_write_errors_total.inc();
         let reason = error.to_string();
+
         let mut state = self.state.lock();
         state.queue.put_back(batch);
         waiters.append(&mut state.queue.take_waiters());
         self.show_length(&state);
         self.degrade(&mut state, &reason);
         drop(state);
+
         let answer =
             if matches!(error, EngineError::Closed) { WriteError::Closed } else { WriteError::Disk(reason.into()) };
         self.answer(waiters, Err(answer));
@@ -306,6 +334,7 @@ impl Shared {
         state.due = false;
         self.journal.lock().close();
         state.failures = state.failures.saturating_add(1);
+
         if state.degraded.is_none() {
             let file = self.disk.path_of(super::DATABASE);
             tracing::error!(
@@ -314,6 +343,7 @@ impl Shared {
                 "cannot write the durable store; notifications continue, and changes stay in memory until it can be written: unless the file is damaged, check free space and permissions"
             );
         }
+
         state.degraded = Some(reason.into());
         self.metrics.store_degraded.set(1);
         self.start_timer.notify_one();
@@ -328,6 +358,7 @@ impl Shared {
         if let Err(error) = self.enqueue(&mut state, table, changes) {
             return Durable::settled(Err(error));
         }
+
         let (waiter, durable) = Durable::pending();
         if let Some(reason) = &state.degraded {
             if table != Table::Silences {
@@ -338,6 +369,7 @@ impl Shared {
             self.write_now(state);
             return durable;
         }
+
         if table.is_urgent() {
             state.queue.wait(waiter);
         } else {
@@ -358,6 +390,7 @@ impl Shared {
         if state.stopped {
             return Err(WriteError::Closed);
         }
+
         if table.is_urgent() {
             state.unwritten.add(table, &changes);
             if self.mode == WriterMode::Task {
@@ -365,6 +398,7 @@ impl Shared {
                 self.journal.lock().write(std::mem::take(&mut state.unwritten));
             }
         }
+
         let refused = state.queue.put(table, changes);
         self.show_length(state);
         if refused > 0 {
@@ -376,9 +410,10 @@ impl Shared {
 
     fn wake_writer(&self, table: Table, mut state: MutexGuard<'_, State>) {
         state.is_awaited |= table == Table::Silences;
-        // It was woken for the first of them, and writes the others too.
+        // The writer was woken for the first of these entries, and writes the others too.
         let is_awake = state.is_batching && !state.is_awaited && state.unwritten.len() > 1;
         drop(state);
+
         match (table.is_urgent(), self.mode) {
             (true, WriterMode::Thread) if is_awake => {}
             (true, WriterMode::Thread) => {
@@ -398,6 +433,7 @@ impl Shared {
         if state.stopped {
             return Durable::settled(Err(WriteError::Closed));
         }
+
         state.queue.wait_for_all(waiter);
         self.write_now(state);
         durable
@@ -405,8 +441,10 @@ impl Shared {
 
     /// Has everything written at once.
     fn write_now(&self, mut state: MutexGuard<'_, State>) {
-        (state.due, state.is_awaited) = (true, true);
+        state.due = true;
+        state.is_awaited = true;
         drop(state);
+
         match self.mode {
             WriterMode::Thread => {
                 self.wake.notify_one();
@@ -445,6 +483,7 @@ impl Shared {
         state.stopped = true;
         state.queue = Queue::default();
         drop(state);
+
         self.wake.notify_all();
         self.skip_delay.notify_one();
         self.start_timer.notify_one();
