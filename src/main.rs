@@ -43,10 +43,12 @@ fn run(arguments: Vec<String>) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
+
     if let Err(error) = logging::start(options.log_level, options.log_format, Clock::system()) {
         eprintln!("alertmanager: error: the log cannot be started: {error}");
         return ExitCode::FAILURE;
     }
+
     let code = serve(options);
     logging::finish();
     code
@@ -60,8 +62,10 @@ fn serve(options: Options) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let outcome = runtime.block_on(app::run(options, app::Machine::system()));
+
+    let outcome = app::run(&runtime, options, app::Machine::system());
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
+
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -80,7 +84,7 @@ fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
 /// `carillon demo`.
 fn demonstrate() -> ExitCode {
     let outcome = runtime().map_err(|error| error.to_string());
-    match outcome.and_then(|runtime| runtime.block_on(demo::run()).map_err(|error| error.to_string())) {
+    match outcome.and_then(|runtime| demo::run(&runtime).map_err(|error| error.to_string())) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("alertmanager: error: {error}");
@@ -98,6 +102,7 @@ fn demonstrate_node(process: u32, flags: &[String]) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
+
     let code = run(flags.to_vec());
     if is_orphan.load(Ordering::Relaxed) {
         // Every node does this, since any of them may be the last to stop.

@@ -48,6 +48,7 @@ impl Watch {
     pub fn around(&self, load: impl FnOnce() -> Result<Loaded, ConfigError>) -> Result<Loaded, ConfigError> {
         let file = checksum(&self.paths);
         let loaded = load();
+
         let globs: Arc<[PathBuf]> = loaded.iter().flat_map(|loaded| &loaded.config.templates).cloned().collect();
         let checksums = Checksums { file, templates: checksum(Templates::files(&globs)) };
         *self.seen.lock() = Seen { globs, checksums };
@@ -66,6 +67,7 @@ impl Watch {
                 }
                 continue;
             }
+
             tokio::time::sleep(STEADY).await;
             if self.read(&seen).await == found {
                 return;
@@ -73,7 +75,7 @@ impl Watch {
         }
     }
 
-    /// On another thread, since a disk can hang.
+    /// Reads on another thread, since a disk can hang.
     async fn read(&self, seen: &Seen) -> Checksums {
         let paths = self.paths.clone();
         let globs = Arc::clone(&seen.globs);
@@ -82,7 +84,7 @@ impl Watch {
     }
 }
 
-/// Of names and contents. That a file cannot be read counts as its content.
+/// The checksum covers names and contents. That a file cannot be read counts as its content.
 fn checksum(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> u64 {
     let mut hasher = DefaultHasher::new();
     for path in paths {
@@ -152,8 +154,10 @@ mod tests {
         }
         symlink("..1", at("..data")).unwrap();
         symlink("..data/alertmanager.yml", at("alertmanager.yml")).unwrap();
+
         let watch = Watch::new(at("alertmanager.yml"), None, INTERVAL);
         assert!(load(&watch) && !notices(&watch).await);
+
         symlink("..2", at("..new")).unwrap();
         fs::rename(at("..new"), at("..data")).unwrap();
         assert!(notices(&watch).await);
@@ -178,6 +182,7 @@ mod tests {
             sleep(INTERVAL + STEADY / 2).await;
             fs::write(&watch.paths[0], format!("{CONFIG}# whole")).unwrap();
         };
+
         let (first_round, ()) = tokio::join!(timeout(2 * INTERVAL, watch.changed(|| false)), finish);
         assert!(first_round.is_err());
         assert!(notices(&watch).await);

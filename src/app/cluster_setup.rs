@@ -41,22 +41,11 @@ pub(super) struct Identity {
 impl Identity {
     /// Takes the name from the flag, else from the data directory, else generates one. Saves the result.
     pub fn of(options: &ClusterOptions, disk: &dyn SmallFiles, machine: &Machine) -> Result<Self, SetupError> {
-        let path = || disk.path_of(FILE);
-        let saved = disk.read(FILE).map_err(|source| SetupError::Read { path: path(), source })?;
-        let saved = saved.and_then(|bytes| {
-            let identity = Self::parse(&bytes);
-            if identity.is_none() {
-                tracing::error!(
-                    component = "cluster",
-                    file = path(),
-                    "a file is damaged; this node joins as a new one"
-                );
-            }
-            identity
-        });
+        let saved = Self::load(disk)?;
         let generation = saved.as_ref().map_or(0, |saved| saved.generation);
         let name = options.peer_name.clone().or_else(|| saved.as_ref().map(|saved| saved.name.clone()));
         let identity = Identity { name: name.unwrap_or_else(|| generated_name(machine)), generation };
+
         if saved.as_ref() != Some(&identity) {
             identity.save(disk);
         }
@@ -66,6 +55,19 @@ impl Identity {
     /// Saves a new generated name for the next start.
     pub fn rename(&self, disk: &dyn SmallFiles, machine: &Machine) {
         Identity { name: generated_name(machine), generation: self.generation }.save(disk);
+    }
+
+    /// `None` if the file is missing or damaged.
+    fn load(disk: &dyn SmallFiles) -> Result<Option<Self>, SetupError> {
+        let path = || disk.path_of(FILE);
+        let saved = disk.read(FILE).map_err(|source| SetupError::Read { path: path(), source })?;
+        let Some(bytes) = saved else { return Ok(None) };
+
+        let identity = Self::parse(&bytes);
+        if identity.is_none() {
+            tracing::error!(component = "cluster", file = path(), "a file is damaged; this node joins as a new one");
+        }
+        Ok(identity)
     }
 
     fn parse(bytes: &[u8]) -> Option<Self> {
@@ -106,7 +108,6 @@ pub(super) fn config(
     identity: &Identity,
     disk: Arc<dyn SmallFiles>,
 ) -> Result<ClusterConfig, SetupError> {
-    let name = identity.name.clone();
     let keys = match &options.secret_file {
         Some(path) => {
             let text = std::fs::read_to_string(path)
@@ -115,6 +116,8 @@ pub(super) fn config(
         }
         None => Vec::new(),
     };
+
+    let name = identity.name.clone();
     Ok(ClusterConfig {
         advertise: options.advertise_address.map(|(ip, port)| std::net::SocketAddr::new(ip, port)),
         allow_public_address: options.allow_public_address_discovery,
@@ -143,18 +146,19 @@ pub(super) fn status(
     coordinator: Option<&Coordinator>,
     options: Option<&ClusterOptions>,
 ) -> Arc<dyn Fn() -> ClusterStatus + Send + Sync> {
-    let (Some(coordinator), Some(options)) = (coordinator.cloned(), options.cloned()) else {
-        return Arc::new(ClusterStatus::default);
-    };
+    let Some(coordinator) = coordinator.cloned() else { return Arc::new(ClusterStatus::default) };
+    let Some(options) = options.cloned() else { return Arc::new(ClusterStatus::default) };
+
     Arc::new(move || {
-        let (Some(view), Some((name, _))) = (coordinator.view(), coordinator.own()) else {
-            return ClusterStatus::default();
-        };
+        let Some(view) = coordinator.view() else { return ClusterStatus::default() };
+        let Some((name, _)) = coordinator.own() else { return ClusterStatus::default() };
+
         let all = view.all();
         let peers = all
             .iter()
             .filter(|(member, _)| member.is_live())
             .map(|(member, _)| PeerStatus { name: member.name.clone(), address: member.address.to_string() });
+
         let mut position = 0;
         let members = all.iter().map(|(member, program)| {
             let place = member.is_live().then_some(position);
@@ -175,6 +179,7 @@ pub(super) fn status(
                 tcp: member.tcp,
             }
         });
+
         ClusterStatus {
             name: Some(name),
             settled: coordinator.is_settled(),
@@ -219,6 +224,7 @@ pub(super) fn reachability_source(coordinator: &Coordinator) -> ReachabilitySour
                 udp_took: seen.udp_took,
                 tcp_took: seen.tcp_took,
             };
+
             let all = coordinator.reachability().await.into_iter();
             all.map(|report| ReachabilityReport {
                 node: report.node,

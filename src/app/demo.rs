@@ -19,6 +19,7 @@ use serde_json::Value;
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
     net::{TcpListener, TcpStream},
+    runtime::Runtime,
     sync::mpsc,
     time::{sleep, timeout},
 };
@@ -104,13 +105,18 @@ pub fn end_with_parent() -> io::Result<Arc<AtomicBool>> {
     Ok(is_orphan)
 }
 
-/// Runs until Ctrl-C.
+/// Runs on `runtime` until Ctrl-C. It is not `async` for the same reason as [`super::run`].
 ///
 /// # Errors
 /// When this machine cannot do it.
-pub async fn run() -> Result<(), DemoError> {
+pub fn run(runtime: &Runtime) -> Result<(), DemoError> {
+    runtime.block_on(demonstrate())
+}
+
+async fn demonstrate() -> Result<(), DemoError> {
     let (mut received, port) = receiver().await?;
     let mut demo = Demo::prepare(port).await?;
+
     let shown = async {
         demo.show(&mut received).await?;
         println!("\nThe three nodes go on until Ctrl-C. Try it yourself, on any of them:");
@@ -125,6 +131,7 @@ pub async fn run() -> Result<(), DemoError> {
         outcome = shown => outcome,
         _ = tokio::signal::ctrl_c() => Ok(()),
     };
+
     println!("\nThe nodes end …");
     demo.stop(outcome.is_ok()).await;
     outcome
@@ -137,6 +144,7 @@ impl Demo {
         std::fs::create_dir_all(&directory).map_err(failed(at.clone()))?;
         let text = CONFIGURATION.replace("PORT", &receiver.to_string());
         std::fs::write(directory.join("demo.yml"), text).map_err(failed(at))?;
+
         let ports = free_ports(2 * NODES).await?;
         let (web, cluster) = ports.split_at(NODES);
         let nodes = (0..NODES).map(|_| None).collect();
@@ -150,6 +158,7 @@ impl Demo {
         let log =
             std::fs::File::options().create(true).append(true).open(home.join("log")).map_err(failed("the log"))?;
         let errors = log.try_clone().map_err(failed("the log"))?;
+
         let mut command = Command::new(program);
         command
             .arg(NODE)
@@ -167,6 +176,7 @@ impl Demo {
         for other in (0..NODES).filter(|other| *other != index) {
             command.arg(format!("--cluster.peer=127.0.0.1:{}", self.cluster[other]));
         }
+
         self.nodes[index] = Some(command.spawn().map_err(failed("a node"))?);
         Ok(())
     }
@@ -185,10 +195,12 @@ impl Demo {
             self.start(index)?;
         }
         self.formed().await?;
+
         println!("Three nodes are one cluster:");
         for (index, port) in self.web.iter().enumerate() {
             println!("  node-{index}  http://127.0.0.1:{port}");
         }
+
         println!("\n1. An alert is posted to all three. It is notified once:");
         self.post("Hello", false).await;
         self.listen(received).await?;
@@ -226,15 +238,19 @@ impl Demo {
         let answer = request(port, "GET", "/api/v2/status", "").await.ok()?;
         let body: Value = serde_json::from_str(answer.split_once("\r\n\r\n")?.1).ok()?;
         let cluster = body.get("cluster")?;
-        let is_ready = cluster.get("status")?.as_str()? == "ready";
-        is_ready.then(|| cluster.get("peers").and_then(Value::as_array).map_or(0, Vec::len))
+        if cluster.get("status")?.as_str()? != "ready" {
+            return None;
+        }
+
+        Some(cluster.get("peers").and_then(Value::as_array).map_or(0, Vec::len))
     }
 
-    /// To every node that runs, as Prometheus does.
+    /// Posts to every node that runs, as Prometheus does.
     async fn post(&self, name: &str, resolved: bool) {
         let now = Clock::system().now().to_rfc3339();
         let end = if resolved { format!(r#","endsAt":"{now}""#) } else { String::new() };
         let body = format!(r#"[{{"labels":{{"alertname":"{name}"}}{end}}}]"#);
+
         for (port, _) in self.web.iter().zip(&self.nodes).filter(|(_, node)| node.is_some()) {
             if let Err(error) = request(*port, "POST", "/api/v2/alerts", &body).await {
                 println!("   (a node did not take the alert: {error})");
@@ -262,7 +278,10 @@ impl Demo {
             }
             sleep(Duration::from_millis(100)).await;
         }
-        (0..NODES).for_each(|index| self.kill(index));
+
+        for index in 0..NODES {
+            self.kill(index);
+        }
         if succeeded {
             remove(std::process::id());
         }
@@ -279,6 +298,7 @@ async fn free_ports(count: usize) -> Result<Vec<u16>, DemoError> {
     for _ in 0..count {
         held.push(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(failed("a free port"))?);
     }
+
     let ports = held.iter().filter_map(|listener| listener.local_addr().ok());
     Ok(ports.map(|address| address.port()).collect())
 }
@@ -287,6 +307,7 @@ async fn free_ports(count: usize) -> Result<Vec<u16>, DemoError> {
 async fn receiver() -> Result<(mpsc::Receiver<Received>, u16), DemoError> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(failed("the receiver"))?;
     let port = listener.local_addr().map_err(failed("the receiver"))?.port();
+
     let (sender, received) = mpsc::channel(64);
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
@@ -302,27 +323,33 @@ async fn receiver() -> Result<(mpsc::Receiver<Received>, u16), DemoError> {
 
 async fn serve(stream: TcpStream, received: mpsc::Sender<Received>) -> io::Result<()> {
     let mut stream = BufReader::new(stream);
-    loop {
-        let mut length = 0;
-        loop {
-            let mut line = String::new();
-            if stream.read_line(&mut line).await? == 0 {
-                return Ok(());
-            }
-            let line = line.trim().to_ascii_lowercase();
-            if let Some(value) = line.strip_prefix("content-length:") {
-                length = value.trim().parse().unwrap_or(0).min(BODY_BYTES_MAX);
-            }
-            if line.is_empty() {
-                break;
-            }
-        }
+    while let Some(length) = read_head(&mut stream).await? {
         let mut body = Vec::new();
         (&mut stream).take(length).read_to_end(&mut body).await?;
         if let Some(message) = read(&body) {
             let _ = received.send(message).await;
         }
         stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n").await?;
+    }
+    Ok(())
+}
+
+/// Reads the head of a request, and returns the length of its body. `None` if the connection has ended.
+async fn read_head(stream: &mut BufReader<TcpStream>) -> io::Result<Option<u64>> {
+    let mut length = 0;
+    loop {
+        let mut line = String::new();
+        if stream.read_line(&mut line).await? == 0 {
+            return Ok(None);
+        }
+
+        let line = line.trim().to_ascii_lowercase();
+        if let Some(value) = line.strip_prefix("content-length:") {
+            length = value.trim().parse().unwrap_or(0).min(BODY_BYTES_MAX);
+        }
+        if line.is_empty() {
+            return Ok(Some(length));
+        }
     }
 }
 
@@ -336,7 +363,7 @@ fn read(body: &[u8]) -> Option<Received> {
     })
 }
 
-/// One request on a connection of its own; the whole answer.
+/// Sends one request on a connection of its own, and returns the whole answer.
 async fn request(port: u16, method: &str, path: &str, body: &str) -> io::Result<String> {
     let mut stream = TcpStream::connect(SocketAddr::from((Ipv4Addr::LOCALHOST, port))).await?;
     let head = format!(
@@ -346,6 +373,7 @@ async fn request(port: u16, method: &str, path: &str, body: &str) -> io::Result<
     );
     stream.write_all(head.as_bytes()).await?;
     stream.write_all(body.as_bytes()).await?;
+
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await?;
     Ok(answer)

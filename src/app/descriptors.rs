@@ -10,6 +10,7 @@ pub(super) fn raise() -> Option<u64> {
     if limit.current == limit.maximum {
         return limit.current;
     }
+
     match setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, maximum: limit.maximum }) {
         Ok(()) => limit.maximum,
         Err(error) => {

@@ -36,11 +36,14 @@ impl Env {
         };
         let started = clock.monotonic();
         let started_at = clock.now();
+
         let metrics = Metrics::new(metrics_options(&options), BUILD, &clock);
         metrics.start_integrations(integrations::NAMES);
         metrics.alerts_per_alert_limit.set(i64::try_from(options.per_alertname_limit).unwrap_or(i64::MAX));
+
         let memory = Memory::of(&options, machine.memory);
         metrics.alerts_memory_limit_bytes.set(i64::try_from(memory.alerts).unwrap_or(0));
+
         Env { options, machine, clock, correction, memory, pacers: Pacers::default(), metrics, started, started_at }
     }
 }

@@ -25,6 +25,7 @@ pub(super) fn external_url(given: Option<&str>, port: u16) -> Result<ExternalUrl
     let Some(given) = given else {
         return Ok(ExternalUrl { text: format!("http://{}:{port}", hostname()), path: String::new() });
     };
+
     // Quotes around the whole value are left by service files and compose files.
     let given = given.trim_matches(['"', '\'']);
     let parsed = url::Url::parse(given)
@@ -32,6 +33,7 @@ pub(super) fn external_url(given: Option<&str>, port: u16) -> Result<ExternalUrl
     if !matches!(parsed.scheme(), "http" | "https") {
         return Err(ExternalUrlError::Scheme(given.to_owned()));
     }
+
     let (base, _) = given.split_once(['?', '#']).unwrap_or((given, ""));
     // The text goes into links, so special characters are encoded and an unexpanded variable is an error.
     let written = go::url::Url::parse_http(base)

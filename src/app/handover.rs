@@ -62,65 +62,81 @@ struct Handover {
 /// Runs until the result is dropped.
 pub(super) fn start(node: &Node, place: Place) -> JoinSet<()> {
     let mut task = JoinSet::new();
-    if let Some(coordinator) = node.opened.coordinator.clone() {
-        let env = &node.opened.env;
-        let api = Arc::clone(&node.api);
-        let options = integrations::client_options(BUILD.version, &env.clock, &env.machine.random, &env.metrics);
-        task.spawn(async move {
-            // Most nodes never meet an Alertmanager.
-            while let Some(view) = coordinator.view().filter(|view| view.alertmanagers.is_empty()) {
-                if view.settled {
-                    return;
-                }
-                tokio::time::sleep(STEP / 5).await;
+    let Some(coordinator) = node.opened.coordinator.clone() else { return task };
+
+    let env = &node.opened.env;
+    let api = Arc::clone(&node.api);
+    let options = integrations::client_options(BUILD.version, &env.clock, &env.machine.random, &env.metrics);
+    task.spawn(async move {
+        // Most nodes never meet an Alertmanager.
+        while let Some(view) = coordinator.view().filter(|view| view.alertmanagers.is_empty()) {
+            if view.settled {
+                return;
             }
-            let http = HttpConfig { follow_redirects: false, ..config::default_http_config() };
-            match Client::new(&http, "handover", &options) {
-                Ok(client) => {
-                    Handover { clock: options.clock, api, coordinator, client, place, same_file: HashMap::new() }
-                        .run()
-                        .await
-                }
-                Err(error) => tracing::warn!(component = "cluster", %error, "cannot read Alertmanagers' alerts"),
+            tokio::time::sleep(STEP / 5).await;
+        }
+
+        let http = HttpConfig { follow_redirects: false, ..config::default_http_config() };
+        match Client::new(&http, "handover", &options) {
+            Ok(client) => {
+                let same_file = HashMap::new();
+                Handover { clock: options.clock, api, coordinator, client, place, same_file }.run().await;
             }
-        });
-    }
+            Err(error) => tracing::warn!(component = "cluster", %error, "cannot read Alertmanagers' alerts"),
+        }
+    });
     task
 }
 
 impl Handover {
     async fn run(mut self) {
+        let copy = self.copy_until_none_is_left().await;
+        self.take_over(copy);
+    }
+
+    /// Reads the Alertmanagers' list again and again, and returns the last copy.
+    async fn copy_until_none_is_left(&mut self) -> Option<List> {
         let began = self.clock.monotonic();
         let mut copy = None::<List>;
         let mut read_at = began;
         let mut turn = 0;
+
         while let Some(view) = self.coordinator.view().filter(|view| view.live_alertmanagers().next().is_some()) {
             // Another may be of a different installation that has only got a peer's address.
             let peers: Vec<_> =
                 view.live_alertmanagers().filter(|one| view.configured.contains(&one.address)).collect();
-            if let Some(peer) = peers.get(turn % peers.len().max(1)).filter(|_| read_at <= self.clock.monotonic()) {
+            if let Some(peer) = peers.get(turn % peers.len().max(1))
+                && read_at <= self.clock.monotonic()
+            {
                 let checked = self.check(peer).await;
                 let asked_at = self.clock.monotonic();
                 let list = match checked {
                     Ok(()) => self.read(peer).await,
                     Err(error) => Err(error),
                 };
+
                 match list {
                     Ok(list) => copy = Some(list),
                     Err(error) => {
                         tracing::debug!(component = "cluster", peer = peer.name, error, "cannot read its alerts");
                         turn += 1;
-                        // It was read while its file was not known.
+                        // The copy may have been read before this peer was known to have another file.
                         if self.same_file.get(&peer.name) == Some(&false) {
                             copy = copy.filter(|list| list.from != peer.name);
                         }
                     }
                 }
+
                 let now = self.clock.monotonic();
-                read_at = now + ((now - began) / AGE_PER_PAUSE).max((now - asked_at) * PAUSE_FACTOR).min(PAUSE_MAX);
+                let pause = ((now - began) / AGE_PER_PAUSE).max((now - asked_at) * PAUSE_FACTOR);
+                read_at = now + pause.min(PAUSE_MAX);
             }
             tokio::time::sleep(STEP).await;
         }
+        copy
+    }
+
+    fn take_over(&self, copy: Option<List>) {
         match copy.filter(|list| self.clock.monotonic() < list.expires) {
             Some(list) => {
                 let alerts = self.api.take_unknown_alerts(&String::from_utf8_lossy(&list.body), list.read_at);
@@ -140,6 +156,7 @@ impl Handover {
         if self.same_file.get(&peer.name) == Some(&true) {
             return Ok(());
         }
+
         let metrics = self.get(peer, "metrics", STATUS_LIMIT).await.unwrap_or_default();
         if let Some(is_same) = has_same_file(&String::from_utf8_lossy(&metrics), &self.api.config.load_full()) {
             let is_first = self.same_file.insert(peer.name.clone(), is_same).is_none();
@@ -152,10 +169,11 @@ impl Handover {
                 );
             }
         }
+
         if self.same_file.get(&peer.name) == Some(&false) { Err("it has another file".to_owned()) } else { Ok(()) }
     }
 
-    /// Several servers may share a machine.
+    /// Checks that the API is this peer's, since several servers may share a machine.
     async fn check_name(&self, peer: &Member) -> Result<(), String> {
         let body = self.get(peer, "api/v2/status", STATUS_LIMIT).await?;
         let status: serde_json::Value = serde_json::from_slice(&body).map_err(|error| error.to_string())?;
@@ -166,13 +184,15 @@ impl Handover {
     async fn read(&self, peer: &Member) -> Result<List, String> {
         let read_at = self.clock.now();
         let expires = self.clock.monotonic() + COPY_AGE_MAX;
-        Ok(List { from: peer.name.clone(), body: self.get(peer, "api/v2/alerts", LIST_LIMIT).await?, read_at, expires })
+        let body = self.get(peer, "api/v2/alerts", LIST_LIMIT).await?;
+        Ok(List { from: peer.name.clone(), body, read_at, expires })
     }
 
     async fn get(&self, peer: &Member, resource: &str, limit: Duration) -> Result<Bytes, String> {
         let address = SocketAddr::new(peer.address.ip(), self.place.port);
         let url = format!("http://{address}{}/{resource}", self.place.route_prefix);
         let request = Request { timeout: Some(limit), ..Request::get(url) };
+
         let response = self.client.fetch(request, self.api.body_bytes_max).await.map_err(|error| error.to_string())?;
         match (response.status, response.body_complete) {
             (200, true) => Ok(response.body),
@@ -187,7 +207,11 @@ impl Handover {
 fn has_same_file(metrics: &str, own: &config::Loaded) -> Option<bool> {
     let value = metrics.lines().find_map(|line| line.strip_prefix("alertmanager_config_hash "))?;
     let hash = value.trim().parse::<f64>().ok().filter(|hash| *hash > 0.0)?;
-    own.expansion.is_empty().then(|| format!("{hash:.0}") == own.main_hash.to_string())
+    if !own.expansion.is_empty() {
+        return None;
+    }
+
+    Some(format!("{hash:.0}") == own.main_hash.to_string())
 }
 
 #[cfg(test)]

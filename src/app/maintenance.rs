@@ -69,6 +69,7 @@ impl Maintenance {
             peer,
             retention: opened.env.options.retention,
         });
+
         let janitor = Arc::new(Janitor {
             clock: api.clock.clone(),
             alerts: Arc::clone(&state.alerts),
@@ -88,15 +89,18 @@ impl Maintenance {
         let options = &opened.env.options;
         let janitor = &self.janitor;
         let mut tasks = self.tasks.lock();
+
         if opened.coordinator.is_none() {
             tasks.spawn(lasting("pauses", janitor.alerts.pauses().clone().keep_beating()));
         }
         tasks.spawn(lasting("on-call sweep", Arc::clone(&janitor.sweeper).run()));
+
         let worker = Arc::clone(janitor);
         tasks.spawn(every(options.alerts_gc_interval, move || {
             worker.collect_alerts();
             std::future::ready(())
         }));
+
         if opened.env.machine.memory.is_some() && options.alerts_memory_max.is_none() {
             let worker = Arc::clone(janitor);
             let options = options.clone();
@@ -107,29 +111,25 @@ impl Maintenance {
                 std::future::ready(())
             }));
         }
+
         if janitor.alerts.memory_max() < usize::MAX {
             let worker = Arc::clone(janitor);
             let mut used = [0; 4];
             tasks.spawn(every(CROWDED_GC_INTERVAL, move || {
-                let is_crowded = worker.alerts.is_crowded(worker.clock.now());
-                if is_crowded {
-                    worker.collect_alerts();
-                }
-                used = [worker.alerts.memory_used(), used[0], used[1], used[2]];
-                let has_moved = used.iter().any(|before| before.abs_diff(used[0]) > RELEASE_AFTER_BYTES);
-                if is_crowded || has_moved {
-                    allocator::purge_all_workers();
-                }
+                worker.release_memory(&mut used);
                 std::future::ready(())
             }));
         }
+
         let worker = Arc::clone(janitor);
         tasks.spawn(every(STORED_END_AGE_MAX, move || {
             worker.intake.keeper.persist_all(&worker.alerts.snapshot());
             std::future::ready(())
         }));
+
         let worker = Arc::clone(janitor);
         tasks.spawn(every(options.maintenance_interval, move || Arc::clone(&worker).snapshot()));
+
         let worker = Arc::clone(janitor);
         tasks.spawn(every(options.dispatch_maintenance_interval, move || {
             worker.intake.dispatcher.maintain();
@@ -156,7 +156,8 @@ async fn every<F: Future<Output = ()>>(interval: Duration, mut work: impl FnMut(
     let _vital = Vital("maintenance");
     let mut ticks = tokio::time::interval(interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    ticks.tick().await; // the first is at once
+    ticks.tick().await; // The first tick comes at once.
+
     loop {
         ticks.tick().await;
         work().await;
@@ -173,6 +174,22 @@ impl Janitor {
         }
     }
 
+    /// Collects alerts while room is short, and returns free memory to the system. `used` holds the alerts' bytes at
+    /// the last calls, newest first.
+    fn release_memory(&self, used: &mut [usize; 4]) {
+        let is_crowded = self.alerts.is_crowded(self.clock.now());
+        if is_crowded {
+            self.collect_alerts();
+        }
+
+        used.rotate_right(1);
+        used[0] = self.alerts.memory_used();
+        let has_moved = used.iter().any(|before| before.abs_diff(used[0]) > RELEASE_AFTER_BYTES);
+        if is_crowded || has_moved {
+            allocator::purge_all_workers();
+        }
+    }
+
     /// Drops resolved alerts that neither a notification, nor the sweep, nor a peer needs.
     fn collect_alerts(&self) {
         let now = self.clock.now();
@@ -185,15 +202,18 @@ impl Janitor {
                 || self.intake.dispatcher.holds(entry)
                 || self.sweeper.holds(entry)
         };
+
         let gone = self.alerts.gc(now, &is_needed);
         self.intake.removed(&gone);
         self.intake.keep_budget(now);
-        let bytes_max =
-            Memory { alerts: self.alerts.memory_max(), ..self.memory }.past_log_entries(self.alerts.is_crowded(now));
+
+        let memory = Memory { alerts: self.alerts.memory_max(), ..self.memory };
+        let bytes_max = memory.past_log_entries(self.alerts.is_crowded(now));
         if self.nflog.bytes() > bytes_max {
             let alive = self.alive();
             self.nflog.shed(bytes_max, &|alert| alive.contains(&alert));
         }
+
         if !gone.is_empty() {
             self.intake.keeper.shrink();
         }
@@ -216,11 +236,13 @@ impl Janitor {
             }
             (silences, worker.nflog.maintain(now, &|hash| alive.contains(&hash)))
         };
+
         let written = match self.writer {
             WriterMode::Thread => tokio::task::spawn_blocking(write).await,
             WriterMode::Task => Ok(write()),
         };
         let Ok((silences, nflog)) = written else { return };
+
         self.intake.keeper.shrink();
         for (what, outcome) in [("silences", silences), ("nflog", nflog)] {
             if let Err(error) = outcome {

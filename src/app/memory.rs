@@ -10,7 +10,7 @@ const ALERTS_SHARE: u64 = 4;
 /// The default limit of a request body is half the alerts' budget, within these bounds.
 const BODY_BYTES_MIN: usize = 32 << 20;
 const BODY_BYTES_MAX: usize = 256 << 20;
-/// Of the budget, for each attempt that may be in flight: a connection has buffers.
+/// The part of the budget that stands for each attempt in flight, whose connection has buffers.
 const BUDGET_PER_ATTEMPT: usize = 64 << 10;
 
 /// Limits in bytes.
@@ -30,7 +30,7 @@ impl Memory {
         Memory { alerts, body }
     }
 
-    /// For log entries whose alerts are gone. Those of a storm would keep its memory from returning.
+    /// The bytes for log entries whose alerts are gone. Those of a storm would keep its memory from returning.
     pub fn past_log_entries(self, is_crowded: bool) -> usize {
         self.alerts / if is_crowded { 128 } else { 8 }
     }
@@ -43,37 +43,50 @@ impl Memory {
 
 /// The lowest limit of the process's cgroups (v1 or v2) and of the machine. `root` is `/`.
 pub(super) fn available(root: &Path) -> Option<u64> {
-    let read = |path: &Path| std::fs::read_to_string(root.join(path)).unwrap_or_default();
-    let machine = read(Path::new("proc/meminfo"));
-    let kibibytes =
-        machine.lines().find_map(|line| line.strip_prefix("MemTotal:")?.strip_suffix("kB")?.trim().parse::<u64>().ok());
-    // The file comes first, because LXC puts its limit there. A unit with `ProcSubset=pid` hides it.
-    let mut limits = Vec::from_iter(kibibytes.map(|count| count.saturating_mul(1024)).or_else(installed));
+    let mut limits = Vec::from_iter(of_machine(root));
+
     let groups = std::fs::read_to_string(root.join("proc/self/cgroup"));
     for line in groups.as_deref().unwrap_or("0::/\n1:memory:/").lines() {
         let mut fields = line.splitn(3, ':').skip(1);
-        let (Some(controllers), Some(group)) = (fields.next(), fields.next()) else { continue };
-        let (mount, files): (_, &[&str]) = match controllers {
-            "" => ("sys/fs/cgroup", &["memory.max", "memory.high"]),
-            _ if controllers.split(',').any(|name| name == "memory") => {
-                ("sys/fs/cgroup/memory", &["memory.limit_in_bytes"])
-            }
-            _ => continue,
-        };
-        // A parent's limit counts too. In a container the path may be the host's, and the mount's root is the own
-        // group.
-        for group in Path::new(group.trim_start_matches('/')).ancestors() {
-            let limit = |file: &&str| read(&Path::new(mount).join(group).join(file)).trim().parse::<u64>().ok();
-            limits.extend(files.iter().filter_map(limit));
-            if !controllers.is_empty() {
-                // Version 1 also names the limit of a parent that the container cannot see.
-                let figures = read(&Path::new(mount).join(group).join("memory.stat"));
-                limits.extend(
-                    figures
-                        .lines()
-                        .find_map(|line| line.strip_prefix("hierarchical_memory_limit ")?.parse::<u64>().ok()),
-                );
-            }
+        if let Some(controllers) = fields.next()
+            && let Some(group) = fields.next()
+        {
+            limits.extend(of_cgroup(root, controllers, group));
+        }
+    }
+
+    limits.into_iter().min()
+}
+
+fn of_machine(root: &Path) -> Option<u64> {
+    let figures = std::fs::read_to_string(root.join("proc/meminfo")).unwrap_or_default();
+    let total = |line: &str| line.strip_prefix("MemTotal:")?.strip_suffix("kB")?.trim().parse::<u64>().ok();
+
+    // The file comes first, because LXC puts its limit there. A unit with `ProcSubset=pid` hides it.
+    figures.lines().find_map(total).map(|kibibytes| kibibytes.saturating_mul(1024)).or_else(installed)
+}
+
+/// The lowest limit of a cgroup and its parents. Version 2 names no `controllers`.
+fn of_cgroup(root: &Path, controllers: &str, group: &str) -> Option<u64> {
+    let (mount, files): (_, &[&str]) = match controllers {
+        "" => ("sys/fs/cgroup", &["memory.max", "memory.high"]),
+        _ if controllers.split(',').any(|name| name == "memory") => {
+            ("sys/fs/cgroup/memory", &["memory.limit_in_bytes"])
+        }
+        _ => return None,
+    };
+
+    // In a container the path may be the host's, and the mount's root is the container's group.
+    let mut limits = Vec::new();
+    for group in Path::new(group.trim_start_matches('/')).ancestors() {
+        let folder = root.join(mount).join(group);
+        let read = |file: &str| std::fs::read_to_string(folder.join(file)).unwrap_or_default();
+        limits.extend(files.iter().filter_map(|file| read(file).trim().parse::<u64>().ok()));
+
+        if !controllers.is_empty() {
+            // Version 1 also names the limit of a parent that the container cannot see.
+            let inherited = |line: &str| line.strip_prefix("hierarchical_memory_limit ")?.parse::<u64>().ok();
+            limits.extend(read("memory.stat").lines().find_map(inherited));
         }
     }
     limits.into_iter().min()
@@ -111,12 +124,14 @@ mod tests {
         assert_eq!(available_with(&[]), machine);
         assert_eq!(available_with(&[(groups, "0::/\n"), ("sys/fs/cgroup/memory.max", "max\n")]), machine);
         assert_eq!(available_with(&[(groups, "0::/\n"), ("sys/fs/cgroup/memory.max", "5000\n")]), Some(5000));
+
         let nested = [
             (groups, "0::/a/b:c\n"),
             ("sys/fs/cgroup/a/memory.high", "4000\n"),
             ("sys/fs/cgroup/a/b:c/memory.max", "6000\n"),
         ];
         assert_eq!(available_with(&nested), Some(4000));
+
         let v1 = (groups, "5:cpu:/x\n4:memory:/docker/1f\n0::/\n");
         let limit = "sys/fs/cgroup/memory/memory.limit_in_bytes";
         assert_eq!(available_with(&[v1, (limit, "3000\n")]), Some(3000));

@@ -28,7 +28,10 @@ mod telemetry;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-use tokio::sync::{mpsc, watch};
+use tokio::{
+    runtime::Runtime,
+    sync::{mpsc, watch},
+};
 
 use crate::{
     base::{
@@ -52,7 +55,7 @@ use external_url::{ExternalUrlError, external_url};
 pub use machine::{Machine, Notifiers, PeerSource};
 pub use node::Node;
 pub use opened::Opened;
-use shadow::Shadow;
+use shadow::{Shadow, ShadowError};
 use signals::{Signal, Signals};
 pub use state::State;
 use supervisor::Supervisor;
@@ -109,7 +112,7 @@ pub enum StartError {
     #[error("cluster: {0}")]
     Cluster(#[from] ClusterError),
     #[error("--shadow.of: {0}")]
-    Shadow(String),
+    Shadow(#[from] ShadowError),
 }
 
 /// The text of `--version`.
@@ -130,22 +133,23 @@ pub fn version_text() -> String {
     )
 }
 
-/// Runs the server until SIGTERM or SIGINT.
+/// Runs the server on `runtime` until SIGTERM or SIGINT.
+///
+/// It is not `async`, because a future is compiled again in each crate that polls it.
 ///
 /// # Errors
 /// Why it could not start, or which task has died.
-pub async fn run(mut options: Options, machine: Machine) -> Result<(), StartError> {
-    tracing::info!(version = BUILD.version, branch = BUILD.branch, revision = BUILD.revision, "Starting Alertmanager");
-    for feature in &options.features.enabled {
-        match Features::why_without_effect(feature) {
-            Some(reason) => tracing::warn!(feature, reason, "feature is without effect"),
-            None => tracing::warn!(feature, "experimental feature enabled"),
-        }
-    }
+pub fn run(runtime: &Runtime, options: Options, machine: Machine) -> Result<(), StartError> {
+    runtime.block_on(serve(options, machine))
+}
+
+async fn serve(mut options: Options, machine: Machine) -> Result<(), StartError> {
+    log_start(&options.features);
     let mut signals = Signals::new()?;
     let supervisor = Supervisor::from_environment();
+
     let mut machine = Machine { open_files_max: descriptors::raise(), ..machine };
-    let shadow = Shadow::prepare(&mut options, &mut machine).await.map_err(StartError::Shadow)?;
+    let shadow = Shadow::prepare(&mut options, &mut machine).await?;
     let Prepared { node, web, external_url, place } = prepare(options, machine, false).await?;
     let node = node.start().await?;
     let reader = shadow.map_or_else(|| handover::start(&node, place), |shadow| shadow.start(&node));
@@ -158,6 +162,7 @@ pub async fn run(mut options: Options, machine: Machine) -> Result<(), StartErro
         external_url,
         flags: env.options.flags.clone(),
     });
+
     let (reload_sender, mut reload_requests) = mpsc::channel(16);
     let (stop, stopped) = watch::channel(false);
     let server = tokio::spawn(lasting("web server", web.serve(api, ui, reload_sender, stopped, WEB_GRACE)));
@@ -178,9 +183,20 @@ pub async fn run(mut options: Options, machine: Machine) -> Result<(), StartErro
     if let Err(error) = server.await {
         tracing::error!(err = %error, "the web server did not end cleanly");
     }
+
     node.stop().await;
     tracing::info!("See you next time!");
     Ok(())
+}
+
+fn log_start(features: &Features) {
+    tracing::info!(version = BUILD.version, branch = BUILD.branch, revision = BUILD.revision, "Starting Alertmanager");
+    for feature in &features.enabled {
+        match Features::why_without_effect(feature) {
+            Some(reason) => tracing::warn!(feature, reason, "feature is without effect"),
+            None => tracing::warn!(feature, "experimental feature enabled"),
+        }
+    }
 }
 
 /// Reloads the configuration on SIGHUP, on `POST /-/reload` and by `--config.auto-reload`, until SIGTERM or SIGINT.
@@ -199,9 +215,11 @@ async fn reload_until_stopped(
                 Signal::Stop => return,
             }
         };
+
         supervisor.reloading();
         let outcome = node.reload().await;
         supervisor.ready(serving(outcome.is_ok()));
+
         if let Some(request) = request {
             // The client may have disconnected.
             let _ = request.send(outcome.map_err(|error| ReloadFailed(error.to_string())));
@@ -248,11 +266,13 @@ struct Prepared {
 async fn prepare(options: Options, machine: Machine, is_rehearsal: bool) -> Result<Prepared, StartError> {
     let opened = Opened::new(options, Machine { memory: memory::available("/".as_ref()), ..machine })?;
     let Env { options, machine, memory, .. } = &opened.env;
-    let budget = Some(memory.alerts).filter(|bytes| *bytes < usize::MAX);
-    tracing::info!(bytes = budget.unwrap_or(0), "memory for alerts (--alerts.max-memory)");
+    let budget = if memory.alerts == usize::MAX { 0 } else { memory.alerts };
+    tracing::info!(bytes = budget, "memory for alerts (--alerts.max-memory)");
+
     let web_options = web_options(options, machine.open_files_max, is_rehearsal)?;
     let route_prefix = web_options.route_prefix.clone();
     let web = Web::bind(web_options).await?;
+
     let port = web.addresses().first().map_or(9093, SocketAddr::port);
     let external_url = external_url(options.web.external_url.as_deref(), port)?.text;
     let place = handover::Place { port, route_prefix };
@@ -267,6 +287,7 @@ fn web_options(
     let given = &options.web;
     // The prefix does not depend on the port, which is known only when the sockets are open.
     let route_prefix = external_url(given.external_url.as_deref(), 0)?.route_prefix(given.route_prefix.as_deref());
+
     Ok(server::WebOptions {
         listen_addresses: given.listen_addresses.clone(),
         systemd_socket: given.systemd_socket,
@@ -275,7 +296,7 @@ fn web_options(
         cors_origin: given.cors_origin.clone(),
         access: given.access.clone(),
         get_concurrency: given.get_concurrency,
-        timeout: Some(given.timeout).filter(|timeout| !timeout.is_zero()),
+        timeout: if given.timeout.is_zero() { None } else { Some(given.timeout) },
         open_files_max,
         is_rehearsal,
     })

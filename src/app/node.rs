@@ -1,7 +1,11 @@
 //! One node: all of the server but its HTTP sockets and signals. The program, the simulation and the tests build it
 //! here.
+//!
+//! Its futures are boxed, because otherwise each test program would compile them again.
 
 use std::{pin::pin, sync::Arc, time::Duration};
+
+use futures_util::future::BoxFuture;
 
 use super::{
     BUILD, Env, Machine, Opened, StartError, State, Telemetry, cluster_setup,
@@ -11,7 +15,11 @@ use super::{
     shadow,
 };
 use crate::{
-    base::{clock::Clock, logging, metrics::Metrics},
+    base::{
+        clock::Clock,
+        logging,
+        metrics::{Metrics, ScrapeHook},
+    },
     cluster::ClusterError,
     config::server_flags::Options,
     history::decision_log::Reader,
@@ -33,6 +41,8 @@ const DRAIN_AMONG_PEERS: Duration = Duration::from_secs(20);
 /// Time for the tasks of a cluster that was dropped to end, and free its port.
 const SOCKETS_CLOSE: Duration = Duration::from_millis(200);
 
+/// A dropped node is freed once its tasks have ended, by [`Node::stop`] or with their runtime. For that, no callback
+/// may own a part that owns the callback.
 pub struct Node {
     pub opened: Opened,
     pub api: Arc<Api>,
@@ -40,6 +50,7 @@ pub struct Node {
     reloader: Reloader,
     maintenance: Maintenance,
     external_url: String,
+    _scrape_hook: ScrapeHook,
 }
 
 impl Node {
@@ -59,17 +70,21 @@ impl Node {
         let env = &opened.env;
         let state = &opened.state;
         let telemetry = Telemetry::start(&opened);
+
         tracing::info!(file = %env.options.config_file.display(), "Loading configuration file");
         let planner = Planner::new(env, &telemetry);
         let loaded = planner.load()?;
         let plan = planner.plan(&loaded)?;
+
         let peer = (env.machine.peer)(opened.coordinator.as_ref());
         let dispatcher = Dispatcher::new(dispatcher_parts(&opened, &telemetry, peer.clone(), external_url), &plan);
         let reloader = Reloader::new(planner, loaded, state, &dispatcher);
-        refresh_before_scrapes(&env.metrics, state, &dispatcher, &env.clock);
+        let scrape_hook = refresh_before_scrapes(&env.metrics, state, &dispatcher, &env.clock);
         let api = build_api(&opened, &telemetry, &reloader, dispatcher, external_url);
         let maintenance = Maintenance::new(&opened, &api, peer);
-        Ok(Node { opened, api, telemetry, reloader, maintenance, external_url: external_url.to_owned() })
+
+        let external_url = external_url.to_owned();
+        Ok(Node { opened, api, telemetry, reloader, maintenance, external_url, _scrape_hook: scrape_hook })
     }
 
     /// Joins the cluster and starts to notify. If a live node has the same generated name, the data directory is a
@@ -77,7 +92,11 @@ impl Node {
     ///
     /// # Errors
     /// The cluster's addresses or files cannot be used.
-    pub async fn start(self) -> Result<Self, StartError> {
+    pub fn start(self) -> BoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(self.join_under_free_name())
+    }
+
+    async fn join_under_free_name(self) -> Result<Self, StartError> {
         match self.join().await {
             Err(StartError::Cluster(ClusterError::NameTaken { name, address })) if self.opened.rename() => {
                 tracing::warn!(
@@ -86,26 +105,33 @@ impl Node {
                     address,
                     "the data directory is a copy of a live node's; taking a new name"
                 );
-                self.close().await;
-                let Env { options, machine, .. } = &self.opened.env;
-                let external_url = self.external_url.clone();
-                let options = options.clone();
-                let machine = machine.clone();
-                drop(self);
-                tokio::time::sleep(SOCKETS_CLOSE).await;
-                let node = Node::open(options, machine, &external_url)?;
+                let node = self.reopen().await?;
                 node.join().await.map(|()| node)
             }
             joined => joined.map(|()| self),
         }
     }
 
+    async fn reopen(self) -> Result<Self, StartError> {
+        self.close().await;
+
+        let options = self.opened.env.options.clone();
+        let machine = self.opened.env.machine.clone();
+        let external_url = self.external_url.clone();
+        drop(self);
+
+        tokio::time::sleep(SOCKETS_CLOSE).await;
+        Node::open(options, machine, &external_url)
+    }
+
     async fn join(&self) -> Result<(), StartError> {
         let opened = &self.opened;
         let dispatcher = &self.api.dispatcher;
         self.reloader.begin_events().await;
+
         self.telemetry.record_startup();
         opened.join_cluster(&self.api.intake).await?;
+
         dispatcher.start(&|| opened.state.alerts.snapshot());
         self.api.intake.keep_budget(self.api.clock.now());
         self.maintenance.start(opened);
@@ -116,8 +142,8 @@ impl Node {
     ///
     /// # Errors
     /// Why the old one stays.
-    pub async fn reload(&self) -> Result<(), ReloadError> {
-        self.reloader.reload().await
+    pub fn reload(&self) -> BoxFuture<'_, Result<(), ReloadError>> {
+        Box::pin(self.reloader.reload())
     }
 
     /// See [`Reloader::files_changed`].
@@ -126,21 +152,30 @@ impl Node {
     }
 
     /// Waits for notifications in flight, leaves the cluster, saves the state and closes the data directory.
-    pub async fn stop(&self) {
+    pub fn stop(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.drain().await;
+            if let Some(coordinator) = &self.opened.coordinator {
+                coordinator.leave().await;
+            }
+
+            self.maintenance.finish().await;
+            self.close().await;
+        })
+    }
+
+    async fn drain(&self) {
         let coordinator = self.opened.coordinator.as_ref();
         let has_peers =
             coordinator.and_then(Coordinator::view).is_some_and(|view| view.live().any(|member| !member.is_self));
-        let mut drained = pin!(self.api.dispatcher.shutdown(if has_peers { DRAIN_AMONG_PEERS } else { DRAIN_ALONE }));
+        let grace = if has_peers { DRAIN_AMONG_PEERS } else { DRAIN_ALONE };
+
+        let mut drained = pin!(self.api.dispatcher.shutdown(grace));
         if tokio::time::timeout(DRAIN_ALONE, &mut drained).await.is_err() {
             // Save now, because some service managers kill the process before the drain ends.
             self.maintenance.save().await;
             drained.await;
         }
-        if let Some(coordinator) = coordinator {
-            coordinator.leave().await;
-        }
-        self.maintenance.finish().await;
-        self.close().await;
     }
 
     async fn close(&self) {
@@ -152,6 +187,10 @@ impl Node {
 
 fn dispatcher_parts(opened: &Opened, telemetry: &Telemetry, peer: Peer, external_url: &str) -> DispatcherParts {
     let env = &opened.env;
+    // Attempts get a third of the descriptors.
+    let files_in_budget = (env.memory.attempts() as u64).saturating_mul(3);
+    let open_files_max = env.machine.open_files_max.unwrap_or(u64::MAX).min(files_in_budget);
+
     DispatcherParts {
         clock: env.clock.clone(),
         random: env.machine.random.clone(),
@@ -160,10 +199,7 @@ fn dispatcher_parts(opened: &Opened, telemetry: &Telemetry, peer: Peer, external
         silences: Arc::clone(&opened.state.silences),
         peer,
         alerts: Arc::clone(&opened.state.alerts),
-        // Attempts get a third of the descriptors.
-        open_files_max: Some(
-            env.machine.open_files_max.unwrap_or(u64::MAX).min((env.memory.attempts() as u64).saturating_mul(3)),
-        ),
+        open_files_max: Some(open_files_max),
         decisions: opened.decisions.clone(),
         events: telemetry.events.clone(),
         tracer: env.machine.tracer.clone(),
@@ -207,6 +243,7 @@ fn build_api(
         tracer: machine.tracer.clone(),
         cluster: cluster_setup::status(coordinator, options.cluster.as_ref()),
     });
+
     let tester = Tester {
         pacers: pacers.clone(),
         current: reloader.current(),
@@ -214,6 +251,7 @@ fn build_api(
         random: machine.random.clone(),
         external_url: external_url.into(),
     };
+
     if let Some(coordinator) = coordinator {
         api.set_reachability_source(cluster_setup::reachability_source(coordinator));
     }
@@ -223,23 +261,165 @@ fn build_api(
     api
 }
 
-fn refresh_before_scrapes(metrics: &Arc<Metrics>, state: &State, dispatcher: &Dispatcher, clock: &Clock) {
+fn refresh_before_scrapes(metrics: &Metrics, state: &State, dispatcher: &Dispatcher, clock: &Clock) -> ScrapeHook {
     let silences = Arc::clone(&state.silences);
     let dispatcher = dispatcher.clone();
     let clock = clock.clone();
     let alerts = Arc::clone(&state.alerts);
     let runtime = tokio::runtime::Handle::current().metrics();
+
     metrics.before_scrape(move |metrics| {
         let counts = silences.counts(clock.now());
         for (name, count) in [("active", counts.active), ("pending", counts.pending), ("expired", counts.expired)] {
             metrics.silences.with_label_values(&[name]).set(i64::try_from(count).unwrap_or(i64::MAX));
         }
+
         dispatcher.count_alerts();
         dispatcher.measure_failures();
         metrics.alerts_memory_bytes.set(i64::try_from(alerts.memory_used()).unwrap_or(i64::MAX));
+
         let dropped = metrics.limit_reached_total.with_label_values(&["log"]);
         dropped.inc_by(logging::dropped_lines().saturating_sub(dropped.get()));
         let tasks = runtime.num_alive_tasks();
         metrics.runtime_tasks.set(i64::try_from(tasks).unwrap_or(i64::MAX));
-    });
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        net::IpAddr,
+        sync::{
+            Weak,
+            atomic::{AtomicBool, Ordering},
+        },
+    };
+
+    use tokio::{runtime::Runtime, time::sleep};
+
+    use super::*;
+    use crate::{
+        alert::{Labels, Posted, Zones},
+        base::{clock::Time, storage::MemoryDisk},
+        cluster::sim::SimNet,
+        integrations::{Notification, Notifier, NotifyFuture},
+    };
+
+    const CONFIG: &str = "route: {receiver: a}\nreceivers: [{name: a, webhook_configs: [{url: 'http://a.invalid/'}]}]";
+
+    /// The flags of each node, for one alone and for a cluster.
+    const SITES: [&[&str]; 2] = [
+        &["--cluster.listen-address="],
+        &[
+            "--cluster.listen-address=10.0.0.1:9094",
+            "--cluster.listen-address=10.0.0.2:9094 --cluster.peer=10.0.0.1:9094",
+        ],
+    ];
+
+    type Parts = Vec<(&'static str, Weak<dyn Send + Sync>)>;
+
+    /// A receiver that never answers, so that a delivery is under way at the end.
+    #[derive(Default)]
+    struct Hanging {
+        was_called: AtomicBool,
+    }
+
+    impl Notifier for Hanging {
+        fn notify<'a>(&'a self, _: &'a Notification) -> NotifyFuture<'a> {
+            self.was_called.store(true, Ordering::Relaxed);
+            Box::pin(std::future::pending())
+        }
+    }
+
+    fn runtime() -> Runtime {
+        tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap()
+    }
+
+    fn weak(part: &Arc<impl Send + Sync + 'static>) -> Weak<dyn Send + Sync> {
+        Arc::downgrade(part) as _
+    }
+
+    fn alive(parts: &Parts) -> Vec<&'static str> {
+        parts.iter().filter(|(_, part)| part.strong_count() > 0).map(|(name, _)| *name).collect()
+    }
+
+    fn post(api: &Api) {
+        let now = api.clock.now();
+        let pairs = [("alertname", "Down")];
+        let posted = Posted {
+            fingerprint: Labels::from_pairs(pairs).fingerprint(),
+            labels: pairs.into_iter().map(|(name, value)| (name.into(), value.into())).collect(),
+            annotations: Default::default(),
+            generator_url: "".into(),
+            starts_at: now,
+            ends_at: now + chrono::TimeDelta::hours(1),
+            timeout: false,
+            start_given: true,
+            zones: Zones::default(),
+        };
+        api.intake.accept(&[posted], now);
+    }
+
+    /// Nodes that have been reloaded and are notifying an alert, and the parts that nearly all others hold.
+    async fn busy_nodes(site: &[&str]) -> (Vec<Node>, Parts) {
+        let net = SimNet::new(1);
+        let clock = Clock::simulated(Time::from_timestamp(1_800_000_000, 0).unwrap());
+        let receiver = Arc::new(Hanging::default());
+        let mut nodes = Vec::new();
+        let mut parts = vec![("notifier", weak(&receiver))];
+
+        for (number, flags) in (1_u8..).zip(site) {
+            let receiver = Arc::clone(&receiver);
+            let machine = Machine {
+                network: net.host(IpAddr::from([10, 0, 0, number])),
+                notifiers: Arc::new(move |_, _, _| Ok(receiver.clone())),
+                ..Machine::in_memory(clock.clone(), number.into(), MemoryDisk::new(), || CONFIG.to_owned())
+            };
+            let options = Options::of_line(&format!("{flags} --enable-feature=event-recorder")).unwrap();
+            let node = Node::open(options, machine, "http://am").unwrap().start().await.unwrap();
+            post(&node.api);
+            node.reload().await.unwrap();
+
+            parts.extend([
+                ("metrics", weak(&node.api.metrics)),
+                ("configuration", weak(&node.api.config)),
+                ("silences", weak(&node.api.silences)),
+                ("alerts", weak(&node.api.alerts)),
+                ("the alert", weak(&node.api.alerts.snapshot()[0])),
+            ]);
+            nodes.push(node);
+        }
+
+        sleep(Duration::from_secs(45)).await;
+        assert!(receiver.was_called.load(Ordering::Relaxed));
+        for coordinator in nodes.iter().flat_map(|node| &node.opened.coordinator) {
+            assert_eq!(coordinator.view().unwrap().live().count(), site.len());
+        }
+        (nodes, parts)
+    }
+
+    #[test]
+    fn a_node_that_is_dropped_with_its_runtime_is_freed() {
+        for site in SITES {
+            let runtime = runtime();
+            let (nodes, parts) = runtime.block_on(busy_nodes(site));
+
+            drop(nodes);
+            drop(runtime);
+            assert!(alive(&parts).is_empty(), "{site:?}: {:?}", alive(&parts));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stopped_node_is_freed_while_its_runtime_goes_on() {
+        for site in SITES {
+            let (nodes, parts) = busy_nodes(site).await;
+            for node in nodes {
+                node.stop().await;
+            }
+
+            sleep(Duration::from_secs(60)).await;
+            assert!(alive(&parts).is_empty(), "{site:?}: {:?}", alive(&parts));
+        }
+    }
 }

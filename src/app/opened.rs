@@ -46,12 +46,14 @@ struct Member {
 impl Member {
     fn open(env: &Env, store: &Store) -> Result<Option<Self>, StartError> {
         let Some(cluster) = &env.options.cluster else { return Ok(None) };
+
         let disk: Arc<dyn SmallFiles> = Arc::<dyn Disk>::clone(store.disk());
         let writer = match env.machine.writer {
             WriterMode::Thread => Some(Arc::new(Background::start(Arc::clone(&disk)).map_err(StartError::Thread)?)),
             WriterMode::Task => None,
         };
         let files = writer.clone().map_or(disk, |writer| writer as _);
+
         let identity = cluster_setup::Identity::of(cluster, &*files, &env.machine)?;
         Ok(Some(Member { files, writer, identity }))
     }
@@ -69,10 +71,12 @@ impl Opened {
             Some(disk) => Store::on(Arc::clone(disk), Arc::clone(metrics), machine.writer)?,
             None => Store::open(&options.storage_path, Arc::clone(metrics))?,
         };
+
         let member = Member::open(&env, &store)?;
         let outbox = if member.is_some() { Outbox::bounded(OUTBOX_MAX) } else { Outbox::none() };
         let name = member.as_ref().map_or_else(hostname, |member| member.identity.name.clone());
         let state = State::open(&env, &name, &outbox, &store)?;
+
         let has_copies = member.is_some() || matches!(store.disk().read(cluster_setup::FILE), Ok(Some(_)));
         if member.is_none() && has_copies {
             state.alerts.set_may_be_copy();
@@ -82,6 +86,7 @@ impl Opened {
                  first post; if this is no copy and clustering stays off, delete this file"
             );
         }
+
         let limits = DecisionsConfig { bytes_max: options.decisions_bytes_max, age_max: options.decisions_age_max };
         let decisions = Decisions::open(limits, &name, store.disk(), clock, metrics, machine.writer);
         let coordinator = options.cluster.as_ref().map(|cluster| {
@@ -95,12 +100,14 @@ impl Opened {
                 peer_timeout: cluster.peer_timeout,
             })
         });
+
         Ok(Opened { name, state, coordinator, store, env, decisions, has_copies, member })
     }
 
     /// `None` when clustering is off.
     fn cluster_config(&self) -> Result<Option<ClusterConfig>, StartError> {
-        let (Some(member), Some(cluster)) = (&self.member, &self.env.options.cluster) else { return Ok(None) };
+        let Some(member) = &self.member else { return Ok(None) };
+        let Some(cluster) = &self.env.options.cluster else { return Ok(None) };
         Ok(Some(cluster_setup::config(cluster, &member.identity, Arc::clone(&member.files))?))
     }
 
@@ -113,14 +120,15 @@ impl Opened {
     /// Does nothing when clustering is off.
     pub(super) async fn join_cluster(&self, intake: &Intake) -> Result<(), StartError> {
         let env = &self.env;
-        let (Some(coordinator), Some(member), Some(config)) = (&self.coordinator, &self.member, self.cluster_config()?)
-        else {
-            return Ok(());
-        };
+        let Some(config) = self.cluster_config()? else { return Ok(()) };
+        let Some(coordinator) = &self.coordinator else { return Ok(()) };
+        let Some(member) = &self.member else { return Ok(()) };
+
         let metrics = ClusterMetrics::new(env.metrics.registry());
         if config.tls.is_some() {
             metrics.show_tls(env.metrics.registry());
         }
+
         coordinator.remember_peers(Arc::clone(&member.files));
         let Machine { network, clock, random, .. } = env.machine.clone();
         let parts = ClusterParts { network, clock, random, metrics };
@@ -130,8 +138,12 @@ impl Opened {
 
     /// Generates another name for the next start. Returns `false` if the name was not generated.
     pub(super) fn rename(&self) -> bool {
+        let Some(member) = &self.member else { return false };
         let is_generated = self.env.options.cluster.as_ref().is_some_and(|cluster| cluster.peer_name.is_none());
-        let Some(member) = self.member.as_ref().filter(|_| is_generated) else { return false };
+        if !is_generated {
+            return false;
+        }
+
         member.identity.rename(&*member.files, &self.env.machine);
         true
     }
@@ -142,6 +154,7 @@ impl Opened {
             // The store is closed even if this fails.
             let _ = tokio::task::spawn_blocking(move || writer.finish(FILES_GRACE)).await;
         }
+
         if let Err(error) = self.store.close().await {
             tracing::error!(err = %error, "the store could not be closed cleanly; what was acknowledged is on disk");
         }

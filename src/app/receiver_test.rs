@@ -51,12 +51,16 @@ impl Tester {
         let receiver = receiver.ok_or_else(|| TestError::NoSuchReceiver(name.clone()))?;
         let templates = Templates::load(&loaded.config.templates).map_err(|error| unusable(&error))?;
         let templates = Arc::new(templates.with_clock(self.clock.clone()));
+
         let notification = self.notification(&name, request);
         tracing::info!(component = "api", receiver = name, dry_run = request.dry_run, "a receiver is tested");
         let tests =
             receiver.integrations.iter().map(|config| self.integration(config, &templates, &notification, request));
         let mut attempts = join_all(tests).await.concat();
-        attempts.iter_mut().for_each(|attempt| attempt.message = loaded.expansion.hide(&attempt.message));
+
+        for attempt in &mut attempts {
+            attempt.message = loaded.expansion.hide(&attempt.message);
+        }
         Ok(TestReport { receiver: name, attempts })
     }
 
@@ -77,18 +81,18 @@ impl Tester {
             message,
             seconds: (self.clock.monotonic() - started).as_secs_f64(),
         };
+
         if request.resolved && !config.send_resolved {
-            return vec![report(
-                1,
-                TestOutcome::Skipped,
-                "send_resolved is false: resolved alerts are not sent".to_owned(),
-            )];
+            let reason = "send_resolved is false: resolved alerts are not sent";
+            return vec![report(1, TestOutcome::Skipped, reason.to_owned())];
         }
+
         let dry_run = request.dry_run.then(DryRun::default);
         let notifier = match self.build(config, templates, dry_run.clone()) {
             Ok(notifier) => notifier,
             Err(error) => return vec![report(1, TestOutcome::Failed, error)],
         };
+
         let mut attempts = Vec::new();
         for attempt in 1..=ATTEMPTS_MAX {
             let (outcome, message, again) = self.attempt(&*notifier, notification, dry_run.as_ref(), started).await;
@@ -137,6 +141,7 @@ impl Tester {
             ("description".to_owned(), "Somebody has asked this Alertmanager for a test notification.".to_owned()),
         ]);
         annotations.extend(request.annotations.clone());
+
         let trial = Trial {
             receiver,
             labels: Labels::from_pairs(labels),
@@ -180,6 +185,7 @@ mod tests {
         let server = Server::start(|_| Answer::ok()).await;
         let tester = tester(&format!("  webhook_configs: [{{url: '{}'}}]\n", server.url("/hook")));
         let request = TestRequest { labels: BTreeMap::from([("team".into(), "a".into())]), ..TestRequest::default() };
+
         let report = tester.run("r".into(), &request).await.unwrap();
         assert_eq!(report.attempts.len(), 1);
         assert_eq!(report.attempts[0].outcome, TestOutcome::Sent);
@@ -196,6 +202,7 @@ mod tests {
             "  webhook_configs: [{url: 'http://127.0.0.1:1/token-in-path'}]\n  pagerduty_configs: [{routing_key: key-of-ours}]\n  \
              email_configs: [{to: a@example.org, from: b@example.org, smarthost: '127.0.0.1:1', auth_password: hush-hush}]\n",
         );
+
         let report = tester.run("r".into(), &TestRequest { dry_run: true, ..TestRequest::default() }).await.unwrap();
         assert_eq!(report.attempts.len(), 3);
         for attempt in &report.attempts {
@@ -222,6 +229,7 @@ mod tests {
         let socket = tokio::net::TcpSocket::new_v4().unwrap();
         socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let tester = tester(&format!("  webhook_configs: [{{url: 'http://{}/'}}]\n", socket.local_addr().unwrap()));
+
         let report = tester.run("r".into(), &TestRequest::default()).await.unwrap();
         assert_eq!(report.attempts.len(), ATTEMPTS_MAX);
         assert!(report.attempts[1].message.contains("connection refused"), "{:?}", report.attempts);

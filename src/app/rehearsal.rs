@@ -116,6 +116,7 @@ pub fn rehearse(
     let outlet = Outlet { sender, is_closed: Arc::clone(&is_closed) };
     let began = clock.monotonic();
     let failed = |error: std::io::Error| RehearsalError::Other(format!("the rehearsal cannot start: {error}"));
+
     // A thread of its own, because the caller may be inside a runtime.
     std::thread::scope(|scope| {
         let player = std::thread::Builder::new().name("rehearsal".to_owned()).spawn_scoped(scope, move || {
@@ -124,14 +125,22 @@ pub fn rehearse(
             runtime.map_err(failed)?.block_on(play(loaded, mode, script, &ending.0))
         });
         let player = player.map_err(failed)?;
+
         let listened = loop {
-            let left = script.time_limit.unwrap_or(Duration::MAX).checked_sub(clock.monotonic() - began);
-            match left.map(|left| events.recv_timeout(left).map(|event| event.map(&mut listen))) {
-                Some(Ok(Some(ControlFlow::Continue(())))) => {}
-                None | Some(Err(RecvTimeoutError::Timeout)) => break Err(RehearsalError::Timeout),
-                _ => break Ok(()),
+            let time_limit = script.time_limit.unwrap_or(Duration::MAX);
+            let Some(left) = time_limit.checked_sub(clock.monotonic() - began) else {
+                break Err(RehearsalError::Timeout);
+            };
+            let event = match events.recv_timeout(left) {
+                Ok(Some(event)) => event,
+                Ok(None) | Err(RecvTimeoutError::Disconnected) => break Ok(()),
+                Err(RecvTimeoutError::Timeout) => break Err(RehearsalError::Timeout),
+            };
+            if listen(event).is_break() {
+                break Ok(());
             }
         };
+
         is_closed.store(true, Ordering::Relaxed);
         drop(events);
         player.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)).and(listened)
@@ -171,6 +180,7 @@ pub fn unmuted(loaded: &Loaded) -> Loaded {
             ..route.clone()
         })
     }
+
     let config = Config { route: always(&loaded.config.route), inhibit_rules: Vec::new(), ..(*loaded.config).clone() };
     Loaded { config: Arc::new(config), ..loaded.clone() }
 }
@@ -180,6 +190,7 @@ pub fn unmuted(loaded: &Loaded) -> Loaded {
 pub fn joined(firings: &[Firing]) -> Vec<Firing> {
     let mut sorted: Vec<&Firing> = firings.iter().collect();
     sorted.sort_by_key(|firing| firing.from);
+
     let mut all = Vec::<Firing>::new();
     let mut last = HashMap::new();
     for firing in sorted {
@@ -195,7 +206,7 @@ pub fn joined(firings: &[Firing]) -> Vec<Firing> {
     all
 }
 
-/// Where events go. `None` ends them, since parts of a node may outlive its runtime.
+/// Where events go. `None` ends them.
 #[derive(Clone)]
 struct Outlet {
     sender: SyncSender<Option<Event>>,
@@ -242,14 +253,23 @@ enum Step {
 
 fn steps(script: &Script, firings: &[Firing]) -> Vec<(Time, Step)> {
     let mut steps = vec![(script.end + AHEAD, Step::End)];
+
     for (index, silence) in script.silences.iter().enumerate() {
         steps.push((silence.from.max(script.start) - AHEAD, Step::Silence(index)));
-        steps.extend(silence.until.filter(|_| renews(silence)).map(|until| (until - AHEAD, Step::EndSilence(index))));
+        if let Some(until) = silence.until
+            && renews(silence)
+        {
+            steps.push((until - AHEAD, Step::EndSilence(index)));
+        }
     }
+
     for (index, firing) in firings.iter().enumerate() {
         steps.push((firing.from.max(script.start), Step::Fire(index)));
-        steps.extend(firing.until.map(|until| (until.max(script.start), Step::Resolve(index))));
+        if let Some(until) = firing.until {
+            steps.push((until.max(script.start), Step::Resolve(index)));
+        }
     }
+
     steps.retain(|(at, step)| *at <= script.end || *step == Step::End);
     steps.sort_unstable();
     steps
@@ -264,6 +284,7 @@ async fn play(loaded: &Loaded, mode: ParseMode, script: &Script, outlet: &Outlet
     let node = open(&clock, mode, isolated(loaded), outlet)?.start().await?;
     let firings = joined(&script.firings);
     let mut ids: HashMap<usize, SilenceId> = HashMap::new();
+
     for (at, step) in steps(script, &firings) {
         // A runtime polls this future before its tasks, so a step comes before the flushes of its moment.
         while clock.now() < at {
@@ -272,6 +293,7 @@ async fn play(loaded: &Loaded, mode: ParseMode, script: &Script, outlet: &Outlet
             }
             tokio::time::sleep_until(clock.instant_of(at.min(clock.now() + STRIDE))).await;
         }
+
         match step {
             Step::Silence(index) => {
                 let set = node.api.silences.set(draft(&script.silences[index], script), &User::default()).await;
@@ -286,7 +308,7 @@ async fn play(loaded: &Loaded, mode: ParseMode, script: &Script, outlet: &Outlet
     Ok(())
 }
 
-/// Without the outputs that are no receivers.
+/// The same configuration without tracing and the event recorder, the outputs that are no receivers.
 pub(super) fn isolated(loaded: &Loaded) -> Loaded {
     let config = Config { tracing: None, event_recorder: None, ..(*loaded.config).clone() };
     Loaded { config: Arc::new(config), ..loaded.clone() }
@@ -300,6 +322,7 @@ fn open(clock: &Clock, mode: ParseMode, file: Loaded, outlet: &Outlet) -> Result
     };
     let flags = format!("--cluster.listen-address= --data.maintenance-interval=12h --enable-feature={feature}");
     let options = Options::of_line(&flags).map_err(|error| RehearsalError::Other(error.0))?;
+
     let sent = outlet.clone();
     let decided = outlet.clone();
     let machine = Machine {
@@ -309,6 +332,7 @@ fn open(clock: &Clock, mode: ParseMode, file: Loaded, outlet: &Outlet) -> Result
         }),
         ..Machine::in_memory(clock.clone(), 0, MemoryDisk::new(), String::new)
     };
+
     let node = Node::open(options, machine, EXTERNAL_URL)?;
     node.opened.decisions.divert(Box::new(move |decision| decided.send(Some(Event::Decided(decision)))));
     Ok(node)
@@ -326,6 +350,7 @@ fn post(node: &Node, firing: &Firing, ends_at: Time) {
         start_given: true,
         zones: Zones::default(),
     };
+
     node.api.alerts.note_post();
     node.api.intake.accept(&[posted], node.api.clock.now());
 }
@@ -339,6 +364,7 @@ fn draft(silence: &ScriptedSilence, script: &Script) -> Draft {
     let matchers = silence.matchers.iter().map(text).collect();
     let from = silence.from.max(script.start);
     let acknowledgement = Draft::acknowledgement(matchers, "rehearsal".to_owned(), "", from);
+
     let ends_at = match silence.until {
         _ if silence.comment.starts_with(ACK_PREFIX) => acknowledgement.ends_at,
         Some(until) => Some(until),

@@ -135,12 +135,23 @@ impl Planner {
             &self.metrics,
         );
         let context = BuildContext { pacers: self.pacers.clone(), ..context };
+
         let mut integrations = HashMap::new();
         for receiver in config.receivers.iter().filter(|receiver| is_used(&config.route, &receiver.name)) {
             let built = build(receiver, &context, &self.machine.notifiers, &loaded.expansion)?;
             integrations.insert(Arc::clone(&receiver.name), built);
         }
         Ok((templates, integrations))
+    }
+
+    /// Whether [`Planner::plan`] would accept the files as they are now. Nothing is applied.
+    fn would_succeed(&self) -> bool {
+        let Ok(loaded) = self.read() else { return false };
+        if self.receivers(&loaded).is_err() {
+            return false;
+        }
+
+        loaded.config.tracing.as_ref().is_none_or(|config| otlp::is_usable(config, &self.client_options()))
     }
 
     /// Builds templates, used receivers and inhibition rules, and logs warnings. Applies `tracing` as the last step
@@ -151,9 +162,11 @@ impl Planner {
         for receiver in config.receivers.iter().filter(|receiver| !integrations.contains_key(&receiver.name)) {
             tracing::info!(component = "configuration", receiver = %receiver.name, "skipping creation of receiver not referenced by any route");
         }
+
         self.traces.apply(config.tracing.as_ref(), &self.client_options())?;
         let inhibitor = Arc::new(Inhibitor::new(&config.inhibit_rules));
         self.metrics.inhibition_rules.set(i64::try_from(config.inhibit_rules.len()).unwrap_or(i64::MAX));
+
         for warning in loaded.warnings.iter().chain(&loaded.absent_files) {
             tracing::warn!(component = "configuration", "{warning}");
         }
@@ -161,6 +174,7 @@ impl Planner {
             tracing::warn!(component = "configuration", "{place}: {advice}");
         }
         warn_of_routes(&config.route, self.retention);
+
         self.note_success(loaded);
         Ok(Plan::new(config, inhibitor, templates, integrations))
     }
@@ -178,6 +192,7 @@ impl Planner {
 fn warn_of_routes(route: &Route, retention: Duration) {
     let repeat = route.repeat_interval;
     let text = |time| format_go_duration(delta(time));
+
     if repeat > retention {
         tracing::warn!(component = "configuration", route = %route.id, repeat_interval = text(repeat), retention = text(retention),
             "repeat_interval is greater than the data retention period. It can lead to notifications being repeated more often than expected.");
@@ -186,9 +201,11 @@ fn warn_of_routes(route: &Route, retention: Duration) {
         tracing::warn!(component = "configuration", route = %route.id, repeat_interval = text(repeat), group_interval = text(route.group_interval),
             "repeat_interval is less than group_interval. Notifications will not repeat until the next group_interval.");
     }
+
     if let Some(fault) = RouteFault::of(route) {
         tracing::warn!(component = "configuration", route = %route.id, "{fault}; {}", fault.advice());
     }
+
     for child in &route.routes {
         warn_of_routes(child, retention);
     }
@@ -211,16 +228,17 @@ fn build(
             index: config.index,
             source: BuildError::Settings(expansion.hide(&source.to_string())),
         })?;
-        let timeout = config.settings.timeout();
+
         Ok(Integration {
             kind: config.kind,
             index: config.index,
             send_resolved: config.send_resolved,
-            timeout,
+            timeout: config.settings.timeout(),
             settings_hash: settings_hash(config),
             notifier: expansion.around(notifier),
         })
     };
+
     receiver.integrations.iter().map(one).collect()
 }
 
@@ -228,6 +246,7 @@ fn build(
 fn settings_hash(config: &integrations::IntegrationConfig) -> u64 {
     let settings = config.settings.unmasked();
     let mut text = emit::to_text(&settings);
+
     for entry in settings.into_entries() {
         if let (Doc::Text(key), Doc::Text(path)) = entry
             && key.ends_with("url_file")
@@ -281,17 +300,8 @@ impl Reloader {
     pub async fn files_changed(&self) {
         let planner = &self.planner;
         let Some(watch) = &planner.watch else { return std::future::pending().await };
-        let is_mended = || {
-            self.has_failed.load(Ordering::Relaxed)
-                && planner.read().is_ok_and(|loaded| {
-                    planner.receivers(&loaded).is_ok()
-                        && loaded
-                            .config
-                            .tracing
-                            .as_ref()
-                            .is_none_or(|config| otlp::is_usable(config, &planner.client_options()))
-                })
-        };
+        let is_mended = || self.has_failed.load(Ordering::Relaxed) && planner.would_succeed();
+
         watch.changed(is_mended).await;
         tracing::info!(component = "configuration", "Configuration file change detected, reloading the configuration.");
     }
@@ -301,11 +311,13 @@ impl Reloader {
         let _reloading = self.reloading.lock().await;
         let file = self.planner.path.display().to_string();
         tracing::info!(component = "configuration", file, "Loading configuration file");
+
         let outcome = self.replace();
         self.has_failed.store(outcome.is_err(), Ordering::Relaxed);
         if outcome.is_ok() {
             self.planner.apply_events(&self.current.load_full()).await;
         }
+
         match &outcome {
             Ok(()) => tracing::info!(component = "configuration", file, "Completed loading of configuration file"),
             Err(error) => {
@@ -319,6 +331,7 @@ impl Reloader {
     fn replace(&self) -> Result<(), ReloadError> {
         let loaded = self.planner.load()?;
         let plan = self.planner.plan(&loaded)?;
+
         self.config_hash.set(loaded.hash, loaded.content_hash);
         self.current.store(Arc::new(loaded));
         self.dispatcher.reload(&plan, &|| self.alerts.snapshot());

@@ -44,6 +44,7 @@ impl State {
                 metrics: Arc::clone(metrics),
             },
         )?;
+
         let nflog = Nflog::open(
             NflogConfig { retention: options.retention, writer: Writer::named(node) },
             store.clone(),
@@ -51,6 +52,7 @@ impl State {
             clock.clone(),
             Arc::clone(metrics),
         )?;
+
         let alerts = Arc::new(Alerts::new(
             AlertsConfig {
                 per_alertname_limit: options.per_alertname_limit,
@@ -60,6 +62,7 @@ impl State {
             clock,
         ));
         let keeper = AlertKeeper::open(store.clone(), outbox.clone(), &alerts, &nflog, clock.now())?;
+
         if let Some(written_at) = nflog.replaced_snapshots() {
             let gone = silences.follow_snapshot(written_at);
             tracing::warn!(
@@ -69,6 +72,7 @@ impl State {
             );
             nflog.forget_marker();
         }
+
         Ok(State { alerts, silences, nflog, keeper, config_hash: Arc::default() })
     }
 

@@ -37,12 +37,14 @@ impl Supervisor {
                 return Self::default();
             }
         };
+
         let variable = |name| std::env::var(name).ok();
         let interval = heartbeat_interval(
             variable("WATCHDOG_USEC").as_deref(),
             variable("WATCHDOG_PID").as_deref(),
             std::process::id(),
         );
+
         let dispatcher = Arc::default();
         let heartbeat = interval
             .map(|interval| tokio::spawn(feed_watchdog(Arc::clone(&socket), interval, Arc::clone(&dispatcher))));
@@ -133,8 +135,10 @@ fn heartbeat_interval(microseconds: Option<&str>, watched: Option<&str>, own: u3
     if watched.is_some_and(|watched| watched.parse() != Ok(own)) {
         return None;
     }
+
     let microseconds: u64 = microseconds?.parse().ok()?;
-    Some(Duration::from_micros(microseconds / 2)).filter(|interval| !interval.is_zero())
+    let interval = Duration::from_micros(microseconds / 2);
+    if interval.is_zero() { None } else { Some(interval) }
 }
 
 #[cfg(test)]

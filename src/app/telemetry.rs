@@ -6,6 +6,7 @@ use super::{BUILD, Opened, hostname};
 use crate::{
     history::event_recorder::{Event, EventMetrics, Events},
     net::otlp::{self, TraceExport},
+    pipeline::coordination::Coordinator,
     state::silence::SilenceChange,
 };
 
@@ -15,6 +16,8 @@ const EVENTS_GRACE: Duration = Duration::from_secs(5);
 pub(super) struct Telemetry {
     pub events: Events,
     pub traces: Arc<TraceExport>,
+    /// The recorder holds this only weakly, because the coordinator's silences hold the recorder.
+    _coordinator: Option<Arc<Coordinator>>,
 }
 
 impl Telemetry {
@@ -23,7 +26,10 @@ impl Telemetry {
         let machine = &opened.env.machine;
         let service = otlp::Service { version: BUILD.version, instance: &opened.name };
         let traces = TraceExport::new(&machine.tracer, service, &env.clock, &machine.random, env.metrics.registry());
-        Telemetry { events: recorder(opened), traces: Arc::new(traces) }
+
+        let coordinator = opened.coordinator.clone().map(Arc::new);
+        let events = recorder(opened, coordinator.as_ref());
+        Telemetry { events, traces: Arc::new(traces), _coordinator: coordinator }
     }
 
     pub fn record_startup(&self) {
@@ -38,16 +44,20 @@ impl Telemetry {
 }
 
 /// Starts the event recorder, if its feature is on, and subscribes it to changes of silences.
-fn recorder(opened: &Opened) -> Events {
-    let Opened { env, state, coordinator, .. } = opened;
+fn recorder(opened: &Opened, coordinator: Option<&Arc<Coordinator>>) -> Events {
+    let Opened { env, state, .. } = opened;
     if !env.options.features.event_recorder {
         return Events::off();
     }
+
     let events = Events::start(&hostname(), &env.clock, EventMetrics::new(env.metrics.registry()));
-    if let Some(coordinator) = coordinator.clone() {
-        let position = move || coordinator.view().map_or(0, |view| u32::try_from(view.position()).unwrap_or(u32::MAX));
-        events.set_position(Arc::new(position));
+    if let Some(coordinator) = coordinator.map(Arc::downgrade) {
+        events.set_position(Arc::new(move || {
+            let view = coordinator.upgrade().and_then(|coordinator| coordinator.view());
+            view.map_or(0, |view| u32::try_from(view.position()).unwrap_or(u32::MAX))
+        }));
     }
+
     let recorder = events.clone();
     state.silences.set_watcher(Box::new(move |change, silence| {
         recorder.record(|| match change {

@@ -1,5 +1,5 @@
-//! A node that cannot notify does not look healthy. The fault is planted in the log line of a flush, in a server that this test
-//! program runs as its child.
+//! A node that cannot notify does not look healthy. The fault is planted in the log line of a flush, in a server that
+//! this test program runs as its child.
 
 use std::{
     fs,
@@ -36,13 +36,15 @@ impl std::io::Write for FaultyLog {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[test]
 #[ignore = "the server of the other tests"]
-async fn faulty_server() {
+fn faulty_server() {
     let Ok(flags) = std::env::var("CARILLON_FAULTY_SERVER") else { return };
     tracing_subscriber::fmt().with_max_level(tracing::Level::DEBUG).with_writer(|| FaultyLog).init();
+
+    let runtime = tokio::runtime::Runtime::new().unwrap();
     let machine = Machine { stall_limit: STALL_LIMIT, ..Machine::system() };
-    panic!("{}", app::run(Options::of_line(&flags).unwrap(), machine).await.unwrap_err());
+    panic!("{}", app::run(&runtime, Options::of_line(&flags).unwrap(), machine).unwrap_err());
 }
 
 struct Faulty {
@@ -52,14 +54,13 @@ struct Faulty {
 }
 
 fn until<T>(mut found: impl FnMut() -> Option<T>) -> T {
-    (0..1200)
-        .find_map(|_| {
-            found().or_else(|| {
-                sleep(Duration::from_millis(50));
-                None
-            })
-        })
-        .expect("within a minute")
+    for _ in 0..1200 {
+        if let Some(value) = found() {
+            return value;
+        }
+        sleep(Duration::from_millis(50));
+    }
+    panic!("not within a minute")
 }
 
 impl Faulty {
@@ -71,8 +72,10 @@ impl Faulty {
             "route: {receiver: a, group_by: [alertname], group_wait: 0s}\nreceivers: [{name: a}]",
         )
         .unwrap();
+
         let manager = UnixDatagram::bind(path("manager")).unwrap();
         manager.set_nonblocking(true).unwrap();
+
         let child = Command::new(std::env::current_exe().unwrap())
             .args(["--exact", "health::faulty_server", "--ignored", "--nocapture"])
             .envs([
@@ -94,13 +97,15 @@ impl Faulty {
 
     fn request(&self, line: &str, body: &str) -> String {
         let address = until(|| Some(self.log().split_once("Listening on address=")?.1.split_once('\n')?.0.to_owned()));
-        let (mut stream, mut answer) = (TcpStream::connect(address).unwrap(), String::new());
+        let mut stream = TcpStream::connect(address).unwrap();
         write!(
             stream,
             "{line} HTTP/1.0\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
             body.len()
         )
         .unwrap();
+
+        let mut answer = String::new();
         let _ = stream.read_to_string(&mut answer);
         answer
     }
@@ -122,7 +127,8 @@ impl Faulty {
 
 impl Drop for Faulty {
     fn drop(&mut self) {
-        let _ = (self.child.kill(), self.child.wait());
+        let _ = self.child.kill();
+        let _ = self.child.wait();
     }
 }
 
@@ -137,11 +143,15 @@ fn a_panic_in_a_flush_ends_the_process() {
 #[test]
 fn a_backlog_of_flushes_is_healthy_and_one_that_hangs_is_not() {
     let server = Faulty::start();
-    (0..10).for_each(|number| server.post(&format!("Slow{number}")));
+    for number in 0..10 {
+        server.post(&format!("Slow{number}"));
+    }
+
     let began = Instant::now();
     while began.elapsed() < STALL_LIMIT * 3 / 2 {
         assert!(server.is_healthy() && server.feeds_watchdog());
     }
+
     server.post("Hangs");
     until(|| (!server.is_healthy()).then_some(()));
     assert!(!server.feeds_watchdog() && server.log().contains("flushes have stopped"));

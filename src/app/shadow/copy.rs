@@ -40,8 +40,8 @@ fn posted<'a>(labels: &'a Labels, annotations: &'a Labels, url: &'a str, starts_
 }
 
 fn post_again(api: &Api, alert: &Alert, ends_at: Time, now: Time) {
-    api.intake
-        .accept(&[posted(&alert.labels, &alert.annotations, &alert.generator_url, alert.starts_at, ends_at)], now);
+    let again = posted(&alert.labels, &alert.annotations, &alert.generator_url, alert.starts_at, ends_at);
+    api.intake.accept(&[again], now);
 }
 
 impl Copier {
@@ -49,6 +49,7 @@ impl Copier {
         // A new process knows an alert only when it is posted again, and a silence perhaps only from its peers.
         let is_young = now - state.started_at < GRACE_MAX;
         self.copy_silences(&state.silences, api, is_young).await;
+
         let listed = state.alerts.iter().filter(|alert| !alert.labels.is_empty());
         let batch: Vec<_> = listed
             .clone()
@@ -56,14 +57,14 @@ impl Copier {
             .collect();
         api.alerts.note_post();
         api.intake.accept(&batch, now);
-        let before = std::mem::replace(
-            &mut self.alerts,
-            listed.map(|it| (it.labels.fingerprint(), (state.started_at, it.ends_at))).collect(),
-        );
+
+        let now_listed = listed.map(|it| (it.labels.fingerprint(), (state.started_at, it.ends_at))).collect();
+        let before = std::mem::replace(&mut self.alerts, now_listed);
         for entry in api.alerts.snapshot() {
             if self.alerts.contains_key(&entry.fingerprint()) || entry.lock().explicit {
                 continue;
             }
+
             match before.get(&entry.fingerprint()) {
                 Some(&known @ (started_at, end)) if started_at != state.started_at && (is_young || now < end) => {
                     self.alerts.insert(entry.fingerprint(), known);
@@ -85,14 +86,19 @@ impl Copier {
 
     async fn copy_silences(&mut self, listed: &[ListedSilence], api: &Api, is_young: bool) {
         for silence in listed {
-            if self.silences.insert(silence.id.clone(), silence.updated_at) != Some(silence.updated_at)
+            let copied_update = self.silences.insert(silence.id.clone(), silence.updated_at);
+            if copied_update != Some(silence.updated_at)
                 && let Err(error) = api.silences.merge_listed(draft(silence), silence.updated_at)
             {
                 tracing::warn!(component = "shadow", silence = silence.id, err = %error, "a silence cannot be copied");
             }
         }
+        if is_young {
+            return;
+        }
+
         let ids: BTreeSet<&String> = listed.iter().map(|silence| &silence.id).collect();
-        let gone: Vec<String> = self.silences.keys().filter(|id| !is_young && !ids.contains(id)).cloned().collect();
+        let gone: Vec<String> = self.silences.keys().filter(|id| !ids.contains(id)).cloned().collect();
         for id in gone {
             self.silences.remove(&id);
             // Most have run out long ago.
@@ -107,6 +113,7 @@ fn draft(listed: &ListedSilence) -> Draft {
         name: matcher.name.clone(),
         value: matcher.value.clone(),
     };
+
     Draft {
         id: Some(listed.id.clone()),
         matchers: listed.matchers.iter().map(text).collect(),

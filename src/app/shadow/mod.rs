@@ -5,6 +5,7 @@
 //! firing.
 
 mod copy;
+mod error;
 mod notifier;
 mod source;
 mod tracker;
@@ -15,10 +16,15 @@ use chrono::TimeDelta;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
+pub use self::error::ShadowError;
 use self::{copy::Copier, source::Source, tracker::Tracker};
 use super::{Machine, Node, Opened, rehearsal};
 use crate::{
-    base::{blocking, clock::delta, tasks::lasting},
+    base::{
+        blocking,
+        clock::{Time, delta},
+        tasks::lasting,
+    },
     config::{Loaded, server_flags::Options},
     history::{
         decision_log::DecisionsConfig,
@@ -52,7 +58,7 @@ pub(super) fn log(opened: &Opened) -> Option<Arc<ShadowLog>> {
 
 impl Shadow {
     /// If the flags ask for a shadow, checks that its Alertmanager answers, and takes all outputs from the machine.
-    pub async fn prepare(options: &mut Options, machine: &mut Machine) -> Result<Option<Self>, String> {
+    pub async fn prepare(options: &mut Options, machine: &mut Machine) -> Result<Option<Self>, ShadowError> {
         let path = options.storage_path.join(DIRECTORY);
         let Some(flags) = &options.shadow else {
             if path.is_dir() {
@@ -60,9 +66,11 @@ impl Shadow {
             }
             return Ok(None);
         };
+
         let shadow = Shadow { source: Source::new(flags, machine)?, tracker: Arc::default() };
         shadow.source.status().await?;
         tracing::info!(of = flags.shown_url, "this is a shadow: it only reads, and sends no notification");
+
         options.storage_path = path;
         let load = Arc::clone(&machine.config);
         machine.config = Arc::new(move |path, options| {
@@ -74,17 +82,23 @@ impl Shadow {
 
     /// Reads until the result is dropped.
     pub fn start(self, node: &Node) -> JoinSet<()> {
-        JoinSet::from_iter(node.api.shadow.clone().map(|log| lasting("shadow", self.run(Arc::clone(&node.api), log))))
+        let mut task = JoinSet::new();
+        if let Some(log) = node.api.shadow.clone() {
+            task.spawn(lasting("shadow", self.run(Arc::clone(&node.api), log)));
+        }
+        task
     }
 
     async fn run(mut self, api: Arc<Api>, log: Arc<ShadowLog>) {
         let mut copier = Copier::default();
         let mut pause = PAUSE_MIN;
         let mut last = None::<Reading>;
+
         loop {
             let read = self.source.read(api.body_bytes_max).await;
             let now = api.clock.now();
-            *log.unreachable.lock() = read.as_ref().err().cloned();
+            *log.unreachable.lock() = read.as_ref().err().map(ShadowError::to_string);
+
             let trouble = match read {
                 Ok(state) => {
                     // An alert may have begun a whole pause before it is seen, and Alertmanager's log is read as late.
@@ -99,27 +113,35 @@ impl Shadow {
                     Some(format!("Alertmanager could not be read: {error}"))
                 }
             };
-            let has_changed = last.as_ref().is_none_or(|last| last.trouble != trouble);
-            match &trouble {
-                Some(trouble) if has_changed => tracing::warn!(component = "shadow", "{trouble}"),
-                None if has_changed => {
-                    tracing::info!(component = "shadow", "reading Alertmanager's alerts, silences and notification log")
-                }
-                _ => {}
-            }
-            let mut lines = self.tracker.lock().take_changes(now);
-            if has_changed
-                || !lines.is_empty()
-                || last.as_ref().is_some_and(|last| now - last.at >= TimeDelta::seconds(10))
-            {
-                let reading = Reading { at: now, is_first: last.is_none(), trouble };
-                lines.insert(0, Line::Reading(last.insert(reading).clone()));
-                if let Err(error) = blocking::run(|| log.write(&lines, now)) {
-                    tracing::error!(component = "shadow", err = %error, "the record of firings cannot be written");
-                    last = None;
-                }
-            }
+
+            self.record(&log, &mut last, trouble, now);
             tokio::time::sleep(pause).await;
+        }
+    }
+
+    /// Logs a change of `trouble`, and writes the firings that have changed. `last` is the last reading that was
+    /// written.
+    fn record(&self, log: &ShadowLog, last: &mut Option<Reading>, trouble: Option<String>, now: Time) {
+        let has_changed = last.as_ref().is_none_or(|last| last.trouble != trouble);
+        match &trouble {
+            Some(trouble) if has_changed => tracing::warn!(component = "shadow", "{trouble}"),
+            None if has_changed => {
+                tracing::info!(component = "shadow", "reading Alertmanager's alerts, silences and notification log")
+            }
+            _ => {}
+        }
+
+        let mut lines = self.tracker.lock().take_changes(now);
+        let is_due = last.as_ref().is_some_and(|last| now - last.at >= TimeDelta::seconds(10));
+        if !has_changed && !is_due && lines.is_empty() {
+            return;
+        }
+
+        let reading = Reading { at: now, is_first: last.is_none(), trouble };
+        lines.insert(0, Line::Reading(last.insert(reading).clone()));
+        if let Err(error) = blocking::run(|| log.write(&lines, now)) {
+            tracing::error!(component = "shadow", err = %error, "the record of firings cannot be written");
+            *last = None;
         }
     }
 }

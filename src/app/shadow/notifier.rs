@@ -47,6 +47,7 @@ impl Notifier for Dropping {
             {
                 return Err(error);
             }
+
             self.tracker.lock().note_own(notification, &format!("{}[{}]", self.config.kind, self.config.index));
             Ok(Receipt::default())
         })

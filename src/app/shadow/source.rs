@@ -1,7 +1,7 @@
 //! Reads an Alertmanager: its API by GET, and its notification log by a push/pull that lists no member and has no
 //! state.
 
-use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
 use serde::{Deserialize, de::DeserializeOwned};
 use tokio::{
@@ -10,6 +10,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
+use super::error::{LogError, RequestError, ShadowError};
 use crate::{
     alert::Labels,
     app::{BUILD, Machine},
@@ -37,7 +38,7 @@ pub struct State {
     pub started_at: Time,
     pub alerts: Vec<ListedAlert>,
     pub silences: Vec<ListedSilence>,
-    pub log: Result<Log, String>,
+    pub log: Result<Log, LogError>,
     /// The time that Alertmanager spent on its answers.
     pub took: Duration,
 }
@@ -108,42 +109,40 @@ pub struct Source {
     client: Client,
     clock: Clock,
     /// The last failure of all cluster ports, and when to try again.
-    log_failure: Option<(String, Instant)>,
+    log_failure: Option<(LogError, Instant)>,
 }
 
 impl Source {
-    pub fn new(flags: &ShadowOptions, machine: &Machine) -> Result<Self, String> {
-        let in_file = |error: &dyn std::error::Error| format!("--shadow.http.config.file: {error}");
-        let http = flags
-            .http_config_file
-            .as_deref()
-            .map(config::load_http_config)
-            .transpose()
-            .map_err(|error| in_file(&error))?;
+    pub fn new(flags: &ShadowOptions, machine: &Machine) -> Result<Self, ShadowError> {
+        let http = match &flags.http_config_file {
+            Some(path) => config::load_http_config(path).map_err(|error| ShadowError::HttpConfig(error.into()))?,
+            None => config::default_http_config(),
+        };
         let options = ClientOptions {
             user_agent: format!("{} (shadow)", BUILD.revision),
             clock: machine.clock.clone(),
             random: machine.random.clone(),
-            dials: DialMetrics::unregistered().map_err(|error| error.to_string())?,
+            dials: DialMetrics::unregistered()?,
             proxy_environment: ProxyEnvironment::from_process(),
             dry_run: None,
         };
-        let client = Client::new(&http.unwrap_or_else(config::default_http_config), "shadow", &options)
-            .map_err(|error| in_file(&error))?;
+
+        let client = Client::new(&http, "shadow", &options).map_err(|error| ShadowError::HttpConfig(error.into()))?;
         Ok(Source { flags: flags.clone(), client, clock: machine.clock.clone(), log_failure: None })
     }
 
-    pub async fn status(&self) -> Result<Status, String> {
+    pub async fn status(&self) -> Result<Status, ShadowError> {
         self.get("status", STATUS_LIMIT, STATUS_BYTES_MAX, &mut Duration::default()).await
     }
 
     /// The log comes before the alerts, so that it names no alert that is newer than the list.
-    pub async fn read(&mut self, bytes_max: usize) -> Result<State, String> {
+    pub async fn read(&mut self, bytes_max: usize) -> Result<State, ShadowError> {
         let status = self.status().await?;
         let mut took = Duration::ZERO;
         let log = self.log(&status, &mut took).await;
         let silences = self.get("silences", LIST_LIMIT, bytes_max, &mut took).await?;
         let alerts = self.get("alerts", LIST_LIMIT, bytes_max, &mut took).await?;
+
         // The lists may be those of a process that has started meanwhile.
         let after: Status = self.get("status", STATUS_LIMIT, STATUS_BYTES_MAX, &mut took).await?;
         Ok(State { started_at: status.uptime.max(after.uptime), alerts, silences, log, took })
@@ -151,40 +150,46 @@ impl Source {
 
     async fn get<T: DeserializeOwned>(
         &self,
-        resource: &str,
+        resource: &'static str,
         limit: Duration,
         bytes_max: usize,
         took: &mut Duration,
-    ) -> Result<T, String> {
+    ) -> Result<T, ShadowError> {
         let ShadowOptions { url, shown_url, .. } = &self.flags;
-        let failed = |what: &str| format!("{shown_url}/api/v2/{resource}: {}", what.replace(url, shown_url));
+        let failed = |source| ShadowError::Request { shown_url: shown_url.clone(), resource, source };
+        let without_password = |text: String| text.replace(url, shown_url);
+
         let request = Request { timeout: Some(limit), ..Request::get(format!("{url}/api/v2/{resource}")) };
         let began = self.clock.monotonic();
-        let response = self.client.fetch(request, bytes_max).await.map_err(|error| failed(&error.to_string()))?;
+        let response = self.client.fetch(request, bytes_max).await;
+        let response =
+            response.map_err(|error| failed(RequestError::NoAnswer { reason: without_password(error.to_string()) }))?;
         *took += self.clock.monotonic() - began;
-        match response.status {
-            200 if !response.body_complete => {
-                Err(failed("the answer broke off, or is longer than --web.max-request-size"))
-            }
+
+        let answer = match response.status {
+            200 if !response.body_complete => Err(RequestError::Incomplete),
             200 => serde_json::from_slice(&response.body)
-                .map_err(|error| failed(&format!("this is no answer of an Alertmanager ({error})"))),
-            status @ (401 | 403) => Err(failed(&format!(
-                "answered {status}; check the user and the password in the URL or in --shadow.http.config.file"
-            ))),
-            404 => Err(failed("answered 404; check the URL and its path")),
-            status => Err(failed(&format!("answered {status}"))),
-        }
+                .map_err(|error| RequestError::OtherProgram { reason: without_password(error.to_string()) }),
+            status @ (401 | 403) => Err(RequestError::Denied { status }),
+            404 => Err(RequestError::NotFound),
+            status => Err(RequestError::OtherStatus { status }),
+        };
+        answer.map_err(failed)
     }
 
-    /// Every member has the whole log.
-    async fn log(&mut self, status: &Status, took: &mut Duration) -> Result<Log, String> {
-        if let Some((error, _)) = self.log_failure.as_ref().filter(|(_, until)| self.clock.monotonic() < *until) {
+    /// Reads the log from the first member that answers, since each has all of it.
+    async fn log(&mut self, status: &Status, took: &mut Duration) -> Result<Log, LogError> {
+        if let Some((error, retry_at)) = &self.log_failure
+            && self.clock.monotonic() < *retry_at
+        {
             return Err(error.clone());
         }
+
         let mut peers: Vec<SocketAddr> =
             status.cluster.peers.iter().flatten().filter_map(|peer| peer.address.parse().ok()).collect();
         peers.sort_unstable();
-        let mut failure = "its clustering is off, so it has no cluster port".to_owned();
+
+        let mut failure = LogError::NoClusterPort;
         for peer in peers.into_iter().take(PEERS_TRIED_MAX) {
             let began = self.clock.monotonic();
             match timeout(STATUS_LIMIT, self.pull(peer)).await.unwrap_or_else(|late| Err(late.into())) {
@@ -192,9 +197,10 @@ impl Source {
                     *took += self.clock.monotonic() - began;
                     return Ok(log);
                 }
-                Err(error) => failure = format!("its cluster port {peer}: {error}"),
+                Err(error) => failure = LogError::Pull { peer, source: Arc::new(error) },
             }
         }
+
         self.log_failure = Some((failure.clone(), self.clock.monotonic() + LOG_RETRY));
         Err(failure)
     }
@@ -203,12 +209,14 @@ impl Source {
         let mut stream = timeout(CONNECT_LIMIT, TcpStream::connect(peer)).await??;
         let request = StreamMessage::PushPull { join: false, nodes: Vec::new(), state: FullState::default() };
         stream.write_all(&request.encode(&self.flags.label)).await?;
+
         let mut answer = Vec::new();
         // A refusal may come as a reset, and what has arrived decides.
         let _ = stream.take(STREAM_BYTES_MAX as u64).read_to_end(&mut answer).await;
         let Ok(StreamMessage::PushPull { state, .. }) = StreamMessage::decode(&answer, "") else {
             return Err(std::io::Error::other("it sends no state; it may have another --cluster.label, or TLS"));
         };
+
         let records =
             state.parts.iter().filter(|part| part.key == "nfl").flat_map(|part| part.records().map_while(Result::ok));
         Ok(records.filter_map(nflog::last_notification).collect())

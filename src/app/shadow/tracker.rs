@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use chrono::TimeDelta;
 
-use super::source::State;
+use super::source::{Log, State};
 use crate::{
     alert::{Fingerprint, Labels},
     base::clock::{Time, delta},
@@ -41,6 +41,7 @@ impl Tracked {
             from: now,
             ..SeenFiring::default()
         };
+
         for route in routes {
             let seconds = delta(route.group_wait.max(route.group_interval)).num_seconds() + slack.num_seconds();
             let notices = firing
@@ -49,6 +50,7 @@ impl Tracked {
                 .or_insert(Notices { flush_seconds: seconds, ..Notices::default() });
             notices.flush_seconds = notices.flush_seconds.min(seconds);
         }
+
         let flush_seconds = firing.receivers.values().map(|notices| notices.flush_seconds).min().unwrap_or_default();
         Tracked {
             firing,
@@ -62,8 +64,9 @@ impl Tracked {
 
     fn set_state(&mut self, fires: bool, is_active: bool, now: Time) {
         let firing = &mut self.firing;
-        self.has_changed |= (fires, is_active) != (firing.until.is_none(), firing.active_since.is_some());
-        firing.until = firing.until.or(Some(now)).filter(|_| !fires);
+        self.has_changed |= fires != firing.until.is_none() || is_active != firing.active_since.is_some();
+        firing.until = if fires { None } else { firing.until.or(Some(now)) };
+
         if is_active {
             firing.active_since.get_or_insert(now);
         } else if let Some(since) = firing.active_since.take() {
@@ -105,15 +108,20 @@ impl Tracker {
             tracked.set_state(true, alert.status.state != "suppressed", now);
         }
         self.has_begun = true;
+
         // The node's copy outlasts a restart of Alertmanager.
         for tracked in self.firings.values_mut().filter(|tracked| tracked.listed_at != now) {
-            tracked.set_state(
-                api.alerts.get(tracked.fingerprint).is_some_and(|entry| !entry.resolved_at(now)),
-                false,
-                now,
-            );
+            let fires = api.alerts.get(tracked.fingerprint).is_some_and(|entry| !entry.resolved_at(now));
+            tracked.set_state(fires, false, now);
         }
-        let Ok(log) = &state.log else { return };
+
+        if let Ok(log) = &state.log {
+            self.note_logged(log);
+        }
+    }
+
+    /// Notes what Alertmanager has notified since the last reading.
+    fn note_logged(&mut self, log: &Log) {
         for (key, at, alerts) in log.iter().filter(|(key, at, _)| self.logged.get(key) < Some(at)) {
             let integration = format!("{}[{}]", key.integration, key.index);
             for alert in alerts {
@@ -122,6 +130,7 @@ impl Tracker {
                 }
             }
         }
+
         self.logged = log.iter().map(|(key, at, _)| (key.clone(), *at)).collect();
     }
 
@@ -142,6 +151,7 @@ impl Tracker {
             if std::mem::take(has_changed) && is_notified && !*is_old {
                 lines.push(Line::Firing(firing.clone()));
             }
+
             firing.until.is_none_or(|until| (now - until).num_seconds() <= *flush_seconds)
         });
         lines

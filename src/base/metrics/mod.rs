@@ -8,7 +8,7 @@ mod process;
 mod summary;
 mod table;
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use prometheus::{Encoder, IntGauge, Opts, Registry, TextEncoder};
 pub use summary::Summary;
@@ -48,7 +48,11 @@ pub struct BuildInfo {
     pub tags: &'static str,
 }
 
-type Hook = Box<dyn Fn(&Metrics) + Send + Sync>;
+type Hook = dyn Fn(&Metrics) + Send + Sync;
+
+/// Owns a hook of [`Metrics::before_scrape`]. The metrics must not own it, because what a hook measures holds them.
+#[must_use = "the hook ends when this is dropped"]
+pub struct ScrapeHook(Arc<Hook>);
 
 impl Metrics {
     /// Creates and registers all metrics. Series that Alertmanager has from the start exist at zero.
@@ -59,6 +63,7 @@ impl Metrics {
         metrics.cluster_enabled.set(i64::from(options.cluster));
         registrar.add(build_info(build)).set(1);
         registrar.add(Ok::<_, prometheus::Error>(process::ProcessMetrics::new(clock.now())));
+
         metrics.start_at_zero();
         Arc::new(metrics)
     }
@@ -86,20 +91,24 @@ impl Metrics {
         if !self.options.receiver_name {
             return;
         }
+
         self.notifications_total.reset();
         self.notifications_degraded_total.reset();
         self.notifications_failed_total.reset();
         self.notification_requests_total.reset();
         self.notification_requests_failed_total.reset();
         self.notification_latency_seconds.reset();
+
         for (integration, receiver) in receivers {
             self.start_integration(&[integration, receiver]);
         }
     }
 
-    /// Runs `hook` right before each scrape.
-    pub fn before_scrape(&self, hook: impl Fn(&Metrics) + Send + Sync + 'static) {
-        self.hooks.lock().push(Box::new(hook));
+    /// Runs `hook` right before each scrape, until the result is dropped.
+    pub fn before_scrape(&self, hook: impl Fn(&Metrics) + Send + Sync + 'static) -> ScrapeHook {
+        let hook = ScrapeHook(Arc::new(hook));
+        self.hooks.lock().push(Arc::downgrade(&hook.0));
+        hook
     }
 
     /// The text exposition format (version 0.0.4), families sorted by name.
@@ -107,9 +116,10 @@ impl Metrics {
     /// # Errors
     /// A collector returned an invalid family.
     pub fn scrape(&self) -> Result<Vec<u8>, prometheus::Error> {
-        for hook in self.hooks.lock().iter() {
+        for hook in self.hooks.lock().iter().filter_map(Weak::upgrade) {
             hook(self);
         }
+
         let mut text = Vec::with_capacity(64 * 1024);
         TextEncoder::new().encode(&self.registry.gather(), &mut text)?;
         Ok(text)
@@ -122,12 +132,14 @@ impl Metrics {
         self.alerts_invalid_total.with_label_values(&["v2"]);
         self.http_requests_in_flight.with_label_values(&["get"]);
         self.http_concurrency_limit_exceeded_total.with_label_values(&["get"]);
+
         for state in ["active", "pending", "expired"] {
             self.silences.with_label_values(&[state]);
         }
         for stage in ["index", "load_snapshot"] {
             self.silences_matcher_compile_errors_total.with_label_values(&[stage]);
         }
+
         for limit in ["connections", "rate"] {
             self.http_limit_reached_total.with_label_values(&[limit]);
         }
@@ -156,6 +168,7 @@ impl Metrics {
         self.notification_requests_total.with_label_values(labels);
         self.notification_requests_failed_total.with_label_values(labels);
         self.notification_latency_seconds.with_label_values(labels);
+
         for reason in FAILURE_REASONS {
             let mut labels = labels.to_vec();
             labels.push(reason);
@@ -197,6 +210,7 @@ mod tests {
         let metrics = Metrics::new(MetricsOptions::default(), BUILD, &Clock::system());
         metrics.start_integrations(crate::integrations::NAMES);
         let text = String::from_utf8(metrics.scrape().unwrap()).unwrap();
+
         for integration in crate::integrations::NAMES {
             for reason in FAILURE_REASONS {
                 let line = format!(
@@ -221,7 +235,7 @@ mod tests {
     #[test]
     fn hooks_refresh_values_before_a_scrape() {
         let metrics = Metrics::new(MetricsOptions::default(), BUILD, &Clock::system());
-        metrics.before_scrape(|m| m.silences.with_label_values(&["active"]).set(7));
+        let _hook = metrics.before_scrape(|m| m.silences.with_label_values(&["active"]).set(7));
         let text = String::from_utf8(metrics.scrape().unwrap()).unwrap();
         assert!(text.contains("alertmanager_silences{state=\"active\"} 7\n"));
     }

@@ -39,6 +39,7 @@ impl ProcessMetrics {
                 Desc::new((*name).to_owned(), (*help).to_owned(), Vec::new(), HashMap::new()).ok()
             })
             .collect();
+
         #[allow(clippy::cast_precision_loss, reason = "milliseconds fit")]
         let started = started.timestamp_millis() as f64 / 1e3;
         ProcessMetrics { descs, started }
@@ -83,6 +84,7 @@ fn family(name: &str, kind: MetricType, help: &str, value: f64) -> proto::Metric
         gauge.set_value(value);
         metric.set_gauge(gauge);
     }
+
     let mut family = proto::MetricFamily::default();
     family.set_name(name.to_owned());
     family.set_help(help.to_owned());

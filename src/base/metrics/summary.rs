@@ -52,8 +52,10 @@ impl Collector for Summary {
         let mut summary = proto::Summary::default();
         summary.set_sample_count(self.state.count.load(Ordering::Relaxed));
         summary.set_sample_sum(self.state.nanos.load(Ordering::Relaxed) as f64 / 1e9);
+
         let mut metric = proto::Metric::default();
         metric.set_summary(summary);
+
         let mut family = proto::MetricFamily::default();
         family.set_name(self.desc.fq_name.clone());
         family.set_help(self.desc.help.clone());

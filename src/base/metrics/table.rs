@@ -1,5 +1,7 @@
 //! The table of metrics. One row defines a metric's field, name, type, labels and help text.
 
+use std::sync::Weak;
+
 use parking_lot::Mutex;
 use prometheus::{
     Gauge, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
@@ -17,7 +19,7 @@ macro_rules! metrics {
         pub struct Metrics {
             pub(super) registry: Registry,
             pub(super) options: MetricsOptions,
-            pub(super) hooks: Mutex<Vec<Hook>>,
+            pub(super) hooks: Mutex<Vec<Weak<Hook>>>,
             $($(#[$doc])* pub $field: $type,)+
         }
 
