@@ -15,7 +15,7 @@ use carillon::{
 use chrono::{Datelike as _, DurationRound as _, TimeDelta};
 use serde_json::{Value, json};
 
-use crate::chance::Rng;
+use crate::{chance::Rng, child};
 
 const NAMES: [&str; 4] = ["alertname", "team", "severity", "env"];
 const HOURS: u64 = 6;
@@ -281,36 +281,59 @@ fn passes(old: &Value, new: &Value) -> bool {
     }
 }
 
+/// What `diff` said about one seed's edit and its rewording.
+struct Verdict {
+    harm: Harm,
+    has_passed: bool,
+    wrong: Vec<String>,
+}
+
+fn verdict_of(seed: u64, start: Time) -> Verdict {
+    let mut maker = Maker { chance: Rng::new(seed, 60), start, routes_left: 3 };
+    let old = maker.config();
+    assert!(load(&old).is_some(), "{old}");
+
+    let mut new = old.clone();
+    while new == old || load(&new).is_none() {
+        new = old.clone();
+        maker.mutate(&mut new);
+    }
+    let mut same = old.clone();
+    maker.reword("", &mut same);
+
+    // A new name must neither fail by itself nor hide the other edit.
+    let name = maker.chance.pick(&["pager", "chat", "nobody", "unused"]);
+    let renamed =
+        |config: &Value| -> Value { config.to_string().replace(&format!("{name:?}"), "\"new-name\"").parse().unwrap() };
+
+    let mut wrong = Vec::new();
+    let same = renamed(&same);
+    if !passes(&old, &same) {
+        wrong.push(format!("seed {seed}: a false alarm\n{old}\n{same}"));
+    }
+
+    let (harm, example) = [4, 10, 40].map(|alerts| harm(&old, &new, &maker.life(alerts))).into_iter().max().unwrap();
+    let has_passed = passes(&old, &renamed(&new));
+    if has_passed && harm == Harm::LostOrLate {
+        wrong.push(format!("seed {seed}: missed {example}\n{old}\n{new}"));
+    }
+    Verdict { harm, has_passed, wrong }
+}
+
 #[test]
 fn diff_fails_for_every_harmful_edit_and_passes_every_rewording() {
     let number = |name, default: u64| std::env::var(name).map_or(default, |text| text.parse().unwrap());
     let start = Clock::system().now().duration_trunc(TimeDelta::days(1)).unwrap() + TimeDelta::days(2);
-    let (first, mut counts, mut wrong) = (number("CARILLON_SEED", 0), BTreeMap::new(), Vec::new());
-    for seed in first..first + number("CARILLON_SEEDS", 6) {
-        let mut maker = Maker { chance: Rng::new(seed, 60), start, routes_left: 3 };
-        let old = maker.config();
-        assert!(load(&old).is_some(), "{old}");
-        let (mut new, mut same) = (old.clone(), old.clone());
-        while new == old || load(&new).is_none() {
-            new = old.clone();
-            maker.mutate(&mut new);
-        }
-        maker.reword("", &mut same);
-        // A new name must neither fail by itself nor hide the other edit.
-        let name = maker.chance.pick(&["pager", "chat", "nobody", "unused"]);
-        let renamed = |config: &Value| -> Value {
-            config.to_string().replace(&format!("{name:?}"), "\"new-name\"").parse().unwrap()
-        };
-        let same = renamed(&same);
-        wrong.extend((!passes(&old, &same)).then(|| format!("seed {seed}: a false alarm\n{old}\n{same}")));
-        let (harm, example) =
-            [4, 10, 40].map(|alerts| harm(&old, &new, &maker.life(alerts))).into_iter().max().unwrap();
-        let has_passed = passes(&old, &renamed(&new));
-        wrong.extend(
-            (has_passed && harm == Harm::LostOrLate).then(|| format!("seed {seed}: missed {example}\n{old}\n{new}")),
-        );
-        *counts.entry((harm, if has_passed { "passed" } else { "failed" })).or_insert(0) += 1;
+    let first = number("CARILLON_SEED", 0);
+    let seeds = first..first + number("CARILLON_SEEDS", 6);
+
+    let mut counts = BTreeMap::new();
+    let mut wrong = Vec::new();
+    for verdict in child::on_all_processors(seeds.collect(), |seed| verdict_of(seed, start)) {
+        *counts.entry((verdict.harm, if verdict.has_passed { "passed" } else { "failed" })).or_insert(0) += 1;
+        wrong.extend(verdict.wrong);
     }
+
     println!("{counts:?}");
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     assert!(counts.contains_key(&(Harm::LostOrLate, "failed")));
