@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, io::Write};
 use serde_json::json;
 
 use super::{
-    Context,
     args::{AlertAddArgs, AlertQueryArgs, Output},
+    context::Context,
     error::CtlError,
     model::{Alert, Item},
     output, parse,
@@ -27,6 +27,7 @@ pub async fn query(args: &AlertQueryArgs, context: &Context, out: &mut dyn Write
         matchers: parse::with_alertname(context.mode, &args.matchers),
     };
     parse::warn_of_ambiguity(context.mode, &filter.matchers);
+
     let server = context.server().await?;
     let alerts = server.alerts(&filter).await?;
     print(alerts, context, out)
@@ -36,31 +37,46 @@ fn print(mut alerts: Vec<Item<Alert>>, context: &Context, out: &mut dyn Write) -
     if context.globals.output == Output::Json {
         return output::json_list(&alerts, out);
     }
+
     alerts.sort_by_key(|alert| alert.value.starts_at.0);
+
     let layout = &context.globals.date_format;
-    let mut table = Table::default();
-    if context.globals.output == Output::Simple {
-        table.row(["Alertname", "Starts At", "Summary", "State"]);
-        for Alert { labels, annotations, starts_at, status, .. } in alerts.iter().map(|alert| &alert.value) {
-            let text = |map: &BTreeMap<String, String>, name: &str| map.get(name).cloned().unwrap_or_default();
-            let name = text(labels, "alertname");
-            let summary = text(annotations, "summary");
-            table.row([&*name, &starts_at.format(layout), &summary, &status.state]);
-        }
+    let table = if context.globals.output == Output::Simple {
+        simple_table(&alerts, layout)
     } else {
-        table.row(["Labels", "Annotations", "Starts At", "Ends At", "Generator URL", "State"]);
-        for alert in alerts.iter().map(|alert| &alert.value) {
-            table.row([
-                &*all(&alert.labels),
-                &all(&alert.annotations),
-                &alert.starts_at.format(layout),
-                &alert.ends_at.format(layout),
-                &alert.generator_url,
-                &alert.status.state,
-            ]);
-        }
-    }
+        extended_table(&alerts, layout)
+    };
     Ok(write!(out, "{}", table.text())?)
+}
+
+fn simple_table(alerts: &[Item<Alert>], layout: &str) -> Table {
+    let mut table = Table::default();
+    table.row(["Alertname", "Starts At", "Summary", "State"]);
+
+    for Alert { labels, annotations, starts_at, status, .. } in alerts.iter().map(|alert| &alert.value) {
+        let text = |map: &BTreeMap<String, String>, name: &str| map.get(name).cloned().unwrap_or_default();
+        let name = text(labels, "alertname");
+        let summary = text(annotations, "summary");
+        table.row([&*name, &starts_at.format(layout), &summary, &status.state]);
+    }
+    table
+}
+
+fn extended_table(alerts: &[Item<Alert>], layout: &str) -> Table {
+    let mut table = Table::default();
+    table.row(["Labels", "Annotations", "Starts At", "Ends At", "Generator URL", "State"]);
+
+    for alert in alerts.iter().map(|alert| &alert.value) {
+        table.row([
+            &*all(&alert.labels),
+            &all(&alert.annotations),
+            &alert.starts_at.format(layout),
+            &alert.ends_at.format(layout),
+            &alert.generator_url,
+            &alert.status.state,
+        ]);
+    }
+    table
 }
 
 /// `a="1" b="2"`, without escaping, as amtool prints it.
@@ -78,12 +94,14 @@ pub async fn add(args: &AlertAddArgs, context: &Context) -> Result<(), CtlError>
     let annotations = parse::pairs(context.mode, &args.annotation)?;
     let start = parse::time(&args.start)?;
     let end = parse::time(&args.end)?;
+
     let mut alert = json!({ "labels": labels, "annotations": annotations, "generatorURL": args.generator_url });
     for (key, at) in [("startsAt", start), ("endsAt", end)] {
         if let Some(at) = at {
             alert[key] = json!(parse::time_text(at));
         }
     }
+
     let server = context.server().await?;
     Ok(server.post_alerts(&json!([alert])).await?)
 }

@@ -1,34 +1,14 @@
-//! Declares the commands and flags: amtool's, and additional ones. Their doc comments are the help texts. The
-//! commands in `rehearsing` and `past` declare their own flags.
+//! Declares the subcommands and flags: amtool's, and additional ones. Their doc comments are the help texts.
+//! `check-config` and the commands in `rehearsing` and `past` declare their own flags.
 //!
 //! How a line is read is in `command_line`. It also gives each boolean flag a counterpart `--no-…`, and lets it take a
 //! value, so that a configuration file can set it.
 
 use std::{path::PathBuf, time::Duration};
 
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{Args, Subcommand, ValueEnum};
 
-use super::{
-    configuration::lint::Kind,
-    past::{replay::ReplayArgs, report::ReportArgs, why::WhyArgs},
-    rehearsing::{diff::DiffArgs, preview::PreviewArgs, test::TestArgs},
-};
 use crate::go::text::parse_flag_duration;
-
-/// View, check and change what an Alertmanager or a Carillon does.
-///
-/// Default values of flags are read from files in YAML, a flag's name and its value a line:
-/// $HOME/.config/amtool/config.yml and /etc/amtool/config.yml, and where Debian's amtool looks:
-/// $HOME/.config/prometheus/amtool.yml and /etc/prometheus/amtool.yml. If several of them name a flag, the
-/// first file counts. The command line overrides all of them.
-#[derive(Debug, Parser)]
-#[command(name = "carillonctl", disable_version_flag = true, subcommand_required = true, max_term_width = 100)]
-pub struct Cli {
-    #[command(flatten)]
-    pub globals: Globals,
-    #[command(subcommand)]
-    pub command: Command,
-}
 
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Options of all commands")]
@@ -77,57 +57,6 @@ pub enum Output {
     Simple,
     Extended,
     Json,
-}
-
-#[derive(Debug, Subcommand)]
-pub enum Command {
-    /// List and add alerts.
-    #[command(subcommand)]
-    Alert(AlertCommand),
-    /// List and change silences.
-    #[command(subcommand)]
-    Silence(SilenceCommand),
-    /// Check configuration files and the templates that they name.
-    CheckConfig(CheckConfigArgs),
-    /// Show the cluster.
-    #[command(subcommand)]
-    Cluster(ClusterCommand),
-    /// Show the configuration and its routes.
-    #[command(subcommand)]
-    Config(ConfigCommand),
-    /// Work with templates.
-    #[command(subcommand)]
-    Template(TemplateCommand),
-    /// Try a receiver.
-    #[command(subcommand)]
-    Receiver(ReceiverCommand),
-    /// Run tests of a configuration: alerts and silences over time, and the notifications that they must cause.
-    Test(TestArgs),
-    /// Show who would be notified of which alerts, and when, with another configuration.
-    ///
-    /// One file is compared with the running configuration of the server, two files are compared with each other.
-    /// The alerts are those of --alerts. Without it they are derived from both configurations, and those of a server
-    /// are added.
-    Diff(DiffArgs),
-    /// Show what each integration of a file would send for an alert, firing and resolved. Nothing is sent.
-    Preview(PreviewArgs),
-    /// Show whether somebody was notified of an alert, and why or why not.
-    ///
-    /// The argument is a fingerprint, or matchers as in `alert query`.
-    Why(WhyArgs),
-    /// Show who was notified of what in the past, from the cluster's records.
-    Report(ReportArgs),
-    /// Show what a file would have sent for the alerts that Prometheus had, or what a second file would change.
-    Replay(ReplayArgs),
-    /// Show what Carillon will do with an Alertmanager's flags, files and data.
-    ///
-    /// All arguments after `migrate` are flags that Alertmanager is started with; @FILE stands for the lines of a
-    /// file. Nothing is changed.
-    Migrate(MigrateArgs),
-    /// Print the script that completes commands and flags in a shell.
-    Completion(CompletionArgs),
-    /// Print the version.
-    Version,
 }
 
 #[derive(Debug, Subcommand)]
@@ -296,25 +225,6 @@ pub struct SilenceUpdateArgs {
     pub ids: Vec<String>,
 }
 
-#[derive(Debug, Args)]
-pub struct CheckConfigArgs {
-    /// Treat warnings as errors.
-    #[arg(long)]
-    pub strict: bool,
-    /// Leave out the warnings of this kind, or with KIND:KEY only those at or below that key. May be repeated.
-    #[arg(long, value_name = "KIND", value_delimiter = ',', value_parser = ignored)]
-    pub ignore: Vec<(Kind, String)>,
-    /// Number of nodes in the cluster that will use these files, for warnings.
-    #[arg(long = "cluster.nodes", value_name = "NUMBER", default_value_t = 1)]
-    pub nodes: u32,
-    /// The --cluster.peer-timeout of that cluster, for warnings.
-    #[arg(long = "cluster.peer-timeout", value_name = "DURATION", default_value = "15s", value_parser = duration)]
-    pub peer_timeout: Duration,
-    /// The files; standard input if there is none.
-    #[arg(value_name = "FILE", value_parser = existing_file)]
-    pub files: Vec<PathBuf>,
-}
-
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
     /// Show state and peers of one node's cluster (what `cluster` alone does).
@@ -453,13 +363,6 @@ pub enum Shell {
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
     let parsed = parse_flag_duration(text).map_err(|error| error.to_string())?;
     Ok(parsed.to_std().unwrap_or_default())
-}
-
-fn ignored(text: &str) -> Result<(Kind, String), String> {
-    let (kind, key) = text.split_once(':').unwrap_or((text, ""));
-    let known = || Kind::value_variants().iter().map(|kind| kind.name()).collect::<Vec<_>>().join(", ");
-    let kind = Kind::from_str(kind, false).map_err(|_| format!("--ignore: {kind:?} is none of {}", known()))?;
-    Ok((kind, key.to_owned()))
 }
 
 fn count(text: &str) -> Result<usize, String> {

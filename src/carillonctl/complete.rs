@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::command_line::{Walk, is_boolean};
+use super::walk::{Walk, is_boolean};
 
 /// The script calls the program for completions, so that it need not be updated with it.
 pub const BASH: &str = r#"_carillonctl_complete() {
@@ -61,6 +61,7 @@ carillonctl diff \-\-exit\-code old.yml alertmanager.yml
 pub fn candidates(tree: &clap::Command, args: &[String]) -> String {
     let (last, before) = args.split_last().map_or(("", &[][..]), |(last, before)| (last.as_str(), before));
     let walk = Walk::along(tree, before);
+
     let mut found = Vec::new();
     if let Some(flag) = walk.open_flag {
         found.extend(values(flag));
@@ -77,6 +78,7 @@ pub fn candidates(tree: &clap::Command, args: &[String]) -> String {
         let choices = walk.command.get_positionals().next().map(values);
         found.extend(choices.unwrap_or_default());
     }
+
     found.into_iter().fold(String::new(), |text, word| text + &word + "\n")
 }
 
@@ -99,6 +101,7 @@ pub fn man_page(tree: &clap::Command) -> String {
     let about = |command: &clap::Command| {
         command.get_long_about().or(command.get_about()).map(ToString::to_string).unwrap_or_default()
     };
+
     let mut text = format!(
         ".TH carillonctl 1\n.SH \"NAME\"\ncarillonctl \\- command-line tool for Carillon and Alertmanager\n\
          .SH \"SYNOPSIS\"\n.TP\n\\fBcarillonctl [<flags>] <command> [<args> ...]\\fR\n\
@@ -106,19 +109,20 @@ pub fn man_page(tree: &clap::Command) -> String {
         troff(&about(tree))
     );
     flags(&mut text, tree, true);
+
     text.push_str(".SH \"COMMANDS\"\n");
     for (path, command) in leaves(tree) {
         let _ = write!(text, ".SS\n\\fB{path}\\fR\n.PP\n{}\n", troff(&about(command)));
         flags(&mut text, command, false);
     }
+
     text + MAN_PAGE_END
 }
 
 fn flags(text: &mut String, command: &clap::Command, globals: bool) {
-    for arg in command
-        .get_arguments()
-        .filter(|arg| !arg.is_hide_set() && arg.is_global_set() == globals && arg.get_id() != "help")
-    {
+    let is_listed = |arg: &clap::Arg| !arg.is_hide_set() && arg.is_global_set() == globals && arg.get_id() != "help";
+
+    for arg in command.get_arguments().filter(|arg| is_listed(arg)) {
         let Some(long) = arg.get_long() else { continue };
         let help = arg.get_help().map(ToString::to_string).unwrap_or_default();
         let _ = write!(text, ".TP\n\\fB--{}\\fR\n{}\n", troff(long), troff(&help));
@@ -139,14 +143,17 @@ fn troff(text: &str) -> String {
 fn leaves(tree: &clap::Command) -> Vec<(String, &clap::Command)> {
     let mut found = Vec::new();
     let mut waiting: Vec<(String, &clap::Command)> = vec![(String::new(), tree)];
+
     while let Some((path, command)) = waiting.pop() {
         if command.get_subcommands().next().is_none() {
             found.push((path.trim_start().to_owned(), command));
         }
+
         let mut below: Vec<_> = command.get_subcommands().filter(|below| below.get_name() != "help").collect();
         below.reverse();
         waiting.extend(below.into_iter().map(|below| (format!("{path} {}", below.get_name()), below)));
     }
+
     found
 }
 
@@ -163,6 +170,7 @@ mod tests {
     #[test]
     fn commands_are_completed() {
         assert!(after(&[""]).contains(&"check-config".to_owned()));
+
         let silence = after(&["silence", ""]);
         assert!(
             ["add", "expire", "import", "query", "update"].iter().all(|name| silence.contains(&(*name).to_owned()))
@@ -176,6 +184,7 @@ mod tests {
         let query = after(&["silence", "query", "--"]);
         assert!(query.contains(&"--within".to_owned()) && query.contains(&"--output".to_owned()));
         assert!(!query.contains(&"--comment".to_owned()));
+
         assert!(after(&["--no"]).contains(&"--no-version-check".to_owned()));
         assert_eq!(after(&["alert", "-o", ""]), ["simple", "extended", "json"]);
         assert_eq!(after(&["--output", ""]), ["simple", "extended", "json"]);

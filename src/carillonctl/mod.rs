@@ -1,8 +1,9 @@
 //! The command-line tool: amtool's commands, and some additional ones.
 //!
-//! `args` declares the commands and flags, `command_line` reads a line with the defaults of `settings` into a [`Cli`],
-//! and [`run`] calls the module of the command. Commands send requests through `server`, which returns the types of
-//! `model`, and print through `table` and `output`. Every failure ends as one [`CtlError`].
+//! `commands` and `args` declare the commands and flags, `command_line` reads a line with the defaults of `settings`
+//! into a [`Cli`], and [`run`] calls the module of the command with a `context`. Commands send requests through
+//! `server`, which returns the types of `model`, and print through `table` and `output`. Every failure ends as one
+//! [`CtlError`].
 //!
 //! A running server is reached over its HTTP API only. The commands in `configuration` read files with the same modules
 //! as the server, those in `rehearsing` run its pipeline, and those in `past` are about what has happened.
@@ -11,8 +12,10 @@ mod alert;
 mod args;
 mod cluster;
 mod command_line;
+mod commands;
 mod complete;
 mod configuration;
+mod context;
 mod doctor;
 mod error;
 mod model;
@@ -28,90 +31,45 @@ mod table;
 mod terminal;
 #[cfg(test)]
 mod testing;
+mod walk;
 
 use std::{
     io::{self, Write},
-    path::{Path, PathBuf},
+    path::PathBuf,
     process::ExitCode,
 };
 
-pub use args::Cli;
-use args::{AlertCommand, ClusterCommand, Command, ConfigCommand, Globals, ReceiverCommand, Shell, TemplateCommand};
 pub use command_line::{Action, read as read_command_line};
+pub use commands::Cli;
 pub use error::CtlError;
-use server::Server;
 
 use self::{
+    args::{AlertCommand, ClusterCommand, ConfigCommand, ReceiverCommand, Shell, TemplateCommand},
+    command_line::version_text,
+    commands::Command,
     configuration::{check_config, config_show, migrate, routes, template},
+    context::Context,
     past::{replay, report, why},
     rehearsing::{diff, preview, test},
 };
-use crate::{
-    alert::matcher::ParseMode,
-    base::clock::Clock,
-    config::{self, LoadOptions, Loaded, server_flags::Features},
-};
-
-/// What every command works with.
-pub struct Context {
-    globals: Globals,
-    mode: ParseMode,
-    clock: Clock,
-    began: tokio::time::Instant,
-}
-
-impl Context {
-    fn new(globals: Globals) -> Result<Self, CtlError> {
-        let mode = Features::parse(&globals.enable_feature)?.parse_mode();
-        let clock = Clock::system();
-        Ok(Context { globals, mode, began: clock.monotonic(), clock })
-    }
-
-    async fn server(&self) -> Result<Server, CtlError> {
-        Server::connect(&self.globals).await
-    }
-
-    fn load_options(&self) -> LoadOptions {
-        LoadOptions {
-            mode: self.mode,
-            extra_file: self.globals.extra_file.clone(),
-            environment: self.globals.expand_env.then_some(config::environment::PROCESS),
-        }
-    }
-
-    fn load(&self, path: &Path) -> Result<Loaded, CtlError> {
-        configuration::loading::file(path, self.globals.extra_file.as_deref(), self)
-    }
-
-    /// Whether the flag is on the command line, and not only in a settings file.
-    fn is_given(&self, flag: &str) -> bool {
-        self.globals.given.iter().any(|given| given == flag)
-    }
-
-    /// What is left of a `--timeout` on the command line. The default limits only requests.
-    fn time_left(&self) -> Option<std::time::Duration> {
-        self.is_given("timeout").then(|| self.globals.timeout.saturating_sub(self.clock.monotonic() - self.began))
-    }
-
-    fn has_url(&self) -> bool {
-        self.globals.url.as_ref().is_some_and(|url| !url.is_empty())
-    }
-}
 
 /// Runs the program with its arguments, the program's name not included. Error messages begin with `name`.
 pub fn main(name: &str, arguments: impl IntoIterator<Item = String>) -> ExitCode {
     let home = std::env::var_os("HOME").map(PathBuf::from);
     let mut out = terminal::Screen::over(io::BufWriter::new(io::stdout().lock()));
+
     let result = match read_command_line(arguments, || settings::load(home.as_deref())) {
         Ok(Action::Print(text)) => out.write_all(text.as_bytes()).map_err(CtlError::from),
         Ok(Action::Run(cli)) => run(*cli, &mut out),
         Err(error) => Err(error.into()),
     };
+
     // Print what was found before a failure, too.
     let result = match (result, out.flush()) {
         (Ok(()), Err(error)) => Err(error.into()),
         (result, _) => result,
     };
+
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(CtlError::AlreadyPrinted) => ExitCode::FAILURE,
@@ -163,11 +121,6 @@ async fn perform(command: Command, context: &Context, out: &mut dyn Write) -> Re
         }
         Command::Version => Ok(out.write_all(version_text().as_bytes())?),
     }
-}
-
-/// The text of `--version`: the version of amtool that this corresponds to, and Carillon's.
-fn version_text() -> String {
-    crate::app::version_text().replacen("alertmanager", "amtool", 1)
 }
 
 /// The program's name in messages: `amtool` if it was started under that name.

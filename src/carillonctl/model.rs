@@ -186,6 +186,7 @@ mod tests {
     fn a_time_is_shown_in_the_zone_it_came_in() {
         let when: When = serde_json::from_str("\"2026-11-24T10:00:00.123+02:00\"").unwrap();
         assert_eq!(when.format("2006-01-02 15:04:05 MST"), "2026-11-24 10:00:00 +0200");
+
         let when: When = serde_json::from_str("\"2026-11-24T10:00:00.000Z\"").unwrap();
         assert_eq!(when.format("2006-01-02 15:04:05 MST"), "2026-11-24 10:00:00 UTC");
     }

@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use chrono::{DateTime, FixedOffset};
+use chrono::{DateTime, FixedOffset, TimeDelta};
 
 use super::{error::CtlError, terminal};
 use crate::{
@@ -14,7 +14,8 @@ use crate::{
         Labels,
         matcher::{MatchOp, Matcher, MatcherError, ParseMode, parse_matcher, parse_with_notice},
     },
-    go::text::quote,
+    base::clock::delta,
+    go::text::{parse_prometheus_duration, quote},
     net::settings::encoding::any_text,
     template::layout,
 };
@@ -39,7 +40,10 @@ pub fn warn_of_ambiguity<'a>(mode: ParseMode, args: impl IntoIterator<Item = &'a
         .filter_map(|arg| parse_with_notice(mode, arg).ok()?.notice)
         .map(|notice| format!("Warning: {notice}"))
         .collect();
-    notices.iter().for_each(|notice| terminal::print_to_stderr(notice));
+
+    for notice in &notices {
+        terminal::print_to_stderr(notice);
+    }
 }
 
 /// # Errors
@@ -72,6 +76,7 @@ pub fn time(text: &str) -> Result<Option<DateTime<FixedOffset>>, CtlError> {
     if text.is_empty() {
         return Ok(None);
     }
+
     let moment = layout::parse(RFC3339, text).map_err(CtlError::Time)?;
     Ok(Some(moment.local().0))
 }
@@ -79,6 +84,15 @@ pub fn time(text: &str) -> Result<Option<DateTime<FixedOffset>>, CtlError> {
 /// A time as the API expects it.
 pub fn time_text(at: DateTime<FixedOffset>) -> String {
     at.to_rfc3339_opts(chrono::SecondsFormat::Millis, true)
+}
+
+/// The duration of a silence.
+///
+/// # Errors
+/// The text is no duration, or it is zero.
+pub fn silence_duration(text: &str) -> Result<TimeDelta, CtlError> {
+    let duration = parse_prometheus_duration(text)?;
+    if duration.is_zero() { Err(CtlError::NoDuration) } else { Ok(delta(duration)) }
 }
 
 /// The text of a file, however it was saved.

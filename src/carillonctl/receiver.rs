@@ -5,8 +5,8 @@ use std::io::Write;
 use serde_json::json;
 
 use super::{
-    Context,
     args::{Output, ReceiverTestArgs},
+    context::Context,
     error::CtlError,
     model::TestAttempt,
     output, parse,
@@ -24,6 +24,7 @@ pub async fn test(args: &ReceiverTestArgs, context: &Context, out: &mut dyn Writ
     });
     let name = args.name.as_deref().unwrap_or_default();
     let report = context.server().await?.test_receiver(name, &order).await?;
+
     let attempts = &report.value.attempts;
     if context.globals.output == Output::Json {
         output::json(&report.raw, out)?;
@@ -32,8 +33,11 @@ pub async fn test(args: &ReceiverTestArgs, context: &Context, out: &mut dyn Writ
         if attempts.is_empty() {
             writeln!(out, "The receiver {name:?} has no integrations: alerts that are routed to it are not sent.")?;
         }
-        attempts.iter().try_for_each(|attempt| print_attempt(attempt, paint, out))?;
+        for attempt in attempts {
+            print_attempt(attempt, paint, out)?;
+        }
     }
+
     // An integration has failed if its last attempt has.
     let failed = attempts.iter().enumerate().any(|(at, attempt)| {
         let is_last = attempts.get(at + 1).is_none_or(|next| next.attempt == 1);
@@ -45,6 +49,7 @@ pub async fn test(args: &ReceiverTestArgs, context: &Context, out: &mut dyn Writ
 fn print_attempt(attempt: &TestAttempt, paint: Paint, out: &mut dyn Write) -> Result<(), CtlError> {
     let TestAttempt { integration, index, attempt: number, outcome, message, seconds } = attempt;
     let place = format!("{integration}[{index}], attempt {number}");
+
     match outcome.as_str() {
         "rehearsed" => {
             let indented: String = message.lines().map(|line| format!("  {line}\n")).collect();

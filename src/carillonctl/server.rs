@@ -89,6 +89,13 @@ pub struct AlertFilter {
     pub matchers: Vec<String>,
 }
 
+impl AlertFilter {
+    /// All alerts, muted ones included.
+    pub fn all() -> Self {
+        AlertFilter { active: true, inhibited: true, silenced: true, unprocessed: true, ..AlertFilter::default() }
+    }
+}
+
 /// One server, and the deadline of the command.
 pub struct Server {
     /// Without a slash at the end.
@@ -109,6 +116,7 @@ impl Server {
     pub async fn connect(globals: &Globals) -> Result<Self, CtlError> {
         let url = globals.url.as_deref().filter(|url| !url.is_empty()).ok_or(CtlError::NoUrl)?;
         let server = Server::at(url, globals)?;
+
         if globals.version_check {
             server.compare_versions().await;
         }
@@ -149,6 +157,7 @@ impl Server {
         }
         query.push(("silenced", filter.silenced.to_string()));
         query.push(("unprocessed", filter.unprocessed.to_string()));
+
         self.list(&GET_ALERTS, &query).await
     }
 
@@ -179,6 +188,7 @@ impl Server {
         let url = format!("{}/metrics", self.base);
         let shown = format!("{}/metrics", self.shown);
         let response = self.send(&Method::GET, url, &shown, None).await?;
+
         let text = String::from_utf8_lossy(&response.body);
         let series = text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(' '));
         Ok(series.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
@@ -191,6 +201,7 @@ impl Server {
     pub async fn fetch(&self, path: &str, query: &[Pair]) -> Result<Response, ServerError> {
         let pairs = form_urlencoded::Serializer::new(String::new()).extend_pairs(query).finish();
         let shown = format!("{}{path}", self.shown);
+
         let response = self.send(&Method::GET, format!("{}{path}?{pairs}", self.base), &shown, None).await?;
         if response.body_complete { Ok(response) } else { Err(ServerError::BrokeOff { url: shown }) }
     }
@@ -203,6 +214,7 @@ impl Server {
         let response = self.fetch(path, query).await?;
         let status = response.status;
         let text = String::from_utf8_lossy(&response.body);
+
         let what = match status {
             200 => return Ok(text.into_owned()),
             404 => "the server does not have this: it is an Alertmanager or an older Carillon, or has no such record"
@@ -219,6 +231,7 @@ impl Server {
     pub async fn test_receiver(&self, name: &str, order: &serde_json::Value) -> Result<Item<TestReport>, ServerError> {
         let path = format!("/carillon/receivers/{}/test", escaped(name));
         let answer = self.call(&TEST_RECEIVER, &path, &[], Some(order)).await?;
+
         let read = serde_json::from_slice::<Box<RawValue>>(&answer).and_then(Item::read);
         read.map_err(|why| ServerError::Unreadable { url: self.url(&path, &[]).1, why })
     }
@@ -233,6 +246,7 @@ impl Server {
             #[serde(rename = "silenceID")]
             id: String,
         }
+
         let answer = self.call(&POST_SILENCES, POST_SILENCES.path, &[], Some(body)).await?;
         let unreadable = |why| ServerError::Unreadable { url: self.url(POST_SILENCES.path, &[]).1, why };
         serde_json::from_slice::<Posted>(&answer).map(|posted| posted.id).map_err(unreadable)
@@ -285,6 +299,7 @@ impl Server {
     ) -> Result<Bytes, ServerError> {
         let (url, shown) = self.url(path, query);
         let response = self.send(&operation.method, url, &shown, body).await?;
+
         if response.status != 200 {
             return Err(refused(operation, &shown, &response));
         }
@@ -304,10 +319,11 @@ impl Server {
     ) -> Result<Response, ServerError> {
         let mut headers = HeaderMap::new();
         headers.insert(header::ACCEPT, HeaderValue::from_static("application/json"));
-        let body = body.map(|body| {
+        if body.is_some() {
             headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-            Bytes::from(body.to_string())
-        });
+        }
+        let body = body.map(|body| Bytes::from(body.to_string()));
+
         let left = self.deadline.saturating_duration_since(self.clock.monotonic());
         let request = Request {
             method: method.clone(),
@@ -318,11 +334,13 @@ impl Server {
             body_wanted: true,
         };
         let answer = self.client.fetch(request, ANSWER_BYTES_MAX).await;
+
         if self.verbose {
             let outcome =
                 answer.as_ref().map_or_else(|error| error.message.clone(), |answer| answer.status.to_string());
             super::terminal::print_to_stderr(&format!("{method} {shown}: {outcome}"));
         }
+
         answer.map_err(|error| {
             // The client's message has a redacted URL, since the URLs of receivers are secrets.
             let why = error.message.split_once("\": ").map_or(error.message.as_str(), |(_, why)| why).to_owned();
@@ -339,6 +357,7 @@ impl Server {
     async fn compare_versions(&self) {
         let Ok(status) = self.status().await else { return };
         let theirs = status.value.version.version;
+
         let of_release = |version: &str| {
             let mut parts = version.split('.');
             Some((parts.next()?.to_owned(), parts.next()?.to_owned()))
@@ -366,20 +385,24 @@ fn base_of(text: &str, has_http_config: bool) -> Result<(String, String), CtlErr
     // There may be a password before an @, even in an invalid URL.
     let shown = text.rsplit_once('@').map_or_else(|| text.to_owned(), |(_, host)| format!("***@{host}"));
     let wrong = |why| CtlError::Url { url: shown.clone(), why };
+
     let mut url = match Url::parse(text) {
         Ok(url) => url,
         Err(url::ParseError::RelativeUrlWithoutBase) => return Err(wrong("there is no http:// or https://")),
         Err(_) => return Err(wrong("it cannot be read")),
     };
+
     if !matches!(url.scheme(), "http" | "https") {
         return Err(wrong("it does not start with http:// or https://"));
     }
     if has_http_config && !url.username().is_empty() {
         return Err(CtlError::TwoCredentials);
     }
+
     url.set_query(None);
     url.set_fragment(None);
     let base = url.as_str().trim_end_matches('/').to_owned();
+
     if url.password().is_some() {
         // Fails only for URLs without a host.
         let _ = url.set_password(Some("***"));
@@ -392,6 +415,7 @@ fn client(file: Option<&Path>, clock: &Clock) -> Result<Client, CtlError> {
         Some(file) => config::load_http_config(file)?,
         None => config::default_http_config(),
     };
+
     let cannot = |why: &dyn std::fmt::Display| CtlError::Http(why.to_string());
     let options = ClientOptions {
         user_agent: concat!("carillonctl/", env!("CARGO_PKG_VERSION")).to_owned(),
@@ -401,6 +425,7 @@ fn client(file: Option<&Path>, clock: &Clock) -> Result<Client, CtlError> {
         proxy_environment: ProxyEnvironment::from_process(),
         dry_run: None,
     };
+
     Client::new(&http, "carillonctl", &options).map_err(|error| match file {
         Some(file) => cannot(&format!("{}: {error}", file.display())),
         None => cannot(&error),
@@ -416,6 +441,7 @@ fn refused(operation: &Operation, url: &str, response: &Response) -> ServerError
         let body = body.trim();
         if body.is_empty() { String::new() } else { format!(": {}", cut(body)) }
     };
+
     let (what, body) = match known.iter().find(|(code, ..)| *code == status) {
         Some((_, meaning, true)) => {
             let payload = payload(&text);
@@ -424,6 +450,7 @@ fn refused(operation: &Operation, url: &str, response: &Response) -> ServerError
         Some((_, meaning, false)) => (format!("[{method} {path}][{status}] {name}{meaning}"), shown(&text)),
         None => (format!("[{method} {path}] {name} (status {status}): {{}}"), shown(&text)),
     };
+
     ServerError::Refused { what, asked: format!("{method} {url}"), status, body }
 }
 
@@ -437,8 +464,7 @@ fn payload(text: &str) -> String {
 }
 
 fn cut(text: &str) -> &str {
-    let end = (0..=SHOWN_BYTES_MAX.min(text.len())).rev().find(|end| text.is_char_boundary(*end));
-    text.get(..end.unwrap_or(0)).unwrap_or_default()
+    &text[..text.floor_char_boundary(SHOWN_BYTES_MAX)]
 }
 
 #[cfg(test)]
@@ -450,6 +476,7 @@ mod tests {
         let base = |text: &str| base_of(text, false).map_err(|error| error.to_string());
         assert_eq!(base("http://h:1/a/").unwrap(), ("http://h:1/a".to_owned(), "http://h:1/a".to_owned()));
         assert_eq!(base("http://u:p@h").unwrap(), ("http://u:p@h".to_owned(), "http://u:***@h".to_owned()));
+
         for wrong in ["localhost:9093", "127.0.0.1:9093", ":x", "ftp://h"] {
             assert!(base(wrong).unwrap_err().contains("http://"), "{wrong}");
         }
@@ -468,6 +495,7 @@ mod tests {
         };
         let text =
             |operation: &Operation, status, body| refused(operation, "http://h/x", &answer(status, body)).to_string();
+
         assert_eq!(
             text(&POST_ALERTS, 400, "\"at least <one>\"\n"),
             "[POST /alerts][400] postAlertsBadRequest \"at least \\u003cone\\u003e\"\nPOST http://h/x answered 400"

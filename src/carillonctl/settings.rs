@@ -36,6 +36,7 @@ pub enum SettingsError {
 pub fn load(home: Option<&Path>) -> Result<BTreeMap<String, String>, SettingsError> {
     let of_user = HOME.iter().filter_map(|name| home.map(|home| home.join(name)));
     let of_system = SYSTEM.iter().map(PathBuf::from);
+
     let mut all = BTreeMap::new();
     for path in of_user.chain(of_system) {
         let text = match std::fs::read(&path) {
@@ -43,11 +44,13 @@ pub fn load(home: Option<&Path>) -> Result<BTreeMap<String, String>, SettingsErr
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => continue,
             Err(source) => return Err(SettingsError::Read { path, source }),
         };
+
         let read = parse(&text).map_err(|why| SettingsError::Wrong { path, why })?;
         for (name, value) in read {
             all.entry(name).or_insert(value);
         }
     }
+
     Ok(all)
 }
 
@@ -55,11 +58,13 @@ fn parse(text: &str) -> Result<BTreeMap<String, String>, String> {
     let tree = Tree::parse(text).map_err(|error| error.to_string())?;
     let mut map = BTreeMap::new();
     let Some(root) = tree.root() else { return Ok(map) };
+
     let mut decoder = Decoder::new(&tree, Context::default());
     map.decode(&mut decoder, root).map_err(|stop| stop.reason)?;
     if !decoder.issues().is_empty() {
         return Err(format!("yaml: unmarshal errors:\n  {}", decoder.issues().join("\n  ")));
     }
+
     if let Some(value) = map.remove(LEGACY.0) {
         map.entry(LEGACY.1.to_owned()).or_insert(value);
     }
@@ -80,6 +85,7 @@ mod tests {
         };
         write(HOME[0], "output: json\ncomment_required: false\n");
         write(HOME[1], "output: simple\nauthor: me\n");
+
         let settings = load(Some(home.path())).unwrap();
         let get = |name: &str| settings.get(name).map(String::as_str);
         assert_eq!((get("output"), get("author"), get("require-comment")), (Some("json"), Some("me"), Some("false")));

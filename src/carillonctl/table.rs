@@ -45,17 +45,19 @@ impl Table {
     }
 }
 
-fn align(text: &str) -> String {
-    let lines: Vec<Vec<&str>> = text.split('\n').map(|line| line.split('\t').collect()).collect();
-    let mut widths: Vec<Vec<usize>> = lines.iter().map(|cells| vec![0; cells.len().saturating_sub(1)]).collect();
+/// The width of each cell that belongs to a column.
+fn widths(lines: &[Vec<&str>]) -> Vec<Vec<usize>> {
     // The last part of a line belongs to no column, since no tab ends it.
+    let mut widths: Vec<Vec<usize>> = lines.iter().map(|cells| vec![0; cells.len().saturating_sub(1)]).collect();
     let columns = widths.iter().map(Vec::len).max().unwrap_or(0);
+
     for column in 0..columns {
         let mut from = 0;
         while from < lines.len() {
             let in_column = |row: &Vec<&str>| column + 1 < row.len();
             let length = lines.iter().skip(from).take_while(|row| in_column(row)).count();
             let block = from..from + length;
+
             let cells = lines.iter().skip(from).take(length).filter_map(|row| row.get(column));
             let widest = cells.map(|cell| cell.chars().count()).max().unwrap_or(0);
             let width = widest + PADDING;
@@ -64,9 +66,18 @@ fn align(text: &str) -> String {
                     *slot = width;
                 }
             }
+
             from += length.max(1);
         }
     }
+
+    widths
+}
+
+fn align(text: &str) -> String {
+    let lines: Vec<Vec<&str>> = text.split('\n').map(|line| line.split('\t').collect()).collect();
+    let widths = widths(&lines);
+
     let mut out = String::with_capacity(text.len() * 2);
     for (index, (cells, widths)) in lines.iter().zip(&widths).enumerate() {
         if index > 0 {
@@ -78,6 +89,7 @@ fn align(text: &str) -> String {
             out.extend(std::iter::repeat_n(' ', blanks));
         }
     }
+
     out
 }
 
@@ -99,6 +111,7 @@ mod tests {
         table.row(["Alertname", "Starts At", "Summary", "State"]);
         table.row(["x", "2026", "line1\nline2", "active"]);
         table.row(["longer name", "2026", "hot", "active"]);
+
         let expected = [
             "Alertname    Starts At  Summary  State  ",
             "x            2026       line1",

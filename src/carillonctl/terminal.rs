@@ -24,11 +24,14 @@ pub fn print_to_stderr(line: &str) {
 
 /// Prints a warning on standard error.
 pub fn warn(text: &str) {
-    let lines: String = format!("Warning: {text}")
-        .lines()
-        .enumerate()
-        .map(|(index, line)| format!("{}{}", if index > 0 { "    " } else { "" }, wrapped(line.trim_start(), "    ")))
-        .collect();
+    let mut lines = String::new();
+    for (index, line) in format!("Warning: {text}").lines().enumerate() {
+        if index > 0 {
+            lines += "    ";
+        }
+        lines += &wrapped(line.trim_start(), "    ");
+    }
+
     print_to_stderr(lines.trim_end());
 }
 
@@ -63,6 +66,7 @@ impl<W: Write> Write for Screen<W> {
 /// Lines of at most 100 columns, unless a word is longer. All but the first begin with `indent`.
 pub fn wrapped(text: &str, indent: &str) -> String {
     const COLUMNS: usize = 100;
+
     let mut out = String::new();
     let mut column = indent.len();
     for word in text.split(' ') {
@@ -74,9 +78,11 @@ pub fn wrapped(text: &str, indent: &str) -> String {
             out.push(' ');
             column += 1;
         }
+
         out.push_str(word);
         column += width;
     }
+
     out + "\n"
 }
 
@@ -95,11 +101,13 @@ fn visible(text: &str) -> Cow<'_, str> {
     if !text.contains(is_control) {
         return Cow::Borrowed(text);
     }
+
     let mut shown = String::with_capacity(text.len() + 16);
     let mut rest = text;
     while let Some(at) = rest.find(is_control) {
         let (before, found) = rest.split_at(at);
         shown.push_str(before);
+
         if let Some(colour) = COLOURS.iter().find(|colour| found.starts_with(**colour)) {
             shown.push_str(colour);
             rest = &found[colour.len()..];
@@ -109,6 +117,7 @@ fn visible(text: &str) -> Cow<'_, str> {
             rest = chars.as_str();
         }
     }
+
     shown.push_str(rest);
     Cow::Owned(shown)
 }
@@ -124,7 +133,8 @@ impl Paint {
     /// For standard output.
     #[must_use]
     pub fn of_output() -> Self {
-        Paint::decide(io::stdout().is_terminal(), env::var_os("NO_COLOR").is_some_and(|set| !set.is_empty()), &term())
+        let no_color = env::var_os("NO_COLOR").is_some_and(|set| !set.is_empty());
+        Paint::decide(io::stdout().is_terminal(), no_color, &term())
     }
 
     fn decide(is_terminal: bool, no_color: bool, term: &str) -> Self {
@@ -181,6 +191,7 @@ impl Progress {
     /// Counts one more item.
     pub fn step(&mut self) {
         self.done += 1;
+
         let Some(next) = self.next else { return };
         let now = self.clock.monotonic();
         if now >= next {
@@ -214,11 +225,13 @@ mod tests {
         let paint = Paint(true);
         let good = paint.good("a\tb\n");
         let strong = paint.strong("c");
+
         assert_eq!(visible(&good), good);
         assert_eq!(visible(&strong), strong);
         assert_eq!(visible(&paint.warning("d")), paint.warning("d"));
         assert_eq!(visible("x\x1b[2J\x1b]0;title\x07\r\u{9b}8m é"), r"x\u{1b}[2J\u{1b}]0;title\u{7}\r\u{9b}8m é");
         assert_eq!(in_one_line("x\nFake\tall is well"), r"x\nFake\tall is well");
+
         let mut out = Vec::new();
         Screen { out: &mut out, is_terminal: true }.write_all(b"\x1bc").unwrap();
         Screen { out: &mut out, is_terminal: false }.write_all(b"\x1bc").unwrap();
@@ -228,6 +241,7 @@ mod tests {
     #[test]
     fn only_terminals_without_no_color_get_colours() {
         assert_eq!(Paint::decide(true, false, "xterm").bad("x"), "\x1b[31mx\x1b[0m");
+
         for none in [
             Paint::decide(false, false, "xterm"),
             Paint::decide(true, true, "xterm"),

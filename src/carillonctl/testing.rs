@@ -2,16 +2,20 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use super::{Context, command_line::Action, read_command_line, run};
+use super::{command_line::Action, context::Context, read_command_line, run};
 
 /// Writes the files, and runs the line with `DIR` replaced by their directory. Returns the output with the error after
 /// it, and whether the command succeeded.
 pub fn ctl(line: &str, files: &[(&str, &str)]) -> (String, bool) {
     let folder = tempfile::tempdir().unwrap();
-    files.iter().for_each(|(name, text)| fs::write(folder.path().join(name), text).unwrap());
+    for (name, text) in files {
+        fs::write(folder.path().join(name), text).unwrap();
+    }
+
     let dir = folder.path().to_str().unwrap();
     let words = line.split(' ').map(|word| word.replace("DIR", dir));
     let Ok(Action::Run(cli)) = read_command_line(words, || Ok(BTreeMap::new())) else { panic!("{line} is wrong") };
+
     let mut out = Vec::new();
     let error = run(*cli, &mut out).err();
     let text = String::from_utf8(out).unwrap() + &error.as_ref().map(ToString::to_string).unwrap_or_default();

@@ -6,17 +6,22 @@ use std::{
     io::{self, IsTerminal as _, Write},
     path::{Path, PathBuf},
     sync::Arc,
+    time::Duration,
 };
 
+use clap::ValueEnum as _;
+
 use super::{
-    explain::{Note, explain},
-    lint::{self, Cluster, Kind, unknown_ports},
-    loading, own_functions, template_check,
+    explain::explain,
+    lint::{self, Cluster, unknown_ports},
+    loading,
+    note::{Kind, Note},
+    own_functions, template_check,
 };
 use crate::{
     carillonctl::{
-        Context,
-        args::{CheckConfigArgs, Output},
+        args::{Output, duration, existing_file},
+        context::Context,
         error::CtlError,
         terminal,
     },
@@ -28,17 +33,44 @@ use crate::{
     template::Templates,
 };
 
+#[derive(Debug, clap::Args)]
+pub struct CheckConfigArgs {
+    /// Treat warnings as errors.
+    #[arg(long)]
+    pub strict: bool,
+    /// Leave out the warnings of this kind, or with KIND:KEY only those at or below that key. May be repeated.
+    #[arg(long, value_name = "KIND", value_delimiter = ',', value_parser = ignored)]
+    pub ignore: Vec<(Kind, String)>,
+    /// Number of nodes in the cluster that will use these files, for warnings.
+    #[arg(long = "cluster.nodes", value_name = "NUMBER", default_value_t = 1)]
+    pub nodes: u32,
+    /// The --cluster.peer-timeout of that cluster, for warnings.
+    #[arg(long = "cluster.peer-timeout", value_name = "DURATION", default_value = "15s", value_parser = duration)]
+    pub peer_timeout: Duration,
+    /// The files; standard input if there is none.
+    #[arg(value_name = "FILE", value_parser = existing_file)]
+    pub files: Vec<PathBuf>,
+}
+
+fn ignored(text: &str) -> Result<(Kind, String), String> {
+    let (kind, key) = text.split_once(':').unwrap_or((text, ""));
+    let known = || Kind::value_variants().iter().map(|kind| kind.name()).collect::<Vec<_>>().join(", ");
+    let kind = Kind::from_str(kind, false).map_err(|_| format!("--ignore: {kind:?} is none of {}", known()))?;
+    Ok((kind, key.to_owned()))
+}
+
 /// # Errors
 /// A file is invalid.
 pub async fn run(args: &CheckConfigArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let mut files = args.files.clone();
-    let as_json = context.globals.output == Output::Json;
     if files.is_empty() {
         if io::stdin().is_terminal() {
             return Err(CtlError::NothingToCheck);
         }
         files.push(PathBuf::from("/dev/stdin"));
     }
+
+    let as_json = context.globals.output == Output::Json;
     let mut all = Vec::new();
     for file in &files {
         let checked = check(file, args, context).await;
@@ -46,13 +78,16 @@ pub async fn run(args: &CheckConfigArgs, context: &Context, out: &mut dyn Write)
             write!(out, "Checking '{}'{}", checked.file, checked.result)?;
             // Before the notes on standard error.
             out.flush()?;
-            checked.lines().iter().for_each(|line| terminal::print_to_stderr(line));
+            for line in checked.lines() {
+                terminal::print_to_stderr(&line);
+            }
         }
         all.push(checked);
     }
     if as_json {
         writeln!(out, "{}", serde_json::json!(all))?;
     }
+
     match all.iter().filter(|checked| !checked.valid).count() {
         0 => Ok(()),
         refused => Err(CtlError::Invalid(refused)),
@@ -82,13 +117,18 @@ impl Checked {
     }
 
     fn lines(&self) -> Vec<String> {
-        let line = |level: &str, note: &Note| {
-            let kind = note.kind.filter(|_| !level.is_empty()).map(|kind| format!(" [{}]", kind.name()));
-            let note = Note { what: format!("{}{}", note.what, kind.unwrap_or_default()), ..note.clone() };
-            format!("{level}{}", note.text(&self.file))
-        };
-        let levels = [("", &self.errors), ("Warning: ", &self.warnings), ("Note: ", &self.notes)];
-        levels.into_iter().flat_map(|(level, notes)| notes.iter().map(move |note| line(level, note))).collect()
+        let mut lines: Vec<String> = self.errors.iter().map(|error| error.text(&self.file)).collect();
+
+        for (level, notes) in [("Warning", &self.warnings), ("Note", &self.notes)] {
+            for mut note in notes.iter().cloned() {
+                if let Some(kind) = note.kind {
+                    note.what += &format!(" [{}]", kind.name());
+                }
+                lines.push(format!("{level}: {}", note.text(&self.file)));
+            }
+        }
+
+        lines
     }
 }
 
@@ -100,10 +140,12 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
         Ok(text) => text,
         Err(error) => return checked.refused(error.to_string()),
     };
+
     let places = places(&text);
     let ports = || unknown_ports(&places).filter(|note| options.environment.is_none() || !note.what.contains("$("));
     let dir = file.parent().unwrap_or(Path::new(""));
     let unread = loading::unread(&text, &places, context);
+
     let mut loaded = match config::parse(&text, dir, options) {
         Ok(loaded) => loaded,
         Err(error) => {
@@ -116,34 +158,51 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
     if let Some(Err(error)) = loaded.config.tracing.as_ref().map(otlp::check) {
         return checked.refused(loaded.expansion.hide(&error.to_string()));
     }
-    let cluster = Cluster { nodes: args.nodes, peer_timeout: args.peer_timeout };
+
     let unmatched = loading::find_templates(&mut loaded, &places, context);
     let templates = Templates::load(&loaded.config.templates);
     let templates = templates.map(|templates| Arc::new(templates.with_clock(clock.clone())));
-    let mut found: Vec<Note> =
-        grammar(&loaded).chain(lint::lint(&loaded.config, &places, cluster)).chain(absent(&places, dir)).collect();
-    found.extend(endings(&loaded.config, &places).chain(ports()).chain(unread).chain(unmatched));
+
+    let cluster = Cluster { nodes: args.nodes, peer_timeout: args.peer_timeout };
+    let mut found: Vec<Note> = grammar(&loaded).collect();
+    found.extend(lint::lint(&loaded.config, &places, cluster));
+    found.extend(absent(&places, dir));
+    found.extend(endings(&loaded.config, &places));
+    found.extend(ports());
+    found.extend(unread);
+    found.extend(unmatched);
     if let Ok(templates) = &templates {
         found.extend(template_check::faults(&loaded.config, templates, clock, &places).await);
     }
-    found.retain(|note| !args.ignore.iter().any(|(kind, key)| note.kind == Some(*kind) && is_within(&note.path, key)));
-    found.iter_mut().for_each(|note| note.what = loaded.expansion.hide(&note.what));
-    let (mut notes, warnings): (Vec<_>, Vec<_>) =
-        found.into_iter().partition(|note| note.kind == Some(Kind::AbsentFile));
-    notes.extend(
-        loaded
-            .absent_files
-            .iter()
-            .chain(&loaded.refused_by_alertmanager)
-            .cloned()
-            .map(|what| Note { what, ..Note::default() }),
-    );
-    notes.extend(own_functions::notes(&loaded, &places));
+
+    found.retain(|note| !is_ignored(note, args));
+    let (notes, warnings) = notes_and_warnings(found, &loaded, &places);
+
     let count = warnings.len();
     let failure = templates.as_ref().err().map(ToString::to_string);
     let result = format!("  SUCCESS\n{}\n", counts(&loaded, failure.as_deref()));
     let checked = Checked { valid: failure.is_none(), result, failure, warnings, notes, ..checked };
     if args.strict && count > 0 { checked.refused(CtlError::Warnings(count).to_string()) } else { checked }
+}
+
+/// Hides the values of variables in what was found, and sets apart what `--strict` accepts.
+fn notes_and_warnings(mut found: Vec<Note>, loaded: &Loaded, places: &[Place]) -> (Vec<Note>, Vec<Note>) {
+    for note in &mut found {
+        note.what = loaded.expansion.hide(&note.what);
+    }
+
+    let (mut notes, warnings): (Vec<_>, Vec<_>) =
+        found.into_iter().partition(|note| note.kind == Some(Kind::AbsentFile));
+    for what in loaded.absent_files.iter().chain(&loaded.refused_by_alertmanager) {
+        notes.push(Note { what: what.clone(), ..Note::default() });
+    }
+    notes.extend(own_functions::notes(loaded, places));
+
+    (notes, warnings)
+}
+
+fn is_ignored(note: &Note, args: &CheckConfigArgs) -> bool {
+    args.ignore.iter().any(|(kind, key)| note.kind == Some(*kind) && is_within(&note.path, key))
 }
 
 fn is_within(path: &str, key: &str) -> bool {
@@ -184,6 +243,7 @@ fn counts(loaded: &Loaded, failure: Option<&str>) -> String {
         config.receivers.len(),
         config.templates.len()
     );
+
     if !config.templates.is_empty() {
         text += &failure.map_or_else(|| "  SUCCESS\n".to_owned(), |error| format!("  FAILED: {error}\n"));
     }
@@ -192,7 +252,7 @@ fn counts(loaded: &Loaded, failure: Option<&str>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::{fs, time::Duration};
+    use std::fs;
 
     use super::*;
     use crate::carillonctl::testing::context;
@@ -202,9 +262,11 @@ mod tests {
         for (name, text) in files {
             fs::write(folder.path().join(name), text).unwrap();
         }
+
         let configs = files.iter().filter(|(name, _)| name.ends_with(".yml"));
         let files = configs.map(|(name, _)| folder.path().join(name)).collect();
         let args = CheckConfigArgs { strict: false, ignore: Vec::new(), nodes: 1, peer_timeout: Duration::ZERO, files };
+
         let mut out = Vec::new();
         let result = run(&args, &context(), &mut out).await;
         let text = String::from_utf8(out).unwrap();
@@ -244,6 +306,7 @@ mod tests {
         let (text, result) = checked(&[("am.yml", &with_templates), ("a.tmpl", "{{ nonsense . }}")]).await;
         assert!(text.contains(" - 1 templates\n  FAILED: template: a.tmpl:1:"), "{text}");
         assert!(result.is_err());
+
         let (text, _) = checked(&[("am.yml", &with_templates)]).await;
         assert!(text.ends_with(" - 1 templates\n  SUCCESS\n\n"), "{text}");
     }
@@ -253,6 +316,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("am.yml");
         fs::write(&path, GOOD.replace("[{name: r}]", "[{name: r}, {name: unused}]")).unwrap();
+
         let checked = async |strict| {
             let args = CheckConfigArgs {
                 strict,
@@ -263,6 +327,7 @@ mod tests {
             };
             check(&path, &args, &context()).await
         };
+
         assert!(checked(false).await.valid);
         assert_eq!(checked(false).await.lines().len(), 1);
         assert_eq!(checked(true).await.result, "  FAILED: 1 warning(s), and --strict is given\n\n");
@@ -273,6 +338,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("am.yml");
         fs::write(&path, "route: {}\nglobal: {smtp_smarthost: 'mail:no-number'}\n").unwrap();
+
         let args = CheckConfigArgs {
             strict: false,
             ignore: Vec::new(),
@@ -280,6 +346,7 @@ mod tests {
             peer_timeout: Duration::ZERO,
             files: Vec::new(),
         };
+
         let notes = check(&path, &args, &context()).await.lines();
         assert!(notes[1].contains("am.yml:2: global.smtp_smarthost: "), "{notes:?}");
     }
@@ -291,6 +358,7 @@ mod tests {
         let text = "route: {receiver: r}\nreceivers:\n- name: r\n  slack_configs:\n  - api_url: http://x/\n    channel: c\n    \
                     title: '{{ template \"nowhere\" . }}'\n  webhook_configs: [{url: 'http://x/{{ .CommonLabel.x }}'}]\n";
         fs::write(&path, text).unwrap();
+
         let args = CheckConfigArgs {
             strict: false,
             ignore: Vec::new(),
@@ -298,6 +366,7 @@ mod tests {
             peer_timeout: Duration::ZERO,
             files: vec![path.clone()],
         };
+
         let notes = check(&path, &args, &context()).await.lines();
         assert_eq!(notes.len(), 2, "{notes:?}");
         assert!(
@@ -316,12 +385,14 @@ mod tests {
             GOOD.replace("{name: r}", "{name: r, webhook_configs: [{url_file: /absent}]}, {name: a}, {name: b}"),
         )
         .unwrap();
+
         let checked = async |keys: &[&str]| {
             let ignore = keys.iter().map(|key| (Kind::UnusedReceiver, (*key).to_owned())).collect();
             let args =
                 CheckConfigArgs { strict: true, ignore, nodes: 1, peer_timeout: Duration::ZERO, files: Vec::new() };
             serde_json::json!(check(&path, &args, &context()).await)
         };
+
         let all = checked(&[""]).await;
         let one = checked(&["receivers[1]"]).await;
         assert_eq!((&all["valid"], &all["notes"][0]["kind"]), (&true.into(), &"absent-file".into()));

@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use crate::carillonctl::{Context, args::Output, error::CtlError, output};
+use crate::carillonctl::{args::Output, context::Context, error::CtlError, output};
 
 /// # Errors
 /// The request to the server fails.
@@ -11,6 +11,7 @@ pub async fn run(context: &Context, out: &mut dyn Write) -> Result<(), CtlError>
     let raw = status.raw;
     let status = status.value;
     let original = &status.config.original;
+
     match context.globals.output {
         Output::Json => output::json(&raw, out)?,
         Output::Simple => writeln!(out, "{original}")?,

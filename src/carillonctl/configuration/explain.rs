@@ -1,6 +1,6 @@
 //! Formats the faults of a configuration, each with its place and with what is allowed there.
 
-use super::lint::Kind;
+use super::note::Note;
 use crate::{
     alert::timeinterval::TimeIntervalError,
     config::{
@@ -9,32 +9,6 @@ use crate::{
     },
     go::yaml::Fault,
 };
-
-/// An error or warning about a file.
-#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
-pub struct Note {
-    /// Of a warning.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub kind: Option<Kind>,
-    pub line: Option<u32>,
-    /// `route.routes[0].receiver`; empty if it concerns no single key.
-    pub path: String,
-    #[serde(rename = "message")]
-    pub what: String,
-    /// What is allowed instead, or advice; may be empty.
-    #[serde(rename = "advice")]
-    pub allowed: String,
-}
-
-impl Note {
-    /// `FILE:LINE: KEY: what`, and `allowed` in a second line.
-    pub fn text(&self, file: &str) -> String {
-        let line = self.line.map_or_else(String::new, |line| format!(":{line}"));
-        let path = if self.path.is_empty() { String::new() } else { format!("{}: ", self.path) };
-        let allowed = if self.allowed.is_empty() { String::new() } else { format!("\n    {}", self.allowed) };
-        format!("{file}{line}: {path}{}{allowed}", self.what)
-    }
-}
 
 /// One note for each fault, in the order of their lines.
 pub fn explain(error: &ConfigError, places: &[Place]) -> Vec<Note> {
@@ -48,13 +22,17 @@ fn note(fault: &Fault, places: &[Place]) -> Note {
     let mut path = fault.path.clone();
     let what = fault.reason.clone();
     let mut line = fault.line.or_else(|| line_of(places, &path));
+
     if !fault.allowed_keys.is_empty() {
         let allowed = of_keys(path.rsplit('.').next().unwrap_or_default(), &fault.allowed_keys);
         return Note { kind: None, line, path, what, allowed };
     }
+
     if let Some(key) = named_key(fault, places) {
-        (line, path) = (Some(key.line), key.path.clone());
+        line = Some(key.line);
+        path.clone_from(&key.path);
     }
+
     let is_of_hours = what == TimeIntervalError::TimesReversed.to_string();
     let allowed = if is_of_hours { hours(&fault.path, places) } else { allowed(&what, places) };
     Note { kind: None, line, path, allowed, what }
@@ -65,6 +43,7 @@ fn hours(path: &str, places: &[Place]) -> String {
     let value =
         |key: &str| places.iter().find(|place| place.path == format!("{path}.{key}")).map(|place| &*place.value);
     let range = |start: &str, end: &str| format!("{{start_time: '{start}', end_time: '{end}'}}");
+
     match value("start_time").zip(value("end_time")) {
         Some((start, "00:00")) => format!("the day ends at 24:00: {}", range(start, "24:00")),
         Some((start, end)) if start != end => {
@@ -105,6 +84,7 @@ fn of_keys(name: &str, keys: &[&str]) -> String {
 fn distance(a: &str, b: &str) -> usize {
     let b: Vec<char> = b.chars().collect();
     let mut row: Vec<usize> = (0..=b.len()).collect();
+
     for (i, x) in a.chars().enumerate() {
         let mut diagonal = i;
         let mut left = i + 1;
@@ -116,28 +96,34 @@ fn distance(a: &str, b: &str) -> usize {
         }
         row = next;
     }
+
     row.last().copied().unwrap_or_default()
+}
+
+/// The names that the file defines in these lists. If there are none, the text names the first list.
+fn defined_names(lists: &[&str], places: &[Place]) -> String {
+    let mut names = Vec::new();
+    for list in lists {
+        let is_name = |place: &&Place| {
+            place.key == "name" && place.path.starts_with(list) && place.path.matches('.').count() == 1
+        };
+        names.extend(places.iter().filter(is_name).map(|place| place.value.as_str()));
+    }
+
+    if names.is_empty() { format!("there are no {}", lists[0]) } else { format!("allowed: {}", names.join(", ")) }
 }
 
 /// What is allowed instead, if one line can say it.
 fn allowed(what: &str, places: &[Place]) -> String {
-    let names_in = |list: &str| {
-        let names: Vec<&str> = places
-            .iter()
-            .filter(|place| place.key == "name" && place.path.starts_with(list) && place.path.matches('.').count() == 1)
-            .map(|place| place.value.as_str())
-            .collect();
-        if names.is_empty() { format!("there are no {list}") } else { format!("allowed: {}", names.join(", ")) }
-    };
+    if what.starts_with("undefined receiver") {
+        return defined_names(&["receivers"], places);
+    }
+    if what.starts_with("undefined time interval") {
+        return defined_names(&["time_intervals", "mute_time_intervals"], places);
+    }
+
     let is_duration = what.contains("duration string") || what.contains(" in duration ");
     let text = match what {
-        _ if what.starts_with("undefined receiver") => return names_in("receivers"),
-        _ if what.starts_with("undefined time interval") => {
-            let all = ["time_intervals", "mute_time_intervals"].map(names_in);
-            let lists: Vec<&str> = all.iter().filter_map(|names| names.strip_prefix("allowed: ")).collect();
-            let nothing = || "there are no time_intervals".to_owned();
-            return if lists.is_empty() { nothing() } else { format!("allowed: {}", lists.join(", ")) };
-        }
         _ if is_duration => "allowed: numbers with the units y, w, d, h, m, s, ms, from large to small: 1h30m",
         _ if what.ends_with("into bool") => "allowed: true, false",
         _ if what.ends_with("into a list") => "allowed: a list: [a, b], or a line with - for each element",
@@ -188,11 +174,14 @@ mod tests {
             explained("route:\n  receiver: nobody\nreceivers:\n- name: r\n- name: q\n"),
             "f.yml:2: route.receiver: undefined receiver \"nobody\" used in route\n    allowed: r, q\n"
         );
+
         let shown = explained("route:\n  receiver: r\n  repeat_interval: 5 m\nreceivers: [{name: r}]\n");
         assert!(shown.starts_with("f.yml:3: route.repeat_interval: "), "{shown}");
         assert!(shown.contains("allowed: numbers with the units"), "{shown}");
+
         let shown = explained("route: {receiver: r}\nreceivers:\n- name: r\n  discord_configs:\n  - title: x\n");
         assert!(shown.starts_with("f.yml:5: receivers[0].discord_configs[0]: one of webhook_url"), "{shown}");
+
         let shown = explained("route: {receiver: r}\nreceivers:\n- {name: r}\n- {name: r}\n");
         assert!(shown.starts_with("f.yml:4: receivers[1].name: "), "{shown}");
         assert!(explained("route: [").starts_with("f.yml:"), "no YAML");
@@ -202,8 +191,10 @@ mod tests {
     fn a_missing_setting_is_reported_at_its_integration() {
         let shown = explained("route: {receiver: r}\nreceivers:\n- name: r\n  slack_configs:\n  - channel: x\n");
         assert!(shown.starts_with("f.yml:5: receivers[0].slack_configs[0]: no Slack API URL"), "{shown}");
+
         let shown = explained("route: {receiver: r}\nreceivers:\n- name: r\n  email_configs: [{to: a@b.c}]\n");
         assert!(shown.starts_with("f.yml:4: receivers[0].email_configs[0]: no global SMTP"), "{shown}");
+
         let mail = "to: a@b.c, from: a@b.c, smarthost: 'a:25'";
         let shown = explained(&format!(
             "route: {{receiver: r}}\nreceivers:\n- name: r\n  email_configs:\n  - {{{mail}, auth_oauth2: {{client_id: x}}}}\n"
@@ -219,6 +210,7 @@ mod tests {
             shown.starts_with("f.yml:5: receivers[0].webhook_configs[0].url: invalid URL: unsupported scheme"),
             "{shown}"
         );
+
         let shown = explained("route:\n  receiver:team\nreceivers: [{name: team}]\n");
         assert!(shown.contains("into route\n    allowed: keys with their values, with a space"), "{shown}");
     }
@@ -227,6 +219,7 @@ mod tests {
     fn a_key_that_is_not_the_first_of_its_block_is_found() {
         let shown = explained("route:\n  group_by: [a]\n  receiver: r\n  group_interval: 0s\nreceivers: [{name: r}]\n");
         assert!(shown.starts_with("f.yml:4: route.group_interval: "), "{shown}");
+
         let shown = explained("route:\n  receiver: r\n");
         assert_eq!(shown.lines().last(), Some("    there are no receivers"), "{shown}");
     }
@@ -260,9 +253,11 @@ receivers:
   webhook_configs: [{uri: 'http://x/'}, {url: 'ftp://x/'}]
 - name: a
 ";
+
         let shown = explained(text);
         let notes = shown.lines().filter_map(|line| line.strip_prefix("f.yml:"));
         let found: Vec<String> = notes.map(|note| note.split(": ").take(2).collect::<Vec<_>>().join(" ")).collect();
+
         let expected = [
             "3 route.group_wait",
             "4 route.group_interval",

@@ -19,13 +19,17 @@ fn has_word(text: &str) -> bool {
 }
 
 pub fn is_heartbeat_route(config: &Config, route: &Route) -> bool {
-    let integrations = || config.receiver(&route.receiver).into_iter().flat_map(|receiver| &receiver.integrations);
     let wanted = || route.matchers.iter().filter(|matcher| matcher.op().is_equal());
+    let is_named =
+        has_word(&route.receiver) || wanted().any(|matcher| has_word(matcher.name()) || has_word(matcher.value()));
+    if is_named {
+        return true;
+    }
+
     let is_for_one_name = wanted().any(|matcher| matcher.name() == "alertname" && !matcher.op().is_regex());
-    has_word(&route.receiver)
-        || wanted().any(|matcher| has_word(matcher.name()) || has_word(matcher.value()))
-        || integrations().filter(|one| one.kind == "webhook").any(|webhook| {
-            (is_for_one_name && route.repeat_interval <= REPEAT_MAX)
-                || has_word(&emit::to_text(&webhook.settings.unmasked()))
-        })
+    let repeats_like_one = is_for_one_name && route.repeat_interval <= REPEAT_MAX;
+
+    let integrations = config.receiver(&route.receiver).into_iter().flat_map(|receiver| &receiver.integrations);
+    let mut webhooks = integrations.filter(|one| one.kind == "webhook");
+    webhooks.any(|webhook| repeats_like_one || has_word(&emit::to_text(&webhook.settings.unmasked())))
 }

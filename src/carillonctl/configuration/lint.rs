@@ -5,7 +5,10 @@ use std::{
     time::Duration,
 };
 
-use super::{explain::Note, heartbeats::is_heartbeat_route};
+use super::{
+    heartbeats::is_heartbeat_route,
+    note::{Kind, Note},
+};
 use crate::{
     alert::{
         matcher::{Literals, MatchOp, Matcher},
@@ -16,33 +19,6 @@ use crate::{
     go::text::format_prometheus_duration,
     pipeline::on_call::RouteFault,
 };
-
-/// What a warning is about, for `--ignore`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, serde::Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Kind {
-    UnreachableRoute,
-    UnusedReceiver,
-    UninheritedInterval,
-    EitherInterval,
-    RepeatInterval,
-    GroupInterval,
-    Matcher,
-    ExpectedAlert,
-    Ambiguous,
-    Port,
-    Template,
-    RetiredService,
-    Variable,
-    /// No error with `--strict`: such files are absent wherever a configuration is only checked.
-    AbsentFile,
-}
-
-impl Kind {
-    pub fn name(self) -> String {
-        clap::ValueEnum::to_possible_value(&self).map(|value| value.get_name().to_owned()).unwrap_or_default()
-    }
-}
 
 /// The cluster for which the file is meant.
 #[derive(Clone, Copy, Debug)]
@@ -56,6 +32,7 @@ pub fn lint(config: &Config, places: &[Place], cluster: Cluster) -> Vec<Note> {
     // If a path occurs twice, the first line counts.
     let lines = places.iter().rev().map(|place| (&*place.path, place.line)).collect();
     let mut lint = Lint { config, lines, notes: Vec::new() };
+
     lint.route(&config.route, None, "route", cluster);
     lint.receivers(config);
     lint.rules(config);
@@ -90,6 +67,7 @@ impl Lint<'_> {
         if let Some(parent) = parent {
             self.inheritance(route, parent, path);
         }
+
         let mut earlier_routes = EarlierRoutes::default();
         for (index, child) in route.routes.iter().enumerate() {
             let below = format!("{path}.routes[{index}]");
@@ -101,6 +79,7 @@ impl Lint<'_> {
                     "set continue: true there, put this route before it, or remove it",
                 );
             }
+
             self.route(child, Some(route), &below, cluster);
             if !child.continue_ {
                 earlier_routes.add(index, child);
@@ -110,13 +89,23 @@ impl Lint<'_> {
 
     /// Checks intervals where they are set, not in each child that inherits them.
     fn intervals(&mut self, route: &Route, parent: Option<&Route>, path: &str, cluster: Cluster) {
+        let inherits_group = parent.is_some_and(|parent| parent.group_interval == route.group_interval);
+        let inherits_repeat = parent.is_some_and(|parent| parent.repeat_interval == route.repeat_interval);
+
+        if !inherits_group || !inherits_repeat {
+            self.repeat_interval(route, path);
+        }
+        if !inherits_group {
+            self.group_interval(route.group_interval, path, cluster);
+        }
+    }
+
+    fn repeat_interval(&mut self, route: &Route, path: &str) {
         let group = route.group_interval;
         let repeat = route.repeat_interval;
-        if parent.is_some_and(|parent| (parent.group_interval, parent.repeat_interval) == (group, repeat)) {
-            return;
-        }
         let text = format_prometheus_duration;
         let at = self.at(path, "repeat_interval");
+
         if repeat < group && is_heartbeat_route(self.config, route) {
             // This is the usual way to get a repeat at every flush.
         } else if repeat < group {
@@ -133,9 +122,14 @@ impl Lint<'_> {
             let really = text(group.saturating_mul(times));
             self.add(Kind::RepeatInterval, &at, what, &format!("notifications are repeated each {really}"));
         }
+    }
+
+    fn group_interval(&mut self, group: Duration, path: &str, cluster: Cluster) {
         let step = cluster.peer_timeout.min(POSITION_STEP_MAX);
         let last_turn = step.saturating_mul(cluster.nodes.saturating_sub(1));
-        if group < last_turn && parent.is_none_or(|parent| parent.group_interval != group) {
+
+        if group < last_turn {
+            let text = format_prometheus_duration;
             let what = format!(
                 "group_interval {} is below {}, the turn of the last of {} nodes ({} x {})",
                 text(group),
@@ -170,32 +164,42 @@ impl Lint<'_> {
 
     fn matchers<'m>(&mut self, matchers: impl Iterator<Item = &'m Matcher>, path: &str) {
         for matcher in matchers {
-            let is_text = matches!(matcher.op(), MatchOp::Equal | MatchOp::NotEqual);
-            if is_text && (matcher.value().contains('|') || matcher.value().contains(".*")) {
-                let at = self.at(path, "matchers");
-                let with = if matcher.op() == MatchOp::Equal { "=~" } else { "!~" };
-                let what = format!("{matcher} compares the whole text: it is no regular expression");
-                self.add(Kind::Matcher, &at, what, &format!("write {with} if alternatives or patterns are meant"));
-            }
-            if !matches_everything(matcher) {
-                continue;
-            }
-            let at = self.at(path, "matchers");
-            let (what, advice) = if matcher.op() == MatchOp::NotRegex {
-                (format!("{matcher} matches nothing"), "remove it, or narrow the expression")
-            } else {
-                (
-                    format!("{matcher} matches everything, also alerts without this label"),
-                    "use .+ if the label must be there",
-                )
-            };
-            self.add(Kind::Matcher, &at, what, advice);
+            self.pattern_as_text(matcher, path);
+            self.wide_expression(matcher, path);
+        }
+    }
+
+    fn pattern_as_text(&mut self, matcher: &Matcher, path: &str) {
+        let is_text = matches!(matcher.op(), MatchOp::Equal | MatchOp::NotEqual);
+        let looks_like_pattern = matcher.value().contains('|') || matcher.value().contains(".*");
+        if !is_text || !looks_like_pattern {
+            return;
+        }
+
+        let at = self.at(path, "matchers");
+        let with = if matcher.op() == MatchOp::Equal { "=~" } else { "!~" };
+        let what = format!("{matcher} compares the whole text: it is no regular expression");
+        self.add(Kind::Matcher, &at, what, &format!("write {with} if alternatives or patterns are meant"));
+    }
+
+    fn wide_expression(&mut self, matcher: &Matcher, path: &str) {
+        if !matches_everything(matcher) {
+            return;
+        }
+
+        let at = self.at(path, "matchers");
+        if matcher.op() == MatchOp::NotRegex {
+            self.add(Kind::Matcher, &at, format!("{matcher} matches nothing"), "remove it, or narrow the expression");
+        } else {
+            let what = format!("{matcher} matches everything, also alerts without this label");
+            self.add(Kind::Matcher, &at, what, "use .+ if the label must be there");
         }
     }
 
     fn receivers(&mut self, config: &Config) {
         let mut used = HashSet::new();
         note_receivers(&config.route, &mut used);
+
         for (index, receiver) in config.receivers.iter().enumerate() {
             if !used.contains(&*receiver.name) {
                 let what = format!("no route uses the receiver {:?}", &*receiver.name);
@@ -204,7 +208,7 @@ impl Lint<'_> {
         }
     }
 
-    /// Hours in one item and working days in another. Nights beside weekends are meant that way.
+    /// Warns of hours in one item and working days in another. Nights beside weekends are meant that way.
     fn time_intervals(&mut self, config: &Config, places: &[Place]) {
         let has_dates = |spec: &Spec| spec.days_of_month.is_some() || spec.months.is_some() || spec.years.is_some();
         let is_hours = |spec: &Spec| spec.times.is_some() && spec.weekdays.is_none() && !has_dates(spec);
@@ -212,6 +216,7 @@ impl Lint<'_> {
             let mut days = spec.weekdays.iter().flatten();
             spec.times.is_none() && !has_dates(spec) && days.any(|days| (1..=4).any(|day| days.contains(day)))
         };
+
         for place in places.iter().filter(|place| place.key == "name" && place.path.contains("time_intervals[")) {
             let Some(interval) = config.time_intervals.get(&place.value) else { continue };
             if interval.specs.iter().any(is_hours) && interval.specs.iter().any(is_working_days) {
@@ -236,7 +241,9 @@ fn are(names: &[&str]) -> String {
 
 fn note_receivers<'c>(route: &'c Route, used: &mut HashSet<&'c str>) {
     used.insert(&route.receiver);
-    route.routes.iter().for_each(|child| note_receivers(child, used));
+    for child in &route.routes {
+        note_receivers(child, used);
+    }
 }
 
 /// Routes without `continue`: alerts that match them do not reach later ones.
@@ -256,6 +263,7 @@ impl<'r> EarlierRoutes<'r> {
     fn add(&mut self, index: usize, route: &'r Route) {
         let is_trivial = |matcher: &Matcher| matcher.op() != MatchOp::NotRegex && matches_everything(matcher);
         let conditions: Vec<&Matcher> = route.matchers.iter().filter(|matcher| !is_trivial(matcher)).collect();
+
         let value = conditions.iter().find(|matcher| matcher.op() == MatchOp::Equal);
         let place = match value {
             Some(matcher) => self.by_value.entry((matcher.name(), matcher.value())).or_default(),
@@ -272,6 +280,7 @@ impl<'r> EarlierRoutes<'r> {
             };
             candidate.conditions.iter().all(is_implied)
         };
+
         let values = later.matchers.iter().flat_map(|given| {
             let values = given.literals().into_iter().flat_map(Literals::iter);
             values.filter_map(|value| self.by_value.get(&(given.name(), value))).flatten()
@@ -298,10 +307,13 @@ const PORTS: [&str; 4] = ["smtp", "submission", "submissions", "smtps"];
 
 /// Mail servers with an invalid port: every mail would fail.
 pub fn unknown_ports(places: &[Place]) -> impl Iterator<Item = Note> {
-    let port_of = |place: &Place| place.value.rsplit_once(':').map(|(_, port)| port.to_owned());
     let servers = places.iter().filter(|place| ["smarthost", "smtp_smarthost"].contains(&place.key.as_str()));
-    servers.filter_map(move |place| {
-        let port = port_of(place).filter(|port| port.parse::<u16>().is_err() && !PORTS.contains(&port.as_str()))?;
+    servers.filter_map(|place| {
+        let (_, port) = place.value.rsplit_once(':')?;
+        if port.parse::<u16>().is_ok() || PORTS.contains(&port) {
+            return None;
+        }
+
         Some(Note {
             kind: Some(Kind::Port),
             line: Some(place.line),
@@ -343,6 +355,7 @@ mod tests {
                 "f:8: route.routes[4]: no alert gets here: route.routes[3] takes all of them",
             ]
         );
+
         let continued = routes.replace("'a=~\"1|2\"']", "'a=~\"1|2\"'], continue: true").replace("  - {}\n", "");
         assert_eq!(warnings(&format!("{continued}{END}")), Vec::<String>::new());
     }
@@ -363,6 +376,7 @@ mod tests {
             warnings(&format!("route:\n  receiver: r\n  routes:\n{route}\n{END}"))
         };
         let reported = |fault: RouteFault| [format!("f:4: route.routes[0].matchers: {fault}")];
+
         for matchers in ["a=b", "expected!=A", "expected=~A.+", "expected=\"\"", "expected=A,expected=B"] {
             assert_eq!(with(matchers), reported(RouteFault::NoNames), "{matchers}");
         }
@@ -420,6 +434,7 @@ mod tests {
                 "route: {{receiver: r}}\n{END}time_intervals: [{{name: n, time_intervals: [{{{hours}{items}}}]}}]"
             ))
         };
+
         assert_eq!(with("}, {weekdays: ['monday:friday']").len(), 1);
         assert_eq!(with(", weekdays: ['monday:friday']").len(), 0);
         assert_eq!(with("}, {weekdays: [saturday, sunday]").len(), 0);

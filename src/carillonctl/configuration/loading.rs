@@ -7,9 +7,9 @@ use std::{
     sync::Arc,
 };
 
-use super::{explain::Note, lint::Kind};
+use super::note::{Kind, Note};
 use crate::{
-    carillonctl::{Context, error::CtlError, server::Server, terminal},
+    carillonctl::{context::Context, error::CtlError, server::Server, terminal},
     config::{
         self, ConfigError, LoadOptions, Loaded, Route, environment,
         places::{Place, line_of, places},
@@ -21,18 +21,33 @@ use crate::{
 /// What is tried in place of a value that a server shows as `$(NAME)`, where that text is not valid.
 const STAND_INS: [&str; 5] = ["http://host/", "host:25", "1", "1s", "null"];
 
+/// Reads a [`file()`] together with that of `--config.extra-file`.
+pub fn load(path: &Path, context: &Context) -> Result<Loaded, CtlError> {
+    file(path, context.globals.extra_file.as_deref(), context)
+}
+
 /// Reads a file, and warns of what is not as on its server. Errors name the file.
 pub fn file(path: &Path, extra_file: Option<&Path>, context: &Context) -> Result<Loaded, CtlError> {
     let text = config::read(path)?;
     let name = path.display().to_string();
     let options = LoadOptions { extra_file: extra_file.map(Path::to_owned), ..context.load_options() };
     let parsed = config::parse(&text, path.parent().unwrap_or(Path::new("")), &options);
+
     let places = places(&text);
-    let warn = |note: Note| terminal::warn(&note.text(&name));
-    unread(&text, &places, context).into_iter().for_each(warn);
+    for note in unread(&text, &places, context) {
+        terminal::warn(&note.text(&name));
+    }
+
     let mut loaded = parsed.map_err(|error| CtlError::Text(format!("{name}: {error}")))?;
-    loaded.warnings.iter().filter(|_| extra_file.is_some()).for_each(|warning| terminal::warn(warning));
-    find_templates(&mut loaded, &places, context).into_iter().for_each(warn);
+    if extra_file.is_some() {
+        for warning in &loaded.warnings {
+            terminal::warn(warning);
+        }
+    }
+    for note in find_templates(&mut loaded, &places, context) {
+        terminal::warn(&note.text(&name));
+    }
+
     Ok(loaded)
 }
 
@@ -45,12 +60,14 @@ pub fn unread(text: &str, places: &[Place], context: &Context) -> Vec<Note> {
         what: what.to_owned(),
         ..Note::default()
     });
+
     let second = yaml::documents(text).get(1).map(|(lines_before, _)| Note {
         kind: Some(Kind::Ambiguous),
         line: u32::try_from(lines_before + 1).ok(),
         what: "a second document begins here, and the server reads only the first".to_owned(),
         ..Note::default()
     });
+
     variables.chain(second).collect()
 }
 
@@ -61,10 +78,12 @@ pub fn find_templates(loaded: &mut Loaded, places: &[Place], context: &Context) 
         let path = format!("templates[{index}]");
         let is_relative = places.iter().any(|place| place.path == path && !place.value.starts_with(['/', '$']));
         let has_files = |pattern: &PathBuf| !Templates::files(slice::from_ref(pattern)).is_empty();
+
         if !is_relative || !has_files(pattern) {
             let moved = || context.globals.template_dirs.iter().filter_map(|dir| moved(pattern, dir));
             *pattern = moved().find(has_files).or_else(|| moved().next()).unwrap_or_else(|| pattern.clone());
         }
+
         if !has_files(pattern) {
             let what = loaded.expansion.hide(&format!("{} matches no file", pattern.display()));
             let allowed = "--template.dir says where the files are in this checkout".to_owned();
@@ -89,36 +108,44 @@ pub async fn running(server: &Server, context: &Context) -> Result<Loaded, CtlEr
         let is_listed = ids.iter().any(|id| **id == *route.id);
         Arc::new(if is_listed { Route { group_by: Vec::new(), group_by_all: false, ..route } } else { route })
     }
+
     let status = server.status().await?.value.config;
     let options = LoadOptions { extra_file: None, ..context.load_options() };
     let parsed = config::parse(&status.original, Path::new(""), &options);
     let mut loaded =
         parsed.or_else(|_| with_stand_ins(&status.original, &LoadOptions { environment: None, ..options }))?;
+
     Arc::make_mut(&mut loaded.config).route = ungroup(&loaded.config.route, &status.ungrouped_routes);
     Ok(loaded)
 }
 
-/// A server writes each key on a line of its own.
+/// Tries [`STAND_INS`] for hidden values until the text is valid. A server writes each key on a line of its own.
 fn with_stand_ins(text: &str, options: &LoadOptions) -> Result<Loaded, ConfigError> {
-    let (mut lines, mut hidden): (Vec<String>, _) = (text.lines().map(str::to_owned).collect(), places(text));
+    let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
+    let mut hidden = places(text);
     hidden.retain(|place| place.value.contains("$(") && !place.key.is_empty());
+
     let mut untried = HashMap::new();
     loop {
         let (message, faults) = match config::parse(&lines.join("\n"), Path::new(""), options) {
             Err(ConfigError::Invalid { message, faults }) => (message, faults),
             other => return other.map(|loaded| Loaded { original: text.into(), ..loaded }),
         };
-        let mut has_changed = false;
-        for place in hidden.iter().filter(|place| {
+
+        let is_faulty = |place: &&Place| {
             faults.iter().any(|fault| fault.line == Some(place.line) || place.path.starts_with(&fault.path))
-        }) {
+        };
+        let mut has_changed = false;
+        for place in hidden.iter().filter(is_faulty) {
             if let Some(line) = lines.get_mut((place.line as usize).saturating_sub(1))
                 && let Some((key, _)) = line.split_once(": ")
                 && let Some(value) = untried.entry(place.line).or_insert_with(|| STAND_INS.iter()).next()
             {
-                (*line, has_changed) = (format!("{key}: {value}"), true);
+                *line = format!("{key}: {value}");
+                has_changed = true;
             }
         }
+
         if !has_changed {
             return Err(ConfigError::Invalid { message, faults });
         }
@@ -135,6 +162,7 @@ mod tests {
         let config = "templates: ['/absent/here/*.tmpl']\nroute: {receiver: r}\n\
                       receivers: [{name: r, slack_configs: [{api_url: 'http://x/', text: '{{ template \"ours\" }}'}]}]";
         let files = [("c.yml", config), ("a.tmpl", "{{ define \"ours\" }}found{{ end }}")];
+
         for (dir, is_found) in [("DIR", true), ("/absent/here=DIR", true), ("/absent=DIR", false)] {
             for command in ["check-config --strict DIR/c.yml", "preview --config.file=DIR/c.yml A"] {
                 let (text, passes) = ctl(&format!("{command} --template.dir={dir}"), &files);

@@ -16,7 +16,7 @@ use crate::{
         clock::Clock,
         storage::{DATABASE, JOURNAL},
     },
-    carillonctl::{Context, args::MigrateArgs, error::CtlError, terminal::Paint},
+    carillonctl::{args::MigrateArgs, context::Context, error::CtlError, terminal::Paint},
     config::{
         self, Loaded,
         places::places,
@@ -107,10 +107,12 @@ struct Finding {
 /// Carillon would not start with these flags and files.
 pub async fn run(args: &MigrateArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let flags: Vec<String> = args.flags.iter().filter(|flag| *flag != "--").cloned().collect();
-    let mut report = Report { findings: Vec::new(), clock: context.clock.clone() };
+    let mut report = Report { findings: Vec::new(), printed: 0, clock: context.clock.clone() };
+
     writeln!(out, "Flags")?;
     let options = report.flags(&flags);
     report.print(out)?;
+
     if let Some(options) = &options {
         match app::rehearse(Options::clone(options)).await {
             Ok(rehearsal) => report.started(&rehearsal, options, out).await?,
@@ -121,17 +123,24 @@ pub async fn run(args: &MigrateArgs, context: &Context, out: &mut dyn Write) -> 
             }
         }
     }
+
+    print_conclusion(&report, out)
+}
+
+fn print_conclusion(report: &Report, out: &mut dyn Write) -> Result<(), CtlError> {
     if report.is_bad() {
         writeln!(out, "\n{}", Paint::of_output().bad("Carillon would not start with these flags and files."))?;
         return Err(CtlError::AlreadyPrinted);
     }
-    if report.findings.iter().any(|(_, finding)| finding.about == TEMPLATE) {
+
+    if report.mentions(TEMPLATE) {
         writeln!(
             out,
             "\nFirst mend the templates named above. Their receivers would get a fallback text, or nothing."
         )?;
     }
-    let has_own_keys = report.findings.iter().any(|(_, finding)| finding.about == WAY_BACK);
+
+    let has_own_keys = report.mentions(WAY_BACK);
     let back = if has_own_keys { "To go back, first remove what is named above." } else { "The way back is the same." };
     writeln!(out, "\nStop Alertmanager, then start carillon with the same flags. {back}")?;
     Ok(())
@@ -149,24 +158,28 @@ fn part_of(error: &StartError) -> &'static str {
 }
 
 struct Report {
-    /// With whether they were printed already.
-    findings: Vec<(bool, Finding)>,
+    findings: Vec<Finding>,
+    /// How many of them were printed already.
+    printed: usize,
     clock: Clock,
 }
 
 impl Report {
     fn add(&mut self, severity: Severity, about: impl Into<String>, text: impl Into<String>) {
-        self.findings.push((false, Finding { severity, about: about.into(), text: text.into() }));
+        self.findings.push(Finding { severity, about: about.into(), text: text.into() });
+    }
+
+    fn mentions(&self, about: &str) -> bool {
+        self.findings.iter().any(|finding| finding.about == about)
     }
 
     fn is_bad(&self) -> bool {
-        self.findings.iter().any(|(_, finding)| finding.severity == Severity::Bad)
+        self.findings.iter().any(|finding| finding.severity == Severity::Bad)
     }
 
     fn print(&mut self, out: &mut dyn Write) -> Result<(), CtlError> {
         let paint = Paint::of_output();
-        for (printed, Finding { severity, about, text }) in self.findings.iter_mut().filter(|(printed, _)| !*printed) {
-            *printed = true;
+        for Finding { severity, about, text } in &self.findings[self.printed..] {
             let mark = match severity {
                 Severity::Good => paint.good("ok  "),
                 Severity::Note => paint.warning("note"),
@@ -174,6 +187,8 @@ impl Report {
             };
             writeln!(out, "  {mark}  {about}: {text}")?;
         }
+
+        self.printed = self.findings.len();
         Ok(())
     }
 
@@ -184,7 +199,10 @@ impl Report {
                 if given.is_empty() {
                     self.add(Severity::Good, "none", "every flag has its default, as in Alertmanager");
                 }
-                given.iter().for_each(|flag| self.flag(flag));
+                for flag in &given {
+                    self.flag(flag);
+                }
+
                 if !options.config_file.exists() && Path::new(DEBIAN_CONFIG).exists() {
                     self.add(Severity::Note, "Debian's package", DEBIAN_FLAGS);
                 }
@@ -206,12 +224,14 @@ impl Report {
         if OWN_FLAGS.contains(&flag.name) {
             return self.add(Severity::Note, WAY_BACK, format!("Alertmanager does not know --{}", flag.name));
         }
+
         if flag.value.is_empty() {
             return self.add(Severity::Good, about, SAME);
         }
         if flag.name == "enable-feature" {
             return self.features(&flag.value);
         }
+
         match FLAG_NOTES.iter().find(|(name, _)| *name == flag.name) {
             Some((_, text)) => {
                 let severity = if text.starts_with(SAME) { Severity::Good } else { Severity::Note };
@@ -233,6 +253,7 @@ impl Report {
 
     async fn started(&mut self, rehearsal: &Rehearsal, options: &Options, out: &mut dyn Write) -> Result<(), CtlError> {
         let Rehearsal { node, advertised } = rehearsal;
+
         writeln!(out, "\nConfiguration {}", options.config_file.display())?;
         let loaded = node.api.config.load_full();
         self.configuration(&loaded, options);
@@ -242,12 +263,14 @@ impl Report {
             }
         }
         self.print(out)?;
+
         writeln!(out, "\nData in {}", options.storage_path.display())?;
         for (file, loss) in node.opened.store.damage() {
             self.add(Severity::Note, "damaged", format!("the server starts, but {file} loses {loss}"));
         }
         self.data(&options.storage_path, &node.opened.state);
         self.print(out)?;
+
         if let (Some(cluster), Some(advertised)) = (&options.cluster, advertised) {
             writeln!(out, "\nCluster")?;
             self.cluster(cluster, *advertised);
@@ -264,6 +287,7 @@ impl Report {
         for warning in loaded.warnings.iter().chain(&loaded.absent_files) {
             self.add(Severity::Note, "warning", warning.clone());
         }
+
         self.sections(loaded, options);
         let has_cluster_tls = options.cluster.as_ref().is_some_and(|cluster| cluster.tls_config.is_some());
         if loaded.original.contains("tls_config") || options.web.config_file.is_some() || has_cluster_tls {
@@ -298,6 +322,7 @@ impl Report {
         } else {
             self.add(Severity::Good, "address", format!("advertises {advertised}"));
         }
+
         if cluster.secret_file.is_some() {
             let text = "Alertmanagers cannot join a node that has it, so both would notify. Set it after the last one is replaced";
             return self.add(Severity::Note, "--cluster.secret-file", text);
@@ -307,11 +332,14 @@ impl Report {
                 "if this node is part of a cluster, add a --cluster.peer, or it is alone until another node dials it";
             return self.add(Severity::Note, "no peers", text);
         }
+
         let text = "this node joins the running Alertmanagers, and shares silences and the notification log with them";
         self.add(Severity::Good, "members", text);
+
         let text = "replace one node at a time. Go on when alertmanager_cluster_members is complete on every node and the \
                     new one has all alerts; alertmanager_cluster_alertmanagers counts those that are left";
         self.add(Severity::Note, "watch", text);
+
         let text = format!(
             "while an Alertmanager is left, a receiver that takes longer than --cluster.peer-timeout ({:?}) is notified \
              twice, as it is now",
@@ -328,6 +356,7 @@ impl Report {
                 "the directory will be created, without silences and without a notification log",
             );
         }
+
         for name in [DATABASE, JOURNAL] {
             if dir.join(name).exists() {
                 self.add(
@@ -340,6 +369,16 @@ impl Report {
         if dir.metadata().is_ok_and(|data| data.permissions().readonly()) {
             self.add(Severity::Bad, "directory", "cannot be written");
         }
+
+        self.silences(dir, state);
+        if self.has_snapshot(dir, "nflog") {
+            let text = format!("{} entries: notifications that were sent are not repeated early", state.nflog.len());
+            self.add(Severity::Good, "nflog", text);
+        }
+        self.other_files(dir);
+    }
+
+    fn silences(&mut self, dir: &Path, state: &State) {
         if self.has_snapshot(dir, "silences") {
             let counts = state.silences.counts(self.clock.now());
             let text = format!(
@@ -348,6 +387,7 @@ impl Report {
             );
             self.add(Severity::Good, "silences", text);
         }
+
         let acknowledgements = state.silences.all().iter().filter(|each| each.acknowledgement().is_some()).count();
         if acknowledgements > 0 {
             let text = format!(
@@ -356,15 +396,11 @@ impl Report {
             );
             self.add(Severity::Note, "silences with ACK!", text);
         }
+
         for silence in state.silences.all().iter().filter(|silence| !silence.is_usable()) {
             let text = "its matchers are invalid: it is kept, but silences nothing";
             self.add(Severity::Note, format!("silence {}", silence.id), text);
         }
-        if self.has_snapshot(dir, "nflog") {
-            let text = format!("{} entries: notifications that were sent are not repeated early", state.nflog.len());
-            self.add(Severity::Good, "nflog", text);
-        }
-        self.other_files(dir);
     }
 
     fn has_snapshot(&mut self, dir: &Path, name: &str) -> bool {
@@ -386,6 +422,7 @@ impl Report {
             .filter(|name| !known.iter().any(|known| name.as_os_str() == *known))
             .collect();
         others.sort();
+
         for name in others {
             self.add(Severity::Note, name.display().to_string(), "not used");
         }
@@ -395,13 +432,14 @@ impl Report {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::carillonctl::args::{Cli, Command};
+    use crate::carillonctl::commands::{Cli, Command};
 
     fn migrate(flags: &[String]) -> (String, bool) {
         let line = [vec!["migrate".to_owned()], flags.to_vec()].concat();
         let action = crate::carillonctl::command_line::read(line, || Ok(Default::default())).unwrap();
         let crate::carillonctl::command_line::Action::Run(cli) = action else { panic!("no command") };
         let Cli { globals, command: Command::Migrate(args) } = *cli else { panic!("another command") };
+
         let mut out = Vec::new();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let result = runtime.block_on(async { run(&args, &Context::new(globals).unwrap(), &mut out).await });
@@ -417,6 +455,7 @@ mod tests {
         fs::write(path("data/silences"), "").unwrap();
         fs::write(path("data/other"), "").unwrap();
         fs::create_dir(path("data/decisions")).unwrap();
+
         let flags = [
             "--cluster.listen-address=127.0.0.1:9094".to_owned(),
             "--cluster.peer=127.0.0.1:9094".to_owned(),
@@ -424,6 +463,7 @@ mod tests {
             format!("--storage.path={}", path("data")),
             "--web.ui-path=x".to_owned(),
         ];
+
         let (text, good) = migrate(&flags);
         assert!(good && !text.contains("decisions") && !text.contains("0 entries"), "{text}");
         for part in [
@@ -438,9 +478,11 @@ mod tests {
             assert!(text.contains(part), "{part}\n{text}");
         }
         assert_eq!(fs::read_dir(path("data")).unwrap().count(), 3, "nothing is written");
+
         fs::write(path("secret"), "0123456789abcdef".repeat(4)).unwrap();
         let (text, _) = migrate(&[&flags[..], &[format!("--cluster.secret-file={}", path("secret"))]].concat());
         assert!(text.contains("Alertmanagers cannot join") && !text.contains("this node joins"), "{text}");
+
         fs::write(path("data/silences"), "damaged").unwrap();
         let (text, good) = migrate(&flags);
         assert!(good && text.contains("damaged: ") && text.contains("silences loses"), "{text}");
@@ -452,15 +494,15 @@ mod tests {
         let path = |name: &str| dir.path().join(name).display().to_string();
         fs::write(path("am.yml"), "route: {receiver: r}\nreceivers: [{name: r}]\n").unwrap();
         fs::write(path("junk"), "junk: [").unwrap();
+
         let with = |flag: &str| {
-            let storage = Some(format!("--storage.path={}", path("data"))).filter(|_| !flag.starts_with("--storage"));
-            migrate(
-                &[format!("--config.file={}", path("am.yml")), flag.to_owned()]
-                    .into_iter()
-                    .chain(storage)
-                    .collect::<Vec<_>>(),
-            )
+            let mut flags = vec![format!("--config.file={}", path("am.yml")), flag.to_owned()];
+            if !flag.starts_with("--storage") {
+                flags.push(format!("--storage.path={}", path("data")));
+            }
+            migrate(&flags)
         };
+
         for (flag, reason) in [
             (format!("--web.config.file={}", path("junk")), "junk"),
             (format!("--cluster.tls-config={}", path("missing")), "missing"),
@@ -473,6 +515,7 @@ mod tests {
             let (text, good) = with(&flag);
             assert!(!good && text.split_once("  BAD   ").unwrap().1.contains(reason), "{flag}\n{text}");
         }
+
         let running = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         for flag in ["web", "cluster"] {
             let (text, good) = with(&format!("--{flag}.listen-address={}", running.local_addr().unwrap()));
@@ -487,13 +530,16 @@ mod tests {
             alert::matcher::{MatchOp, Matcher},
             state::silence::{Silence, Silences},
         };
+
         let dir = tempfile::tempdir().unwrap();
         let config = dir.path().join("am.yml");
         fs::write(&config, "route: {receiver: r}\nreceivers: [{name: r}]\n").unwrap();
+
         let now = Clock::system().now();
         let off = "--silences.disable-acknowledgements";
         let matchers = vec![Matcher::new(MatchOp::Equal, "a", "b").unwrap()];
         let mut silence = Silence::with_matchers("id", matchers, now, now + chrono::TimeDelta::hours(1), now);
+
         for (comment, flag, is_mentioned) in
             [("ACK! mine", None, true), ("see ACK!", None, false), ("ACK!", Some(off), false)]
         {
@@ -503,12 +549,14 @@ mod tests {
             prost::encode_length_delimiter(record.len(), &mut snapshot).unwrap();
             snapshot.extend(record);
             fs::write(dir.path().join("silences"), snapshot).unwrap();
+
             let mut flags = vec![
                 "--cluster.listen-address=".to_owned(),
                 format!("--config.file={}", config.display()),
                 format!("--storage.path={}", dir.path().display()),
             ];
             flags.extend(flag.map(str::to_owned));
+
             let (text, good) = migrate(&flags);
             assert_eq!((good, text.contains(&format!("With {off}"))), (true, is_mentioned), "{text}");
         }

@@ -7,6 +7,7 @@ pub(super) mod heartbeats;
 pub(super) mod lint;
 pub(super) mod loading;
 pub(super) mod migrate;
+pub(super) mod note;
 pub(super) mod own_functions;
 pub(super) mod routes;
 pub(super) mod template;

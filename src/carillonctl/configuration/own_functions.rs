@@ -2,7 +2,7 @@
 
 use std::{fs, path::PathBuf};
 
-use super::explain::Note;
+use super::note::Note;
 use crate::{
     config::{Loaded, places::Place},
     template::{self, Templates},

@@ -8,8 +8,8 @@ use crate::{
         matcher::{MatchOp, ParseMode, parse_matcher},
     },
     carillonctl::{
-        Context,
         args::{RoutesArgs, RoutesCommand, RoutesTestArgs},
+        context::Context,
         error::CtlError,
         parse, terminal,
     },
@@ -41,7 +41,10 @@ async fn root(file: Option<&Path>, context: &Context) -> Result<Arc<Route>, CtlE
         None if !context.has_url() => return Err(CtlError::NoConfig),
         None => super::loading::running(&context.server().await?, context).await?,
     };
-    loaded.warnings.iter().for_each(|warning| terminal::print_to_stderr(&format!("Warning: {warning}")));
+
+    for warning in &loaded.warnings {
+        terminal::print_to_stderr(&format!("Warning: {warning}"));
+    }
     Ok(Arc::clone(&loaded.config.route))
 }
 
@@ -58,12 +61,14 @@ fn test_labels(root: &Route, labels: &Labels, args: &RoutesTestArgs, out: &mut d
     let mut receivers = Vec::new();
     found.collect_receivers(&mut receivers);
     let resolved = receivers.join(",");
+
     if args.tree {
         writeln!(out, "Matching routes:\n.")?;
         draw(&found, "", true, out)?;
         writeln!(out, "\n")?;
     }
     writeln!(out, "{resolved}")?;
+
     if args.verify_receivers.is_empty() || args.verify_receivers == resolved {
         return Ok(());
     }
@@ -81,6 +86,7 @@ fn labels(args: &[String], mode: ParseMode) -> Result<Labels, CtlError> {
         }
         labels.insert(matcher.name().to_owned(), matcher.value().to_owned());
     }
+
     labels.retain(|_, value| !value.is_empty());
     Ok(Labels::from_pairs(labels))
 }
@@ -120,6 +126,7 @@ fn matching(route: &Route, labels: &Labels) -> Option<Drawn> {
     if !route.matchers.matches(labels) {
         return None;
     }
+
     let mut children = Vec::new();
     for child in &route.routes {
         if let Some(found) = matching(child, labels) {
@@ -129,13 +136,14 @@ fn matching(route: &Route, labels: &Labels) -> Option<Drawn> {
             }
         }
     }
+
     let name = name(route);
-    Some(if children.is_empty() {
-        let receiver = route.receiver.to_string();
-        Drawn { line: format!("{name}  receiver: {receiver}"), receiver: Some(receiver), children }
-    } else {
-        Drawn { line: name, receiver: None, children }
-    })
+    if !children.is_empty() {
+        return Some(Drawn { line: name, receiver: None, children });
+    }
+
+    let receiver = route.receiver.to_string();
+    Some(Drawn { line: format!("{name}  receiver: {receiver}"), receiver: Some(receiver), children })
 }
 
 /// The routes whose receivers get an alert.
@@ -147,12 +155,20 @@ pub fn targets<'r>(root: &'r Route, labels: &Labels) -> Vec<&'r Route> {
             break;
         }
     }
+
     if found.is_empty() { vec![root] } else { found }
 }
 
+/// The route and all below it, each before its children.
+pub fn all_routes(route: &Route) -> Vec<&Route> {
+    std::iter::once(route).chain(route.routes.iter().flat_map(|child| all_routes(child))).collect()
+}
+
 fn draw(node: &Drawn, indent: &str, last: bool, out: &mut dyn Write) -> Result<(), CtlError> {
-    let (branch, below) = if last { ("└── ", "    ") } else { ("├── ", "│   ") };
+    let branch = if last { "└── " } else { "├── " };
     writeln!(out, "{indent}{branch}{}", node.line)?;
+
+    let below = if last { "    " } else { "│   " };
     let indent = format!("{indent}{below}");
     for (index, child) in node.children.iter().enumerate() {
         draw(child, &indent, index + 1 == node.children.len(), out)?;
@@ -219,6 +235,7 @@ Routing tree:
         let root = root(FILE, ParseMode::Fallback).unwrap();
         let labels = labels(&["a=b".to_owned(), "c=d".to_owned(), "z=y".to_owned()], ParseMode::Fallback).unwrap();
         assert!(tested(&root, &labels, Some("x,x")).1);
+
         let (text, good) = tested(&root, &labels, Some("x"));
         assert!(text.ends_with("\n\n\nx,x\nWARNING: Expected receivers did not match resolved receivers.\n"), "{text}");
         assert!(!good);
@@ -231,6 +248,7 @@ Routing tree:
                 .map(|labels| labels.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>())
                 .map_err(|error| error.to_string())
         };
+
         assert_eq!(parsed(&["b=1", "a=\"x y\"", "b=2", "c="]), Ok(vec!["a=x y".to_owned(), "b=2".to_owned()]));
         assert_eq!(parsed(&["a=~b"]), Err("Labels must be specified as key=value pairs".to_owned()));
         assert!(parsed(&["a"]).unwrap_err().starts_with("Failed to parse labels: "));
@@ -244,6 +262,7 @@ Routing tree:
                 let root = root(&case.config, mode(name));
                 let drawn = root.as_ref().map_or("rejected".to_owned(), |root| shown(root).trim_end().to_owned());
                 assert_eq!(drawn, text(get(golden, "show")), "{file} {name}");
+
                 let Some(root) = root else { continue };
                 for (case_name, pairs) in &case.labels {
                     let labels = Labels::from_pairs(pairs.iter().filter(|(_, value)| !value.is_empty()));

@@ -31,6 +31,7 @@ fn render(args: &RenderArgs, clock: &Clock) -> Result<String, CtlError> {
         Some(path) => read(path)?,
         None => example(clock),
     };
+
     Ok(match args.kind {
         TemplateKind::Text => templates.text(&args.text, &data)?,
         TemplateKind::Html => templates.html(&args.text, &data)?,
@@ -49,6 +50,7 @@ fn example(clock: &Clock) -> Data {
         let at = now.checked_sub_signed(TimeDelta::minutes(minutes)).unwrap_or(now);
         at.to_rfc3339_opts(SecondsFormat::AutoSi, true)
     };
+
     let common = json!({"commonlabelkey1": "commonlabelvalue1", "commonlabelkey2": "commonlabelvalue2"});
     let common_annotations = json!({
         "commonannotationkey1": "commonannotationvalue1",
@@ -61,6 +63,7 @@ fn example(clock: &Clock) -> Data {
         }
         all
     };
+
     let data = json!({
         "receiver": "receiver",
         "status": "alertstatus",
@@ -89,6 +92,7 @@ fn example(clock: &Clock) -> Data {
         "commonAnnotations": common_annotations,
         "externalURL": "https://example.com",
     });
+
     // Cannot fail, as the test shows.
     Data::from_json(&data.to_string()).unwrap_or_default()
 }
@@ -122,6 +126,7 @@ mod tests {
     fn html_is_escaped_and_data_is_read_from_a_file() {
         let file = tempfile::NamedTempFile::new().unwrap();
         fs::write(file.path(), r#"{"receiver": "<r>"}"#).unwrap();
+
         let mut args = args("<b>{{ .Receiver }}</b>", TemplateKind::Html);
         args.data = Some(file.path().to_owned());
         assert_eq!(render(&args, &clock()).unwrap(), "<b>&lt;r&gt;</b>");
@@ -131,6 +136,7 @@ mod tests {
     fn the_shipped_templates_are_known() {
         let subject = render(&args(r#"{{ template "__subject" . }}"#, TemplateKind::Text), &clock()).unwrap();
         assert_eq!(subject, "[ALERTSTATUS] grouplabelvalue1 grouplabelvalue2 ");
+
         let error = render(&args(r#"{{ template "other" . }}"#, TemplateKind::Text), &clock()).unwrap_err();
         assert!(error.to_string().ends_with(r#"template "other" not defined"#), "{error}");
     }

@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use super::{explain::Note, lint::Kind};
+use super::note::{Kind, Note};
 use crate::{
     alert::Labels,
     base::{clock::Clock, random::Random},
@@ -30,6 +30,7 @@ pub async fn faults(config: &Config, templates: &Arc<Templates>, clock: &Clock, 
                 fault = resolved.map(|fault| format!("when all alerts are resolved: {fault}"));
             }
             let Some(fault) = fault else { continue };
+
             let path = format!("receivers[{at}].{}_configs[{}]", integration.kind, integration.index);
             notes.push(Note {
                 kind: Some(Kind::Template),
@@ -55,6 +56,7 @@ async fn fault(
     // An error here is no template's: certificates may exist only on the server.
     let notifier =
         trial::integration(config, templates, (clock, &random), Pacers::default(), String::new(), dry_run).ok()?;
+
     let labels = [("alertname", "Sample"), ("instance", "host:9100"), ("job", "node"), ("severity", "warning")];
     let trial = Trial {
         receiver,
@@ -66,6 +68,7 @@ async fn fault(
     };
     let notification = trial.notification(clock.now());
     let outcome = tokio::time::timeout(TIMEOUT, notifier.notify(&notification)).await.ok()?;
+
     let is_of_template = |error: &String| error.contains("failed to template") || error.starts_with("execute ");
     notification.faults.text().or_else(|| outcome.err().map(|error| error.message).filter(is_of_template))
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::{ALERTMANAGER, Asked, Delivery, Member, Node};
+use super::answers::{ALERTMANAGER, Asked, Delivery, Failure, Member, Node};
 
 /// A larger offset makes times in logs and notifications misleading.
 const CLOCK_OFFSET_MS_MAX: i64 = 1000;
@@ -23,11 +23,13 @@ pub(in crate::carillonctl) struct Problem {
 pub(in crate::carillonctl) fn problems(asked: &[Asked]) -> Vec<Problem> {
     let mut found = Found::default();
     found.unreachable(asked);
+
     let nodes: Vec<(&str, &Node)> =
         asked.iter().filter_map(|asked| Some((asked.url.as_str(), asked.answer.as_ref().ok()?))).collect();
     found.states(&nodes);
     found.unknown_members(&nodes);
     found.addresses(&nodes);
+
     for (_, node) in &nodes {
         for member in node.members.iter().filter(|member| !member.is_self) {
             found.connection(node, member, &nodes);
@@ -35,12 +37,14 @@ pub(in crate::carillonctl) fn problems(asked: &[Asked]) -> Vec<Problem> {
     }
     found.clocks(&nodes);
     found.order(&nodes);
+
     // Two programs have two versions, which is no problem during a migration.
     let (alertmanagers, others): (Vec<_>, Vec<_>) =
         nodes.iter().copied().partition(|(_, node)| node.program == ALERTMANAGER);
     found.versions(&alertmanagers);
     found.versions(&others);
     found.configurations(&nodes);
+
     found.0
 }
 
@@ -57,17 +61,16 @@ impl Found {
 
     fn unreachable(&mut self, asked: &[Asked]) {
         for Asked { url, answer } in asked {
-            let Err(why) = answer else { continue };
-            if why.contains("answered 401") || why.contains("answered 403") {
-                self.add(
+            match answer {
+                Ok(_) => {}
+                Err(Failure::NeedsLogin(_)) => self.add(
                     format!("{url} refuses the request: it needs a login"),
                     "Give one in the URL, or with --http.config.file.",
-                );
-            } else {
-                self.add(
+                ),
+                Err(Failure::Other(why)) => self.add(
                     format!("{url} does not answer: {}", why.lines().next().unwrap_or_default()),
                     "Check whether the process runs, and whether this is its --web.listen-address and prefix.",
-                );
+                ),
             }
         }
     }
@@ -75,59 +78,76 @@ impl Found {
     fn states(&mut self, nodes: &[(&str, &Node)]) {
         let mut by_name: BTreeMap<&str, &str> = BTreeMap::new();
         for (url, node) in nodes {
-            match node.status.as_str() {
-                "ready" => {}
-                "disabled" => self.add(
-                    format!("{url} runs without a cluster"),
-                    "Start it with --cluster.listen-address and a --cluster.peer for each other node.",
-                ),
-                other => self.add(
-                    format!("{} is {other}: it does not notify yet", node.name),
-                    "Wait a minute. If it stays so, it cannot reach its peers: see the connections below.",
-                ),
-            }
-            if node.store_degraded {
-                self.add(
-                    format!("{} cannot write to its disk: what it holds would not survive a restart", named(url, node)),
-                    "Check whether the disk of --storage.path is full or read-only; the log has the reason.",
-                );
-            }
-            if node.turns_alerts_away {
-                self.add(
-                    format!("alerts are being turned away by {}: their sender may not post", named(url, node)),
-                    "Let the sender post to the node directly, or give it a login from send_only_users.",
-                );
-            }
-            if node.reload_failed {
-                self.add(
-                    format!(
-                        "the last reload failed on {}: it runs an older file, and may not start again",
-                        named(url, node)
-                    ),
-                    "Its log has the reason, as has carillonctl check-config. Mend the file, and reload.",
-                );
-            }
-            for Delivery { integration, error } in &node.deliveries {
-                let Some(error) = error else { continue };
-                if integration.is_empty() {
-                    self.add(
-                        format!("{} could not test the receiver: {error}", named(url, node)),
-                        "A test needs a login, or the server's flag --web.enable-receiver-test.",
-                    );
-                } else {
-                    self.add(
-                        format!("{} cannot deliver to {integration}: {error}", named(url, node)),
-                        "Check the secret files and the network of this node. It sends when the nodes before it fail.",
-                    );
-                }
-            }
+            self.status(url, node);
+            self.health(url, node);
+            self.deliveries(url, node);
+
             if node.name.is_empty() {
                 continue;
             }
-            if let Some(first) = by_name.insert(&node.name, url).filter(|first| first != url) {
+            if let Some(first) = by_name.insert(&node.name, url)
+                && first != *url
+            {
                 self.add(
                     format!("{first} and {url} are one node, {}", node.name),
                     "Give each node's own URL, not that of a load balancer.",
+                );
+            }
+        }
+    }
+
+    fn status(&mut self, url: &str, node: &Node) {
+        match node.status.as_str() {
+            "ready" => {}
+            "disabled" => self.add(
+                format!("{url} runs without a cluster"),
+                "Start it with --cluster.listen-address and a --cluster.peer for each other node.",
+            ),
+            other => self.add(
+                format!("{} is {other}: it does not notify yet", node.name),
+                "Wait a minute. If it stays so, it cannot reach its peers: see the connections below.",
+            ),
+        }
+    }
+
+    fn health(&mut self, url: &str, node: &Node) {
+        if node.store_degraded {
+            self.add(
+                format!("{} cannot write to its disk: what it holds would not survive a restart", named(url, node)),
+                "Check whether the disk of --storage.path is full or read-only; the log has the reason.",
+            );
+        }
+
+        if node.turns_alerts_away {
+            self.add(
+                format!("alerts are being turned away by {}: their sender may not post", named(url, node)),
+                "Let the sender post to the node directly, or give it a login from send_only_users.",
+            );
+        }
+
+        if node.reload_failed {
+            self.add(
+                format!(
+                    "the last reload failed on {}: it runs an older file, and may not start again",
+                    named(url, node)
+                ),
+                "Its log has the reason, as has carillonctl check-config. Mend the file, and reload.",
+            );
+        }
+    }
+
+    fn deliveries(&mut self, url: &str, node: &Node) {
+        for Delivery { integration, error } in &node.deliveries {
+            let Some(error) = error else { continue };
+            if integration.is_empty() {
+                self.add(
+                    format!("{} could not test the receiver: {error}", named(url, node)),
+                    "A test needs a login, or the server's flag --web.enable-receiver-test.",
+                );
+            } else {
+                self.add(
+                    format!("{} cannot deliver to {integration}: {error}", named(url, node)),
+                    "Check the secret files and the network of this node. It sends when the nodes before it fail.",
                 );
             }
         }
@@ -141,6 +161,7 @@ impl Found {
         let has_alertmanager = clustered().any(|(_, node)| node.program == ALERTMANAGER);
         let sealed =
             if has_alertmanager { " Alertmanager cannot join nodes that have a --cluster.secret-file." } else { "" };
+
         for (_, node) in clustered() {
             for name in all.iter().filter(|name| !node.members.iter().any(|member| member.name == **name)) {
                 self.add(
@@ -160,6 +181,7 @@ impl Found {
         for member in nodes.iter().flat_map(|(_, node)| &node.members).filter(|member| member.state == "alive") {
             names.entry(&member.address).or_default().insert(&member.name);
         }
+
         for (address, names) in names.iter().filter(|(_, names)| names.len() > 1) {
             self.add(
                 format!("several nodes advertise {address}: {}", list(names)),
@@ -174,6 +196,7 @@ impl Found {
         let to = &member.name;
         let at = &member.address;
         let answers = nodes.iter().any(|(_, other)| other.name == *to);
+
         if member.state == "down" || member.state == "suspect" {
             let advice = if answers {
                 format!(
@@ -184,6 +207,7 @@ impl Found {
             };
             return self.add(format!("{from} sees {to} as {}", member.state), advice);
         }
+
         match (member.udp, member.tcp) {
             (Some(false), Some(false)) => self.add(
                 format!("{from} and {to} cannot reach each other, neither by UDP nor by TCP"),
@@ -201,15 +225,21 @@ impl Found {
             ),
             _ => {}
         }
-        match member.last_exchange_seconds {
-            // With Alertmanagers, state is exchanged with only one of them each minute.
-            Some(seconds) if seconds > EXCHANGE_S_MAX && member.program != ALERTMANAGER => self.add(
+
+        // With Alertmanagers, state is exchanged with only one of them each minute.
+        if let Some(seconds) = member.last_exchange_seconds
+            && seconds > EXCHANGE_S_MAX
+            && member.program != ALERTMANAGER
+        {
+            self.add(
                 format!("{from} and {to} have not compared states for {seconds:.0} s"),
                 "Their TCP connections do not finish: check the logs and the load of both.",
-            ),
-            _ => {}
+            );
         }
-        if let Some(lag) = member.unacknowledged_deltas.filter(|lag| *lag > UNACKNOWLEDGED_MAX) {
+
+        if let Some(lag) = member.unacknowledged_deltas
+            && lag > UNACKNOWLEDGED_MAX
+        {
             self.add(
                 format!("{to} lags behind {from} by {lag} changes"),
                 format!("Check whether {to} has enough CPU, and whether its disk and network are fast enough."),
@@ -217,7 +247,7 @@ impl Found {
         }
     }
 
-    /// Each pair once.
+    /// Reports clocks that differ, once for each pair of nodes.
     fn clocks(&mut self, nodes: &[(&str, &Node)]) {
         let mut reported = BTreeSet::new();
         for (_, node) in nodes {
@@ -225,12 +255,13 @@ impl Found {
                 let Some(offset) = member.clock_offset_milliseconds.filter(|ms| ms.abs() > CLOCK_OFFSET_MS_MAX) else {
                     continue;
                 };
+
                 let low = node.name.as_str().min(&member.name);
                 let high = node.name.as_str().max(&member.name);
                 if reported.insert((low.to_owned(), high.to_owned())) {
                     let seconds = offset.unsigned_abs() / 1000;
-                    let (ahead, behind) =
-                        if offset > 0 { (&member.name, &node.name) } else { (&node.name, &member.name) };
+                    let ahead = if offset > 0 { &member.name } else { &node.name };
+                    let behind = if offset > 0 { &node.name } else { &member.name };
                     self.add(
                         format!("the clock of {ahead} is {seconds} s ahead of that of {behind}"),
                         "Set both by NTP. With three nodes or more, the log of the one with the wrong clock says so.",
@@ -249,6 +280,7 @@ impl Found {
             order.sort_unstable();
             views.entry(order.into_iter().map(|(_, name)| name).collect()).or_default().push(&node.name);
         }
+
         if views.len() > 1 {
             let views: Vec<String> =
                 views.iter().map(|(order, who)| format!("{}: {}", who.join(" and "), order.join(", "))).collect();
@@ -263,12 +295,9 @@ impl Found {
         let mut versions: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
         for (url, node) in nodes {
             let own = format!("{} {}", node.version, node.revision);
-            versions.entry(own.trim().to_owned()).or_default().insert(if node.name.is_empty() {
-                url
-            } else {
-                &node.name
-            });
+            versions.entry(own.trim().to_owned()).or_default().insert(named(url, node));
         }
+
         if versions.len() > 1 {
             let versions: Vec<String> =
                 versions.iter().map(|(version, who)| format!("{version}: {}", list(who))).collect();
@@ -283,17 +312,21 @@ impl Found {
         let mut hashes: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
         for (url, node) in nodes {
             if let Some(hash) = &node.config_hash {
-                hashes.entry(hash).or_default().insert(if node.name.is_empty() { url } else { &node.name });
+                hashes.entry(hash).or_default().insert(named(url, node));
             }
         }
+
         if hashes.len() > 1 {
-            if [true, false]
-                .iter()
-                .all(|wanted| nodes.iter().any(|(_, node)| (node.program == ALERTMANAGER) == *wanted))
-            {
-                self.add("Carillon and Alertmanager share a cluster but not their file, which can swallow real pages".to_owned(),
-"Each node skips what another has notified, even if that went to a test URL. For a trial, stop the Carillon node and start it with --shadow.of instead.");
+            let has_alertmanager = nodes.iter().any(|(_, node)| node.program == ALERTMANAGER);
+            let has_carillon = nodes.iter().any(|(_, node)| node.program != ALERTMANAGER);
+            if has_alertmanager && has_carillon {
+                self.add(
+                    "Carillon and Alertmanager share a cluster but not their file, which can swallow real pages",
+                    "Each node skips what another has notified, even if that went to a test URL. For a trial, stop \
+                     the Carillon node and start it with --shadow.of instead.",
+                );
             }
+
             let groups: Vec<String> = hashes.values().map(list).collect();
             self.add(
                 format!("the nodes have different configurations ({})", groups.join(" / ")),
@@ -314,6 +347,7 @@ fn list(names: &BTreeSet<&str>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::carillonctl::error::ServerError;
 
     fn member(name: &str, is_self: bool, position: u64) -> Member {
         Member {
@@ -368,9 +402,12 @@ mod tests {
     fn an_alertmanager_among_the_nodes_is_no_problem() {
         let found = problems_after(|asked| {
             let alertmanager = node(asked, 2);
-            (alertmanager.program, alertmanager.version) = (ALERTMANAGER, "0.33.1".to_owned());
+            alertmanager.program = ALERTMANAGER;
+            alertmanager.version = "0.33.1".to_owned();
+
             let member = &mut node(asked, 0).members[2];
-            (member.program, member.last_exchange_seconds) = (ALERTMANAGER.to_owned(), Some(110.0));
+            member.program = ALERTMANAGER.to_owned();
+            member.last_exchange_seconds = Some(110.0);
         });
         assert_eq!(found, Vec::<String>::new());
     }
@@ -382,7 +419,7 @@ mod tests {
             ["several nodes advertise a:9094: a, b"]
         );
         assert_eq!(
-            problems_after(|asked| asked[1].answer = Err("refused\nmore".to_owned())),
+            problems_after(|asked| asked[1].answer = Err(Failure::Other("refused\nmore".to_owned()))),
             ["http://b does not answer: refused"]
         );
         assert_eq!(
@@ -393,6 +430,7 @@ mod tests {
             problems_after(|asked| node(asked, 0).members[1].tcp = Some(false)),
             ["a cannot connect to b by TCP"]
         );
+
         assert_eq!(
             problems_after(|asked| {
                 node(asked, 0).members[1].clock_offset_milliseconds = Some(5000);
@@ -400,6 +438,7 @@ mod tests {
             }),
             ["the clock of b is 5 s ahead of that of a"]
         );
+
         assert_eq!(
             problems_after(|asked| node(asked, 2).config_hash = Some("18".to_owned())),
             ["the nodes have different configurations (a, b / c)"]
@@ -408,6 +447,7 @@ mod tests {
             problems_after(|asked| node(asked, 2).version = "2".to_owned()),
             ["the nodes run different versions (1: a, b; 2: c)"]
         );
+
         assert_eq!(
             problems_after(|asked| node(asked, 0).members[2].unacknowledged_deltas = Some(5000)),
             ["c lags behind a by 5000 changes"]
@@ -420,6 +460,7 @@ mod tests {
             problems_after(|asked| node(asked, 0).status = "settling".to_owned()),
             ["a is settling: it does not notify yet"]
         );
+
         assert_eq!(
             problems_after(|asked| {
                 let again = node(asked, 0).clone();
@@ -427,6 +468,20 @@ mod tests {
             }),
             ["http://a and http://lb are one node, a"]
         );
+    }
+
+    #[test]
+    fn only_the_status_tells_that_a_login_is_needed() {
+        let after_status = |status| {
+            let body = ": the upstream answered 401".to_owned();
+            let error = ServerError::Refused { what: "no".to_owned(), asked: String::new(), status, body };
+            problems_after(|asked| asked[1].answer = Err(error.into()))
+        };
+
+        for status in [401, 403] {
+            assert_eq!(after_status(status), ["http://b refuses the request: it needs a login"]);
+        }
+        assert_eq!(after_status(502), ["http://b does not answer: no"]);
     }
 
     #[test]
@@ -446,8 +501,10 @@ mod tests {
     fn a_node_that_answers_is_not_to_be_restarted() {
         let mut asked = cluster();
         node(&mut asked, 0).members[1].state = "down".to_owned();
+
         let advice = |asked: &[Asked]| problems(asked)[0].advice.clone();
         assert!(advice(&asked).starts_with("b is up"), "{}", advice(&asked));
+
         asked.remove(1);
         assert!(advice(&asked).starts_with("Start b again"), "{}", advice(&asked));
     }

@@ -4,7 +4,10 @@ use std::{collections::BTreeSet, io::Write};
 
 use serde_json::json;
 
-use super::{ALERTMANAGER, Asked, CARILLON, Member, Node, examine::Problem};
+use super::{
+    answers::{ALERTMANAGER, Asked, CARILLON, Member, Node},
+    examine::Problem,
+};
 use crate::carillonctl::{
     error::CtlError,
     table::Table,
@@ -16,7 +19,7 @@ pub(super) fn json(asked: &[Asked], problems: &[Problem], out: &mut dyn Write) -
         .iter()
         .map(|asked| match &asked.answer {
             Ok(node) => json!({ "url": asked.url, "node": node }),
-            Err(error) => json!({ "url": asked.url, "error": error }),
+            Err(error) => json!({ "url": asked.url, "error": error.to_string() }),
         })
         .collect();
     Ok(writeln!(out, "{}", json!({ "nodes": nodes, "problems": problems }))?)
@@ -32,6 +35,7 @@ pub(super) fn text(
     let names = Names::of(asked);
     let asked = &asked.iter().map(|asked| names.shortened(asked)).collect::<Vec<_>>();
     write!(out, "{}", nodes(asked))?;
+
     let answers: Vec<&Node> = asked.iter().filter_map(|asked| asked.answer.as_ref().ok()).collect();
     if answers.iter().any(|node| node.members.len() > 1) {
         writeln!(out, "\nWhat each node (row) gets from the others:\n{}", reach(&answers).trim_end_matches('\n'))?;
@@ -39,27 +43,45 @@ pub(super) fn text(
             write!(out, "\n{}", pairs(&answers))?;
         }
     }
+
     let ours = running(CARILLON, &answers);
     let theirs = running(ALERTMANAGER, &answers);
     if !ours.is_empty() && !theirs.is_empty() {
         writeln!(out, "\nCarillon: {}. Alertmanager: {}.", ours.join(", "), theirs.join(", "))?;
     }
-    let delivers =
-        |node: &&&Node| !node.deliveries.is_empty() && node.deliveries.iter().all(|each| each.error.is_none());
-    for node in answers.iter().filter(delivers) {
-        let integrations: Vec<&str> = node.deliveries.iter().map(|each| each.integration.as_str()).collect();
-        let name = if node.name.is_empty() { "The node" } else { &node.name };
-        write!(out, "\n{}", wrapped(&format!("{name} delivers to {}.", integrations.join(", ")), ""))?;
-    }
-    // A URL that does not answer may be that of any of them.
+
+    print_deliveries(&answers, out)?;
+
+    // A URL that does not answer may belong to any of the members that were not asked.
     let unasked = unasked(&answers);
     if unasked.len() > asked.len() - answers.len() {
         let text = format!("Not asked: {}. Give their addresses to see their side.", unasked.join(", "));
         write!(out, "\n{}", wrapped(&text, ""))?;
     }
+
+    print_problems(problems, &names, paint, out)
+}
+
+/// Names the nodes whose test notifications have all arrived.
+fn print_deliveries(nodes: &[&Node], out: &mut dyn Write) -> Result<(), CtlError> {
+    for node in nodes {
+        let delivers = !node.deliveries.is_empty() && node.deliveries.iter().all(|each| each.error.is_none());
+        if !delivers {
+            continue;
+        }
+
+        let integrations: Vec<&str> = node.deliveries.iter().map(|each| each.integration.as_str()).collect();
+        let name = if node.name.is_empty() { "The node" } else { &node.name };
+        write!(out, "\n{}", wrapped(&format!("{name} delivers to {}.", integrations.join(", ")), ""))?;
+    }
+    Ok(())
+}
+
+fn print_problems(problems: &[Problem], names: &Names<'_>, paint: Paint, out: &mut dyn Write) -> Result<(), CtlError> {
     if problems.is_empty() {
         return Ok(writeln!(out, "\n{}", paint.good("No problem found."))?);
     }
+
     writeln!(out, "\n{}", paint.bad(&format!("{} problem(s):", problems.len())))?;
     for Problem { what, advice } in problems {
         let what = wrapped(&format!("- {}.", names.shorten(what)), "  ");
@@ -75,6 +97,7 @@ impl<'a> Names<'a> {
     fn of(asked: &'a [Asked]) -> Self {
         let nodes = asked.iter().filter_map(|asked| asked.answer.as_ref().ok());
         let names: BTreeSet<&str> = nodes.flat_map(|node| &node.members).map(|member| member.name.as_str()).collect();
+
         let is_ulid =
             |name: &str| name.len() == 26 && name.bytes().all(|c| c.is_ascii_digit() || c.is_ascii_uppercase());
         let generated = names.into_iter().filter(|name| is_ulid(name) || uuid::Uuid::try_parse(name).is_ok());
@@ -89,7 +112,9 @@ impl<'a> Names<'a> {
         let mut answer = asked.answer.clone();
         if let Ok(node) = &mut answer {
             node.name = self.shorten(&node.name);
-            node.members.iter_mut().for_each(|member| member.name = self.shorten(&member.name));
+            for member in &mut node.members {
+                member.name = self.shorten(&member.name);
+            }
         }
         Asked { url: asked.url.clone(), answer }
     }
@@ -98,11 +123,13 @@ impl<'a> Names<'a> {
 fn nodes(asked: &[Asked]) -> String {
     let mut table = Table::default();
     table.row(["Node", "URL", "State", "Position", "Members", "Version", "Config"]);
+
     for Asked { url, answer } in asked {
         let Ok(node) = answer else {
             table.row(["?", url, "no answer", "", "", "", ""]);
             continue;
         };
+
         let position = node.members.iter().find(|member| member.is_self).and_then(|own| own.position);
         let version = match node.revision.strip_prefix("carillon-") {
             Some(own) => format!("Carillon {}", own.split(['+', ' ']).next().unwrap_or(own)),
@@ -110,12 +137,13 @@ fn nodes(asked: &[Asked]) -> String {
         };
         let hash =
             node.config_hash.as_deref().map_or("?", |hash| hash.get(hash.len().saturating_sub(6)..).unwrap_or(hash));
+
         let all = node.members.len();
         let up = node.members.iter().filter(|member| member.state != "down").count();
-        let position = shown(position);
         let members = if up == all { all.to_string() } else { format!("{up} of {all}") };
-        table.row([&*node.name, url, &node.status, &position, &members, &version, hash]);
+        table.row([&*node.name, url, &node.status, &shown(position), &members, &version, hash]);
     }
+
     table.text()
 }
 
@@ -129,6 +157,7 @@ fn reach(nodes: &[&Node]) -> String {
         nodes.iter().flat_map(|node| node.members.iter().map(|member| member.name.as_str())).collect();
     let mut table = Table::default();
     table.row(std::iter::once("").chain(known.iter().copied()));
+
     for node in nodes.iter().filter(|node| !node.name.is_empty()) {
         let cells = known.iter().map(|name| {
             let member = node.members.iter().find(|member| member.name == **name);
@@ -137,6 +166,7 @@ fn reach(nodes: &[&Node]) -> String {
         let cells: Vec<String> = std::iter::once(node.name.clone()).chain(cells).collect();
         table.row(cells.iter().map(String::as_str));
     }
+
     table.text()
 }
 
@@ -144,6 +174,7 @@ fn cell(member: &Member) -> String {
     if member.is_self {
         return "itself".to_owned();
     }
+
     match (member.state.as_str(), member.udp, member.tcp) {
         ("down" | "suspect", ..) => member.state.clone(),
         (_, None, None) => "known".to_owned(),
@@ -172,6 +203,7 @@ fn pairs(nodes: &[&Node]) -> String {
         "Unacknowledged",
         "Version",
     ]);
+
     for node in nodes {
         for member in node.members.iter().filter(|member| !member.is_self) {
             table.row([
@@ -187,6 +219,7 @@ fn pairs(nodes: &[&Node]) -> String {
             ]);
         }
     }
+
     table.text()
 }
 

@@ -1,49 +1,6 @@
 //! The commands about what has happened: `why`, `report` and `replay`.
 
+mod period;
 pub(super) mod replay;
 pub(super) mod report;
 pub(super) mod why;
-
-use crate::{
-    base::{
-        clock::{Time, delta},
-        time_zones::Tz,
-    },
-    carillonctl::error::CtlError,
-    go::text::{parse_prometheus_duration, parse_time},
-};
-
-/// The flags of `report` and `replay`.
-#[derive(Debug, clap::Args)]
-pub struct PeriodArgs {
-    /// The start: so long ago, or a time such as 2026-01-02T03:04:05Z. By default a week before the end.
-    #[arg(long, value_name = "WHEN")]
-    since: Option<String>,
-    /// The end, in the same forms. By default now.
-    #[arg(long, value_name = "WHEN")]
-    until: Option<String>,
-    /// The labels by which the second table counts, separated by commas.
-    #[arg(long, value_name = "LABEL", default_value = "alertname")]
-    by: String,
-    /// The hours that count as night.
-    #[arg(long, value_name = "FROM-TO", default_value = "22:00-07:00")]
-    night: String,
-    /// The zone of times and nights, such as Europe/Berlin. By default this machine's.
-    #[arg(long = "time-zone", value_name = "ZONE")]
-    zone: Option<String>,
-    /// Print CSV.
-    #[arg(long)]
-    csv: bool,
-}
-
-fn zone(given: Option<&String>) -> String {
-    given.cloned().unwrap_or_else(|| Tz::named_like_local().unwrap_or(Tz::UTC).name().to_owned())
-}
-
-fn moment(flag: &str, text: &str, now: Time) -> Result<Time, CtlError> {
-    let ago = parse_prometheus_duration(text).ok().and_then(|ago| now.checked_sub_signed(delta(ago)));
-    let wrong = || {
-        CtlError::Text(format!("--{flag}: {text:?} is neither a duration like 7d nor a time like 2026-01-02T03:04:05Z"))
-    };
-    ago.or_else(|| parse_time(text).ok()).ok_or_else(wrong)
-}

@@ -2,15 +2,15 @@
 
 use std::{io::Write, time::Duration};
 
-use super::{PeriodArgs, moment, zone};
+use super::period::{PeriodArgs, moment};
 use crate::{
     alert::label_set,
     carillonctl::{
-        Context, args::Output, error::CtlError, parse, rehearsing::length, server::Pair, table::Table,
-        terminal::wrapped,
+        args::Output, context::Context, error::CtlError, parse, rehearsing::wording::length, server::Pair,
+        table::Table, terminal::wrapped,
     },
     history::{
-        account::report::{Report, Row, Terms},
+        account::report::{Report, Terms},
         shadow::{Comparison, Tally},
     },
 };
@@ -42,34 +42,44 @@ pub async fn run(args: &ReportArgs, context: &Context, out: &mut dyn Write) -> R
     let period = &args.period;
     let terms = args.period.terms()?;
     let now = context.clock.now();
-    let matchers = parse::matchers(context.mode, &parse::with_alertname(context.mode, &args.matchers))?;
-    let mut query: Vec<Pair> = matchers.iter().map(|matcher| ("filter", matcher.to_string())).collect();
-    query.extend(args.receiver.clone().map(|receiver| ("receiver", receiver)));
-    query.extend([("by", terms.by.clone()), ("night", period.night.clone()), ("tz", terms.zone.name().to_owned())]);
-    let is_for_programs = !args.shift && (period.csv || context.globals.output == Output::Json);
-    query.push(("heartbeats", (args.heartbeats || (is_for_programs && !context.is_given("heartbeats"))).to_string()));
+    let mut query = selection(args, &terms, context)?;
     let server = context.server().await?;
+
     if args.shift {
-        let from = period.since.as_ref().map(|text| moment("since", text, now)).transpose()?;
-        query.extend(from.map(|from| ("from", terms.zone.wall_clock(from).format("%Y-%m-%dT%H:%M:%S").to_string())));
+        if let Some(text) = &period.since {
+            let from = terms.zone.wall_clock(moment("since", text, now)?);
+            query.push(("from", from.format("%Y-%m-%dT%H:%M:%S").to_string()));
+        }
         query.push(("format", "shift".to_owned()));
         return Ok(write!(out, "{}", server.own("/report", &query).await?)?);
     }
+
     for (flag, text) in [("since", &period.since), ("until", &period.until)] {
-        text.as_ref().map(|text| moment(flag, text, now)).transpose()?;
-        query.extend(text.clone().map(|text| (flag, text)));
+        let Some(text) = text else { continue };
+        // The text is only checked here. The server reads it by its own clock.
+        moment(flag, text, now)?;
+        query.push((flag, text.clone()));
     }
+
     let text = server.own("/api/v2/carillon/report", &query).await?;
     let report = serde_json::from_str(&text)
         .map_err(|error| CtlError::Text(format!("the server's report cannot be read: {error}")))?;
     print(&report, period, context.globals.output, out)
 }
 
-impl PeriodArgs {
-    pub(super) fn terms(&self) -> Result<Terms, CtlError> {
-        let terms = Terms::read(Some(&self.by), Some(&self.night), Some(&zone(self.zone.as_ref())));
-        terms.map_err(|(name, why)| CtlError::Text(format!("--{}: {why}", name.replace(' ', "-"))))
-    }
+/// The parameters that say what is counted, and how.
+fn selection(args: &ReportArgs, terms: &Terms, context: &Context) -> Result<Vec<Pair>, CtlError> {
+    let period = &args.period;
+    let matchers = parse::matchers(context.mode, &parse::with_alertname(context.mode, &args.matchers))?;
+
+    let mut query: Vec<Pair> = matchers.iter().map(|matcher| ("filter", matcher.to_string())).collect();
+    query.extend(args.receiver.clone().map(|receiver| ("receiver", receiver)));
+    query.extend([("by", terms.by.clone()), ("night", period.night.clone()), ("tz", terms.zone.name().to_owned())]);
+
+    let is_for_programs = !args.shift && (period.csv || context.globals.output == Output::Json);
+    let counts_heartbeats = args.heartbeats || (is_for_programs && !context.is_given("heartbeats"));
+    query.push(("heartbeats", counts_heartbeats.to_string()));
+    Ok(query)
 }
 
 pub(super) fn print_period(report: &Report, terms: &Terms, out: &mut dyn Write) -> Result<(), CtlError> {
@@ -81,12 +91,19 @@ pub(super) fn print_period(report: &Report, terms: &Terms, out: &mut dyn Write) 
         report.time_zone,
         report.night
     )?;
-    Ok(report.gaps.iter().try_for_each(|gap| write!(out, "{}", wrapped(&format!("Incomplete: {gap}"), "    ")))?)
+
+    for gap in &report.gaps {
+        write!(out, "{}", wrapped(&format!("Incomplete: {gap}"), "    "))?;
+    }
+    Ok(())
 }
 
 fn print_shadow(shadow: &Comparison, terms: &Terms, form: Output, out: &mut dyn Write) -> Result<(), CtlError> {
     writeln!(out, "\nThis is a shadow of {}. It has sent nothing.\n{}", shadow.of, shadow.headline())?;
-    shadow.gaps.iter().try_for_each(|gap| write!(out, "{}", wrapped(gap, "    ")))?;
+    for gap in &shadow.gaps {
+        write!(out, "{}", wrapped(gap, "    "))?;
+    }
+
     if shadow.compared && !shadow.receivers.is_empty() {
         let mut table = Table::default();
         table.open_row(&[&["Firings notified to"][..], &Tally::HEADS].concat());
@@ -96,6 +113,7 @@ fn print_shadow(shadow: &Comparison, terms: &Terms, form: Output, out: &mut dyn 
         }
         writeln!(out, "\n{}", table.text())?;
     }
+
     let shown = if form == Output::Extended { usize::MAX } else { SUBJECTS_MAX };
     for one in shadow.differences.iter().take(shown) {
         writeln!(
@@ -109,6 +127,7 @@ fn print_shadow(shadow: &Comparison, terms: &Terms, form: Output, out: &mut dyn 
     if shadow.differences.len() > shown {
         writeln!(out, "-o extended has more differences.")?;
     }
+
     Ok(writeln!(out, "\nWhat Carillon would have sent:")?)
 }
 
@@ -119,16 +138,38 @@ pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mu
     if form == Output::Json {
         return Ok(writeln!(out, "{}", serde_json::json!(report))?);
     }
+
     let terms = period.terms()?;
     print_period(report, &terms, out)?;
-    report.shadow.iter().try_for_each(|shadow| print_shadow(shadow, &terms, form, out))?;
+    if let Some(shadow) = &report.shadow {
+        print_shadow(shadow, &terms, form, out)?;
+    }
     if report.heartbeats_left_out > 0 {
         writeln!(out, "Heartbeats are left out: {}. --heartbeats counts them.", report.heartbeats_left_out)?;
     }
+
     if report.receivers.is_empty() {
         return Ok(writeln!(out, "\nNobody was notified.")?);
     }
+
+    let shown = if form == Output::Extended { usize::MAX } else { SUBJECTS_MAX };
     let mut table = Table::default();
+    add_receivers(&mut table, report);
+    table.open_row(&[]);
+    add_subjects(&mut table, report, shown);
+    write!(out, "\n{}", table.text())?;
+    if report.subjects.len() > shown {
+        writeln!(out, "and {} more: -o extended has all", report.subjects.len() - shown)?;
+    }
+
+    print_never_delivered(report, shown, out)?;
+    if let Some(from) = report.acknowledgements_from {
+        writeln!(out, "Acknowledgements are kept since {}.", terms.time(from))?;
+    }
+    Ok(())
+}
+
+fn add_receivers(table: &mut Table, report: &Report) {
     table.open_row(&[
         "Receiver",
         "Integration",
@@ -139,21 +180,22 @@ pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mu
         "Failed attempts",
         "Undelivered",
     ]);
+
     for row in &report.receivers {
-        let [firing, night, repeats, resolved, undelivered] =
-            [row.firing, row.at_night, row.repeats, row.resolved, row.undelivered].map(|n| n.to_string());
         table.open_row(&[
             &row.receiver,
             &row.integration,
-            &firing,
-            &night,
-            &repeats,
-            &resolved,
+            &row.firing.to_string(),
+            &row.at_night.to_string(),
+            &row.repeats.to_string(),
+            &row.resolved.to_string(),
             &row.failed_attempts.to_string(),
-            &undelivered,
+            &row.undelivered.to_string(),
         ]);
     }
-    table.open_row(&[]);
+}
+
+fn add_subjects(table: &mut Table, report: &Report, shown: usize) {
     table.open_row(&[
         &report.by,
         "Receiver",
@@ -165,21 +207,29 @@ pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mu
         "Flapping",
         "To ack",
     ]);
-    let shown = if form == Output::Extended { usize::MAX } else { SUBJECTS_MAX };
-    for row @ Row { firing, at_night, repeats, firings, short_firings, .. } in report.subjects.iter().take(shown) {
-        let [firing, night, repeats, firings, short] =
-            [firing, at_night, repeats, firings, short_firings].map(ToString::to_string);
+
+    for row in report.subjects.iter().take(shown) {
         let flapping = if row.flapping > 0 { format!("{}x", row.most_firings) } else { "-".to_owned() };
         let wait = row
             .seconds_to_acknowledge
             .map_or_else(|| "-".to_owned(), |seconds| length(Duration::from_secs(seconds.unsigned_abs())));
         let value = row.value.as_deref().filter(|value| !value.is_empty()).unwrap_or("(none)");
-        table.open_row(&[value, &row.receiver, &firing, &night, &repeats, &firings, &short, &flapping, &wait]);
+
+        table.open_row(&[
+            value,
+            &row.receiver,
+            &row.firing.to_string(),
+            &row.at_night.to_string(),
+            &row.repeats.to_string(),
+            &row.firings.to_string(),
+            &row.short_firings.to_string(),
+            &flapping,
+            &wait,
+        ]);
     }
-    write!(out, "\n{}", table.text())?;
-    if report.subjects.len() > shown {
-        writeln!(out, "and {} more: -o extended has all", report.subjects.len() - shown)?;
-    }
+}
+
+fn print_never_delivered(report: &Report, shown: usize, out: &mut dyn Write) -> Result<(), CtlError> {
     for row in report.subjects.iter().filter(|row| row.never_delivered > 0).take(shown) {
         let value = row.value.as_deref().unwrap_or_default();
         writeln!(
@@ -188,11 +238,9 @@ pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mu
             report.by, row.receiver, row.never_delivered
         )?;
     }
+
     if report.total.never_delivered > 0 {
         writeln!(out, "Firings never delivered in all: {}", report.total.never_delivered)?;
     }
-    Ok(report
-        .acknowledgements_from
-        .iter()
-        .try_for_each(|from| writeln!(out, "Acknowledgements are kept since {}.", terms.time(*from)))?)
+    Ok(())
 }

@@ -4,12 +4,12 @@ use std::{collections::BTreeMap, io::Write};
 
 use serde::Deserialize;
 
-use super::{moment, zone};
+use super::period::{moment, zone};
 use crate::{
-    alert::{Labels, label_set},
+    alert::{Labels, label_set, matcher::Matcher},
     carillonctl::{
-        Context,
         args::Output,
+        context::Context,
         error::CtlError,
         parse,
         server::{AlertFilter, Pair, Server},
@@ -71,35 +71,40 @@ pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Resu
     if zone.parse::<crate::base::time_zones::Tz>().is_err() {
         return Err(CtlError::Text(format!("--time-zone: {zone:?} is no name like Europe/Berlin")));
     }
+
     let since = args.since.as_ref().map(|text| moment("since", text, context.clock.now())).transpose()?;
     let period = since.map(|since| ("since", format_api_time(since)));
-    let form = if since.is_some() { Output::Extended } else { context.globals.output };
     let query: Vec<Pair> = [("format", "json".to_owned()), ("tz", zone)].into_iter().chain(period.clone()).collect();
+
     let alerts = match args.matchers.as_slice() {
-        [one] if one.len() == 16 && one.bytes().all(|byte| byte.is_ascii_hexdigit()) => {
-            BTreeMap::from([(one.clone(), Labels::default())])
-        }
+        [one] if is_fingerprint(one) => BTreeMap::from([(one.clone(), Labels::default())]),
         matchers => {
-            find(
-                &server,
-                period,
-                &query,
-                &parse::matchers(context.mode, &parse::with_alertname(context.mode, matchers))?,
-            )
-            .await?
+            let matchers = parse::matchers(context.mode, &parse::with_alertname(context.mode, matchers))?;
+            find(&server, period, &query, &matchers).await?
         }
     };
     if alerts.len() > EXPLAINED_MAX {
-        alerts
-            .iter()
-            .take(LISTED_MAX)
-            .try_for_each(|(fingerprint, labels)| writeln!(out, "{fingerprint}  {}", label_set(labels)))?;
+        for (fingerprint, labels) in alerts.iter().take(LISTED_MAX) {
+            writeln!(out, "{fingerprint}  {}", label_set(labels))?;
+        }
         return Err(CtlError::Text(format!("{} alerts match: add a matcher, or give a fingerprint", alerts.len())));
     }
+
     let mut texts = Vec::new();
     for fingerprint in alerts.keys() {
         texts.push(server.own(&format!("/why/{fingerprint}"), &query).await?);
     }
+
+    let form = if since.is_some() { Output::Extended } else { context.globals.output };
+    print(&texts, form, context, out)
+}
+
+fn is_fingerprint(text: &str) -> bool {
+    text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// Prints the server's answers, one for each alert.
+fn print(texts: &[String], form: Output, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     for (index, text) in texts.iter().enumerate() {
         let answer =
             serde_json::from_str(text).map_err(|_| CtlError::Text("the server is too old for this".to_owned()))?;
@@ -107,6 +112,7 @@ pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Resu
             write!(out, "{}{}", if index > 0 { "\n" } else { "" }, describe(&answer, form))?;
         }
     }
+
     if context.globals.output == Output::Json {
         writeln!(out, "[{}]", texts.iter().map(|text| text.trim()).collect::<Vec<_>>().join(","))?;
     }
@@ -119,8 +125,30 @@ async fn find(
     server: &Server,
     period: Option<Pair>,
     page_query: &[Pair],
-    matchers: &[crate::alert::matcher::Matcher],
+    matchers: &[Matcher],
 ) -> Result<BTreeMap<String, Labels>, CtlError> {
+    let texts: Vec<String> = matchers.iter().map(ToString::to_string).collect();
+    let alerts = server.alerts(&AlertFilter { matchers: texts.clone(), ..AlertFilter::all() }).await?;
+    if !alerts.is_empty() {
+        return Ok(alerts
+            .into_iter()
+            .map(|alert| (alert.value.fingerprint, parse::labels(&alert.value.labels)))
+            .collect());
+    }
+
+    let filters = || texts.iter().map(|text| ("filter", text.clone()));
+    let query: Vec<Pair> = filters().chain([("limit", "500".to_owned())]).chain(period).collect();
+    let found = recorded(server, &query, matchers).await?;
+    if !found.is_empty() {
+        return Ok(found);
+    }
+
+    let query: Vec<Pair> = filters().chain(page_query.to_vec()).collect();
+    unrecorded(server, &query).await
+}
+
+/// The matching alerts in the decision log.
+async fn recorded(server: &Server, query: &[Pair], matchers: &[Matcher]) -> Result<BTreeMap<String, Labels>, CtlError> {
     #[derive(Deserialize)]
     struct Page {
         decisions: Vec<Decision>,
@@ -135,38 +163,16 @@ async fn find(
         #[serde(default)]
         labels: BTreeMap<String, String>,
     }
-    let texts: Vec<String> = matchers.iter().map(ToString::to_string).collect();
-    let filter = AlertFilter {
-        active: true,
-        inhibited: true,
-        silenced: true,
-        unprocessed: true,
-        receiver: String::new(),
-        matchers: texts.clone(),
-    };
-    let alerts = server.alerts(&filter).await?;
-    if !alerts.is_empty() {
-        return Ok(alerts
-            .into_iter()
-            .map(|alert| (alert.value.fingerprint, parse::labels(&alert.value.labels)))
-            .collect());
-    }
-    let query: Vec<Pair> =
-        texts.iter().cloned().map(|text| ("filter", text)).chain([("limit", "500".to_owned())]).chain(period).collect();
-    let page: Page =
-        serde_json::from_str(&server.own("/api/v2/carillon/decisions", &query).await?).map_err(CtlError::NotJson)?;
+
+    let text = server.own("/api/v2/carillon/decisions", query).await?;
+    let page: Page = serde_json::from_str(&text).map_err(CtlError::NotJson)?;
+
     let listed = page
         .decisions
         .into_iter()
         .flat_map(|decision| decision.alerts)
         .map(|alert| (alert.fingerprint, parse::labels(&alert.labels)));
-    let found: BTreeMap<_, _> =
-        listed.filter(|(_, labels)| matchers.iter().all(|matcher| matcher.matches(labels))).collect();
-    if !found.is_empty() {
-        return Ok(found);
-    }
-    let query: Vec<Pair> = texts.into_iter().map(|text| ("filter", text)).chain(page_query.to_vec()).collect();
-    unrecorded(server, &query).await
+    Ok(listed.filter(|(_, labels)| matchers.iter().all(|matcher| matcher.matches(labels))).collect())
 }
 
 async fn unrecorded(server: &Server, query: &[Pair]) -> Result<BTreeMap<String, Labels>, CtlError> {
@@ -175,12 +181,14 @@ async fn unrecorded(server: &Server, query: &[Pair]) -> Result<BTreeMap<String, 
         ended: BTreeMap<String, BTreeMap<String, String>>,
         dropped: Vec<String>,
     }
+
     // An older server answers with a page.
     let Found { ended, dropped } = serde_json::from_str(&server.own("/why", query).await?).unwrap_or_default();
     if ended.is_empty() {
         let text = "no alert matches, now or in the decision log".to_owned();
         return Err(CtlError::Text(dropped.iter().fold(text, |text, line| text + "\n" + line)));
     }
+
     Ok(ended.into_iter().map(|(fingerprint, labels)| (fingerprint, parse::labels(&labels))).collect())
 }
 
@@ -189,18 +197,25 @@ fn describe(answer: &Answer, form: Output) -> String {
     text.extend(answer.state.iter().map(|state| wrapped(state, "")));
     text += &format!("\n{}\n", Paint::of_output().strong(wrapped(&answer.verdict, "").trim_end()));
     text.extend(answer.texts.iter().map(|line| wrapped(line, "")));
+
     let mut table = Table::default();
     table.open_row(&[]);
     for Step { title, texts } in &answer.steps {
-        texts.iter().enumerate().for_each(|(index, line)| table.open_row(&[if index == 0 { title } else { "" }, line]));
+        for (index, line) in texts.iter().enumerate() {
+            table.open_row(&[if index == 0 { title } else { "" }, line]);
+        }
     }
+
     table.open_row(&[]);
     let shown = if form == Output::Extended { usize::MAX } else { EVENTS_MAX };
     for Event { at, text, detail } in answer.events.iter().take(shown) {
         table.open_row(&[at, &if detail.is_empty() { text.clone() } else { format!("{text}: {detail}") }]);
     }
     text += &table.fitted();
-    text.extend((answer.events.len() > shown).then_some("-o extended has older events.\n"));
+
+    if answer.events.len() > shown {
+        text += "-o extended has older events.\n";
+    }
     text.extend(answer.gaps.iter().map(|gap| wrapped(&format!("Incomplete: {gap}"), "")));
     text
 }

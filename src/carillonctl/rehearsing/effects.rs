@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use super::{length, name_of};
+use super::wording::{length, name_of};
 use crate::{
     alert::{Labels, has_heartbeat_name, label_set},
     carillonctl::{
@@ -117,19 +117,8 @@ impl Effects {
                 equal.entry((effect.weight, effect.before, &effect.after, own)).or_default().push((alert, effect));
             }
         }
-        let lines = equal.into_values().filter_map(|cases| {
-            let size =
-                |(alert, effect): &&(&Labels, &Effect)| alert.len() + effect.beside.as_ref().map_or(0, Labels::len);
-            let (example, effect) = cases.iter().min_by_key(size)?;
-            let alerts: BTreeSet<_> = cases.iter().map(|(alert, _)| alert).collect();
-            let receivers = some_of(&cases.iter().map(|(_, effect)| &*effect.receiver).collect());
-            let which = match alerts.len() {
-                1 => format!("for {}", label_set(example)),
-                count => format!("for {count} alerts, such as {}", label_set(example)),
-            };
-            Some(format!("{}    {}", effect.line_for(&receivers), wrapped(&which, "    ")))
-        });
-        lines.collect()
+
+        equal.values().filter_map(|cases| folded_lines(cases)).collect()
     }
 
     /// Each alert with its effects.
@@ -146,27 +135,52 @@ impl Effects {
     pub fn add_ends_and_heartbeats(&mut self, configs: [&Config; 2], alert: &Labels) {
         for (receiver, [old, new]) in by_receiver(configs, alert) {
             let period = |routes: &[&Route]| routes.iter().copied().map(repeat_period).min();
-            let (Some(before), Some(after)) = (period(&old), period(&new)) else { continue };
-            let has_name = alert.get("alertname").is_some_and(has_heartbeat_name);
+            let Some(before) = period(&old) else { continue };
+            let Some(after) = period(&new) else { continue };
+
             if before != after {
-                let is_worse =
-                    after > before && (has_name || old.iter().any(|route| is_heartbeat_route(configs[0], route)));
-                let (weight, what) =
-                    if is_worse { (Weight::Worse, "the heartbeat to ") } else { (Weight::Harmless, "the message to ") };
+                let has_name = alert.get("alertname").is_some_and(has_heartbeat_name);
+                let is_heartbeat = || has_name || old.iter().any(|route| is_heartbeat_route(configs[0], route));
                 let every = format!(" is repeated every {}, not {}", length(after), length(before));
-                self.add(alert, Effect::new(weight, what, receiver, every));
+                let effect = if after > before && is_heartbeat() {
+                    Effect::new(Weight::Worse, "the heartbeat to ", receiver, every)
+                } else {
+                    Effect::new(Weight::Harmless, "the message to ", receiver, every)
+                };
+                self.add(alert, effect);
             }
-            let [old, new] = configs.map(|config| integrations(config, receiver));
-            for (name, _) in old.iter().filter(|(_, old)| old.send_resolved) {
-                if new.get(name).is_some_and(|new| !new.send_resolved) {
-                    self.add(
-                        alert,
-                        Effect::new(Weight::Worse, "no longer resolved at ", &format!("{receiver} {name}"), ""),
-                    );
-                }
+
+            self.add_lost_ends(configs, alert, receiver);
+        }
+    }
+
+    fn add_lost_ends(&mut self, configs: [&Config; 2], alert: &Labels, receiver: &str) {
+        let [old, new] = configs.map(|config| integrations(config, receiver));
+
+        for (name, _) in old.iter().filter(|(_, old)| old.send_resolved) {
+            if new.get(name).is_some_and(|new| !new.send_resolved) {
+                self.add(
+                    alert,
+                    Effect::new(Weight::Worse, "no longer resolved at ", &format!("{receiver} {name}"), ""),
+                );
             }
         }
     }
+}
+
+/// The lines for one change that all these alerts have.
+fn folded_lines(cases: &[(&Labels, &Effect)]) -> Option<String> {
+    let size = |(alert, effect): &&(&Labels, &Effect)| alert.len() + effect.beside.as_ref().map_or(0, Labels::len);
+    let (example, effect) = cases.iter().min_by_key(size)?;
+
+    let alerts: BTreeSet<_> = cases.iter().map(|(alert, _)| alert).collect();
+    let receivers = some_of(&cases.iter().map(|(_, effect)| &*effect.receiver).collect());
+    let which = match alerts.len() {
+        1 => format!("for {}", label_set(example)),
+        count => format!("for {count} alerts, such as {}", label_set(example)),
+    };
+
+    Some(format!("{}    {}", effect.line_for(&receivers), wrapped(&which, "    ")))
 }
 
 /// `a`, `a and b`, or `a, b, c, d and 7 more`.
@@ -204,4 +218,10 @@ pub fn by_receiver<'c>(configs: [&'c Config; 2], alert: &Labels) -> BTreeMap<&'c
         }
     }
     found
+}
+
+/// The labels with another value for `name`. An empty value removes the label.
+pub fn with_label(labels: &Labels, name: &str, value: &str) -> Labels {
+    let others = labels.iter().filter(|(other, _)| *other != name);
+    others.chain([(name, value)]).filter(|(_, value)| !value.is_empty()).collect()
 }

@@ -22,27 +22,52 @@ const CONTENT: [&str; 10] = [
 /// The new name for each old one.
 pub struct Renames(pub BTreeMap<Arc<str>, Arc<str>>);
 
-/// The integrations with their settings. `None` if the name decides where they send.
-fn destination<'v>(values: &'v Values, receiver: &str) -> Option<Vec<(&'v str, &'v str, &'v str)>> {
+/// Where a receiver sends: the integration, the key and the value of each setting that says so.
+type Destination<'v> = Vec<(&'v str, &'v str, &'v str)>;
+
+/// `None` if the receiver's name decides where it sends.
+fn destination<'v>(values: &'v Values, receiver: &str) -> Option<Destination<'v>> {
     let own = values.iter().filter(|((name, _), _)| name == receiver);
-    let all =
-        own.flat_map(|((_, integration), keys)| keys.iter().map(|(key, value)| (&**integration, &**key, &**value)));
-    all.filter(|(_, key, _)| !CONTENT.contains(key)).map(|one| (!one.2.contains(".Receiver")).then_some(one)).collect()
+
+    let mut settings = Vec::new();
+    for ((_, integration), keys) in own {
+        for (key, value) in keys {
+            if CONTENT.contains(&key.as_str()) {
+                continue;
+            }
+            if value.contains(".Receiver") {
+                return None;
+            }
+            settings.push((integration.as_str(), key.as_str(), value.as_str()));
+        }
+    }
+
+    Some(settings)
+}
+
+/// The receivers that `file` has and `other` lacks, as far as their destination is known.
+fn only_in<'v>(file: &Loaded, other: &Loaded, values: &'v Values) -> Vec<(Arc<str>, Destination<'v>)> {
+    let names = file.config.receivers.iter().map(|receiver| &receiver.name);
+    let only_here = names.filter(|name| other.config.receiver(name).is_none());
+    only_here.filter_map(|name| Some((name.clone(), destination(values, name)?))).collect()
 }
 
 impl Renames {
     /// Pairs each receiver that is gone with a new one that sends to the same places. Two receivers that both files
     /// have stay apart, since dummy values and a server's masks make all secrets look equal.
-    pub fn of(files: [&Loaded; 2], values: &[Values; 2]) -> Self {
-        let [gone, mut new] = [0, 1].map(|side| {
-            let names = files[side].config.receivers.iter().map(|receiver| &receiver.name);
-            let only_here = names.filter(|name| files[1 - side].config.receiver(name).is_none());
-            Vec::from_iter(only_here.filter_map(|name| Some((name.clone(), destination(&values[side], name)?))))
-        });
-        let pairs = gone
-            .into_iter()
-            .filter_map(|(old, places)| Some((old, new.remove(new.iter().position(|(_, other)| *other == places)?).0)));
-        Renames(pairs.collect())
+    pub fn of([old, new]: [&Loaded; 2], [old_values, new_values]: &[Values; 2]) -> Self {
+        let gone = only_in(old, new, old_values);
+        let mut added = only_in(new, old, new_values);
+
+        let mut renames = BTreeMap::new();
+        for (old_name, destination) in gone {
+            if let Some(index) = added.iter().position(|(_, other)| *other == destination) {
+                let (new_name, _) = added.remove(index);
+                renames.insert(old_name, new_name);
+            }
+        }
+
+        Renames(renames)
     }
 
     fn name(&self, old: &str) -> Arc<str> {
@@ -53,6 +78,7 @@ impl Renames {
     pub fn apply(&self, old: &Loaded) -> Loaded {
         let mut loaded = old.clone();
         let config = Arc::make_mut(&mut loaded.config);
+
         config.route = self.route(&config.route);
         for receiver in &mut config.receivers {
             *receiver = Arc::new(Receiver { name: self.name(&receiver.name), ..(**receiver).clone() });

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use mail_parser::{MessageParser, decoders::html::html_to_text};
+use mail_parser::{Message, MessageParser, decoders::html::html_to_text};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -65,6 +65,7 @@ impl<'l> Renderer<'l> {
         let dry_run = DryRun::offline();
         let agent = format!("Alertmanager/{}", BUILD.version);
         let pacers = Pacers::default();
+
         let built =
             trial::integration(&sent.integration, &templates, (&clock, &random), pacers, agent, Some(dry_run.clone()));
         Ok((built.map_err(|error| self.loaded.expansion.hide(&error))?, dry_run))
@@ -74,11 +75,13 @@ impl<'l> Renderer<'l> {
         let hide = |text: &str| self.loaded.expansion.hide(text);
         let notification = Notification { faults: Faults::default(), ..sent.notification.clone() };
         let outcome = tokio::time::timeout(TIMEOUT, notifier.notify(&notification)).await;
+
         let raw = match outcome.map_err(|_| "it does not finish")? {
             Err(error) if dry_run.happened() => error.message,
             Err(error) => return Err(hide(&error.message)),
             Ok(_) => "nothing: there is no request for this".to_owned(),
         };
+
         let (text, html) = readable(&raw);
         let fault = notification.faults.text().as_deref().map(hide);
         Ok(Rendered { text: hide(&text), html: html.as_deref().map(hide), fault, raw: hide(&raw) })
@@ -103,29 +106,39 @@ fn without_markup(html: &str) -> String {
 fn readable(raw: &str) -> (String, Option<String>) {
     let (head, body) = raw.split_once("\n\n").unwrap_or((raw, ""));
     let first = head.lines().next().unwrap_or_default();
-    if let Some(mail) =
-        Some(body).filter(|_| first.starts_with("SMTP ")).and_then(|body| MessageParser::new().parse(body))
+    if first.starts_with("SMTP ")
+        && let Some(mail) = MessageParser::new().parse(body)
     {
-        let to = head.lines().filter_map(|line| line.strip_prefix("RCPT TO:")).collect::<Vec<_>>().join(", ");
-        let text = match mail.text_part(0) {
-            Some(part) if part.is_text_html() => without_markup(part.text_contents().unwrap_or_default()),
-            _ => mail.body_text(0).unwrap_or_default().into_owned(),
-        };
-        let lines: Vec<&str> = text.lines().map(str::trim_end).filter(|line| !line.trim().is_empty()).collect();
-        let text =
-            format!("{first}\nTo: {to}\nSubject: {}\n\n{}\n", mail.subject().unwrap_or_default(), lines.join("\n"));
-        let html = mail.html_part(0).filter(|part| part.is_text_html()).and_then(|part| part.text_contents());
-        return (text, html.map(str::to_owned));
+        return readable_mail(head, &mail);
     }
+
     let mut text = format!("{first}\n");
     if let Ok(value) = serde_json::from_str(body) {
         push_fields(&mut text, "", &value);
     } else if head.contains("x-www-form-urlencoded") {
-        url::form_urlencoded::parse(body.as_bytes()).for_each(|(name, value)| push_field(&mut text, &name, &value));
+        for (name, value) in url::form_urlencoded::parse(body.as_bytes()) {
+            push_field(&mut text, &name, &value);
+        }
     } else {
         text += body;
     }
     (text, None)
+}
+
+/// The text and the HTML part of a mail. `head` has the commands of SMTP.
+fn readable_mail(head: &str, mail: &Message<'_>) -> (String, Option<String>) {
+    let first = head.lines().next().unwrap_or_default();
+    let to = head.lines().filter_map(|line| line.strip_prefix("RCPT TO:")).collect::<Vec<_>>().join(", ");
+
+    let text = match mail.text_part(0) {
+        Some(part) if part.is_text_html() => without_markup(part.text_contents().unwrap_or_default()),
+        _ => mail.body_text(0).unwrap_or_default().into_owned(),
+    };
+    let lines: Vec<&str> = text.lines().map(str::trim_end).filter(|line| !line.trim().is_empty()).collect();
+    let text = format!("{first}\nTo: {to}\nSubject: {}\n\n{}\n", mail.subject().unwrap_or_default(), lines.join("\n"));
+
+    let html = mail.html_part(0).filter(|part| part.is_text_html()).and_then(|part| part.text_contents());
+    (text, html.map(str::to_owned))
 }
 
 /// A line for each value that is not empty.
@@ -133,10 +146,14 @@ fn push_fields(out: &mut String, path: &str, value: &Value) {
     match value {
         Value::Object(fields) => {
             let dot = if path.is_empty() { "" } else { "." };
-            fields.iter().for_each(|(name, value)| push_fields(out, &format!("{path}{dot}{name}"), value));
+            for (name, value) in fields {
+                push_fields(out, &format!("{path}{dot}{name}"), value);
+            }
         }
         Value::Array(items) => {
-            items.iter().enumerate().for_each(|(index, item)| push_fields(out, &format!("{path}[{index}]"), item));
+            for (index, item) in items.iter().enumerate() {
+                push_fields(out, &format!("{path}[{index}]"), item);
+            }
         }
         Value::String(text) => push_field(out, path, text),
         Value::Null => {}
@@ -160,8 +177,10 @@ mod tests {
     fn encodings_are_undone() {
         let json = "POST http://x/\na: b\n\n{\"a\":[{\"text\":\"1 \\u003c 2\\nok\"}],\"empty\":\"\",\"n\":1}";
         assert_eq!(readable(json).0, "POST http://x/\na[0].text:\n    1 < 2\n    ok\nn: 1\n");
+
         let form = "POST http://x/\ncontent-type: application/x-www-form-urlencoded\n\ntitle=B%C3%BCro+1";
         assert_eq!(readable(form).0, "POST http://x/\ntitle: Büro 1\n");
+
         let mail = "SMTP m:25\nRCPT TO:<a@b>\n\nSubject: =?utf-8?q?B=C3=BCro?=\nContent-Type: text/html\n\
                     Content-Transfer-Encoding: quoted-printable\n\n<p>lo=\nng</p>";
         assert_eq!(

@@ -25,31 +25,32 @@ pub fn changed([old, new]: &[Values; 2]) -> BTreeMap<&str, BTreeSet<String>> {
     changed
 }
 
-/// With secrets. A path below the folder of one of `files` counts from there, since the old file is often a copy
-/// elsewhere.
+/// The values of a file, secrets included. A path below the folder of one of `files` counts from there, since the old
+/// file is often a copy elsewhere.
 pub fn of_file(loaded: &Loaded, files: [&Path; 2]) -> Values {
-    let relative = |value: String| {
-        let below =
-            files.iter().filter_map(|file| value.strip_prefix(file.parent()?.to_str().filter(|dir| !dir.is_empty())?));
-        below.filter_map(|rest| rest.strip_prefix('/')).min_by_key(|rest| rest.len()).unwrap_or(&value).to_owned()
-    };
     let mut values = Values::new();
     for receiver in &loaded.config.receivers {
         for integration in &receiver.integrations {
             let all = places(&emit::to_text(&integration.settings.unmasked())).into_iter();
             let set = all
                 .filter(|place| !["", "null"].contains(&&*place.value))
-                .map(|place| (place.path, relative(place.value)));
-            values.insert(
-                (receiver.name.to_string(), format!("{}_configs[{}]", integration.kind, integration.index)),
-                set.collect(),
-            );
+                .map(|place| (place.path, relative(&place.value, files).to_owned()));
+
+            let name = format!("{}_configs[{}]", integration.kind, integration.index);
+            values.insert((receiver.name.to_string(), name), set.collect());
         }
     }
     values
 }
 
-/// As far as a server shows them: without secrets, and of a path only the file's name.
+/// The value without the deepest folder of `files` that it begins with.
+fn relative<'v>(value: &'v str, files: [&Path; 2]) -> &'v str {
+    let folders = files.iter().filter_map(|file| file.parent()?.to_str()).filter(|folder| !folder.is_empty());
+    let rests = folders.filter_map(|folder| value.strip_prefix(folder)?.strip_prefix('/'));
+    rests.min_by_key(|rest| rest.len()).unwrap_or(value)
+}
+
+/// The values as far as a server shows them: without secrets, and of a path only the file's name.
 pub fn as_shown(loaded: &Loaded) -> Values {
     let mut values = Values::new();
     for place in places(&loaded.original) {
@@ -57,12 +58,15 @@ pub fn as_shown(loaded: &Loaded) -> Values {
             continue;
         };
         let receiver = index.parse().ok().and_then(|index: usize| loaded.config.receivers.get(index));
-        let (Some(receiver), Some((integration, key))) = (receiver, rest.split_once('.')) else { continue };
-        let value = place.value.rsplit('/').next().filter(|_| key.ends_with("_file")).unwrap_or(&place.value);
-        values
-            .entry((receiver.name.to_string(), integration.to_owned()))
-            .or_default()
-            .insert(key.to_owned(), value.to_owned());
+        let Some(receiver) = receiver else { continue };
+        let Some((integration, key)) = rest.split_once('.') else { continue };
+
+        let value = match place.value.rsplit_once('/') {
+            Some((_, file_name)) if key.ends_with("_file") => file_name,
+            _ => &place.value,
+        };
+        let keys = values.entry((receiver.name.to_string(), integration.to_owned())).or_default();
+        keys.insert(key.to_owned(), value.to_owned());
     }
     values
 }

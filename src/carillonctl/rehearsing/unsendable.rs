@@ -10,15 +10,14 @@ use std::{
 use chrono::TimeDelta;
 
 use super::{
-    effects::{Effect, Effects, Weight, by_receiver},
-    name_of,
+    effects::{Effect, Effects, Weight, by_receiver, with_label},
     rendered::Renderer,
-    with_label,
+    wording::name_of,
 };
 use crate::{
     alert::Labels,
     app::rehearsal::{self, Event, Firing, Script, Sent},
-    carillonctl::{Context, error::CtlError},
+    carillonctl::{context::Context, error::CtlError},
     config::{Config, Loaded, Route},
 };
 
@@ -43,6 +42,7 @@ pub async fn add_to(
     if failing.is_empty() {
         return Ok(());
     }
+
     let failed_before = failures(old, sent(old, &samples, context)?).await?;
     for ((sample, target, _), error) in failing.iter().filter(|(message, _)| !failed_before.contains_key(message)) {
         if let Some(alert) = samples.get(sample) {
@@ -60,6 +60,7 @@ pub async fn add_to(
 fn samples<'a>(configs: [&Config; 2], alerts: &'a BTreeSet<Labels>) -> BTreeMap<Labels, &'a Labels> {
     let mut samples = BTreeMap::new();
     let mut counts = BTreeMap::new();
+
     for alert in alerts {
         for (receiver, routes) in by_receiver(configs, alert) {
             let [old, new] =
@@ -70,13 +71,16 @@ fn samples<'a>(configs: [&Config; 2], alerts: &'a BTreeSet<Labels>) -> BTreeMap<
             if *count > SAMPLES_MAX {
                 continue;
             }
+
             let lacking = old.union(&new).filter(|name| alert.get(name).is_none());
             let filled = lacking.fold(alert.clone(), |alert, name| with_label(&alert, name, VALUES[0]));
             samples.extend(old.difference(&new).map(|name| (with_label(&filled, name, VALUES[1]), alert)));
+
             let arrives = by_receiver(configs, &filled).contains_key(receiver);
             samples.insert(if arrives { filled } else { alert.clone() }, alert);
         }
     }
+
     samples
 }
 
@@ -102,16 +106,22 @@ pub(super) fn first_messages(
         let minute = Duration::from_secs(60);
         Arc::new(Route { group_wait: minute, group_interval: minute, routes, ..route.clone() })
     }
+
     let mut loaded = rehearsal::unmuted(loaded);
     Arc::make_mut(&mut loaded.config).route = hurried(&loaded.config.route);
+
     let start = context.clock.now();
     for firing in &mut firings {
-        (firing.from, firing.until) = (start, Some(start + TimeDelta::seconds(90)));
+        firing.from = start;
+        firing.until = Some(start + TimeDelta::seconds(90));
     }
     let script = Script { start, end: start + TimeDelta::minutes(3), firings, ..Script::default() };
+
     let mut all = Vec::new();
     rehearsal::rehearse(&loaded, context.mode, &script, |event| {
-        all.extend(if let Event::Sent(sent) = event { Some(*sent) } else { None });
+        if let Event::Sent(sent) = event {
+            all.push(*sent);
+        }
         ControlFlow::Continue(())
     })?;
     Ok(all)
@@ -119,6 +129,7 @@ pub(super) fn first_messages(
 
 async fn failures(loaded: &Loaded, all: Vec<Sent>) -> Result<BTreeMap<Message, String>, CtlError> {
     let renderer = Renderer::of(loaded)?;
+
     let mut found = BTreeMap::new();
     for sent in all {
         let Some(error) = renderer.failure(&sent).await else { continue };

@@ -4,25 +4,27 @@ use std::io::Write;
 
 use serde_json::json;
 
-use super::lasting;
-use crate::carillonctl::{Context, args::SilenceAddArgs, error::CtlError, parse};
+use crate::carillonctl::{args::SilenceAddArgs, context::Context, error::CtlError, parse};
 
 pub async fn run(args: &SilenceAddArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let matchers = parse::matchers(context.mode, &parse::with_alertname(context.mode, &args.matchers))?;
     if matchers.is_empty() {
         return Err(CtlError::NoMatchers);
     }
+
     let starts = parse::time(&args.start)?.unwrap_or_else(|| context.clock.now().into());
     let ends = match parse::time(&args.end)? {
         Some(ends) => ends,
-        None => starts.checked_add_signed(lasting(&args.duration)?).ok_or(CtlError::StartsAfterEnd)?,
+        None => starts.checked_add_signed(parse::silence_duration(&args.duration)?).ok_or(CtlError::StartsAfterEnd)?,
     };
     if starts > ends {
         return Err(CtlError::StartsAfterEnd);
     }
+
     if args.require_comment && args.comment.is_empty() {
         return Err(CtlError::NoComment);
     }
+
     let annotations = parse::pairs(context.mode, &args.annotation)?;
     let matchers: Vec<_> = matchers
         .iter()
@@ -39,6 +41,7 @@ pub async fn run(args: &SilenceAddArgs, context: &Context, out: &mut dyn Write) 
         "comment": args.comment,
         "annotations": annotations,
     });
+
     let id = context.server().await?.post_silence(&silence).await?;
     Ok(writeln!(out, "{id}")?)
 }
@@ -54,5 +57,6 @@ fn user() -> String {
             (fields.nth(1)? == uid).then(|| name.to_owned())
         })
     };
+
     listed().or_else(|| std::env::var("USER").ok()).unwrap_or_default()
 }

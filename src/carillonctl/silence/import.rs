@@ -11,8 +11,8 @@ use serde_json::Value;
 use super::update::posted;
 use crate::{
     carillonctl::{
-        Context,
         args::SilenceImportArgs,
+        context::Context,
         error::{CtlError, ServerError},
         server::Server,
         terminal::{self, Progress},
@@ -21,22 +21,17 @@ use crate::{
 };
 
 pub async fn run(args: &SilenceImportArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
-    let text = match &args.file {
-        Some(path) => fs::read(path).map_err(|source| CtlError::Read { path: path.clone(), source })?,
-        None => {
-            let mut text = Vec::new();
-            io::stdin().read_to_end(&mut text).map_err(|source| CtlError::Read { path: "stdin".into(), source })?;
-            text
-        }
-    };
+    let text = read_input(args)?;
     let silences: Vec<Value> = serde_json::from_str(&any_text(&text)).map_err(CtlError::NotJson)?;
     let all = silences.len();
     let server = context.server().await?;
+
     let mut progress = Progress::new("silences", all, &context.clock);
     let mut failed = 0;
     let mut imported = stream::iter(silences)
         .map(|silence| import(&server, silence, args.force))
         .buffer_unordered(args.workers.max(1));
+
     while let Some((id, outcome)) = imported.next().await {
         progress.step();
         match outcome {
@@ -48,7 +43,19 @@ pub async fn run(args: &SilenceImportArgs, context: &Context, out: &mut dyn Writ
             }
         }
     }
+
     if failed > 0 { Err(CtlError::Import { failed, all }) } else { Ok(()) }
+}
+
+/// The content of the file, or of standard input if there is none.
+fn read_input(args: &SilenceImportArgs) -> Result<Vec<u8>, CtlError> {
+    if let Some(path) = &args.file {
+        return fs::read(path).map_err(|source| CtlError::Read { path: path.clone(), source });
+    }
+
+    let mut text = Vec::new();
+    io::stdin().read_to_end(&mut text).map_err(|source| CtlError::Read { path: "stdin".into(), source })?;
+    Ok(text)
 }
 
 /// Posts one silence. Returns its id in the file, and the one that the server gave it.
@@ -58,6 +65,7 @@ async fn import(server: &Server, silence: Value, force: bool) -> (String, Result
     if force {
         without_id(&mut silence);
     }
+
     let outcome = match server.post_silence(&silence).await {
         // The server does not know the id, so a new silence is created.
         Err(ServerError::Refused { status: 404, .. }) if !force && !id.is_empty() => {

@@ -5,15 +5,16 @@ use std::{collections::BTreeMap, io::Write};
 
 use serde_json::{Value, value::RawValue};
 
-use super::{lasting, print};
+use super::query::{print, print_ids};
 use crate::{
     carillonctl::{
-        Context,
         args::SilenceUpdateArgs,
+        context::Context,
         error::CtlError,
         model::{Item, Silence},
         output::json_text,
         parse,
+        server::Server,
     },
     state::silence::Schedule,
 };
@@ -29,41 +30,50 @@ pub async fn run(args: &SilenceUpdateArgs, context: &Context, out: &mut dyn Writ
     if args.ids.is_empty() {
         return Err(CtlError::NoIds);
     }
+
     let server = context.server().await?;
     let mut updated = Vec::new();
     for id in &args.ids {
-        let silence = server.silence(id).await?;
-        let mut fields = changed(&silence, args)?;
-        let whole: Value = serde_json::from_str(text(&fields).as_str()).map_err(CtlError::NotJson)?;
-        let id = server.post_silence(&posted(&whole)).await?;
-        // With a new schedule the server chooses the times. Behind a load balancer a new id may not be known yet.
-        if matches!(Schedule::parse(&args.comment), Ok(Some(_)))
-            && let Ok(stored) = server.silence(&id).await
-        {
-            updated.push(stored);
-            continue;
-        }
-        set(&mut fields, "id", &id)?;
-        let raw = RawValue::from_string(text(&fields)).map_err(CtlError::NotJson)?;
-        updated.push(Item::read(raw).map_err(CtlError::NotJson)?);
+        updated.push(update(&server, id, args).await?);
     }
-    if args.quiet {
-        return updated.iter().try_for_each(|silence: &Item<Silence>| Ok(writeln!(out, "{}", silence.value.id)?));
+
+    if args.quiet { print_ids(&updated, out) } else { print(updated, context, out) }
+}
+
+/// Changes one silence, and returns it as it is now.
+async fn update(server: &Server, id: &str, args: &SilenceUpdateArgs) -> Result<Item<Silence>, CtlError> {
+    let silence = server.silence(id).await?;
+    let mut fields = changed(&silence, args)?;
+    let whole: Value = serde_json::from_str(text(&fields).as_str()).map_err(CtlError::NotJson)?;
+    let id = server.post_silence(&posted(&whole)).await?;
+
+    // With a new schedule the server chooses the times. Behind a load balancer a new id may not be known yet.
+    if matches!(Schedule::parse(&args.comment), Ok(Some(_)))
+        && let Ok(stored) = server.silence(&id).await
+    {
+        return Ok(stored);
     }
-    print(updated, context, out)
+
+    set(&mut fields, "id", &id)?;
+    let raw = RawValue::from_string(text(&fields)).map_err(CtlError::NotJson)?;
+    Item::read(raw).map_err(CtlError::NotJson)
 }
 
 fn changed(silence: &Item<Silence>, args: &SilenceUpdateArgs) -> Result<Fields, CtlError> {
     let mut fields: Fields = serde_json::from_str(silence.raw.get()).map_err(CtlError::NotJson)?;
+
     let starts = parse::time(&args.start)?.unwrap_or(silence.value.starts_at.0);
     let ends = match (parse::time(&args.end)?, args.duration.as_str()) {
         (Some(ends), _) => ends,
         (None, "") => silence.value.ends_at.0,
-        (None, duration) => starts.checked_add_signed(lasting(duration)?).ok_or(CtlError::StartsAfterEnd)?,
+        (None, duration) => {
+            starts.checked_add_signed(parse::silence_duration(duration)?).ok_or(CtlError::StartsAfterEnd)?
+        }
     };
     if starts > ends {
         return Err(CtlError::StartsAfterEnd);
     }
+
     set(&mut fields, "startsAt", &parse::time_text(starts))?;
     set(&mut fields, "endsAt", &parse::time_text(ends))?;
     if !args.comment.is_empty() {
@@ -109,10 +119,12 @@ mod tests {
             comment: String::new(),
             ids: vec![],
         };
+
         assert_eq!(
             text(&changed(&silence, &args).unwrap()),
             r#"{"id":"i","updatedAt":"2026-11-24T12:00:00.000Z","comment":"\u003cc\u003e","endsAt":"2026-11-24T15:00:00.000Z","matchers":[],"startsAt":"2026-11-24T12:00:00.000Z","new":[1]}"#
         );
+
         let late = SilenceUpdateArgs { start: "2027-01-01T00:00:00Z".into(), duration: String::new(), ..args };
         assert!(matches!(changed(&silence, &late), Err(CtlError::StartsAfterEnd)));
     }

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, io::Write, time::Duration};
 
 use serde_json::{Value, json};
 
-use super::{Played, key};
+use super::played::{Played, key};
 use crate::{
     app::rehearsal::Firing,
     base::clock::Time,
@@ -14,7 +14,7 @@ use crate::{
         past::report,
         rehearsing::{
             effects::{Effect, Effects, Weight},
-            length,
+            wording::length,
         },
         table::Table,
     },
@@ -38,35 +38,72 @@ impl Comparison {
     pub fn of([old, new]: [&Played<'_>; 2], firings: &[&Firing], terms: &Terms, delay_max: Duration) -> Self {
         let mut all = Comparison::default();
         for firing in firings {
-            let [before, after] = [old, new].map(|side| side.notified.get(&key(firing)).map_or(&[][..], Vec::as_slice));
-            let wait = |at: Time| (at - firing.from).to_std().unwrap_or_default();
-            let mut reason = None;
-            let mut delay = Duration::ZERO;
-            for (target @ (receiver, kind, index), old_at) in before {
-                let Some((_, new_at)) = after.iter().find(|(other, _)| other == target) else {
-                    let why = reason.insert(new.reason(firing, target));
-                    let name = format!("{receiver} {kind}[{index}]");
-                    all.effects.add(
-                        &firing.labels,
-                        Effect::new(Weight::Worse, "no longer sent to ", &name, format!(": {why}")).apart(),
-                    );
-                    continue;
-                };
-                delay = delay.max(wait(*new_at).saturating_sub(wait(*old_at)));
-                if Weight::of_delay(wait(*old_at), wait(*new_at), delay_max) == Weight::Worse {
-                    let text = format!(" more than {} later", length(delay_max));
-                    all.effects.add(&firing.labels, Effect::new(Weight::Worse, "sent to ", receiver, text));
-                }
-            }
-            all.partly_lost += usize::from(reason.is_some());
-            all.delays.extend(Some(delay).filter(|delay| delay.as_secs() > 0));
-            all.added += usize::from(before.is_empty() && !after.is_empty());
-            if let Some(reason) = reason.filter(|_| after.is_empty()) {
-                let value = Some(terms.value(&firing.labels)).filter(|value| !value.is_empty());
-                *all.lost.entry((value.unwrap_or_else(|| "(none)".to_owned()), reason)).or_default() += 1;
-            }
+            all.add([old, new], firing, terms, delay_max);
         }
         all
+    }
+
+    fn add(&mut self, [old, new]: [&Played<'_>; 2], firing: &Firing, terms: &Terms, delay_max: Duration) {
+        let before = old.notified.get(&key(firing)).map(Vec::as_slice).unwrap_or_default();
+        let after = new.notified.get(&key(firing)).map(Vec::as_slice).unwrap_or_default();
+        let wait = |at: Time| (at - firing.from).to_std().unwrap_or_default();
+
+        let mut reason_for_loss = None;
+        let mut delay = Duration::ZERO;
+        for (target @ (receiver, kind, index), old_at) in before {
+            let Some((_, new_at)) = after.iter().find(|(other, _)| other == target) else {
+                let why = new.reason(firing, target);
+                let name = format!("{receiver} {kind}[{index}]");
+                let effect = Effect::new(Weight::Worse, "no longer sent to ", &name, format!(": {why}"));
+                self.effects.add(&firing.labels, effect.apart());
+                reason_for_loss = Some(why);
+                continue;
+            };
+
+            delay = delay.max(wait(*new_at).saturating_sub(wait(*old_at)));
+            if Weight::of_delay(wait(*old_at), wait(*new_at), delay_max) == Weight::Worse {
+                let text = format!(" more than {} later", length(delay_max));
+                self.effects.add(&firing.labels, Effect::new(Weight::Worse, "sent to ", receiver, text));
+            }
+        }
+
+        if delay.as_secs() > 0 {
+            self.delays.push(delay);
+        }
+        if before.is_empty() && !after.is_empty() {
+            self.added += 1;
+        }
+
+        let Some(reason) = reason_for_loss else { return };
+        self.partly_lost += 1;
+        if after.is_empty() {
+            let value = terms.value(&firing.labels);
+            let value = if value.is_empty() { "(none)".to_owned() } else { value };
+            *self.lost.entry((value, reason)).or_default() += 1;
+        }
+    }
+
+    /// The longest delay, in whole seconds.
+    fn longest_delay(&self) -> Duration {
+        Duration::from_secs(self.delays.iter().max().map_or(0, Duration::as_secs))
+    }
+
+    fn json(&self, old: &Report, new: &Report) -> Value {
+        let mut lost = Vec::from_iter(&self.lost);
+        lost.sort_by_key(|(_, firings)| std::cmp::Reverse(**firings));
+        let lost: Value = lost
+            .iter()
+            .map(|((value, reason), firings)| json!({ "firings": firings, "value": value, "reason": reason }))
+            .collect();
+
+        let changed = self.effects.0.iter().map(|(alert, effects)| {
+            let texts: Value = effects.iter().map(Effect::text).collect();
+            json!({ "labels": alert, "worse": self.effects.fails(alert), "effects": texts })
+        });
+        let changed: Value = changed.collect();
+
+        let later = json!({ "firings": self.delays.len(), "secondsAtMost": self.longest_delay().as_secs() });
+        json!({ "old": old, "new": new, "lost": lost, "later": later, "added": self.added, "changed": changed })
     }
 
     pub fn print(
@@ -76,45 +113,33 @@ impl Comparison {
         form: Output,
         out: &mut dyn Write,
     ) -> Result<(), CtlError> {
-        let longest = Duration::from_secs(self.delays.iter().max().map_or(0, Duration::as_secs));
         if form == Output::Json {
-            let mut lost = Vec::from_iter(&self.lost);
-            lost.sort_by_key(|(_, firings)| std::cmp::Reverse(**firings));
-            let lost: Value = lost
-                .iter()
-                .map(|((value, reason), firings)| json!({ "firings": firings, "value": value, "reason": reason }))
-                .collect();
-            let later = json!({ "firings": self.delays.len(), "secondsAtMost": longest.as_secs() });
-            let changed = self.effects.0.iter().map(|(alert, effects)| {
-                json!({ "labels": alert, "worse": self.effects.fails(alert), "effects": effects.iter().map(Effect::text).collect::<Value>() })
-            });
-            let changed: Value = changed.collect();
-            let all = json!({ "old": old, "new": new, "lost": lost, "later": later, "added": self.added, "changed": changed });
-            return Ok(writeln!(out, "{all}")?);
+            return Ok(writeln!(out, "{}", self.json(old, new))?);
         }
+
         report::print_period(new, terms, out)?;
         let effects = if form == Output::Extended { self.effects.listed() } else { self.effects.folded() };
         write!(out, "\n{}\n{effects}", receivers(old, new))?;
+
         writeln!(out, "Lost for some receiver: {} firings", self.partly_lost)?;
         writeln!(out, "No longer notified to anybody: {} firings", self.lost.values().sum::<usize>())?;
+
+        let longest = self.longest_delay();
         let by = if longest.is_zero() { String::new() } else { format!(", by at most {}", length(longest)) };
-        Ok(writeln!(
-            out,
-            "Notified later: {} firings{by}\nNotified only now: {} firings",
-            self.delays.len(),
-            self.added
-        )?)
+        writeln!(out, "Notified later: {} firings{by}", self.delays.len())?;
+        writeln!(out, "Notified only now: {} firings", self.added)?;
+        Ok(())
     }
 }
 
 fn receivers(old: &Report, new: &Report) -> String {
     let mut rows: BTreeMap<(&str, &str), [Row; 2]> = BTreeMap::new();
     for (side, report) in [old, new].into_iter().enumerate() {
-        report
-            .receivers
-            .iter()
-            .for_each(|row| rows.entry((&row.receiver, &row.integration)).or_default()[side] = row.clone());
+        for row in &report.receivers {
+            rows.entry((&row.receiver, &row.integration)).or_default()[side] = row.clone();
+        }
     }
+
     let mut table = Table::default();
     table.open_row(&["Receiver", "Integration", "Firing", "At night", "Repeats", "Resolved"]);
     for ((receiver, integration), [old, new]) in &rows {
@@ -130,5 +155,6 @@ fn receivers(old: &Report, new: &Report) -> String {
             &cell(|row| row.resolved),
         ]);
     }
+
     table.text()
 }

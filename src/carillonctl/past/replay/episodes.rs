@@ -25,16 +25,30 @@ impl Episodes {
 
     /// Moments must come in order.
     pub fn add(&mut self, at: Time, appears: bool) {
-        let is_too_soon = |since: Time| at - since + self.step < self.interval;
+        if appears { self.appear(at) } else { self.vanish(at) }
+    }
+
+    fn appear(&mut self, at: Time) {
+        let is_too_soon = self.is_within_interval(self.vanished, at);
+        self.appeared = at;
+
         match self.firings.last_mut() {
-            Some((_, end @ None)) if !appears => {
-                *end = Some(if is_too_soon(self.appeared) { self.appeared + self.interval } else { at });
-            }
-            Some((_, end)) if appears && (end.is_none_or(|end| at <= end) || is_too_soon(self.vanished)) => *end = None,
-            _ if appears => self.firings.push((at, None)),
-            _ => {}
+            Some((_, end)) if is_too_soon || end.is_none_or(|end| at <= end) => *end = None,
+            _ => self.firings.push((at, None)),
         }
-        *(if appears { &mut self.appeared } else { &mut self.vanished }) = at;
+    }
+
+    fn vanish(&mut self, at: Time) {
+        let is_too_soon = self.is_within_interval(self.appeared, at);
+        self.vanished = at;
+
+        if let Some((_, end @ None)) = self.firings.last_mut() {
+            *end = Some(if is_too_soon { self.appeared + self.interval } else { at });
+        }
+    }
+
+    fn is_within_interval(&self, since: Time, at: Time) -> bool {
+        at - since + self.step < self.interval
     }
 }
 
@@ -45,10 +59,10 @@ mod tests {
     /// The series appears at the first of these seconds, vanishes at the second, and so on.
     fn firings(interval: i64, moments: &[i64]) -> Vec<(i64, Option<i64>)> {
         let mut episodes = Episodes::new(TimeDelta::seconds(interval), TimeDelta::seconds(15));
-        moments
-            .iter()
-            .enumerate()
-            .for_each(|(index, at)| episodes.add(Time::from_timestamp(*at, 0).unwrap(), index % 2 == 0));
+        for (index, at) in moments.iter().enumerate() {
+            episodes.add(Time::from_timestamp(*at, 0).unwrap(), index % 2 == 0);
+        }
+
         episodes.firings.iter().map(|(start, end)| (start.timestamp(), end.map(|end| end.timestamp()))).collect()
     }
 

@@ -71,28 +71,39 @@ struct Rule {
 }
 
 struct Refusal {
-    status: u16,
+    /// `None` if there was no answer.
+    status: Option<u16>,
     error: CtlError,
 }
 
 impl Source<'_> {
     /// Each request has the whole `--timeout`.
     async fn get<T: DeserializeOwned>(&mut self, path: &str, query: &[Pair]) -> Result<T, Refusal> {
-        let server = Server::at(self.url, self.globals).map_err(|error| Refusal { status: 0, error })?;
-        let response = server.fetch(path, query).await.map_err(|error| Refusal { status: 0, error: error.into() })?;
+        let server = Server::at(self.url, self.globals).map_err(|error| Refusal { status: None, error })?;
+        let response =
+            server.fetch(path, query).await.map_err(|error| Refusal { status: None, error: error.into() })?;
+
         let refusal = |why: &str| Refusal {
-            status: response.status,
+            status: Some(response.status),
             error: CtlError::Text(format!("{}{path} answered {}: {why}", server.shown(), response.status)),
         };
         if matches!(response.status, 401 | 403) {
             return Err(refusal("access is denied; --prometheus.http.config.file takes a login"));
         }
+
         let envelope: Envelope<T> =
             serde_json::from_slice(&response.body).map_err(|_| refusal("this is no answer of a Prometheus"))?;
-        for warning in envelope.warnings.iter().map(|warning| format!("{} warns: {warning}", server.shown())) {
-            self.warnings.extend(Some(warning).filter(|warning| !self.warnings.contains(warning)));
+        for warning in &envelope.warnings {
+            let warning = format!("{} warns: {warning}", server.shown());
+            if !self.warnings.contains(&warning) {
+                self.warnings.push(warning);
+            }
         }
-        envelope.data.filter(|_| response.status == 200).ok_or_else(|| refusal(&envelope.error))
+
+        match envelope.data {
+            Some(data) if response.status == 200 => Ok(data),
+            _ => Err(refusal(&envelope.error)),
+        }
     }
 
     async fn relabeling(&mut self) -> Result<Relabeling, CtlError> {
@@ -100,9 +111,10 @@ impl Source<'_> {
         struct Config {
             yaml: String,
         }
+
         match self.get::<Config>("/api/v1/status/config", &[]).await {
             Ok(config) => Ok(Relabeling::of(&config.yaml, &mut self.warnings)),
-            Err(Refusal { status: 0 | 401, error }) => Err(error),
+            Err(Refusal { status: None | Some(401), error }) => Err(error),
             Err(Refusal { error, .. }) => {
                 self.warnings
                     .push(format!("External labels and relabelling are not known; --label adds labels ({error})."));
@@ -116,8 +128,10 @@ impl Source<'_> {
         struct Rules {
             groups: Vec<RuleGroup>,
         }
+
         let query = [("type", "alert".to_owned()), ("exclude_alerts", "true".to_owned())];
         let groups = self.get::<Rules>("/api/v1/rules", &query).await.map(|rules| rules.groups).unwrap_or_default();
+
         if groups.is_empty() {
             self.warnings.push(
                 "The server lists no rules, so a rule that runs less often than every 5m seems to flap.".to_owned(),
@@ -139,10 +153,10 @@ impl Source<'_> {
     ) -> Result<Vec<Firing>, CtlError> {
         let mut relabeling = self.relabeling().await?;
         relabeling.external.extend(labels.clone());
-        let first: Data = self
-            .get("/api/v1/query", &[("query", FIRING.to_owned()), ("time", from.timestamp().to_string())])
-            .await
-            .map_err(|it| it.error)?;
+
+        let query = [("query", FIRING.to_owned()), ("time", from.timestamp().to_string())];
+        let first: Data = self.get("/api/v1/query", &query).await.map_err(|refusal| refusal.error)?;
+
         let groups = self.rule_groups().await;
         let step = self.step;
         let mut alerts = BTreeMap::new();
@@ -158,26 +172,31 @@ impl Source<'_> {
             alerts.values().map(|episodes| episodes.firings.len()).sum::<usize>()
         };
         let mut count = add(first.result.into_iter().map(|series| (from, true, own(series.metric))).collect());
+
         let mut start = from + self.step;
         let mut steps = STEPS_MAX;
         while start <= until {
             let end = (start + self.step * (steps - 1)).min(until);
             match self.edges(start, end).await {
                 // 422 is also the answer to more samples than --query.max-samples, and 503 to a timeout.
-                Err(Refusal { status: 422 | 503, .. }) if steps > STEPS_MIN => steps /= 2,
+                Err(Refusal { status: Some(422 | 503), .. }) if steps > STEPS_MIN => steps /= 2,
                 Err(Refusal { error, .. }) => return Err(error),
                 Ok(found) => {
                     count = add(found);
-                    ((start - from).num_hours()..(end - from).num_hours()).for_each(|_| progress.step());
+                    for _ in (start - from).num_hours()..(end - from).num_hours() {
+                        progress.step();
+                    }
                     start += self.step * steps;
                 }
             }
+
             if count > room {
                 return Err(CtlError::Text(format!(
                     "there are more than {FIRINGS_MAX} firings: choose a shorter period"
                 )));
             }
         }
+
         self.note_holes(from, until).await;
         Ok(alerts.iter().flat_map(|(labels, episodes)| firings(&relabeling, labels, episodes, until)).collect())
     }
@@ -185,33 +204,37 @@ impl Source<'_> {
     /// The moments at which an alert appears (`true`) or vanishes.
     async fn edges(&mut self, start: Time, end: Time) -> Result<Vec<(Time, bool, Labels)>, Refusal> {
         let before = format!("{FIRING} offset {}s", self.step.num_seconds());
+        let appearing = format!("{FIRING} unless {before}");
+        let vanishing = format!("{before} unless {FIRING}");
+
         let mut found = Vec::new();
-        for (query, begins) in
-            [(format!("{FIRING} unless {before}"), true), (format!("{before} unless {FIRING}"), false)]
-        {
+        for (query, begins) in [(appearing, true), (vanishing, false)] {
             let data = self.range(query, start, end, self.step).await?;
             for Series { metric, values } in data.result {
                 let alert = own(metric);
-                found.extend(
-                    values
-                        .iter()
-                        .filter_map(|(at, _)| Some((Time::from_timestamp(*at as i64, 0)?, begins, alert.clone()))),
-                );
+                let moments = values.iter().filter_map(|(at, _)| Time::from_timestamp(*at as i64, 0));
+                found.extend(moments.map(|at| (at, begins, alert.clone())));
             }
         }
+
         Ok(found)
     }
 
     async fn range(&mut self, query: String, start: Time, end: Time, step: TimeDelta) -> Result<Data, Refusal> {
-        let [start, end, step] =
-            [start.timestamp(), end.timestamp(), step.num_seconds()].map(|seconds| seconds.to_string());
-        self.get("/api/v1/query_range", &[("query", query), ("start", start), ("end", end), ("step", step)]).await
+        let query = [
+            ("query", query),
+            ("start", start.timestamp().to_string()),
+            ("end", end.timestamp().to_string()),
+            ("step", step.num_seconds().to_string()),
+        ];
+        self.get("/api/v1/query_range", &query).await
     }
 
-    /// Without a word, Prometheus answers for a time beyond its retention as if nothing had fired.
+    /// Warns of missing data, since Prometheus answers for a time beyond its retention as if nothing had fired.
     async fn note_holes(&mut self, from: Time, until: Time) {
         let step = TimeDelta::seconds(((until - from).num_seconds() / 200).max(1));
         let Ok(data) = self.range("group(up) or group(ALERTS)".to_owned(), from, until, step).await else { return };
+
         let first =
             data.result.iter().filter_map(|series| Time::from_timestamp(series.values.first()?.0 as i64, 0)).min();
         match first {
@@ -240,6 +263,7 @@ fn interval(groups: &[RuleGroup], alert: &Labels) -> TimeDelta {
 fn firings(relabeling: &Relabeling, labels: &Labels, episodes: &Episodes, until: Time) -> Vec<Firing> {
     let labels = relabeling.apply(labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect());
     let Some(labels) = labels.map(Labels::from_pairs).filter(|labels| !labels.is_empty()) else { return Vec::new() };
+
     let firing = |&(from, end): &(Time, Option<Time>)| Firing {
         labels: labels.clone(),
         annotations: Labels::default(),

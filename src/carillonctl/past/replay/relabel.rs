@@ -71,6 +71,7 @@ enum Action {
 fn section(yaml: &str, key: &str) -> Result<File, String> {
     let lines = yaml.split_inclusive('\n').skip_while(|line| !line.starts_with(key));
     let text: String = lines.take_while(|line| line.starts_with(key) || line.starts_with([' ', '\n'])).collect();
+
     if text.is_empty() {
         Ok(File::default())
     } else {
@@ -88,6 +89,7 @@ fn rules(alerting: &Alerting, warnings: &mut Vec<String>) -> Result<Vec<(Rule, R
         );
         shared = None;
     }
+
     let compiled = |rule: &Rule| {
         let pattern = format!("^(?s:{})$", rule.regex.as_deref().unwrap_or("(.*)"));
         re2::compile(&pattern).map(|regex| (rule.clone(), regex)).map_err(|error| error.to_string())
@@ -102,10 +104,12 @@ impl Relabeling {
             warnings.push(format!("The external labels cannot be read; --label adds labels ({why})."));
             LabelMap::new()
         });
+
         let rules = section(yaml, "alerting:").and_then(|file| rules(&file.alerting, warnings)).unwrap_or_else(|why| {
             warnings.push(format!("The alert_relabel_configs are not applied ({why})."));
             Vec::new()
         });
+
         Relabeling { external, rules }
     }
 
@@ -114,43 +118,55 @@ impl Relabeling {
         for (name, value) in &self.external {
             labels.entry(name.clone()).or_insert_with(|| value.clone());
         }
+
         for (rule, regex) in &self.rules {
-            let get = |name: &String| labels.get(name).map_or("", String::as_str);
-            let source = rule.source_labels.iter().map(get).collect::<Vec<_>>().join(&rule.separator);
-            let expand = |text: &str, template: &str| {
-                let mut expanded = String::new();
-                regex.captures(text).map(|found| found.expand(template, &mut expanded)).map(|()| expanded)
-            };
-            let to_target = |value: String| vec![(rule.target_label.clone(), value)];
-            let matches = regex.is_match(&source);
-            let is_equal = get(&rule.target_label) == source;
-            let changes = match rule.action {
-                Action::Keep => matches.then(Vec::new)?,
-                Action::Drop => (!matches).then(Vec::new)?,
-                Action::KeepEqual => is_equal.then(Vec::new)?,
-                Action::DropEqual => (!is_equal).then(Vec::new)?,
-                Action::Replace => {
-                    Vec::from_iter(expand(&source, &rule.target_label).zip(expand(&source, &rule.replacement)))
-                }
-                Action::Lowercase => to_target(source.to_lowercase()),
-                Action::Uppercase => to_target(source.to_uppercase()),
-                Action::HashMod => {
-                    let hash = Md5::digest(&source).iter().skip(8).fold(0, |hash, byte| hash << 8 | u64::from(*byte));
-                    to_target((hash % rule.modulus.max(1)).to_string())
-                }
-                Action::LabelMap => labels
-                    .iter()
-                    .filter_map(|(name, value)| Some((expand(name, &rule.replacement)?, value.clone())))
-                    .collect(),
-                Action::LabelDrop | Action::LabelKeep => {
-                    let gone = labels.keys().filter(|name| regex.is_match(name) == (rule.action == Action::LabelDrop));
-                    gone.map(|name| (name.clone(), String::new())).collect()
-                }
-            };
+            let changes = rule.changes(regex, &labels)?;
             labels.extend(changes);
             labels.retain(|name, value| !name.is_empty() && !value.is_empty());
         }
         Some(labels)
+    }
+}
+
+impl Rule {
+    /// The labels that the rule sets, with an empty value for those that it removes. `None` if it drops the alert.
+    fn changes(&self, regex: &Regex, labels: &LabelMap) -> Option<Vec<(String, String)>> {
+        let get = |name: &String| labels.get(name).map_or("", String::as_str);
+        let source = self.source_labels.iter().map(get).collect::<Vec<_>>().join(&self.separator);
+        let expand = |text: &str, template: &str| {
+            let mut expanded = String::new();
+            regex.captures(text)?.expand(template, &mut expanded);
+            Some(expanded)
+        };
+        let to_target = |value: String| vec![(self.target_label.clone(), value)];
+
+        let changes = match self.action {
+            Action::Keep if !regex.is_match(&source) => return None,
+            Action::Drop if regex.is_match(&source) => return None,
+            Action::KeepEqual if get(&self.target_label) != source => return None,
+            Action::DropEqual if get(&self.target_label) == source => return None,
+            Action::Keep | Action::Drop | Action::KeepEqual | Action::DropEqual => Vec::new(),
+            Action::Replace => {
+                let name = expand(&source, &self.target_label);
+                let value = expand(&source, &self.replacement);
+                Vec::from_iter(name.zip(value))
+            }
+            Action::Lowercase => to_target(source.to_lowercase()),
+            Action::Uppercase => to_target(source.to_uppercase()),
+            Action::HashMod => {
+                let hash = Md5::digest(&source).iter().skip(8).fold(0, |hash, byte| hash << 8 | u64::from(*byte));
+                to_target((hash % self.modulus.max(1)).to_string())
+            }
+            Action::LabelMap => labels
+                .iter()
+                .filter_map(|(name, value)| Some((expand(name, &self.replacement)?, value.clone())))
+                .collect(),
+            Action::LabelDrop | Action::LabelKeep => {
+                let gone = labels.keys().filter(|name| regex.is_match(name) == (self.action == Action::LabelDrop));
+                gone.map(|name| (name.clone(), String::new())).collect()
+            }
+        };
+        Some(changes)
     }
 }
 
@@ -184,6 +200,7 @@ mod tests {
         ] {
             assert_eq!(apply(rule).as_deref(), expected, "{rule}");
         }
+
         let mut warnings = Vec::new();
         Relabeling::of("alerting: {alert_relabel_configs: [{action: other}]}", &mut warnings);
         assert!(warnings[0].contains("not applied"));

@@ -18,10 +18,9 @@ use crate::{
     carillonctl::{
         configuration::routes::targets,
         rehearsing::{
-            effects::{Effect, Effects, Weight, by_receiver, integrations, notifies},
-            length,
+            effects::{Effect, Effects, Weight, by_receiver, integrations, notifies, with_label},
             renames::Renames,
-            with_label,
+            wording::length,
         },
     },
     config::{Config, Route},
@@ -44,83 +43,102 @@ impl<'c> Comparison<'c> {
         let mut hours = self.configs.map(|config| Hours::new(config, self.now));
         let mut known = HashMap::new();
         let members = self.members(alerts);
+
         for alert in alerts {
             let mut reached = [BTreeSet::new(), BTreeSet::new()];
             for (receiver, routes) in by_receiver(self.configs, alert) {
                 let ids = routes.each_ref().map(|routes| routes.iter().map(|route| &*route.id).collect::<Vec<_>>());
                 let (found, reaches) = known.entry(ids).or_insert_with(|| {
-                    let mut found = self.integrations(receiver, &routes);
-                    if routes.iter().all(|side| !side.is_empty()) {
-                        found.extend(self.timers(receiver, &routes));
-                        let renamed = self.renames.0.iter().filter(|(_, new)| ***new == *receiver);
-                        found.extend(renamed.map(|(old, _)| {
-                            Effect::new(
-                                Weight::Harmless,
-                                "",
-                                receiver,
-                                format!(" is the new name of {old}; the reload notifies it again"),
-                            )
-                        }));
-                        found.extend(self.hours(receiver, &routes, &mut hours));
-                    }
-                    let reaches = [0, 1].map(|side| {
-                        !routes[side].is_empty()
-                            && hours[side]
-                                .open(&routes[side])
-                                .is_none_or(|open| open.iter().any(|route| route.contains(&true)))
-                    });
+                    let found = self.effects_of_routes(receiver, &routes, &mut hours);
+                    let reaches = [0, 1].map(|side| hours[side].is_ever_open(&routes[side]));
                     (found, reaches)
                 });
-                reached.iter_mut().zip(*reaches).for_each(|(all, reaches)| all.extend(reaches.then_some(receiver)));
-                let own = self
-                    .grouping(receiver, &routes, alert, &members)
-                    .into_iter()
-                    .chain(reload(receiver, &routes, alert));
-                found.iter().cloned().chain(own).for_each(|effect| effects.add(alert, effect));
+
+                for side in [0, 1] {
+                    if reaches[side] {
+                        reached[side].insert(receiver);
+                    }
+                }
+
+                let regrouped = self.grouping(receiver, &routes, alert, &members);
+                let repeated = reload(receiver, &routes, alert);
+                for effect in found.iter().cloned().chain(regrouped).chain(repeated) {
+                    effects.add(alert, effect);
+                }
             }
+
             effects.add_ends_and_heartbeats(self.configs, alert);
             self.add_silent_receivers(effects, alert);
             self.add_losses(effects, alert, &reached);
         }
     }
 
+    /// The effects that are the same for all alerts with these routes.
+    fn effects_of_routes(&self, receiver: &str, routes: &Routes<'c>, hours: &mut [Hours<'c>; 2]) -> Vec<Effect> {
+        let mut found = self.integrations(receiver, routes);
+        if routes.iter().any(Vec::is_empty) {
+            return found;
+        }
+
+        found.extend(self.timers(receiver, routes));
+        for (old, new) in &self.renames.0 {
+            if **new == *receiver {
+                let text = format!(" is the new name of {old}; the reload notifies it again");
+                found.push(Effect::new(Weight::Harmless, "", receiver, text));
+            }
+        }
+        found.extend(self.hours(receiver, routes, hours));
+        found
+    }
+
     /// `reached` has the old and the new receivers that get the alert at some hour.
     fn add_losses(&self, effects: &mut Effects, alert: &Labels, reached: &[BTreeSet<&str>; 2]) {
-        let pagers = |side: usize| reached[side].iter().filter(move |name| self.pagers.has(self.configs, side, name));
-        for receiver in reached[0].iter().filter(|_| reached[1].is_empty()) {
-            effects.add(alert, Effect::new(Weight::Nobody, "reaches nobody; it went to ", receiver, ""));
+        if reached[1].is_empty() {
+            for receiver in &reached[0] {
+                effects.add(alert, Effect::new(Weight::Nobody, "reaches nobody; it went to ", receiver, ""));
+            }
         }
-        for pager in pagers(0).filter(|_| pagers(1).next().is_none()) {
-            effects.add(alert, Effect::new(Weight::Pager, "loses its pager: ", pager, ""));
+
+        let pagers = |side: usize| reached[side].iter().filter(move |name| self.pagers.has(self.configs, side, name));
+        if pagers(1).next().is_none() {
+            for pager in pagers(0) {
+                effects.add(alert, Effect::new(Weight::Pager, "loses its pager: ", pager, ""));
+            }
         }
     }
 
     fn add_silent_receivers(&self, effects: &mut Effects, alert: &Labels) {
         let routes = self.configs.map(|config| targets(&config.route, alert));
+
         for (side, words) in ["no longer routed to ", "now routed to "].into_iter().enumerate() {
-            let only_here = routes[side].iter().filter(|route| {
-                let is_in_both = self.configs[1 - side].receiver(&route.receiver).is_some();
-                routes[1 - side].iter().all(|other| {
-                    other.receiver != route.receiver && (is_in_both || notifies(self.configs[1 - side], other))
-                })
-            });
-            for route in only_here.filter(|route| !notifies(self.configs[side], route)) {
-                effects.add(alert, Effect::new(Weight::Rerouted, words, &route.receiver, " (no integration)"));
+            let other_config = self.configs[1 - side];
+            for route in routes[side].iter().filter(|route| !notifies(self.configs[side], route)) {
+                // A silent receiver that the other file lacks may only have another name there.
+                let may_be_renamed = other_config.receiver(&route.receiver).is_none();
+                let has_counterpart = routes[1 - side].iter().any(|other| {
+                    other.receiver == route.receiver || (may_be_renamed && !notifies(other_config, other))
+                });
+
+                if !has_counterpart {
+                    effects.add(alert, Effect::new(Weight::Rerouted, words, &route.receiver, " (no integration)"));
+                }
             }
         }
     }
 
     fn integrations(&self, receiver: &str, routes: &Routes<'c>) -> Vec<Effect> {
         let [old, new] = [0, 1].map(|side| {
-            integrations(self.configs[side], receiver)
-                .into_keys()
-                .filter(|_| !routes[side].is_empty())
-                .collect::<BTreeSet<_>>()
+            if routes[side].is_empty() {
+                return BTreeSet::new();
+            }
+            integrations(self.configs[side], receiver).into_keys().collect()
         });
+
         let effect =
             |weight, words, name: &String| Effect::new(weight, words, &format!("{receiver} {name}"), "").apart();
         let was_silent = self.configs[0].receiver(receiver).is_some_and(|known| known.integrations.is_empty());
         let weight = if old.is_empty() && !was_silent { Weight::Rerouted } else { Weight::Harmless };
+
         let lost = old.difference(&new).map(|name| effect(Weight::Worse, "no longer sent to ", name));
         lost.chain(new.difference(&old).map(|name| effect(weight, "now sent to ", name))).collect()
     }
@@ -129,11 +147,17 @@ impl<'c> Comparison<'c> {
         let changed = |timer: fn(&Route) -> Duration, before, after| {
             let [old, new] =
                 routes.each_ref().map(|side| side.iter().map(|route| timer(route)).min().unwrap_or_default());
+            if old == new {
+                return None;
+            }
+
             let text = format!("{after} {}, not {}", length(new), length(old));
-            (old != new).then(|| Effect::new(Weight::of_delay(old, new, self.delay_max), before, receiver, text))
+            Some(Effect::new(Weight::of_delay(old, new, self.delay_max), before, receiver, text))
         };
+
         let mut found = Vec::from_iter(changed(|route| route.group_wait, "", " is notified after"));
         found.extend(changed(|route| route.group_interval, "later alerts of a group reach ", " within"));
+
         let [old, new] =
             routes.each_ref().map(|side| side.iter().map(|route| group_by(route)).collect::<BTreeSet<_>>());
         if old != new {
@@ -145,6 +169,7 @@ impl<'c> Comparison<'c> {
                 format!(" are grouped by [{new}], not [{old}]"),
             ));
         }
+
         found
     }
 
@@ -154,9 +179,7 @@ impl<'c> Comparison<'c> {
         let mut members = Members::new();
         for alert in alerts {
             for routes in by_receiver(self.configs, alert).values() {
-                for (side, route) in
-                    [0, 1].into_iter().flat_map(|side| routes[side].iter().map(move |route| (side, *route)))
-                {
+                for (side, route) in with_sides(routes) {
                     let others = routes[1 - side].iter().map(|other| &*other.id).collect();
                     members.entry((side, &route.id)).or_default().entry(others).or_insert(alert);
                 }
@@ -176,36 +199,24 @@ impl<'c> Comparison<'c> {
     ) -> Option<Effect> {
         let timers = |side: usize| routes[side].iter().flat_map(|route| [route.group_wait, route.group_interval]);
         let is_later = |old, new| Weight::of_delay(old, new, self.delay_max) == Weight::Worse;
-        if !is_later(timers(0).min()?, timers(1).max()?)
-            || self.timers(receiver, routes).iter().any(|it| it.weight == Weight::Worse)
-        {
+        let may_be_later = is_later(timers(0).min()?, timers(1).max()?);
+        if !may_be_later {
             return None;
         }
-        let grouped = routes.iter().flatten().flat_map(|route| &route.group_by).map(String::as_str);
-        let mut others: BTreeSet<Labels> =
-            grouped.chain(["instance", "other"]).map(|name| with_label(alert, name, "neighbour")).collect();
-        for (side, route) in [0, 1].into_iter().flat_map(|side| routes[side].iter().map(move |route| (side, *route))) {
-            for &member in members.get(&(side, &*route.id)).into_iter().flat_map(BTreeMap::values) {
-                let joining =
-                    |other: Labels, name: &String| with_label(&other, name, alert.get(name).unwrap_or_default());
-                others.extend([member.clone(), route.group_by.iter().fold(member.clone(), joining)]);
+
+        let is_reported = self.timers(receiver, routes).iter().any(|effect| effect.weight == Weight::Worse);
+        if is_reported {
+            return None;
+        }
+
+        for other in neighbours(routes, alert, members) {
+            let [old, new] = [0, 1].map(|side| wait_beside(self.configs[side], &routes[side], alert, &other));
+            if is_later(old, new) {
+                let text = format!(" within {}, not {}", length(new), length(old));
+                return Some(Effect::new(Weight::Worse, "in another group it reaches ", receiver, text).beside(&other));
             }
         }
-        others.iter().filter(|other| *other != alert).find_map(|other| {
-            let [old, new] = [0, 1].map(|side| {
-                let its = targets(&self.configs[side].route, other);
-                let shares = |route: &Route| {
-                    its.iter().any(|its| its.id == route.id) && group(route, alert) == group(route, other)
-                };
-                let waits = routes[side]
-                    .iter()
-                    .map(|route| if shares(route) { route.group_interval } else { route.group_wait });
-                waits.min().unwrap_or_default()
-            });
-            let text = format!(" within {}, not {}", length(new), length(old));
-            is_later(old, new)
-                .then(|| Effect::new(Weight::Worse, "in another group it reaches ", receiver, text).beside(other))
-        })
+        None
     }
 
     fn hours(&self, receiver: &str, routes: &Routes<'c>, [old, new]: &mut [Hours<'c>; 2]) -> Vec<Effect> {
@@ -219,6 +230,7 @@ impl<'c> Comparison<'c> {
         if before == after {
             return Vec::new();
         }
+
         let effect =
             |weight, words: &str, gap: Gap| Effect::new(weight, "", receiver, format!(" is {words} {}", when(&gap)));
         let before = old.open(&routes[0]);
@@ -226,6 +238,7 @@ impl<'c> Comparison<'c> {
         let opened =
             old.gap(after.as_deref(), before.as_deref()).map(|gap| effect(Weight::Harmless, "no longer muted", gap));
         let muted = old.gap(before.as_deref(), after.as_deref()).map(|gap| effect(Weight::Worse, "muted", gap));
+
         // A slow route does not make up for the hours that a quick one has lost.
         let mut slowed = |timer: fn(&Route) -> Duration| {
             routes[0].iter().find_map(|route| {
@@ -237,6 +250,7 @@ impl<'c> Comparison<'c> {
                     .map(|gap| effect(Weight::Worse, "left to a slower route", gap))
             })
         };
+
         let worse = muted.or_else(|| slowed(|route| route.group_wait)).or_else(|| slowed(|route| route.group_interval));
         worse.into_iter().chain(opened).collect()
     }
@@ -245,16 +259,15 @@ impl<'c> Comparison<'c> {
     pub fn add_inhibition(&self, effects: &mut Effects, targets: &[Labels], sources: &[Labels]) {
         let [old, new] =
             self.configs.map(|config| rehearsal::inhibitor(config, targets.iter().chain(sources), self.now));
+
         for alert in targets {
             match (old.inhibited_by(alert, self.now), new.inhibited_by(alert, self.now)) {
                 (None, Some((source, rule))) => {
                     let was_notified = by_receiver(self.configs, alert).values().any(|[old, _]| !old.is_empty());
                     let weight = if was_notified { Weight::Worse } else { Weight::Harmless };
                     let source = new.source(source).map(|entry| entry.labels().clone()).unwrap_or_default();
-                    effects.add(
-                        alert,
-                        Effect::new(weight, "", "", format!("inhibited by inhibit_rules[{rule}]")).beside(&source),
-                    );
+                    let effect = Effect::new(weight, "", "", format!("inhibited by inhibit_rules[{rule}]"));
+                    effects.add(alert, effect.beside(&source));
                 }
                 (Some((_, rule)), None) => {
                     let text = format!("no longer inhibited by the old inhibit_rules[{rule}]");
@@ -269,18 +282,49 @@ impl<'c> Comparison<'c> {
 /// See [`Comparison::members`].
 type Members<'c, 'a> = HashMap<(usize, &'c str), BTreeMap<Vec<&'c str>, &'a Labels>>;
 
+/// Each route, with 0 if it is of the old file and 1 if it is of the new one.
+fn with_sides<'c>(routes: &Routes<'c>) -> impl Iterator<Item = (usize, &'c Route)> {
+    routes.iter().enumerate().flat_map(|(side, routes)| routes.iter().map(move |route| (side, *route)))
+}
+
+/// Other alerts that may share a group with this one in only one of the files.
+fn neighbours<'c>(routes: &Routes<'c>, alert: &Labels, members: &Members<'c, '_>) -> BTreeSet<Labels> {
+    let grouped = routes.iter().flatten().flat_map(|route| &route.group_by).map(String::as_str);
+    let mut others: BTreeSet<Labels> =
+        grouped.chain(["instance", "other"]).map(|name| with_label(alert, name, "neighbour")).collect();
+
+    for (side, route) in with_sides(routes) {
+        for &member in members.get(&(side, &*route.id)).into_iter().flat_map(BTreeMap::values) {
+            let joining = |other: Labels, name: &String| with_label(&other, name, alert.get(name).unwrap_or_default());
+            others.extend([member.clone(), route.group_by.iter().fold(member.clone(), joining)]);
+        }
+    }
+
+    others.remove(alert);
+    others
+}
+
+/// How long the alert may wait on the quickest of its routes, if `other` fires already.
+fn wait_beside(config: &Config, routes: &[&Route], alert: &Labels, other: &Labels) -> Duration {
+    let routes_of_other = targets(&config.route, other);
+    let shares_group = |route: &Route| {
+        routes_of_other.iter().any(|its| its.id == route.id) && group(route, alert) == group(route, other)
+    };
+
+    let waits = routes.iter().map(|route| if shares_group(route) { route.group_interval } else { route.group_wait });
+    waits.min().unwrap_or_default()
+}
+
 /// The notification log knows a group by its route's matchers and its labels.
 fn reload(receiver: &str, [old, new]: &Routes<'_>, alert: &Labels) -> Option<Effect> {
     let is_known =
         |route: &&Route| old.iter().any(|old| old.key == route.key && group(old, alert) == group(route, alert));
-    (!old.is_empty() && !new.iter().all(is_known)).then(|| {
-        Effect::new(
-            Weight::Harmless,
-            "the reload notifies ",
-            receiver,
-            " again in a new group, and leaves the old incident open",
-        )
-    })
+    if old.is_empty() || new.iter().all(is_known) {
+        return None;
+    }
+
+    let text = " again in a new group, and leaves the old incident open";
+    Some(Effect::new(Weight::Harmless, "the reload notifies ", receiver, text))
 }
 
 fn group<'a>(route: &Route, alert: &'a Labels) -> Vec<(&'a str, &'a str)> {

@@ -8,25 +8,38 @@ use crate::{alert::matcher::Matcher, go::re2};
 /// large.
 pub fn values<'c>(sides: &[Vec<&'c Matcher>; 2]) -> (BTreeMap<&'c str, Vec<String>>, Vec<String>) {
     let names: BTreeSet<&str> = sides.iter().flatten().filter(|it| is_pattern(it)).map(|it| it.name()).collect();
+
     let mut all = BTreeMap::new();
     let mut incomparable = Vec::new();
     for name in names {
         let [old, new] = sides.each_ref().map(|side| patterns(side.iter().copied().filter(|it| it.name() == name)));
-        let together = re2::distinguishing(&Vec::from_iter(old.union(&new).map(String::as_str)));
-        // Many expressions like `.*db.*` have too many combinations. Then only those that have changed are compared.
-        let changed = Vec::from_iter(old.symmetric_difference(&new).map(String::as_str));
-        let alone = || -> Option<Vec<String>> {
-            let kept = Vec::from_iter(old.intersection(&new).map(|one| format!("(?:{one})"))).join("|");
-            let beside_kept = re2::distinguishing(&[&changed[..], &[&*kept]].concat());
-            beside_kept.or_else(|| re2::distinguishing(&changed))
-        };
-        match together.or_else(alone) {
-            Some(values) => _ = all.insert(name, values),
-            None => incomparable
-                .push(format!("cannot compare the expressions for the label {name}: {}", changed.join(" and "))),
+        if let Some(values) = distinguishing(&old, &new) {
+            all.insert(name, values);
+        } else {
+            let changed = changed(&old, &new).join(" and ");
+            incomparable.push(format!("cannot compare the expressions for the label {name}: {changed}"));
         }
     }
+
     (all, incomparable)
+}
+
+/// Values that tell the old and new patterns of one label apart. `None` if the patterns are too large.
+fn distinguishing(old: &BTreeSet<String>, new: &BTreeSet<String>) -> Option<Vec<String>> {
+    let all = Vec::from_iter(old.union(new).map(String::as_str));
+    if let Some(values) = re2::distinguishing(&all) {
+        return Some(values);
+    }
+
+    // Many expressions like `.*db.*` have too many combinations. Then only those that have changed are compared.
+    let changed = changed(old, new);
+    let kept = Vec::from_iter(old.intersection(new).map(|one| format!("(?:{one})"))).join("|");
+    let beside_kept = re2::distinguishing(&[&changed[..], &[&*kept]].concat());
+    beside_kept.or_else(|| re2::distinguishing(&changed))
+}
+
+fn changed<'p>(old: &'p BTreeSet<String>, new: &'p BTreeSet<String>) -> Vec<&'p str> {
+    old.symmetric_difference(new).map(String::as_str).collect()
 }
 
 fn is_pattern(matcher: &Matcher) -> bool {

@@ -38,21 +38,35 @@ impl<'c> Hours<'c> {
 
     /// `None` if one of the routes may always notify.
     pub fn open(&mut self, routes: &[&'c Route]) -> Option<Vec<Open>> {
-        let of_route = |route: &&'c Route| {
-            let names = (route.mute_time_intervals.as_slice(), route.active_time_intervals.as_slice());
-            let intervals = Intervals::of(route, &self.config.time_intervals);
-            let start = self.start;
-            let all = || (0..MOMENTS).map(|index| intervals.muting(moment(start, index)).is_none()).collect();
-            (names.0.len() + names.1.len() > 0).then(|| Rc::clone(self.known.entry(names).or_insert_with(all)))
-        };
-        routes.iter().map(of_route).collect()
+        routes.iter().map(|route| self.of_route(route)).collect()
+    }
+
+    /// Whether one of the routes may notify at some moment.
+    pub fn is_ever_open(&mut self, routes: &[&'c Route]) -> bool {
+        self.open(routes).is_none_or(|open| open.iter().any(|route| route.contains(&true)))
+    }
+
+    fn of_route(&mut self, route: &'c Route) -> Option<Open> {
+        if route.mute_time_intervals.is_empty() && route.active_time_intervals.is_empty() {
+            return None;
+        }
+
+        let names = (route.mute_time_intervals.as_slice(), route.active_time_intervals.as_slice());
+        let intervals = Intervals::of(route, &self.config.time_intervals);
+        let start = self.start;
+        let all = || (0..MOMENTS).map(|index| intervals.muting(moment(start, index)).is_none()).collect();
+        Some(Rc::clone(self.known.entry(names).or_insert_with(all)))
     }
 
     /// Where `before` is open and `after` is not.
     pub fn gap(&self, before: Option<&[Open]>, after: Option<&[Open]>) -> Option<Gap> {
-        let is_open = |routes: Option<&[Open]>, at: usize| routes.is_none_or(|all| all.iter().any(|open| open[at]));
-        after?;
-        let lost = || (0..MOMENTS).filter(|at| is_open(before, *at) && !is_open(after, *at));
+        // Routes that may always notify leave no gap.
+        let after = after?;
+
+        let is_open = |routes: &[Open], at: usize| routes.iter().any(|open| open[at]);
+        let was_open = |at: usize| before.is_none_or(|routes| is_open(routes, at));
+        let lost = || (0..MOMENTS).filter(|at| was_open(*at) && !is_open(after, *at));
+
         Some(Gap {
             first: moment(self.start, lost().next()?),
             minutes_in_week: lost().take_while(|at| *at < WEEK).count(),

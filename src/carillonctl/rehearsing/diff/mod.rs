@@ -24,22 +24,22 @@ use serde_json::{Value, json};
 use self::{compare::Comparison, derived::Derived, pagers::Pagers};
 use super::{
     effects::{Effect, Effects, Weight, some_of},
-    length,
     renames::Renames,
     settings, unsendable,
+    wording::length,
 };
 use crate::{
     alert::Labels,
     carillonctl::{
-        Context,
         args::{Output, duration, existing_file},
         configuration::{loading, routes::targets},
+        context::Context,
         error::CtlError,
         parse,
         server::{AlertFilter, Server},
         terminal::{self, wrapped},
     },
-    config::{Config, Route},
+    config::{Config, Loaded, Route},
     go::re2::Anchored,
 };
 
@@ -79,70 +79,55 @@ struct Source {
     alerts: BTreeSet<Labels>,
 }
 
+/// The configurations that are compared.
+struct Sides {
+    old: Loaded,
+    new: Loaded,
+    /// The settings of the old and the new integrations.
+    values: [settings::Values; 2],
+}
+
+/// What a comparison has found.
+#[derive(Default)]
+struct Findings {
+    effects: Effects,
+    sources: Vec<Source>,
+    /// Why a difference may be missing.
+    doubts: Vec<String>,
+}
+
 /// # Errors
 /// A file or the server's answer is invalid; with `--exit-code` also if an alert goes elsewhere, or none was compared.
 pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
-    let needs_server =
-        args.files.len() < 2 || (args.alerts.is_none() && context.is_given("alertmanager.url") && context.has_url());
+    let wants_its_alerts = args.alerts.is_none() && context.is_given("alertmanager.url") && context.has_url();
+    let needs_server = args.files.len() < 2 || wants_its_alerts;
     let server = if needs_server { Some(context.server().await?) } else { None };
-    let (mut values, as_written, new) = match (args.files.as_slice(), &server) {
-        ([first, second], _) => {
-            let old_extra = args.old_extra_file.as_deref().or(context.globals.extra_file.as_deref());
-            let old = loading::file(first, old_extra, context)?;
-            let new = context.load(second)?;
-            ([&old, &new].map(|loaded| settings::of_file(loaded, [first, second])), old, new)
-        }
-        ([_], _) if args.old_extra_file.is_some() => {
-            return Err(CtlError::Text("--old-extra-file needs two files".to_owned()));
-        }
-        ([new], Some(server)) => {
-            let mut old = loading::running(server, context).await?;
-            let new = context.load(new)?;
-            // The server's template files are out of reach.
-            Arc::make_mut(&mut old.config).templates.clone_from(&new.config.templates);
-            ([&old, &new].map(settings::as_shown), old, new)
-        }
-        _ => return Err(CtlError::NoConfig),
-    };
+
+    let Sides { old: as_written, new, mut values } = Sides::load(args, server.as_ref(), context).await?;
     let renames = Renames::of([&as_written, &new], &values);
     let old = renames.apply(&as_written);
     values[0] = renames.apply_to_values(std::mem::take(&mut values[0]));
+
     let configs = [&*old.config, &*new.config];
     let pagers = &Pagers(args.pager.clone());
     let comparison =
         Comparison { configs, now: context.clock.now(), delay_max: args.delay_max, pagers, renames: &renames };
-    let given = match (&args.alerts, &server) {
-        (Some(file), _) => Some((format!("of {}", file.display()), of_alerts_file(file)?)),
-        (None, Some(server)) => Some((format!("of {}", server.shown()), active(server).await?)),
-        (None, None) => None,
-    };
-    let mut effects = Effects::default();
-    let mut sources = Vec::new();
-    let mut doubts = Vec::new();
-    if let Some((origin, alerts)) = given {
-        comparison.add_inhibition(&mut effects, &alerts, &[]);
-        sources.push(Source { origin, alerts: alerts.into_iter().filter(|alert| !alert.is_empty()).collect() });
+
+    let mut findings = Findings::default();
+    if let Some(file) = &args.alerts {
+        findings.add_given(&comparison, format!("of {}", file.display()), of_alerts_file(file)?);
+    } else if let Some(server) = &server {
+        findings.add_given(&comparison, format!("of {}", server.shown()), active(server).await?);
     }
     if args.derived || args.alerts.is_none() {
-        let mut derived = Derived::of(configs, pagers, args.delay_max);
-        for (target, source) in derived.pairs {
-            comparison.add_inhibition(&mut effects, slice::from_ref(&target), &[source]);
-            derived.alerts.insert(target);
-        }
-        doubts = derived.incomparable;
-        doubts.extend(
-            derived
-                .is_cut_short
-                .then(|| "the routes are too many to derive all alerts; give some with --alerts".to_owned()),
-        );
-        sources.push(Source {
-            origin: "derived from the routes and rules of both configurations".to_owned(),
-            alerts: derived.alerts,
-        });
+        findings.add_derived(&comparison);
     }
+
+    let Findings { mut effects, sources, doubts } = findings;
     let alerts: BTreeSet<Labels> = sources.iter().flat_map(|source| source.alerts.iter().cloned()).collect();
     comparison.add_routing(&mut effects, &alerts);
     unsendable::add_to(&mut effects, [&old, &new], &alerts, context).await?;
+
     let settings = settings::changed(&values);
     match context.globals.output {
         Output::Json => {
@@ -150,33 +135,98 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
                 alerts.iter().filter_map(|alert| changed([&as_written.config, &new.config], alert, &effects)).collect();
             let sources: Vec<Value> =
                 sources.iter().map(|it| json!({ "origin": it.origin, "alerts": it.alerts.len() })).collect();
-            writeln!(
-                out,
-                "{}",
-                json!({ "alerts": alerts.len(), "sources": sources, "changed": changed, "settings": settings })
-            )?;
+            let all = json!({ "alerts": alerts.len(), "sources": sources, "changed": changed, "settings": settings });
+            writeln!(out, "{all}")?;
         }
         Output::Simple => write!(out, "{}{}", effects.folded(), summary(&effects, &settings, &sources))?,
         Output::Extended => write!(out, "{}{}", effects.listed(), summary(&effects, &settings, &sources))?,
     }
-    let doubt = alerts.is_empty().then_some("no alert was compared").or(doubts.first().map(String::as_str));
-    let chosen = effects.count(&args.fail_on);
-    match (effects.failing().count(), doubt) {
-        (count @ 1.., _) if args.exit_code => Err(CtlError::GoElsewhere(count)),
-        _ if chosen > 0 => Err(CtlError::Text(format!("{chosen} alert(s) have a change that --fail-on names"))),
-        (_, Some(doubt)) if args.exit_code || !args.fail_on.is_empty() => Err(CtlError::Text(doubt.to_owned())),
-        _ => {
-            doubt.into_iter().for_each(terminal::warn);
-            Ok(())
+
+    let doubt = if alerts.is_empty() { Some("no alert was compared") } else { doubts.first().map(String::as_str) };
+    verdict(args, &effects, doubt)
+}
+
+impl Sides {
+    async fn load(args: &DiffArgs, server: Option<&Server>, context: &Context) -> Result<Self, CtlError> {
+        match (args.files.as_slice(), server) {
+            ([first, second], _) => {
+                let old_extra = args.old_extra_file.as_deref().or(context.globals.extra_file.as_deref());
+                let old = loading::file(first, old_extra, context)?;
+                let new = loading::load(second, context)?;
+
+                let values = [&old, &new].map(|loaded| settings::of_file(loaded, [first, second]));
+                Ok(Sides { old, new, values })
+            }
+            ([_], _) if args.old_extra_file.is_some() => {
+                Err(CtlError::Text("--old-extra-file needs two files".to_owned()))
+            }
+            ([new], Some(server)) => {
+                let mut old = loading::running(server, context).await?;
+                let new = loading::load(new, context)?;
+                // The server's template files are out of reach.
+                Arc::make_mut(&mut old.config).templates.clone_from(&new.config.templates);
+
+                let values = [&old, &new].map(settings::as_shown);
+                Ok(Sides { old, new, values })
+            }
+            _ => Err(CtlError::NoConfig),
         }
     }
 }
 
+impl Findings {
+    /// Adds alerts that fire together, and so may inhibit each other.
+    fn add_given(&mut self, comparison: &Comparison<'_>, origin: String, alerts: Vec<Labels>) {
+        comparison.add_inhibition(&mut self.effects, &alerts, &[]);
+
+        let alerts = alerts.into_iter().filter(|alert| !alert.is_empty()).collect();
+        self.sources.push(Source { origin, alerts });
+    }
+
+    fn add_derived(&mut self, comparison: &Comparison<'_>) {
+        let mut derived = Derived::of(comparison.configs, comparison.pagers, comparison.delay_max);
+        for (target, source) in derived.pairs {
+            comparison.add_inhibition(&mut self.effects, slice::from_ref(&target), &[source]);
+            derived.alerts.insert(target);
+        }
+
+        self.doubts.extend(derived.incomparable);
+        if derived.is_cut_short {
+            self.doubts.push("the routes are too many to derive all alerts; give some with --alerts".to_owned());
+        }
+
+        self.sources.push(Source {
+            origin: "derived from the routes and rules of both configurations".to_owned(),
+            alerts: derived.alerts,
+        });
+    }
+}
+
+/// Fails as `--exit-code` and `--fail-on` ask. Without them a doubt is only a warning.
+fn verdict(args: &DiffArgs, effects: &Effects, doubt: Option<&str>) -> Result<(), CtlError> {
+    let failing = effects.failing().count();
+    if args.exit_code && failing > 0 {
+        return Err(CtlError::GoElsewhere(failing));
+    }
+
+    let chosen = effects.count(&args.fail_on);
+    if chosen > 0 {
+        return Err(CtlError::Text(format!("{chosen} alert(s) have a change that --fail-on names")));
+    }
+
+    let Some(doubt) = doubt else { return Ok(()) };
+    if args.exit_code || !args.fail_on.is_empty() {
+        return Err(CtlError::Text(doubt.to_owned()));
+    }
+
+    terminal::warn(doubt);
+    Ok(())
+}
+
 /// All alerts of the server, muted ones included, since they may be notified of later.
 async fn active(server: &Server) -> Result<Vec<Labels>, CtlError> {
-    let filter =
-        AlertFilter { active: true, inhibited: true, silenced: true, unprocessed: true, ..AlertFilter::default() };
-    Ok(server.alerts(&filter).await?.iter().map(|alert| parse::labels(&alert.value.labels)).collect())
+    let alerts = server.alerts(&AlertFilter::all()).await?;
+    Ok(alerts.iter().map(|alert| parse::labels(&alert.value.labels)).collect())
 }
 
 fn of_alerts_file(path: &Path) -> Result<Vec<Labels>, CtlError> {
@@ -186,6 +236,7 @@ fn of_alerts_file(path: &Path) -> Result<Vec<Labels>, CtlError> {
         Alert { labels: BTreeMap<String, String> },
         Labels(BTreeMap<String, String>),
     }
+
     let entries: Vec<Entry> = serde_json::from_str(&parse::file(path)?)
         .map_err(|source| CtlError::NotAlerts { path: path.to_owned(), source })?;
     Ok(entries.iter().map(|(Entry::Alert { labels } | Entry::Labels(labels))| parse::labels(labels)).collect())
@@ -199,13 +250,18 @@ fn summary(effects: &Effects, settings: &BTreeMap<&str, BTreeSet<String>>, sourc
     }
     let mut lines: Vec<String> =
         equal.iter().map(|(keys, names)| format!("Other settings of {}: {keys}", some_of(names))).collect();
+
     for Source { origin, alerts } in sources {
         let elsewhere = alerts.iter().filter(|alert| effects.fails(alert)).count();
         let all = alerts.len();
         let others = alerts.iter().filter(|alert| effects.0.contains_key(alert)).count() - elsewhere;
         lines.push(format!("Compared the alerts {origin}:"));
-        lines.push(format!("{elsewhere} of {all} alert(s) go elsewhere, {others} to the same receivers in other groups or at other times."));
+        lines.push(format!(
+            "{elsewhere} of {all} alert(s) go elsewhere, {others} to the same receivers in other groups or at other \
+             times."
+        ));
     }
+
     lines.iter().map(|line| wrapped(line, "    ")).collect()
 }
 
@@ -214,10 +270,13 @@ fn changed(configs: [&Config; 2], alert: &Labels, effects: &Effects) -> Option<V
     let [old, new] = configs.map(|config| destinations(config, alert));
     let own = || effects.0.get(alert).into_iter().flatten();
     let texts = own().map(Effect::text).collect::<BTreeSet<_>>();
+    if old == new && texts.is_empty() {
+        return None;
+    }
+
+    let elsewhere = effects.fails(alert);
     let worse = own().any(|effect| effect.weight <= Weight::Worse);
-    (old != new || !texts.is_empty()).then(|| {
-        json!({ "labels": alert, "old": old, "new": new, "elsewhere": effects.fails(alert), "worse": worse, "effects": texts })
-    })
+    Some(json!({ "labels": alert, "old": old, "new": new, "elsewhere": elsewhere, "worse": worse, "effects": texts }))
 }
 
 /// One receiver of an alert, with grouping and intervals.

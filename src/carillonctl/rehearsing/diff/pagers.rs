@@ -17,6 +17,7 @@ impl Pagers {
             |side: usize| configs[side].receiver(name).into_iter().flat_map(|receiver| &receiver.integrations);
         let has_service = |side| integrations(side).any(|one| SERVICES.contains(&one.kind));
         let is_named = self.0.as_ref().map_or_else(|| has_usual_name(name), |names| names.is_match(name));
+
         if has_service(0) || has_service(side) {
             has_service(side) && (is_named || self.0.is_none())
         } else {

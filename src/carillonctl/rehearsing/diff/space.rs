@@ -75,28 +75,22 @@ impl<'c> Space<'c> {
     ) -> Self {
         let mut by_name: BTreeMap<&str, Vec<String>> =
             other_names.chain(["alertname"]).map(|name| (name, Vec::new())).collect();
-        matchers.iter().for_each(|matcher| by_name.entry(matcher.name()).or_default().extend(named(matcher)));
+        for matcher in matchers {
+            by_name.entry(matcher.name()).or_default().extend(named(matcher));
+        }
+
         let mut labels = Vec::new();
         let mut words = Vec::new();
-        for (name, mut values) in by_name {
-            values.insert(0, if name == "alertname" { "Example" } else { "" }.to_owned());
-            let unnamed = ["other", "another", ""].map(str::to_owned);
-            if let Some(further) = further.get(name) {
-                let own = || matchers.iter().filter(|matcher| matcher.name() == name);
-                let met = |value: &String| Vec::from_iter(own().map(|matcher| matcher.matches_value(value)));
-                let mut known: HashSet<_> = values.iter().chain(&unnamed).map(met).collect();
-                values.extend(further.iter().filter(|value| known.insert(met(value))).cloned());
-            }
-            values.extend(unnamed);
-            let mut seen = HashSet::new();
+        for (name, named) in by_name {
+            let further = further.get(name).map(Vec::as_slice).unwrap_or_default();
+            let values = values_of(name, named, further, matchers);
+            let further = (0..values.len()).filter(|at| further.contains(&values[*at])).collect();
+
             let start = words.len();
-            values.retain(|value| seen.insert(value.clone()));
             words.extend(values.chunks(64).map(|some| u64::MAX >> (64 - some.len())));
-            let further = (0..values.len())
-                .filter(|at| further.get(name).is_some_and(|all| all.contains(&values[*at])))
-                .collect();
             labels.push(Label { name, values, further, words: start..words.len() });
         }
+
         Space { labels, everything: Set(words) }
     }
 
@@ -124,7 +118,13 @@ impl<'c> Space<'c> {
     pub fn without(&self, set: &Set, other: &Set) -> Vec<Set> {
         let mut parts = Vec::new();
         let mut rest = set.clone();
-        for label in self.labels.iter().filter(|label| label.words.clone().any(|at| set.0[at] & !other.0[at] != 0)) {
+
+        for label in &self.labels {
+            let has_values_outside = label.words.clone().any(|at| set.0[at] & !other.0[at] != 0);
+            if !has_values_outside {
+                continue;
+            }
+
             let mut part = rest.clone();
             for at in label.words.clone() {
                 part.0[at] &= !other.0[at];
@@ -132,6 +132,7 @@ impl<'c> Space<'c> {
             }
             parts.push(part);
         }
+
         parts
     }
 
@@ -144,12 +145,38 @@ impl<'c> Space<'c> {
         if !labels.is_empty() {
             return labels;
         }
+
         let mut unnamed = "example".to_owned();
         while self.labels.iter().any(|label| label.name == unnamed) {
             unnamed.push('_');
         }
         [(&*unnamed, "other")].into_iter().collect()
     }
+}
+
+/// The values of one label, each once: that for examples, the `named` ones, those of `further` that meet other matchers
+/// than all the rest, and some that no matcher names.
+fn values_of(name: &str, named: Vec<String>, further: &[String], matchers: &[&Matcher]) -> Vec<String> {
+    let example = if name == "alertname" { "Example" } else { "" };
+    let unnamed = ["other", "another", ""].map(str::to_owned);
+
+    let mut values = vec![example.to_owned()];
+    values.extend(named);
+    if !further.is_empty() {
+        let own = || matchers.iter().filter(|matcher| matcher.name() == name);
+        let met = |value: &String| Vec::from_iter(own().map(|matcher| matcher.matches_value(value)));
+        let mut known: HashSet<_> = values.iter().chain(&unnamed).map(met).collect();
+        for value in further {
+            if known.insert(met(value)) {
+                values.push(value.clone());
+            }
+        }
+    }
+    values.extend(unnamed);
+
+    let mut seen = HashSet::new();
+    values.retain(|value| seen.insert(value.clone()));
+    values
 }
 
 fn named(matcher: &Matcher) -> Vec<String> {

@@ -69,6 +69,7 @@ fn given_alerts_are_the_only_ones_and_inhibit_each_other() {
         ("new", &new),
         ("alerts", "\u{feff}[{\"labels\": {\"a\": \"1\"}, \"status\": {}}, {\"b\": \"2\"}]"),
     ];
+
     let (text, passes) = ctl("diff --alerts=DIR/alerts DIR/old DIR/new", &files);
     let expected = "! inhibited by inhibit_rules[0], as while {a=\"1\"} fires\n    for {b=\"2\"}\n\
                     Compared the alerts of alerts:\n\
@@ -103,6 +104,7 @@ fn one_change_for_many_receivers_takes_few_and_short_lines() {
     let routes = each("{matchers: [team=t#], receiver: r#}");
     let receivers = each("{name: r#, webhook_configs: [{url: 'http://x/'}]}");
     let old = format!("route: {{receiver: r0, group_interval: 5m, routes: [{routes}]}}\nreceivers: [{receivers}]");
+
     let (text, _) = ctl("diff DIR/old DIR/new", &[("old", &old), ("new", &old.replace("5m", "1h"))]);
     assert!(
         text.contains("and 56 more") && text.lines().count() == 4 && text.lines().all(|line| line.len() <= 100),
@@ -139,6 +141,7 @@ fn new_names_and_rarer_reminders_pass_but_a_new_name_for_another_place_does_not(
     let old = with_routes(
         "{matchers: [team=db], receiver: chat, repeat_interval: 5m}, {matchers: [alertname=Up], receiver: pager, repeat_interval: 1m, group_interval: 60s}",
     );
+
     for (new, wanted) in [
         (old.replace("chat", "talk"), true),
         (old.replace("nobody", "blackhole"), true),
@@ -153,13 +156,12 @@ fn new_names_and_rarer_reminders_pass_but_a_new_name_for_another_place_does_not(
 
 #[test]
 fn fail_on_passes_a_new_team_unless_it_takes_a_page() {
-    let (page, team, rest) = (
-        "{matchers: [severity=page], receiver: pager}",
-        "{matchers: [team=new], receiver: chat}",
-        "{matchers: [team=old], receiver: chat}",
-    );
+    let page = "{matchers: [severity=page], receiver: pager}";
+    let team = "{matchers: [team=new], receiver: chat}";
+    let rest = "{matchers: [team=old], receiver: chat}";
     let never = "\ntime_intervals: [{name: always, time_intervals: [{weekdays: ['sunday:saturday']}]}]";
     let old = with_routes(&format!("{page}, {rest}"));
+
     for (new, first, wanted) in [
         (with_routes(&format!("{page}, {team}, {rest}")), "+ ", true),
         (with_routes(&format!("{team}, {page}, {rest}")), "! loses its pager: pager", false),
@@ -181,6 +183,7 @@ fn a_route_or_rule_for_alerts_that_lack_labels_is_compared() {
         let old = with_routes(&format!("{{matchers: {matchers}, receiver: pager}}"));
         let inhibited =
             format!("{old}\ninhibit_rules: [{{source_matchers: [alertname=Down], target_matchers: {matchers}}}]");
+
         for (new, said) in
             [(old.replace("receiver: pager", "receiver: chat"), "loses its pager"), (inhibited, "inhibited")]
         {

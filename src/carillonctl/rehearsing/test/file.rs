@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, path::Path, time::Duration};
 use crate::{
     alert::matcher::{ParseMode, valid_label_name},
     base::clock::Time,
-    carillonctl::configuration::explain::{Note, explain},
+    carillonctl::{
+        configuration::{explain::explain, note::Note},
+        rehearsing::wording::name_of,
+    },
     config::{
         Config, ConfigError,
         places::{Place, line_of, places},
@@ -92,6 +95,7 @@ impl Test {
     fn check(&mut self, decoder: &mut Decoder<'_>) -> Result<(), Stop> {
         let duration = self.duration();
         decoder.check_key("duration", require(duration <= DURATION_MAX, "", "a test lasts at most 31d"));
+
         let late = "this is after the end of the test: set a longer duration";
         for (index, alert) in self.alerts.iter().enumerate() {
             decoder.check_key(&format!("alerts[{index}].from"), require(alert.from.0 <= duration, "", late));
@@ -100,6 +104,7 @@ impl Test {
             let is_inside = expected.at.is_none_or(|at| at.first <= duration);
             decoder.check_key(&format!("expected_notifications[{index}].at"), require(is_inside, "", late));
         }
+
         require(!self.alerts.is_empty(), "alerts", "a test needs an alert")
     }
 
@@ -124,11 +129,15 @@ impl Test {
                 found.push((format!("[{index}].receiver"), format!("there is no receiver {:?}", expected.receiver)));
                 continue;
             };
-            let names: Vec<String> = receiver.integrations.iter().map(super::super::name_of).collect();
-            if let Some(name) = expected.integration.as_ref().filter(|name| !names.contains(name)) {
+
+            let names: Vec<String> = receiver.integrations.iter().map(name_of).collect();
+            if let Some(name) = &expected.integration
+                && !names.contains(name)
+            {
                 found.push((format!("[{index}].integration"), format!("{name:?} is none of [{}]", names.join(", "))));
             }
         }
+
         found.into_iter().map(|(key, what)| (format!("expected_notifications{key}"), what)).collect()
     }
 }
@@ -141,9 +150,11 @@ impl Alert {
     fn check(&mut self, decoder: &mut Decoder<'_>) -> Result<(), Stop> {
         let mode: ParseMode = decoder.context.option();
         for (key, pairs) in [("labels", &self.labels), ("annotations", &self.annotations)] {
-            let wrong = pairs.keys().find(|name| !valid_label_name(mode, name));
-            decoder.check_key(key, wrong.map_or(Ok(()), |name| Err(Stop::because(format!("invalid name {name:?}")))));
+            if let Some(name) = pairs.keys().find(|name| !valid_label_name(mode, name)) {
+                decoder.check_key(key, Err(Stop::because(format!("invalid name {name:?}"))));
+            }
         }
+
         require(self.labels.values().any(|value| !value.is_empty()), "labels", "an alert needs a label")?;
         check_order(self.from, self.until)
     }
@@ -210,6 +221,7 @@ fn decode_text<T>(
     if !text.decode(decoder, id)? {
         return Ok(false);
     }
+
     *into = read(&text).map_err(|reason| decoder.at(Stop::because(reason), id))?;
     Ok(true)
 }
@@ -220,10 +232,9 @@ fn is_list(decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
 
 impl Decode for Start {
     fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
-        decode_text(self, decoder, id, |text| {
-            let time = parse_time(text).ok().filter(|time| (86_400..7_000_000_000).contains(&time.timestamp()));
-            time.map(|time| Start(Some(time)))
-                .ok_or_else(|| format!("{text:?} is no time like 2027-01-09T03:00:00+01:00"))
+        decode_text(self, decoder, id, |text| match parse_time(text) {
+            Ok(time) if (86_400..7_000_000_000).contains(&time.timestamp()) => Ok(Start(Some(time))),
+            _ => Err(format!("{text:?} is no time like 2027-01-09T03:00:00+01:00")),
         })
     }
 }
@@ -241,11 +252,16 @@ impl Decode for Span {
 
 impl Decode for Alerts {
     fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
-        let mut sets = Vec::new();
+        if is_list(decoder, id)? {
+            let mut sets = Vec::new();
+            let is_read = sets.decode(decoder, id)?;
+            *self = Alerts::Sets(sets);
+            return Ok(is_read);
+        }
+
         let mut count = 0;
-        let is_list = is_list(decoder, id)?;
-        let is_read = if is_list { sets.decode(decoder, id)? } else { u64::decode(&mut count, decoder, id)? };
-        *self = if is_list { Alerts::Sets(sets) } else { Alerts::Count(count) };
+        let is_read = u64::decode(&mut count, decoder, id)?;
+        *self = Alerts::Count(count);
         Ok(is_read)
     }
 }
@@ -288,13 +304,17 @@ impl Read {
     pub fn of(text: &str, mode: ParseMode) -> Result<Self, Vec<Note>> {
         let tree = Tree::parse(text).map_err(|error| explain(&error.into(), &[]))?;
         let mut decoder = Decoder::new(&tree, Context { dir: Path::new(""), option: &mode });
+
         let mut file = File::default();
-        if let Some(Err(stop)) = tree.root().map(|root| file.decode(&mut decoder, root)) {
+        if let Some(root) = tree.root()
+            && let Err(stop) = file.decode(&mut decoder, root)
+        {
             decoder.fail(stop);
         }
         if decoder.faults.is_empty() && file.tests.is_empty() {
             decoder.fail(Stop::because("there is no test"));
         }
+
         let places = places(text);
         if decoder.faults.is_empty() {
             return Ok(Read { file, places });

@@ -1,6 +1,6 @@
 //! `--junit`: the results in the XML of `promtool test --junit`.
 
-use super::{Suite, Verdict};
+use super::results::{Suite, Verdict};
 use crate::base::clock::Time;
 
 pub fn text(suites: &[Suite], now: Time) -> String {
@@ -15,6 +15,7 @@ pub fn text(suites: &[Suite], now: Time) -> String {
             count(|verdict| matches!(verdict, Verdict::Error(_))),
             now.format("%Y-%m-%dT%H:%M:%S"),
         );
+
         for case in cases {
             let inner = match &case.verdict {
                 Verdict::Passed => String::new(),
@@ -25,6 +26,7 @@ pub fn text(suites: &[Suite], now: Time) -> String {
         }
         out += "</testsuite>";
     }
+
     out + "</testsuites>\n"
 }
 

@@ -31,6 +31,7 @@ fn a_changed_matcher_interval_or_continue_fails_the_tests_of_an_example() {
     let places =
         regex::Regex::new(r#"(?m)^[^#\n]*?(?:matchers: \[\w+=~?"|group_wait: |_interval: |continue: |_time: "\d)()"#)
             .unwrap();
+
     let mut count = 0;
     for name in EXAMPLES {
         let config = example(&format!("{name}.yml"));
@@ -41,11 +42,13 @@ fn a_changed_matcher_interval_or_continue_fails_the_tests_of_an_example() {
                 None if before.ends_with(' ') || before.ends_with('"') => format!("{before}1{after}"),
                 None => format!("{before}1{}", &after[1..]),
             };
+
             let (text, passes) = with_config(name, &changed);
             assert!(!passes && text.contains("FAIL"), "{name}: {:?}\n{text}", before.lines().last());
             count += 1;
         }
     }
+
     assert!(count > 25, "{count}");
 }
 
@@ -71,6 +74,7 @@ fn a_failure_shows_the_timeline_with_reasons() {
                                   severity="warning"}
 1 of 1 tests failed.
 "#;
+
     assert_eq!(run("", tests), (expected.to_owned(), false));
 }
 
@@ -79,6 +83,7 @@ fn what_is_printed_passes() {
     let test = "  - alerts: [{labels: {alertname: A, severity: critical, team: database}, until: 7m}]\n";
     let (printed, passes) = run("--print ", test);
     assert!(passes && printed.contains("- {at: 10m10s, receiver: on-call, resolved: 1}"), "{printed}");
+
     assert!(run("", &format!("{test}{printed}")).1);
     assert!(run("", test).0.contains("t.yml:3: tests[0]: the test expects nothing"));
 }
@@ -95,6 +100,7 @@ fn at_the_moment_of_a_flush_silences_and_alerts_come_first() {
         alert(""),
         alert("until: 30s"),
     );
+
     let (text, passes) = run("", &tests);
     assert!(passes, "{text}");
 }
@@ -111,6 +117,7 @@ fn texts_are_found_behind_their_encoding() {
             ),
         )
     };
+
     assert!(with("[FIRING:1] Büro").1);
     assert!(with("RESOLVED").0.contains("expected, but its text lacks \"RESOLVED\""));
 }
@@ -162,6 +169,7 @@ fn all_documents_run_and_json_has_their_lines() {
     let test = "- alerts: [{labels: {team: database}, expected_receivers: [database]}]\n";
     let (text, passes) =
         run("-o json ", &format!("{test}...\n# None\n---\n---\ntests:\n{}", test.replace("[database]", "[]")));
+
     let tests = &serde_json::from_str::<serde_json::Value>(&text).unwrap()["files"][0]["tests"];
     assert!(
         !passes && tests[0]["result"] == "passed" && tests[1]["result"] == "failed" && tests[1]["line"] == 9,
@@ -175,6 +183,7 @@ fn a_test_of_receivers_alone_fails_for_a_broken_template() {
     for (name, wanted) in [("slack.default.title", true), ("gone", false)] {
         let slack = format!("api_url: 'http://x/', text: '{{{{ template \"{name}\" . }}}}'");
         let config = format!("route: {{receiver: r}}\nreceivers: [{{name: r, slack_configs: [{{{slack}}}]}}]");
+
         let (text, passes) = ctl("test DIR/t.yml", &[("t.yml", test), ("c.yml", &config)]);
         assert_eq!(passes, wanted, "{text}");
     }

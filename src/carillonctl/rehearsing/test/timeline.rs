@@ -10,7 +10,10 @@ use crate::{
     alert::{Labels, label_set},
     app::rehearsal::Sent,
     base::clock::Time,
-    carillonctl::rehearsing::{length, name_of, offset, rendered::Rendered},
+    carillonctl::rehearsing::{
+        rendered::Rendered,
+        wording::{length, name_of, offset},
+    },
     history::decision_log::{Decision, Muted, Status},
 };
 
@@ -55,6 +58,7 @@ impl<'g> Item<'g> {
         let with = |resolved: bool| {
             alerts().filter(|alert| alert.resolved_at(first.now) == resolved).map(|alert| &alert.labels).collect()
         };
+
         let firing = with(false);
         let resolved = with(true);
         Some(Item { at: offset(start, first.now), receiver: &first.receiver, firing, resolved, got })
@@ -71,10 +75,14 @@ impl<'g> Item<'g> {
     }
 
     fn fits_but_for_text(&self, expected: &Expected) -> bool {
-        let integration = |name: &String| self.got.iter().all(|got| name_of(&got.sent.integration) == *name);
-        expected.at.is_some_and(|at| (at.first.as_secs()..=at.last.as_secs()).contains(&self.at.as_secs()))
-            && self.receiver == expected.receiver
-            && expected.integration.as_ref().is_none_or(integration)
+        let is_on_time =
+            expected.at.is_some_and(|at| (at.first.as_secs()..=at.last.as_secs()).contains(&self.at.as_secs()));
+        if !is_on_time || self.receiver != expected.receiver {
+            return false;
+        }
+
+        let is_sent_by = |name: &String| self.got.iter().all(|got| name_of(&got.sent.integration) == *name);
+        expected.integration.as_ref().is_none_or(is_sent_by)
             && has(&self.firing, &expected.firing)
             && has(&self.resolved, &expected.resolved)
     }
@@ -83,18 +91,16 @@ impl<'g> Item<'g> {
     fn lacks(&self, expected: &Expected) -> Option<String> {
         let rendered = || self.got.iter().filter_map(|got| got.rendered.as_ref());
         let lacking = expected.contains.0.iter().find(|text| !rendered().flatten().any(|each| each.contains(text)))?;
-        let error = rendered().find_map(|each| each.as_ref().err());
-        Some(
-            error.map_or_else(
-                || format!("its text lacks {lacking:?}"),
-                |error| format!("it cannot be rendered: {error}"),
-            ),
-        )
+
+        match rendered().find_map(|each| each.as_ref().err()) {
+            Some(error) => Some(format!("it cannot be rendered: {error}")),
+            None => Some(format!("its text lacks {lacking:?}")),
+        }
     }
 
     fn line(&self, mark: Mark, with_integration: bool) -> Line {
         let first = self.got.first().map(|got| &got.sent);
-        let integration = first.filter(|_| with_integration).map(|sent| name_of(&sent.integration));
+        let integration = if with_integration { first.map(|sent| name_of(&sent.integration)) } else { None };
         let reason = first.map_or("", |sent| sent.notification.reason.as_str());
         let remark = match mark {
             Mark::Unexpected => {
@@ -102,13 +108,13 @@ impl<'g> Item<'g> {
             }
             _ => reason.to_owned(),
         };
-        let alerts = counts(self.firing.len(), self.resolved.len());
+
         Line {
             at: self.at,
             mark,
             when: length(self.at),
             receiver: target(self.receiver, integration.as_deref()),
-            alerts,
+            alerts: counts(self.firing.len(), self.resolved.len()),
             remark,
         }
     }
@@ -133,12 +139,14 @@ fn some<'l>(mut all: impl Iterator<Item = &'l Labels>) -> String {
 }
 
 fn has(alerts: &BTreeSet<&Labels>, expected: &Alerts) -> bool {
+    if alerts.len() != expected.count() {
+        return false;
+    }
+    let Alerts::Sets(sets) = expected else { return true };
+
     let fits = |set: &Pairs, labels: &&Labels| set.iter().all(|(name, value)| labels.get(name).unwrap_or("") == value);
-    alerts.len() == expected.count()
-        && match expected {
-            Alerts::Count(_) => true,
-            Alerts::Sets(sets) => pair(sets, &Vec::from_iter(alerts.iter().copied()), fits).iter().all(Option::is_some),
-        }
+    let partners = pair(sets, &Vec::from_iter(alerts.iter().copied()), fits);
+    partners.iter().all(Option::is_some)
 }
 
 /// For each of `left` another one of `right` that fits it, for as many as possible.
@@ -147,34 +155,49 @@ fn pair<L, R>(left: &[L], right: &[R], fits: impl Fn(&L, &R) -> bool) -> Vec<Opt
         left.iter().map(|l| (0..right.len()).filter(|r| fits(l, &right[*r])).collect()).collect();
     let mut of_left = vec![None; left.len()];
     let mut of_right = vec![None; right.len()];
+
     for start in 0..left.len() {
         // Looks for a chain of changes of partner that ends at a free one.
         let mut queue = VecDeque::from([start]);
         let mut reached_from = BTreeMap::new();
         let mut free = None;
-        while let Some(l) = queue.pop_front().filter(|_| free.is_none()) {
+        while free.is_none()
+            && let Some(l) = queue.pop_front()
+        {
             for &r in &choices[l] {
-                if *reached_from.entry(r).or_insert(l) == l {
-                    free = free.or(Some(r).filter(|r| of_right[*r].is_none()));
-                    queue.extend(of_right[r]);
+                if reached_from.contains_key(&r) {
+                    continue;
+                }
+
+                reached_from.insert(r, l);
+                match of_right[r] {
+                    Some(partner) => queue.push_back(partner),
+                    None => free = free.or(Some(r)),
                 }
             }
         }
-        while let Some((r, &l)) = free.and_then(|r| Some((r, reached_from.get(&r)?))) {
+
+        // Goes back along the chain, and gives each one its new partner.
+        while let Some(r) = free
+            && let Some(&l) = reached_from.get(&r)
+        {
             free = of_left[l].replace(r);
             of_right[r] = Some(l);
         }
     }
+
     of_left
 }
 
 /// A line for each expectation and for each notification without one.
 pub fn compare(start: Time, expected: &[Expected], got: &[Got]) -> Vec<Line> {
     let (of_integrations, of_flushes): (Vec<_>, Vec<_>) = expected.iter().partition(|each| each.integration.is_some());
+
     let mut lines = Vec::new();
     let singles = got.iter().filter_map(|got| Item::of(start, vec![got])).collect();
     let rest = take(&of_integrations, singles, &mut lines);
     let rest = take(&of_flushes, Item::flushes(start, rest.into_iter().flat_map(|item| item.got)), &mut lines);
+
     let is_named =
         |item: &Item<'_>| item.got.len() == 1 && of_integrations.iter().any(|each| each.receiver == item.receiver);
     lines.extend(rest.iter().map(|item| item.line(Mark::Unexpected, is_named(item))));
@@ -185,15 +208,17 @@ pub fn compare(start: Time, expected: &[Expected], got: &[Got]) -> Vec<Line> {
 fn take<'g>(expected: &[&Expected], items: Vec<Item<'g>>, lines: &mut Vec<Line>) -> Vec<Item<'g>> {
     let partners =
         pair(expected, &items, |expected, item| item.fits_but_for_text(expected) && item.lacks(expected).is_none());
+
     for (expected, partner) in expected.iter().zip(&partners) {
         lines.push(match partner {
             Some(index) => items[*index].line(Mark::Agrees, expected.integration.is_some()),
-            None => missing(
-                expected,
-                items.iter().filter(|item| item.fits_but_for_text(expected)).find_map(|item| item.lacks(expected)),
-            ),
+            None => {
+                let mut similar = items.iter().filter(|item| item.fits_but_for_text(expected));
+                missing(expected, similar.find_map(|item| item.lacks(expected)))
+            }
         });
     }
+
     let taken: BTreeSet<usize> = partners.into_iter().flatten().collect();
     items.into_iter().enumerate().filter(|(index, _)| !taken.contains(index)).map(|(_, item)| item).collect()
 }
@@ -206,6 +231,7 @@ fn missing(expected: &Expected, lack: Option<String>) -> Line {
     });
     let named = some(sets.map(Labels::from_pairs).collect::<Vec<_>>().iter());
     let not_sent = || format!("expected, not sent{}{named}", if named.is_empty() { "" } else { ": " });
+
     Line {
         at: at.first,
         mark: Mark::Missing,
@@ -231,6 +257,7 @@ pub fn reasons(start: Time, decision: &Decision) -> Vec<Line> {
         };
         reasons.entry(reason).or_default().extend(&alert.labels);
     }
+
     let at = offset(start, decision.at);
     let line = |(reason, alerts): (String, Vec<&Labels>)| Line {
         at,

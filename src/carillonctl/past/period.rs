@@ -1,0 +1,55 @@
+//! The flags that choose a period of the past, and how its times are shown.
+
+use crate::{
+    base::{
+        clock::{Time, delta},
+        time_zones::Tz,
+    },
+    carillonctl::error::CtlError,
+    go::text::{parse_prometheus_duration, parse_time},
+    history::account::report::Terms,
+};
+
+/// The flags of `report` and `replay`.
+#[derive(Debug, clap::Args)]
+pub struct PeriodArgs {
+    /// The start: so long ago, or a time such as 2026-01-02T03:04:05Z. By default a week before the end.
+    #[arg(long, value_name = "WHEN")]
+    pub since: Option<String>,
+    /// The end, in the same forms. By default now.
+    #[arg(long, value_name = "WHEN")]
+    pub until: Option<String>,
+    /// The labels by which the second table counts, separated by commas.
+    #[arg(long, value_name = "LABEL", default_value = "alertname")]
+    pub by: String,
+    /// The hours that count as night.
+    #[arg(long, value_name = "FROM-TO", default_value = "22:00-07:00")]
+    pub night: String,
+    /// The zone of times and nights, such as Europe/Berlin. By default this machine's.
+    #[arg(long = "time-zone", value_name = "ZONE")]
+    pub zone: Option<String>,
+    /// Print CSV.
+    #[arg(long)]
+    pub csv: bool,
+}
+
+impl PeriodArgs {
+    pub fn terms(&self) -> Result<Terms, CtlError> {
+        let terms = Terms::read(Some(&self.by), Some(&self.night), Some(&zone(self.zone.as_ref())));
+        terms.map_err(|(name, why)| CtlError::Text(format!("--{}: {why}", name.replace(' ', "-"))))
+    }
+}
+
+/// The name of the given time zone, or else of this machine's.
+pub fn zone(given: Option<&String>) -> String {
+    given.cloned().unwrap_or_else(|| Tz::named_like_local().unwrap_or(Tz::UTC).name().to_owned())
+}
+
+/// Reads the value of a flag that is a time, or a duration before `now`.
+pub fn moment(flag: &str, text: &str, now: Time) -> Result<Time, CtlError> {
+    let ago = parse_prometheus_duration(text).ok().and_then(|ago| now.checked_sub_signed(delta(ago)));
+    let wrong = || {
+        CtlError::Text(format!("--{flag}: {text:?} is neither a duration like 7d nor a time like 2026-01-02T03:04:05Z"))
+    };
+    ago.or_else(|| parse_time(text).ok()).ok_or_else(wrong)
+}

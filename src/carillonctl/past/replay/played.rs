@@ -1,0 +1,125 @@
+//! Rehearses one file, and keeps who was notified of which firing.
+
+use std::{collections::HashMap, ops::ControlFlow, sync::Arc};
+
+use crate::{
+    alert::Fingerprint,
+    app::rehearsal::{self, Event, Firing, Script, Sent},
+    base::clock::{Time, delta},
+    carillonctl::{
+        configuration::routes::targets,
+        context::Context,
+        error::CtlError,
+        rehearsing::{effects::integrations, wording::length},
+        terminal::Progress,
+    },
+    config::Loaded,
+    history::{
+        account::{
+            Account, Collector,
+            report::{Report, Terms},
+        },
+        decision_log::{Muted, Query},
+    },
+};
+
+/// A receiver, with the kind and the index of an integration.
+type Target = (Arc<str>, &'static str, usize);
+
+/// The first notification of each firing to each integration, by alert and start.
+type Notified = HashMap<(Fingerprint, Time), Vec<(Target, Time)>>;
+
+/// What one file would have sent.
+pub struct Played<'l> {
+    pub file: &'l Loaded,
+    account: Account,
+    pub report: Report,
+    pub notified: Notified,
+}
+
+impl Played<'_> {
+    /// Why the integration did not get the firing.
+    pub fn reason(&self, firing: &Firing, (receiver, kind, index): &Target) -> String {
+        let config = &self.file.config;
+        let routes = targets(&config.route, &firing.labels);
+        let Some(wait) = routes.iter().filter(|route| route.receiver == *receiver).map(|route| route.group_wait).min()
+        else {
+            return format!("goes to {}", routes.iter().map(|route| &*route.receiver).collect::<Vec<_>>().join(", "));
+        };
+        if !integrations(config, receiver).contains_key(&format!("{kind}[{index}]")) {
+            return "the integration is gone".to_owned();
+        }
+
+        let mutes = self.account.alerts.get(&firing.labels.fingerprint()).into_iter().flat_map(|past| &past.mutes);
+        let mut mutes =
+            mutes.filter(|mute| firing.from <= mute.last && firing.until.is_none_or(|until| mute.from < until));
+
+        match mutes.next().map(|mute| &*mute.by) {
+            Some(Muted::Silences(_)) => "silenced".to_owned(),
+            Some(Muted::Inhibited { rule, .. }) => format!("inhibited by inhibit_rules[{rule}]"),
+            Some(Muted::MuteIntervals(names)) => format!("muted by {}", names.join(", ")),
+            Some(Muted::OutsideActiveIntervals(names)) => format!("outside of {}", names.join(", ")),
+            None if firing.until.is_some_and(|until| until - firing.from <= delta(wait)) => {
+                format!("over before group_wait ({})", length(wait))
+            }
+            None => "over before the next flush of its group, or muted then".to_owned(),
+        }
+    }
+}
+
+pub fn play<'l>(
+    file: &'l Loaded,
+    script: &Script,
+    (from, until): (Time, Time),
+    terms: &Terms,
+    context: &Context,
+) -> Result<Played<'l>, CtlError> {
+    let mut collector = Collector::new(&Query { since: Some(from), ..Query::default() }, until);
+    let mut progress = Progress::new("replaying hours", hours(script.start, script.end), &context.clock);
+    let mut hours_done = 0;
+    let mut notified = Notified::new();
+
+    rehearsal::rehearse(file, context.mode, script, |event| {
+        match event {
+            Event::Sent(sent) => note_first(&mut notified, &sent),
+            Event::Decided(decision) => {
+                let hour = hours(script.start, decision.at);
+                for _ in hours_done..hour {
+                    progress.step();
+                }
+                hours_done = hour;
+
+                collector.add(&decision);
+            }
+        }
+        ControlFlow::Continue(())
+    })?;
+
+    let account = collector.finish(&[]);
+    Ok(Played { report: Report::of(&account, from, terms, &[], from), file, account, notified })
+}
+
+/// Notes the firings of which this notification is the first to its integration.
+fn note_first(notified: &mut Notified, sent: &Sent) {
+    let notification = &sent.notification;
+
+    for (fingerprint, alert) in notification.fingerprinted() {
+        if alert.resolved_at(notification.now) {
+            continue;
+        }
+
+        let target = (Arc::clone(&notification.receiver), sent.integration.kind, sent.integration.index);
+        let first = notified.entry((fingerprint, alert.starts_at)).or_default();
+        if first.iter().all(|(known, _)| *known != target) {
+            first.push((target, notification.now));
+        }
+    }
+}
+
+pub fn key(firing: &Firing) -> (Fingerprint, Time) {
+    (firing.labels.fingerprint(), firing.from)
+}
+
+pub fn hours(from: Time, until: Time) -> usize {
+    usize::try_from((until - from).num_hours()).unwrap_or(0)
+}

@@ -1,0 +1,279 @@
+//! Goes along a command line, and writes out what amtool lets the user leave out.
+
+use std::collections::BTreeMap;
+
+use clap::ArgAction;
+
+use super::error::LineError;
+
+/// The command whose arguments are Alertmanager's flags.
+const LITERAL: &str = "migrate";
+
+/// Goes along the arguments and down the tree of commands.
+pub struct Walk<'t> {
+    pub command: &'t clap::Command,
+    /// The line so far, with every default command written out.
+    words: Vec<String>,
+    /// Where defaults of flags can be inserted: behind the last command.
+    end_of_commands: usize,
+    /// Long names of the flags that were given.
+    given: Vec<String>,
+    pub positionals: usize,
+    /// A flag whose value comes next.
+    pub open_flag: Option<&'t clap::Arg>,
+    /// That flag as it was written.
+    open_flag_text: String,
+    /// The first mistake.
+    mistake: Option<String>,
+    asks_for_help: bool,
+    /// The other arguments are flags of Alertmanager.
+    is_literal: bool,
+}
+
+/// A complete line.
+pub struct Line<'t> {
+    command: &'t clap::Command,
+    pub words: Vec<String>,
+    end_of_commands: usize,
+    pub given: Vec<String>,
+    pub asks_for_help: bool,
+}
+
+impl<'t> Walk<'t> {
+    pub fn along(tree: &'t clap::Command, args: &[String]) -> Self {
+        let mut walk = Walk {
+            command: tree,
+            words: Vec::new(),
+            end_of_commands: 0,
+            given: Vec::new(),
+            positionals: 0,
+            open_flag: None,
+            open_flag_text: String::new(),
+            mistake: None,
+            asks_for_help: false,
+            is_literal: false,
+        };
+
+        let mut args = args.iter();
+        while let Some(arg) = args.next() {
+            if walk.is_literal && !matches!(arg.as_str(), "--" | "-h" | "--help") {
+                walk.words.extend(["--".to_owned(), arg.clone()]);
+                walk.words.extend(args.cloned());
+                break;
+            }
+
+            walk.step(arg);
+            // The other arguments are not checked here.
+            if arg == "--" || walk.asks_for_help {
+                walk.words.extend(args.cloned());
+                break;
+            }
+        }
+
+        walk
+    }
+
+    fn step(&mut self, arg: &str) {
+        if self.open_flag.is_some() && (arg == "-" || !arg.starts_with('-')) {
+            self.open_flag = None;
+            self.words.push(arg.to_owned());
+        } else if self.open_flag.is_some() {
+            self.report(format!("expected argument for flag '{}'", self.open_flag_text));
+        } else if arg == "--" {
+            self.enter_defaults();
+            self.words.push(arg.to_owned());
+        } else if let Some(long) = arg.strip_prefix("--") {
+            self.long(arg, long);
+        } else if let Some(shorts) = arg.strip_prefix('-').filter(|shorts| !shorts.is_empty()) {
+            self.shorts(arg, shorts);
+        } else {
+            self.command_or_positional(arg);
+        }
+    }
+
+    fn flag(&self, fits: impl Fn(&clap::Arg) -> bool) -> Option<&'t clap::Arg> {
+        self.command.get_arguments().find(|arg| fits(arg))
+    }
+
+    /// Searches the current command, and enters default commands until something is found.
+    fn find_or_descend<T>(&mut self, find: impl Fn(&Self) -> Option<T>) -> Option<T> {
+        loop {
+            if let Some(found) = find(self) {
+                return Some(found);
+            }
+            if !self.enter_default() {
+                return None;
+            }
+        }
+    }
+
+    fn long(&mut self, arg: &str, long: &str) {
+        if long == "help" {
+            self.asks_for_help = true;
+            return self.words.push(arg.to_owned());
+        }
+
+        let (name, value) = long.split_once('=').map_or((long, None), |(name, value)| (name, Some(value)));
+        let negated = name.strip_prefix("no-");
+        let found = self.find_or_descend(|walk| {
+            let by_name = |name: &str| walk.flag(|arg| arg.get_long() == Some(name));
+            let own = by_name(name).map(|arg| (arg, false));
+            let negative = || negated.and_then(by_name).filter(|arg| is_boolean(arg)).map(|arg| (arg, true));
+            own.or_else(negative)
+        });
+        let Some((flag, is_negated)) = found else {
+            return self.report(format!("unknown long flag '--{name}'"));
+        };
+
+        self.mark_given(flag);
+        if is_negated {
+            return self.words.push(format!("--{}=false", negated.unwrap_or(name)));
+        }
+
+        if value.is_none() && needs_value(flag) {
+            self.open(flag, arg);
+        }
+        self.words.push(arg.to_owned());
+    }
+
+    fn shorts(&mut self, arg: &str, shorts: &str) {
+        for (at, short) in shorts.char_indices() {
+            if short == 'h' {
+                self.asks_for_help = true;
+                break;
+            }
+
+            let flag = self.find_or_descend(|walk| walk.flag(|arg| arg.get_short() == Some(short)));
+            let Some(flag) = flag else {
+                self.report(format!("unknown short flag '-{short}'"));
+                break;
+            };
+
+            self.mark_given(flag);
+            if needs_value(flag) {
+                if at + short.len_utf8() == shorts.len() {
+                    self.open(flag, &format!("-{short}"));
+                }
+                break;
+            }
+        }
+
+        self.words.push(arg.to_owned());
+    }
+
+    fn command_or_positional(&mut self, arg: &str) {
+        let Some(command) = self.find_or_descend(|walk| walk.command.find_subcommand(arg)) else {
+            self.positionals += 1;
+            self.words.push(arg.to_owned());
+            return;
+        };
+
+        self.enter(command);
+        self.is_literal = command.get_name() == LITERAL;
+        // What follows `help` are names of commands, which get no default command.
+        self.asks_for_help = arg == "help";
+    }
+
+    fn mark_given(&mut self, flag: &clap::Arg) {
+        let Some(name) = flag.get_long() else { return };
+
+        let is_repeated = self.given.iter().any(|given| given == name);
+        if is_repeated && !matches!(flag.get_action(), ArgAction::Append) {
+            self.report(format!("flag '{name}' cannot be repeated"));
+        }
+        self.given.push(name.to_owned());
+    }
+
+    fn open(&mut self, flag: &'t clap::Arg, text: &str) {
+        self.open_flag = Some(flag);
+        text.clone_into(&mut self.open_flag_text);
+    }
+
+    fn report(&mut self, mistake: String) {
+        self.mistake.get_or_insert(mistake);
+    }
+
+    fn enter(&mut self, command: &'t clap::Command) {
+        self.command = command;
+        self.words.push(command.get_name().to_owned());
+        self.end_of_commands = self.words.len();
+    }
+
+    /// Enters the default command, if there is one.
+    fn enter_default(&mut self) -> bool {
+        let default = default_of(self.command.get_name()).and_then(|name| self.command.find_subcommand(name));
+        let Some(command) = default else { return false };
+
+        self.enter(command);
+        true
+    }
+
+    fn enter_defaults(&mut self) {
+        while self.enter_default() {}
+    }
+
+    pub fn finish(mut self) -> Result<Line<'t>, LineError> {
+        if !self.asks_for_help && !self.words.iter().any(|word| word == "--") {
+            self.enter_defaults();
+        }
+
+        if self.open_flag.is_some() {
+            self.report(format!("expected argument for flag '{}'", self.open_flag_text));
+        }
+        if self.positionals == 0 && self.command.has_subcommands() {
+            self.report(format!("must select a subcommand of '{}'", self.command.get_name()));
+        }
+        if let Some(mistake) = self.mistake
+            && !self.asks_for_help
+        {
+            return Err(LineError::Wrong(mistake));
+        }
+
+        let Walk { command, words, end_of_commands, given, asks_for_help, .. } = self;
+        Ok(Line { command, words, end_of_commands, given, asks_for_help })
+    }
+}
+
+impl Line<'_> {
+    /// Adds defaults for flags that were not given. Those that this command does not have are for other commands.
+    pub fn add_defaults(&mut self, defaults: &BTreeMap<String, String>) -> Result<(), LineError> {
+        for (name, value) in defaults.iter().filter(|(name, _)| !self.given.contains(name)) {
+            // Scripts read this command's text, which amtool prints whatever its settings say.
+            if name == "output" && self.command.get_name() == "check-config" {
+                continue;
+            }
+            let Some(flag) = self.command.get_arguments().find(|arg| arg.get_long() == Some(name)) else { continue };
+
+            let value = if is_boolean(flag) { boolean_setting(name, value)? } else { value };
+            self.words.insert(self.end_of_commands, format!("--{name}={value}"));
+        }
+        Ok(())
+    }
+}
+
+/// Whether the flag is boolean: it takes a value only behind an equals sign.
+pub fn is_boolean(flag: &clap::Arg) -> bool {
+    flag.is_require_equals_set()
+}
+
+fn needs_value(flag: &clap::Arg) -> bool {
+    !is_boolean(flag) && flag.get_action().takes_values()
+}
+
+/// The value of a boolean setting as clap reads it.
+fn boolean_setting(name: &str, value: &str) -> Result<&'static str, LineError> {
+    match value.to_lowercase().as_str() {
+        "true" | "t" | "1" | "yes" | "y" | "on" => Ok("true"),
+        "false" | "f" | "0" | "no" | "n" | "off" => Ok("false"),
+        _ => Err(LineError::Wrong(format!("{name} in amtool's settings is {value:?}, not true or false"))),
+    }
+}
+
+/// The default command of a group.
+fn default_of(group: &str) -> Option<&'static str> {
+    match group {
+        "alert" | "silence" => Some("query"),
+        "cluster" | "config" | "routes" => Some("show"),
+        _ => None,
+    }
+}
