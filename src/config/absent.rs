@@ -16,10 +16,10 @@ pub fn absent_files<'p>(places: &'p [Place], dir: &Path) -> Vec<(&'p Place, io::
 fn names_file(place: &Place) -> bool {
     // Keys in these maps are chosen by users and are not settings.
     let own = ["payload", "details", "headers", "fields", "custom_fields", "metadata"];
-    place.key.ends_with("_file")
-        && !place.value.is_empty()
-        && !place.value.contains("$(")
-        && !place.path.split(['.', '[']).any(|key| own.contains(&key))
+    let is_setting = || !place.path.split(['.', '[']).any(|key| own.contains(&key));
+    let has_path = || !place.value.is_empty() && !place.value.contains("$(");
+
+    place.key.ends_with("_file") && has_path() && is_setting()
 }
 
 /// Some relative paths start from the folder of the configuration, others from where the server was started.
@@ -42,6 +42,7 @@ mod tests {
         fs::write(dir.path().join("there"), "x").unwrap();
         let text = "global:\n  smtp_auth_password_file: there\n  slack_api_url_file: ''\nreceivers:\n- name: r\n  \
                     pagerduty_configs:\n  - routing_key_file: /not/there\n    details: {core_file: nowhere}\n";
+
         let places = places(text);
         let absent = absent_files(&places, dir.path());
         let reported: Vec<_> = absent.iter().map(|(place, error)| (&*place.path, place.line, error.kind())).collect();

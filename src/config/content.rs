@@ -19,6 +19,7 @@ fn of_node(tree: &Tree, id: NodeId, known: &mut HashMap<NodeId, u64>) -> u64 {
     if let Some(hash) = known.get(&id) {
         return *hash;
     }
+
     let mut child = |id: NodeId| of_node(tree, id, known).to_be_bytes();
     let hash = match tree.kind(id) {
         Kind::Alias(target) => u64::from_be_bytes(child(*target)),
@@ -34,6 +35,7 @@ fn of_node(tree: &Tree, id: NodeId, known: &mut HashMap<NodeId, u64>) -> u64 {
             digest(b'm', pairs.as_flattened().as_flattened())
         }
     };
+
     known.insert(id, hash);
     hash
 }
@@ -81,6 +83,7 @@ mod tests {
             let options = LoadOptions { environment: Some(environment), ..LoadOptions::default() };
             parse(&text.replace("HOST", host), Path::new(""), &options).unwrap()
         };
+
         let one = load("east", |_| Some("one".to_owned()));
         let two = load("east", |_| Some("two".to_owned()));
         assert_eq!(one.content_hash, two.content_hash);

@@ -35,6 +35,7 @@ use crate::{
 pub fn config(file: &File) -> Result<Config, Stop> {
     let global = file.global.as_deref().cloned().unwrap_or_else(top::Global::initial);
     let root = file.route.as_deref().ok_or_else(|| Stop::because("no routes provided"))?;
+
     Ok(Config {
         global: Global {
             resolve_timeout: global.resolve_timeout.0,
@@ -88,12 +89,14 @@ fn route(file: &file_route::Route, parent: &Inherited, index: Option<usize>) -> 
         Some(names) if names.iter().any(|name| name == file_route::ALL_LABELS) => (Vec::new(), true),
         Some(names) => (names.clone(), false),
     };
+
     let mut labels = parent.labels.clone();
     labels.extend(file.labels.iter().map(|(name, value)| (name.clone(), value.clone())));
     let (key, id) = match index {
         None => (matchers.to_string(), matchers.to_string()),
         Some(index) => (format!("{}/{matchers}", parent.key), format!("{}/{matchers}/{index}", parent.id)),
     };
+
     let own = Inherited {
         receiver,
         group_by,
@@ -105,6 +108,7 @@ fn route(file: &file_route::Route, parent: &Inherited, index: Option<usize>) -> 
         key,
         id,
     };
+
     let routes = file
         .routes
         .iter()
@@ -112,6 +116,7 @@ fn route(file: &file_route::Route, parent: &Inherited, index: Option<usize>) -> 
         .enumerate()
         .map(|(index, child)| route(child, &own, Some(index)).map(Arc::new))
         .collect::<Result<_, _>>()?;
+
     Ok(Route {
         receiver: own.receiver,
         group_by: own.group_by,
@@ -145,6 +150,7 @@ fn matchers(
     list: &MatcherList,
 ) -> Result<Matchers, Stop> {
     let refused = |error: crate::alert::matcher::MatcherError| Stop::because(error.to_string());
+
     let mut all = list.0.clone();
     for (name, value) in equal {
         all.push(Matcher::new(MatchOp::Equal, name.as_str(), value.as_str()).map_err(refused)?);
@@ -154,6 +160,7 @@ fn matchers(
         let value = Pattern::anchored(pattern.0.as_deref().unwrap_or_default());
         all.push(Matcher::new(MatchOp::Regex, name.as_str(), value).map_err(refused)?);
     }
+
     Ok(Matchers::new(all))
 }
 
@@ -169,10 +176,10 @@ fn time_intervals(file: &File) -> BTreeMap<String, Arc<TimeInterval>> {
     let interval = |specs: &[file_route::Spec]| {
         Arc::new(TimeInterval { specs: specs.iter().map(file_route::Spec::model).collect() })
     };
+
     let muting = file.mute_time_intervals.iter().map(|named| (named.name.clone(), interval(&named.time_intervals)));
-    muting
-        .chain(file.time_intervals.iter().map(|named| (named.name.clone(), interval(&named.time_intervals))))
-        .collect()
+    let others = file.time_intervals.iter().map(|named| (named.name.clone(), interval(&named.time_intervals)));
+    muting.chain(others).collect()
 }
 
 fn tracing(file: &observe::Tracing) -> TracingConfig {

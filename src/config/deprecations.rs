@@ -29,6 +29,7 @@ mod tests {
                     opsgenie_configs: [{api_key: k}, {api_key: k, api_url: 'https://api.atlassian.com/jsm/ops/integration/'}]\n  \
                     email_configs: [{to: a@b.c, from: a@b.c, smarthost: 'smtp.office365.com:587', auth_username: a, auth_password: p}]\n";
         let loaded = parse(text, Path::new("/"), &LoadOptions::default()).unwrap();
+
         let found = ending_services(&loaded.config);
         let mut paths: Vec<&str> = found.iter().map(|(path, _)| path.as_str()).collect();
         paths.sort_unstable();

@@ -33,23 +33,26 @@ static VARIABLE: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\$\(([A-Za-z0-9
 /// The values that seem to name an environment variable which is not expanded, each with a warning. Only names in
 /// capitals count, because messages may quote shell commands and the variables of dashboards.
 pub fn unexpanded(places: &[Place], is_expanding: bool) -> impl Iterator<Item = (&Place, &'static str)> {
-    let is_name = |name: &str| {
-        name.starts_with(|c: char| c.is_ascii_uppercase())
-            && name.bytes().all(|c| matches!(c, b'A'..=b'Z' | b'0'..=b'9' | b'_'))
-    };
     places.iter().filter_map(move |place| {
-        let has = |open, close| {
-            place
-                .value
-                .split(open)
-                .skip(1)
-                .any(|rest: &str| rest.split_once(close).is_some_and(|(name, _)| is_name(name)))
-        };
-        if has("${", '}') || place.value.strip_prefix('$').is_some_and(is_name) {
-            return Some((place, "this variable is not expanded: write $(NAME), with --config.expand-env"));
+        let value = place.value.as_str();
+        if has_name_between(value, "${", '}') || value.strip_prefix('$').is_some_and(is_capital_name) {
+            Some((place, "this variable is not expanded: write $(NAME), with --config.expand-env"))
+        } else if !is_expanding && has_name_between(value, "$(", ')') {
+            Some((place, "this variable is expanded only with --config.expand-env"))
+        } else {
+            None
         }
-        (!is_expanding && has("$(", ')')).then_some((place, "this variable is expanded only with --config.expand-env"))
     })
+}
+
+fn is_capital_name(name: &str) -> bool {
+    name.starts_with(|c: char| c.is_ascii_uppercase())
+        && name.bytes().all(|c| matches!(c, b'A'..=b'Z' | b'0'..=b'9' | b'_'))
+}
+
+fn has_name_between(value: &str, open: &str, close: char) -> bool {
+    let mut enclosed = value.split(open).skip(1).filter_map(|rest| rest.split_once(close));
+    enclosed.any(|(name, _)| is_capital_name(name))
 }
 
 /// What was replaced in one file.
@@ -73,23 +76,28 @@ impl Expansion {
     pub(super) fn apply(&mut self, tree: &mut Tree, environment: Environment) -> Result<(), ConfigError> {
         let mut faults = Vec::new();
         tree.replace_values(|text, line| {
-            let expanded = VARIABLE.is_match(text).then(|| {
-                VARIABLE.replace_all(text, |found: &Captures<'_>| {
-                    let value = environment(&found[1]).unwrap_or_else(|| {
-                        let reason = format!("the environment variable {} is not set", &found[1]);
-                        faults.push(Fault { line: Some(line), reason, ..Fault::default() });
-                        String::new()
-                    });
-                    self.variables.push((value.clone(), found[0].to_owned()));
-                    value
-                })
-            })?;
+            if !VARIABLE.is_match(text) {
+                return None;
+            }
+
+            let expanded = VARIABLE.replace_all(text, |found: &Captures<'_>| {
+                let value = environment(&found[1]).unwrap_or_else(|| {
+                    let reason = format!("the environment variable {} is not set", &found[1]);
+                    faults.push(Fault { line: Some(line), reason, ..Fault::default() });
+                    String::new()
+                });
+                self.variables.push((value.clone(), found[0].to_owned()));
+                value
+            });
+
             self.scalars.push((expanded.to_string(), text.to_owned()));
             Some(expanded.into_owned())
         });
+
         if let Some(first) = faults.first() {
             return Err(ConfigError::Invalid { message: message(first), faults });
         }
+
         self.variables.sort_by(|a, b| b.0.len().cmp(&a.0.len()).then_with(|| a.cmp(b)));
         self.variables.dedup();
         Ok(())
@@ -113,6 +121,7 @@ impl Expansion {
         for (value, name) in self.variables.iter().filter(|(value, _)| !value.is_empty()) {
             let quoted = quote(value);
             text = text.replace(&quoted, &quote(name));
+
             if value.len() >= PART_BYTES_MIN {
                 let json = serde_json::Value::from(value.as_str()).to_string();
                 for form in [value, &quoted[1..quoted.len() - 1], &json[1..json.len() - 1]] {
@@ -131,10 +140,11 @@ impl Expansion {
                 ("inhibit_rules" | "time_intervals" | "mute_time_intervals", _) => {}
                 ("route", route) => self.hide_in_route(route),
                 ("receivers", Doc::List(all)) => {
-                    all.iter_mut()
-                        .flat_map(entries)
-                        .filter(|(key, _)| *key != "name")
-                        .for_each(|(_, value)| self.hide_in(value));
+                    for (key, value) in all.iter_mut().flat_map(entries) {
+                        if key != "name" {
+                            self.hide_in(value);
+                        }
+                    }
                 }
                 (_, other) => self.hide_in(other),
             }
@@ -145,25 +155,42 @@ impl Expansion {
         for entry in entries(route) {
             match entry {
                 ("labels", labels) => self.hide_in(labels),
-                ("routes", Doc::List(children)) => children.iter_mut().for_each(|child| self.hide_in_route(child)),
+                ("routes", Doc::List(children)) => {
+                    for child in children {
+                        self.hide_in_route(child);
+                    }
+                }
                 _ => {}
             }
         }
     }
 
     fn hide_in(&self, doc: &mut Doc) {
+        if self.scalars.is_empty() {
+            return;
+        }
+
         let written = |text: &str| self.scalars.iter().find(|(expanded, _)| !text.is_empty() && expanded == text);
         match doc {
-            _ if self.scalars.is_empty() => {}
             Doc::Text(text) => *text = written(text).map_or_else(|| self.hide(text), |(_, written)| written.clone()),
             Doc::Int(number) => {
-                let number = Some(number.to_string()).filter(|text| text.len() >= PART_BYTES_MIN);
-                if let Some((_, written)) = number.and_then(|number| written(&number)) {
+                let number = number.to_string();
+                if number.len() >= PART_BYTES_MIN
+                    && let Some((_, written)) = written(&number)
+                {
                     *doc = Doc::Text(written.clone());
                 }
             }
-            Doc::List(items) | Doc::FlowList(items) => items.iter_mut().for_each(|item| self.hide_in(item)),
-            Doc::Map(entries) => entries.iter_mut().for_each(|(_, value)| self.hide_in(value)),
+            Doc::List(items) | Doc::FlowList(items) => {
+                for item in items {
+                    self.hide_in(item);
+                }
+            }
+            Doc::Map(entries) => {
+                for (_, value) in entries {
+                    self.hide_in(value);
+                }
+            }
             _ => {}
         }
     }
@@ -173,23 +200,28 @@ impl Expansion {
         let ConfigError::Invalid { message: said, mut faults } = error else { return error };
         let mut expanded = if self.scalars.is_empty() { Vec::new() } else { places(file) };
         expanded.retain(|place| VARIABLE.is_match(&place.value));
+
         let mut is_reworded = false;
         for fault in &mut faults {
             let is_it = |place: &&Place| {
                 place.path == fault.path || (fault.line == Some(place.line) && fault.path.ends_with(&place.key))
             };
-            let place = expanded.iter().find(is_it).filter(|_| fault.allowed_keys.is_empty());
-            is_reworded |= place.is_some();
-            fault.line = fault.line.or(place.map(|place| place.line));
-            fault.reason = match place {
-                Some(place) => {
-                    let names: Vec<&str> = VARIABLE.find_iter(&place.value).map(|found| found.as_str()).collect();
-                    format!("{} is not valid with the value of {}", fault.path, names.join(" and "))
-                }
-                None => self.hide(&fault.reason),
-            };
+            let is_about_value = fault.allowed_keys.is_empty();
+
+            if is_about_value && let Some(place) = expanded.iter().find(is_it) {
+                let names: Vec<&str> = VARIABLE.find_iter(&place.value).map(|found| found.as_str()).collect();
+                fault.reason = format!("{} is not valid with the value of {}", fault.path, names.join(" and "));
+                fault.line.get_or_insert(place.line);
+                is_reworded = true;
+            } else {
+                fault.reason = self.hide(&fault.reason);
+            }
         }
-        let message = faults.first().filter(|_| is_reworded).map_or_else(|| self.hide(&said), message);
+
+        let message = match faults.first() {
+            Some(first) if is_reworded => message(first),
+            _ => self.hide(&said),
+        };
         ConfigError::Invalid { message, faults }
     }
 
@@ -250,6 +282,7 @@ mod tests {
         let integration = &loaded.config.receivers[0].integrations[0];
         assert!(integration.send_resolved && format!("{:?}", integration.settings).contains("${1} to hush-hush"));
         assert!(!loaded.original.contains("hush") && loaded.original.contains("to $(A)"), "{}", loaded.original);
+
         let other = load(SLACK, |name| Some(if name == "A" { "other" } else { "true" }.to_owned())).unwrap();
         assert_ne!(loaded.hash, other.hash);
     }
@@ -260,10 +293,12 @@ mod tests {
             "route: {receiver: r}\nreceivers:\n- name: r\n  slack_configs:\n  - {api_url: 'http://x/', text: $(A)}\n";
         let loaded = load(text, |_| Some("a}\n- name: other\n#".to_owned())).unwrap();
         assert_eq!(loaded.config.receivers.len(), 1);
+
         for empty in [(|_| Some(String::new())) as Environment, |_| Some("null".to_owned()), |_| Some("[]".to_owned())]
         {
             assert!(load("route: {receiver: r}\nreceivers: [{name: r, slack_configs: $(A)}]", empty).is_err());
         }
+
         let error = load("route: {receiver: r, $(A): []}\nreceivers: [{name: r}]", |_| Some("routes".to_owned()));
         assert!(error.unwrap_err().to_string().contains("field $(A) not found"));
     }
@@ -271,6 +306,7 @@ mod tests {
     #[test]
     fn errors_name_the_variable_and_its_line_only() {
         assert_eq!(load(SLACK, |_| None).unwrap_err().to_string(), "the environment variable A is not set (line 5)");
+
         for route in ["group_wait: $(A)", "continue: $(A)", "routes: [{receiver: $(A)}]", "group_by: [$(A), $(A)]"] {
             let text = format!("route:\n  receiver: r\n  {route}\nreceivers: [{{name: r}}]");
             let error = load(&text, |_| Some("1hush\"hush-hush".to_owned())).unwrap_err();

@@ -13,7 +13,7 @@ use crate::go::{
     text::quote,
     yaml::{
         Fault, Kind, NodeId, Tree,
-        decode::{Context, Decode as _, Decoder, Dump as _, Structure as _},
+        decode::{Context, Decode as _, Decoder, Dump as _, Stop, Structure as _},
     },
 };
 
@@ -31,6 +31,7 @@ pub(super) struct ExtraFile<'p> {
 /// Puts the file's name, and each fault's line and key, into an error.
 fn named(path: &Path, places: &[Place], error: ConfigError) -> ConfigError {
     let ConfigError::Invalid { faults, .. } = error else { return error };
+
     let text = |fault: &Fault| {
         let line =
             fault.line.or_else(|| line_of(places, &fault.path)).map(|line| format!(":{line}")).unwrap_or_default();
@@ -50,6 +51,7 @@ impl<'p> ExtraFile<'p> {
         let text = read(path)?;
         let mut tree = Tree::parse(&text).map_err(|error| named(path, &[], error.into()))?;
         let content_hash = content::hash(&tree);
+
         if let Some(environment) = environment {
             expansion.apply(&mut tree, environment).map_err(|error| named(path, &[], error))?;
         }
@@ -70,37 +72,45 @@ impl<'p> ExtraFile<'p> {
         expansion: &Expansion,
     ) -> Result<Vec<Receiver>, ConfigError> {
         let mut decoder = Decoder::new(&self.tree, context);
-        let mut own = File::default();
         let Some(root) = self.tree.root().filter(|root| !decoder.is_null(*root)) else { return Ok(Vec::new()) };
-        let decoded = own.decode(&mut decoder, root).and_then(|_| {
-            let node = self
-                .child(root, "global")
-                .and_then(|global| self.child(global, GLOBAL_KEY))
-                .filter(|_| decoder.faults.is_empty());
-            let global = main.global.get_or_insert_with(|| Box::new(Global::initial()));
-            node.map(|node| global.integrations.decode_field(GLOBAL_KEY, &mut decoder, node)).transpose()
-        });
+
+        let mut own = File::default();
+        let decoded = own.decode(&mut decoder, root).and_then(|_| self.add_global_key(root, main, &mut decoder));
         if let Err(stop) = decoded {
             decoder.fail(stop);
         }
+
         let fault =
             |path: &str, reason: &str| Fault { path: path.to_owned(), reason: reason.to_owned(), ..Fault::default() };
         let mut faults = decoder.faults;
         if faults.is_empty() {
-            faults.extend(
-                self.places
-                    .iter()
-                    .filter(|place| is_misplaced(place))
-                    .map(|place| fault(&place.path, "this key belongs in the main file")),
-            );
+            for place in self.places.iter().filter(|place| is_misplaced(place)) {
+                faults.push(fault(&place.path, "this key belongs in the main file"));
+            }
         }
+
         if main.event_recorder.is_zero() {
             main.event_recorder = own.event_recorder;
         } else if !own.event_recorder.is_zero() {
             faults.push(fault("event_recorder", "the main file has this key too"));
         }
         main.templates.append(&mut own.templates);
-        self.refuse(faults, expansion).map(|()| own.receivers)
+
+        self.refuse(faults, expansion)?;
+        Ok(own.receivers)
+    }
+
+    /// Reads [`GLOBAL_KEY`] into the main file, unless this file has faults.
+    fn add_global_key(&self, root: NodeId, main: &mut File, decoder: &mut Decoder<'_>) -> Result<(), Stop> {
+        let global = main.global.get_or_insert_with(|| Box::new(Global::initial()));
+        let node = self.child(root, "global").and_then(|global| self.child(global, GLOBAL_KEY));
+
+        if let Some(node) = node
+            && decoder.faults.is_empty()
+        {
+            global.integrations.decode_field(GLOBAL_KEY, decoder, node)?;
+        }
+        Ok(())
     }
 
     fn child(&self, parent: NodeId, name: &str) -> Option<NodeId> {
@@ -118,6 +128,7 @@ impl<'p> ExtraFile<'p> {
         let unexpanded = environment::unexpanded(&self.places, is_expanding);
         let mut warnings =
             Vec::from_iter(unexpanded.map(|(place, what)| format!("{path}:{}: {}: {what}", place.line, place.path)));
+
         for receiver in own {
             match main.receivers.iter_mut().find(|known| known.name == receiver.name) {
                 Some(known) => known.integrations.append(receiver.integrations),
@@ -127,6 +138,7 @@ impl<'p> ExtraFile<'p> {
                 )),
             }
         }
+
         warnings
     }
 
@@ -156,6 +168,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("extra.yml");
         std::fs::write(&path, extra).unwrap();
+
         let options = LoadOptions {
             extra_file: Some(path),
             environment: Some(|_| Some("hidden".to_owned())),
@@ -169,12 +182,14 @@ mod tests {
         let extra = "\u{feff}global: {smtp_auth_oauth2: {client_id: id, client_secret: hidden, token_url: 'http://t/'}}\r\n\
                      receivers:\r\n- name: r\r\n  webhook_configs: [{url: 'http://y/hidden'}]\r\n  email_configs: [{to: $(TO)}]\r\n- name: other\r\n";
         let loaded = load(extra).unwrap();
+
         let kinds = Vec::from_iter(loaded.config.receivers[0].integrations.iter().map(|one| (one.kind, one.index)));
         assert_eq!(kinds, [("email", 0), ("webhook", 0), ("webhook", 1)]);
         assert!(!loaded.original.contains("hidden") && loaded.original.contains(" auth_oauth2"), "{}", loaded.original);
         assert!(loaded.warnings.len() == 1 && loaded.warnings[0].contains("no receiver \"other\""));
-        let [commented, changed] =
-            [format!("{extra}# note"), extra.replace("//y", "//z")].map(|text| load(&text).unwrap());
+
+        let commented = load(&format!("{extra}# note")).unwrap();
+        let changed = load(&extra.replace("//y", "//z")).unwrap();
         assert!(commented.content_hash == loaded.content_hash && changed.content_hash != loaded.content_hash);
         assert_ne!(changed.hash, loaded.hash);
         assert_eq!(load("# nothing yet\n").unwrap().config.receivers[0].integrations.len(), 1);

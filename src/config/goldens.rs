@@ -31,6 +31,7 @@ structure! {
 fn read<T: Decode + Default>(text: &str) -> T {
     let tree = Tree::parse(text).expect("goldens are YAML");
     let mut decoder = Decoder::new(&tree, Context::default());
+
     let mut value = T::default();
     value.decode(&mut decoder, tree.root().expect("goldens are not empty")).expect("goldens are read");
     assert_eq!(decoder.issues(), &[] as &[String]);
@@ -40,6 +41,7 @@ fn read<T: Decode + Default>(text: &str) -> T {
 /// Every case of a kind: its file, the case, the recording.
 pub(crate) fn cases(kind: &str) -> Vec<(String, Case, Doc)> {
     let suite = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/config");
+
     let mut cases = Vec::new();
     for folder in fs::read_dir(suite).expect("the suite").map(|entry| entry.expect("an entry").path()) {
         for path in fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path()) {
@@ -47,6 +49,7 @@ pub(crate) fn cases(kind: &str) -> Vec<(String, Case, Doc)> {
             if name.ends_with(".golden.yml") || !name.ends_with(".yml") {
                 continue;
             }
+
             let case: Case = read(&fs::read_to_string(&path).expect("a case"));
             if case.kind == kind {
                 let golden = read(&fs::read_to_string(path.with_extension("golden.yml")).expect("its golden"));
@@ -54,6 +57,7 @@ pub(crate) fn cases(kind: &str) -> Vec<(String, Case, Doc)> {
             }
         }
     }
+
     assert!(!cases.is_empty(), "the suite has cases");
     cases
 }
@@ -114,12 +118,14 @@ fn check(case: &Case, golden: &Doc) -> Result<(), String> {
         fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
         fs::write(path, here(content, dir)).expect("a file");
     }
+
     let options = LoadOptions { mode: mode(&case.features), ..LoadOptions::default() };
     let result = parse(&here(&case.config, dir), folder.path(), &options).map_err(|error| error.to_string());
     let result = result.and_then(|loaded| match Templates::load(&loaded.config.templates) {
         Ok(_) => Ok(loaded),
         Err(error) => Err(error.to_string()),
     });
+
     let accepted = text(get(get(golden, "check_config"), "verdict")) == "accepted";
     match result {
         Ok(_) if !accepted => Err("accepted".to_owned()),

@@ -25,14 +25,15 @@ pub fn complete(file: &mut File, dir: &Path, known: &[Fault]) -> Vec<Fault> {
     if is_faulty("global") {
         return faults;
     }
+
     let http = global.http_config.get_or_insert_with(|| Box::new(Http::initial()));
     http.join_paths(dir);
-    faults.extend(
-        complete_receivers(&mut file.receivers, global, dir)
-            .into_iter()
-            .filter(|(path, _)| !is_faulty(path))
-            .map(|(_, fault)| fault),
-    );
+    for (path, fault) in complete_receivers(&mut file.receivers, global, dir) {
+        if !is_faulty(&path) {
+            faults.push(fault);
+        }
+    }
+
     for template in &mut file.templates {
         join(dir, template);
     }
@@ -43,6 +44,7 @@ pub fn complete(file: &mut File, dir: &Path, known: &[Fault]) -> Vec<Fault> {
 /// Each fault comes with the path of its integration.
 pub fn complete_receivers(receivers: &mut [Receiver], global: &mut Global, dir: &Path) -> Vec<(String, Fault)> {
     let shared = Shared { http: global.http_config.get_or_insert_with(|| Box::new(Http::initial())), dir };
+
     let mut faults = Vec::new();
     for (index, receiver) in receivers.iter_mut().enumerate() {
         for (entry, mut stop) in receiver.integrations.inherit(&mut global.integrations, &shared) {
@@ -71,6 +73,7 @@ pub fn complete_routed_receivers(file: &mut File) {
     each_route(file, |_, route| {
         used.insert(route.receiver.clone());
     });
+
     for receiver in file.receivers.iter_mut().filter(|receiver| used.contains(&receiver.name)) {
         receiver.integrations.complete_if_routed();
     }

@@ -10,6 +10,7 @@ fn type_in_words(rust: &str) -> String {
     let inside = |outer: &str| rust.strip_prefix(outer)?.strip_suffix('>').map(type_in_words);
     let list = || inside("Vec<").or_else(|| inside("Ranges<")).map(|item| format!("list of {item}"));
     let map = || inside("BTreeMap<String,").map(|value| format!("map of {value}"));
+
     let plain = match rust {
         "String" | "TlsVersion" | "Zone" | "Weekdays" | "DaysOfMonth" | "Months" | "Years" => "string",
         "bool" => "boolean",
@@ -26,6 +27,7 @@ fn type_in_words(rust: &str) -> String {
         "Doc" => "any",
         _ => "block",
     };
+
     inside("Option<").or_else(|| inside("Box<")).or_else(list).or_else(map).unwrap_or_else(|| plain.to_owned())
 }
 
@@ -43,12 +45,14 @@ fn default_in_words(rust: &str, default: &Doc) -> String {
 fn the_reference_has_every_key_with_its_type_and_default() {
     let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference.md")).unwrap();
     let mut blocks = Blocks::new();
-    let mut wrong = String::new();
     File::describe(&mut blocks);
+
+    let mut wrong = String::new();
     for (label, keys) in &blocks {
         let section =
             page.split("\n#").find(|section| section.trim_start_matches('#').starts_with(&format!(" {label}\n")));
         let rows: Vec<&str> = section.unwrap_or_default().lines().filter(|line| line.starts_with("| `")).collect();
+
         let row = |(key, rust, default): &(&str, &str, Doc)| {
             format!("| `{key}` | {} | {} |", type_in_words(&rust.replace(' ', "")), default_in_words(rust, default))
         };
@@ -57,5 +61,6 @@ fn the_reference_has_every_key_with_its_type_and_default() {
             wrong += &format!("## {label}\n{}\n", expected.join("\n"));
         }
     }
+
     assert!(wrong.is_empty() && blocks.len() > 50, "the rows of these sections should begin so:\n{wrong}");
 }

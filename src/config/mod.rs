@@ -28,6 +28,7 @@ pub mod server_flags;
 #[cfg(test)]
 mod tests;
 mod way_back;
+
 use std::{
     path::{Path, PathBuf},
     sync::Arc,
@@ -128,6 +129,7 @@ pub fn load(path: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {
     let text = read(path)?;
     let dir = path.parent().unwrap_or(Path::new(""));
     let mut loaded = parse(&text, dir, options)?;
+
     let places = places::places(&text);
     loaded.absent_files.extend(absent_file_lines(&places, dir));
     let unexpanded = environment::unexpanded(&places, options.environment.is_some());
@@ -157,23 +159,29 @@ pub fn read(path: &Path) -> Result<String, ConfigError> {
 /// The text is refused.
 pub fn parse(text: &str, dir: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {
     let no_thread = |error| Err(Stop::because(format!("no thread to read the configuration: {error}")).into());
-    let read = || {
-        let mut tree = Tree::parse(text)?;
-        let content_hash = content::hash(&tree);
-        let mut expansion = Expansion::default();
-        options.environment.map(|environment| expansion.apply(&mut tree, environment)).transpose()?;
-        let extra = options
-            .extra_file
-            .as_deref()
-            .map(|path| ExtraFile::read(path, options.environment, &mut expansion))
-            .transpose()?;
-        let content_hash =
-            extra.as_ref().map_or(content_hash, |extra| (content_hash.rotate_left(1) ^ extra.content_hash).max(1));
-        let expansion = Arc::new(expansion);
-        decode(text, &tree, extra.as_ref(), content_hash, dir, options, &expansion)
-            .map_err(|error| expansion.hide_from(error, text))
+    with_deep_stack(|| expand_and_decode(text, dir, options)).unwrap_or_else(no_thread)
+}
+
+fn expand_and_decode(text: &str, dir: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {
+    let mut tree = Tree::parse(text)?;
+    let mut content_hash = content::hash(&tree);
+
+    let mut expansion = Expansion::default();
+    if let Some(environment) = options.environment {
+        expansion.apply(&mut tree, environment)?;
+    }
+
+    let extra = match &options.extra_file {
+        Some(path) => Some(ExtraFile::read(path, options.environment, &mut expansion)?),
+        None => None,
     };
-    with_deep_stack(read).unwrap_or_else(no_thread)
+    if let Some(extra) = &extra {
+        content_hash = (content_hash.rotate_left(1) ^ extra.content_hash).max(1);
+    }
+
+    let expansion = Arc::new(expansion);
+    decode(text, &tree, extra.as_ref(), content_hash, dir, options, &expansion)
+        .map_err(|error| expansion.hide_from(error, text))
 }
 
 /// Does the work on a thread whose stack is large enough for documents of any depth that is accepted.
@@ -197,6 +205,7 @@ pub fn load_http_config(path: &Path) -> Result<HttpConfig, ConfigError> {
     let text = read(path)?;
     let tree = Tree::parse(&text)?;
     let dir = path.parent().unwrap_or(Path::new(""));
+
     let mut decoder = Decoder::new(&tree, Context { dir, ..Context::default() });
     let mut block = Http::initial();
     if let Some(root) = tree.root()
@@ -205,6 +214,7 @@ pub fn load_http_config(path: &Path) -> Result<HttpConfig, ConfigError> {
         decoder.fail(stop);
     }
     refuse_faults(&mut decoder, Vec::new())?;
+
     block.join_paths(dir);
     Ok(http_config(&block))
 }
@@ -219,6 +229,7 @@ pub fn default_http_config() -> HttpConfig {
 fn refuse_faults(decoder: &mut Decoder<'_>, others: Vec<Fault>) -> Result<(), ConfigError> {
     let message = decoder.message().or_else(|| others.first().map(|fault| fault.reason.clone()));
     let Some(message) = message else { return Ok(()) };
+
     Err(ConfigError::Invalid { message, faults: decoder.faults.drain(..).chain(others).take(FAULTS_MAX).collect() })
 }
 
@@ -235,6 +246,7 @@ fn decode(
     let mut decoder = Decoder::new(tree, context);
     let root = tree.root().filter(|root| !decoder.is_null(*root));
     let root = root.ok_or_else(|| Stop::because("no route provided in config"))?;
+
     let mut file = File::default();
     let mut others = Vec::new();
     let mut added = Vec::new();
@@ -249,18 +261,21 @@ fn decode(
         Err(stop) => decoder.fail(stop),
     }
     refuse_faults(&mut decoder, others)?;
+
     let refused_by_alertmanager = way_back::refused_by_alertmanager(&file);
-    if let Some((extra, global)) = extra.zip(file.global.as_mut()) {
-        extra.refuse(
-            inherit::complete_receivers(&mut added, global, dir).into_iter().map(|(_, fault)| fault).collect(),
-            expansion,
-        )?;
+    if let Some(extra) = extra
+        && let Some(global) = &mut file.global
+    {
+        let faults = inherit::complete_receivers(&mut added, global, dir);
+        extra.refuse(faults.into_iter().map(|(_, fault)| fault).collect(), expansion)?;
         decoder.warnings.extend(extra.add_receivers(&mut file, added, options.environment.is_some()));
     }
     inherit::complete_routed_receivers(&mut file);
+
     let config = convert::config(&file)?;
     let mut dump = file.dump();
     expansion.hide_in_file(&mut dump);
+
     Ok(Loaded {
         config: Arc::new(config),
         original: yaml::emit::to_text(&dump).into(),

@@ -44,6 +44,7 @@ fn walk(tree: &Tree, id: NodeId, path: &str, depth: usize, found: &mut Vec<Place
     if depth > DEPTH_MAX {
         return;
     }
+
     match tree.kind(id) {
         Kind::Map(entries) => {
             for (key, value) in entries {

@@ -39,6 +39,7 @@ pub fn check(file: &File, known: &[Fault]) -> Vec<Fault> {
 
 fn check_root(route: Option<&Route>, report: &mut Report<'_>) {
     let Some(root) = route else { return report.add("route", "no routes provided") };
+
     let no_matchers = "root route must not have any matchers";
     for (path, is_valid, reason) in [
         ("route", !root.receiver.is_empty(), "root route must specify a default receiver"),
@@ -76,6 +77,7 @@ fn check_receivers(file: &File, report: &mut Report<'_>) {
             report.add(&format!("{path}.name"), format!("notification config name {} is not unique", quote(name)));
         }
     }
+
     each_route(file, |path, route| {
         let name = route.receiver.as_str();
         if !name.is_empty() && !names.contains(name) {
@@ -93,6 +95,7 @@ fn check_intervals(file: &File, report: &mut Report<'_>) {
             report.add(&format!("{key}[{index}].name"), format!("{kind} {} is not unique", quote(name)));
         }
     }
+
     each_route(file, |path, route| {
         for (key, used) in [
             ("mute_time_intervals", &route.mute_time_intervals),
@@ -113,8 +116,11 @@ pub fn each_route(file: &File, mut visit: impl FnMut(&str, &Route)) {
     let mut waiting: Vec<_> = file.route.iter().map(|root| ("route".to_owned(), root)).collect();
     while let Some((path, route)) = waiting.pop() {
         visit(&path, route);
-        let children = route.routes.iter().enumerate().rev();
-        waiting
-            .extend(children.filter_map(|(index, child)| Some((format!("{path}.routes[{index}]"), child.as_ref()?))));
+
+        for (index, child) in route.routes.iter().enumerate().rev() {
+            if let Some(child) = child {
+                waiting.push((format!("{path}.routes[{index}]"), child));
+            }
+        }
     }
 }

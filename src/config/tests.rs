@@ -42,6 +42,7 @@ fn routes_inherit_defaults() {
     let root = root("{receiver: r, group_by: [x], routes: [{receiver: a, group_wait: 1s, routes: [{group_by: []}]}]}");
     let child = &root.routes[0];
     let grandchild = &child.routes[0];
+
     assert_eq!(root.group_wait, Duration::from_secs(30));
     assert_eq!(root.group_interval, Duration::from_secs(300));
     assert_eq!(root.repeat_interval, Duration::from_secs(4 * 3600));
@@ -69,6 +70,7 @@ fn time_intervals_are_not_inherited() {
     let text =
         "route: {receiver: r, routes: [{mute_time_intervals: [t], routes: [{}]}]}\ntime_intervals: [{name: t}]\n";
     let loaded = loaded(&format!("{text}{RECEIVERS}"));
+
     let child = &loaded.config.route.routes[0];
     assert_eq!(child.mute_time_intervals, ["t"]);
     assert!(child.routes[0].mute_time_intervals.is_empty());
@@ -81,6 +83,7 @@ fn keys_and_ids_name_the_way_from_the_root() {
     assert_eq!((&*root.key, &*root.id), ("{}", "{}"));
     assert_eq!(&*root.routes[0].key, "{}/{a=\"b\",b=\"c\"}");
     assert_eq!(&*root.routes[0].id, "{}/{a=\"b\",b=\"c\"}/0");
+
     let nested = &root.routes[1].routes[0];
     assert_eq!(&*nested.key, "{}/{a=~\"^(?:x|y)$\",z=\"y\"}/{}");
     assert_eq!(&*nested.id, "{}/{a=~\"^(?:x|y)$\",z=\"y\"}/1/{}/0");
@@ -100,6 +103,7 @@ fn a_merge_key_overrides_earlier_keys_but_not_later_ones() {
     let root = root(
         "{receiver: r, routes: [&a {group_wait: 1s, continue: true}, {<<: *a, group_wait: 2s}, {group_wait: 2s, <<: *a}]}",
     );
+
     let waits: Vec<u64> = root.routes.iter().map(|route| route.group_wait.as_secs()).collect();
     assert_eq!(waits, [1, 2, 1]);
     assert!(root.routes.iter().all(|route| route.continue_));
@@ -123,6 +127,7 @@ fn all_wrong_keys_are_reported_at_once() {
 fn a_failed_check_names_the_line_or_the_receiver() {
     let slack = "route: {receiver: r}\nreceivers:\n- name: r\n  slack_configs:\n  - fields:\n    - title: x\n";
     assert_eq!(refused(slack), "missing value in Slack field configuration (line 6)");
+
     let email = "route: {receiver: r}\nreceivers: [{name: r, email_configs: [{to: x}]}]\n";
     assert_eq!(refused(email), "no global SMTP smarthost set (receiver \"r\")");
 }
@@ -144,6 +149,7 @@ fn files_of_an_http_config_start_at_the_folder_and_others_do_not() {
     let webhook: WebhookConfig = first_integration(
         "webhook_configs: [{url_file: u, http_config: {authorization: {credentials_file: c}, tls_config: {ca_file: ca}}}]",
     );
+
     let http = http_config(&webhook.http_config.unwrap());
     assert_eq!(webhook.url.source(&webhook.url_file), SecretSource::File("u".into()));
     assert_eq!(http.authorization.unwrap().credentials, Some(SecretSource::File("/etc/am/c".into())));
@@ -154,6 +160,7 @@ fn files_of_an_http_config_start_at_the_folder_and_others_do_not() {
 fn a_webhook_payload_loses_what_cannot_be_sent() {
     let webhook: WebhookConfig =
         first_integration("webhook_configs: [{url: 'http://x', payload: {a: [1, 0x10, yes, 2001-01-01], n: x, 2: y}}]");
+
     let list = vec![Payload::Int(1), Payload::Int(16), Payload::Bool(true), Payload::Text("2001-01-01".into())];
     let rendered = payload::render(&webhook.payload, &mut |text| Ok::<_, ()>(text.to_owned()));
     assert_eq!(rendered.ok(), Some(Payload::Map(vec![("a".into(), Payload::List(list))])));
@@ -163,6 +170,7 @@ fn a_webhook_payload_loses_what_cannot_be_sent() {
 fn an_app_token_of_slack_becomes_a_bearer_token() {
     let slack: SlackConfig = first_integration("slack_configs: [{app_token: t, channel: c}]");
     assert_eq!(slack.api_url.unwrap().0.to_string(), "https://slack.com/api/chat.postMessage");
+
     let authorization = http_config(&slack.http_config.unwrap()).authorization.unwrap();
     assert_eq!(
         (authorization.scheme.as_str(), authorization.credentials),
@@ -177,6 +185,7 @@ fn slack_threads_and_edits_need_a_bot_which_may_be_inherited() {
             let receiver = format!("{{name: r, slack_configs: [{{{key}: true, {own}}}]}}");
             format!("global: {{{global}}}\nroute: {{receiver: r}}\nreceivers: [{receiver}]")
         };
+
         loaded(&file("", "app_token: t"));
         loaded(&file("slack_api_url: 'https://slack.com/api/chat.postMessage'", ""));
         for own in ["api_url: 'http://hook/'", "api_url_file: f"] {
@@ -203,6 +212,7 @@ fn an_own_slack_url_file_excludes_the_global_app_token() {
 fn integrations_are_numbered_within_their_lists() {
     let text = "route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: 'http://x'}, {url: 'http://y'}], email_configs: [{to: a, from: b, smarthost: 'c:1'}]}]\n";
     let loaded = loaded(text);
+
     let names: Vec<String> = loaded.config.receivers[0]
         .integrations
         .iter()
@@ -222,6 +232,7 @@ fn a_rendered_text_is_read_as_yaml() {
         value("[\"x\", {\"y\": 1.5}]").map(|value| format!("{value:?}")).as_deref(),
         Some("List([Text(\"x\"), Map([(\"y\", Float(1.5))])])")
     );
+
     assert_eq!(value("a: b: c"), None);
     assert_eq!(value("{{"), None);
 }
@@ -233,6 +244,7 @@ fn depth_has_a_limit_and_the_stack_does_not_matter() {
         let close = "]}".repeat(levels);
         format!("route: {{receiver: r, routes: [{open}{close}]}}\n{RECEIVERS}")
     };
+
     assert_eq!(loaded(&nested(200)).config.route.routes.len(), 1);
     assert!(refused(&nested(10_000)).contains("limit"));
     refused(&"[".repeat(100_000));
@@ -245,6 +257,7 @@ fn bombs_of_aliases_are_refused() {
         let before = format!("*a{}, ", level - 1).repeat(10);
         payload.push_str(&format!("      a{level}: &a{level} [{before}]\n"));
     }
+
     let text = format!(
         "route: {{receiver: r}}\nreceivers:\n- name: r\n  webhook_configs:\n  - url: http://x\n    payload:\n      {payload}"
     );
@@ -337,6 +350,7 @@ fn mistakes_with_secrets_do_not_show_them() {
     ] {
         let text = SECRETS.replacen(right, wrong, 1);
         assert_ne!(text, SECRETS, "{right}");
+
         let error = refused(&text);
         assert!(!error.contains("geheim"), "{wrong}: {error}");
     }
@@ -363,6 +377,7 @@ proptest! {
         let at = at.min(chars.len());
         let end = (at + cut).min(chars.len());
         chars.splice(at..end, put.chars());
+
         let text: String = chars.into_iter().collect();
         drop(parse(&text, Path::new(""), &LoadOptions::default()));
     }

@@ -11,6 +11,10 @@ pub fn refused_by_alertmanager(file: &File) -> Option<String> {
     let kinds =
         file.receivers.iter().flat_map(|receiver| receiver.integrations.configs()).map(|integration| integration.kind);
     let unknown: BTreeSet<&str> = kinds.filter(|kind| !integrations::NAMES.contains(kind)).collect();
+    if unknown.is_empty() {
+        return None;
+    }
+
     let keys: Vec<String> = unknown.iter().map(|kind| format!("{kind}_configs")).collect();
-    (!keys.is_empty()).then(|| format!("Alertmanager will not load this file: it does not know {}", keys.join(", ")))
+    Some(format!("Alertmanager will not load this file: it does not know {}", keys.join(", ")))
 }

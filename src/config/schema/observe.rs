@@ -35,7 +35,9 @@ impl Tracing {
                 self.client_type
             )));
         }
+
         required(!self.endpoint.is_empty(), "tracing endpoint must be set")?;
+
         if !matches!(self.compression.as_str(), "" | "gzip") {
             return Err(Stop::because(format!(
                 "invalid compression type {} provided, valid options: gzip",
@@ -115,6 +117,7 @@ impl WebhookOutput {
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
         let Some(url) = &self.url else { return required(false, "event_recorder webhook output requires a url") };
         required(!url.is_zero(), "event_recorder webhook output requires an absolute http(s) url")?;
+
         required(
             self.batch_max_events >= 0 && self.batch_max_bytes >= 0,
             "event_recorder webhook output: batch_max_events and batch_max_bytes must not be negative",
@@ -144,6 +147,7 @@ impl KafkaOutput {
         required(!self.brokers.is_empty(), "event_recorder kafka output requires at least one of brokers")?;
         required(!self.brokers.iter().any(String::is_empty), "event_recorder kafka output: empty entry in brokers")?;
         required(!self.topic.is_empty(), "event_recorder kafka output requires a topic")?;
+
         let known = [
             ("format", &self.format, &["", "json", "protobuf"][..]),
             ("acks", &self.acks, &["", "none", "leader", "all"]),

@@ -46,9 +46,11 @@ impl Route {
         let mode = decoder.context.option();
         decoder.check_key("match", check_classic_names(self.match_equal.keys()));
         decoder.check_key("group_by", self.check_group_by(mode));
+
         let zero = |interval: &Option<PromDuration>| interval.is_some_and(|interval| interval.is_zero());
         decoder.check_key("group_interval", required(!zero(&self.group_interval), "group_interval cannot be zero"));
         decoder.check_key("repeat_interval", required(!zero(&self.repeat_interval), "repeat_interval cannot be zero"));
+
         if let Some(name) = self.labels.keys().find(|name| !valid_label_name(mode, name)) {
             return Err(Stop::because(format!("invalid label name {} in route labels", quote(name))).at_key("labels"));
         }
@@ -57,6 +59,7 @@ impl Route {
 
     fn check_group_by(&self, mode: ParseMode) -> Result<(), Stop> {
         let names = self.group_by.0.as_deref().unwrap_or_default();
+
         let mut seen: Vec<&str> = Vec::new();
         for name in names.iter().map(String::as_str).filter(|name| *name != ALL_LABELS) {
             if !valid_label_name(mode, name) {
@@ -67,6 +70,7 @@ impl Route {
             }
             seen.push(name);
         }
+
         required(
             seen.is_empty() || seen.len() == names.len(),
             "cannot have wildcard group_by (`...`) and other labels at the same time",
@@ -111,6 +115,7 @@ impl Decode for Patterns {
         if !self.0.decode(decoder, id)? {
             return Ok(false);
         }
+
         check_classic_names(self.0.keys()).map_err(|stop| decoder.at(stop, id))?;
         match self.0.iter().find(|(_, pattern)| pattern.0.is_none()) {
             Some((name, _)) => Err(decoder.at(Stop::because(format!("invalid regexp value for {}", quote(name))), id)),
@@ -146,6 +151,7 @@ impl InhibitRule {
     fn check(&mut self, decoder: &mut Decoder<'_>) -> Result<(), Stop> {
         decoder.check_key("source_match", check_classic_names(self.source_match.keys()));
         decoder.check_key("target_match", check_classic_names(self.target_match.keys()));
+
         match self.equal.iter().find(|name| !valid_label_name(decoder.context.option(), name)) {
             Some(name) => {
                 Err(Stop::because(format!("invalid label name {} in equal list", quote(name))).at_key("equal"))
@@ -251,14 +257,16 @@ pub struct Times(pub TimeRange);
 
 impl Decode for Times {
     fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
-        let mut text = TimesText::default();
         if decoder.is_null(id) {
             self.0 = TimeRange::default();
             return Ok(true);
         }
+
+        let mut text = TimesText::default();
         if !text.decode(decoder, id)? {
             return Ok(false);
         }
+
         self.0 = TimeRange::parse(&text.start_time, &text.end_time)
             .map_err(|error| decoder.at(Stop::because(error.to_string()), id))?;
         Ok(true)
@@ -294,10 +302,12 @@ macro_rules! range_of {
                     self.0 = timeinterval::Range::default();
                     return Ok(true);
                 }
+
                 let mut text = String::new();
                 if !text.decode(decoder, id)? {
                     return Ok(false);
                 }
+
                 self.0 = Field::$name
                     .parse(&text)
                     .map_err(|error| decoder.at(Stop::because(error.to_string()), id))?;
@@ -331,6 +341,7 @@ impl Decode for Zone {
         if !name.decode(decoder, id)? {
             return Ok(false);
         }
+
         self.0 = Location::parse(&name).map_err(|error| decoder.at(Stop::because(error.to_string()), id))?;
         Ok(true)
     }

@@ -52,17 +52,16 @@ structure! {
 impl Receiver {
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
         required(!self.name.is_empty(), "missing name in receiver")?;
-        match self.labels.get("name") {
-            Some(other) if *other != self.name => Err(Stop::because(format!(
-                "receiver label \"name\" must match receiver name {}, got {}",
-                quote(&self.name),
-                quote(other)
-            ))
-            .at_key("labels.name")),
-            _ => {
-                self.labels.insert("name".to_owned(), self.name.clone());
-                Ok(())
-            }
+
+        if let Some(other) = self.labels.get("name")
+            && *other != self.name
+        {
+            let reason =
+                format!("receiver label \"name\" must match receiver name {}, got {}", quote(&self.name), quote(other));
+            return Err(Stop::because(reason).at_key("labels.name"));
         }
+
+        self.labels.insert("name".to_owned(), self.name.clone());
+        Ok(())
     }
 }

@@ -42,12 +42,14 @@ impl FromStr for SilenceRule {
                 "write a user or group and matchers in braces, as in db-oncall{team=\"db\"} or sre{}".to_owned()
             );
         };
+
         // The classic grammar would read a missing brace or quote as part of a value.
         let matchers = parse_matchers(ParseMode::Utf8, matchers).map_err(|error| error.to_string())?;
         // In a silence, such a matcher is not about the value of a label.
         if matchers.iter().any(|matcher| matcher.name().starts_with("__")) {
             return Err("label names that begin with __ are reserved".to_owned());
         }
+
         Ok(SilenceRule { name: name.trim().to_owned(), matchers: matchers.into() })
     }
 }
@@ -60,6 +62,7 @@ impl AccessOptions {
             each(values.optional(flag), flag, name).map(|mut names: Vec<HeaderName>| names.pop())
         };
         let needs = |flag: &str, other: &str| Err(CliError(format!("--{flag} needs --{other}")));
+
         let proxy = match (header("web.user-header")?, header("web.groups-header")?, networks.is_empty()) {
             (Some(user_header), groups_header, false) => Some(TrustedProxy { networks, user_header, groups_header }),
             (Some(_), _, true) => return needs("web.user-header", "web.trusted-proxy"),
@@ -67,10 +70,12 @@ impl AccessOptions {
             (None, None, false) => return needs("web.trusted-proxy", "web.user-header"),
             (None, None, true) => None,
         };
+
         let rules = each(values.list("web.may-silence"), "web.may-silence", str::parse)?;
         if !rules.is_empty() && proxy.is_none() && values.optional("web.config.file").is_none() {
             return needs("web.may-silence", "web.user-header, or logins in --web.config.file");
         }
+
         Ok(AccessOptions { proxy, rules })
     }
 }
@@ -104,6 +109,7 @@ mod tests {
     #[test]
     fn a_flag_that_could_have_no_effect_is_refused() {
         assert!(access("").unwrap().proxy.is_none());
+
         for (line, error) in [
             ("--web.user-header=U", "--web.user-header needs --web.trusted-proxy"),
             ("--web.trusted-proxy=::1", "--web.trusted-proxy needs --web.user-header"),
@@ -115,6 +121,7 @@ mod tests {
             let found = access(line).unwrap_err();
             assert!(found.starts_with(error), "{line}: {found}");
         }
+
         let proxy = access("--web.trusted-proxy=10.0.0.0/8 --web.trusted-proxy=::1 --web.user-header=U").unwrap().proxy;
         assert_eq!(proxy.unwrap().networks.iter().map(IpNet::to_string).collect::<Vec<_>>(), ["10.0.0.0/8", "::1/128"]);
     }
@@ -123,6 +130,7 @@ mod tests {
     fn a_rule_is_a_name_and_matchers_in_braces() {
         let rule: SilenceRule = r#"org:db on call {team="db", env=~"a|b"}"#.parse().unwrap();
         assert_eq!((&*rule.name, rule.matchers.len()), ("org:db on call", 2));
+
         assert!("sre{}".parse::<SilenceRule>().unwrap().matchers.is_empty());
         for text in ["", "sre", "{}", "sre{", "sre{team=\"db\"", "sre{team}", "a{} b{}", "a{__label_names__=\"x\"}"] {
             assert!(text.parse::<SilenceRule>().is_err(), "{text}");

@@ -200,6 +200,7 @@ pub(super) fn help() -> String {
     let mut text = String::from(
         "usage: alertmanager [<flags>]\n\nTo try a cluster of three on this machine, run `carillon demo`.\n\nFlags:\n",
     );
+
     entry(&mut text, "  -h, --[no-]help", "Show this help.");
     for flag in FLAGS {
         entry(&mut text, &format!("      {}", form(flag)), flag.help);
@@ -229,6 +230,7 @@ fn entry(text: &mut String, left: &str, help: &str) {
     }
     text.push_str(&" ".repeat(COLUMN - column));
     column = COLUMN;
+
     for (i, word) in help.split(' ').enumerate() {
         if i > 0 && column + 1 + word.len() > WIDTH {
             text.push('\n');
@@ -241,6 +243,7 @@ fn entry(text: &mut String, left: &str, help: &str) {
         text.push_str(word);
         column += word.len();
     }
+
     text.push('\n');
 }
 

@@ -22,7 +22,7 @@ use crate::{
         host_port::HostPort,
         logging::{LogFormat, LogLevel},
     },
-    go::{re2::Anchored, text::parse_flag_duration},
+    go::{re2::Anchored, text::parse_flag_duration, url::Url},
 };
 
 /// What the arguments ask for.
@@ -177,6 +177,7 @@ impl Features {
             };
             *flag = true;
         }
+
         if features.classic_mode && features.utf8_strict_mode {
             return Err(CliError("cannot have both classic and UTF-8 modes enabled".to_owned()));
         }
@@ -203,6 +204,7 @@ pub fn parse(args: impl IntoIterator<Item = String>, version: &str) -> Result<Co
             _ => {}
         }
     }
+
     let matches = command().try_get_matches_from(args).map_err(|error| alertmanager_error(&error))?;
     Ok(Command::Run(Box::new(Options::from_matches(&Values(&matches))?)))
 }
@@ -224,17 +226,19 @@ impl Options {
 pub(crate) fn expand_files(args: impl IntoIterator<Item = String>) -> Result<Vec<String>, CliError> {
     let mut expanded = Vec::new();
     let mut literal = false;
+
     for arg in args {
         literal |= arg == "--";
         match arg.strip_prefix('@') {
             Some(path) if !literal => {
                 let text = std::fs::read_to_string(path).map_err(|error| CliError(format!("open {path}: {error}")))?;
-                expanded
-                    .extend(text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(str::to_owned));
+                let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+                expanded.extend(lines.map(str::to_owned));
             }
             _ => expanded.push(arg),
         }
     }
+
     Ok(expanded)
 }
 
@@ -245,6 +249,7 @@ fn command() -> clap::Command {
         .disable_version_flag(true)
         .disable_help_subcommand(true)
         .color(clap::ColorChoice::Never);
+
     for flag in FLAGS {
         let arg = Arg::new(flag.name).long(flag.name);
         command = match flag.kind {
@@ -255,12 +260,14 @@ fn command() -> clap::Command {
             _ => command.arg(arg.action(ArgAction::Set)),
         };
     }
+
     command
 }
 
 /// Alertmanager's text for an error of `clap`.
 pub(crate) fn alertmanager_error(error: &clap::Error) -> CliError {
     use clap::error::{ContextKind, ContextValue};
+
     let text = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => text.clone(),
         Some(ContextValue::Strings(texts)) => texts.first().cloned().unwrap_or_default(),
@@ -268,6 +275,7 @@ pub(crate) fn alertmanager_error(error: &clap::Error) -> CliError {
     };
     let arg = text(ContextKind::InvalidArg);
     let flag = arg.split([' ', '=']).next().unwrap_or_default();
+
     let message = match error.kind() {
         ErrorKind::UnknownArgument if arg.starts_with("--") => format!("unknown long flag '{flag}'"),
         ErrorKind::UnknownArgument if arg.starts_with('-') => format!("unknown short flag '{flag}'"),
@@ -322,41 +330,46 @@ impl Values<'_> {
     }
 
     fn optional(&self, name: &str) -> Option<String> {
-        Some(self.text(name)).filter(|text| !text.is_empty())
+        let text = self.text(name);
+        if text.is_empty() { None } else { Some(text) }
     }
 
     fn list(&self, name: &str) -> Vec<String> {
-        match self.0.get_many::<String>(name) {
-            Some(values) => values.cloned().collect(),
-            None => Some(Self::flag(name).default.to_owned()).filter(|text| !text.is_empty()).into_iter().collect(),
+        if let Some(given) = self.0.get_many::<String>(name) {
+            return given.cloned().collect();
         }
+
+        let default = Self::flag(name).default;
+        if default.is_empty() { Vec::new() } else { vec![default.to_owned()] }
     }
 
     fn shown(&self) -> Vec<ShownFlag> {
-        let value = |flag: &Flag| match flag.kind {
+        FLAGS.iter().map(|flag| self.show(flag)).collect()
+    }
+
+    fn show(&self, flag: &Flag) -> ShownFlag {
+        let mut value = match flag.kind {
             Kind::Bool(_) => self.bool(flag.name).to_string(),
             Kind::Repeated => self.list(flag.name).join(", "),
             _ => self.text(flag.name),
         };
-        let shown = |flag: &Flag| {
-            let value = value(flag);
-            let default = if matches!(flag.kind, Kind::Bool(_)) { "false" } else { flag.default };
-            let is_default = value == default;
-            // Only these flags can contain a password.
-            let masked = || crate::go::url::Url::parse(&value).map_or_else(|_| value.clone(), |url| url.masked());
-            let value = if matches!(flag.name, "web.external-url" | "shadow.of") && value.contains('@') {
-                masked()
-            } else {
-                value
-            };
-            ShownFlag { name: flag.name, is_default, value }
-        };
-        FLAGS.iter().map(shown).collect()
+        let default = if matches!(flag.kind, Kind::Bool(_)) { "false" } else { flag.default };
+        let is_default = value == default;
+
+        let may_have_password = matches!(flag.name, "web.external-url" | "shadow.of") && value.contains('@');
+        if may_have_password && let Ok(url) = Url::parse(&value) {
+            value = url.masked();
+        }
+
+        ShownFlag { name: flag.name, is_default, value }
     }
 
     fn cluster_label(&self) -> Result<String, CliError> {
-        let label = Some(self.text("cluster.label")).filter(|label| label.len() <= 255);
-        label.ok_or_else(|| CliError("--cluster.label must not be longer than 255 bytes".to_owned()))
+        let label = self.text("cluster.label");
+        if label.len() > 255 {
+            return Err(CliError("--cluster.label must not be longer than 255 bytes".to_owned()));
+        }
+        Ok(label)
     }
 
     fn bool(&self, name: &str) -> bool {
@@ -390,6 +403,7 @@ impl Values<'_> {
         let text = self.text(name);
         let bytes = parse_bytes(&text)
             .ok_or_else(|| CliError(format!("--{name}: {text:?} is no size like 64MB or 1000000")))?;
+
         if bytes > 0 && bytes < BYTES_MIN {
             return Err(CliError(format!("--{name} must be 0 or at least {}MB", BYTES_MIN >> 20)));
         }
@@ -398,7 +412,10 @@ impl Values<'_> {
 
     /// `None` if the value is empty.
     fn optional_bytes(&self, name: &str) -> Result<Option<u64>, CliError> {
-        self.optional(name).map(|_| self.bytes(name)).transpose()
+        if self.text(name).is_empty() {
+            return Ok(None);
+        }
+        self.bytes(name).map(Some)
     }
 
     /// A count where 0 means "no limit", as does a negative number. A fraction is cut off, as in Alertmanager.
@@ -420,11 +437,15 @@ fn check_memory_limit(values: &Values<'_>, features: &Features) -> Result<(), Cl
     let ratio = values.text("auto-gomemlimit.ratio");
     let ratio: f64 =
         ratio.parse().map_err(|_| CliError(format!("strconv.ParseFloat: parsing \"{ratio}\": invalid syntax")))?;
-    if (features.auto_gomemlimit || values.bool("auto-gomemlimit")) && !(ratio > 0.0 && ratio <= 1.0) {
+    let is_enabled = features.auto_gomemlimit || values.bool("auto-gomemlimit");
+    let is_in_range = ratio > 0.0 && ratio <= 1.0;
+    if is_enabled && !is_in_range {
         return Err(CliError("--auto-gomemlimit.ratio must be greater than 0 and less than or equal to 1.".to_owned()));
     }
+
     let interval = parse_flag_duration(&values.text("auto-gomemlimit.refresh-interval"));
-    if interval.map_err(|error| CliError(error.to_string()))? < chrono::TimeDelta::zero() {
+    let interval = interval.map_err(|error| CliError(error.to_string()))?;
+    if interval < chrono::TimeDelta::zero() {
         return Err(CliError("--auto-gomemlimit.refresh-interval must not be negative".to_owned()));
     }
     Ok(())
@@ -435,11 +456,12 @@ impl Options {
         let features = Features::parse(&values.text("enable-feature"))?;
         check_memory_limit(values, &features)?;
         let shadow = ShadowOptions::from_matches(values)?;
+        let reload_interval = values.positive("config.auto-reload-interval")?;
+
         Ok(Options {
             config_file: values.text("config.file").into(),
             config_extra_file: values.optional("config.extra-file").map(PathBuf::from),
-            config_auto_reload: Some(values.positive("config.auto-reload-interval")?)
-                .filter(|_| values.bool("config.auto-reload")),
+            config_auto_reload: values.bool("config.auto-reload").then_some(reload_interval),
             config_expand_env: values.bool("config.expand-env"),
             storage_path: values.text("storage.path").into(),
             retention: values.positive("data.retention")?,
@@ -455,20 +477,11 @@ impl Options {
             dispatch_start_delay: values.duration("dispatch.start-delay")?,
             decisions_bytes_max: values.bytes("decisions.max-size")?,
             decisions_age_max: values.duration("decisions.max-age")?,
-            web: WebOptions {
-                listen_addresses: values.list("web.listen-address"),
-                systemd_socket: values.bool("web.systemd-socket"),
-                enable_receiver_test: values.bool("web.enable-receiver-test"),
-                config_file: values.optional("web.config.file").map(PathBuf::from),
-                external_url: values.optional("web.external-url"),
-                route_prefix: values.optional("web.route-prefix"),
-                cors_origin: values.regex("web.cors.origin")?,
-                access: AccessOptions::from_matches(values)?,
-                get_concurrency: values.limit("web.get-concurrency")?,
-                body_bytes_max: values.optional_bytes("web.max-request-size")?,
-                timeout: values.duration("web.timeout")?,
+            web: WebOptions::from_matches(values)?,
+            cluster: match ClusterOptions::from_matches(values)? {
+                Some(cluster) if shadow.is_none() => Some(cluster),
+                _ => None,
             },
-            cluster: ClusterOptions::from_matches(values)?.filter(|_| shadow.is_none()),
             shadow,
             features,
             flags: values.shown(),
@@ -484,6 +497,24 @@ impl Options {
                 "json" => LogFormat::Json,
                 other => return Err(CliError(format!("unrecognized log format {other}"))),
             },
+        })
+    }
+}
+
+impl WebOptions {
+    fn from_matches(values: &Values<'_>) -> Result<Self, CliError> {
+        Ok(WebOptions {
+            listen_addresses: values.list("web.listen-address"),
+            systemd_socket: values.bool("web.systemd-socket"),
+            enable_receiver_test: values.bool("web.enable-receiver-test"),
+            config_file: values.optional("web.config.file").map(PathBuf::from),
+            external_url: values.optional("web.external-url"),
+            route_prefix: values.optional("web.route-prefix"),
+            cors_origin: values.regex("web.cors.origin")?,
+            access: AccessOptions::from_matches(values)?,
+            get_concurrency: values.limit("web.get-concurrency")?,
+            body_bytes_max: values.optional_bytes("web.max-request-size")?,
+            timeout: values.duration("web.timeout")?,
         })
     }
 }
@@ -506,29 +537,20 @@ impl ClusterOptions {
         for name in intervals {
             values.duration(name)?;
         }
+
         let Some(listen) = values.optional("cluster.listen-address") else { return Ok(None) };
         for name in &intervals[..8] {
             values.positive(name)?;
         }
-        let address = |name: &str, text: &str| {
-            text.parse::<HostPort>().map_err(|error| CliError(format!("invalid value for --{name}: {error}")))
-        };
+
         let label = values.cluster_label()?;
-        let advertise_address = match values.optional("cluster.advertise-address") {
-            None => None,
-            Some(text) => {
-                let parsed = address("cluster.advertise-address", &text)?;
-                let no_ip =
-                    || CliError(format!("invalid value for --cluster.advertise-address: {text:?} is not <ip>:<port>"));
-                // As in Alertmanager, an address without a host is ignored: both host and port are detected.
-                let is_given = !parsed.host.is_empty();
-                is_given.then(|| Ok((parsed.ip().ok_or_else(no_ip)?, parsed.port))).transpose()?
-            }
-        };
+        let advertise_address = advertise_address(values)?;
+
         let peers = values.list("cluster.peer");
         for peer in &peers {
             address("cluster.peer", peer)?;
         }
+
         Ok(Some(ClusterOptions {
             listen_address: address("cluster.listen-address", &listen)?,
             advertise_address,
@@ -552,6 +574,24 @@ impl ClusterOptions {
     }
 }
 
+fn address(name: &str, text: &str) -> Result<HostPort, CliError> {
+    text.parse::<HostPort>().map_err(|error| CliError(format!("invalid value for --{name}: {error}")))
+}
+
+fn advertise_address(values: &Values<'_>) -> Result<Option<(IpAddr, u16)>, CliError> {
+    let Some(text) = values.optional("cluster.advertise-address") else { return Ok(None) };
+    let parsed = address("cluster.advertise-address", &text)?;
+
+    // As in Alertmanager, an address without a host is ignored: both host and port are detected.
+    if parsed.host.is_empty() {
+        return Ok(None);
+    }
+
+    let no_ip = || CliError(format!("invalid value for --cluster.advertise-address: {text:?} is not <ip>:<port>"));
+    let ip = parsed.ip().ok_or_else(no_ip)?;
+    Ok(Some((ip, parsed.port)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -570,6 +610,7 @@ mod tests {
         assert_eq!(o.retention, Duration::from_secs(120 * 3600));
         assert_eq!(o.web.listen_addresses, [":9093"]);
         assert_eq!(o.storage_path, PathBuf::from("data/"));
+
         let cluster = o.cluster.unwrap();
         assert_eq!((cluster.settle_timeout, cluster.peers.len()), (Duration::from_secs(60), 0));
     }
@@ -621,6 +662,7 @@ mod tests {
         assert_eq!(interval(&["--config.auto-reload"]), Ok(Some(30)));
         assert_eq!(interval(&["--config.auto-reload", "--config.auto-reload-interval=2m"]), Ok(Some(120)));
         assert_eq!(interval(&["--config.auto-reload-interval=2m"]), Ok(None));
+
         let error = interval(&["--config.auto-reload", "--config.auto-reload-interval=0s"]).unwrap_err();
         assert_eq!(error, "--config.auto-reload-interval must be greater than 0");
     }
@@ -630,6 +672,7 @@ mod tests {
         assert!(run(&["--auto-gomemlimit", "--auto-gomemlimit.refresh-interval=1m"]).is_ok());
         assert!(run(&["--enable-feature=auto-gomemlimit,auto-gomaxprocs,muted-alerts-in-nflog"]).is_ok());
         assert!(run(&["--no-auto-gomemlimit", "--auto-gomemlimit.ratio=2"]).is_ok());
+
         for switch in ["--auto-gomemlimit", "--enable-feature=auto-gomemlimit"] {
             assert!(run(&[switch, "--auto-gomemlimit.ratio=2"]).unwrap_err().contains("less than or equal to 1"));
         }
@@ -651,9 +694,9 @@ mod tests {
     #[test]
     fn every_flag_that_is_read_is_in_the_table() {
         let source = include_str!("mod.rs");
-        for name in
-            source.split("values.").skip(1).filter_map(|part| part.split('"').nth(1).filter(|_| part.contains("(\"")))
-        {
+        let calls = source.split("values.").skip(1).filter(|part| part.contains("(\""));
+
+        for name in calls.filter_map(|call| call.split('"').nth(1)) {
             if name.contains('.') && !name.contains(' ') && !name.contains('/') {
                 assert!(FLAGS.iter().any(|flag| flag.name == name), "{name}");
             }
@@ -664,6 +707,7 @@ mod tests {
     fn a_password_in_the_external_url_is_used_but_not_shown() {
         let o = run(&["--web.external-url=http://u:hunter2@am/x"]).unwrap();
         assert_eq!(o.web.external_url.unwrap(), "http://u:hunter2@am/x");
+
         let shown = o.flags.iter().find(|flag| flag.name == "web.external-url").unwrap();
         assert_eq!((&*shown.value, shown.is_default), ("http://u:xxxxx@am/x", false));
     }

@@ -19,6 +19,7 @@ impl ShadowOptions {
     pub(super) fn from_matches(values: &Values<'_>) -> Result<Option<Self>, CliError> {
         let refuse = |text: &str| Err(CliError(text.to_owned()));
         let http_config_file = values.optional("shadow.http.config.file").map(PathBuf::from);
+
         // An empty value, as from an unset variable, must not start a node that notifies.
         let Some(text) = values.0.get_one::<String>("shadow.of").map(|text| text.trim_end_matches('/')) else {
             return if http_config_file.is_some() {
@@ -27,9 +28,11 @@ impl ShadowOptions {
                 Ok(None)
             };
         };
-        let Some(url) = Url::parse_http(text).ok().filter(|_| !text.contains(['?', '#'])) else {
-            return refuse("--shadow.of must be a URL like http://alertmanager:9093");
+        let url = match Url::parse_http(text) {
+            Ok(url) if !text.contains(['?', '#']) => url,
+            _ => return refuse("--shadow.of must be a URL like http://alertmanager:9093"),
         };
+
         let given = values.shown().into_iter().filter(|flag| !flag.is_default && !flag.value.is_empty());
         let is_for_real = |name: &&str| {
             (name.starts_with("cluster.") && *name != "cluster.label") || *name == "web.enable-receiver-test"
@@ -39,6 +42,7 @@ impl ShadowOptions {
                 "--{name} does not go with --shadow.of: a shadow joins no cluster and sends nothing"
             ));
         }
+
         Ok(Some(ShadowOptions {
             url: text.to_owned(),
             shown_url: url.masked(),
