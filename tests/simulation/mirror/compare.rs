@@ -62,8 +62,8 @@ pub fn compare(life: &Life, player: Player, switches: Differences) -> Option<Mis
         list.retain(|message| !life.is_slow(message.integration()));
     }
     if life.has_slow_receiver() {
-        ours = slow::without_leftover_ends(&models[0], &ours);
-        models[0].deliveries = slow::without_leftover_ends(&models[0], &models[0].deliveries);
+        ours = slow::without_leftover_ends(life, &models[0], &ours);
+        models[0].deliveries = slow::without_leftover_ends(life, &models[0], &models[0].deliveries);
     }
 
     let down = timeline.steps.iter().find(|(_, step)| step.stops_all()).map(|(at, _)| *at);

@@ -124,6 +124,10 @@ impl Fault {
 }
 
 impl Life {
+    pub fn repeat_interval(&self) -> Ms {
+        if self.has(Setting::Repeats) { 2 * GROUP_INTERVAL } else { 4 * HOUR }
+    }
+
     pub fn has(&self, setting: Setting) -> bool {
         self.settings.contains(&setting)
     }
@@ -260,7 +264,7 @@ impl Life {
             group_by: vec!["team".to_owned()],
             group_wait: GROUP_WAIT,
             group_interval: GROUP_INTERVAL,
-            repeat_interval: if self.has(Setting::Repeats) { 2 * GROUP_INTERVAL } else { 4 * HOUR },
+            repeat_interval: self.repeat_interval(),
             mute: Vec::new(),
             active: None,
             routes: Vec::new(),

@@ -30,11 +30,11 @@ pub fn broken_promise(life: &Life, timeline: &Timeline, model: &Course, ours: &[
     integrations.find_map(|index| (0..ALERTS.len()).find_map(|alert| wrong_at_end(life, model, ours, index, alert)))
 }
 
-/// Removes the ends that only a slow integration has kept in the group, and the messages that had no other news.
+/// Removes the ends that only a slow integration has kept in the group, and the messages that had no other reason.
 ///
 /// As in Alertmanager, an end that a flush has not sent stays until all integrations have succeeded, and is listed
 /// meanwhile. For how long depends on when the slow request is cut off.
-pub fn without_leftover_ends(model: &Course, messages: &[Delivery]) -> Vec<Delivery> {
+pub fn without_leftover_ends(life: &Life, model: &Course, messages: &[Delivery]) -> Vec<Delivery> {
     let mut kept: Vec<Delivery> = Vec::new();
     for message in messages {
         let earlier = || kept.iter().rev().filter(|one| one.url == message.url && one.group_key == message.group_key);
@@ -51,7 +51,9 @@ pub fn without_leftover_ends(model: &Course, messages: &[Delivery]) -> Vec<Deliv
                 .is_some_and(|last| last.alerts.iter().any(|other| other.alert == said.alert && other.fires))
         };
         let has_news = alerts.iter().any(|said| !said.fires || !is_in_last(said));
-        if has_news || alerts.len() == message.alerts.len() {
+        let is_repeat = !alerts.is_empty()
+            && earlier().next().is_some_and(|last| last.sent + life.repeat_interval() <= message.sent + BEAT);
+        if has_news || is_repeat || alerts.len() == message.alerts.len() {
             kept.push(Delivery { alerts, ..message.clone() });
         }
     }
