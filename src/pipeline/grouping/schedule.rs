@@ -36,14 +36,37 @@ pub struct Schedule {
     flushed_at: Option<Time>,
 }
 
+/// What an alert that joins a group means for its times.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Arrival {
+    /// It is the first alert of a new group.
+    Opens,
+    /// It is the first alert of a group that a reload has made.
+    OpensAtReload,
+    /// It is over, and brings its group back because a peer's message of the flush at `last_tick` has it as firing.
+    Reopens { last_tick: Time },
+    /// An Alertmanager would no longer have the group, and would begin a new one with this alert.
+    StartsOver {
+        /// Stored alerts still fire, so a first flush that they wait for takes place all the same.
+        keeps_wait: bool,
+        /// A page for stored alerts is under way. It does not wait for the new `group_wait`.
+        is_paging: bool,
+    },
+    /// Some node had it when the group began here. Example: a peer got alert a at 0, and this node gets b at 1 and a
+    /// at 2. On both, `group_wait` counts from 0.
+    AmongFirst,
+    /// It waits for the next flush.
+    Follows,
+}
+
 /// When an alert began, and when it reached a node.
 #[derive(Clone, Copy, Debug)]
-pub struct Arrival {
+pub struct Onset {
     pub starts_at: Time,
     pub accepted_at: Time,
 }
 
-impl Arrival {
+impl Onset {
     /// The first flush of a group that begins with this alert. One that has fired for longer than `group_wait` does not
     /// wait again.
     pub fn first_tick(self, group_wait: Duration, now: Time) -> Time {
@@ -62,12 +85,12 @@ impl Schedule {
     }
 
     /// A group that starts over, whatever was sent for it before.
-    pub fn anew(first_tick: Time, now: Time) -> Self {
+    fn anew(first_tick: Time, now: Time) -> Self {
         Schedule { since: Some(now), ..Schedule::new(first_tick, now) }
     }
 
     /// A group that goes on from a peer's message of the flush at `tick`.
-    pub fn continuing(tick: Time, interval: Duration, now: Time) -> Self {
+    fn continuing(tick: Time, interval: Duration, now: Time) -> Self {
         let next = next_after(tick, now - TimeDelta::nanoseconds(1), interval);
         Schedule { anchor: tick, flushed_at: Some(tick), ..Schedule::new(next, now) }
     }
@@ -86,8 +109,8 @@ impl Schedule {
     }
 
     /// Whether some node had this alert when the group began here.
-    pub fn began_with(&self, arrival: Arrival) -> bool {
-        arrival.accepted_at <= self.began_at
+    pub fn began_with(&self, onset: Onset) -> bool {
+        onset.accepted_at <= self.began_at
     }
 
     /// Whether the group waits for a first flush that is later than `tick`.
@@ -100,11 +123,30 @@ impl Schedule {
         self.next = self.next.min(at);
     }
 
-    /// The group starts over. With `keeps_wait`, a first flush that it has been waiting for still takes place.
-    pub fn start_over(&mut self, first_tick: Time, keeps_wait: bool, now: Time) {
-        let awaited = if keeps_wait && self.flushed_at.is_none() { self.next } else { first_tick };
-        *self = Schedule::anew(first_tick, now);
-        self.add_flush(awaited);
+    /// Chooses the timer for an alert that would have its own first flush at `tick`.
+    pub fn alert_arrived(&mut self, arrival: Arrival, tick: Time, interval: Duration, now: Time) {
+        match arrival {
+            Arrival::Opens => *self = Schedule::new(tick, now),
+            Arrival::OpensAtReload => *self = Schedule::anew(tick, now),
+            Arrival::Reopens { last_tick } => *self = Schedule::continuing(last_tick, interval, now),
+            Arrival::StartsOver { keeps_wait, is_paging } => {
+                let before = std::mem::replace(self, Schedule::anew(tick, now));
+                if keeps_wait && before.flushed_at.is_none() {
+                    self.add_flush(before.next);
+                }
+                if is_paging {
+                    self.add_flush(now + SAME_FLUSH);
+                }
+            }
+            Arrival::AmongFirst if self.waits_beyond(tick) => self.move_to(tick),
+            Arrival::AmongFirst | Arrival::Follows => {}
+        }
+    }
+
+    /// A stored alert that was due at `tick` does not wait a second time, for its `group_wait` or for a flush that fell
+    /// into the restart. The rest of its post gets a moment to follow.
+    pub fn stored_alert_confirmed(&mut self, tick: Time, now: Time) {
+        self.add_flush(tick.max(now + SAME_FLUSH));
     }
 
     /// Moves the next flush. If that is the first one, all later ones move with it.
@@ -119,10 +161,13 @@ impl Schedule {
     pub fn flushed(&mut self, interval: Duration, now: Time) {
         // A timer may fire an instant early. One that is much earlier means that the wall clock was set back.
         let moment = if self.next - now > SAME_FLUSH { now } else { now.max(self.next) };
+
         if now - self.next > delta(PAUSE_MISSES_FLUSHES) {
             // As in Alertmanager, the grid moves with a late flush, unless a peer has sent that flush's message.
-            (self.anchor, self.since) = (now, Some(self.next - CLOCK_ERROR));
+            self.anchor = now;
+            self.since = Some(self.next - CLOCK_ERROR);
         }
+
         self.flushed_at = Some(moment);
         self.move_grid(self.anchor, interval);
     }
@@ -147,9 +192,14 @@ impl Schedule {
 
     /// As in Alertmanager, a reload gives an extra flush to a group that is past its `group_wait`.
     pub fn reloaded(&mut self, has_new_interval: bool, now: Time) {
-        if self.flushed_at.is_some() {
-            (self.next, self.since) = (now, Some(now));
-            self.anchor = if has_new_interval { now } else { self.anchor };
+        if self.flushed_at.is_none() {
+            return;
+        }
+
+        self.next = now;
+        self.since = Some(now);
+        if has_new_interval {
+            self.anchor = now;
         }
     }
 
@@ -160,10 +210,12 @@ impl Schedule {
 
     /// This node was away, and a peer has made the flushes meanwhile. The next one is at most `wait_max` away.
     pub fn adopt(&mut self, theirs: FlushTimes, interval: Duration, wait_max: Duration, now: Time) {
-        let FlushTimes { next, anchor, since, flushed_at } = theirs;
-        (self.next, self.anchor, self.since, self.flushed_at) =
-            (next.min(plus(now, nanos(wait_max))), anchor, since, flushed_at);
-        self.last_tick = last_until(anchor, self.moment(), interval);
+        self.next = theirs.next.min(plus(now, nanos(wait_max)));
+        self.anchor = theirs.anchor;
+        self.since = theirs.since;
+        self.flushed_at = theirs.flushed_at;
+
+        self.last_tick = last_until(self.anchor, self.moment(), interval);
     }
 
     fn moment(&self) -> Time {
@@ -192,13 +244,56 @@ mod tests {
     const INTERVAL: Duration = Duration::from_secs(300);
 
     fn begin(now: f64, starts_at: f64, accepted_at: f64) -> Time {
-        Arrival { starts_at: at(starts_at), accepted_at: at(accepted_at) }.first_tick(Duration::from_secs(30), at(now))
+        Onset { starts_at: at(starts_at), accepted_at: at(accepted_at) }.first_tick(Duration::from_secs(30), at(now))
     }
 
     fn flushed(first_tick: f64, now: f64) -> Schedule {
         let mut schedule = Schedule::new(at(first_tick), at(0.0));
         schedule.flushed(INTERVAL, at(now));
         schedule
+    }
+
+    #[test]
+    fn each_kind_of_arrival_gets_its_timer() {
+        let waiting = Schedule::new(at(110.0), at(80.0));
+        let running = flushed(30.0, 30.0);
+        let starts_over = |keeps_wait, is_paging| Arrival::StartsOver { keeps_wait, is_paging };
+
+        // The alert comes at 100. Each row has the tick that it asks for, the next two flushes, and whether the group
+        // disowns earlier messages.
+        let table = [
+            (waiting, Arrival::Opens, 130.0, [130.0, 430.0], false),
+            (waiting, Arrival::OpensAtReload, 130.0, [130.0, 430.0], true),
+            (waiting, Arrival::Reopens { last_tick: at(20.0) }, 130.0, [320.0, 620.0], false),
+            (running, starts_over(false, false), 130.0, [130.0, 430.0], true),
+            (waiting, starts_over(false, false), 130.0, [130.0, 430.0], true),
+            (waiting, starts_over(true, false), 130.0, [110.0, 130.0], true),
+            (running, starts_over(true, false), 400.0, [400.0, 700.0], true),
+            (running, starts_over(true, true), 130.0, [100.25, 130.0], true),
+            (waiting, Arrival::AmongFirst, 105.0, [105.0, 405.0], false),
+            (waiting, Arrival::AmongFirst, 130.0, [110.0, 410.0], false),
+            (running, Arrival::AmongFirst, 105.0, [330.0, 630.0], false),
+            (waiting, Arrival::Follows, 105.0, [110.0, 410.0], false),
+            (running, Arrival::Follows, 105.0, [330.0, 630.0], false),
+        ];
+
+        for (row, (mut schedule, arrival, tick, flushes, disowns)) in table.into_iter().enumerate() {
+            schedule.alert_arrived(arrival, at(tick), INTERVAL, at(100.0));
+            let first = schedule.next();
+            schedule.flushed(INTERVAL, first);
+
+            assert_eq!([first, schedule.next()], flushes.map(at), "row {row}");
+            assert_eq!(schedule.since.is_some(), disowns, "row {row}");
+        }
+    }
+
+    #[test]
+    fn a_confirmed_alert_waits_only_for_the_rest_of_its_first_wait() {
+        for (tick, next) in [(100.0, 100.25), (110.0, 110.0), (400.0, 330.0)] {
+            let mut schedule = flushed(30.0, 30.0);
+            schedule.stored_alert_confirmed(at(tick), at(100.0));
+            assert_eq!(schedule.next(), at(next));
+        }
     }
 
     #[test]
