@@ -342,14 +342,12 @@ impl Server {
         }
 
         answer.map_err(|error| {
-            // The client's message has a redacted URL, since the URLs of receivers are secrets.
-            let why = error.message.split_once("\": ").map_or(error.message.as_str(), |(_, why)| why).to_owned();
             let method = match *method {
                 Method::POST => "Post",
                 Method::DELETE => "Delete",
                 _ => "Get",
             };
-            ServerError::NoAnswer { method, url: shown.to_owned(), why }
+            ServerError::NoAnswer { method, url: shown.to_owned(), why: error.reason }
         })
     }
 

@@ -149,16 +149,14 @@ fn matchers(
     patterns: &BTreeMap<String, Pattern>,
     list: &MatcherList,
 ) -> Result<Matchers, Stop> {
-    let refused = |error: crate::alert::matcher::MatcherError| Stop::because(error.to_string());
-
     let mut all = list.0.clone();
     for (name, value) in equal {
-        all.push(Matcher::new(MatchOp::Equal, name.as_str(), value.as_str()).map_err(refused)?);
+        all.push(Matcher::new(MatchOp::Equal, name.as_str(), value.as_str())?);
     }
     for (name, pattern) in patterns {
         // The text as it is compiled is what route and group keys show.
         let value = Pattern::anchored(pattern.0.as_deref().unwrap_or_default());
-        all.push(Matcher::new(MatchOp::Regex, name.as_str(), value).map_err(refused)?);
+        all.push(Matcher::new(MatchOp::Regex, name.as_str(), value)?);
     }
 
     Ok(Matchers::new(all))

@@ -13,7 +13,7 @@ use super::{
 use crate::{
     go::{
         text::quote,
-        yaml::{Fault, Tree, emit::Doc},
+        yaml::{Fault, FaultKind, Tree, emit::Doc},
     },
     integrations::{Notification, Notifier, NotifyError, NotifyFuture},
 };
@@ -210,6 +210,7 @@ impl Expansion {
 
             if is_about_value && let Some(place) = expanded.iter().find(is_it) {
                 let names: Vec<&str> = VARIABLE.find_iter(&place.value).map(|found| found.as_str()).collect();
+                fault.kind = FaultKind::Other;
                 fault.reason = format!("{} is not valid with the value of {}", fault.path, names.join(" and "));
                 fault.line.get_or_insert(place.line);
                 is_reworded = true;

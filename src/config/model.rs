@@ -70,6 +70,14 @@ pub struct Route {
     pub id: Arc<str>,
 }
 
+impl Route {
+    /// This route and all below it, each before its children.
+    #[must_use]
+    pub fn all_routes(&self) -> Vec<&Route> {
+        std::iter::once(self).chain(self.routes.iter().flat_map(|child| child.all_routes())).collect()
+    }
+}
+
 #[derive(Clone, Debug)]
 pub struct InhibitRule {
     pub name: String,

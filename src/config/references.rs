@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use super::schema::{route::Route, top::File};
 use crate::go::{
     text::quote,
-    yaml::{FAULTS_MAX, Fault},
+    yaml::{FAULTS_MAX, Fault, FaultKind},
 };
 
 struct Report<'a> {
@@ -19,8 +19,12 @@ impl Report<'_> {
     }
 
     fn add(&mut self, path: &str, reason: impl Into<String>) {
+        self.add_as(FaultKind::Other, path, reason);
+    }
+
+    fn add_as(&mut self, kind: FaultKind, path: &str, reason: impl Into<String>) {
         if self.found.len() < FAULTS_MAX && !self.is_faulty(path) {
-            self.found.push(Fault { path: path.to_owned(), reason: reason.into(), ..Fault::default() });
+            self.found.push(Fault { path: path.to_owned(), reason: reason.into(), kind, ..Fault::default() });
         }
     }
 }
@@ -81,7 +85,11 @@ fn check_receivers(file: &File, report: &mut Report<'_>) {
     each_route(file, |path, route| {
         let name = route.receiver.as_str();
         if !name.is_empty() && !names.contains(name) {
-            report.add(&format!("{path}.receiver"), format!("undefined receiver {} used in route", quote(name)));
+            report.add_as(
+                FaultKind::UndefinedReceiver,
+                &format!("{path}.receiver"),
+                format!("undefined receiver {} used in route", quote(name)),
+            );
         }
     });
 }
@@ -102,7 +110,8 @@ fn check_intervals(file: &File, report: &mut Report<'_>) {
             ("active_time_intervals", &route.active_time_intervals),
         ] {
             for (index, name) in used.iter().enumerate().filter(|(_, name)| !names.contains(name)) {
-                report.add(
+                report.add_as(
+                    FaultKind::UndefinedInterval,
                     &format!("{path}.{key}[{index}]"),
                     format!("undefined time interval {} used in route", quote(name)),
                 );

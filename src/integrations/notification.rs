@@ -318,6 +318,8 @@ pub struct NotifyError {
     pub counts_at_once: bool,
     /// The receiver may have refused the text, so that a plainer [`Form`] could get through.
     pub may_be_content: bool,
+    /// A template failed, and the message cannot do without its text.
+    pub is_of_template: bool,
 }
 
 impl NotifyError {

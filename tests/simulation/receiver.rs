@@ -296,6 +296,7 @@ fn answer_of(end: End) -> Answer {
             retry_after: None,
             counts_at_once: false,
             may_be_content: false,
+            is_of_template: false,
         })
     };
     match end {
@@ -309,6 +310,7 @@ fn answer_of(end: End) -> Answer {
             retry_after: None,
             counts_at_once: false,
             may_be_content: false,
+            is_of_template: false,
         }),
         End::BadGateway => error("unexpected status code 502", FailureReason::ServerError, Progress::Refused),
         End::NotSent => error("connection refused", FailureReason::Other, Progress::NotSent),

@@ -88,16 +88,11 @@ impl Tracked {
     }
 }
 
-/// In depth-first order.
-fn all_routes(route: &Route) -> Vec<&Route> {
-    [route].into_iter().chain(route.routes.iter().flat_map(|child| all_routes(child))).collect()
-}
-
 impl Tracker {
     /// `slack` is by how much the shadow may lag behind.
     pub fn observe(&mut self, state: &State, api: &Api, slack: TimeDelta, now: Time) {
         let loaded = api.config.load();
-        let routes = all_routes(&loaded.config.route);
+        let routes = loaded.config.route.all_routes();
         for alert in &state.alerts {
             let tracked = self.firings.entry(AlertHash::of(&alert.labels)).or_insert_with(|| {
                 let own =

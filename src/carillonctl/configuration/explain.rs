@@ -2,12 +2,11 @@
 
 use super::note::Note;
 use crate::{
-    alert::timeinterval::TimeIntervalError,
     config::{
         ConfigError,
         places::{Place, line_of},
     },
-    go::yaml::Fault,
+    go::yaml::{Fault, FaultKind},
 };
 
 /// One note for each fault, in the order of their lines.
@@ -33,8 +32,7 @@ fn note(fault: &Fault, places: &[Place]) -> Note {
         path.clone_from(&key.path);
     }
 
-    let is_of_hours = what == TimeIntervalError::TimesReversed.to_string();
-    let allowed = if is_of_hours { hours(&fault.path, places) } else { allowed(&what, places) };
+    let allowed = allowed(fault, places);
     Note { kind: None, line, path, allowed, what }
 }
 
@@ -114,35 +112,26 @@ fn defined_names(lists: &[&str], places: &[Place]) -> String {
 }
 
 /// What is allowed instead, if one line can say it.
-fn allowed(what: &str, places: &[Place]) -> String {
-    if what.starts_with("undefined receiver") {
-        return defined_names(&["receivers"], places);
-    }
-    if what.starts_with("undefined time interval") {
-        return defined_names(&["time_intervals", "mute_time_intervals"], places);
-    }
-
-    let is_duration = what.contains("duration string") || what.contains(" in duration ");
-    let text = match what {
-        _ if is_duration => "allowed: numbers with the units y, w, d, h, m, s, ms, from large to small: 1h30m",
-        _ if what.ends_with("into bool") => "allowed: true, false",
-        _ if what.ends_with("into a list") => "allowed: a list: [a, b], or a line with - for each element",
-        _ if what.starts_with("cannot unmarshal !!str into ") => {
-            "allowed: keys with their values, with a space behind each colon: key: value"
-        }
-        _ if what.starts_with("bad matcher format") || what.contains("matcher value contains") => {
-            "allowed: name=\"value\" with one of the operators =, !=, =~, !~"
-        }
-        _ if what.starts_with("error parsing regexp") => "allowed: RE2 syntax; the whole value of the label must match",
-        _ if what.contains("missing port in address") => "allowed: host:port",
-        _ if what.starts_with("unsupported scheme") => "allowed: URLs that start with http:// or https://",
-        _ if what.starts_with("unknown TLS version") => "allowed: TLS10, TLS11, TLS12, TLS13",
-        _ if what.ends_with("is not a valid weekday") => "allowed: sunday to saturday in full, or ranges monday:friday",
-        _ if what.ends_with("is not a valid month") => "allowed: january to december in full, 1 to 12, or ranges",
-        _ if what.starts_with("missing name in receiver") => "a receiver called null needs quotes: \"null\"",
-        _ if what.starts_with("at most one of") => "keep one of them, remove the others",
-        _ if what.starts_with("no global") => "set it in the receiver, or for all in global",
-        _ => "",
+fn allowed(fault: &Fault, places: &[Place]) -> String {
+    let text = match fault.kind {
+        FaultKind::UndefinedReceiver => return defined_names(&["receivers"], places),
+        FaultKind::UndefinedInterval => return defined_names(&["time_intervals", "mute_time_intervals"], places),
+        FaultKind::TimesReversed => return hours(&fault.path, places),
+        FaultKind::Duration => "allowed: numbers with the units y, w, d, h, m, s, ms, from large to small: 1h30m",
+        FaultKind::NotBool => "allowed: true, false",
+        FaultKind::NotList => "allowed: a list: [a, b], or a line with - for each element",
+        FaultKind::TextForMap => "allowed: keys with their values, with a space behind each colon: key: value",
+        FaultKind::Matcher => "allowed: name=\"value\" with one of the operators =, !=, =~, !~",
+        FaultKind::Regex => "allowed: RE2 syntax; the whole value of the label must match",
+        FaultKind::MissingPort => "allowed: host:port",
+        FaultKind::UrlScheme => "allowed: URLs that start with http:// or https://",
+        FaultKind::TlsVersion => "allowed: TLS10, TLS11, TLS12, TLS13",
+        FaultKind::Weekday => "allowed: sunday to saturday in full, or ranges monday:friday",
+        FaultKind::Month => "allowed: january to december in full, 1 to 12, or ranges",
+        FaultKind::UnnamedReceiver => "a receiver called null needs quotes: \"null\"",
+        FaultKind::Conflict => "keep one of them, remove the others",
+        FaultKind::NoGlobal => "set it in the receiver, or for all in global",
+        FaultKind::Other => "",
     };
     text.to_owned()
 }

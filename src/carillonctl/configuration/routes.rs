@@ -159,11 +159,6 @@ pub fn targets<'r>(root: &'r Route, labels: &Labels) -> Vec<&'r Route> {
     if found.is_empty() { vec![root] } else { found }
 }
 
-/// The route and all below it, each before its children.
-pub fn all_routes(route: &Route) -> Vec<&Route> {
-    std::iter::once(route).chain(route.routes.iter().flat_map(|child| all_routes(child))).collect()
-}
-
 fn draw(node: &Drawn, indent: &str, last: bool, out: &mut dyn Write) -> Result<(), CtlError> {
     let branch = if last { "└── " } else { "├── " };
     writeln!(out, "{indent}{branch}{}", node.line)?;

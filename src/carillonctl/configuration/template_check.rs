@@ -69,6 +69,6 @@ async fn fault(
     let notification = trial.notification(clock.now());
     let outcome = tokio::time::timeout(TIMEOUT, notifier.notify(&notification)).await.ok()?;
 
-    let is_of_template = |error: &String| error.contains("failed to template") || error.starts_with("execute ");
-    notification.faults.text().or_else(|| outcome.err().map(|error| error.message).filter(is_of_template))
+    let failure = outcome.err().filter(|error| error.is_of_template);
+    notification.faults.text().or_else(|| failure.map(|error| error.message))
 }

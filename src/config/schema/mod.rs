@@ -5,4 +5,4 @@ pub mod observe;
 pub mod route;
 pub mod top;
 
-use crate::net::settings::{http, required};
+use crate::net::settings::{http, required, required_as};

@@ -6,12 +6,12 @@ use super::required;
 use crate::{
     alert::{
         matcher::{ParseMode, valid_label_name},
-        timeinterval::{self, Field, Location, TimeRange},
+        timeinterval::{self, Field, Location, TimeIntervalError, TimeRange},
     },
     go::{
         text::quote,
         yaml::{
-            NodeId,
+            FaultKind, NodeId,
             decode::{Decode, Decoder, Dump, Stop},
             emit::Doc,
             structure::structure,
@@ -255,6 +255,18 @@ structure! {
 #[derive(Clone, Debug, Default)]
 pub struct Times(pub TimeRange);
 
+impl From<TimeIntervalError> for Stop {
+    fn from(error: TimeIntervalError) -> Self {
+        let kind = match error {
+            TimeIntervalError::TimesReversed => FaultKind::TimesReversed,
+            TimeIntervalError::Weekday(_) => FaultKind::Weekday,
+            TimeIntervalError::Month(_) => FaultKind::Month,
+            _ => FaultKind::Other,
+        };
+        Stop::new(kind, error.to_string())
+    }
+}
+
 impl Decode for Times {
     fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
         if decoder.is_null(id) {
@@ -267,8 +279,7 @@ impl Decode for Times {
             return Ok(false);
         }
 
-        self.0 = TimeRange::parse(&text.start_time, &text.end_time)
-            .map_err(|error| decoder.at(Stop::because(error.to_string()), id))?;
+        self.0 = TimeRange::parse(&text.start_time, &text.end_time).map_err(|error| decoder.at(error.into(), id))?;
         Ok(true)
     }
 }
@@ -310,7 +321,7 @@ macro_rules! range_of {
 
                 self.0 = Field::$name
                     .parse(&text)
-                    .map_err(|error| decoder.at(Stop::because(error.to_string()), id))?;
+                    .map_err(|error| decoder.at(error.into(), id))?;
                 if let Some(warning) = Field::$name.warning(self.0) {
                     decoder.warnings.push(format!("line {}: {warning}", decoder.line(id)));
                 }
@@ -342,7 +353,7 @@ impl Decode for Zone {
             return Ok(false);
         }
 
-        self.0 = Location::parse(&name).map_err(|error| decoder.at(Stop::because(error.to_string()), id))?;
+        self.0 = Location::parse(&name).map_err(|error| decoder.at(error.into(), id))?;
         Ok(true)
     }
 }

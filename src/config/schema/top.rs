@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use super::{
     http::Http,
-    observe, required,
+    observe, required_as,
     route::{InhibitRule, Interval, MuteInterval, Route},
 };
 use crate::{
     go::{
         text::quote,
         yaml::{
+            FaultKind,
             decode::{Decoder, Stop},
             structure::structure,
         },
@@ -51,7 +52,7 @@ structure! {
 
 impl Receiver {
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
-        required(!self.name.is_empty(), "missing name in receiver")?;
+        required_as(FaultKind::UnnamedReceiver, !self.name.is_empty(), "missing name in receiver")?;
 
         if let Some(other) = self.labels.get("name")
             && *other != self.name

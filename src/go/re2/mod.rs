@@ -35,6 +35,16 @@ impl RegexError {
     fn new(problem: &'static str, fragment: &str) -> Self {
         RegexError { problem, fragment: fragment.into() }
     }
+
+    /// The `)` or `]` that the pattern lacks, if that is what is wrong.
+    #[must_use]
+    pub fn unclosed_bracket(&self) -> Option<char> {
+        match self.problem {
+            UNCLOSED_GROUP => Some(')'),
+            UNCLOSED_CLASS => Some(']'),
+            _ => None,
+        }
+    }
 }
 
 /// Compiles for a search anywhere in the text (template functions).
@@ -48,6 +58,8 @@ pub fn compile(pattern: &str) -> Result<Regex, RegexError> {
 }
 
 const TOO_LARGE: &str = "expression too large";
+const UNCLOSED_GROUP: &str = "missing closing )";
+const UNCLOSED_CLASS: &str = "missing closing ]";
 /// Matching may store a position for each instruction and capture group. This many take 64 MB.
 const PLACES_MAX: u64 = 4 << 20;
 

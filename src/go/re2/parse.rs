@@ -97,7 +97,7 @@ impl<'a> Parser<'a> {
                 let (_, whole) = frame.finish();
                 Ok(whole.node)
             }
-            _ => Err(RegexError::new("missing closing )", self.whole)),
+            _ => Err(RegexError::new(super::UNCLOSED_GROUP, self.whole)),
         }
     }
 

@@ -10,7 +10,7 @@ use base64::Engine as _;
 
 use super::{
     emit::Doc,
-    fault::{FAULTS_MAX, Fault, push_step},
+    fault::{FAULTS_MAX, Fault, FaultKind, push_step},
     scalar::{self, Scalar},
     tree::{Kind, NodeId, Tag, Tree},
 };
@@ -29,6 +29,7 @@ pub struct Stop {
     /// Of the value or block that was checked.
     pub line: Option<u32>,
     pub reason: String,
+    pub kind: FaultKind,
     /// See [`Stop::at_key`].
     pub key: Option<String>,
     /// Ends the reading of the whole document.
@@ -37,7 +38,11 @@ pub struct Stop {
 
 impl Stop {
     pub fn because(reason: impl Into<String>) -> Self {
-        Stop { line: None, reason: reason.into(), key: None, is_fatal: false }
+        Stop::new(FaultKind::Other, reason)
+    }
+
+    pub fn new(kind: FaultKind, reason: impl Into<String>) -> Self {
+        Stop { line: None, reason: reason.into(), kind, key: None, is_fatal: false }
     }
 
     pub(super) fn fatal(line: u32, reason: impl Into<String>) -> Self {
@@ -53,7 +58,13 @@ impl Stop {
     /// `path` is that of the value or block that was checked.
     #[must_use]
     pub fn into_fault(self, path: &str) -> Fault {
-        let mut fault = Fault { line: self.line, path: path.to_owned(), reason: self.reason, allowed_keys: Vec::new() };
+        let mut fault = Fault {
+            line: self.line,
+            path: path.to_owned(),
+            reason: self.reason,
+            kind: self.kind,
+            allowed_keys: Vec::new(),
+        };
         if let Some(key) = &self.key {
             push_step(&mut fault.path, key);
             fault.line = None;
@@ -192,17 +203,17 @@ impl<'t> Decoder<'t> {
 
     /// Records an issue of the value that is being read.
     pub fn issue(&mut self, line: u32, text: impl std::fmt::Display) {
-        self.key_issue(line, "", text.to_string(), &[]);
+        self.key_issue(line, "", FaultKind::Other, text.to_string(), &[]);
     }
 
-    fn key_issue(&mut self, line: u32, key: &str, reason: String, allowed: &[&'static str]) {
+    fn key_issue(&mut self, line: u32, key: &str, kind: FaultKind, reason: String, allowed: &[&'static str]) {
         self.issues.push(format!("line {line}: {reason}"));
 
         let mut path = self.path.clone();
         if !key.is_empty() {
             push_step(&mut path, key);
         }
-        self.record(Fault { line: Some(line), path, reason, allowed_keys: allowed.to_vec() });
+        self.record(Fault { line: Some(line), path, reason, kind, allowed_keys: allowed.to_vec() });
     }
 
     /// Records a failed check of the value that is being read.
@@ -402,25 +413,35 @@ impl<'t> Decoder<'t> {
 
     /// Notes that the node is of the wrong kind. `wanted` ends the message.
     pub fn mismatch(&mut self, view: &View<'_>, line: u32, wanted: &str) -> bool {
+        let is_text = matches!(view, View::Scalar { scalar, .. } if scalar.tag() == "!!str");
+        let kind = if is_text { FaultKind::TextForMap } else { FaultKind::Other };
+        self.mismatch_as(kind, view, line, wanted)
+    }
+
+    pub(super) fn mismatch_as(&mut self, kind: FaultKind, view: &View<'_>, line: u32, wanted: &str) -> bool {
         let tag = match view {
             View::Scalar { scalar, .. } => scalar.tag(),
             View::List(_) => "!!seq",
             View::Map(_) => "!!map",
         };
-        self.issue(line, format_args!("cannot unmarshal {tag} into {wanted}"));
+        self.key_issue(line, "", kind, format!("cannot unmarshal {tag} into {wanted}"), &[]);
         false
     }
 
     /// As [`mismatch`](Self::mismatch) for numbers and booleans, which are no secrets: shows what was written.
     pub fn mismatch_shown(&mut self, view: &View<'_>, line: u32, wanted: &str) -> bool {
-        let View::Scalar { text, scalar } = view else { return self.mismatch(view, line, wanted) };
+        self.mismatch_shown_as(FaultKind::Other, view, line, wanted)
+    }
+
+    pub(super) fn mismatch_shown_as(&mut self, kind: FaultKind, view: &View<'_>, line: u32, wanted: &str) -> bool {
+        let View::Scalar { text, scalar } = view else { return self.mismatch_as(kind, view, line, wanted) };
 
         let short = if text.chars().count() > 10 {
             text.chars().take(7).chain("...".chars()).collect()
         } else {
             (*text).to_owned()
         };
-        self.issue(line, format_args!("cannot unmarshal {} `{short}` into {wanted}", scalar.tag()));
+        self.key_issue(line, "", kind, format!("cannot unmarshal {} `{short}` into {wanted}", scalar.tag()), &[]);
         false
     }
 
@@ -445,14 +466,26 @@ impl<'t> Decoder<'t> {
                 continue;
             }
             let Some(index) = keys.iter().position(|known| *known == name) else {
-                self.key_issue(key_line, &name, format!("field {name} not found in type {}", T::LABEL), &keys);
+                self.key_issue(
+                    key_line,
+                    &name,
+                    FaultKind::Other,
+                    format!("field {name} not found in type {}", T::LABEL),
+                    &keys,
+                );
                 continue;
             };
 
             match seen.get_mut(index) {
                 Some(seen) if !*seen => *seen = true,
                 _ => {
-                    self.key_issue(key_line, &name, format!("field {name} already set in type {}", T::LABEL), &[]);
+                    self.key_issue(
+                        key_line,
+                        &name,
+                        FaultKind::Other,
+                        format!("field {name} already set in type {}", T::LABEL),
+                        &[],
+                    );
                     continue;
                 }
             }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashSet};
 
 use super::{
+    FaultKind,
     decode::{Decode, Decoder, Dump, Stop, View},
     emit::Doc,
     scalar::Scalar,
@@ -26,7 +27,7 @@ impl Decode for bool {
             *self = match view {
                 View::Scalar { scalar: Scalar::Null, .. } => false,
                 View::Scalar { scalar: Scalar::Bool(value), .. } => value,
-                _ => return Ok(decoder.mismatch_shown(&view, line, "bool")),
+                _ => return Ok(decoder.mismatch_shown_as(FaultKind::NotBool, &view, line, "bool")),
             };
             Ok(true)
         })
@@ -107,7 +108,7 @@ impl<T: Decode + Default> Decode for Vec<T> {
             let items = match view {
                 View::List(items) => items,
                 _ if view.is_null() => return Ok(true),
-                _ => return Ok(decoder.mismatch(&view, line, "a list")),
+                _ => return Ok(decoder.mismatch_as(FaultKind::NotList, &view, line, "a list")),
             };
 
             // Items with faults are kept, so that later checks see every item at its index.

@@ -15,7 +15,7 @@ pub mod structure;
 mod tree;
 
 pub use deserialize::from_str;
-pub use fault::{FAULTS_MAX, Fault};
+pub use fault::{FAULTS_MAX, Fault, FaultKind};
 pub use tree::{Kind, NodeId, SyntaxError, Tag, Tree};
 
 use decode::{Context, Decode, Decoder};

@@ -67,6 +67,7 @@ pub fn check_with(
         retry_after: wait,
         counts_at_once: is_rate_limited && !retry_codes.contains(&status),
         may_be_content: matches!(status, 400 | 413 | 422),
+        is_of_template: false,
     })
 }
 
@@ -86,6 +87,7 @@ pub fn refused(message: &str) -> NotifyError {
         retry_after: None,
         counts_at_once: false,
         may_be_content: false,
+        is_of_template: false,
     }
 }
 
@@ -106,6 +108,7 @@ pub fn unreadable(message: &str) -> NotifyError {
         retry_after: None,
         counts_at_once: false,
         may_be_content: false,
+        is_of_template: false,
     }
 }
 
@@ -131,6 +134,7 @@ pub fn no_answer(error: HttpError) -> NotifyError {
         message: error.message,
         counts_at_once: false,
         may_be_content: false,
+        is_of_template: false,
     }
 }
 
@@ -145,6 +149,7 @@ pub fn unsendable(message: impl Into<String>) -> NotifyError {
         retry_after: None,
         counts_at_once: false,
         may_be_content: false,
+        is_of_template: false,
     }
 }
 

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use crate::{
-    go::yaml::decode::Stop,
+    go::yaml::{FaultKind, decode::Stop},
     net::settings::{
         http::Http,
-        required,
+        required_as,
         values::{HttpUrl, SecretText},
     },
 };
@@ -34,7 +34,7 @@ pub fn inherit_url(own: &mut Option<HttpUrl>, global: &Option<HttpUrl>, missing:
     if own.is_none() {
         own.clone_from(global);
     }
-    required(own.is_some(), missing)
+    required_as(FaultKind::NoGlobal, own.is_some(), missing)
 }
 
 /// As [`inherit_url`], for addresses to which paths are appended; the global one gets its slash as well.

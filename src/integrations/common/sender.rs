@@ -541,7 +541,7 @@ impl Render<'_> {
             return Ok(template);
         }
 
-        let failed = |_| http_status::unsendable(format!("failed to template {} {field}", self.integration));
+        let failed = |_| template_failure(format!("failed to template {} {field}", self.integration));
         let secret = self.templates.text(&template, self.data()).map_err(failed)?;
         self.add_secrets([secret.clone()]);
         Ok(secret)
@@ -646,6 +646,10 @@ impl Render<'_> {
     }
 
     fn failed(&self, field: &str, error: &TemplateError) -> NotifyError {
-        http_status::unsendable(format!("failed to template {} {field}: {error}", self.integration))
+        template_failure(format!("failed to template {} {field}: {error}", self.integration))
     }
+}
+
+fn template_failure(message: String) -> NotifyError {
+    NotifyError { is_of_template: true, ..http_status::unsendable(message) }
 }

@@ -7,6 +7,7 @@ use http::{HeaderValue, Method, header::AUTHORIZATION};
 
 use crate::{
     go::yaml::{
+        FaultKind,
         decode::{Decoder, Stop},
         structure::structure,
     },
@@ -27,7 +28,7 @@ use crate::{
         http_client::Request,
         settings::{
             http::Http,
-            inline_or_file, required,
+            inline_or_file, required_as,
             values::{HttpUrl, SecretText},
         },
     },
@@ -130,7 +131,7 @@ impl Settings for OpsGenieConfig {
             (&mut self.api_key, &mut self.api_key_file),
             (&global.opsgenie_api_key, &global.opsgenie_api_key_file),
         );
-        required(is_given, "no global OpsGenie API Key set either inline or in a file")
+        required_as(FaultKind::NoGlobal, is_given, "no global OpsGenie API Key set either inline or in a file")
     }
 
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {

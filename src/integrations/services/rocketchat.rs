@@ -5,6 +5,7 @@ use serde::Deserialize;
 
 use crate::{
     go::yaml::{
+        FaultKind,
         decode::{Decoder, Stop},
         structure::structure,
     },
@@ -24,7 +25,7 @@ use crate::{
         http_client::{Request, Response},
         settings::{
             http::Http,
-            inline_or_file, required,
+            inline_or_file, required_as,
             values::{HttpUrl, SecretText},
         },
     },
@@ -123,13 +124,13 @@ impl Settings for RocketChatConfig {
             (&mut self.token_id, &mut self.token_id_file),
             (&global.rocketchat_token_id, &global.rocketchat_token_id_file),
         );
-        required(is_given, "no global Rocketchat TokenID set either inline or in a file")?;
+        required_as(FaultKind::NoGlobal, is_given, "no global Rocketchat TokenID set either inline or in a file")?;
 
         let is_given = inherit_secret(
             (&mut self.token, &mut self.token_file),
             (&global.rocketchat_token, &global.rocketchat_token_file),
         );
-        required(is_given, "no global Rocketchat Token set either inline or in a file")?;
+        required_as(FaultKind::NoGlobal, is_given, "no global Rocketchat Token set either inline or in a file")?;
 
         inherit_url(&mut self.api_url, &global.rocketchat_api_url, "no global Rocketchat URL set")
     }

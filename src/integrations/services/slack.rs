@@ -12,6 +12,7 @@ use crate::{
     go::{
         text::quote,
         yaml::{
+            FaultKind,
             decode::{Decoder, Stop, Structure as _},
             structure::structure,
         },
@@ -33,7 +34,7 @@ use crate::{
         settings::{
             SecretSource, at_most_one,
             http::{Authorization, Http},
-            inline_or_file, paths, required,
+            inline_or_file, paths, required, required_as,
             values::{GoDuration, HttpUrl, SecretText, SecretUrl},
         },
     },
@@ -234,7 +235,8 @@ impl GlobalKeys for SlackGlobal {
         // Both are allowed during a migration from one to the other, if the URLs are equal.
         let is_same_url =
             matches!((&self.slack_api_url, &self.slack_app_url), (Some(api), Some(app)) if api.0 == app.0);
-        required(
+        required_as(
+            FaultKind::Conflict,
             !has_token || !has_url || is_same_url,
             "at most one of slack_app_token/slack_app_token_file & slack_api_url/slack_api_url_file must be configured",
         )

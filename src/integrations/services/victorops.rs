@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::{
     go::yaml::{
+        FaultKind,
         decode::{Decoder, Stop},
         structure::structure,
     },
@@ -24,7 +25,7 @@ use crate::{
         http_client::Request,
         settings::{
             http::Http,
-            inline_or_file, required,
+            inline_or_file, required, required_as,
             values::{HttpUrl, SecretText},
         },
     },
@@ -107,7 +108,7 @@ impl Settings for VictorOpsConfig {
             (&mut self.api_key, &mut self.api_key_file),
             (&global.victorops_api_key, &global.victorops_api_key_file),
         );
-        required(is_given, "no global VictorOps API Key set")
+        required_as(FaultKind::NoGlobal, is_given, "no global VictorOps API Key set")
     }
 
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {

@@ -15,6 +15,7 @@ use crate::{
     go::{
         text::quote,
         yaml::{
+            FaultKind,
             decode::{Decoder, Stop},
             structure::structure,
         },
@@ -36,7 +37,7 @@ use crate::{
         http_client::{Preparation, Request, Response},
         settings::{
             http::Http,
-            inline_or_file, required,
+            inline_or_file, required_as,
             values::{HttpUrl, SecretText},
         },
     },
@@ -117,10 +118,10 @@ impl Settings for WeChatConfig {
             (&mut self.api_secret, &mut self.api_secret_file),
             (&global.wechat_api_secret, &global.wechat_api_secret_file),
         );
-        required(is_given, "no global Wechat Api Secret set either inline or in a file")?;
+        required_as(FaultKind::NoGlobal, is_given, "no global Wechat Api Secret set either inline or in a file")?;
 
         inherit_text(&mut self.corp_id, &global.wechat_api_corp_id);
-        required(!self.corp_id.is_empty(), "no global Wechat CorpID set")
+        required_as(FaultKind::NoGlobal, !self.corp_id.is_empty(), "no global Wechat CorpID set")
     }
 
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
@@ -293,6 +294,7 @@ impl WeChat {
                 retry_after: http_status::retry_after(response, self.sender.now()),
                 counts_at_once: false,
                 may_be_content: false,
+                is_of_template: false,
             });
         }
 

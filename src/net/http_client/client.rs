@@ -245,7 +245,12 @@ impl Inner {
         }
         added.extend(self.headers.names());
 
-        HttpError { kind: ErrorKind::DryRun, message: dry_run::describe(request, &added), sent: false }
+        HttpError {
+            kind: ErrorKind::DryRun,
+            message: dry_run::describe(request, &added),
+            reason: String::new(),
+            sent: false,
+        }
     }
 
     /// Follows redirects until the head of the final response. Sets `sent` as soon as anything may have been written.

@@ -51,6 +51,8 @@ pub enum ErrorKind {
 pub struct HttpError {
     pub kind: ErrorKind,
     pub message: String,
+    /// `message` without the method and the redacted URL. Empty for a dry run.
+    pub reason: String,
     /// Whether any part of the request may have reached a server (a redirecting one counts).
     /// If `false`, it certainly has not.
     pub sent: bool,
@@ -59,7 +61,7 @@ pub struct HttpError {
 impl HttpError {
     pub(super) fn new(method: &Method, failure: Failure, sent: bool) -> Self {
         let Failure { kind, text } = failure;
-        HttpError { kind, message: format!("{} \"<redacted>\": {text}", verb(method)), sent }
+        HttpError { kind, message: format!("{} \"<redacted>\": {text}", verb(method)), reason: text, sent }
     }
 }
 

@@ -1,14 +1,14 @@
 //! Checks that many blocks share, with Alertmanager's messages.
 
 use super::values::SecretText;
-use crate::go::yaml::decode::Stop;
+use crate::go::yaml::{FaultKind, decode::Stop};
 
 /// Refuses if more than one of the named keys is given.
 pub fn at_most_one(keys: &[(&str, bool)]) -> Result<(), Stop> {
     if keys.iter().filter(|(_, given)| *given).count() <= 1 {
         return Ok(());
     }
-    Err(Stop::because(format!("at most one of {} must be configured", listed(keys))))
+    Err(Stop::new(FaultKind::Conflict, format!("at most one of {} must be configured", listed(keys))))
 }
 
 /// Refuses unless exactly one of two keys is given.
@@ -37,5 +37,10 @@ fn listed(keys: &[(&str, bool)]) -> String {
 
 /// Refuses if a text that must be there is empty.
 pub fn required(given: bool, reason: &str) -> Result<(), Stop> {
-    if given { Ok(()) } else { Err(Stop::because(reason)) }
+    required_as(FaultKind::Other, given, reason)
+}
+
+/// As [`required`], for a fault that has a kind of its own.
+pub fn required_as(kind: FaultKind, given: bool, reason: &str) -> Result<(), Stop> {
+    if given { Ok(()) } else { Err(Stop::new(kind, reason)) }
 }

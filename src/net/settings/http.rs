@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::{at_most_one, required};
+use super::{at_most_one, required, required_as};
 use crate::{
     go::yaml::{
-        NodeId,
+        FaultKind, NodeId,
         decode::{Decode, Decoder, Dump, Stop},
         emit::Doc,
         structure::structure,
@@ -144,7 +144,7 @@ impl Decode for TlsVersion {
         if matches!(self.0.as_str(), "TLS10" | "TLS11" | "TLS12" | "TLS13") {
             return Ok(true);
         }
-        Err(decoder.at(Stop::because(format!("unknown TLS version: {}", self.0)), id))
+        Err(decoder.at(Stop::new(FaultKind::TlsVersion, format!("unknown TLS version: {}", self.0)), id))
     }
 }
 
@@ -225,7 +225,8 @@ impl Http {
 
         let basic = self.basic_auth.is_some();
         if bearer && (basic || self.oauth2.is_some()) {
-            return Err(Stop::because(
+            return Err(Stop::new(
+                FaultKind::Conflict,
                 "at most one of basic_auth, oauth2, bearer_token & bearer_token_file must be configured",
             ));
         }
@@ -237,7 +238,7 @@ impl Http {
         if let Some(authorization) = &mut self.authorization {
             required(!bearer, "authorization is not compatible with bearer_token & bearer_token_file")?;
             authorization.check()?;
-            required(!basic && self.oauth2.is_none(), one_scheme)?;
+            required_as(FaultKind::Conflict, !basic && self.oauth2.is_none(), one_scheme)?;
         } else if bearer {
             self.authorization = Some(Authorization {
                 kind: "Bearer".to_owned(),
@@ -248,7 +249,7 @@ impl Http {
         }
 
         if let Some(oauth2) = &self.oauth2 {
-            required(!basic, one_scheme)?;
+            required_as(FaultKind::Conflict, !basic, one_scheme)?;
             oauth2.check_credentials()?;
         }
 
@@ -276,7 +277,8 @@ impl Authorization {
         let sources =
             [!self.credentials.is_empty(), !self.credentials_file.is_empty(), !self.credentials_ref.is_empty()];
         if sources.into_iter().filter(|given| *given).count() > 1 {
-            return Err(Stop::because(
+            return Err(Stop::new(
+                FaultKind::Conflict,
                 "at most one of authorization credentials & credentials_file must be configured",
             ));
         }
@@ -326,7 +328,7 @@ impl OAuth2 {
             (keys, "client_credentials")
         };
 
-        at_most_one(&keys).map_err(|stop| Stop::because(format!("{} using grant-type={grant}", stop.reason)))
+        at_most_one(&keys).map_err(|stop| Stop::new(stop.kind, format!("{} using grant-type={grant}", stop.reason)))
     }
 }
 

@@ -8,7 +8,7 @@ pub mod paths;
 mod secret;
 pub mod values;
 
-pub use checks::{at_most_one, exactly_one, inline_or_file, required};
+pub use checks::{at_most_one, exactly_one, inline_or_file, required, required_as};
 pub use client::{
     Authorization, BasicAuth, HeaderValueSource, HttpConfig, OAuth2, OAuth2Jwt, ProxyConfig, TextSource, TlsConfig,
     TlsVersion,

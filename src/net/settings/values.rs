@@ -9,10 +9,11 @@ use super::{Secret, SecretSource};
 use crate::{
     alert::matcher::{self, Matcher},
     go::{
-        re2, text,
+        re2,
+        text::{self, DurationError},
         url::{Url, UrlError, names_secret},
         yaml::{
-            NodeId,
+            FaultKind, NodeId,
             decode::{Decode, Decoder, Dump, Stop, View},
             emit::Doc,
             scalar::Scalar,
@@ -26,6 +27,27 @@ pub const MASK: &str = "<secret>";
 /// A type that is read from a scalar's text. Null leaves the zero value, unchecked.
 trait FromText: Sized {
     fn from_text(text: &str) -> Result<Self, Stop>;
+}
+
+impl From<DurationError> for Stop {
+    fn from(error: DurationError) -> Self {
+        let kind = match error {
+            DurationError::GoInvalid(_) | DurationError::OutOfRange => FaultKind::Other,
+            _ => FaultKind::Duration,
+        };
+        Stop::new(kind, error.to_string())
+    }
+}
+
+impl From<matcher::MatcherError> for Stop {
+    fn from(error: matcher::MatcherError) -> Self {
+        let kind = match error {
+            matcher::MatcherError::BadFormat(_) | matcher::MatcherError::UnescapedQuote(_) => FaultKind::Matcher,
+            matcher::MatcherError::Regex(_) => FaultKind::Regex,
+            _ => FaultKind::Other,
+        };
+        Stop::new(kind, error.to_string())
+    }
 }
 
 fn decode_text<T: FromText + Default>(into: &mut T, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
@@ -61,7 +83,7 @@ pub struct PromDuration(pub Duration);
 
 impl FromText for PromDuration {
     fn from_text(text: &str) -> Result<Self, Stop> {
-        text::parse_prometheus_duration(text).map(PromDuration).map_err(|error| Stop::because(error.to_string()))
+        text::parse_prometheus_duration(text).map(PromDuration).map_err(Stop::from)
     }
 }
 
@@ -144,9 +166,7 @@ impl PushoverDuration {
 
 impl FromText for PushoverDuration {
     fn from_text(text: &str) -> Result<Self, Stop> {
-        text::parse_go_duration(text)
-            .map(|delta| PushoverDuration(from_delta(delta)))
-            .map_err(|error| Stop::because(error.to_string()))
+        text::parse_go_duration(text).map(|delta| PushoverDuration(from_delta(delta))).map_err(Stop::from)
     }
 }
 
@@ -180,7 +200,7 @@ impl HttpUrl {
 
 impl FromText for HttpUrl {
     fn from_text(text: &str) -> Result<Self, Stop> {
-        Url::parse_http(text).map(HttpUrl).map_err(|error| Stop::because(error.with_text(text)))
+        Url::parse_http(text).map(HttpUrl).map_err(|error| Stop::new(url_fault(&error), error.with_text(text)))
     }
 }
 
@@ -218,7 +238,14 @@ impl FromText for SecretUrl {
         if text == MASK {
             return Ok(SecretUrl(Url::default()));
         }
-        Url::parse_http(text).map(SecretUrl).map_err(|error| Stop::because(secret_url_error(&error)))
+        Url::parse_http(text).map(SecretUrl).map_err(|error| Stop::new(url_fault(&error), secret_url_error(&error)))
+    }
+}
+
+fn url_fault(error: &UrlError) -> FaultKind {
+    match error {
+        UrlError::Scheme(_) => FaultKind::UrlScheme,
+        _ => FaultKind::Other,
     }
 }
 
@@ -256,7 +283,7 @@ pub struct ProxyUrl(pub Url);
 
 impl FromText for ProxyUrl {
     fn from_text(text: &str) -> Result<Self, Stop> {
-        Url::parse(text).map(ProxyUrl).map_err(|error| Stop::because(error.with_text(text)))
+        Url::parse(text).map(ProxyUrl).map_err(|error| Stop::new(url_fault(&error), error.with_text(text)))
     }
 }
 
@@ -400,7 +427,8 @@ impl FromText for HostPort {
         }
 
         let refused = |reason: &str| Stop::because(format!("address {text}: {reason}"));
-        let colon = text.rfind(':').ok_or_else(|| refused("missing port in address"))?;
+        let missing_port = || Stop { kind: FaultKind::MissingPort, ..refused("missing port in address") };
+        let colon = text.rfind(':').ok_or_else(missing_port)?;
         let host = &text[..colon];
         let port = &text[colon + 1..];
 
@@ -408,7 +436,7 @@ impl FromText for HostPort {
             Some(inner) => match inner.find(']') {
                 Some(end) if end + 1 == inner.len() => &inner[..end],
                 // The bracket closes after the last colon: that one belongs to the host.
-                None if text.ends_with(']') => return Err(refused("missing port in address")),
+                None if text.ends_with(']') => return Err(missing_port()),
                 None => return Err(refused("missing ']' in address")),
                 Some(_) => return Err(refused("too many colons in address")),
             },
@@ -457,7 +485,7 @@ impl Pattern {
 
 impl FromText for Pattern {
     fn from_text(text: &str) -> Result<Self, Stop> {
-        re2::compile(&Pattern::anchored(text)).map_err(|error| Stop::because(error.to_string()))?;
+        re2::compile(&Pattern::anchored(text)).map_err(|error| Stop::new(FaultKind::Regex, error.to_string()))?;
         Ok(Pattern(Some(text.to_owned())))
     }
 }
@@ -491,7 +519,7 @@ impl Decode for MatcherList {
             let parsed = match matcher::parse_with_notice(decoder.context.option(), line) {
                 Ok(parsed) => parsed,
                 Err(error) => {
-                    decoder.fail(decoder.at(Stop::because(error.to_string()), id).at_key(format!("[{index}]")));
+                    decoder.fail(decoder.at(error.into(), id).at_key(format!("[{index}]")));
                     continue;
                 }
             };

@@ -25,7 +25,7 @@ use crate::{
     base::clock::{Time, delta},
     carillonctl::{
         args::{Globals, Output, duration, existing_file},
-        configuration::{loading, routes::all_routes},
+        configuration::loading,
         context::Context,
         error::CtlError,
         parse,
@@ -150,7 +150,7 @@ fn load_files(args: &ReplayArgs, context: &Context) -> Result<Vec<Loaded>, CtlEr
 /// The time to rehearse. Without margins around the period, standing alerts would look new, and the last ones lost.
 fn with_margins(files: &[Loaded], from: Time, until: Time) -> (Time, Time) {
     let longest = |of: fn(&Route) -> Duration| {
-        let routes = files.iter().flat_map(|file| all_routes(&file.config.route));
+        let routes = files.iter().flat_map(|file| file.config.route.all_routes());
         routes.map(|route| delta(of(route))).max().unwrap_or_default().min(TimeDelta::days(1))
     };
 

@@ -19,7 +19,7 @@ use super::{
 use crate::{
     alert::Labels,
     base::random::Random,
-    carillonctl::{configuration::routes::all_routes, rehearsing::effects::notifies},
+    carillonctl::rehearsing::effects::notifies,
     config::{Config, InhibitRule, Route},
 };
 
@@ -59,7 +59,7 @@ impl Derived {
     pub fn of(configs: [&Config; 2], pagers: &Pagers, delay_max: Duration) -> Self {
         let rules = || configs.into_iter().flat_map(|config| &config.inhibit_rules);
         let matchers = configs.map(|config| {
-            let of_routes = all_routes(&config.route).into_iter().flat_map(|route| route.matchers.iter());
+            let of_routes = config.route.all_routes().into_iter().flat_map(|route| route.matchers.iter());
             let of_rules = config.inhibit_rules.iter().flat_map(|rule| rule.source.iter().chain(rule.target.iter()));
             Vec::from_iter(of_routes.chain(of_rules))
         });

@@ -215,14 +215,14 @@ fn decode_text<T>(
     into: &mut T,
     decoder: &mut Decoder<'_>,
     id: NodeId,
-    read: impl Fn(&str) -> Result<T, String>,
+    read: impl Fn(&str) -> Result<T, Stop>,
 ) -> Result<bool, Stop> {
     let mut text = String::new();
     if !text.decode(decoder, id)? {
         return Ok(false);
     }
 
-    *into = read(&text).map_err(|reason| decoder.at(Stop::because(reason), id))?;
+    *into = read(&text).map_err(|stop| decoder.at(stop, id))?;
     Ok(true)
 }
 
@@ -234,7 +234,7 @@ impl Decode for Start {
     fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
         decode_text(self, decoder, id, |text| match parse_time(text) {
             Ok(time) if (86_400..7_000_000_000).contains(&time.timestamp()) => Ok(Start(Some(time))),
-            _ => Err(format!("{text:?} is no time like 2027-01-09T03:00:00+01:00")),
+            _ => Err(Stop::because(format!("{text:?} is no time like 2027-01-09T03:00:00+01:00"))),
         })
     }
 }
@@ -242,10 +242,10 @@ impl Decode for Start {
 impl Decode for Span {
     fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
         decode_text(self, decoder, id, |text| {
-            let read = |text: &str| parse_prometheus_duration(text.trim()).map_err(|error| error.to_string());
+            let read = |text: &str| parse_prometheus_duration(text.trim());
             let (first, last) = text.split_once("..").unwrap_or((text, text));
             let span = Span { first: read(first)?, last: read(last)? };
-            if span.first <= span.last { Ok(span) } else { Err("the range ends before it begins".to_owned()) }
+            if span.first <= span.last { Ok(span) } else { Err(Stop::because("the range ends before it begins")) }
         })
     }
 }

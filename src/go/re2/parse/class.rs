@@ -88,7 +88,7 @@ impl<'a> Parser<'a> {
 
     fn class_char(&mut self, class: &'a str) -> Result<char, RegexError> {
         match self.rest.chars().next() {
-            None => Err(RegexError::new("missing closing ]", class)),
+            None => Err(RegexError::new(crate::go::re2::UNCLOSED_CLASS, class)),
             Some('\\') => self.char_escape(),
             Some(c) => {
                 self.skip(c.len_utf8());

@@ -21,6 +21,7 @@ use crate::{
     go::{
         text::quote,
         yaml::{
+            FaultKind,
             decode::{Decoder, Dump as _, Stop},
             structure::structure,
         },
@@ -40,7 +41,7 @@ use crate::{
             TlsConfig,
             client::{oauth2_config, tls_config},
             http::{OAuth2, Tls, canonical_header},
-            inline_or_file, required,
+            inline_or_file, required, required_as,
             values::{HostPort, SecretText},
         },
     },
@@ -145,7 +146,11 @@ impl EmailConfig {
         }
 
         if let Some(oauth2) = &mut self.auth_oauth2 {
-            oauth2.check_credentials().map_err(|stop| Stop { reason: format!("auth_{}", stop.reason), ..stop })?;
+            oauth2.check_credentials().map_err(|stop| Stop {
+                reason: format!("auth_{}", stop.reason),
+                kind: FaultKind::Other,
+                ..stop
+            })?;
             required(!self.auth_username.is_empty(), "auth_oauth2 needs auth_username: the mailbox that sends")?;
             oauth2.join_paths(shared.dir);
         }
@@ -205,11 +210,11 @@ impl Settings for EmailConfig {
 
     fn inherit(&mut self, global: &mut EmailGlobal, shared: &Shared<'_>) -> Result<(), Stop> {
         if self.smarthost.is_zero() {
-            required(!global.smtp_smarthost.is_zero(), "no global SMTP smarthost set")?;
+            required_as(FaultKind::NoGlobal, !global.smtp_smarthost.is_zero(), "no global SMTP smarthost set")?;
             self.smarthost.clone_from(&global.smtp_smarthost);
         }
         inherit_text(&mut self.from, &global.smtp_from);
-        required(!self.from.is_empty(), "no global SMTP from set")?;
+        required_as(FaultKind::NoGlobal, !self.from.is_empty(), "no global SMTP from set")?;
         inherit_text(&mut self.hello, &global.smtp_hello);
 
         self.inherit_login(global, shared)?;
@@ -335,6 +340,7 @@ impl Email {
             retry_after: None,
             counts_at_once: false,
             may_be_content: false,
+            is_of_template: matches!(error, message::MessageError::Template { .. }),
         })
     }
 
@@ -365,6 +371,7 @@ impl Email {
             retry_after: None,
             counts_at_once: false,
             may_be_content: false,
+            is_of_template: false,
         }
     }
 }

@@ -131,6 +131,7 @@ impl From<Failure> for NotifyError {
             retry_after: None,
             counts_at_once: false,
             may_be_content: failure.may_be_content(),
+            is_of_template: false,
         }
     }
 }

@@ -108,6 +108,7 @@ pub(super) fn unavailable(message: &str) -> NotifyError {
         retry_after: None,
         counts_at_once: false,
         may_be_content: false,
+        is_of_template: false,
     }
 }
 
