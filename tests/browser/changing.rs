@@ -39,7 +39,7 @@ fn strings(list: &Value) -> BTreeSet<String> {
 
 #[test]
 fn a_click_covers_the_visible_rows_whatever_has_changed() {
-    let Some(driver) = Driver::start() else { return };
+    let Some(driver) = Driver::shared() else { return };
     let (hook, window) = (Hook::start(), driver.open(DESKTOP));
     let dir = dir_with(&config(&hook));
     let server = Server::start(dir.path(), &[]);
@@ -152,7 +152,7 @@ fn in_sight(window: &Window<'_>, css: &str) -> Value {
 
 #[test]
 fn what_matters_is_on_the_first_screen_of_desk_wall_and_phone() {
-    let Some(driver) = Driver::start() else { return };
+    let Some(driver) = Driver::shared() else { return };
     let (hook, desk) = (Hook::start(), driver.open(DESKTOP));
     let dir = dir_with(&config(&hook));
     let server = Server::start(dir.path(), &[]);

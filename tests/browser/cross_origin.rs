@@ -79,7 +79,7 @@ fn dashboard_requests(window: &Window<'_>, server: &Server, credentials: &str) -
 
 #[test]
 fn dashboards_work_only_from_an_allowed_origin() {
-    let Some(driver) = Driver::start() else { return };
+    let Some(driver) = Driver::shared() else { return };
     let (window, origin) = (driver.open(DESKTOP), serve_page());
     window.go(&origin);
     let exact = format!("--web.cors.origin={}", origin.replace('.', r"\."));
@@ -102,7 +102,7 @@ fn dashboards_work_only_from_an_allowed_origin() {
 
 #[test]
 fn requests_without_a_preflight_change_nothing() {
-    let Some(driver) = Driver::start() else { return };
+    let Some(driver) = Driver::shared() else { return };
     let window = driver.open(DESKTOP);
     window.go(&serve_page());
     let dir = dir_with(CONFIG);

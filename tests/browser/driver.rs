@@ -1,8 +1,12 @@
-//! A minimal WebDriver client for Chromium.
+//! A minimal WebDriver client for Chromium. Starting a browser costs more than most tests, so a test that has passed
+//! cleans its browser and leaves it to the next.
 
 use std::{
+    cell::RefCell,
+    collections::BTreeSet,
     io::{BufRead as _, BufReader, Read as _, Write as _},
     net::TcpStream,
+    os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     sync::OnceLock,
@@ -10,6 +14,7 @@ use std::{
 };
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::support::{pass, wait_for};
@@ -33,15 +38,22 @@ const ALL_RULES: &[&str] = &["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22
 /// Those of the rules that depend on colours.
 const COLOUR_RULES: &[&str] = &["color-contrast", "link-in-text-block"];
 
-/// The driver's process.
+/// The driver, which all tests share.
 pub struct Driver {
-    child: Child,
     address: String,
     chromium: PathBuf,
+    idle: Mutex<Vec<(Device, Browser)>>,
+    _cleaner: Child,
+}
+
+#[derive(Clone)]
+struct Browser {
+    session: String,
+    process: Option<u64>,
 }
 
 /// The device that is emulated.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Device {
     pub width: u32,
     pub script: bool,
@@ -57,12 +69,12 @@ impl Device {
     }
 }
 
-/// A browser with one window, closed when dropped.
+/// A new tab, in a browser that no other test uses meanwhile.
 pub struct Window<'d> {
     driver: &'d Driver,
-    session: String,
-    /// The browser's process.
-    process: Option<u64>,
+    browser: Browser,
+    /// The origins whose pages may have stored something.
+    visited: RefCell<BTreeSet<String>>,
     pub device: Device,
 }
 
@@ -78,8 +90,17 @@ impl Element {
 }
 
 /// The driver's process and port. `None` if the port was taken: the driver chooses one for IPv6, and needs it for IPv4 too.
-fn start_driver(program: &Path) -> Option<(Child, u16)> {
-    let mut child = Command::new(program).arg("--port=0").stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+fn start_driver(program: &Path, folder: &Path) -> Option<(Child, u16)> {
+    let mut child = Command::new(program)
+        .arg("--port=0")
+        .env("TMPDIR", folder)
+        .process_group(0)
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
+
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
     let mut last = String::new();
     while let Some(line) = lines.next() {
@@ -95,19 +116,43 @@ fn start_driver(program: &Path) -> Option<(Child, u16)> {
     None
 }
 
+/// A static is never dropped, so a shell ends the driver with its browsers and removes their folder. It waits for the
+/// end of its input, which comes however this program ends. A process group of its own protects it from Ctrl-C.
+fn start_cleaner(driver: &Child, folder: &Path) -> Child {
+    // A dying browser may still create a file.
+    let script = r#"read -r _; kill -9 "-$1"; rm -rf "$2" 2>/dev/null || { sleep 1; rm -rf "$2"; }"#;
+    Command::new("sh")
+        .args(["-c", script, "cleaner", &driver.id().to_string()])
+        .arg(folder)
+        .process_group(0)
+        .stdin(Stdio::piped())
+        .spawn()
+        .unwrap()
+}
+
 impl Driver {
     /// `None`, and a message, where Chromium or its driver is not installed.
-    pub fn start() -> Option<Driver> {
+    pub fn shared() -> Option<&'static Driver> {
+        static DRIVER: OnceLock<Driver> = OnceLock::new();
+
         let found = |name: &str| {
             let folders = std::env::var_os("PATH").unwrap_or_default();
             std::env::split_paths(&folders).map(|folder| folder.join(name)).find(|path| path.exists())
         };
-        let (Some(driver), Some(chromium)) = (found("chromedriver"), found("chromium")) else {
+        let (Some(program), Some(chromium)) = (found("chromedriver"), found("chromium")) else {
             crate::support::skip("chromium and chromedriver are not installed (Debian: chromium, chromium-driver)");
             return None;
         };
-        let (child, port) = wait_for("the driver finds a free port", LIMIT, || start_driver(&driver));
-        Some(Driver { child, address: format!("127.0.0.1:{port}"), chromium })
+
+        Some(DRIVER.get_or_init(|| Driver::start(&program, chromium)))
+    }
+
+    fn start(program: &Path, chromium: PathBuf) -> Driver {
+        let folder = tempfile::Builder::new().prefix("browsers-").tempdir().unwrap();
+        let (child, port) = wait_for("the driver finds a free port", LIMIT, || start_driver(program, folder.path()));
+        let cleaner = start_cleaner(&child, &folder.keep());
+
+        Driver { address: format!("127.0.0.1:{port}"), chromium, idle: Mutex::default(), _cleaner: cleaner }
     }
 
     fn call(&self, method: &str, path: &str, body: &Value) -> Result<Value, Value> {
@@ -118,6 +163,23 @@ impl Driver {
     }
 
     pub fn open(&self, device: Device) -> Window<'_> {
+        let browser = self.take_idle(device).unwrap_or_else(|| self.launch(device));
+        let window = Window { driver: self, browser, visited: RefCell::default(), device };
+
+        window.call("POST", "/timeouts", &json!({"script": 200_000, "pageLoad": 60_000}));
+        // The window's size includes the browser's own bars, whose height differs between builds.
+        window.set_viewport(device.width);
+        window.set_colour_scheme("light");
+        window
+    }
+
+    fn take_idle(&self, device: Device) -> Option<Browser> {
+        let mut idle = self.idle.lock();
+        let place = idle.iter().position(|(emulated, _)| *emulated == device)?;
+        Some(idle.remove(place).1)
+    }
+
+    fn launch(&self, device: Device) -> Browser {
         let height = device.height();
         let mut options = json!({
             "binary": self.chromium,
@@ -133,50 +195,78 @@ impl Driver {
         if !device.script {
             options["prefs"]["profile.managed_default_content_settings.javascript"] = json!(2);
         }
+
         let wanted = json!({"capabilities": {"alwaysMatch": {
             "goog:chromeOptions": options, "goog:loggingPrefs": {"browser": "ALL"}, "unhandledPromptBehavior": "ignore"}}});
         let made = self.call("POST", "/session", &wanted).unwrap();
-        let process = made["capabilities"]["goog:processID"].as_u64();
-        let window = Window { driver: self, session: made["sessionId"].as_str().unwrap().to_owned(), process, device };
-        window.call("POST", "/timeouts", &json!({"script": 200_000, "pageLoad": 60_000}));
-        // The window's size includes the browser's own bars, whose height differs between builds.
-        window.set_viewport(device.width);
-        window.set_colour_scheme("light");
-        window
+        Browser {
+            session: made["sessionId"].as_str().unwrap().to_owned(),
+            process: made["capabilities"]["goog:processID"].as_u64(),
+        }
     }
-}
 
-impl Drop for Driver {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
-impl Drop for Window<'_> {
-    fn drop(&mut self) {
-        let path = format!("/session/{}", self.session);
-        if exchange(&self.driver.address, "DELETE", &path, "", QUIT_LIMIT).is_ok() {
+    fn quit(&self, browser: &Browser) {
+        let path = format!("/session/{}", browser.session);
+        if exchange(&self.address, "DELETE", &path, "", QUIT_LIMIT).is_ok() {
             return;
         }
+
         // Now and then a browser does not end when it is asked to.
-        if let Some(process) = self.process {
+        if let Some(process) = browser.process {
             let _ = Command::new("kill").args(["-9", &process.to_string()]).status();
         }
     }
 }
 
+impl Drop for Window<'_> {
+    fn drop(&mut self) {
+        // Only one test needs browsers without script.
+        let is_worth_keeping = self.device.script && !std::thread::panicking();
+        if is_worth_keeping && self.clean().is_ok() {
+            self.driver.idle.lock().push((self.device, self.browser.clone()));
+        } else {
+            self.driver.quit(&self.browser);
+        }
+    }
+}
+
 impl Window<'_> {
+    /// Leaves one empty tab, and nothing that pages have stored or logged.
+    pub fn clean(&self) -> Result<(), Value> {
+        // Emulation, injected scripts, history and session storage end with their tab.
+        let old_tabs = self.try_call("GET", "/window/handles", &Value::Null)?;
+        let new_tab = self.try_call("POST", "/window/new", &json!({"type": "tab"}))?;
+        for tab in old_tabs.as_array().unwrap() {
+            self.try_call("POST", "/window", &json!({"handle": tab}))?;
+            self.try_call("DELETE", "/window", &Value::Null)?;
+        }
+        self.try_call("POST", "/window", &json!({"handle": new_tab["handle"]}))?;
+
+        for origin in self.visited.take() {
+            self.try_devtools("Storage.clearDataForOrigin", &json!({"origin": origin, "storageTypes": "all"}))?;
+        }
+        self.try_devtools("Network.clearBrowserCookies", &json!({}))?;
+        self.try_devtools("Network.clearBrowserCache", &json!({}))?;
+
+        // Reading the log empties it.
+        self.try_call("POST", "/se/log", &json!({"type": "browser"}))?;
+        Ok(())
+    }
+
     fn try_call(&self, method: &str, path: &str, body: &Value) -> Result<Value, Value> {
-        self.driver.call(method, &format!("/session/{}{path}", self.session), body)
+        self.driver.call(method, &format!("/session/{}{path}", self.browser.session), body)
     }
 
     fn call(&self, method: &str, path: &str, body: &Value) -> Value {
         self.try_call(method, path, body).unwrap_or_else(|error| panic!("{method} {path} {body}: {}", error["message"]))
     }
 
+    fn try_devtools(&self, command: &str, params: &Value) -> Result<Value, Value> {
+        self.try_call("POST", "/goog/cdp/execute", &json!({"cmd": command, "params": params}))
+    }
+
     fn devtools(&self, command: &str, params: &Value) {
-        self.call("POST", "/goog/cdp/execute", &json!({"cmd": command, "params": params}));
+        self.try_devtools(command, params).unwrap_or_else(|error| panic!("{command}: {}", error["message"]));
     }
 
     /// Sets the browser's time zone.
@@ -216,6 +306,9 @@ impl Window<'_> {
     }
 
     pub fn go(&self, url: &str) {
+        let origin = url.split('/').take(3).collect::<Vec<_>>().join("/");
+        self.visited.borrow_mut().insert(origin);
+
         self.call("POST", "/url", &json!({"url": url}));
     }
 

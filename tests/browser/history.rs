@@ -4,7 +4,7 @@ use super::{week::Week, *};
 
 #[test]
 fn a_week_answers_its_questions_in_two_clicks() {
-    let Some(driver) = Driver::start() else { return };
+    let Some(driver) = Driver::shared() else { return };
     let (hook, week) = (Hook::start(), Week::until_now(0));
     let dir = dir_with(&week::config(&hook.url()));
     week.write(&dir.path().join("data"));

@@ -73,7 +73,7 @@ fn a_failing_receiver_is_the_headline_until_it_recovers() {
 
 #[test]
 fn the_tools_of_the_list_work() {
-    let Some(driver) = Driver::start() else { return };
+    let Some(driver) = Driver::shared() else { return };
     let hook = Hook::start();
     let dir = dir_with(&config(&hook));
     let server = Server::start(dir.path(), &["--web.external-url=https://alerts.example.org"]);

@@ -181,6 +181,29 @@ fn sample_alerts() -> Value {
 }
 
 #[test]
+fn a_cleaned_browser_keeps_nothing_of_the_test_before() {
+    let Some(driver) = Driver::shared() else { return };
+    let hook = Hook::start();
+    let dir = dir_with(&config(&hook));
+    let server = Server::start(dir.path(), &[]);
+    let url = format!("http://{}/alerts", server.address);
+    let traces = "return [window.left, localStorage.left, sessionStorage.left, document.cookie.includes('left'),
+        Intl.DateTimeFormat().resolvedOptions().timeZone === 'Pacific/Chatham'].map(Boolean)";
+
+    let window = driver.open(DESKTOP);
+    window.set_zone("Pacific/Chatham");
+    window.run_first("window.left = localStorage.left = sessionStorage.left = document.cookie = 'left=1'");
+    window.go(&url);
+    window.run("console.error('left')", &[]);
+    assert_eq!(window.run(traces, &[]), json!(vec![true; 5]));
+
+    window.clean().unwrap();
+    window.go(&url);
+    assert_eq!(window.run(traces, &[]), json!(vec![false; 5]));
+    assert_eq!(window.console_errors(), Vec::<String>::new());
+}
+
+#[test]
 fn all_tasks_work_on_a_phone() {
     all_tasks(PHONE);
 }
@@ -191,7 +214,7 @@ fn all_tasks_work_on_a_desktop() {
 }
 
 fn all_tasks(device: Device) {
-    let Some(driver) = Driver::start() else { return };
+    let Some(driver) = Driver::shared() else { return };
     let hook = Hook::start();
     let dir = dir_with(&config(&hook));
     let server = Server::start(dir.path(), &[]);
@@ -231,7 +254,7 @@ fn all_tasks(device: Device) {
 
 #[test]
 fn reading_silencing_and_expiring_need_no_script() {
-    let Some(driver) = Driver::start() else { return };
+    let Some(driver) = Driver::shared() else { return };
     for width in [360, 1440] {
         let hook = Hook::start();
         let dir = dir_with(&config(&hook));
@@ -247,7 +270,7 @@ fn reading_silencing_and_expiring_need_no_script() {
 /// As behind a buffering proxy, or at the limit of listeners.
 #[test]
 fn a_page_without_events_polls() {
-    let Some(driver) = Driver::start() else { return };
+    let Some(driver) = Driver::shared() else { return };
     let hook = Hook::start();
     let dir = dir_with(&config(&hook));
     let server = Server::start(dir.path(), &[]);
@@ -260,7 +283,7 @@ fn a_page_without_events_polls() {
 
 #[test]
 fn one_of_very_many_receivers_is_found_by_typing() {
-    let Some(driver) = Driver::start() else { return };
+    let Some(driver) = Driver::shared() else { return };
     let hook = Hook::start();
     let teams: String = (0..60).map(|n| format!("  - name: 'team {n} (on call)'\n")).collect();
     let dir = dir_with(&(config(&hook) + &teams));
@@ -284,7 +307,7 @@ fn every_page_is_accessible_and_fits_on_a_desktop() {
 
 /// No page has an accessibility violation in either colour scheme, or overflows on `device` or at the width `narrow`.
 fn check_every_page(device: Device, narrow: u32) {
-    let Some(driver) = Driver::start() else { return };
+    let Some(driver) = Driver::shared() else { return };
     let checker = checker();
     let hook = Hook::start();
     let dir = dir_with(&config(&hook));
@@ -326,7 +349,7 @@ fn check_every_page(device: Device, narrow: u32) {
 
 #[test]
 fn pages_show_a_cluster_of_three_nodes() {
-    let Some(driver) = Driver::start() else { return };
+    let Some(driver) = Driver::shared() else { return };
     let hook = Hook::start();
     let cluster = LocalCluster::new(3, &config(&hook), &[]);
     cluster.start();

@@ -148,10 +148,9 @@ receivers:
     }
 }
 
-/// Runs each case on a server of its own. They share a browser, because starting one takes longer than a case.
-/// All cases run even if one fails.
+/// Runs each case on a server of its own. They share a tab. All cases run even if one fails.
 pub fn run_cases(cases: &[fn(&Night<'_>)]) {
-    let Some(driver) = crate::driver::Driver::start() else { return };
+    let Some(driver) = crate::driver::Driver::shared() else { return };
     let window = driver.open(crate::DESKTOP);
     window.set_zone("UTC");
     let fails = |case: fn(&Night<'_>)| {
