@@ -93,6 +93,15 @@ pub enum MatcherError {
     TooMany(usize),
 }
 
+impl MatcherError {
+    /// The `)` or `]` that the regular expression lacks, if that is what is wrong.
+    #[must_use]
+    pub fn unclosed_bracket(&self) -> Option<char> {
+        let (MatcherError::Regex(error) | MatcherError::Create(error)) = self else { return None };
+        error.unclosed_bracket()
+    }
+}
+
 /// One condition on one label.
 #[derive(Clone)]
 pub struct Matcher {
@@ -108,6 +117,7 @@ impl Matcher {
     pub fn new(op: MatchOp, name: impl Into<Box<str>>, value: impl Into<Box<str>>) -> Result<Self, MatcherError> {
         let name = name.into();
         let value = value.into();
+
         let pattern = if op.is_regex() { Some(re2::Anchored::new(&value)?) } else { None };
         Ok(Matcher { op, name, value, pattern })
     }
@@ -245,6 +255,7 @@ impl fmt::Display for Matcher {
             out.push_str(self.op.as_str());
             push_open_metrics_quoted(&mut out, &self.value);
         }
+
         f.write_str(&out)
     }
 }

@@ -6,8 +6,8 @@
 use http::{HeaderMap, header};
 
 use super::{
+    address::{Address, Pairs, escaped},
     csrf::is_own_page,
-    request::{Address, Pairs, escaped},
 };
 
 /// Parameters of the confirmation of an earlier change (see `done`).
@@ -26,9 +26,12 @@ impl Back {
         if let Some(field) = field {
             return Self::parse(field);
         }
+
         let referer = url::Url::parse(headers.get(header::REFERER)?.to_str().ok()?).ok()?;
-        let is_own = is_own_page(&referer.origin().ascii_serialization(), headers, external_origin);
-        Self::parse(&referer[url::Position::BeforePath..url::Position::AfterQuery]).filter(|_| is_own)
+        if !is_own_page(&referer.origin().ascii_serialization(), headers, external_origin) {
+            return None;
+        }
+        Self::parse(&referer[url::Position::BeforePath..url::Position::AfterQuery])
     }
 
     /// Reads only the end of the path, because a proxy may have added a prefix.
@@ -41,6 +44,7 @@ impl Back {
             (id, Some("why")) => format!("why/{:016x}", u64::from_str_radix(id, 16).ok()?),
             _ => return None,
         };
+
         Some(Back { path, query: Pairs::parse(query.as_bytes()) })
     }
 

@@ -7,26 +7,32 @@ use http::StatusCode;
 
 use super::{
     html::{self, number},
-    layout::{Health, Layout, Tab, reached},
+    layout::{Done, Health, Layout, Tab, failing_badge, reached},
     request::PageRequest,
-    response::{ADD_SLASH, assets_version, render},
-    silences::done::Done,
+    response::{assets_version, render},
     snapshot::Snapshot,
-    status::failing,
 };
 use crate::{
     alert::{Absence, Answered, Entry, Labels, Phase, matcher::ParseMode},
     base::clock::Time,
     config::Config,
     history::{decision_log::Reader, shadow::ShadowLog},
-    state::{alert_store::Usage, silence::Silence},
+    pipeline::dispatch::Dispatcher,
+    state::{
+        alert_store::Usage,
+        silence::{Silence, Silences},
+    },
     web::{
         access,
         api::{Answer, ClusterStatus, Handles},
     },
 };
 
+/// Words the change of silences that led to a page. The router supplies it, because it takes most of `changes`.
+pub type Confirm = fn(&Context<'_>, &Silences, &Dispatcher) -> Option<Done>;
+
 /// Read-only. A page that needs a store or the dispatcher gets it as an argument from the router.
+#[derive(Clone, Copy)]
 pub struct Context<'a> {
     pub request: &'a PageRequest,
     pub snapshot: &'a Snapshot,
@@ -35,11 +41,18 @@ pub struct Context<'a> {
     /// When this process started.
     pub started_at: Time,
     handles: &'a Handles,
+    confirm: Confirm,
 }
 
 impl<'a> Context<'a> {
-    pub fn new(handles: &'a Handles, config: &'a Config, request: &'a PageRequest, snapshot: &'a Snapshot) -> Self {
-        Context { request, snapshot, config, mode: handles.mode, started_at: handles.started_at, handles }
+    pub fn new(
+        handles: &'a Handles,
+        config: &'a Config,
+        request: &'a PageRequest,
+        snapshot: &'a Snapshot,
+        confirm: Confirm,
+    ) -> Self {
+        Context { request, snapshot, config, mode: handles.mode, started_at: handles.started_at, handles, confirm }
     }
 
     pub fn decisions(&self) -> &'a Reader {
@@ -63,6 +76,7 @@ impl<'a> Context<'a> {
         if self.snapshot.expired.is_empty() {
             return Vec::new();
         }
+
         let absence = Absence { answered: reached(&self.cluster()), ..self.handles.alerts.absence() };
         let is_held = |entry: &&Entry| {
             !Phase::of(&entry.lock(), entry.source(), entry.grace_until(), &absence, self.snapshot.now).is_resolved()
@@ -102,13 +116,14 @@ impl<'a> Context<'a> {
     pub fn layout(&self, tab: Tab, title: impl Into<String>) -> Layout {
         let Context { request, snapshot, .. } = *self;
         let cluster = self.cluster();
+
         Layout {
             title: title.into(),
             root: request.root,
             tab,
-            done: Done::of(self, &self.handles.silences, &self.handles.dispatcher),
+            done: (self.confirm)(self, &self.handles.silences, &self.handles.dispatcher),
             assets: assets_version(),
-            failing: failing::badge(&snapshot.failing),
+            failing: failing_badge(&snapshot.failing),
             firing: number(snapshot.firing()),
             silences: number(self.handles.silences.counts(snapshot.now).active),
             health: if self.turns_alerts_away() {
@@ -122,7 +137,7 @@ impl<'a> Context<'a> {
             read_only: !request.may_write(),
             token: request.token.clone(),
             hosts: request.hosts.clone(),
-            inline_script: if request.is_start_page { ADD_SLASH } else { "" },
+            adds_slash: request.is_start_page,
             node: cluster.name,
             made: request.time.clock(request.time.now),
             zone: request.time.zone_text(),

@@ -7,7 +7,7 @@
 
 use http::{HeaderMap, header};
 
-use super::request::cookie;
+use super::cookies::cookie;
 use crate::base::random::Random;
 
 /// `SameSite=Lax`, so that following a link from another site does not replace the cookie and invalidate open forms.
@@ -46,6 +46,7 @@ impl Secret {
     pub fn accepts(&self, token: &str) -> bool {
         let halves = token.split_at_checked(32);
         let read = halves.and_then(|(pad, masked)| Some(xor(unhex(pad)?, unhex(masked)?)));
+
         // Constant-time comparison.
         read.is_some_and(|read| read.iter().zip(self.0).fold(0, |differs, (a, b)| differs | (a ^ b)) == 0)
     }
@@ -56,7 +57,9 @@ fn u128_of(random: &Random) -> [u8; 16] {
 }
 
 fn xor(mut a: [u8; 16], b: [u8; 16]) -> [u8; 16] {
-    a.iter_mut().zip(b).for_each(|(a, b)| *a ^= b);
+    for (a, b) in a.iter_mut().zip(b) {
+        *a ^= b;
+    }
     a
 }
 
@@ -81,6 +84,7 @@ pub fn is_own_page(origin: &str, headers: &HeaderMap, external_origin: &str) -> 
     if let Some(site) = headers.get("sec-fetch-site") {
         return site == "same-origin";
     }
+
     let is_own_host = |(_, host)| request_hosts(headers).any(|own| own == host);
     origin == external_origin
         || origin.split_once("://").is_some_and(is_own_host)
@@ -113,6 +117,7 @@ mod tests {
         let other = Secret::new(&random);
         let one = mine.token(&random);
         let two = mine.token(&random);
+
         assert!(mine.accepts(&one) && mine.accepts(&two) && one != two);
         assert!(!other.accepts(&one));
         for bad in ["", "x", &one[1..], &one.replace(&one[..1], "ü"), &format!("{one}0")] {

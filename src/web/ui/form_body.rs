@@ -5,7 +5,7 @@ use http::{Method, StatusCode};
 use hyper::body::Body as HttpBody;
 use tokio::sync::Semaphore;
 
-use super::{request::Pairs, response::plain};
+use super::{address::Pairs, response::plain};
 use crate::web::api::{Answer, BODY_TIME};
 
 /// A form is a few matchers and a comment.
@@ -32,6 +32,7 @@ impl FormReader {
         if method != Method::POST {
             return Ok(Pairs::default());
         }
+
         match tokio::time::timeout(BODY_TIME, self.read_pairs(body)).await {
             Ok(read) => read,
             Err(_) => {
@@ -47,6 +48,7 @@ impl FormReader {
     {
         let refused = || plain(StatusCode::PAYLOAD_TOO_LARGE, "The form could not be read, or is larger than 256 kB.");
         let _permit = self.permits.acquire().await;
+
         let mut body = std::pin::pin!(body);
         let mut bytes = Vec::new();
         while let Some(frame) = std::future::poll_fn(|cx| body.as_mut().poll_frame(cx)).await {
@@ -57,6 +59,7 @@ impl FormReader {
             }
             bytes.extend_from_slice(&data);
         }
+
         Ok(Pairs::parse(&bytes))
     }
 }

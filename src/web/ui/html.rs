@@ -1,47 +1,201 @@
-//! HTML that several pages need: icons, labels, links and escaped text.
+//! HTML that is safe by its type, and the pieces that several pages need: icons, labels, links and escaped text.
 //!
-//! All untrusted text is escaped here or by the templates. Invisible and direction-changing characters are shown as
-//! framed escapes, so that a value cannot imitate another value or a part of the page.
+//! An [`Html`] comes from escaped text ([`Html::of`]), from a line of literal markup ([`html!`]), or from a template
+//! ([`Html::render`]). Invisible and direction-changing characters are shown as framed escapes, so that a value cannot
+//! imitate another value or a part of the page.
 
 use std::fmt::{self, Display, Write as _};
 
-use askama::filters::HtmlSafe;
+use askama::{Template, filters::HtmlSafe};
 
+use super::times::Moment;
 use crate::{
     alert::matcher::{MatchOp, Matcher},
     go::text::is_printable,
 };
 
-/// Text that is HTML already.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Html(pub String);
+/// Like `format!`, for a sentence or a line of markup. Each `{}` takes a [`Piece`], so strings are escaped.
+macro_rules! html {
+    ($format:literal $(, $piece:expr)* $(,)?) => {{
+        let mut html = $crate::web::ui::html::Html::default();
+        $crate::web::ui::html::push_html!(html, $format $(, $piece)*);
+        html
+    }};
+}
 
-impl Display for Html {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+/// As [`html!`], but appends to its first argument.
+macro_rules! push_html {
+    ($html:expr, $format:literal $(, $piece:expr)* $(,)?) => {{
+        // The compiler checks that there is one piece for each place. `concat!` makes it refuse `{name}`.
+        let _ = format_args!(concat!($format) $(, stringify!($piece))*);
+        $html.push_format($format, &[$(&$piece),*]);
+    }};
+}
+
+pub(super) use html;
+pub(super) use push_html;
+
+/// Markup in which all text is escaped. Its words are kept beside it, for terminals and attributes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Html {
+    markup: String,
+    text: String,
+    /// A format is being written, and is within a tag. What goes there is not part of `text`.
+    is_in_tag: bool,
+}
+
+/// What can be added to [`Html`].
+pub trait Piece {
+    fn add_to(&self, html: &mut Html);
+}
+
+impl Html {
+    pub fn of(piece: impl Piece) -> Self {
+        let mut html = Html::default();
+        html.push(piece);
+        html
+    }
+
+    /// For markup of more than a line. The result has no [`Self::text`].
+    pub fn render(template: &impl Template) -> Self {
+        Html { markup: template.to_string(), ..Html::default() }
+    }
+
+    /// Stands in [`Self::text`] for something that the style sheet draws.
+    pub fn text_only(text: &str) -> Self {
+        Html { text: text.to_owned(), ..Html::default() }
+    }
+
+    /// The words alone, not escaped.
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.markup.is_empty()
+    }
+
+    pub fn push(&mut self, piece: impl Piece) {
+        piece.add_to(self);
+    }
+
+    /// Only for [`push_html!`], which ensures that `format` is a literal.
+    pub fn push_format(&mut self, format: &'static str, pieces: &[&dyn Piece]) {
+        const USUAL_PIECE_BYTES: usize = 48;
+        self.markup.reserve(format.len() + USUAL_PIECE_BYTES * pieces.len());
+
+        let mut pieces = pieces.iter();
+        let mut start = 0;
+        for at in memchr::memchr3_iter(b'<', b'>', b'{', format.as_bytes()) {
+            self.push_literal(&format[start..at]);
+
+            let mark = char::from(format.as_bytes()[at]);
+            if mark == '{' {
+                self.push(pieces.next());
+                start = at + "{}".len();
+            } else {
+                self.markup.push(mark);
+                self.is_in_tag = mark == '<';
+                start = at + 1;
+            }
+        }
+        self.push_literal(&format[start..]);
+    }
+
+    fn push_literal(&mut self, literal: &'static str) {
+        self.markup.push_str(literal);
+        self.push_text(literal);
+    }
+
+    fn push_markup(&mut self, markup: impl HtmlSafe) {
+        let _ = write!(self.markup, "{markup}");
+    }
+
+    fn push_text(&mut self, text: &str) {
+        if !self.is_in_tag {
+            self.text.push_str(text);
+        }
+    }
+
+    /// The words of what [`visible`] writes.
+    fn push_visible_text(&mut self, text: &str, is_visible: fn(char) -> bool) {
+        if is_printable_ascii(text) {
+            return self.push_text(text);
+        }
+
+        for c in text.chars() {
+            if is_visible(c) {
+                self.push_text(c.encode_utf8(&mut [0; 4]));
+            } else {
+                self.push_text(&escape_of(c));
+            }
+        }
     }
 }
 
 impl HtmlSafe for Html {}
 
-impl Html {
-    /// Without tags and entities. All `<` and `&` of texts were escaped, so those that are left are ours.
-    #[must_use]
-    pub fn text(&self) -> String {
-        let text: String = self
-            .0
-            .split('<')
-            .enumerate()
-            .map(|(n, part)| if n == 0 { part } else { part.split_once('>').map_or("", |(_, text)| text) })
-            .collect();
-        let entities = [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&#39;", "'"), ("&amp;", "&")];
-        entities.iter().fold(text, |text, (entity, letter)| text.replace(entity, letter)).trim().to_owned()
-    }
-
-    pub fn of(fragment: impl HtmlSafe) -> Self {
-        Html(fragment.to_string())
+impl Display for Html {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.markup)
     }
 }
+
+impl Piece for Html {
+    fn add_to(&self, html: &mut Html) {
+        html.markup.push_str(&self.markup);
+        html.push_text(&self.text);
+    }
+}
+
+impl Piece for str {
+    fn add_to(&self, html: &mut Html) {
+        html.push_markup(Plain(self));
+        html.push_text(self);
+    }
+}
+
+impl Piece for String {
+    fn add_to(&self, html: &mut Html) {
+        html.push(self.as_str());
+    }
+}
+
+impl<T: Piece + ?Sized> Piece for &T {
+    fn add_to(&self, html: &mut Html) {
+        T::add_to(self, html);
+    }
+}
+
+impl<T: Piece> Piece for Option<T> {
+    fn add_to(&self, html: &mut Html) {
+        if let Some(piece) = self {
+            piece.add_to(html);
+        }
+    }
+}
+
+impl Piece for Moment {
+    fn add_to(&self, html: &mut Html) {
+        html.push_markup(self);
+        html.push_text(self.text());
+    }
+}
+
+macro_rules! numbers_are_pieces {
+    ($($number:ty),*) => {$(
+        impl Piece for $number {
+            fn add_to(&self, html: &mut Html) {
+                html.push_markup(self);
+                if !html.is_in_tag {
+                    let _ = write!(html.text, "{self}");
+                }
+            }
+        }
+    )*};
+}
+
+numbers_are_pieces!(u32, u64, usize, i64);
 
 /// Text with HTML escaping only.
 pub struct Plain<'a>(pub &'a str);
@@ -54,6 +208,7 @@ impl Display for Plain<'_> {
         while let Some(at) = rest.find(['&', '<', '>', '"', '\'']) {
             let (before, from) = rest.split_at(at);
             f.write_str(before)?;
+
             let mut chars = from.chars();
             f.write_str(match chars.next() {
                 Some('&') => "&amp;",
@@ -79,6 +234,13 @@ impl Display for Shown<'_> {
     }
 }
 
+impl Piece for Shown<'_> {
+    fn add_to(&self, html: &mut Html) {
+        html.push_markup(self);
+        html.push_visible_text(self.0, is_printable);
+    }
+}
+
 /// As [`Shown`]. A long name may wrap before a capital or after an underscore.
 pub struct Breakable<'a>(pub &'a str);
 
@@ -89,6 +251,7 @@ impl Display for Breakable<'_> {
         const SHORT_MAX: usize = 20;
         let text = self.0;
         let mut start = 0;
+
         for (before, (at, c)) in text.chars().zip(text.char_indices().skip(1)) {
             if text.len() > SHORT_MAX && (before == '_' || (before.is_lowercase() && c.is_uppercase())) {
                 write!(f, "{}<wbr>", Shown(text.get(start..at).unwrap_or_default()))?;
@@ -99,6 +262,13 @@ impl Display for Breakable<'_> {
     }
 }
 
+impl Piece for Breakable<'_> {
+    fn add_to(&self, html: &mut Html) {
+        html.push_markup(self);
+        html.push_visible_text(self.0, is_printable);
+    }
+}
+
 /// Prose: lines and joined emoji are left as they are.
 pub struct Prose<'a>(pub &'a str);
 
@@ -106,24 +276,42 @@ impl HtmlSafe for Prose<'_> {}
 
 impl Display for Prose<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        visible(f, self.0, &|c| is_printable(c) || matches!(c, '\n' | '\t' | '\r' | '\u{a0}' | '\u{200c}' | '\u{200d}'))
+        visible(f, self.0, &is_visible_in_prose)
+    }
+}
+
+impl Piece for Prose<'_> {
+    fn add_to(&self, html: &mut Html) {
+        html.push_markup(self);
+        html.push_visible_text(self.0, is_visible_in_prose);
+    }
+}
+
+fn is_visible_in_prose(c: char) -> bool {
+    is_printable(c) || matches!(c, '\n' | '\t' | '\r' | '\u{a0}' | '\u{200c}' | '\u{200d}')
+}
+
+fn is_printable_ascii(text: &str) -> bool {
+    text.bytes().all(|byte| matches!(byte, b' '..=b'~'))
+}
+
+fn escape_of(c: char) -> String {
+    match c {
+        '\n' | '\t' | '\r' => c.escape_default().to_string(),
+        _ => format!("\\u{:04x}", u32::from(c)),
     }
 }
 
 fn visible(f: &mut fmt::Formatter<'_>, text: &str, is_visible: &dyn Fn(char) -> bool) -> fmt::Result {
     // Nearly every text is plain, and there are thousands on a page.
-    if text.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+    if is_printable_ascii(text) {
         return Plain(text).fmt(f);
     }
+
     let mut rest = text;
     while let Some((at, c)) = rest.char_indices().find(|(_, c)| !is_visible(*c)) {
         Plain(rest.get(..at).unwrap_or_default()).fmt(f)?;
-        match c {
-            '\n' => f.write_str("<span class=\"esc\">\\n</span>")?,
-            '\t' => f.write_str("<span class=\"esc\">\\t</span>")?,
-            '\r' => f.write_str("<span class=\"esc\">\\r</span>")?,
-            c => write!(f, "<span class=\"esc\">\\u{:04x}</span>", u32::from(c))?,
-        }
+        write!(f, "<span class=\"esc\">{}</span>", escape_of(c))?;
         rest = rest.get(at + c.len_utf8()..).unwrap_or_default();
     }
     Plain(rest).fmt(f)
@@ -146,25 +334,19 @@ pub fn shown_text(text: &str) -> String {
 /// Prose in which URLs are links. Other schemes stay text.
 pub struct Linked<'a>(pub &'a str);
 
-impl HtmlSafe for Linked<'_> {}
-
-impl Display for Linked<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl Piece for Linked<'_> {
+    fn add_to(&self, html: &mut Html) {
         let mut rest = self.0;
         while let Some((at, length)) = find_link(rest) {
             let (before, from) = rest.split_at(at);
             let (url, after) = from.split_at(length);
             let text = if before.is_empty() && after.is_empty() { without_scheme(url) } else { url };
-            write!(
-                f,
-                "{}<a href=\"{}\" rel=\"noopener noreferrer\"><bdi>{}</bdi></a>",
-                Prose(before),
-                Plain(url),
-                Shown(text)
-            )?;
+
+            html.push(Prose(before));
+            push_html!(html, "<a href=\"{}\" rel=\"noopener noreferrer\"><bdi>{}</bdi></a>", url, Shown(text));
             rest = after;
         }
-        Prose(rest).fmt(f)
+        html.push(Prose(rest));
     }
 }
 
@@ -182,6 +364,7 @@ fn find_link(text: &str) -> Option<(usize, usize)> {
             tail.find(|c: char| c.is_whitespace() || matches!(c, '<' | '>' | '"' | '\'' | '`') || !is_printable(c));
         let url =
             tail.get(..end.unwrap_or(tail.len()))?.trim_end_matches(['.', ',', ';', ':', '!', '?', ')', ']', '}']);
+
         if is_web_url(url) {
             return Some((at, url.len()));
         }
@@ -215,21 +398,25 @@ impl Display for Icon {
     }
 }
 
-/// An icon with a name for screen readers: id, CSS class and name.
-pub struct NamedIcon(pub &'static str, pub &'static str, pub String);
-
-impl HtmlSafe for NamedIcon {}
-
-impl Display for NamedIcon {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let NamedIcon(id, class, name) = self;
-        let gap = blank(class);
-        write!(
-            f,
-            "<svg class=\"i{gap}{class}\" role=\"img\" aria-label=\"{}\"><use href=\"#i-{id}\"/></svg>",
-            Plain(name)
-        )
+impl Piece for Icon {
+    fn add_to(&self, html: &mut Html) {
+        html.push_markup(self);
     }
+}
+
+/// An icon with a name for screen readers.
+pub fn named_icon(id: &str, class: &str, name: &str) -> Html {
+    html!("<svg class=\"i {}\" role=\"img\" aria-label=\"{}\"><use href=\"#i-{}\"/></svg>", class, name, id)
+}
+
+/// A state in a few words, with its icon and its colour.
+pub fn tag(class: &str, icon: &'static str, words: impl Piece) -> Html {
+    html!("<span class=\"tag {}\">{}{}</span>", class, Icon(icon, ""), words)
+}
+
+/// A name whose direction of writing does not affect the text around it.
+pub fn bdi(name: &str) -> Html {
+    html!("<bdi>{}</bdi>", Shown(name))
 }
 
 fn blank(class: &str) -> &'static str {
@@ -255,11 +442,10 @@ pub struct Label<'a> {
     pub value: &'a str,
 }
 
-impl HtmlSafe for Label<'_> {}
-
-impl Display for Label<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "<span class=\"l\"><i>{}{}</i><bdi>{}</bdi></span>", Shown(self.name), self.op, Shown(self.value))
+impl Piece for Label<'_> {
+    fn add_to(&self, html: &mut Html) {
+        let Label { name, op, value } = self;
+        push_html!(html, "<span class=\"l\"><i>{}{}</i><bdi>{}</bdi></span>", Shown(name), op, Shown(value));
     }
 }
 
@@ -280,17 +466,10 @@ pub struct LabelLink<'a> {
     pub href: &'a str,
 }
 
-impl HtmlSafe for LabelLink<'_> {}
-
-impl Display for LabelLink<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "<a class=\"l\" href=\"{}\"><i>{}=</i><bdi>{}</bdi></a>",
-            Plain(self.href),
-            Shown(self.name),
-            Shown(self.value)
-        )
+impl Piece for LabelLink<'_> {
+    fn add_to(&self, html: &mut Html) {
+        let LabelLink { name, value, href } = self;
+        push_html!(html, "<a class=\"l\" href=\"{}\"><i>{}=</i><bdi>{}</bdi></a>", href, Shown(name), Shown(value));
     }
 }
 
@@ -339,13 +518,25 @@ pub fn number(n: usize) -> String {
     out
 }
 
+#[must_use]
+pub fn join(pieces: impl IntoIterator<Item: Piece>, separator: impl Piece) -> Html {
+    let mut html = Html::default();
+    for (index, piece) in pieces.into_iter().enumerate() {
+        if index > 0 {
+            html.push(&separator);
+        }
+        html.push(piece);
+    }
+    html
+}
+
 /// Joins pieces of HTML with commas. After ten, the rest are counted.
 #[must_use]
-pub fn listing(mut items: impl Iterator<Item = String>) -> String {
-    let first = items.by_ref().take(10).collect::<Vec<_>>().join(", ");
+pub fn listing(mut items: impl Iterator<Item: Piece>) -> Html {
+    let first = join(items.by_ref().take(10), ", ");
     match items.count() {
         0 => first,
-        more => format!("{first} and {more} more"),
+        more => html!("{} and {} more", first, more),
     }
 }
 
@@ -358,6 +549,24 @@ pub fn count(n: usize, one: &str, many: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn strings_are_escaped_and_html_is_not_escaped_twice() {
+        let link = html!("<a href=\"{}\">{}</a>", "?a&\"", String::from("<{}>"));
+        let line = html!("<b>{}</b>{} {}", link, None::<Html>, 3_usize);
+
+        assert_eq!(line.to_string(), "<b><a href=\"?a&amp;&quot;\">&lt;{}&gt;</a></b> 3");
+        assert_eq!(line.text(), "<{}> 3");
+    }
+
+    #[test]
+    fn the_text_has_the_words_that_a_reader_sees() {
+        let pieces = [tag("good", "ok", "a & b"), Html::of(label("n", "ü\n\u{202e}")), Html::of(Prose("c\nd"))];
+        let path = join(pieces, Html::text_only(" › "));
+
+        assert_eq!(path.text(), "a & b › n=ü\\n\\u202e › c\nd");
+        assert!(!path.to_string().contains('›'));
+    }
 
     #[test]
     fn invisible_characters_are_escaped() {
@@ -373,20 +582,22 @@ mod tests {
     #[test]
     fn only_web_addresses_become_links() {
         assert_eq!(
-            Linked("see https://x.example/a?b=1&c=2, or http://y.example.").to_string(),
+            Html::of(Linked("see https://x.example/a?b=1&c=2, or http://y.example.")).to_string(),
             "see <a href=\"https://x.example/a?b=1&amp;c=2\" rel=\"noopener noreferrer\"><bdi>https://x.example/a?b=1&amp;c=2</bdi></a>, \
              or <a href=\"http://y.example\" rel=\"noopener noreferrer\"><bdi>http://y.example</bdi></a>."
         );
         for text in ["javascript:alert(1)", "http:", "https://", "http://\u{202e}x", "httpx", "data:text/html,<script>"]
         {
-            assert!(!Linked(text).to_string().contains("<a "), "{text}");
+            assert!(!Html::of(Linked(text)).to_string().contains("<a "), "{text}");
         }
-        assert!(Linked("https://runbooks.example/x").to_string().ends_with("<bdi>runbooks.example/x</bdi></a>"));
+        assert!(
+            Html::of(Linked("https://runbooks.example/x")).to_string().ends_with("<bdi>runbooks.example/x</bdi></a>")
+        );
     }
 
     #[test]
     fn values_cannot_break_out_of_attributes() {
-        let link = LabelLink { name: "a", value: "\"><script>", href: "x?\"><script>" }.to_string();
+        let link = Html::of(LabelLink { name: "a", value: "\"><script>", href: "x?\"><script>" }).to_string();
         assert!(!link.contains("<script>"), "{link}");
     }
 

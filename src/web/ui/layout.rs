@@ -1,5 +1,10 @@
 //! The frame of every page: tabs, cluster health, login and time.
 
+use super::{
+    html::{Html, count},
+    snapshot::failing::FailingReceiver,
+    times::Moment,
+};
 use crate::{alert::Answered, cluster::Absent, web::api::ClusterStatus};
 
 /// The tabs; [`Tab::None`] is a page beside them.
@@ -21,7 +26,7 @@ pub struct Layout {
     pub root: &'static str,
     pub tab: Tab,
     /// Confirms the change that led to this page.
-    pub done: Option<super::silences::done::Done>,
+    pub done: Option<Done>,
     pub assets: &'static str,
     pub firing: String,
     pub silences: String,
@@ -37,11 +42,12 @@ pub struct Layout {
     pub token: String,
     /// For `proxied.js`.
     pub hosts: String,
-    /// Runs before any link is followed; empty on most pages.
-    pub inline_script: &'static str,
+    /// A proxy that strips `/am` serves the start page there too, where its relative links would miss the prefix. Only
+    /// the browser can tell, and it cannot load a script file then, so the page has `add_slash.js` inline.
+    pub adds_slash: bool,
     /// This node's name; `None` without a cluster.
     pub node: Option<String>,
-    pub made: super::times::Moment,
+    pub made: Moment,
     pub zone: String,
     /// As it is called in cookies and forms.
     pub zone_name: &'static str,
@@ -53,6 +59,14 @@ impl Layout {
     pub fn is(&self, tab: Tab) -> bool {
         self.tab == tab
     }
+}
+
+/// For `done.html`.
+pub struct Done {
+    pub text: Html,
+    pub undo_path: &'static str,
+    /// Empty if nothing can be undone.
+    pub undo_fields: Vec<(&'static str, String)>,
 }
 
 /// The cluster's state in the header.
@@ -83,11 +97,13 @@ impl Health {
         if !cluster.settled {
             return bad("wait", "catching up".into(), "nothing is sent until state was exchanged".into());
         }
+
         let total = cluster.members.len() + cluster.absent.len();
         let down = cluster.members.iter().filter(|member| member.state == "down").map(|member| member.name.clone());
         let name =
             |peer: &Absent| peer.left.as_ref().map_or_else(|| peer.address.to_string(), |(name, _)| name.clone());
         let gone: Vec<String> = down.chain(cluster.absent.iter().map(name)).collect();
+
         match &*gone {
             [] if total <= 1 => good("1 node", "no peers"),
             [] => good(&format!("{total} nodes"), "all alive"),
@@ -95,6 +111,11 @@ impl Health {
             _ => bad("half", format!("{} of {total} nodes", total - gone.len()), "the others are unreachable".into()),
         }
     }
+}
+
+/// The text in the header of every page; empty if all receivers work.
+pub fn failing_badge(failing: &[FailingReceiver]) -> String {
+    if failing.is_empty() { String::new() } else { count(failing.len(), "receiver fails", "receivers fail") }
 }
 
 /// How much of its cluster this node reaches.
@@ -140,13 +161,16 @@ mod tests {
             let name = Some("a".to_owned());
             Health::of(&ClusterStatus { name, settled, members, ..ClusterStatus::default() }, false)
         };
+
         assert_eq!(Health::of(&ClusterStatus::default(), false).short, "1 node");
         assert!(Health::of(&ClusterStatus::default(), true).is_bad);
         assert_eq!(of(false, vec![]).short, "catching up");
         assert_eq!(of(true, vec![member("a", "alive"), member("b", "suspect")]).short, "2 nodes");
+
         let one_gone = of(true, vec![member("a", "alive"), member("b", "down"), member("c", "alive")]);
         assert_eq!((one_gone.short.as_str(), one_gone.is_bad), ("2 of 3 nodes", true));
         assert!(one_gone.long.starts_with("b is unreachable"));
+
         let left = Absent { address: ([10, 0, 0, 3], 9094).into(), left: Some(("c".into(), Default::default())) };
         let name = Some("a".to_owned());
         let status = ClusterStatus { name, settled: true, absent: vec![left], ..ClusterStatus::default() };

@@ -5,6 +5,9 @@
 //! `status`, `help`. All show alerts from a `snapshot`. An alert is *suppressed* if it is silenced, inhibited or muted;
 //! the pages call a flush a *check*.
 //!
+//! No page imports another. What they have in common lies below them: `changes` saves silences, `list` makes rows of
+//! alerts, and `shared` has filters and wordings. Below those are the request, the snapshot and the layout.
+//!
 //! Buttons that act at once are `acknowledge`, `reschedule`, `undo` and `send_test`. A change of silences returns to
 //! the page that it came from (`back`), which confirms it (`done`).
 //!
@@ -15,29 +18,30 @@
 //! Labels, annotations and comments are untrusted. `html` and the templates escape them, and the
 //! Content-Security-Policy allows only this server's own files. Changes must pass the checks of `csrf`.
 
+mod address;
 mod alerts;
 mod back;
+mod changes;
 mod cluster;
 mod context;
+mod cookies;
 mod csrf;
-mod distinct;
 mod editor;
 mod form_body;
 mod help;
 mod html;
 mod layout;
-mod link_filter;
+mod list;
 mod paths;
 mod report;
 mod request;
 mod response;
 mod routes;
-mod search;
 mod severities;
+mod shared;
 mod silences;
 mod snapshot;
 mod status;
-mod strip;
 mod times;
 mod why;
 
@@ -54,14 +58,18 @@ use hyper::body::Body as HttpBody;
 
 pub use self::paths::Endpoint;
 use self::{
+    address::Pairs,
     alerts::{live, stream::Listeners, suggest},
     back::Back,
+    changes::{done, reschedule, saving},
     context::Context,
+    cookies::{AUTHOR_COOKIE, CHOSEN_ZONE_COOKIE, ZONE_COOKIE, cookie_text},
     csrf::{Secret, is_same_origin, request_hosts},
+    editor::undo,
     form_body::FormReader,
-    request::{PageRequest, Pairs, cookie_text},
+    request::PageRequest,
     response::{SCRIPT, STYLE, asset, not_allowed, see_other},
-    silences::{acknowledge, expire, reschedule, saving, undo},
+    silences::{acknowledge, expire},
     snapshot::SnapshotCache,
     status::send_test,
     times::LocalTime,
@@ -76,11 +84,6 @@ use crate::{
         api::{Answer, Api, Handles},
     },
 };
-
-/// Cookies: the browser's time zone, the zone that the user chose instead, and the author of the last silence.
-const ZONE_COOKIE: &str = "carillon_tz";
-const CHOSEN_ZONE_COOKIE: &str = "carillon_zone";
-const AUTHOR_COOKIE: &str = "carillon_author";
 
 /// An extension of requests that came over TLS.
 #[derive(Clone, Copy)]
@@ -117,6 +120,7 @@ impl Ui {
         let cache = SnapshotCache::new(&parts.api);
         let listeners = Listeners::new(cache.clone(), parts.api.dispatcher.clone(), &parts.api.metrics);
         let is_default = parts.flags.iter().any(|flag| flag.name == "web.external-url" && flag.is_default);
+
         Arc::new(Ui {
             api: parts.api,
             random: parts.random,
@@ -138,6 +142,7 @@ impl Ui {
         if !endpoint.methods().contains(&parts.method) {
             return not_allowed(endpoint);
         }
+
         match endpoint {
             Endpoint::UiRoot => return see_other(endpoint.root()),
             Endpoint::Style => return asset(STYLE, "text/css; charset=utf-8"),
@@ -145,6 +150,7 @@ impl Ui {
             Endpoint::Stream => return self.listeners.listen(),
             _ => {}
         }
+
         let root = match endpoint.form_path().map(|path| format!("api/v2{path}")) {
             Some(path) if parts.uri.path().ends_with(&path) => paths::root_above(path.matches('/').count()),
             // Pages of earlier releases post here.
@@ -157,12 +163,14 @@ impl Ui {
             }
             _ => endpoint.root(),
         };
+
         let known = Secret::of(&parts.headers);
         let secret = known.unwrap_or_else(|| Secret::new(&self.random));
         let form = match self.forms.read(&parts.method, body).await {
             Ok(form) => form,
             Err(answer) => return answer,
         };
+
         let query = Pairs::parse(parts.uri.query().unwrap_or_default().as_bytes());
         let zone = zone(&form, &query, &parts.headers);
         let request = PageRequest {
@@ -181,6 +189,7 @@ impl Ui {
                 .join(" "),
             is_start_page: parts.uri.path().ends_with('/'),
         };
+
         let mut answer = if parts.method != Method::POST {
             self.route(endpoint, &request, &visitor, None).await
         } else {
@@ -193,6 +202,7 @@ impl Ui {
             }
             answer
         };
+
         if known.is_none()
             && let Ok(value) = HeaderValue::from_str(&secret.cookie(parts.extensions.get::<OverTls>().is_some()))
         {
@@ -221,9 +231,12 @@ impl Ui {
             _ => self.cache.snapshot().await,
         };
         let loaded = self.api.config.load_full();
-        let cx = &Context::new(&self.api, &loaded.config, request, &snapshot);
+        let cx = &Context::new(&self.api, &loaded.config, request, &snapshot, done::confirmation);
+
         let ids = || request.form.all("id").chain(request.query.all("id")).collect::<Vec<_>>();
-        let tester = self.api.receiver_tester(visitor.name().is_some()).filter(|_| visitor.may(Need::Operate).is_ok());
+        let may_operate = visitor.may(Need::Operate).is_ok();
+        let tester = if may_operate { self.api.receiver_tester(visitor.name().is_some()) } else { None };
+
         match (endpoint, trusted) {
             (Endpoint::Alerts, None) => {
                 alerts::page(cx, dispatcher, self.api.last_received_at(), self.external_url.as_deref())
@@ -281,6 +294,7 @@ fn base_url(parts: &http::request::Parts, root: &str, origin: &str) -> String {
     let (scheme, default_host) = origin.split_once("://").unwrap_or(("http", "localhost:9093"));
     let host = parts.headers.get(header::HOST).and_then(|host| host.to_str().ok());
     let host = host.or(parts.uri.authority().map(http::uri::Authority::as_str)).unwrap_or(default_host);
+
     let page = url::Url::parse(&format!("{}://{host}{}", parts.uri.scheme_str().unwrap_or(scheme), parts.uri.path()));
     let root = page.and_then(|page| page.join(root));
     root.map_or_else(|_| origin.to_owned(), |root| root.as_str().trim_end_matches('/').to_owned())

@@ -107,6 +107,7 @@ impl<'p> Endpoint<'p> {
         if let Some(fingerprint) = path.strip_prefix("/why/") {
             return is_segment(fingerprint).then_some(Endpoint::WhyAlert(fingerprint));
         }
+
         let rest = path.strip_prefix("/silences/")?;
         let (id, act) = rest.split_once('/').map_or((rest, None), |(id, act)| (id, Some(act)));
         match act {
@@ -207,6 +208,7 @@ impl<'p> Endpoint<'p> {
 pub fn form_action(address: &str) -> String {
     let (path, query) = address.split_at(address.find('?').unwrap_or(address.len()));
     let (root, page) = path.split_at(path.len() - path.trim_start_matches(['.', '/']).len());
+
     let below_api = Endpoint::of(&format!("/{page}")).and_then(Endpoint::form_path);
     below_api.map_or_else(|| address.to_owned(), |path| format!("{root}api/v2{path}{query}"))
 }
@@ -232,6 +234,7 @@ mod tests {
             assert!(path.starts_with(if page.ends_with("expire") { "/silence/" } else { "/silences/" }), "{action}");
             assert_eq!(Endpoint::of_form(path), Endpoint::of(&format!("/silences/{page}")));
         }
+
         for path in ["/silences", "/silence/7", "/silences/7", "/silences/7/expire", "/status/test", "/alerts"] {
             assert_eq!(Endpoint::of_form(path), None, "{path}");
         }

@@ -24,11 +24,11 @@ pub const SCRIPT: &str = concat!(
     include_str!("assets/proxied.js")
 );
 
-/// A proxy that strips `/am` serves the start page there too, where its relative links would miss the prefix. Only the
-/// browser can tell, and it cannot load a script file then. [`POLICY`] has the hash of this text.
-pub const ADD_SLASH: &str = "location.pathname.endsWith('/') || \
-                             location.replace(location.origin + location.pathname + '/' + location.search + location.hash)";
+/// The only inline script.
+#[cfg(test)]
+pub const ADD_SLASH: &str = include_str!("templates/add_slash.js").trim_ascii_end();
 
+/// The hash is that of `templates/add_slash.js`.
 const POLICY: HeaderValue = HeaderValue::from_static(
     "default-src 'none'; style-src 'self'; script-src 'self' 'sha256-d+wBgpVTxnoXtK81oap7UFy97KfTgU+NLDJzU+kmwAs='; \
      img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",

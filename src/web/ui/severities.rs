@@ -1,6 +1,6 @@
 //! Severities with their icons and names.
 
-use super::html::{Html, NamedIcon};
+use super::html::{Html, named_icon, shown_text};
 use crate::alert::Labels;
 
 /// From the label `severity`; the worst sorts first.
@@ -51,7 +51,7 @@ impl Severity {
             Severity::Info => ("info", "f info"),
             Severity::None(_) => ("none", "dim"),
         };
-        Html::of(NamedIcon(id, class, super::html::shown_text(self.word())))
+        named_icon(id, class, &shown_text(self.word()))
     }
 }
 

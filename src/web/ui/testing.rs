@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::{Request, header};
 use http_body_util::Full;
 
-use super::request::escaped;
+use super::address::escaped;
 use crate::{
     alert::Labels,
     base::clock::Time,
@@ -76,11 +76,13 @@ impl Browser {
     pub(super) async fn send(&self, request: Request<Full<Bytes>>) -> Reply {
         let asked = format!("{} {}", request.method(), request.uri());
         let answer = self.server.answer(request).await;
+
         for cookie in answer.headers().get_all(header::SET_COOKIE) {
             let pair = cookie.to_str().unwrap().split(';').next().unwrap().split_once('=').unwrap();
             self.cookies.borrow_mut().retain(|(name, _)| name != pair.0);
             self.cookies.borrow_mut().push((pair.0.to_owned(), pair.1.to_owned()));
         }
+
         let of = |name: header::HeaderName| answer.headers().get(name).map(|value| value.to_str().unwrap().to_owned());
         let location = of(header::LOCATION);
         let policy = of(header::CONTENT_SECURITY_POLICY);
@@ -94,6 +96,7 @@ impl Browser {
             self.cookies.borrow().iter().map(|(name, value)| format!("{name}={value}")).collect();
         let mut builder =
             Request::builder().method(method).uri(format!("{}{path}", self.prefix)).header("host", "am.example");
+
         if !cookies.is_empty() {
             builder = builder.header("cookie", cookies.join("; "));
         }
@@ -122,9 +125,10 @@ impl Browser {
         let body: Vec<String> = fields.iter().map(|(name, value)| format!("{name}={}", escaped(value))).collect();
         let request = self.request("POST", path).header("origin", origin);
         let reply = self.send(request.body(Full::from(body.join("&"))).unwrap()).await;
-        match reply.location.as_ref().filter(|_| reply.status == 307) {
-            Some(to) => Box::pin(self.post_from(&resolved(path, to), fields, origin)).await,
-            None => reply,
+
+        match &reply.location {
+            Some(to) if reply.status == 307 => Box::pin(self.post_from(&resolved(path, to), fields, origin)).await,
+            _ => reply,
         }
     }
 
@@ -190,8 +194,10 @@ pub(super) fn decision(outcome: Outcome, first: i64, last: i64) -> Decision {
         notified: matches!(outcome, Outcome::Notified | Outcome::Failed),
         muted: (outcome == Outcome::Muted).then(|| Arc::new(Muted::Silences(Vec::new()))),
     };
+
     let group = Arc::new(Group { key: "{}".into(), labels, route: "{}".into() });
-    let [at, last] = [first, last].map(|minutes| noon() - chrono::TimeDelta::minutes(minutes));
+    let at = noon() - chrono::TimeDelta::minutes(first);
+    let last = noon() - chrono::TimeDelta::minutes(last);
     Decision { at, last, alerts: vec![alert], ..Decision::new(outcome, Why::FirstNotification, "pager".into(), group) }
 }
 
@@ -234,14 +240,15 @@ pub(super) fn fields(page: &str, mark: &str) -> (String, Vec<(String, String)>) 
         .map(|(n, part)| if n == 0 { part } else { part.split("</noscript>").nth(1).unwrap_or("") })
         .collect::<String>();
     let action = attribute(form.split('>').next().unwrap(), "action").unwrap();
+
     let mut fields = Vec::new();
     for (at, _) in form.match_indices('<') {
         let part = &form[at + 1..];
         let tag = format!(" {}", part.split('>').next().unwrap());
-        let (Some(name), is) = (attribute(&tag, "name"), |what: &str| tag.starts_with(&format!(" {what} "))) else {
-            continue;
-        };
+        let Some(name) = attribute(&tag, "name") else { continue };
+        let is = |what: &str| tag.starts_with(&format!(" {what} "));
         let value = || attribute(&tag, "value").unwrap_or_default();
+
         if is("input") && matches!(attribute(&tag, "type").as_deref(), Some("checkbox" | "radio")) {
             if tag.contains(" checked") {
                 fields.push((name, value()));

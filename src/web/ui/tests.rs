@@ -12,7 +12,7 @@ use http::header;
 use http_body_util::Full;
 
 use super::{
-    request::escaped,
+    address::escaped,
     testing::{Browser, attribute, fields, links, resolved, set, without_values},
 };
 use crate::{
@@ -35,6 +35,7 @@ async fn hostile_labels_are_text_on_every_page() {
             .to_string(),
         )
         .await;
+
     let fingerprint = browser
         .api
         .alerts
@@ -43,11 +44,13 @@ async fn hostile_labels_are_text_on_every_page() {
         .find(|entry| entry.labels().get("severity").is_some())
         .unwrap()
         .fingerprint();
+
     let new = browser.page(&format!("/silences/new?from={fingerprint}&comment={}", escaped(evil))).await;
     let (action, mut form) = fields(&new, "id=\"ed\"");
     set(&mut form, "author", evil);
     let made = browser.post(&resolved("/silences/new", &action), &form).await;
     assert_eq!(made.status, 303, "{}", made.text);
+
     let silence = resolved("/silences/new", &made.location.unwrap());
     let id = silence.split('/').next_back().unwrap().split('?').next().unwrap().to_owned();
     let filter = escaped(&super::html::matcher_text(crate::alert::matcher::MatchOp::Equal, "dc", evil));
@@ -77,6 +80,7 @@ async fn hostile_labels_are_text_on_every_page() {
     ] {
         let mut reply = browser.get(&path).await;
         assert_eq!(reply.status, 200, "{path}");
+
         reply.text = reply.text.replacen(&format!("<script>{}</script>", super::response::ADD_SLASH), "", 1);
         let lower = without_values(&reply.text).to_lowercase();
         for bad in ["<script>", "<img", "href=\"javascript", " onclick=", "\u{202e}", "\u{0}"] {
@@ -86,6 +90,7 @@ async fn hostile_labels_are_text_on_every_page() {
         let own_scripts = reply.text.matches("<script").count();
         assert!(own_scripts <= 1 && !reply.text.contains(" style=\""), "{path}");
     }
+
     assert!(browser.page("/").await.contains("<span class=\"esc\">\\u202e</span>"));
 }
 
@@ -101,6 +106,7 @@ async fn alerts_are_grouped_and_suppressed_ones_show_the_reason() {
             &[("alertname", "Backup"), ("team", "night")],
         ])
         .await;
+
     let page = browser.page("/alerts").await;
     assert!(page.contains("<h1>3 firing</h1>"), "{page}");
     let active = page.split("id=\"suppressed\"").next().unwrap();
@@ -110,11 +116,14 @@ async fn alerts_are_grouped_and_suppressed_ones_show_the_reason() {
             && active.contains("i1")
             && !active.contains("<bdi>VmDown</bdi>")
     );
+
     let suppressed = page.split("id=\"suppressed\"").nth(1).unwrap();
     assert!(suppressed.contains("inhibited by") && suppressed.contains("HostDown") && suppressed.contains(", rule 1"));
     assert!(suppressed.contains("<bdi>Backup</bdi>") && suppressed.contains("#intervals\">always"));
+
     let muted = browser.page("/alerts?state=muted").await;
     assert!(muted.contains("<h1>1 muted by time</h1>") && muted.contains("Backup") && !muted.contains("<bdi>DiskFull"));
+
     let flat = browser.page("/alerts?view=flat&sort=name").await;
     assert_eq!(flat.matches("<tr data-a=").count(), 5);
     let custom = browser.page("/alerts?view=custom&group=severity").await;
@@ -125,10 +134,12 @@ async fn alerts_are_grouped_and_suppressed_ones_show_the_reason() {
 async fn filters_narrow_the_list_and_mistakes_get_suggestions() {
     let browser = Browser::new();
     browser.post_labels(&[&[("alertname", "A"), ("team", "web")], &[("alertname", "B"), ("team", "mail")]]).await;
+
     let page = browser.page("/alerts?filter=team%3D%22web%22").await;
     assert!(page.contains("<h1>1 firing</h1>") && page.contains("aria-label=\"Remove team="));
     assert!(browser.page("/alerts?filter=something").await.contains("<h1>2 firing</h1>"), "a word of the annotations");
     assert!(browser.page("/alerts?receiver=team-web").await.contains("<h1>1 firing</h1>"));
+
     let typo = browser.page("/alerts?filter=team%3Dwbe").await;
     assert!(
         typo.contains("No alert matches")
@@ -137,8 +148,10 @@ async fn filters_narrow_the_list_and_mistakes_get_suggestions() {
             && typo.contains("2 without it"),
         "{typo}"
     );
+
     let bad = browser.page("/alerts?filter=team%3D~%22(%22").await;
     assert!(bad.contains("Cannot be read") && bad.contains("<h1>2 firing</h1>"));
+
     assert!(
         browser.page("/ui/suggest?q=web").await.contains("data-filter=\"team=&#34;web&#34;\""),
         "{}",
@@ -147,6 +160,7 @@ async fn filters_narrow_the_list_and_mistakes_get_suggestions() {
     assert!(
         browser.page("/ui/suggest?q=team%3D~%22(%22").await.contains("data-wrong>Pattern not finished: a ) is missing")
     );
+
     let empty = Browser::new().page("/alerts").await;
     assert!(empty.contains("No alert has reached this node yet."));
 }
@@ -158,6 +172,7 @@ async fn every_group_is_on_exactly_one_page() {
     let labels: Vec<[(&str, &str); 1]> = names.iter().map(|name| [("alertname", name.as_str())]).collect();
     let labels: Vec<&[(&str, &str)]> = labels.iter().map(|labels| &labels[..]).collect();
     browser.post_labels(&labels).await;
+
     for first in ["/alerts", "/alerts?sort=name", "/alerts?view=flat"] {
         let mut path = first.to_owned();
         let mut ids = Vec::new();
@@ -167,6 +182,7 @@ async fn every_group_is_on_exactly_one_page() {
             pages += 1;
             let marks = if first.contains("flat") { "<tr data-a=\"" } else { " data-g=\"" };
             ids.extend(page.split(marks).skip(1).map(|rest| rest.split('"').next().unwrap().to_owned()));
+
             let next = page.split("<a ").find(|link| link.split('>').next().unwrap().contains("rel=\"next\""));
             let Some(next) = next else { break };
             path = resolved("/alerts", &attribute(&format!(" {next}"), "href").unwrap());
@@ -186,6 +202,7 @@ async fn a_silence_is_made_changed_and_expired_with_plain_forms() {
             &[("alertname", "DiskFull"), ("dc", "b"), ("instance", "i3")],
         ])
         .await;
+
     // From the group, widened to its labels.
     let list = browser.page("/alerts").await;
     let from = links(&list).into_iter().find(|link| link.contains("silences/new?from=g-")).unwrap();
@@ -195,12 +212,14 @@ async fn a_silence_is_made_changed_and_expired_with_plain_forms() {
         new.contains("Silences 2 alerts now") && new.contains("would be 3 without it") && new.contains("no difference"),
         "{new}"
     );
+
     let (action, mut form) = fields(&new, "id=\"ed\"");
     set(&mut form, "comment", "swap, https://tracker.example/1");
     set(&mut form, "author", "mira");
     let made = browser.post(&resolved(&path, &action), &form).await;
     assert_eq!(made.status, 303, "{}", made.text);
     assert_eq!(browser.silences(State::Active), ["alertname=\"DiskFull\",dc=\"a\""]);
+
     let silence = resolved(&path, &made.location.unwrap());
     let shown = browser.page(&silence).await;
     assert!(
@@ -266,6 +285,7 @@ async fn the_editor_is_filled_in_from_alerts_or_a_filter() {
             &[("alertname", "X"), ("dc", "a"), ("instance", "i.3"), ("zone", "z")],
         ])
         .await;
+
     let fingerprint = |instance: &str| {
         browser
             .api
@@ -276,6 +296,7 @@ async fn the_editor_is_filled_in_from_alerts_or_a_filter() {
             .unwrap()
             .fingerprint()
     };
+
     let one = browser.page(&format!("/silences/new?from={}", fingerprint("i.1"))).await;
     let ticked = |page: &str| {
         let (_, form) = fields(page, "id=\"ed\"");
@@ -289,18 +310,22 @@ async fn the_editor_is_filled_in_from_alerts_or_a_filter() {
             .map(|at| format!("{}{}{}", n[at], o[at], v[at]))
             .collect::<Vec<_>>()
     };
+
     let names = "__label_names__=~|alertname|dc|instance|zone";
     assert_eq!(ticked(&one), ["alertname=X", "dc=a", "instance=i.1", "zone=z", names]);
     assert!(one.contains("Silences 1 alert now"));
     assert!(!one.contains("not needed"));
+
     let two = browser.page(&format!("/silences/new?pick={}&pick={}", fingerprint("i.1"), fingerprint("i.2"))).await;
     assert_eq!(ticked(&two), ["alertname=X", "dc=a", "instance=~i\\.1|i\\.2", "zone=z", names]);
     assert!(two.contains("Silences 2 alerts now"));
+
     let filter = browser
         .page("/silences/new?filter=%7Balertname%3D%22X%22%2C%20dc%3D~%22a.*%22%7D&comment=maintenance&for=8h")
         .await;
     assert_eq!(ticked(&filter), ["alertname=X", "dc=~a.*"]);
     assert!(filter.contains("not needed now"));
+
     let of = async |filter: &str| ticked(&browser.page(&format!("/silences/new?filter={}", escaped(filter))).await);
     assert_eq!(of(r#"{team="R\u0026D"}"#).await, of(r#"{team="R&D"}"#).await);
     assert_eq!(of(r#"{dir="C:\users"}"#).await, [r"dir=C:\users"]);
@@ -313,13 +338,17 @@ async fn an_invalid_form_shows_its_errors_and_keeps_the_input() {
     browser.post_labels(&[&[("alertname", "A"), ("x", "1")], &[("alertname", "B")]]).await;
     let (action, form) = fields(&browser.page("/silences/new?filter=alertname%3DA").await, "id=\"ed\"");
     let path = resolved("/silences/new", &action);
+
     let with = |changes: &[(&str, &str)]| {
         let mut form = form.clone();
         set(&mut form, "author", "mira");
         set(&mut form, "comment", "why <not>");
-        changes.iter().for_each(|(name, value)| set(&mut form, name, value));
+        for (name, value) in changes {
+            set(&mut form, name, value);
+        }
         form
     };
+
     for (changes, complaint) in [
         (&[("comment", " ")][..], "A comment is missing"),
         (&[("author", "")], "An author is missing"),
@@ -341,9 +370,11 @@ async fn an_invalid_form_shows_its_errors_and_keeps_the_input() {
         assert!(kept, "{complaint}");
     }
     assert_eq!(browser.silences(State::Active).len(), 0);
+
     // Silencing everything needs a confirmation.
     let sure = with(&[("v", ".+"), ("o", "=~"), ("sure", "1")]);
     assert_eq!(browser.post(&path, &sure).await.status, 303);
+
     // A start in the future is pending.
     let later = with(&[("sa", "2096-01-01T00:00"), ("d", "1h")]);
     assert_eq!(browser.post(&path, &later).await.status, 303);
@@ -358,8 +389,10 @@ async fn a_change_needs_the_token_and_the_own_origin() {
     let (_, mut form) = fields(&browser.page("/silences/new?filter=alertname%3DA").await, "id=\"ed\"");
     set(&mut form, "author", "mira");
     set(&mut form, "comment", "keep this text");
+
     let refused = browser.post_from("/silences/new", &form, "https://evil.example").await;
     assert_eq!((refused.status, refused.text.contains("keep this text")), (403, true));
+
     let mut without = form.clone();
     without.retain(|(name, _)| name != "token");
     let refused = browser.post("/silences/new", &without).await;
@@ -368,6 +401,7 @@ async fn a_change_needs_the_token_and_the_own_origin() {
             && refused.text.contains("Nothing was changed")
             && refused.text.contains("keep this text")
     );
+
     // A token of another browser.
     let other = Browser::with(&WebOptions::default(), "");
     let (_, foreign) = fields(&other.page("/silences/new").await, "id=\"ed\"");
@@ -376,14 +410,17 @@ async fn a_change_needs_the_token_and_the_own_origin() {
     browser.cookies.borrow_mut().clear();
     assert_eq!(browser.post("/silences/new", &with_foreign).await.status, 403);
     assert_eq!(browser.silences(State::Active).len(), 0);
+
     // The form that came back carries a token that is good.
     let refused = browser.post("/silences/new", &without).await;
     let (action, form) = fields(&refused.text, "id=\"ed\"");
     assert_eq!(browser.post(&resolved("/silences/new", &action), &form).await.status, 303);
+
     // Nor is anything expired by a link.
     let id = browser.api.silences.all()[0].id.to_string();
     assert_eq!(browser.post_from(&format!("/silences/{id}/expire"), &[], "https://evil.example").await.status, 403);
     assert_eq!(browser.silences(State::Active).len(), 1);
+
     for path in ["/alerts", "/silences", "/status"] {
         assert_eq!(browser.post(path, &[]).await.status, 405, "{path}");
     }
@@ -395,14 +432,17 @@ async fn pages_work_below_a_prefix_and_name_no_absolute_path() {
     let browser = Browser::with(&options, "/am/x");
     browser.post_labels(&[&[("alertname", "A"), ("dc", "1")], &[("alertname", "A"), ("dc", "2")]]).await;
     let fingerprint = browser.api.alerts.snapshot()[0].fingerprint();
+
     let (action, mut form) = fields(&browser.page(&format!("/silences/new?from={fingerprint}")).await, "id=\"ed\"");
     set(&mut form, "author", "mira");
     set(&mut form, "comment", "x");
     let path = resolved("/am/x/silences/new", &action);
     let made = browser.post(path.strip_prefix("/am/x").unwrap(), &form).await;
+
     let silence = resolved(&path, &made.location.unwrap());
     let silence = silence.strip_prefix("/am/x").unwrap().to_owned();
     let id = silence.split('/').next_back().unwrap().split('?').next().unwrap();
+
     for path in [
         "/",
         "/alerts",
@@ -428,13 +468,16 @@ async fn pages_work_below_a_prefix_and_name_no_absolute_path() {
                 assert!(matches!(target.status, 200), "{path}: {link} answers {}", target.status);
             }
         }
+
         for mark in ["href=\"/", "action=\"/", "src=\"/"] {
             assert!(!page.contains(mark), "{path} has {mark}");
         }
+
         let style = page.split("rel=\"stylesheet\" href=\"").nth(1).unwrap().split('"').next().unwrap();
         let style = resolved(&format!("/am/x{path}"), style);
         assert_eq!(browser.get(style.strip_prefix("/am/x").unwrap()).await.status, 200, "{path}: {style}");
     }
+
     let bare = Browser { prefix: "", ..Browser::with(&options, "") };
     assert_eq!(bare.get("/am/x").await.location.as_deref(), Some("/am/x/"));
     assert_eq!(bare.get("/am/x/alerts/").await.location.as_deref(), Some("/am/x/alerts"));
@@ -451,6 +494,7 @@ async fn the_login_is_the_author_and_read_only_users_change_nothing() {
     let options = WebOptions { config_file: Some(path), ..WebOptions::default() };
     let mut browser = Browser::with(&options, "");
     assert_eq!(browser.get("/alerts").await.status, 401);
+
     browser.login = Some("ann".into());
     browser.post_labels(&[&[("alertname", "A")], &[("alertname", "B")]]).await;
     let (_, mut form) = fields(&browser.page("/silences/new?filter=alertname%3DA").await, "id=\"ed\"");
@@ -458,6 +502,7 @@ async fn the_login_is_the_author_and_read_only_users_change_nothing() {
     set(&mut form, "comment", "x");
     assert_eq!(browser.post("/silences/new", &form).await.status, 303);
     assert_eq!(&*browser.api.silences.all()[0].created_by, "ann");
+
     browser.login = Some("bob".into());
     for path in ["/alerts", "/silences", "/alerts?view=flat"] {
         let page = browser.page(path).await;
@@ -469,6 +514,7 @@ async fn the_login_is_the_author_and_read_only_users_change_nothing() {
             "{path}"
         );
     }
+
     let id = browser.api.silences.all()[0].id.to_string();
     assert_eq!(browser.post(&format!("/silences/{id}/expire"), &form).await.status, 403);
     let delete = browser.request("DELETE", &format!("/api/v2/silence/{id}")).body(Full::default()).unwrap();
@@ -486,13 +532,16 @@ async fn an_update_is_empty_when_nothing_changed() {
         &attribute(page.split("<form id=\"alert-list\"").nth(1).unwrap().split('>').next().unwrap(), "data-live")
             .unwrap(),
     );
+
     let first = browser.page(&live).await;
     let version = first.split("data-version=\"").nth(1).unwrap().split('"').next().unwrap();
     let same = format!("{live}{}have={version}", if live.contains('?') { '&' } else { '?' });
     assert_eq!(browser.get(&same).await.status, 204);
+
     browser.post_labels(&[&[("alertname", "B")]]).await;
     let news = browser.get(&same).await;
     assert_eq!((news.status, news.text.matches("<li data-g=").count()), (200, 2));
+
     let group = page.split(" data-g=\"").nth(1).unwrap().split('"').next().unwrap().to_owned();
     assert!(browser.page(&format!("/ui/group?g={group}")).await.contains("data-a="));
     assert_eq!(browser.get("/ui/group?g=1").await.status, 404);
@@ -502,14 +551,17 @@ async fn an_update_is_empty_when_nothing_changed() {
 async fn routes_show_the_path_of_labels_and_the_week() {
     let browser = Browser::new();
     browser.post_labels(&[&[("alertname", "A"), ("team", "web")]]).await;
+
     let page = browser.page("/routes?labels=team%3Dweb+alertname%3DA").await;
     assert!(page.contains("notifies team-web") && page.contains("on the path"), "{page}");
     assert!(page.contains("aria-label=\"Mon: 00:00 to 24:00\"") && page.contains("mutes 1 route"));
     assert!(browser.page("/routes?labels=team").await.contains("has no value"));
+
     let fingerprint = browser.api.alerts.snapshot()[0].fingerprint();
     let why = browser.page(&format!("/why/{fingerprint}")).await;
     let tree = links(&why).into_iter().find(|link| link.contains("routes?labels=")).unwrap();
     assert!(browser.page(&resolved("/why/x", &tree)).await.contains("notifies team-web"));
+
     assert_eq!(browser.get("/why/zz").await.status, 404);
     assert_eq!(browser.get("/why/0123456789abcdef").await.status, 404);
 }
@@ -520,9 +572,11 @@ async fn times_are_in_the_users_zone_and_pages_are_compressed() {
     assert!(browser.page("/alerts").await.contains("Times in <span data-zone-name>UTC</span>"));
     browser.cookies.borrow_mut().push(("carillon_tz".into(), "Asia%2FKolkata".into()));
     assert!(browser.page("/alerts").await.contains("Asia/Kolkata (UTC+5:30)"));
+
     let request = browser.request("GET", "/alerts").header("accept-encoding", "gzip").body(Full::default()).unwrap();
     let answer = browser.server.answer(request).await;
     assert_eq!(answer.headers()[header::CONTENT_ENCODING], "gzip");
+
     let head = browser.request("HEAD", "/alerts").body(Full::default()).unwrap();
     assert_eq!(text(browser.server.answer(head).await).await, (200, String::new()));
 }

@@ -53,6 +53,7 @@ impl LocalTime {
         if self.zone == Tz::UTC {
             return "UTC".to_owned();
         }
+
         let sign = if seconds < 0 { '−' } else { '+' };
         let minutes = seconds.abs() / 60;
         let rest = if minutes % 60 == 0 { String::new() } else { format!(":{:02}", minutes % 60) };
@@ -75,6 +76,7 @@ impl LocalTime {
         let local = self.local(at);
         let today = self.local(self.now).date();
         let days = (local.date() - today).num_days();
+
         let text = match days {
             0 => local.format(form).to_string(),
             -6..=6 => format!("{} {}", day_name(local.date()), local.format("%H:%M")),
@@ -106,9 +108,9 @@ impl LocalTime {
     pub fn read_field(&self, text: &str) -> Option<Time> {
         let text = text.trim();
         let forms = ["%Y-%m-%dT%H:%M", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%S"];
-        let local = forms.iter().find_map(|form| NaiveDateTime::parse_from_str(text, form).ok());
-        let year = local.map_or(0, |local| local.year());
-        local.filter(|_| (1970..=9999).contains(&year)).map(|local| self.moment_of(local))
+        let local = forms.iter().find_map(|form| NaiveDateTime::parse_from_str(text, form).ok())?;
+
+        (1970..=9999).contains(&local.year()).then(|| self.moment_of(local))
     }
 
     /// The next moment at which it is `hour` o'clock, on that day of the week if one is given.
@@ -116,6 +118,7 @@ impl LocalTime {
     pub fn next(&self, hour: u32, weekday: Option<chrono::Weekday>) -> Time {
         let here = self.local(self.now);
         let at = NaiveTime::from_hms_opt(hour, 0, 0).unwrap_or_default();
+
         let days = (0..=7).filter_map(|days| here.date().checked_add_days(Days::new(days)));
         let matches = |date: &NaiveDate| weekday.is_none_or(|day| date.weekday() == day) && date.and_time(at) > here;
         days.into_iter().find(matches).map_or(self.now, |date| self.moment_of(date.and_time(at)))
@@ -168,6 +171,7 @@ pub fn length(span: TimeDelta) -> String {
             seconds %= size;
         }
     }
+
     if parts.is_empty() { "0 s".to_owned() } else { parts.join(" ") }
 }
 
@@ -217,6 +221,7 @@ mod tests {
         assert_eq!(text("2026-11-23T11:00:00Z"), "Mon 12:00");
         assert_eq!(text("2026-11-12T08:00:00Z"), "12 Nov 09:00");
         assert_eq!(text("2025-11-12T08:00:00Z"), "12 Nov 2025 09:00");
+
         assert_eq!(time.zone_text(), "Europe/Berlin (UTC+1)");
         assert_eq!(LocalTime::new(time.now, Some("<script>")).zone_text(), "UTC");
         assert_eq!(LocalTime::new(time.now, Some("Asia/Kolkata")).zone_text(), "Asia/Kolkata (UTC+5:30)");

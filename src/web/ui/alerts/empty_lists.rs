@@ -1,23 +1,23 @@
 //! Notes for a list of alerts that is empty or has an invalid filter. Each suggests what to do.
 
-use std::fmt::Write as _;
-
 use askama::Template;
 
-use super::{
-    filter::{Item, unfinished_pattern},
-    grouping::Member,
-    list_query::{ListQuery, View},
-    rows::RowWriter,
-};
 use crate::{
-    alert::matcher::MatchOp,
+    alert::matcher::{MatchOp, MatcherError},
     base::clock::Time,
     web::{
         api::ClusterStatus,
         ui::{
-            cluster::ready::settles_by,
-            html::{Html, Icon, Label, LabelLink, Plain, Shown, count, number},
+            html::{self, Html, Icon, LabelLink, Piece, Shown, count, html, matcher, matcher_text, number},
+            list::{
+                grouping::Member,
+                list_query::{ListQuery, View},
+                writer::RowWriter,
+            },
+            shared::{
+                filter::{Item, unfinished_pattern},
+                waits::settles_by,
+            },
             snapshot::{AlertState, ShownAlert},
             times::LocalTime,
         },
@@ -36,41 +36,72 @@ struct FirstAlertHelp<'a> {
     prefix: &'a str,
 }
 
+#[derive(Template)]
+#[template(path = "mistake.html")]
+struct Mistake<'a> {
+    text: &'a str,
+    why: String,
+}
+
+#[derive(Template)]
+#[template(path = "catching_up.html")]
+struct CatchingUp<'a> {
+    name: &'a str,
+    deadline: Html,
+}
+
+#[derive(Template)]
+#[template(path = "no_match.html")]
+struct NoMatch<'a> {
+    items: Vec<Unmatched>,
+    receiver: Option<&'a str>,
+    /// The chosen states in words, and the URL of the list in all states.
+    states: Option<(String, String)>,
+    ends_with_question: bool,
+    total: String,
+    unfiltered: String,
+}
+
+/// An item of a filter that leaves no alert.
+struct Unmatched {
+    shown: Html,
+    /// The URL of the list without it, and the number of alerts there.
+    without: Option<(String, String)>,
+    /// A link to a similar label, and the number of its alerts.
+    meant: Option<(Html, String)>,
+}
+
 /// A note for each label of the custom grouping that none of the alerts has.
 pub fn unknown_labels(query: &ListQuery, alerts: &[Member<'_>]) -> Vec<Html> {
     if query.view != View::Custom || alerts.is_empty() {
         return Vec::new();
     }
+
     let unknown = query.group_by.iter().filter(|name| alerts.iter().all(|m| m.alert.labels().get(name).is_none()));
     let icon = Icon("info", "f");
     let note = |name: &String| {
-        Html(format!("<div class=\"note\">{icon}<div>No alert has the label <code>{}</code>.</div></div>", Shown(name)))
+        html!("<div class=\"note\">{}<div>No alert has the label <code>{}</code>.</div></div>", icon, Shown(name))
     };
     unknown.take(3).map(note).collect()
 }
 
 /// A note for each invalid filter. The other filters still apply.
 pub fn mistakes(query: &ListQuery) -> Vec<Html> {
-    let note = |(text, why): (&str, &str)| {
-        Html(format!(
-            "<div class=\"note c\" role=\"alert\">{}<div><b>Cannot be read:</b> <code>{}</code>. {}. A matcher is a name, then = != =~ or !~, then a value: <code>team=&quot;web&quot;</code>. The list shows what the other filters leave.</div></div>",
-            Icon("fail", ""),
-            Shown(text),
-            Shown(unfinished_pattern(why).as_deref().unwrap_or(why))
-        ))
+    let note = |(text, error): (&str, &MatcherError)| {
+        let why = unfinished_pattern(error).unwrap_or_else(|| error.to_string());
+        Html::render(&Mistake { text, why })
     };
     query.filter.bad().map(note).collect()
 }
 
 /// A warning while this node has not settled and therefore does not notify.
 pub fn catching_up(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> Option<Html> {
-    let name = cluster.name.as_ref().filter(|_| !cluster.settled)?;
-    Some(Html(format!(
-        "<div class=\"note w\">{}<div><b><bdi>{}</bdi> is catching up.</b> It shows alerts and sends no notifications until it has exchanged state with the nodes in reach{}. The others go on.</div></div>",
-        Icon("wait", ""),
-        Shown(name),
-        settles_by(cluster, time, started_at)
-    )))
+    if cluster.settled {
+        return None;
+    }
+
+    let name = cluster.name.as_ref()?;
+    Some(Html::render(&CatchingUp { name, deadline: settles_by(cluster, time, started_at) }))
 }
 
 /// The headline when there is no filter and all alerts are suppressed.
@@ -78,26 +109,29 @@ pub fn all_suppressed(writer: &RowWriter<'_>, suppressed: usize) -> Html {
     let request = writer.request;
     let received = match writer.snapshot.last_update {
         Some(at) => {
-            format!("<p>The last alert was received {} ago, at {}.</p>", request.time.ago(at), request.time.clock(at))
+            html!("<p>The last alert was received {} ago, at {}.</p>", request.time.ago(at), request.time.clock(at))
         }
-        None => String::new(),
+        None => Html::default(),
     };
+
     let critical = match writer.snapshot.alerts.iter().filter(|alert| alert.severity.rank() == 0).count() {
-        0 => String::new(),
-        n => format!(" ({} critical)", number(n)),
+        0 => Html::default(),
+        n => html!(" ({} critical)", number(n)),
     };
+
     let end = |alert: &ShownAlert| writer.snapshot.silences_of(alert).map(|silence| silence.ends_at).max();
     let mut ends = writer.snapshot.alerts.iter().map(end);
     let state = match ends.next().flatten().filter(|first| ends.all(|other| other == Some(*first))) {
-        Some(end) => format!("silenced until {}. Nothing else", request.time.short(end)),
-        None => "but nobody is notified".to_owned(),
+        Some(end) => html!("silenced until {}. Nothing else", request.time.short(end)),
+        None => html!("but nobody is notified"),
     };
-    let title = format!("{}{critical}, {state}.", count(suppressed, "alert fires", "alerts fire"));
-    verdict(" q", Icon("silenced", "suppressed"), &title, &format!("<p>The reasons are listed below.</p>{received}"))
+
+    let title = html!("{}{}, {}.", count(suppressed, "alert fires", "alerts fire"), critical, state);
+    verdict(" q", Icon("silenced", "suppressed"), title, &html!("<p>The reasons are listed below.</p>{}", received))
 }
 
-fn verdict(class: &str, icon: Icon, title: &str, body: &str) -> Html {
-    Html(format!("<div class=\"verdict{class}\">{icon}<h2 class=\"big\">{title}</h2><div>{body}</div></div>"))
+fn verdict(class: &str, icon: Icon, title: impl Piece, body: &Html) -> Html {
+    html!("<div class=\"verdict{}\">{}<h2 class=\"big\">{}</h2><div>{}</div></div>", class, icon, title, body)
 }
 
 /// Shown instead of an empty list. `url` is this server's.
@@ -107,84 +141,81 @@ pub fn nothing(last_received_at: Option<Time>, writer: &RowWriter<'_>, url: &str
     if !query.filter.is_empty() {
         return nothing_matches(writer);
     }
+
     if !snapshot.alerts.is_empty() || last_received_at.is_some() {
         let time = &writer.request.time;
-        let received = last_received_at.map(|at| {
-            format!("Alerts were received last {} ago, at {}; all have ended.", time.ago(at), time.clock(at))
-        });
-        let received = received.unwrap_or_default();
+        let received = last_received_at
+            .map(|at| html!("Alerts were received last {} ago, at {}; all have ended.", time.ago(at), time.clock(at)));
         return verdict(
             "",
             Icon("ok", "good"),
             "Nothing is firing.",
-            &format!("<p>Nothing is silenced, inhibited or muted. {received}</p>"),
+            &html!("<p>Nothing is silenced, inhibited or muted. {}</p>", received),
         );
     }
+
     let (scheme, rest) = url.split_once("://").unwrap_or(("http", url));
     let (target, prefix) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
     let help = FirstAlertHelp { url, scheme, target, prefix };
-    verdict(" w", Icon("wait", "warn"), "No alert has reached this node yet.", &help.to_string())
+    verdict(" w", Icon("wait", "warn"), "No alert has reached this node yet.", &Html::render(&help))
 }
 
 fn nothing_matches(writer: &RowWriter<'_>) -> Html {
-    let query = writer.query;
-    let snapshot = writer.snapshot;
-    let request = writer.request;
-    let mut out = format!("<div class=\"note\">{}<div><b>No alert matches</b> ", Icon("info", "f"));
-    for (index, (text, item)) in query.filter.items.iter().enumerate() {
-        let _ = match item {
-            Item::Matcher(m) => write!(out, "{} ", Label { name: m.name(), op: m.op().as_str(), value: m.value() }),
-            Item::Words(_) | Item::Bad(_) => write!(out, "<span class=\"m\">{}</span> ", Shown(text)),
-        };
-        let without: Vec<&ShownAlert> =
-            snapshot.alerts.iter().filter(|alert| query.filter.matches_without(alert, Some(index))).collect();
-        if without.is_empty() || query.filter.items.len() > 8 {
-            continue;
-        }
-        let _ = write!(
-            out,
-            "(<a href=\"{}\">{} without it</a>) ",
-            Plain(&query.without_filter(request, index)),
-            number(without.len())
-        );
-        if let Item::Matcher(m) = item
-            && m.op() == MatchOp::Equal
-            && let Some(near) = nearest(&without, m.name(), m.value())
-        {
-            let mut filters: Vec<&str> = query.filter.items.iter().map(|(text, _)| text.as_str()).collect();
-            let instead = crate::web::ui::html::matcher_text(MatchOp::Equal, m.name(), near);
-            if let Some(slot) = filters.get_mut(index) {
-                *slot = &instead;
-            }
-            let href = filters.iter().fold(request.to("alerts"), |to, filter| to.with("filter", filter)).done();
-            let n = number(without.iter().filter(|alert| alert.labels().get(m.name()) == Some(near)).count());
-            let _ = write!(out, "Did you mean {} ({n})? ", LabelLink { name: m.name(), value: near, href: &href });
-        }
-    }
+    let RowWriter { query, snapshot, request, .. } = *writer;
+    let filter = &query.filter;
+    let items: Vec<_> = (0..filter.items.len()).map(|index| unmatched(writer, index)).collect();
+    let receiver = filter.receiver.as_ref().map(|(text, _)| text.as_str());
+
     let all_states = [AlertState::Active, AlertState::Silenced, AlertState::Inhibited, AlertState::Muted];
-    if let Some((receiver, _)) = &query.filter.receiver {
-        let _ = write!(out, "for the receiver <b>{}</b> ", Shown(receiver));
+    let words: Vec<&str> = filter.states.iter().map(|state| state.word()).collect();
+    let states = (!words.is_empty()).then(|| (words.join(" or "), query.in_states(request, &all_states)));
+
+    let ends_with_items = receiver.is_none() && states.is_none();
+    Html::render(&NoMatch {
+        ends_with_question: ends_with_items && items.last().is_some_and(|last| last.meant.is_some()),
+        items,
+        receiver,
+        states,
+        total: count(snapshot.alerts.len(), "alert", "alerts"),
+        unfiltered: request.to("alerts").done(),
+    })
+}
+
+fn unmatched(writer: &RowWriter<'_>, index: usize) -> Unmatched {
+    let filter = &writer.query.filter;
+    let shown = match &filter.items[index] {
+        (_, Item::Matcher(item)) => matcher(item),
+        (text, Item::Words(_) | Item::Bad(_)) => html!("<span class=\"m\">{}</span>", Shown(text)),
+    };
+
+    let others: Vec<&ShownAlert> =
+        writer.snapshot.alerts.iter().filter(|alert| filter.matches_without(alert, Some(index))).collect();
+    if others.is_empty() || filter.items.len() > 8 {
+        return Unmatched { shown, without: None, meant: None };
     }
-    if !query.filter.states.is_empty() {
-        let words: Vec<&str> = query.filter.states.iter().map(|state| state.word()).collect();
-        let _ = write!(
-            out,
-            "among the {} alerts. <a href=\"{}\">Show all states</a> ",
-            words.join(" or "),
-            Plain(&query.in_states(request, &all_states))
-        );
+
+    let href = writer.query.without_filter(writer.request, index);
+    Unmatched { shown, without: Some((href, number(others.len()))), meant: meant(writer, index, &others) }
+}
+
+/// Corrects a typo in the filter's item `index`, by the alerts that the other items leave.
+fn meant(writer: &RowWriter<'_>, index: usize, alerts: &[&ShownAlert]) -> Option<(Html, String)> {
+    let items = &writer.query.filter.items;
+    let (_, Item::Matcher(typed)) = &items[index] else { return None };
+    if typed.op() != MatchOp::Equal {
+        return None;
     }
-    out.truncate(out.trim_end().len());
-    if !out.ends_with('?') {
-        out.push('.');
-    }
-    let _ = write!(
-        out,
-        " In all: {}. <a href=\"{}\">Remove the filter</a></div></div>",
-        count(snapshot.alerts.len(), "alert", "alerts"),
-        Plain(&request.to("alerts").done())
-    );
-    Html(out)
+
+    let name = typed.name();
+    let value = nearest(alerts, name, typed.value())?;
+    let instead = matcher_text(MatchOp::Equal, name, value);
+
+    let mut filters: Vec<&str> = items.iter().map(|(text, _)| text.as_str()).collect();
+    filters[index] = &instead;
+    let href = filters.iter().fold(writer.request.to("alerts"), |to, filter| to.with("filter", filter)).done();
+
+    let matching = alerts.iter().filter(|alert| alert.labels().get(name) == Some(value)).count();
+    Some((Html::of(LabelLink { name, value, href: &href }), number(matching)))
 }
 
 /// The value of a label that is most like a mistyped one, if it is like it at all.
@@ -193,21 +224,25 @@ fn nearest<'s>(alerts: &[&'s ShownAlert], name: &str, value: &str) -> Option<&'s
     values.sort_unstable();
     values.dedup();
     values.truncate(VALUES_MAX);
-    let near = values.into_iter().map(|candidate| (distance(candidate, value), candidate)).min()?;
-    (near.0 > 0 && near.0 <= 1 + value.chars().count() / 3).then_some(near.1)
+
+    let (edits, near) = values.into_iter().map(|candidate| (distance(candidate, value), candidate)).min()?;
+    (edits > 0 && edits <= 1 + value.chars().count() / 3).then_some(near)
 }
 
 /// Edit distance; a transposition counts as one edit.
 fn distance(a: &str, b: &str) -> usize {
-    let (a, b): (Vec<char>, Vec<char>) = (a.chars().take(64).collect(), b.chars().take(64).collect());
+    let a: Vec<char> = a.chars().take(64).collect();
+    let b: Vec<char> = b.chars().take(64).collect();
     let mut before: Vec<usize> = Vec::new();
     let mut row: Vec<usize> = (0..=b.len()).collect();
+
     for (i, from) in a.iter().enumerate() {
         let mut next = vec![i + 1];
         for (j, to) in b.iter().enumerate() {
             let at = |row: &[usize], j: usize| row.get(j).copied().unwrap_or(usize::MAX / 2);
             let mut least = (at(&row, j) + usize::from(from != to)).min(at(&row, j + 1) + 1).min(at(&next, j) + 1);
-            if i > 0 && j > 0 && a.get(i - 1) == Some(to) && b.get(j - 1) == Some(from) {
+            let is_transposed = i > 0 && j > 0 && a.get(i - 1) == Some(to) && b.get(j - 1) == Some(from);
+            if is_transposed {
                 least = least.min(at(&before, j - 1) + 1);
             }
             next.push(least);

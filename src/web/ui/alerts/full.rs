@@ -25,9 +25,9 @@ pub fn headline(usage: Usage, now: Time) -> Html {
     if usage.full_at.is_none_or(|at| now - at > SHOWN_FOR) {
         return Html::default();
     }
-    Html(
-        Headline { mebibytes: usage.limit >> 20, largest: usage.largest.map(|name| html::cut(&name, 200)) }.to_string(),
-    )
+
+    let largest = usage.largest.map(|name| html::cut(&name, 200));
+    Html::render(&Headline { mebibytes: usage.limit >> 20, largest })
 }
 
 #[cfg(test)]
@@ -38,10 +38,11 @@ mod tests {
     fn it_names_the_flag_and_the_largest_name_as_text_for_five_minutes() {
         let at = Time::UNIX_EPOCH;
         let usage = Usage { bytes: 0, limit: 64 << 20, full_at: Some(at), largest: Some("<Storm>".to_owned()) };
-        let text = headline(usage.clone(), at + SHOWN_FOR).0;
+
+        let text = headline(usage.clone(), at + SHOWN_FOR).to_string();
         assert!(
             text.contains("64 MB (<code>--alerts.max-memory") && text.contains("Storm") && !text.contains("<Storm")
         );
-        assert_eq!(headline(usage, at + SHOWN_FOR * 2).0, "");
+        assert_eq!(headline(usage, at + SHOWN_FOR * 2).to_string(), "");
     }
 }

@@ -10,14 +10,7 @@ use askama::Template;
 use http::{Response, StatusCode};
 use xxhash_rust::xxh64::xxh64;
 
-use super::{
-    actions,
-    grouping::{self, GroupPage, ListGroup, Member},
-    list_query::{ListQuery, View},
-    overview::Overview,
-    rows::{Line, RowWriter, annotations, split_annotations},
-    title,
-};
+use super::overview::Overview;
 use crate::{
     alert::Fingerprint,
     pipeline::dispatch::Dispatcher,
@@ -27,8 +20,17 @@ use crate::{
             context::Context,
             html::{self, Html},
             layout::{Layout, Tab},
+            list::{
+                actions,
+                grouping::{self, GroupPage, ListGroup, Member},
+                list_query::{ListQuery, View},
+                rows::Line,
+                title,
+                writer::RowWriter,
+            },
             request::PageRequest,
             response::{add_page_headers, html_answer, plain},
+            shared::annotation_text::{annotations, split_annotations},
             times::Moment,
         },
     },
@@ -106,6 +108,7 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     let writer = RowWriter::new(cx, dispatcher, &query);
     let matching = grouping::matching(&query.filter, snapshot);
     let shown = Shown::read(request);
+
     let is_table = query.view == View::Flat;
     let fragment = LiveFragment {
         overview: Overview::of(cx, &query, &matching, matching.len() <= FACETS_ALERTS_MAX),
@@ -114,6 +117,7 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
         rows: if is_table { table(&writer, &shown, &matching) } else { Vec::new() },
     };
     let Ok(text) = fragment.render() else { return plain(StatusCode::INTERNAL_SERVER_ERROR, "Not written.") };
+
     let version = format!("{:016x}", xxh64(text.as_bytes(), 0));
     if request.query.text("have") == Some(&version) {
         let mut answer = Response::new(Body::empty());
@@ -121,6 +125,7 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
         add_page_headers(answer.headers_mut());
         return answer;
     }
+
     html_answer(StatusCode::OK, format!("<div data-version=\"{version}\">{text}</div>"))
 }
 
@@ -130,7 +135,10 @@ fn groups<'s>(writer: &RowWriter<'s>, shown: &Shown, matching: &[Member<'s>]) ->
     let mut off_page: Vec<_> = all.iter().filter(|group| shown.groups.contains(&group.id)).cloned().collect();
     let page = GroupPage::of(writer.query, all);
     off_page.retain(|group| page.iter().all(|listed| listed.id != group.id));
-    off_page.iter_mut().for_each(ListGroup::sort);
+    for moved in &mut off_page {
+        moved.sort();
+    }
+
     let listed = page.iter().map(|listed| group(writer, shown, listed, true));
     listed.chain(off_page.iter().map(|moved| group(writer, shown, moved, false))).collect()
 }
@@ -139,14 +147,17 @@ fn group(writer: &RowWriter<'_>, shown: &Shown, group: &ListGroup<'_>, is_listed
     let members = group.members.iter().copied().filter(|member| shown.alerts.contains(&member.id())).collect();
     let mut rows = ListGroup { id: group.id, labels: group.labels.clone(), members };
     rows.sort();
+
     let is_of_rows = shown.with_rows.contains(&group.id);
     let described = if is_of_rows { &rows } else { group };
-    let head = described.members.first().filter(|_| shown.groups.contains(&group.id)).map(|first| LiveHead {
+    let first = if shown.groups.contains(&group.id) { described.members.first() } else { None };
+    let head = first.map(|first| LiveHead {
         line: writer.head(described, Line::of(*first)),
         since: writer.request.time.short(title::since(*first, &described.members)),
         actions: actions::of_group(writer, described, is_of_rows).unwrap_or_default(),
         why: writer.why(first.alert),
     });
+
     LiveGroup {
         id: group.id.to_string(),
         is_listed,
@@ -165,6 +176,7 @@ fn table(writer: &RowWriter<'_>, shown: &Shown, matching: &[Member<'_>]) -> Vec<
             && member.is_wanted(&writer.query.filter)
             && listed.iter().all(|other| other.id() != member.id())
     });
+
     let rows = listed.iter().map(|member| alert(writer, *member, true));
     rows.chain(off_page.map(|member| alert(writer, *member, false))).collect()
 }
@@ -177,11 +189,7 @@ fn alert(writer: &RowWriter<'_>, member: Member<'_>, is_listed: bool) -> LiveAle
         text: Line::of(member).text,
         annotations: if writer.query.view == View::Flat { Vec::new() } else { annotations(&split_annotations(&all).1) },
         is_listed,
-        by: if writer.query.view == View::Flat {
-            writer.status_cell(member)
-        } else {
-            writer.reason(member).unwrap_or_default()
-        },
+        by: if writer.query.view == View::Flat { writer.status_cell(member) } else { Html::of(writer.reason(member)) },
         actions: actions::of_alert(writer, member).unwrap_or_default(),
     }
 }

@@ -3,40 +3,33 @@
 //! A page has 50 groups or rows (`grouping`); the counts (`overview`) cover all pages. Suppressed
 //! groups are folded at the bottom.
 
-pub(super) mod actions;
-pub(super) mod deliveries;
-pub(super) mod empty_lists;
-pub(super) mod filter;
-pub(super) mod full;
-pub(super) mod grouping;
-pub(super) mod held;
-pub(super) mod list_query;
+mod empty_lists;
+mod failing;
+mod full;
 pub(super) mod live;
-pub(super) mod overview;
-pub(super) mod receivers;
-pub(super) mod rows;
+mod overview;
 pub(super) mod stream;
 pub(super) mod suggest;
-pub(super) mod title;
 mod wall;
 
 use askama::Template;
 use http::StatusCode;
 
-use self::{
-    grouping::{GroupPage, Member},
-    list_query::{ListQuery, Sort, SortKey, View},
-    overview::Overview,
-    receivers::Receivers,
-    rows::{GroupView, RowView, RowWriter},
-    title::Title,
-};
+use self::overview::Overview;
 use super::{
     context::Context,
     html::{self, Html, count, cut_link, number, shown_text},
     layout::{Layout, Tab},
+    list::{
+        grouping::{self, GroupPage, Member},
+        list_query::{ListQuery, Sort, SortKey, View},
+        rows::{GroupView, RowView},
+        title::Title,
+        writer::RowWriter,
+    },
     response::{plain, render},
     severities::Severity,
+    shared::{held, receivers::Receivers},
     snapshot::AlertState,
 };
 use crate::{alert::Fingerprint, base::clock::Time, pipeline::dispatch::Dispatcher, web::api::Answer};
@@ -131,11 +124,13 @@ pub fn page(
     let mut notes = empty_lists::mistakes(&query);
     notes.extend(empty_lists::catching_up(&cx.cluster(), &request.time, cx.started_at));
     notes.extend(empty_lists::unknown_labels(&query, &matching));
+
     let list = match query.view {
         _ if query.is_wall => List { tiles: wall::tiles(&matching, snapshot.now), ..List::default() },
         View::Flat => table(&writer, &matching),
         _ => groups(&writer, &matching),
     };
+
     let is_sure = held::matching(cx, &query.filter).is_empty();
     if is_sure && list.groups.is_empty() && !matching.iter().any(|member| member.is_wanted(&query.filter)) {
         notes.push(empty_lists::nothing(last_received_at, &writer, external_url.unwrap_or(&request.base_url)));
@@ -146,6 +141,7 @@ pub fn page(
     let overview = Overview::of(cx, &query, &matching, true);
     let live = query.after.iter().fold(query.fragment(request, "ui/live"), |to, key| to.with("after", &key.text()));
     let live = query.created.iter().fold(live, |to, id| to.with("created", id));
+
     let page = AlertsPage {
         layout: cx.layout(Tab::Alerts, overview.title.clone()),
         overview,
@@ -168,15 +164,15 @@ pub fn group_rows(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let query = ListQuery::read(request, cx.mode);
     let id = request.query.text("g").and_then(|id| u64::from_str_radix(id, 16).ok()).map(Fingerprint);
+
     let groups = grouping::groups(&query, snapshot, &grouping::matching(&query.filter, snapshot));
     let Some(mut group) = groups.into_iter().find(|group| Some(group.id) == id) else {
         return plain(StatusCode::NOT_FOUND, "The group is gone.");
     };
+
     group.sort();
-    render(
-        StatusCode::OK,
-        &RowsFragment { group: RowWriter::new(cx, dispatcher, &query).group(&group, true, &Title::of(&group)) },
-    )
+    let group = RowWriter::new(cx, dispatcher, &query).group(&group, true, &Title::of(&group));
+    render(StatusCode::OK, &RowsFragment { group })
 }
 
 fn filter_bar(cx: &Context<'_>, query: &ListQuery) -> Bar {
@@ -184,6 +180,7 @@ fn filter_bar(cx: &Context<'_>, query: &ListQuery) -> Bar {
     let filter = &query.filter;
     let chips = filter.items.iter().enumerate();
     let chips = chips.map(|(index, (text, _))| (shown_text(text), query.without_filter(request, index)));
+
     let mut kept = query.parameters();
     kept.retain(|(name, _)| !matches!(*name, "receiver" | "group"));
     let views = [("Groups", View::Groups), ("By route", View::Routes), ("Flat", View::Flat), ("Custom", View::Custom)];
@@ -192,6 +189,7 @@ fn filter_bar(cx: &Context<'_>, query: &ListQuery) -> Bar {
     // A silence with only the other items would match more than the list shows.
     let has_text = filter.matchers().count() < filter.items.len();
     let silence = filter.matchers().fold(request.to("silences/new"), |to, m| to.with("filter", &m.to_string()));
+
     Bar {
         chips: chips.collect(),
         receivers: Receivers::of(cx.config, request, filter.receiver.as_ref().map_or("", |(text, _)| text)),
@@ -210,6 +208,7 @@ fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
     let page = GroupPage::of(query, grouping::groups(query, snapshot, matching));
     let mut list = List::default();
     let heads = Title::among_groups(page.iter());
+
     let alerts: usize = page.main.items.iter().map(|group| group.members.len()).sum();
     let is_short = (alerts <= SHORT_LIST_MAX && page.main.next.is_none()) || page.main.total == 1;
     let mut room = CRITICAL_ROWS_MAX;
@@ -219,6 +218,7 @@ fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
         if fits {
             room -= group.members.len();
         }
+
         // Acknowledging one of its rows does not close a group.
         let is_confirmed = query.created.is_some()
             && group.members.iter().filter(|member| member.is_just_acknowledged(query)).count() == 1;
@@ -254,6 +254,7 @@ fn table(writer: &RowWriter<'_>, matching: &[Member<'_>]) -> List {
     if page.items.is_empty() {
         return List::default();
     }
+
     let title = Title::among(&page.items);
     let rows = page.items.iter().map(|member| {
         let mut row = writer.row(member.alert, member.group, member.state(), &title);
@@ -263,6 +264,7 @@ fn table(writer: &RowWriter<'_>, matching: &[Member<'_>]) -> List {
             labels.iter().map(|(name, value)| cut_link(name, value, &query.with_label(request, name, value))).collect();
         (row, writer.status_cell(*member))
     });
+
     let table = Table {
         rows: rows.collect(),
         sort: query.sort,

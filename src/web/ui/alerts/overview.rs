@@ -3,16 +3,20 @@
 
 use std::{cmp::Reverse, collections::HashMap};
 
-use super::{full, grouping::Member, held, list_query::ListQuery};
+use super::{failing, full};
 use crate::{
     alert::Column,
     web::ui::{
         context::Context,
         html::{Html, Icon, count, cut, number, shown_text},
+        list::{
+            grouping::{Counts, Member},
+            list_query::ListQuery,
+        },
         request::PageRequest,
         severities::{SEVERITY_FILTERS, Severity},
+        shared::held,
         snapshot::AlertState,
-        status::failing,
     },
 };
 
@@ -66,43 +70,6 @@ pub struct CriticalAlert {
     pub since: i64,
 }
 
-/// Active alerts by severity, and the others by state.
-#[derive(Default)]
-pub struct Counts {
-    by_severity: [usize; 4],
-    /// In the order of [`AlertState::SUPPRESSED`].
-    by_state: [usize; 4],
-}
-
-impl Counts {
-    pub fn of(members: &[Member<'_>]) -> Self {
-        let mut counts = Counts::default();
-        for member in members {
-            let state = member.state();
-            match AlertState::SUPPRESSED.iter().position(|other| *other == state) {
-                Some(index) => counts.by_state[index] += 1,
-                None => counts.by_severity[usize::from(member.alert.severity.rank())] += 1,
-            }
-        }
-        counts
-    }
-
-    pub fn active(&self) -> usize {
-        self.by_severity.iter().sum()
-    }
-
-    /// Rank, name and count of the severities that occur.
-    pub fn severities(&self) -> impl Iterator<Item = (usize, &'static str, usize)> {
-        let named = ["critical", "warning", "info", "other"].into_iter().zip(self.by_severity);
-        named.enumerate().map(|(rank, (name, n))| (rank, name, n)).filter(|(.., n)| *n > 0)
-    }
-
-    /// The suppressed states that occur.
-    pub fn states(&self) -> impl Iterator<Item = (AlertState, usize)> {
-        AlertState::SUPPRESSED.into_iter().zip(self.by_state).filter(|(_, n)| *n > 0)
-    }
-}
-
 impl Overview {
     /// `matching`: the alerts that match the filter, in any state.
     pub fn of(cx: &Context<'_>, query: &ListQuery, matching: &[Member<'_>], with_facets: bool) -> Self {
@@ -111,10 +78,12 @@ impl Overview {
         for member in matching.iter().filter(|member| member.alert.is_acknowledged) {
             counts.by_severity[usize::from(member.alert.severity.rank())] += 1;
         }
+
         let is_counted = |member: &Member<'_>| {
             if query.filter.states.is_empty() { member.is_firing() } else { member.is_wanted(&query.filter) }
         };
         let counted: Vec<Member<'_>> = matching.iter().copied().filter(is_counted).collect();
+
         let held = held::matching(cx, &query.filter);
         let title = match *query.filter.states {
             [] if !held.is_empty() => format!("{} firing, {} in doubt", number(counted.len()), number(held.len())),
@@ -122,6 +91,7 @@ impl Overview {
             [state] => format!("{} {}", number(counted.len()), state.word()),
             _ => count(counted.len(), "alert", "alerts"),
         };
+
         let link = |(state, n): (AlertState, usize)| CountLink {
             href: query.in_states(request, &[state]),
             icon: Html::of(Icon(state.id(), "suppressed")),
@@ -131,12 +101,13 @@ impl Overview {
         let (acknowledged, suppressed): (Vec<_>, Vec<_>) =
             counts.states().partition(|(state, _)| *state == AlertState::Acknowledged);
         let (critical, critical_cutoff) = newest_critical(&counted);
+
+        let mut headlines = full::headline(cx.memory(), cx.snapshot.now);
+        headlines.push(failing::headline(request, &cx.snapshot.failing));
+        headlines.push(held::headline(cx, &held));
+
         Overview {
-            failing: Html(
-                full::headline(cx.memory(), cx.snapshot.now).0
-                    + &failing::headline(request, &cx.snapshot.failing).0
-                    + &held::headline(cx, &held),
-            ),
+            failing: headlines,
             title,
             severities: severity_links(request, query, &counts),
             acknowledged: acknowledged.into_iter().next().map(link),
@@ -154,6 +125,7 @@ fn severity_links(request: &PageRequest, query: &ListQuery, counts: &Counts) -> 
     if counts.by_severity[3] == counts.active() {
         return Vec::new();
     }
+
     let links = counts.severities().map(|(rank, name, n)| CountLink {
         href: query.with_filter(request, SEVERITY_FILTERS[rank]),
         icon: Html::of(Icon(ICONS[rank].0, ICONS[rank].1)),
@@ -167,6 +139,7 @@ fn newest_critical(members: &[Member<'_>]) -> (Vec<CriticalAlert>, Option<i64>) 
     let mut critical: Vec<_> =
         members.iter().filter(|member| member.alert.severity == Severity::Critical && member.is_active()).collect();
     critical.sort_by_cached_key(|member| (Reverse(member.since()), member.id()));
+
     let newest = critical.iter().take(CRITICAL_MAX).map(|member| CriticalAlert {
         id: member.id().to_string(),
         name: shown_text(&cut(member.alert.name(), 60)),
@@ -180,6 +153,7 @@ fn facet_names<'s>(members: &[Member<'s>]) -> Vec<&'s str> {
     if members.len() < FACETS_FROM {
         return Vec::new();
     }
+
     // Sampling by fingerprint keeps the choice stable while alerts come and go.
     let step = members.len().div_ceil(SAMPLE).next_power_of_two() as u64;
     let sample: Vec<_> = members.iter().filter(|member| (member.id().0 >> 16).is_multiple_of(step)).collect();
@@ -187,12 +161,14 @@ fn facet_names<'s>(members: &[Member<'s>]) -> Vec<&'s str> {
     for (name, value) in sample.iter().flat_map(|member| member.alert.labels().iter()) {
         *labels.entry(name).or_default().entry(value).or_default() += 1;
     }
+
     labels.remove("severity");
     labels.retain(|_, values| {
         let total = values.values().sum::<usize>();
         let largest = values.values().copied().max().unwrap_or(0);
         total * 2 >= sample.len() && largest * 5 <= total * 4 && values.len() * 2 <= total
     });
+
     let preference = |name: &str| PREFERRED.iter().position(|other| *other == name).unwrap_or(PREFERRED.len());
     let mut names: Vec<_> = labels.into_iter().map(|(name, values)| (preference(name), values.len(), name)).collect();
     names.sort_unstable();
@@ -202,6 +178,7 @@ fn facet_names<'s>(members: &[Member<'s>]) -> Vec<&'s str> {
 fn facets(request: &PageRequest, query: &ListQuery, members: &[Member<'_>]) -> Vec<Facet> {
     let mut labels: Vec<(&str, Column<'_>, HashMap<&str, usize>)> =
         facet_names(members).into_iter().map(|name| (name, Column::new(name), HashMap::new())).collect();
+
     // Neighbours are usually in one routing group, so they share most values.
     for neighbours in members.chunks(256) {
         for (_, column, counts) in &mut labels {
@@ -211,14 +188,17 @@ fn facets(request: &PageRequest, query: &ListQuery, members: &[Member<'_>]) -> V
             }
         }
     }
+
     labels.into_iter().map(|(name, _, counts)| facet(request, query, name, counts)).collect()
 }
 
 fn facet(request: &PageRequest, query: &ListQuery, name: &str, counts: HashMap<&str, usize>) -> Facet {
     let mut counts: Vec<_> = counts.into_iter().collect();
     counts.sort_unstable_by_key(|(value, n)| (Reverse(*n), *value));
+
     let width = |n: usize| counts.iter().take(n).map(|(value, _)| value.chars().count()).sum::<usize>();
     let shown = (2..=FACET_VALUES_MAX).rfind(|n| width(*n) <= FACET_WIDTH).unwrap_or(2);
+
     let values = counts.iter().take(shown).map(|(value, n)| CountLink {
         href: query.with_label(request, name, value),
         icon: Html::default(),

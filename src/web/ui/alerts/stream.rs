@@ -80,6 +80,7 @@ impl Listeners {
             *answer.status_mut() = StatusCode::NO_CONTENT;
             return answer;
         };
+
         let mut answer = Response::new(Body::events(receiver));
         add_page_headers(answer.headers_mut());
         for (name, value) in [
@@ -99,10 +100,12 @@ impl Listeners {
         if streams.is_closed || streams.all.len() >= LISTENERS_MAX {
             return None;
         }
+
         // Further events are dropped for a client that does not read.
         let (stream, receiver) = mpsc::channel(2);
         let _ = stream.try_send(Bytes::from_static(HELLO));
         streams.all.push(stream);
+
         if streams.watcher.as_ref().is_none_or(AbortHandle::is_finished) {
             let watcher = tokio::spawn(watch(self.clone()));
             streams.watcher = Some(watcher.abort_handle());
@@ -115,8 +118,11 @@ impl Listeners {
         let mut streams = self.streams();
         streams.all.retain(|stream| !stream.is_closed());
         if let Some(event) = event {
-            streams.all.iter().for_each(|stream| drop(stream.try_send(Bytes::from_static(event))));
+            for stream in &streams.all {
+                let _ = stream.try_send(Bytes::from_static(event));
+            }
         }
+
         if streams.all.is_empty() {
             streams.watcher = None;
         }
@@ -127,6 +133,7 @@ impl Listeners {
         let mut streams = self.streams();
         streams.is_closed = true;
         streams.all.clear();
+
         if let Some(watcher) = streams.watcher.take() {
             watcher.abort();
         }
@@ -143,12 +150,14 @@ async fn watch(listeners: Listeners) {
     let mut idle_checks = 0;
     let mut change_count = None;
     let mut gap = Duration::ZERO;
+
     loop {
         let is_early = wait_for_check(&listeners, change_count, gap).await;
         change_count = Some(listeners.dispatcher.change_count());
         let snapshot = listeners.cache.fresh_snapshot().await;
         let alerts = u32::try_from(snapshot.alerts.len()).unwrap_or(u32::MAX);
         gap = if is_early { EARLY_GAP_MIN.max(EARLY_GAP_PER_ALERT * alerts) } else { Duration::ZERO };
+
         let now = Some(state_hash(&snapshot, &listeners.dispatcher));
         let event = if now != known {
             Some(CHANGED)
@@ -157,6 +166,7 @@ async fn watch(listeners: Listeners) {
         } else {
             None
         };
+
         known = now;
         idle_checks = if event.is_some() { 0 } else { idle_checks + 1 };
         if !listeners.broadcast(event) {
@@ -172,6 +182,7 @@ async fn wait_for_check(listeners: &Listeners, change_count: Option<u64>, gap: D
     loop {
         sleep(POLL_INTERVAL).await;
         waited += POLL_INTERVAL;
+
         let has_changed = Some(listeners.dispatcher.change_count()) != change_count;
         if waited >= interval || (has_changed && waited >= gap) {
             return has_changed;
@@ -189,10 +200,12 @@ fn state_hash(snapshot: &Snapshot, dispatcher: &Dispatcher) -> u64 {
         }
         hasher.finish()
     });
+
     let groups = snapshot.groups.iter().map(|group| {
         let mut hasher = DefaultHasher::new();
         let state = Delivery::of(dispatcher, group, snapshot.now, &[]).kind;
         (group.id.0, discriminant(&state)).hash(&mut hasher);
+
         // The times of a failure are converted from the monotonic clock, and differ slightly each time.
         match state {
             DeliveryState::Notified { at, .. } => at.hash(&mut hasher),
@@ -201,6 +214,7 @@ fn state_hash(snapshot: &Snapshot, dispatcher: &Dispatcher) -> u64 {
         }
         hasher.finish()
     });
+
     alerts.chain(groups).fold(snapshot.failing.len() as u64, u64::wrapping_add)
 }
 
@@ -216,13 +230,16 @@ mod tests {
         let api = api(CONFIG);
         let listeners = Listeners::new(SnapshotCache::new(&api), api.dispatcher.clone(), &api.metrics);
         let mut stream = listeners.add().unwrap();
+
         assert_eq!(stream.recv().await.unwrap(), HELLO);
         assert_eq!(stream.recv().await.unwrap(), CHANGED, "the first check");
         assert_eq!(stream.recv().await.unwrap(), KEEP_ALIVE, "nothing happens");
+
         post_many(&api, "a", 1).await;
         assert_eq!(stream.recv().await.unwrap(), CHANGED);
         post_many(&api, "a", 1).await;
         assert_eq!(stream.recv().await.unwrap(), KEEP_ALIVE, "a refresh is not a change");
+
         // A client that does not read does not block the others.
         let _stalled = listeners.add().unwrap();
         for n in 2..6 {
@@ -238,6 +255,7 @@ mod tests {
         let cache = SnapshotCache::new(&api);
         let mut stream = Listeners::new(cache.clone(), api.dispatcher.clone(), &api.metrics).add().unwrap();
         assert_eq!([stream.recv().await.unwrap(), stream.recv().await.unwrap()], [HELLO, CHANGED]);
+
         let posted_at = api.clock.monotonic();
         post_many(&api, "b", 1).await;
         assert_eq!(stream.recv().await.unwrap(), CHANGED);
@@ -252,8 +270,10 @@ mod tests {
         let listeners = Listeners::new(SnapshotCache::new(&api), api.dispatcher.clone(), &api.metrics);
         let mut all: Vec<_> = (0..LISTENERS_MAX).map(|_| listeners.add().unwrap()).collect();
         assert!(listeners.add().is_none());
+
         all.pop();
         assert!(listeners.add().is_some(), "a place is free");
+
         all.truncate(1);
         listeners.close();
         assert_eq!(all[0].recv().await.unwrap(), HELLO);

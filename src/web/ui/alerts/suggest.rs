@@ -6,11 +6,6 @@ use std::collections::HashMap;
 use askama::Template;
 use http::StatusCode;
 
-use super::{
-    filter::{contains, may_have_value, unfinished_pattern},
-    list_query::ListQuery,
-    receivers,
-};
 use crate::{
     alert::{
         Labels,
@@ -22,7 +17,12 @@ use crate::{
         ui::{
             context::Context,
             html::{cut, matcher_text, number, shown_text},
+            list::list_query::ListQuery,
             response::render,
+            shared::{
+                filter::{contains, may_have_value, quoted, unfinished_pattern},
+                receivers,
+            },
             snapshot::{ShownAlert, Snapshot},
         },
     },
@@ -34,10 +34,7 @@ const OFFERED: usize = 8;
 const SAMPLE: usize = 20_000;
 
 #[derive(Template)]
-#[template(
-    source = "<ul>{% for (filter, shown, n) in offered %}<li data-filter=\"{{ filter }}\"><b>{{ shown }}</b> <i>{{ n }}</i></li>{% endfor %}</ul>{% if let Some(wrong) = wrong %}<p data-wrong>{{ wrong }}</p>{% endif %}",
-    ext = "html"
-)]
+#[template(path = "suggest.html")]
 struct SuggestFragment {
     /// The matcher, how it is shown, how many alerts it matches.
     offered: Vec<(String, String, String)>,
@@ -56,6 +53,7 @@ enum Typed<'t> {
 pub fn fragment(cx: &Context<'_>) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let text = request.query.text("q").unwrap_or_default().trim();
+
     if request.query.text("what") == Some("receiver") {
         let offered = receivers::offered(snapshot, &receivers::sorted_names(cx.config), text);
         return render(StatusCode::OK, &SuggestFragment { offered, wrong: None });
@@ -63,12 +61,14 @@ pub fn fragment(cx: &Context<'_>) -> Answer {
     if request.query.text("what") == Some("label") {
         return render(StatusCode::OK, &SuggestFragment { offered: label_names(snapshot, text), wrong: None });
     }
+
     let query = ListQuery::read(request, cx.mode);
     if let Some(name) = request.query.text("values") {
         let found = counted(snapshot, &query, &Typed::Value(name, MatchOp::Equal, text), 1).into_iter().take(OFFERED);
         let offered = found.map(|((_, value), n)| (value.to_owned(), shown_text(value), number(n))).collect();
         return render(StatusCode::OK, &SuggestFragment { offered, wrong: None });
     }
+
     let typed = Typed::of(text);
     let offered = offered(snapshot, &query, &typed);
     render(StatusCode::OK, &SuggestFragment { offered, wrong: mistake(text, &typed, cx.mode) })
@@ -78,14 +78,17 @@ pub fn fragment(cx: &Context<'_>) -> Answer {
 fn label_names(snapshot: &Snapshot, text: &str) -> Vec<(String, String, String)> {
     let (chosen, typed) = text.split_at(text.rfind(',').map_or(0, |comma| comma + 1));
     let typed = typed.trim().to_lowercase();
+
     let step = snapshot.alerts.len().div_ceil(SAMPLE).max(1);
     let mut counts: HashMap<&str, usize> = HashMap::new();
     for name in snapshot.alerts.iter().step_by(step).flat_map(|alert| alert.labels().names()) {
         *counts.entry(name).or_default() += step;
     }
+
     counts.retain(|name, _| contains(name, &typed) && !chosen.split(',').any(|other| other.trim() == *name));
     let mut names: Vec<_> = counts.into_iter().collect();
     names.sort_unstable_by_key(|(name, n)| (!name.starts_with(&typed), std::cmp::Reverse(*n), *name));
+
     let about = if step == 1 { "" } else { "about " };
     let names = names.into_iter().take(OFFERED);
     names.map(|(name, n)| (format!("{chosen}{name}"), shown_text(name), format!("{about}{}", number(n)))).collect()
@@ -95,6 +98,7 @@ impl<'t> Typed<'t> {
     fn of(text: &'t str) -> Self {
         let Some(at) = text.find(['=', '!', '~']) else { return Typed::Word(text) };
         let (name, rest) = text.split_at(at);
+
         let ops = [MatchOp::Regex, MatchOp::NotRegex, MatchOp::NotEqual, MatchOp::Equal];
         match ops.into_iter().find_map(|op| Some((op, rest.strip_prefix(op.as_str())?))) {
             Some((op, value)) => Typed::Value(
@@ -112,14 +116,17 @@ fn offered(snapshot: &Snapshot, query: &ListQuery, typed: &Typed<'_>) -> Vec<(St
     let mut found = counted(snapshot, query, typed, step);
     let is_short = matches!(typed, Typed::Word(word) if word.chars().count() < 2);
     let mut is_exact = step == 1;
+
     // The sample may have missed rare values.
     if !is_exact && found.len() < OFFERED && !is_short {
-        (found, is_exact) = (counted(snapshot, query, typed, 1), true);
+        found = counted(snapshot, query, typed, 1);
+        is_exact = true;
     }
-    if let (false, Typed::Value(name, ..)) = (is_exact, typed) {
+    if !is_exact && let Typed::Value(name, ..) = typed {
         count_again(snapshot, query, name, &mut found);
         is_exact = true;
     }
+
     let op = match typed {
         Typed::Word(_) => MatchOp::Equal,
         Typed::Value(_, op, _) => *op,
@@ -127,9 +134,10 @@ fn offered(snapshot: &Snapshot, query: &ListQuery, typed: &Typed<'_>) -> Vec<(St
     let chosen: Vec<&String> = query.filter.items.iter().map(|(text, _)| text).collect();
     let texts = found.into_iter().map(|((name, value), n)| {
         // In a regular expression the value is a literal.
-        let value = if op.is_regex() { crate::web::ui::editor::lines::quoted(value) } else { value.to_owned() };
+        let value = if op.is_regex() { quoted(value) } else { value.to_owned() };
         (matcher_text(op, name, &value), n)
     });
+
     let count = |n| if is_exact { number(n) } else { format!("about {}", number(n * step)) };
     texts
         .filter(|(text, _)| !chosen.contains(&text))
@@ -174,7 +182,10 @@ fn by_count(a: &Counts<'_>, b: &Counts<'_>) -> std::cmp::Ordering {
 
 /// Replaces the estimates with exact counts.
 fn count_again(snapshot: &Snapshot, query: &ListQuery, name: &str, found: &mut [Counts<'_>]) {
-    found.iter_mut().for_each(|(_, n)| *n = 0);
+    for (_, n) in found.iter_mut() {
+        *n = 0;
+    }
+
     let mut positions = PerNameSet::of(|names| names.names().position(|other| other == name));
     for alert in &snapshot.alerts {
         let Some(known) = value_of(alert, &mut positions) else { continue };
@@ -184,6 +195,7 @@ fn count_again(snapshot: &Snapshot, query: &ListQuery, name: &str, found: &mut [
             *n += 1;
         }
     }
+
     found.sort_unstable_by(by_count);
 }
 
@@ -235,6 +247,7 @@ fn counted<'s>(snapshot: &'s Snapshot, query: &ListQuery, typed: &Typed<'s>, ste
             for alert in alerts {
                 let labels = alert.labels();
                 let Some(named) = named.get(labels) else { continue };
+
                 let has_value = may_have_value(labels, &word);
                 if (has_value || named.contains(&true)) && query.filter.matches(alert) {
                     for ((name, value), is_named) in labels.iter().zip(named) {
@@ -258,6 +271,7 @@ fn counted<'s>(snapshot: &'s Snapshot, query: &ListQuery, typed: &Typed<'s>, ste
             }
         }
     }
+
     let mut best = pairs.all();
     let wanted = OFFERED + query.filter.items.len();
     if best.len() > wanted {
@@ -271,13 +285,19 @@ fn counted<'s>(snapshot: &'s Snapshot, query: &ListQuery, typed: &Typed<'s>, ste
 /// The parse error of input that appears complete.
 fn mistake(text: &str, typed: &Typed<'_>, mode: ParseMode) -> Option<String> {
     let Typed::Value(_, op, value) = typed else { return None };
-    let looks_finished =
-        text.ends_with('"') && text.matches('"').count().is_multiple_of(2) || (op.is_regex() && !value.is_empty());
+    let are_quotes_closed = text.matches('"').count().is_multiple_of(2);
+    let looks_finished = (text.ends_with('"') && are_quotes_closed) || (op.is_regex() && !value.is_empty());
+
     // An open quotation mark is not an error yet.
-    let whole = if text.matches('"').count().is_multiple_of(2) { text.to_owned() } else { format!("{text}\"") };
-    let error = parse_matcher(mode, &whole).err().filter(|_| looks_finished)?;
-    let error = error.to_string();
-    Some(unfinished_pattern(&error).unwrap_or_else(|| format!("Cannot be read yet: {}", shown_text(&error))))
+    let whole = if are_quotes_closed { text.to_owned() } else { format!("{text}\"") };
+    let error = parse_matcher(mode, &whole).err()?;
+    if !looks_finished {
+        return None;
+    }
+
+    Some(
+        unfinished_pattern(&error).unwrap_or_else(|| format!("Cannot be read yet: {}", shown_text(&error.to_string()))),
+    )
 }
 
 #[cfg(test)]
@@ -298,8 +318,11 @@ mod tests {
         let names: Vec<String> = (0..3 * FEW).map(|n| n.to_string()).collect();
         let mut tally = Tally::default();
         for (times, name) in names.iter().enumerate() {
-            (0..=times).for_each(|_| tally.add((name, "v")));
+            for _ in 0..=times {
+                tally.add((name, "v"));
+            }
         }
+
         let mut all = tally.all();
         all.sort_unstable_by_key(|(_, n)| *n);
         let wanted: Vec<Counts<'_>> = names.iter().enumerate().map(|(n, name)| ((&**name, "v"), n + 1)).collect();

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::grouping::Member;
 use crate::{
     base::clock::Time,
     pipeline::on_call::{EXPECTED_LABEL, MISSING_ALERT},
     web::ui::{
         html::{Html, cut, number},
+        list::grouping::Member,
         times::span,
     },
 };
@@ -42,17 +42,18 @@ pub fn tiles(members: &[Member<'_>], now: Time) -> (Vec<Tile>, usize) {
     firing.sort_by_key(|member| {
         (!member.is_active(), member.alert.severity.rank(), std::cmp::Reverse(member.since()), member.id())
     });
+
     // Suppressed alerts count too, so that the end of a silence does not change the layout.
     let is_common = |name: &&str| {
         let values: Vec<&str> = members.iter().filter_map(|member| member.alert.labels().get(name)).collect();
         values.len() * 2 >= members.len() && values.windows(2).any(|pair| pair[0] != pair[1])
     };
     let label = LABELS.into_iter().find(is_common).unwrap_or("severity");
+
     let mut parts = in_parts(&firing, |member| member.alert.labels().get(label).unwrap_or_default());
     // Tiles keep their places for as long as they are equally bad.
     parts.sort_by_key(|(value, members)| (!members[0].is_active(), members[0].alert.severity.rank(), *value));
-    let urgent =
-        |parts: &[(&str, Vec<&Member<'_>>)]| parts.iter().filter(|(_, members)| members[0].is_urgent()).count();
+
     let shown = urgent(&parts).clamp(TILES_MAX, URGENT_MAX);
     // Wide tiles have several columns.
     let room = match parts.len() {
@@ -62,33 +63,43 @@ pub fn tiles(members: &[Member<'_>], now: Time) -> (Vec<Tile>, usize) {
         7..=TILES_MAX => 3,
         _ => 1,
     };
-    let tile = |(value, members): &(&str, Vec<&Member<'_>>)| {
-        let names = in_parts(members, |member| missing(member).unwrap_or(member.alert.name()));
-        let lines = urgent(&names).clamp(room, URGENT_MAX);
-        let line = |(name, same): &(&str, Vec<&Member<'_>>)| Line {
-            mark: same[0].alert.severity.mark(),
-            name: cut(name, 60) + missing(same[0]).map_or("", |_| " is missing"),
-            count: same.len(),
-            remark: if same[0].is_active() { span(now - same[0].alert.starts_at) } else { "acknowledged".to_owned() },
-        };
-        Tile {
-            class: if members[0].is_active() {
-                format!("r{}", members[0].alert.severity.rank())
-            } else {
-                "taken".to_owned()
-            },
-            title: if value.is_empty() { format!("no {label}") } else { cut(value, 40) },
-            count: number(members.len()),
-            lines: names.iter().take(lines).map(line).collect(),
-            more: names.len().saturating_sub(lines),
-        }
+
+    let tiles = parts.iter().take(shown).map(|(value, members)| tile(label, value, members, room, now));
+    (tiles.collect(), parts.len().saturating_sub(shown))
+}
+
+/// How many of the parts begin with an urgent alert.
+fn urgent(parts: &[(&str, Vec<&Member<'_>>)]) -> usize {
+    parts.iter().filter(|(_, members)| members[0].is_urgent()).count()
+}
+
+/// `room` is the usual number of lines.
+fn tile(label: &str, value: &str, members: &[&Member<'_>], room: usize, now: Time) -> Tile {
+    let names = in_parts(members, |member| missing(member).unwrap_or(member.alert.name()));
+    let lines = urgent(&names).clamp(room, URGENT_MAX);
+    let line = |(name, same): &(&str, Vec<&Member<'_>>)| Line {
+        mark: same[0].alert.severity.mark(),
+        name: cut(name, 60) + missing(same[0]).map_or("", |_| " is missing"),
+        count: same.len(),
+        remark: if same[0].is_active() { span(now - same[0].alert.starts_at) } else { "acknowledged".to_owned() },
     };
-    (parts.iter().take(shown).map(tile).collect(), parts.len().saturating_sub(shown))
+
+    Tile {
+        class: if members[0].is_active() {
+            format!("r{}", members[0].alert.severity.rank())
+        } else {
+            "taken".to_owned()
+        },
+        title: if value.is_empty() { format!("no {label}") } else { cut(value, 40) },
+        count: number(members.len()),
+        lines: names.iter().take(lines).map(line).collect(),
+        more: names.len().saturating_sub(lines),
+    }
 }
 
 /// The expected alert whose absence this one reports.
 fn missing<'s>(member: &Member<'s>) -> Option<&'s str> {
-    (member.alert.name() == MISSING_ALERT).then(|| member.alert.labels().get(EXPECTED_LABEL))?
+    if member.alert.name() == MISSING_ALERT { member.alert.labels().get(EXPECTED_LABEL) } else { None }
 }
 
 /// By `key`, in the order of their first members.
@@ -100,7 +111,9 @@ fn in_parts<'m, 's>(
     let mut places = BTreeMap::new();
     for member in members {
         let place = *places.entry(key(member)).or_insert(parts.len());
-        parts.extend((place == parts.len()).then(|| (key(member), Vec::new())));
+        if place == parts.len() {
+            parts.push((key(member), Vec::new()));
+        }
         parts[place].1.push(*member);
     }
     parts

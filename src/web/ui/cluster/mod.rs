@@ -1,7 +1,7 @@
 //! The Cluster page: members, reachability, the order in which nodes notify, and this node's readiness.
 
-pub(super) mod reachability;
-pub(super) mod ready;
+mod reachability;
+mod ready;
 
 use std::collections::BTreeSet;
 
@@ -15,12 +15,11 @@ use self::{
 };
 use super::{
     context::Context,
-    html::{self, Html, Icon, Shown, count, cut},
+    html::{self, Html, Icon, Shown, bdi, count, cut, html, join, tag},
     layout::{Layout, Tab},
     request::PageRequest,
     response::render,
-    snapshot::Group,
-    status::failing::plain_error,
+    snapshot::{Group, failing::plain_error},
     times::{LocalTime, span},
 };
 use crate::{
@@ -64,6 +63,14 @@ struct ClusterPage {
     is_alone: bool,
 }
 
+#[derive(Template)]
+#[template(path = "order.html")]
+struct Order {
+    /// Each name, with a tag if that node holds the claim.
+    nodes: Vec<(Html, Html)>,
+    state: Html,
+}
+
 struct Verdict {
     class: &'static str,
     icon: Icon,
@@ -80,20 +87,24 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, reports: &[ReachabilityRe
     groups.sort_by(|a, b| {
         (a.name(), &a.info.labels, &a.info.receiver.name).cmp(&(b.name(), &b.info.labels, &b.info.receiver.name))
     });
+
     let chosen = chosen.and_then(|id| snapshot.group(id)).or_else(|| groups.first().copied());
     let offered = groups.iter().take(GROUPS_MAX).map(|group| {
         let is_chosen = chosen.is_some_and(|chosen| chosen.id == group.id);
         (group.id.to_string(), group_summary(group), is_chosen)
     });
+
     let mut verdict = verdict(&cluster, &request.time);
     let differing = differing(&cluster, reports);
     let troubles = [foreign_note(&differing), failing_note(cx)];
     if verdict.class.is_empty() && troubles.iter().any(Option::is_some) {
-        (verdict.class, verdict.icon) = (" w", Icon("warn", "f warn"));
+        verdict.class = " w";
+        verdict.icon = Icon("warn", "f warn");
     } else if verdict.class.is_empty() && cluster.members.len() > 1 {
         verdict.texts.push(agreement(&cluster, reports));
     }
     verdict.texts.extend(troubles.into_iter().flatten().chain(mixed_note(&cluster)));
+
     let page = ClusterPage {
         layout: cx.layout(Tab::Cluster, "Cluster"),
         verdict,
@@ -120,7 +131,7 @@ fn failing_note(cx: &Context<'_>) -> Option<Html> {
     let receivers = count(cx.snapshot.failing.len(), "receiver", "receivers");
     let href = cx.request.to("status").done();
     (!cx.snapshot.failing.is_empty())
-        .then(|| Html(format!("<b>Notifications to <a href=\"{href}\">{receivers}</a> fail.</b>")))
+        .then(|| html!("<b>Notifications to <a href=\"{}\">{}</a> fail.</b>", href, receivers))
 }
 
 /// For a cluster without any trouble.
@@ -131,18 +142,17 @@ fn agreement(cluster: &ClusterStatus, reports: &[ReachabilityReport]) -> Html {
         0 => "Not every node says which configuration it has".to_owned(),
         behind => format!("At most {} on the way", count(behind, "change is", "changes are")),
     };
-    Html(format!("Notifications work. {state}."))
+    html!("Notifications work. {}.", state)
 }
 
 fn foreign_note(differing: &BTreeSet<&str>) -> Option<Html> {
-    let names: Vec<String> =
-        differing.iter().take(NAMED_MAX).map(|name| format!("<bdi>{}</bdi>", Shown(name))).collect();
+    let names: Vec<Html> = differing.iter().take(NAMED_MAX).map(|name| bdi(name)).collect();
     (!names.is_empty()).then(|| {
-        Html(format!(
-            "<b>The configuration differs from that of {}.</b> Until all have the same file, each node notifies only the \
-             alerts that are posted to it.",
-            names.join(", ")
-        ))
+        html!(
+            "<b>The configuration differs from that of {}.</b> Until all have the same file, each node \
+             notifies only the alerts that are posted to it.",
+            join(names, ", ")
+        )
     })
 }
 
@@ -163,49 +173,47 @@ fn group_summary(group: &Group) -> String {
 }
 
 fn order(integration: &IntegrationStatus, time: &LocalTime) -> Html {
-    let mut out = String::from("<ol class=\"order\">");
-    for (position, name) in integration.order.iter().enumerate() {
-        let holds = integration.holder.as_ref().filter(|(holder, _)| holder == name).map(|(_, phase)| match phase {
-            ClaimPhase::Asking => format!("<span class=\"tag info\">{}asks the others</span>", Icon("wait", "")),
-            ClaimPhase::Sending => {
-                format!("<span class=\"tag info\">{}holds the claim, sending</span>", Icon("in", ""))
-            }
-            ClaimPhase::Failing => format!("<span class=\"tag crit\">{}failed, tries again</span>", Icon("fail", "")),
-            ClaimPhase::None => String::new(),
-        });
-        out.push_str(&format!(
-            "<li><b>{}</b><span><bdi>{}</bdi> {}</span></li>",
-            position + 1,
-            Shown(name),
-            holds.unwrap_or_default()
-        ));
-    }
-    out.push_str("</ol>");
-    let mut parts: Vec<String> = Vec::new();
+    let nodes = integration.order.iter().map(|name| {
+        let claim = integration.holder.as_ref().filter(|(holder, _)| holder == name);
+        let doing = match claim.map(|(_, phase)| phase) {
+            Some(ClaimPhase::Asking) => tag("info", "wait", "asks the others"),
+            Some(ClaimPhase::Sending) => tag("info", "in", "holds the claim, sending"),
+            Some(ClaimPhase::Failing) => tag("crit", "fail", "failed, tries again"),
+            Some(ClaimPhase::None) | None => Html::default(),
+        };
+        (bdi(name), doing)
+    });
+
+    Html::render(&Order { nodes: nodes.collect(), state: delivery_state(integration, time) })
+}
+
+fn delivery_state(integration: &IntegrationStatus, time: &LocalTime) -> Html {
+    let mut parts: Vec<Html> = Vec::new();
     match &integration.delivery {
         Some(delivery) => {
             let doing = if delivery.is_running {
-                "this node is sending".to_owned()
+                html!("this node is sending")
             } else {
-                format!("not delivered since {}", time.clock(delivery.since))
+                html!("not delivered since {}", time.clock(delivery.since))
             };
             let error = delivery
                 .error
                 .as_ref()
-                .map(|error| format!(": {}", Shown(&cut(&plain_error(error), 120))))
+                .map(|error| html!(": {}", Shown(&cut(&plain_error(error), 120))))
                 .unwrap_or_default();
             let next = delivery
                 .next_try
-                .map(|next| format!("; this node checks again at {}", time.clock(next)))
+                .map(|next| html!("; this node checks again at {}", time.clock(next)))
                 .unwrap_or_default();
-            parts.push(format!("{doing}{error}{next}"));
+            parts.push(html!("{}{}{}", doing, error, next));
         }
-        None => parts.push("nothing is due now".to_owned()),
+        None => parts.push(html!("nothing is due now")),
     }
+
     if let Some((at, _)) = integration.last_notified {
-        parts.push(format!("last notified at {}", time.clock(at)));
+        parts.push(html!("last notified at {}", time.clock(at)));
     }
-    Html(format!("{out}<p class=\"two s\">{}.</p>", parts.join("; ")))
+    join(parts, "; ")
 }
 
 fn verdict(cluster: &ClusterStatus, time: &LocalTime) -> Verdict {
@@ -214,28 +222,23 @@ fn verdict(cluster: &ClusterStatus, time: &LocalTime) -> Verdict {
             class: "",
             icon: Icon("up", "good"),
             title: "One node, clustering is off.".into(),
-            texts: vec![Html(
+            texts: vec![html!(
                 "If this node stops, nobody is notified. For more, start a second one with <code>--cluster.peer</code>."
-                    .into(),
             )],
         };
     };
+
     let total = cluster.members.len() + cluster.absent.len();
     let down: Vec<&MemberStatus> = cluster.members.iter().filter(|member| member.state == "down").collect();
-    let names = |members: &[&MemberStatus]| {
-        members
-            .iter()
-            .take(NAMED_MAX)
-            .map(|member| format!("<b><bdi>{}</bdi></b>", Shown(&member.name)))
-            .collect::<Vec<_>>()
-            .join(", ")
-    };
     if !cluster.settled {
         return Verdict {
             class: " w",
             icon: Icon("wait", "warn"),
             title: format!("{} is catching up.", html::shown_text(name)),
-            texts: vec![Html("Alerts are shown; nothing is sent until state was exchanged with the nodes in reach, or the time for that is over.".into())],
+            texts: vec![html!(
+                "Alerts are shown; nothing is sent until state was exchanged with the nodes in reach, or the \
+                 time for that is over."
+            )],
         };
     }
     if total <= 1 {
@@ -243,15 +246,17 @@ fn verdict(cluster: &ClusterStatus, time: &LocalTime) -> Verdict {
             class: "",
             icon: Icon("up", "good"),
             title: "One node; it knows of no other.".into(),
-            texts: vec![Html("If this node stops, nobody is notified.".into())],
+            texts: vec![html!("If this node stops, nobody is notified.")],
         };
     }
+
     let alive = cluster.members.len() - down.len();
     let mut texts: Vec<Html> = cluster.absent.iter().take(NAMED_MAX).map(|peer| absence(peer, time)).collect();
     if alive == 1 {
-        let effect = "It sends all notifications itself. If the others still run, people are notified twice. Silences that \
-                      are made here are not known there yet.";
-        texts.push(Html(effect.into()));
+        texts.push(html!(
+            "It sends all notifications itself. If the others still run, people are notified twice. Silences that \
+             are made here are not known there yet."
+        ));
         return Verdict {
             class: " c",
             icon: Icon("fail", "crit"),
@@ -263,6 +268,7 @@ fn verdict(cluster: &ClusterStatus, time: &LocalTime) -> Verdict {
             texts,
         };
     }
+
     if alive == total {
         return Verdict {
             class: "",
@@ -271,15 +277,15 @@ fn verdict(cluster: &ClusterStatus, time: &LocalTime) -> Verdict {
             texts,
         };
     }
+
     if !down.is_empty() {
         let state =
             if down.len() == 1 { "does not answer. If it still runs" } else { "do not answer. If they still run" };
-        texts.push(Html(format!("{} {state}, people may be notified twice.", names(&down))));
+        let names = down.iter().take(NAMED_MAX).map(|member| html!("<b>{}</b>", bdi(&member.name)));
+        texts.push(html!("{} {}, people may be notified twice.", join(names, ", "), state));
     }
-    texts.push(Html(format!(
-        "Nothing is lost: silences and the log are on {}.",
-        count(alive, "live node", "live nodes")
-    )));
+    texts.push(html!("Nothing is lost: silences and the log are on {}.", count(alive, "live node", "live nodes")));
+
     Verdict {
         class: " w",
         icon: Icon("half", "warn"),
@@ -290,70 +296,67 @@ fn verdict(cluster: &ClusterStatus, time: &LocalTime) -> Verdict {
 
 fn absence(peer: &Absent, time: &LocalTime) -> Html {
     let left = peer.left.as_ref().map(|(name, ago)| {
-        format!("<b><bdi>{}</bdi></b> left at {} and ", Shown(name), time.clock(time.now - delta(*ago)))
+        html!("<b><bdi>{}</bdi></b> left at {} and ", Shown(name), time.clock(time.now - delta(*ago)))
     });
-    Html(format!(
+    html!(
         "{}{} does not answer. Start that node, or remove it from <code>--cluster.peer</code>.",
-        left.unwrap_or_default(),
-        peer.address
-    ))
+        left,
+        peer.address.to_string()
+    )
 }
 
 fn mixed_note(cluster: &ClusterStatus) -> Option<Html> {
     let alertmanagers = cluster.members.iter().filter(|member| member.program == Program::Alertmanager).count();
     (alertmanagers > 0).then(|| {
-        Html(format!(
-            "{} Alertmanager, which shares silences and the notification log but no alerts. A receiver that is slower \
-             than <code>--cluster.peer-timeout</code> is notified twice.",
+        html!(
+            "{} Alertmanager, which shares silences and the notification log but no alerts. A receiver that \
+             is slower than <code>--cluster.peer-timeout</code> is notified twice.",
             count(alertmanagers, "node runs", "nodes run")
-        ))
+        )
     })
 }
 
 fn node(member: &MemberStatus, time: &LocalTime) -> NodeView {
     let tag = match member.state {
-        "alive" => format!("<span class=\"tag good\">{}alive</span>", Icon("up", "")),
-        "suspect" => format!("<span class=\"tag warn\">{}does not answer, maybe down</span>", Icon("half", "")),
-        _ => format!("<span class=\"tag crit\">{}unreachable</span>", Icon("down", "")),
+        "alive" => tag("good", "up", "alive"),
+        "suspect" => tag("warn", "half", "does not answer, maybe down"),
+        _ => tag("crit", "down", "unreachable"),
     };
+
     let version = match member.program {
-        Program::Alertmanager => "not reported".to_owned(),
-        Program::Carillon if member.version.is_empty() => "not known yet".to_owned(),
-        Program::Carillon => Shown(&member.version).to_string(),
+        Program::Alertmanager => html!("not reported"),
+        Program::Carillon if member.version.is_empty() => html!("not known yet"),
+        Program::Carillon => Html::of(Shown(&member.version)),
     };
     let program = if member.program == Program::Carillon { "Carillon" } else { "Alertmanager" };
-    let of_others = |fact: Option<String>| fact.filter(|_| !member.is_self).map(Html);
+    let of_others = |fact: Option<Html>| if member.is_self { None } else { fact };
     let exchange = member.last_exchange.map_or_else(
-        || "not yet".to_owned(),
-        |ago| format!("{} ago, {}", span(delta(ago)), time.clock(time.now - delta(ago))),
+        || html!("not yet"),
+        |ago| html!("{} ago, {}", span(delta(ago)), time.clock(time.now - delta(ago))),
     );
+
     let facts = vec![
-        ("address", Some(Html(Shown(&member.address).to_string()))),
-        ("program", Some(Html(program.into()))),
-        ("version", Some(Html(if member.is_self { format!("{version}, this node") } else { version }))),
+        ("address", Some(Html::of(Shown(&member.address)))),
+        ("program", Some(Html::of(program))),
+        ("version", Some(if member.is_self { html!("{}, this node", version) } else { version })),
         ("clock", of_others(member.clock_offset.map(clock_offset))),
-        ("in sync", of_others(Some(sync_state(member)))),
+        ("in sync", of_others(Some(Html::of(sync_state(member))))),
         ("last exchange", of_others(Some(exchange))),
-        ("round trip", of_others(member.round_trip.map(round_trip))),
+        ("round trip", of_others(member.round_trip.map(round_trip).map(Html::of))),
     ];
+
     let position = match member.position {
         Some(0) => "first in the order".to_owned(),
         Some(n) => format!("number {} in the order", n + 1),
         None => "does not send now".to_owned(),
     };
-    NodeView {
-        name: Html(format!("<bdi>{}</bdi>", Shown(&member.name))),
-        position,
-        tag: Html(tag),
-        is_bad: member.state == "down",
-        facts,
-    }
+    NodeView { name: bdi(&member.name), position, tag, is_bad: member.state == "down", facts }
 }
 
-fn clock_offset(offset: TimeDelta) -> String {
+fn clock_offset(offset: TimeDelta) -> Html {
     let ms = offset.num_milliseconds();
-    let far = if ms.abs() >= 1_000 { " class=\"warn\"" } else { "" };
-    format!("<span{far}>{}{} ms</span>", if ms < 0 { "−" } else { "+" }, ms.abs())
+    let text = format!("{}{} ms", if ms < 0 { "−" } else { "+" }, ms.abs());
+    if ms.abs() >= 1_000 { html!("<span class=\"warn\">{}</span>", text) } else { html!("<span>{}</span>", text) }
 }
 
 fn sync_state(member: &MemberStatus) -> String {

@@ -9,7 +9,7 @@ use crate::{
     cluster::Program,
     web::{
         api::{ClusterStatus, ReachabilityReport, SeenPeer},
-        ui::html::{Html, Icon, Shown, count},
+        ui::html::{Html, Shown, bdi, count, html, tag},
     },
 };
 
@@ -60,30 +60,32 @@ impl Pair<'_> {
     }
 
     fn cell(self, has_tls: bool) -> Cell {
-        let dim = |class, words: &str| Cell { class, content: Html(format!("<span class=\"dim\">{words}</span>")) };
+        let dim = |class, words: &str| Cell { class, content: html!("<span class=\"dim\">{}</span>", words) };
         let peer = match self {
             Pair::Itself => return dim("self", "itself"),
             Pair::Unknown => return dim("meh", "does not know it"),
             Pair::Known(peer) => peer,
         };
+
         // The last measurement is stale for a node that is down.
         let is_up = peer.state != "down";
         let way = |works: Option<bool>, took: Option<Duration>, kind: &str| {
             let (class, icon, words) = match (works, took) {
-                (Some(true), Some(took)) if is_up => ("good", Icon("ok", ""), round_trip(took)),
-                (Some(true), None) if is_up => ("good", Icon("ok", ""), "answers".to_owned()),
-                (None, _) if is_up => ("", Icon("wait", ""), "not tried yet".to_owned()),
-                _ => ("crit", Icon("fail", ""), "no answer".to_owned()),
+                (Some(true), Some(took)) if is_up => ("good", "ok", round_trip(took)),
+                (Some(true), None) if is_up => ("good", "ok", "answers".to_owned()),
+                (None, _) if is_up => ("", "wait", "not tried yet".to_owned()),
+                _ => ("crit", "fail", "no answer".to_owned()),
             };
-            format!("<span class=\"tag {class}\">{icon}{kind} {words}</span>")
+            tag(class, icon, format!("{kind} {words}"))
         };
+
         let class = match (is_up, peer.udp, peer.tcp) {
             (false, ..) | (_, Some(false), Some(false)) => "bad",
             (_, Some(false), _) | (_, _, Some(false)) => "meh",
             _ => "",
         };
-        let udp = if has_tls { String::new() } else { way(peer.udp, peer.udp_took, "UDP") };
-        Cell { class, content: Html(udp + &way(peer.tcp, peer.tcp_took, "TCP")) }
+        let udp = if has_tls { Html::default() } else { way(peer.udp, peer.udp_took, "UDP") };
+        Cell { class, content: html!("{}{}", udp, way(peer.tcp, peer.tcp_took, "TCP")) }
     }
 }
 
@@ -131,11 +133,13 @@ impl Matrix {
             rows.insert(from);
             columns.insert(to);
         }
+
         let no_report = reports.0.iter().filter(|(_, sees)| sees.is_none()).map(|(name, _)| *name);
         rows.extend(no_report);
         if reports.0.len() < 2 {
             return Matrix::default();
         }
+
         let row = |name: &&str| {
             let sees = reports.0.get(name).copied().flatten();
             Row {
@@ -150,6 +154,7 @@ impl Matrix {
         if columns.is_empty() && rows.iter().all(|row| row.no_report.is_none()) {
             rows.clear();
         }
+
         Matrix {
             words: words(&reports, cluster, only_faults, columns.len()),
             columns: columns.iter().map(|name| bdi(name)).collect(),
@@ -159,13 +164,12 @@ impl Matrix {
     }
 }
 
-fn bdi(name: &str) -> Html {
-    Html(format!("<bdi>{}</bdi>", Shown(name)))
-}
-
 fn row_name(name: &str, cluster: &ClusterStatus) -> Html {
-    let own = if cluster.name.as_deref() == Some(name) { " <span class=\"dim\">this node</span>" } else { "" };
-    Html(format!("<bdi>{}</bdi>{own}", Shown(name)))
+    if cluster.name.as_deref() == Some(name) {
+        html!("{} <span class=\"dim\">this node</span>", bdi(name))
+    } else {
+        bdi(name)
+    }
 }
 
 fn is_alertmanager(name: &str, cluster: &ClusterStatus) -> bool {
@@ -189,12 +193,14 @@ fn words(reports: &Reports<'_>, cluster: &ClusterStatus, only_faults: bool, show
             Pair::Known(peer) => peer.state == "alive" && peer.udp == Some(true) && peer.tcp == Some(true),
             Pair::Unknown => false,
         });
+
     let mut words = match (no_report, is_healthy) {
         (0, true) if !cluster.absent.is_empty() => "The live nodes reach each other, by UDP and by TCP.".to_owned(),
         (0, true) => "Every node reaches every other, by UDP and by TCP.".to_owned(),
         (0, false) => "Each row is that node's own report.".to_owned(),
         (n, _) => format!("Each row is that node's own report; {} not answer.", count(n, "node did", "nodes did")),
     };
+
     if only_faults && shown < reports.0.len() {
         let healthy = reports.0.len() - shown;
         words +=
@@ -206,35 +212,54 @@ fn words(reports: &Reports<'_>, cluster: &ClusterStatus, only_faults: bool, show
 fn advice(reports: &Reports<'_>, cluster: &ClusterStatus) -> Vec<Html> {
     let address = |name: &str| {
         let member = cluster.members.iter().find(|member| member.name == name);
-        member.map_or_else(|| Shown(name).to_string(), |member| Shown(&member.address).to_string())
+        member.map_or_else(|| Html::of(Shown(name)), |member| Html::of(Shown(&member.address)))
     };
     let is_seen_here = |name: &str| {
         cluster.members.iter().any(|member| member.name == name && (member.is_self || member.state == "alive"))
     };
+
     let mut all = Vec::new();
     for (from, to, pair) in reports.pairs() {
         let Pair::Known(peer) = pair else { continue };
         let a = bdi(from);
         let b = bdi(to);
+
         if peer.state == "down" {
             // A node that is down for all is already in the page's headline.
             if is_seen_here(to) && is_seen_here(from) && cluster.name.as_deref() != Some(from) {
-                all.push(Html(format!(
-                    "<b>{a} cannot reach {b}</b>, which is alive as seen from here. Check the network from {} to {}.",
+                all.push(html!(
+                    "<b>{} cannot reach {}</b>, which is alive as seen from here. Check the network from {} to {}.",
+                    a,
+                    b,
                     address(from),
                     address(to)
-                )));
+                ));
             }
         } else if peer.tcp == Some(false) {
-            all.push(Html(format!("<b>TCP from {a} to {b} is not answered.</b> Large changes cannot travel this way. Check the firewall for TCP from {} to {}.", address(from), address(to))));
+            all.push(html!(
+                "<b>TCP from {} to {} is not answered.</b> Large changes cannot travel this way. Check the \
+                 firewall for TCP from {} to {}.",
+                a,
+                b,
+                address(from),
+                address(to)
+            ));
         } else if peer.udp == Some(false) {
-            all.push(Html(format!("<b>UDP from {a} to {b} is not answered.</b> TCP works, so only speed suffers. Check the firewall for UDP from {} to {}.", address(from), address(to))));
+            all.push(html!(
+                "<b>UDP from {} to {} is not answered.</b> TCP works, so only speed suffers. Check the firewall \
+                 for UDP from {} to {}.",
+                a,
+                b,
+                address(from),
+                address(to)
+            ));
         }
     }
+
     if all.len() > ADVICE_MAX {
         let rest = all.len() - ADVICE_MAX;
         all.truncate(ADVICE_MAX);
-        all.push(Html(format!("The same or worse holds for {}.", count(rest, "more pair", "more pairs"))));
+        all.push(html!("The same or worse holds for {}.", count(rest, "more pair", "more pairs")));
     }
     all
 }
@@ -282,9 +307,11 @@ mod tests {
     /// The rows as text, without tags.
     fn text(matrix: &Matrix) -> Vec<String> {
         let plain = |html: &Html| {
-            let parts = html.0.split('<').map(|part| part.rsplit('>').next().unwrap_or_default());
+            let markup = html.to_string();
+            let parts = markup.split('<').map(|part| part.rsplit('>').next().unwrap_or_default());
             parts.filter(|part| !part.trim().is_empty()).collect::<Vec<_>>().join(", ")
         };
+
         let head = format!("| {}", matrix.columns.iter().map(plain).collect::<Vec<_>>().join(" | "));
         let row = |row: &Row| {
             let cells = row.cells.iter().map(|cell| format!("{}:{}", cell.class, plain(&cell.content)));
@@ -300,6 +327,7 @@ mod tests {
         let all: Vec<ReachabilityReport> = nodes
             .map(|node| report(node, Some(nodes.iter().filter(|to| **to != node).map(|to| healthy(to)).collect())))
             .into();
+
         let matrix = Matrix::of(&all, &cluster(&nodes.map(|node| (node, "alive"))), false);
         assert_eq!(
             text(&matrix),
@@ -320,6 +348,7 @@ mod tests {
         let near = SeenPeer { udp_took: ms(417), tcp_took: ms(12_600), ..healthy("b") };
         let gone = SeenPeer { udp_took: ms(417), tcp_took: ms(417), ..peer("c", "down", Some(true), Some(true)) };
         let all = [report("a", Some(vec![near, gone])), report("b", None), report("c", None)];
+
         let matrix = Matrix::of(&all, &cluster(&[("a", "alive"), ("b", "alive"), ("c", "down")]), false);
         assert_eq!(
             text(&matrix)[1],
@@ -334,6 +363,7 @@ mod tests {
             report("b", None),
             report("c", None),
         ];
+
         let matrix = Matrix::of(&all, &cluster(&[("a", "alive"), ("b", "alive"), ("c", "down")]), false);
         assert_eq!(
             text(&matrix),
@@ -354,6 +384,7 @@ mod tests {
             report("bb", Some(vec![healthy("a"), peer("ccc", "alive", Some(false), Some(true))])),
             report("ccc", Some(vec![healthy("a"), peer("bb", "down", None, None), healthy("<d>")])),
         ];
+
         let matrix = Matrix::of(&all, &cluster(&[("a", "alive"), ("bb", "alive"), ("ccc", "alive")]), false);
         assert_eq!(
             text(&matrix),
@@ -365,7 +396,9 @@ mod tests {
                 "ccc | :UDP answers, TCP answers | :UDP answers, TCP answers | bad:UDP no answer, TCP no answer | self:itself"
             ]
         );
-        let advice: Vec<&str> = matrix.advice.iter().map(|text| text.0.split("</b>").next().unwrap()).collect();
+
+        let texts: Vec<String> = matrix.advice.iter().map(Html::to_string).collect();
+        let advice: Vec<&str> = texts.iter().map(|text| text.split("</b>").next().unwrap()).collect();
         assert_eq!(
             advice,
             [
@@ -373,7 +406,7 @@ mod tests {
                 "<b><bdi>ccc</bdi> cannot reach <bdi>bb</bdi>"
             ]
         );
-        assert!(matrix.advice[0].0.ends_with("from 10.0.0.2:9094 to 10.0.0.3:9094."));
+        assert!(texts[0].ends_with("from 10.0.0.2:9094 to 10.0.0.3:9094."));
     }
 
     #[test]
@@ -386,10 +419,12 @@ mod tests {
             };
             report(&names[from], Some((0..9).filter(|to| *to != from).map(peer).collect()))
         };
+
         let all: Vec<ReachabilityReport> = (0..9).map(|from| report_of(from, true)).collect();
         let matrix = Matrix::of(&all, &ClusterStatus::default(), true);
         assert_eq!(text(&matrix), ["| n5", "n3 | meh:UDP no answer, TCP answers"]);
         assert!(matrix.words.ends_with("8 nodes are reached by everybody who answered, and left out."));
+
         let all: Vec<ReachabilityReport> = (0..9).map(|from| report_of(from, false)).collect();
         let matrix = Matrix::of(&all, &ClusterStatus::default(), true);
         assert_eq!((matrix.rows.len(), matrix.columns.len(), matrix.advice.len()), (0, 0, 0));
@@ -403,8 +438,9 @@ mod tests {
                 report(from, Some(others.map(|to| peer(to, "alive", Some(false), Some(true))).collect()))
             })
             .into();
+
         let matrix = Matrix::of(&all, &ClusterStatus::default(), false);
         assert_eq!(matrix.advice.len(), ADVICE_MAX + 1);
-        assert_eq!(matrix.advice[ADVICE_MAX].0, "The same or worse holds for 6 more pairs.");
+        assert_eq!(matrix.advice[ADVICE_MAX].to_string(), "The same or worse holds for 6 more pairs.");
     }
 }

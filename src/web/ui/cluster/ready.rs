@@ -1,11 +1,12 @@
 //! The readiness and discovery settings on the Cluster page, for diagnosing a node that finds no peers. Pure.
 
 use crate::{
-    base::clock::{Time, delta},
+    base::clock::Time,
     web::{
         api::{ClusterSetup, ClusterStatus},
         ui::{
-            html::{Html, Icon, Shown, count},
+            html::{Html, Shown, bdi, count, html, join, tag},
+            shared::waits::settles_by,
             times::LocalTime,
         },
     },
@@ -25,86 +26,81 @@ pub fn readiness(
     if let Some(name) = &cluster.name {
         let setup = &cluster.setup;
         facts.extend([
-            ("name", Html(format!("<bdi>{}</bdi>", Shown(name)))),
+            ("name", bdi(name)),
             ("cluster id", identity(setup)),
             ("discovery", discovery(setup)),
             ("rejected packets", rejected_packets(setup)),
         ]);
     }
-    facts.push(("up since", Html(format!("{}, {}", time.clock(started_at), time.ago(started_at)))));
+
+    facts.push(("up since", html!("{}, {}", time.clock(started_at), time.ago(started_at))));
     let disk = if store_is_degraded {
-        tag("crit", "fail", "refuses writes") + " silences are in effect, but would not survive a restart"
+        html!("{} silences are in effect, but would not survive a restart", tag("crit", "fail", "refuses writes"))
     } else {
         tag("good", "ok", "writable")
     };
-    facts.push(("disk", Html(disk)));
+    facts.push(("disk", disk));
     facts
 }
 
-fn tag(class: &str, icon: &'static str, words: &str) -> String {
-    format!("<span class=\"tag {class}\">{}{words}</span>", Icon(icon, ""))
-}
-
 fn state(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> Html {
-    let ready = tag("good", "ok", "ready") + " the configuration is loaded";
-    Html(match (&cluster.name, cluster.settled) {
+    let ready = html!("{} the configuration is loaded", tag("good", "ok", "ready"));
+    match (&cluster.name, cluster.settled) {
         (None, _) => ready,
-        (Some(_), true) => ready + ", and state was exchanged with every node in reach",
-        (Some(_), false) => {
-            tag("warn", "wait", "not ready")
-                + " state has not been exchanged with every node in reach; nothing is sent until then"
-                + &settles_by(cluster, time, started_at)
-        }
-    })
-}
-
-/// `, or until 04:01:00 at the latest`. Empty after that time, which happens when a paused node settles again.
-pub fn settles_by(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> String {
-    let by = started_at + delta(cluster.setup.settle_timeout);
-    if by > time.now { format!(", or until {} at the latest", time.clock(by)) } else { String::new() }
+        (Some(_), true) => html!("{}, and state was exchanged with every node in reach", ready),
+        (Some(_), false) => html!(
+            "{} state has not been exchanged with every node in reach; nothing is sent until then{}",
+            tag("warn", "wait", "not ready"),
+            settles_by(cluster, time, started_at)
+        ),
+    }
 }
 
 /// What makes two nodes members of one cluster.
 fn identity(setup: &ClusterSetup) -> Html {
     let label = if setup.label.is_empty() {
-        "no label".to_owned()
+        html!("no label")
     } else {
-        format!("label <span class=\"m\"><bdi>{}</bdi></span>", Shown(&setup.label))
+        html!("label <span class=\"m\"><bdi>{}</bdi></span>", Shown(&setup.label))
     };
+
     let protection = match (setup.is_sealed, setup.has_tls) {
-        (true, true) => "packets are sealed by a secret, and go by TLS",
-        (true, false) => "packets are sealed by a secret",
-        (false, true) => "packets go by TLS",
+        (true, true) => html!("packets are sealed by a secret, and go by TLS"),
+        (true, false) => html!("packets are sealed by a secret"),
+        (false, true) => html!("packets go by TLS"),
         (false, false) => {
-            "packets are not sealed: keep the port away from others, or use <code>--cluster.secret-file</code>"
+            html!("packets are not sealed: keep the port away from others, or use <code>--cluster.secret-file</code>")
         }
     };
-    Html(format!("{label}; {protection}"))
+    html!("{}; {}", label, protection)
 }
 
 fn discovery(setup: &ClusterSetup) -> Html {
     if setup.peers == 0 {
-        return Html("no peer is configured: others have to name this node".to_owned());
+        return html!("no peer is configured: others have to name this node");
     }
-    let mut parts: Vec<String> = Vec::new();
+
+    let mut parts: Vec<Html> = Vec::new();
     for name in setup.names.iter().take(NAMES_MAX) {
-        let host = format!("<span class=\"m\"><bdi>{}</bdi></span>", Shown(&name.host));
+        let host = html!("<span class=\"m\"><bdi>{}</bdi></span>", Shown(&name.host));
         let addresses = count(name.addresses, "address", "addresses");
         parts.push(match (name.is_failing, name.addresses) {
-            (false, 0) => format!("{host}: {}", tag("warn", "warn", "has no address")),
-            (false, _) => format!("{host}: {addresses}"),
-            (true, 0) => format!("{host}: {}", tag("crit", "fail", "does not resolve")),
-            (true, _) => format!("{host}: {}; {addresses} of before", tag("warn", "warn", "does not resolve now")),
+            (false, 0) => html!("{}: {}", host, tag("warn", "warn", "has no address")),
+            (false, _) => html!("{}: {}", host, addresses),
+            (true, 0) => html!("{}: {}", host, tag("crit", "fail", "does not resolve")),
+            (true, _) => html!("{}: {}; {} of before", host, tag("warn", "warn", "does not resolve now"), addresses),
         });
     }
+
     if setup.names.len() > NAMES_MAX {
-        parts.push(count(setup.names.len() - NAMES_MAX, "more name", "more names"));
+        parts.push(Html::of(count(setup.names.len() - NAMES_MAX, "more name", "more names")));
     }
+
     let fixed = setup.peers.saturating_sub(setup.names.len());
     if fixed > 0 {
-        parts.push(count(fixed, "peer by its address", "peers by their addresses"));
+        parts.push(Html::of(count(fixed, "peer by its address", "peers by their addresses")));
     }
-    Html(parts.join("; "))
+    join(parts, "; ")
 }
 
 /// Rejected packets by reason, each with the flag to check.
@@ -113,18 +109,19 @@ fn rejected_packets(setup: &ClusterSetup) -> Html {
     let words = refused.map(|(reason, n)| {
         let n = count(usize::try_from(*n).unwrap_or(usize::MAX), "packet", "packets");
         match *reason {
-            "seal" => format!("{n} under another secret (<code>--cluster.secret-file</code>)"),
-            "label" => format!("{n} of another cluster (<code>--cluster.label</code>)"),
-            "tls" => format!("{n} with another <code>--cluster.tls-config</code>"),
-            "version" => format!("{n} of a release that is too old or too new"),
-            _ => format!("{n} of no node: an Alertmanager, or a port scan"),
+            "seal" => html!("{} under another secret (<code>--cluster.secret-file</code>)", n),
+            "label" => html!("{} of another cluster (<code>--cluster.label</code>)", n),
+            "tls" => html!("{} with another <code>--cluster.tls-config</code>", n),
+            "version" => html!("{} of a release that is too old or too new", n),
+            _ => html!("{} of no node: an Alertmanager, or a port scan", n),
         }
     });
-    let words: Vec<String> = words.collect();
+
+    let words: Vec<Html> = words.collect();
     if words.is_empty() {
-        return Html("none was refused since the start".to_owned());
+        return html!("none was refused since the start");
     }
-    Html(format!("{} {}", tag("warn", "warn", "refused since the start:"), words.join("; ")))
+    html!("{} {}", tag("warn", "warn", "refused since the start:"), join(words, "; "))
 }
 
 #[cfg(test)]
@@ -140,8 +137,9 @@ mod tests {
         let at = |seconds| Time::from_timestamp(START + seconds, 0).unwrap();
         let cluster = ClusterStatus { name: Some("<a>".into()), settled, setup, ..ClusterStatus::default() };
         let facts = readiness(&cluster, &LocalTime::new(at(seconds_up), None), at(0), false);
+
         let plain = |html: &Html| -> String {
-            html.0.split('<').map(|part| part.rsplit('>').next().unwrap_or_default()).collect()
+            html.to_string().split('<').map(|part| part.rsplit('>').next().unwrap_or_default()).collect()
         };
         facts.iter().map(|(name, html)| (*name, plain(html))).collect()
     }
@@ -161,6 +159,7 @@ mod tests {
             strangers: vec![("foreign", 1), ("label", 0), ("seal", 12_000)],
             ..ClusterSetup::default()
         };
+
         let facts = facts(true, setup, 60);
         assert_eq!(fact(&facts, "name"), "&lt;a&gt;");
         assert_eq!(fact(&facts, "cluster id"), "label pay-eu; packets are sealed by a secret");

@@ -5,11 +5,8 @@ use std::sync::Arc;
 use chrono::{TimeDelta, Weekday};
 
 use super::{
-    group_scopes::GroupScopes,
-    lines::Lines,
     preview::{Preview, Times},
     repeat::{self, Repeat},
-    selection::{self, SELECTED_MAX, Scope},
     untouched,
 };
 use crate::{
@@ -19,10 +16,16 @@ use crate::{
     pipeline::dispatch::Dispatcher,
     state::silence::{ACK_PREFIX, Draft, Schedule, Silence, State},
     web::ui::{
-        alerts::rows::alert_summary,
+        address::{Pairs, escaped},
+        changes::{
+            group_scopes::GroupScopes,
+            lines::Lines,
+            selection::{self, SELECTED_MAX, Scope},
+        },
         context::Context,
-        html::{self, Html, Shown},
-        request::{PageRequest, Pairs, escaped},
+        html::{self, Html, Shown, html},
+        request::PageRequest,
+        shared::naming::alert_summary,
         snapshot::{ShownAlert, Snapshot},
         times::LocalTime,
     },
@@ -82,6 +85,7 @@ impl Form {
         let is_length =
             |text: &str| matches!(text, "morning" | "monday") || LENGTHS.iter().any(|known| known.0 == text);
         let annotations = pairs.all("an").zip(pairs.all("av")).map(|(name, value)| (name.to_owned(), value.to_owned()));
+
         Form {
             lines: Lines::read(pairs),
             each: selection::fingerprints(pairs.all("each")),
@@ -113,6 +117,7 @@ impl Form {
             annotations: Vec::new(),
             sure: false,
         };
+
         if let Some(length) = request.query.text("for").and_then(|text| parse_prometheus_duration(text).ok()) {
             form.set_end(&request.time, request.time.now + delta(length).min(SILENCE_MAX));
             if let Some((value, ..)) =
@@ -135,6 +140,7 @@ impl Form {
             }
             return Form { scopes: group.scopes, lead: group.lead, ..form };
         }
+
         let ids = selection::fingerprints(request.query.all("from").chain(request.query.all("pick")));
         let selected: Vec<&ShownAlert> = ids.iter().filter_map(|id| snapshot.find(*id)).collect();
         let source = match *selected {
@@ -142,21 +148,24 @@ impl Form {
                 (form.lines, form.lead) = Lines::from_query(cx);
                 return form;
             }
-            [alert] => format!("<b><bdi>{}</bdi></b>", Shown(&alert_summary(alert.labels()))),
-            _ => format!("{} selected alerts", selected.len()),
+            [alert] => html!("<b><bdi>{}</bdi></b>", Shown(&alert_summary(alert.labels()))),
+            _ => html!("{} selected alerts", selected.len()),
         };
+
         let (scopes, lines) = selection::scopes(cx, &selected);
         form.scopes = scopes;
         match lines {
             Some(lines) => {
-                (form.lines, form.lead) = (lines, Html(format!("From {source}. Untick a line to silence more.")))
+                form.lines = lines;
+                form.lead = html!("From {}. Untick a line to silence more.", source);
             }
             None => form.each = selected.iter().map(|alert| alert.entry.fingerprint()).collect(),
         }
+
         if request.query.all("pick").count() > SELECTED_MAX {
             let text =
                 format!("Only the first {SELECTED_MAX} selected alerts are silenced. For more, silence their group.");
-            form.lead = Html(format!("<b class=\"crit\">{text}</b>"));
+            form.lead = html!("<b class=\"crit\">{}</b>", text);
         }
         form
     }
@@ -177,11 +186,13 @@ impl Form {
         if self.each.len() == before {
             return None;
         }
+
         if self.each.is_empty() {
             self.lines = Lines::blank();
         }
+
         let resolved = html::count(before - self.each.len(), "selected alert has", "selected alerts have");
-        Some(Html(format!("<b>{resolved} resolved</b> and will not be silenced. Check the form and send it again.")))
+        Some(html!("<b>{} resolved</b> and will not be silenced. Check the form and send it again.", resolved))
     }
 
     /// Also records each line's effect or error.
@@ -201,24 +212,27 @@ impl Form {
         let source = subject.source();
         let (times, _) = self.times(cx, subject);
         let comment = self.full_comment(subject, times.schedule);
+
         let mut errors = Vec::from_iter(self.drop_resolved(cx.snapshot));
         if self.comment.trim().is_empty() && self.repeat != Repeat::Unchanged {
-            errors.push(Html("<b>A comment is missing.</b> Say why, and where to read more.".to_owned()));
+            errors.push(html!("<b>A comment is missing.</b> Say why, and where to read more."));
         }
         if self.lines.is_blank() {
-            errors.push(Html("<b>The labels are missing.</b> Say what to silence.".to_owned()));
+            errors.push(html!("<b>The labels are missing.</b> Say what to silence."));
         }
         if self.author.trim().is_empty() {
-            errors.push(Html("<b>An author is missing.</b> Who is to be asked about this?".to_owned()));
+            errors.push(html!("<b>An author is missing.</b> Who is to be asked about this?"));
         }
+
         let preview = self.preview(cx, dispatcher, subject);
         errors.extend(preview.blocks);
         if !errors.is_empty() || self.lines.errors().next().is_some() {
             return Err(errors);
         }
         if preview.is_wide && !self.sure {
-            return Err(vec![Html("<b>This silences everything.</b> If that is meant, say so below.".to_owned())]);
+            return Err(vec![html!("<b>This silences everything.</b> If that is meant, say so below.")]);
         }
+
         Ok(Draft {
             id: subject.silence().map(|old| old.id.to_string()),
             matchers: self.lines.matchers(),
@@ -248,6 +262,7 @@ impl Form {
             minutes,
             end: time.field(time.now + TimeDelta::minutes(minutes)),
         }));
+
         let morning = time.next(8, None);
         let monday = time.next(8, Some(Weekday::Mon));
         let mut mornings = vec![("morning", morning), ("monday", monday)];
@@ -260,6 +275,7 @@ impl Form {
             minutes: 0,
             end: time.field(at),
         }));
+
         lengths.push(Length { value: "x", text: "exact".to_owned(), minutes: 0, end: String::new() });
         lengths
     }
@@ -282,6 +298,7 @@ impl Form {
             annotations: silence.annotations.iter().map(|(name, value)| (name.clone(), value.clone())).collect(),
             ..Form::new(request, Lines::of_matchers(silence.matchers().unwrap_or_default()))
         };
+
         let extended = request.query.text("extend").and_then(|text| parse_prometheus_duration(text).ok());
         match (state, extended) {
             (State::Expired, _) => form.set_end(
@@ -291,6 +308,7 @@ impl Form {
             (_, Some(by)) => form.set_end(time, silence.ends_at + delta(by).min(SILENCE_MAX)),
             (_, None) => form.set_end(time, silence.ends_at),
         }
+
         if state == State::Expired
             && request.user.name.is_none()
             && let Some(author) = &request.author
@@ -316,8 +334,8 @@ impl Form {
             }
             _ if self.starts.trim().is_empty() => Ok(None),
             _ => match time.read_field(&self.starts) {
-                Some(at) => Ok(Some(at).filter(|at| *at > time.now)),
-                None => Err(Html("The start is no time; leave it empty for now.".to_owned())),
+                Some(at) => Ok((at > time.now).then_some(at)),
+                None => Err(html!("The start is no time; leave it empty for now.")),
             },
         }
     }
@@ -331,12 +349,12 @@ impl Form {
             "monday" => return Ok(time.next(8, Some(Weekday::Mon))),
             _ => {}
         }
+
         // A field has no seconds: an end that was not touched stays as it is.
         if let Some(old) = subject.filter(|old| self.ends == time.field(old.ends_at)) {
             return Ok(old.ends_at);
         }
-        time.read_field(&self.ends)
-            .ok_or_else(|| Html("The end is no time. It is written like 2026-11-22 05:58.".to_owned()))
+        time.read_field(&self.ends).ok_or_else(|| html!("The end is no time. It is written like 2026-11-22 05:58."))
     }
 
     /// The times that the silence would get, as far as they are valid, and what is wrong with them.
@@ -346,25 +364,29 @@ impl Form {
         let mut errors = Vec::new();
         let start = self.start(time, old).map_err(|error| errors.push(error)).unwrap_or_default();
         let end = self.end(time, start, old).map_err(|error| errors.push(error)).ok();
+
         let comment = self.comment.trim();
         let is_acknowledgement = cx.snapshot.may_acknowledge && comment.starts_with(ACK_PREFIX);
         let mut times = Times { start, end, schedule: None, is_acknowledgement };
         let Some(end) = end else { return (times, errors) };
+
         let schedule = match Schedule::parse(comment) {
-            _ if end <= time.now => Err(Html(format!("<b>It would end in the past</b>, {}.", time.clock(end)))),
-            _ if start.is_some_and(|start| start >= end) => {
-                Err(Html("<b>It would end before it begins.</b>".to_owned()))
-            }
+            _ if end <= time.now => Err(html!("<b>It would end in the past</b>, {}.", time.clock(end))),
+            _ if start.is_some_and(|start| start >= end) => Err(html!("<b>It would end before it begins.</b>")),
             // A schedule that is typed into the comment takes precedence.
             Ok(Some((typed, _))) => Ok(Some(typed)),
             Ok(None) => self.repeat.schedule(time, (start.unwrap_or(time.now), end), subject.schedule()),
             Err(error) => Err(repeat::invalid(&error)),
         };
-        times.schedule = schedule.map_err(|error| errors.push(error)).unwrap_or_default();
+        match schedule {
+            Ok(schedule) => times.schedule = schedule,
+            Err(error) => errors.push(error),
+        }
+
         // A new schedule sets the times. With an unchanged one, the fields move the next window.
         let new = times.schedule.filter(|schedule| old.is_none() || Some(*schedule) != subject.schedule());
         if let Some(window) = new.and_then(|schedule| schedule.window_at(time.now)) {
-            times.start = Some(window.starts_at).filter(|start| *start > time.now);
+            times.start = (window.starts_at > time.now).then_some(window.starts_at);
             times.end = Some(window.ends_at);
         }
         (times, errors)

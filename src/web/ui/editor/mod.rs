@@ -2,13 +2,11 @@
 //!
 //! The form works without the script. After an error it is shown again with everything that was typed.
 
-pub(super) mod editor_form;
-pub(super) mod group_scopes;
-pub(super) mod lines;
-pub(super) mod preview;
-pub(super) mod repeat;
-pub(super) mod selection;
-pub(super) mod untouched;
+mod editor_form;
+mod preview;
+mod repeat;
+pub(super) mod undo;
+mod untouched;
 
 use std::sync::Arc;
 
@@ -21,14 +19,15 @@ use self::{
     repeat::Repeat,
 };
 use super::{
-    context::Context,
-    html::{self, Html},
-    layout::{Layout, Tab},
-    response::{render, see_other},
-    silences::{
+    changes::{
         done::{self, Change},
         saving::{self, refusal, stale_form},
+        selection,
     },
+    context::Context,
+    html::{self, Html, html, push_html},
+    layout::{Layout, Tab},
+    response::{render, see_other},
     snapshot::ShownAlert,
 };
 use crate::{
@@ -71,6 +70,7 @@ fn subject(silences: &Silences, id: Option<&str>) -> Option<Subject> {
     let id = percent_encoding::percent_decode_str(id).decode_utf8_lossy();
     let (silence, state) = silences.get(&id)?;
     silence.matchers()?;
+
     Some(if state == State::Expired { Subject::Again(silence) } else { Subject::Edit(silence, state) })
 }
 
@@ -81,9 +81,10 @@ pub fn page(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher, id: 
         return cx.not_found("There is no silence of this id that can be edited.");
     };
     if !request.may_write() {
-        let text = "You may read. To silence, sign in with a login that may.";
-        return saving::refused(cx, (StatusCode::FORBIDDEN, Html(text.to_owned())));
+        let text = html!("You may read. To silence, sign in with a login that may.");
+        return saving::refused(cx, (StatusCode::FORBIDDEN, text));
     }
+
     // Without a script the preview is the same page with the form in its URL.
     let form = match &subject {
         _ if request.query.has("n") || request.query.has("each") => Form::read(&request.query, request),
@@ -110,13 +111,17 @@ fn form_page(
     let time = &request.time;
     let preview = form.preview(cx, dispatcher, subject);
     errors.extend(form.lines.errors());
+
     let (title, button) = subject.words();
     form.fill_in_end(time, subject);
-    if let Some(old) = subject.silence().filter(|_| request.user.name.is_some()) {
+    if let Some(old) = subject.silence()
+        && request.user.name.is_some()
+    {
         form.author = old.created_by.to_string();
     }
     let starts_fixed =
         subject.silence().filter(|old| old.starts_at <= time.now).map(|old| Html::of(time.clock(old.starts_at)));
+
     let page = EditorPage {
         layout: cx.layout(Tab::Silences, title),
         title,
@@ -167,12 +172,14 @@ pub async fn save(
     if !trusted {
         return form_page(cx, dispatcher, &subject, form, vec![stale_form()], StatusCode::FORBIDDEN);
     }
+
     let draft = match form.draft(cx, dispatcher, &subject) {
         Ok(draft) => draft,
         Err(errors) => {
             return form_page(cx, dispatcher, &subject, form, errors, StatusCode::UNPROCESSABLE_ENTITY);
         }
     };
+
     let selected = form.each.len();
     let author = draft.created_by.clone();
     let saved = if form.each.is_empty() {
@@ -180,6 +187,7 @@ pub async fn save(
     } else {
         save_each(cx, silences, &draft, &mut form.each).await
     };
+
     match saved {
         Ok(ids) => {
             let change = if subject.silence().is_some() { Change::Edited } else { Change::Created };
@@ -193,7 +201,7 @@ pub async fn save(
         Err(error) => {
             let (status, mut words) = refusal(&error);
             if form.each.len() < selected {
-                words.0 += &format!(" Saved: {} of {selected}. The form has the rest.", selected - form.each.len());
+                push_html!(words, " Saved: {} of {}. The form has the rest.", selected - form.each.len(), selected);
             }
             form_page(cx, dispatcher, &subject, form, vec![words], status)
         }
@@ -209,6 +217,7 @@ async fn save_each(
 ) -> Result<Vec<SilenceId>, SetError> {
     let selected: Vec<&ShownAlert> = alerts.iter().filter_map(|id| cx.snapshot.find(*id)).collect();
     selection::check_rights(&cx.request.user, &selected)?;
+
     let mut created = Vec::new();
     while let Some(id) = alerts.last() {
         let lines = cx.snapshot.find(*id).and_then(|alert| selection::allowed_exact_lines(cx, &[alert]));

@@ -2,23 +2,22 @@
 
 use std::collections::BTreeSet;
 
-use super::lines::{Line, Lines};
 use crate::{
     alert::{
         Labels,
-        matcher::{MatchOp, Matcher},
+        matcher::{MatchOp, Matcher, ParseMode},
     },
     base::clock::Time,
     pipeline::dispatch::Dispatcher,
     state::silence::{self, Schedule, SilenceId, Window},
     web::ui::{
-        alerts::{receivers, rows::silence_summary},
+        address::escaped,
+        changes::lines::{Line, Lines},
         context::Context,
-        distinct,
-        html::{self, Breakable, Html, Plain, Shown, count, number},
-        request::{PageRequest, escaped},
+        html::{Breakable, Html, Shown, count, cut, html, join, label, number},
+        request::PageRequest,
         severities::Severity,
-        silences::forecast::Forecast,
+        shared::{distinct, forecast::Forecast, receivers, silence_text::silence_summary},
         snapshot::{ShownAlert, Snapshot},
     },
 };
@@ -76,55 +75,30 @@ impl Preview {
         own: Option<&SilenceId>,
     ) -> Self {
         let Context { request, snapshot, mode, .. } = *cx;
-        let compiled: Vec<Option<Matcher>> = lines
-            .0
-            .iter_mut()
-            .map(|line| match line.compile(mode) {
-                Ok(matcher) => Some(matcher),
-                Err(error) => {
-                    line.error = Some(error);
-                    None
-                }
-            })
-            .collect();
+        let compiled = compile(lines, mode);
+
         let mut preview = Preview::default();
         preview.describe_times(request, times);
         if lines.is_blank() {
             preview.headline = "No labels yet".to_owned();
             return preview;
         }
+
         let chosen = lines.chosen().count();
         if lines.errors().next().is_some() || chosen == 0 {
             preview.headline =
                 if chosen == 0 { "No line is ticked".to_owned() } else { "A line cannot be read".to_owned() };
             preview.warnings.extend(lines.errors());
             if chosen == 0 {
-                preview.blocks.push(Html("<b>No line is ticked.</b> Tick at least one.".to_owned()));
+                preview.blocks.push(html!("<b>No line is ticked.</b> Tick at least one."));
             }
             return preview;
         }
+
         let on: Vec<bool> = lines.0.iter().map(|line| line.on).collect();
-        // A silence for selected alerts needs all its lines, to keep later alerts out.
-        let is_exact = lines.chosen().any(Line::limits_label_names);
         let tally = Tally::of(snapshot, &on, &compiled);
-        for (index, line) in lines.0.iter_mut().enumerate() {
-            let n = tally.matching.len();
-            let k = tally.by_line.get(index).copied().unwrap_or_default();
-            line.effect = match (line.on, &line.error) {
-                (_, Some(_)) => String::new(),
-                (true, _) if request.user.rights.depend_on(&line.name) => "your rights need it".to_owned(),
-                (true, _) if k == 0 => {
-                    if n > 0 && chosen > 1 && !is_exact {
-                        "not needed now".to_owned()
-                    } else {
-                        String::new()
-                    }
-                }
-                (true, _) => format!("would be {} without it", number(n + k)),
-                (false, _) if k == n => "no difference".to_owned(),
-                (false, _) => format!("narrows to {}", number(k)),
-            };
-        }
+        tally.record_effects(request, lines);
+
         preview.effects = lines.0.iter().map(|line| line.effect.clone()).collect();
         preview.count(snapshot, request, &tally, own);
         preview.predict(cx, dispatcher, &tally, times, own);
@@ -149,12 +123,14 @@ impl Preview {
         } else {
             format!("Silences {} now", count(n, "alert", "alerts"))
         };
+
         let mut by_rank = [0usize; 4];
         for alert in &tally.matching {
             if let Some(slot) = by_rank.get_mut(usize::from(alert.severity.rank())) {
                 *slot += 1;
             }
         }
+
         let kinds = [Severity::Critical, Severity::Warning, Severity::Info, Severity::None(None)];
         let words = ["critical", "warning", "info", "other"];
         self.severities = by_rank
@@ -164,6 +140,7 @@ impl Preview {
             .filter(|((n, _), _)| **n > 0)
             .map(|((n, kind), word)| (kind.mark(), format!("{} {word}", number(*n))))
             .collect();
+
         let others = |alert: &&&ShownAlert| alert.silenced_by.iter().find(|id| Some(*id) != own).cloned();
         let already: Vec<SilenceId> = tally.matching.iter().filter_map(|alert| others(&alert)).collect();
         if let Some(first) = already.first() {
@@ -174,14 +151,16 @@ impl Preview {
             } else {
                 format!("{} of these are", number(already.len()))
             };
-            self.already = Some(Html(format!("{are} already silenced, by <a href=\"{}\">{words}</a>.", Plain(&href))));
+            self.already = Some(html!("{} already silenced, by <a href=\"{}\">{}</a>.", are, href, words));
         }
+
         let shown = tally.matching.iter().take(SHOWN);
         let labels: Vec<&Labels> = shown.clone().map(|alert| alert.labels()).collect();
         self.alerts = shown.map(|alert| listed(alert, &labels)).collect();
         self.more = (n > SHOWN).then(|| format!("and {} more", number(n - SHOWN)));
+
         if let Some(names) = receivers::of_alerts(snapshot, &tally.matching) {
-            self.receivers = Html(format!("No longer notified: {names}."));
+            self.receivers = html!("No longer notified: {}.", names);
         }
     }
 
@@ -198,10 +177,11 @@ impl Preview {
         if times.start.is_some_and(|start| start > now) {
             self.headline = format!("Would silence {} now", count(tally.matching.len(), "alert", "alerts"));
         }
+
         let Some(end) = times.end.filter(|end| *end > now && !times.is_acknowledgement) else { return };
         let first = Window { starts_at: times.start.unwrap_or(now), ends_at: end };
         let forecast = Forecast::new(cx, dispatcher).ending(own).with_draft(first, times.schedule);
-        self.end = Html(format!("{} {}", self.end, forecast.text(&tally.matching, end)));
+        self.end = html!("{} {}", self.end, forecast.text(&tally.matching, end));
     }
 
     /// Repeats the times, because the browser may format date fields differently from the page.
@@ -209,21 +189,23 @@ impl Preview {
         let Some(end) = end else { return };
         let time = &request.time;
         let start = start.filter(|start| *start > time.now);
-        let begins = start.map(|start| format!("Begins <b>{}</b>, in {}. ", time.short(start), time.until(start)));
+
+        let begins = start.map(|start| html!("Begins <b>{}</b>, in {}. ", time.short(start), time.until(start)));
         let long = crate::web::ui::times::span(end - start.unwrap_or(time.now));
-        self.end_short = Html(format!("{long}, until {}", time.short(end)));
+        self.end_short = html!("{}, until {}", long, time.short(end));
         let ends = if schedule.is_some() { "This time it ends" } else { "Ends" };
-        self.end =
-            Html(format!("{}{ends} <b>{}</b>, in {}.", begins.unwrap_or_default(), time.short(end), time.until(end)));
+        self.end = html!("{}{} <b>{}</b>, in {}.", begins, ends, time.short(end), time.until(end));
+
         if let Some(schedule) = schedule {
             self.end_short = Html::of(Shown(&schedule.describe()));
-            self.end = Html(format!("Repeats <b>{}</b>. {}", self.end_short, self.end));
+            self.end = html!("Repeats <b>{}</b>. {}", self.end_short, self.end);
         } else if is_acknowledgement {
-            self.end.0 += " As an acknowledgement it is extended while its alerts fire, for up to 24 h.";
+            self.end.push(" As an acknowledgement it is extended while its alerts fire, for up to 24 h.");
         }
+
         if end <= time.now {
-            self.end = Html(format!("<b class=\"crit\">Ends in the past</b>, {}.", time.clock(end)));
-            self.end_short = Html("<b class=\"crit\">ends in the past</b>".to_owned());
+            self.end = html!("<b class=\"crit\">Ends in the past</b>, {}.", time.clock(end));
+            self.end_short = html!("<b class=\"crit\">ends in the past</b>");
         }
     }
 
@@ -235,9 +217,14 @@ impl Preview {
             .filter(|(line, _)| line.on)
             .filter_map(|(_, matcher)| matcher.as_ref())
             .collect();
+
         if chosen.iter().all(|matcher| matcher.op().is_equal() && matcher.matches_empty()) {
-            self.blocks.push(Html("<b>Every ticked line matches an empty value:</b> the silence would match alerts without these labels. Tick a more specific line.".to_owned()));
+            self.blocks.push(html!(
+                "<b>Every ticked line matches an empty value:</b> the silence would match alerts without these \
+                 labels. Tick a more specific line."
+            ));
         }
+
         let all = snapshot.alerts.len();
         let any_name =
             chosen.iter().all(|matcher| ["x", "Zz-9", "🔔 any"].iter().all(|value| matcher.matches_value(value)));
@@ -248,17 +235,17 @@ impl Preview {
             } else {
                 "This silences every alert that there is now."
             };
-            self.warnings.push(Html(format!("<b>{words}</b> Tick a more specific line, or confirm it below.")));
+            self.warnings.push(html!("<b>{}</b> Tick a more specific line, or confirm it below.", words));
         } else if tally.matching.is_empty() {
             let similar = chosen.iter().find_map(|matcher| similar(snapshot, matcher));
-            let advice = if let Some(similar) = &similar {
+            let advice = if let Some(similar) = similar {
                 similar
             } else if chosen.iter().any(|matcher| matcher.value().contains('*')) {
-                "A pattern needs the operator =~, and .* for any text."
+                html!("A pattern needs the operator =~, and .* for any text.")
             } else {
-                "That is fine for planned work. Otherwise check the labels."
+                html!("That is fine for planned work. Otherwise check the labels.")
             };
-            self.warnings.push(Html(format!("<b>No alert matches now.</b> {advice}")));
+            self.warnings.push(html!("<b>No alert matches now.</b> {}", advice));
         }
     }
 }
@@ -268,6 +255,7 @@ impl<'s> Tally<'s> {
         let mut tally = Tally { matching: Vec::new(), by_line: vec![0; compiled.len()] };
         let lines = || compiled.iter().enumerate().filter_map(|(index, matcher)| Some((index, matcher.as_ref()?)));
         let is_on = |index: usize| on.get(index) == Some(&true);
+
         for alert in &snapshot.alerts {
             let mut failing = None;
             let mut failures = 0;
@@ -280,6 +268,7 @@ impl<'s> Tally<'s> {
                     }
                 }
             }
+
             match (failures, failing) {
                 (0, _) => {
                     tally.matching.push(alert);
@@ -293,23 +282,63 @@ impl<'s> Tally<'s> {
                 _ => {}
             }
         }
+
         tally.matching.sort_by_key(|alert| (alert.severity.rank(), -alert.starts_at.timestamp_millis()));
         tally
     }
+
+    /// Notes on each line how it changes the number of alerts.
+    fn record_effects(&self, request: &PageRequest, lines: &mut Lines) {
+        let matching = self.matching.len();
+        // A silence for selected alerts needs all its lines, to keep later alerts out.
+        let is_exact = lines.chosen().any(Line::limits_label_names);
+        let may_lose_a_line = matching > 0 && lines.chosen().count() > 1 && !is_exact;
+
+        for (line, &own) in lines.0.iter_mut().zip(&self.by_line) {
+            line.effect = match line.on {
+                _ if line.error.is_some() => String::new(),
+                true if request.user.rights.depend_on(&line.name) => "your rights need it".to_owned(),
+                true if own == 0 && may_lose_a_line => "not needed now".to_owned(),
+                true if own == 0 => String::new(),
+                true => format!("would be {} without it", number(matching + own)),
+                false if own == matching => "no difference".to_owned(),
+                false => format!("narrows to {}", number(own)),
+            };
+        }
+    }
+}
+
+/// The matcher of each line. A line without one gets its error.
+fn compile(lines: &mut Lines, mode: ParseMode) -> Vec<Option<Matcher>> {
+    let mut compiled = Vec::with_capacity(lines.0.len());
+    for line in &mut lines.0 {
+        match line.compile(mode) {
+            Ok(matcher) => compiled.push(Some(matcher)),
+            Err(error) => {
+                line.error = Some(error);
+                compiled.push(None);
+            }
+        }
+    }
+    compiled
 }
 
 fn listed(alert: &ShownAlert, all: &[&Labels]) -> (Html, Html, Html) {
     let name = if alert.name().is_empty() { "no name" } else { alert.name() };
-    (alert.severity.mark(), Html(format!("<bdi>{}</bdi>", Breakable(name))), distinct::labels(alert.labels(), all))
+    (alert.severity.mark(), html!("<bdi>{}</bdi>", Breakable(name)), distinct::labels(alert.labels(), all))
 }
 
 /// Offers values of firing alerts that are like that of an `=` matcher, if no alert has this one.
-fn similar(snapshot: &Snapshot, matcher: &Matcher) -> Option<String> {
-    let wanted =
-        Some(matcher.value().to_lowercase()).filter(|value| matcher.op() == MatchOp::Equal && !value.is_empty())?;
+fn similar(snapshot: &Snapshot, matcher: &Matcher) -> Option<Html> {
+    if matcher.op() != MatchOp::Equal || matcher.value().is_empty() {
+        return None;
+    }
+
+    let wanted = matcher.value().to_lowercase();
     let values: BTreeSet<&str> =
         snapshot.alerts.iter().filter_map(|alert| alert.labels().get(matcher.name())).collect();
     let like = values.iter().filter(|value| value.to_lowercase().contains(&wanted)).take(3);
-    let like: Vec<String> = like.map(|value| html::label(matcher.name(), &html::cut(value, 80)).to_string()).collect();
-    (!like.is_empty() && !values.contains(matcher.value())).then(|| format!("Did you mean {}?", like.join(" or ")))
+    let like = join(like.map(|value| Html::of(label(matcher.name(), &cut(value, 80)))), " or ");
+
+    (!like.is_empty() && !values.contains(matcher.value())).then(|| html!("Did you mean {}?", like))
 }

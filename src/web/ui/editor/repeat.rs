@@ -6,7 +6,7 @@ use crate::{
     base::clock::Time,
     state::silence::{Days, Schedule, ScheduleError},
     web::ui::{
-        html::{Html, Shown},
+        html::{Html, Shown, html},
         times::LocalTime,
     },
 };
@@ -62,17 +62,19 @@ impl Repeat {
             Repeat::Weekdays => Days::MONDAY_TO_FRIDAY,
             Repeat::Weekly => Days::only(from.weekday()),
         };
+
         if to <= from || to - from > TimeDelta::days(1) {
-            return Err(Html("<b>A repeated silence lasts between 1 min and 24 h.</b> Change the end.".to_owned()));
+            return Err(html!("<b>A repeated silence lasts between 1 min and 24 h.</b> Change the end."));
         }
         let schedule = Schedule::new(days, from.time(), to.time(), time.zone).map_err(|error| invalid(&error))?;
+
         // A schedule has no first date, so it would silence earlier than the form says.
         let early = schedule.window_at(time.now).filter(|first| first.ends_at <= start && Some(schedule) != old);
         match early {
-            Some(first) => Err(Html(format!(
+            Some(first) => Err(html!(
                 "<b>It would first begin {}, before the start.</b> Start on that day; you can skip windows afterwards.",
                 time.short(first.starts_at)
-            ))),
+            )),
             None => Ok(Some(schedule)),
         }
     }
@@ -80,7 +82,7 @@ impl Repeat {
 
 /// The message for a schedule that cannot be used.
 pub fn invalid(error: &ScheduleError) -> Html {
-    Html(format!("<b>It cannot repeat:</b> {}", Shown(&error.to_string())))
+    html!("<b>It cannot repeat:</b> {}", Shown(&error.to_string()))
 }
 
 fn whole_minute(at: NaiveDateTime) -> NaiveDateTime {
@@ -96,6 +98,7 @@ mod tests {
         // Sunday in UTC, Monday 06:00 in Vietnam.
         let time = LocalTime::new("2026-11-22T23:00:30Z".parse().unwrap(), Some("Asia/Ho_Chi_Minh"));
         let at = |hours| time.now + TimeDelta::hours(hours);
+
         for (repeat, start, end, expected) in [
             (Repeat::Weekly, 0, 2, "monday 06:00-08:00 Asia/Ho_Chi_Minh"),
             (Repeat::Weekly, 44, 46, "wednesday 02:00-04:00"),
@@ -105,7 +108,7 @@ mod tests {
             (Repeat::Daily, 44, 46, "before the start"),
         ] {
             let schedule = repeat.schedule(&time, (at(start), at(end)), None);
-            let text = schedule.map_or_else(|error| error.0, |schedule| schedule.unwrap().to_string());
+            let text = schedule.map_or_else(|error| error.to_string(), |schedule| schedule.unwrap().to_string());
             assert!(text.contains(expected), "{text}");
         }
     }

@@ -18,14 +18,15 @@ pub fn text(sent: &str, stored: Option<&str>) -> String {
 
 /// Names and values from pairs of inputs. A new pair without a name is dropped.
 pub fn pairs(sent: &[(String, String)], stored: Option<&BTreeMap<String, String>>) -> BTreeMap<String, String> {
-    let pair = |(name, value): &(String, String)| match stored
-        .into_iter()
-        .flatten()
-        .find(|(stored, _)| is_same_line(name, stored))
-    {
-        Some((name, stored)) => Some((name.clone(), line(value, Some(stored)))),
-        None => (!name.trim().is_empty()).then(|| (line(name, None), line(value, None))),
+    let pair = |(name, value): &(String, String)| {
+        let known = stored.into_iter().flatten().find(|(stored, _)| is_same_line(name, stored));
+        match known {
+            Some((name, stored)) => Some((name.clone(), line(value, Some(stored)))),
+            None if name.trim().is_empty() => None,
+            None => Some((line(name, None), line(value, None))),
+        }
     };
+
     sent.iter().filter_map(pair).collect()
 }
 

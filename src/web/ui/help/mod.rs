@@ -4,11 +4,12 @@ use askama::Template;
 use http::{HeaderValue, StatusCode, header};
 
 use super::{
-    CHOSEN_ZONE_COOKIE,
+    address::escaped,
     context::Context,
+    cookies::CHOSEN_ZONE_COOKIE,
     html,
     layout::{Layout, Tab},
-    request::{PageRequest, escaped},
+    request::PageRequest,
     response::{render, see_other},
     times::LocalTime,
 };
@@ -28,6 +29,7 @@ pub fn page(cx: &Context<'_>) -> Answer {
     if let Some(zone) = wanted.filter(|zone| zone.is_empty() || LocalTime::knows(zone)) {
         return chosen(request, zone);
     }
+
     let layout = cx.layout(Tab::None, "Help");
     render(StatusCode::OK, &HelpPage { layout, unknown_zone: wanted.map(str::to_owned) })
 }
@@ -35,6 +37,7 @@ pub fn page(cx: &Context<'_>) -> Answer {
 /// Stores the zone in a cookie. An empty name returns to the browser's zone.
 fn chosen(request: &PageRequest, zone: &str) -> Answer {
     let mut answer = see_other(&format!("{}#zone", request.to("help").done()));
+
     let age = if zone.is_empty() { 0 } else { 31_536_000 };
     let cookie = format!("{CHOSEN_ZONE_COOKIE}={}; Path=/; Max-Age={age}; SameSite=Lax", escaped(zone));
     if let Ok(value) = HeaderValue::from_str(&cookie) {

@@ -7,7 +7,7 @@ use crate::{
     history::account::{Account, report::Terms},
     web::ui::{
         html::count,
-        search::Search,
+        shared::search::Search,
         times::{LocalTime, length},
     },
 };
@@ -44,22 +44,27 @@ impl Chart {
         let (_, minutes, bars_each) = SCALES.into_iter().find(|(most, ..)| hours <= *most).unwrap_or(SCALES[4]);
         let part = TimeDelta::minutes(minutes) * i32::try_from(hours / (48 * PARTS_MAX as i64) + 1).unwrap_or(1);
         let step = part / bars_each;
+
         let local = time.local(from);
         let start = local.duration_trunc(part.min(TimeDelta::days(1))).unwrap_or(local);
         let index =
             |at: Time| usize::try_from((time.local(at) - start).num_seconds() / step.num_seconds()).unwrap_or(0);
         let begins = |length: TimeDelta| (0..).map(move |n| start + length * n);
         let parts: Vec<NaiveDateTime> = begins(part).take_while(|at| *at <= time.local(account.until)).collect();
+
         let mut counts = vec![(0, 0); parts.len() * bars_each.unsigned_abs() as usize];
         for sent in account.notifications.iter().filter(|sent| sent.is_firing) {
             if let Some((all, night)) = counts.get_mut(index(sent.at)) {
-                (*all, *night) = (*all + 1, *night + usize::from(terms.is_night(sent.at)));
+                *all += 1;
+                *night += usize::from(terms.is_night(sent.at));
             }
         }
+
         let most: usize = counts.iter().map(|(all, _)| *all).max().unwrap_or(0).max(1);
         // The top and the middle of the scale are round numbers.
         let most = most.next_multiple_of(10usize.pow(most.ilog10()).max(2));
         let height = |n: usize| (n * 100).div_ceil(most);
+
         let bar = |((all, night), at): ((usize, usize), NaiveDateTime)| Bar {
             title: format!(
                 "{}: {}, {night} at night",
@@ -74,6 +79,7 @@ impl Chart {
             let text = at.format(if minutes < 1440 { "%H:%M" } else { "%a %-d" }).to_string();
             (text, search.between("report", time.moment_of(*at), time.moment_of(*at + part)).done())
         };
+
         Chart {
             bars: counts.into_iter().zip(begins(step)).map(bar).collect(),
             parts: parts.iter().map(link).collect(),

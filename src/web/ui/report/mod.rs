@@ -9,16 +9,18 @@ use askama::Template;
 use chrono::TimeDelta;
 use http::StatusCode;
 
-use self::chart::Chart;
+use self::{chart::Chart, shift::SHIFT};
 use super::{
-    alerts::rows::alert_summary,
     context::Context,
-    distinct,
-    html::{self, Html, Shown, count, cut, matcher_text, number, shown_text},
+    html::{self, Html, Shown, count, cut, html, matcher_text, number, shown_text},
     layout::{Layout, Tab},
     response::{plain, render},
-    search::{Choice, Search},
     severities::Severity,
+    shared::{
+        distinct,
+        naming::alert_summary,
+        search::{Choice, Search},
+    },
     times::{Moment, span},
 };
 use crate::{
@@ -39,7 +41,6 @@ use crate::{
 
 const SUBJECTS_MAX: usize = 20;
 const PAGES_MAX: usize = 50;
-const SHIFT: TimeDelta = TimeDelta::hours(12);
 /// Labels that are offered for the second table, if an alert has them.
 const BY: [&str; 8] = ["alertname", "team", "severity", "service", "cluster", "namespace", "job", "instance"];
 
@@ -93,17 +94,20 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
     let is_shift = cx.request.query.text("format") == Some("shift");
     let mut search = Search::read(cx, "report", if is_shift { "12h" } else { "168h" });
     let now = request.time.now;
+
     let terms =
         Terms::read(request.query.text("by"), request.query.text("night"), None).unwrap_or_else(|(name, why)| {
             search.errors.push(format!("{name}: {why}"));
             Terms::default()
         });
     let terms = Terms { zone: request.time.zone, ..terms };
+
     let mut account = search.account(cx).await;
     let all = silences.all();
     let has_heartbeats = request.query.text("heartbeats") == Some("true");
     let leave_out = |account: &mut Account| if has_heartbeats { 0 } else { account.leave_out_heartbeats() };
     let left_out = leave_out(&mut account);
+
     let report_from = |from: Time, terms: &Terms| Report::of(&account, from, terms, &all, silences.kept_from(now));
     let shift = |from: Time| {
         shift::text(
@@ -121,11 +125,13 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
             plain(StatusCode::BAD_REQUEST, &search.errors.join("\n"))
         };
     }
+
     let report = report_from(search.since, &terms);
     let before = previous_period(cx, &search, &account).await.map(|mut before| {
         leave_out(&mut before);
         Report::of(&before, before.from, &terms, &all, silences.kept_from(now))
     });
+
     let toggled = search.without("report", &["heartbeats"]);
     let heartbeats = if has_heartbeats {
         Some((toggled.done(), "Leave out heartbeats".to_owned()))
@@ -137,12 +143,15 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
             )
         })
     };
+
     let is_short = account.until - search.since <= TimeDelta::hours(25);
     let (pages, has_more_pages) = pages(cx, &account, |at| is_short || terms.is_night(at));
     let has = |name: &&str| {
         *name == BY[0] || *name == terms.by || account.alerts.values().any(|past| past.labels.get(name).is_some())
     };
-    let names = BY.into_iter().chain(Some(terms.by.as_str()).filter(|by| !BY.contains(by))).filter(has);
+    let custom = (!BY.contains(&terms.by.as_str())).then_some(terms.by.as_str());
+    let names = BY.into_iter().chain(custom).filter(has);
+
     let page = ReportPage {
         layout: cx.layout(Tab::Report, "Report"),
         choice: Choice {
@@ -179,10 +188,14 @@ fn wait(row: &Row) -> String {
 
 /// The account of the same length of time before `account`, if the record has all of it.
 async fn previous_period(cx: &Context<'_>, search: &Search<'_>, account: &Account) -> Option<Account> {
-    let since =
-        search.since.checked_sub_signed(account.until - search.since).filter(|_| account.from == search.since)?;
+    if account.from != search.since {
+        return None;
+    }
+
+    let since = search.since.checked_sub_signed(account.until - search.since)?;
     let query = Query { since: Some(since), until: Some(search.since), ..search.query.clone() };
-    Some(Account::read(cx.decisions(), &query, account.until).await).filter(|before| before.from == since)
+    let before = Account::read(cx.decisions(), &query, account.until).await;
+    (before.from == since).then_some(before)
 }
 
 fn figures(report: &Report, before: Option<&Report>, terms: &Terms) -> Vec<(String, String, Option<String>)> {
@@ -190,12 +203,14 @@ fn figures(report: &Report, before: Option<&Report>, terms: &Terms) -> Vec<(Stri
     let figure = |of: fn(&Row) -> usize, words: String| {
         (number(of(total)), words, before.map(|before| number(of(&before.total))))
     };
+
     let since = report.acknowledgements_from.map(|from| format!(" since {}", terms.time(from))).unwrap_or_default();
     let acknowledged = match total.acknowledged {
         0 => format!("nothing was acknowledged{since}"),
         n => format!("median time to acknowledge, for {}{since}", count(n, "firing", "firings")),
     };
     let noun = |n: usize, one: &str| format!("{one}{}", if n == 1 { "" } else { "s" });
+
     let mut figures = vec![
         figure(
             |row| row.firing,
@@ -219,7 +234,10 @@ fn figures(report: &Report, before: Option<&Report>, terms: &Terms) -> Vec<(Stri
                 .map(|it| wait(&it.total)),
         ),
     ];
-    figures.extend((total.undelivered > 0).then(|| figure(|row| row.undelivered, "not delivered".to_owned())));
+
+    if total.undelivered > 0 {
+        figures.push(figure(|row| row.undelivered, "not delivered".to_owned()));
+    }
     if total.never_delivered > 0 {
         let firings = if total.never_delivered == 1 { "firing" } else { "firings" };
         figures.push(figure(|row| row.never_delivered, format!("{firings} never delivered")));
@@ -232,10 +250,11 @@ fn subjects<'r>(search: &Search<'_>, report: &'r Report) -> Vec<Subject<'r>> {
     let subject = |row: &'r Row| {
         let value = row.value.as_deref().unwrap_or_default();
         let name = if value.is_empty() {
-            "<span class=\"dim\">none</span>".to_owned()
+            html!("<span class=\"dim\">none</span>")
         } else {
-            html::Breakable(&cut(value, 80)).to_string()
+            Html::of(html::Breakable(&cut(value, 80)))
         };
+
         let names = || report.by.split(',').map(str::trim);
         let values = value.splitn(names().count(), ',').chain(std::iter::repeat(""));
         let to = names().zip(values).fold(search.without("why", &["by", "night", "receiver"]), |to, (name, value)| {
@@ -243,7 +262,8 @@ fn subjects<'r>(search: &Search<'_>, report: &'r Report) -> Vec<Subject<'r>> {
         });
         let span = search.spans.iter().find(|(.., is_current)| *is_current).map_or("", |(value, ..)| value);
         let href = to.with("receiver", &regex::escape(&row.receiver)).with("since", span).done();
-        Subject { row, name: Html(name), href, shares: (row.firing * 100 / most, row.at_night * 100 / most) }
+
+        Subject { row, name, href, shares: (row.firing * 100 / most, row.at_night * 100 / most) }
     };
     report.subjects.iter().take(SUBJECTS_MAX).map(subject).collect()
 }
@@ -262,17 +282,21 @@ fn pages(cx: &Context<'_>, account: &Account, wanted: impl Fn(Time) -> bool) -> 
                 past.firing_at(sent.at).map(|firing| firing.start),
             )
         })?;
+
         let later = listed.insert((&sent.target.receiver, &sent.target.group_key), sent);
-        if later.is_some_and(|later| {
+        let is_listed = later.is_some_and(|later| {
             later.target.integration != sent.target.integration && later.at - sent.at < TimeDelta::seconds(10)
-        }) {
+        });
+        if is_listed {
             return None;
         }
+
         let others = (sent.firing.len() > 1).then(|| format!("and {} more", number(sent.firing.len() - 1)));
         let repeat = (sent.why == Why::RepeatIntervalElapsed).then(|| "repeat".to_owned());
         let before = cx.request.to(&format!("why/{alert}"));
         let is_old = past.firings.iter().filter(|firing| firing.start > sent.at).count() > FLAPPING_FROM;
         let until = (sent.at + TimeDelta::hours(1)).timestamp_micros().to_string();
+
         Some(Page {
             at: cx.request.time.short(sent.at),
             mark: Severity::of(&past.labels).mark(),
@@ -283,6 +307,7 @@ fn pages(cx: &Context<'_>, account: &Account, wanted: impl Fn(Time) -> bool) -> 
             remark: others.into_iter().chain(repeat).collect::<Vec<_>>().join(", "),
         })
     });
+
     (pages.by_ref().take(PAGES_MAX).collect(), pages.next().is_some())
 }
 
@@ -291,6 +316,7 @@ fn export(cx: &Context<'_>, search: &Search<'_>, report: &Report) -> String {
     to = search.query.matchers.iter().fold(to, |to, matcher| to.with("filter", &matcher.to_string()));
     to = search.query.words.iter().fold(to, |to, word| to.with("word", word));
     to = search.query.receiver.iter().fold(to, |to, receiver| to.with("receiver", receiver.text()));
+
     to.with("until", &format_api_time(report.until))
         .with("by", &report.by)
         .with("night", &report.night)

@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, fmt::Write as _, sync::Arc};
 
+use chrono::TimeDelta;
+
 use crate::{
     alert::{has_heartbeat_name, matcher::Matcher},
     history::account::{
@@ -11,53 +13,69 @@ use crate::{
     pipeline::on_call::EXPECTED_LABEL,
     state::silence::{Silence, State},
     web::ui::{
-        alerts::{
-            filter::Filter,
-            held,
-            rows::{alert_summary, note_of},
-        },
         context::Context,
         html::{count, cut, shown_text},
-        snapshot::{AlertState, Group, ShownAlert},
+        shared::{filter::Filter, held, naming::alert_summary, silence_text::note_of},
+        snapshot::{AlertState, Group, ShownAlert, Snapshot},
     },
 };
 
+pub const SHIFT: TimeDelta = TimeDelta::hours(12);
 /// Critical alerts are listed beyond this.
 const LINES_MAX: usize = 10;
 
 pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, silences: &[Arc<Silence>]) -> String {
-    let snapshot = cx.snapshot;
-    let now = cx.request.time.now;
-    let total = &report.total;
     let mut out =
         format!("Shift from {} to {} ({})\n", terms.time(report.from), terms.time(report.until), report.time_zone);
-    report.gaps.iter().for_each(|gap| out += &format!("{}\n", shown_text(gap)));
+    for gap in &report.gaps {
+        let _ = writeln!(out, "{}", shown_text(gap));
+    }
 
     let held = held::matching(cx, filter);
     if !held.is_empty() {
         let _ = writeln!(out, "{}", held::text(cx, &held).text());
     }
+
+    let alerts = alerts_for_people(cx.snapshot, filter);
+    failing_receivers(&mut out, cx.snapshot, filter);
+    firing_alerts(&mut out, cx.snapshot, &alerts, terms);
+    coming_silences(&mut out, cx, filter, &alerts, terms, silences);
+    notifications(&mut out, report);
+
+    out.trim_end().to_owned()
+}
+
+fn failing_receivers(out: &mut String, snapshot: &Snapshot, filter: &Filter) {
     let failing = snapshot.groups.iter().filter(|group| filter.matches_group(group));
     let failing = failing.filter_map(|group| Some((&*group.info.receiver.name, group.failure.as_ref()?)));
     let failing = failing.map(|(name, failure)| {
         (name, format!("{name}: {}", cut(failure.error.as_deref().unwrap_or("no answer"), 120)))
     });
     let failing: Vec<String> = failing.collect::<BTreeMap<_, _>>().into_values().collect();
-    if !failing.is_empty() {
-        section(&mut out, "Receivers that fail", failing, LINES_MAX);
-    }
 
+    if !failing.is_empty() {
+        section(out, "Receivers that fail", failing, LINES_MAX);
+    }
+}
+
+/// The alerts of the filter that notify somebody and are no heartbeats, the most severe first.
+fn alerts_for_people<'s>(snapshot: &'s Snapshot, filter: &Filter) -> Vec<&'s ShownAlert> {
     let is_wanted = |alert: &&ShownAlert| {
         let is_for_people = |group: &&Group| group.has_integrations() && !has_heartbeat_name(&group.info.receiver.name);
         filter.matches(alert)
             && !has_heartbeat_name(alert.name())
             && snapshot.groups_of(alert).into_iter().filter(is_for_people).any(|group| filter.matches_group(group))
     };
+
     let mut alerts: Vec<&ShownAlert> = snapshot.alerts.iter().filter(is_wanted).collect();
     alerts.sort_by_key(|alert| (alert.severity.rank(), alert.starts_at, alert.entry.fingerprint()));
+    alerts
+}
+
+fn firing_alerts(out: &mut String, snapshot: &Snapshot, alerts: &[&ShownAlert], terms: &Terms) {
     let mut open = BTreeMap::new();
     let mut taken = BTreeMap::new();
-    for &alert in &alerts {
+    for &alert in alerts {
         let kind = (alert.severity.rank(), alert.name(), alert.labels().get(EXPECTED_LABEL));
         match snapshot.acknowledgement(alert) {
             Some(silence) => taken.entry((kind, &silence.created_by)).or_insert((alert, silence, 0)).2 += 1,
@@ -65,6 +83,7 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
             None => {}
         }
     }
+
     let named = |alert: &ShownAlert, count: usize| {
         format!(
             "{}{}",
@@ -74,16 +93,28 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
     };
     let open_max = open.keys().filter(|(rank, ..)| *rank == 0).count().max(LINES_MAX);
     let taken_max = taken.keys().filter(|((rank, ..), _)| *rank == 0).count().max(LINES_MAX);
+
     let open = open.into_values().map(|(alert, n)| {
         format!("{} ({}), since {}", named(alert, n), alert.severity.word(), terms.time(alert.starts_at))
     });
-    section(&mut out, "Firing, and nobody is on it", open.collect(), open_max);
+    section(out, "Firing, and nobody is on it", open.collect(), open_max);
+
     let taken = taken.into_values().map(|(alert, silence, n)| {
         let note = note_of(silence).map(|note| format!(" ({})", cut(note, 120))).unwrap_or_default();
         format!("{}: {} since {}{note}", named(alert, n), cut(&silence.created_by, 40), terms.time(silence.starts_at))
     });
-    section(&mut out, "Somebody is on it", taken.collect(), taken_max);
+    section(out, "Somebody is on it", taken.collect(), taken_max);
+}
 
+fn coming_silences(
+    out: &mut String,
+    cx: &Context<'_>,
+    filter: &Filter,
+    alerts: &[&ShownAlert],
+    terms: &Terms,
+    silences: &[Arc<Silence>],
+) {
+    let now = cx.request.time.now;
     let mut changes = Vec::new();
     for silence in silences.iter().filter(|silence| silence.is_usable() && silence.acknowledgement().is_none()) {
         let (at, verb) = if silence.state(now) == State::Pending {
@@ -91,7 +122,9 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
         } else {
             (silence.ends_at, "ends")
         };
-        if silence.state(now) != State::Expired && at - now <= super::SHIFT && concerns(cx, silence, filter, &alerts) {
+
+        let changes_soon = silence.state(now) != State::Expired && at - now <= SHIFT;
+        if changes_soon && concerns(cx, silence, filter, alerts) {
             let matchers: Vec<String> = silence.matcher_sets.iter().flatten().map(ToString::to_string).collect();
             let matchers = cut(&matchers.join(" "), 120);
             let comment = cut(silence.schedule().map_or(silence.free_text(), |(_, text)| text), 80);
@@ -99,9 +132,12 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
             changes.push((at, format!("{} {verb}: {matchers} ({author}: {comment})", terms.time(at))));
         }
     }
-    changes.sort();
-    section(&mut out, "Silences in the next 12 hours", changes.into_iter().map(|(_, line)| line).collect(), LINES_MAX);
 
+    changes.sort();
+    section(out, "Silences in the next 12 hours", changes.into_iter().map(|(_, line)| line).collect(), LINES_MAX);
+}
+
+fn notifications(out: &mut String, report: &Report) {
     let line = |row: &Row| {
         let flapping = if row.most_firings >= FLAPPING_FROM {
             format!(", flapping {}×", row.most_firings)
@@ -110,9 +146,10 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
         };
         format!("{}× {} to {}{flapping}", row.firing, cut(row.value.as_deref().unwrap_or_default(), 80), row.receiver)
     };
+
+    let total = &report.total;
     let title = format!("{}, {} at night", count(total.firing, "notification", "notifications"), total.at_night);
-    section(&mut out, &title, report.subjects.iter().filter(|row| row.firing > 0).map(line).collect(), LINES_MAX);
-    out.trim_end().to_owned()
+    section(out, &title, report.subjects.iter().filter(|row| row.firing > 0).map(line).collect(), LINES_MAX);
 }
 
 /// Whether a silence may be about the alerts of the filter. It is judged by the alerts that it matches now, or else by
@@ -121,6 +158,7 @@ fn concerns(cx: &Context<'_>, silence: &Silence, filter: &Filter, alerts: &[&Sho
     if !filter.is_empty() && cx.snapshot.silences.contains_key(&silence.id) {
         return alerts.iter().any(|alert| alert.silenced_by.contains(&silence.id));
     }
+
     let excludes = |own: &Matcher, wanted: &Matcher| {
         own.name() == wanted.name()
             && own.literals().is_some_and(|values| !values.iter().any(|value| wanted.matches_value(value)))
@@ -130,7 +168,9 @@ fn concerns(cx: &Context<'_>, silence: &Silence, filter: &Filter, alerts: &[&Sho
 
 fn section(out: &mut String, title: &str, lines: Vec<String>, most: usize) {
     let _ = writeln!(out, "\n{title}:{}", if lines.is_empty() { " none" } else { "" });
-    lines.iter().take(most).for_each(|line| _ = writeln!(out, "- {}", shown_text(line)));
+    for line in lines.iter().take(most) {
+        let _ = writeln!(out, "- {}", shown_text(line));
+    }
     if lines.len() > most {
         let _ = writeln!(out, "- and {} more", lines.len() - most);
     }

@@ -1,18 +1,18 @@
 //! The Routes page: the routing tree with the path of given labels, the inhibition rules with their counts, and the
 //! time intervals of this week.
 
-use std::{collections::BTreeSet, fmt::Write as _, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc};
 
 use askama::Template;
 use chrono::{Days, NaiveTime, TimeDelta};
 use http::StatusCode;
 
 use super::{
-    alerts::rows::next_change,
     context::Context,
-    html::{self, Html, Icon, Shown, count, matcher},
+    html::{self, Html, Icon, Shown, bdi, count, html, join, matcher},
     layout::{Layout, Tab},
     response::render,
+    shared::waits::next_change,
     times::{LocalTime, length},
 };
 use crate::{
@@ -63,6 +63,19 @@ struct Day {
     now: Option<i64>,
 }
 
+/// A route of the tree.
+#[derive(Template)]
+#[template(path = "route.html")]
+struct Branch<'r> {
+    route: &'r Route,
+    is_root: bool,
+    is_end: bool,
+    is_on_path: bool,
+    matchers: Html,
+    facts: Vec<Html>,
+    below: Html,
+}
+
 /// What is known while the tree is drawn.
 struct Tree<'t> {
     /// The depth-first indices of the matching routes.
@@ -78,11 +91,13 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     let config = cx.config;
     let text = request.query.text("labels").unwrap_or_default().trim().to_owned();
     let (labels, error) = match read_labels(&text) {
-        Ok(labels) => (Some(labels).filter(|_| !text.is_empty()), None),
+        Ok(_) if text.is_empty() => (None, None),
+        Ok(labels) => (Some(labels), None),
         Err(error) => (None, Some(error)),
     };
     let ends: BTreeSet<usize> =
         labels.as_ref().map(|labels| dispatcher.routes_of(labels)).unwrap_or_default().into_iter().collect();
+
     let mut counts: Vec<usize> = Vec::new();
     for group in &snapshot.groups {
         if counts.len() <= group.info.route_index {
@@ -92,11 +107,14 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
             *slot += group.members.len();
         }
     }
+
     let mut tree = Tree { ends: ends.clone(), counts: &counts, time: &request.time, config, next: 0 };
-    let mut out = String::new();
+    let mut out = Html::default();
     tree.draw(&mut out, &config.route, None);
-    let all = all_routes(&config.route);
+
+    let all = config.route.all_routes();
     let matched = ends.iter().filter_map(|index| all.get(*index)).take(ENDS_MAX);
+
     let inhibited = |rule: usize| {
         snapshot.alerts.iter().filter(|alert| alert.inhibited_by.is_some_and(|(_, by)| by == rule)).count()
     };
@@ -110,11 +128,12 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
             inhibited(index),
         )
     });
+
     let page = RoutesPage {
         layout: cx.layout(Tab::Routes, "Routes"),
         labels: text,
         error,
-        tree: Html(out),
+        tree: out,
         ends: matched.map(|route| end(route, labels.as_ref(), cx)).collect(),
         rules: rules.collect(),
         weeks: config.time_intervals.iter().map(|(name, interval)| week(name, interval, &all, &request.time)).collect(),
@@ -126,15 +145,9 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
 
 fn side(matchers: &[Matcher]) -> Html {
     if matchers.is_empty() {
-        return Html("any alert".to_owned());
+        return html!("any alert");
     }
-    Html(matchers.iter().map(|m| matcher(m).0).collect::<Vec<_>>().join(" "))
-}
-
-fn all_routes(root: &Arc<Route>) -> Vec<Arc<Route>> {
-    let mut all = vec![root.clone()];
-    root.routes.iter().for_each(|route| all.extend(all_routes(route)));
-    all
+    join(matchers.iter().map(matcher), " ")
 }
 
 /// `team=web service="a b"`, with or without commas and braces.
@@ -142,27 +155,13 @@ pub fn read_labels(text: &str) -> Result<Labels, String> {
     let mut pairs: Vec<(String, String)> = Vec::new();
     let mut rest = text.trim().trim_start_matches('{').trim_end_matches('}').trim();
     while !rest.is_empty() {
-        let (name, after) = match quoted(rest)? {
-            Some((name, after)) => (name, after),
-            None => {
-                let end = rest.find(['=', ' ', ',']).unwrap_or(rest.len());
-                let (name, after) = rest.split_at(end);
-                (name.to_owned(), after)
-            }
-        };
+        let (name, after) = word(rest, &['=', ' ', ','])?;
         let after = after
             .trim_start()
             .strip_prefix('=')
             .ok_or_else(|| format!("{name:?} has no value: labels are written name=value."))?;
-        let after = after.trim_start();
-        let (value, after) = match quoted(after)? {
-            Some(read) => read,
-            None => {
-                let end = after.find([' ', ',']).unwrap_or(after.len());
-                let (value, after) = after.split_at(end);
-                (value.to_owned(), after)
-            }
-        };
+        let (value, after) = word(after.trim_start(), &[' ', ','])?;
+
         if name.is_empty() {
             return Err("A value has no name: labels are written name=value.".to_owned());
         }
@@ -174,11 +173,22 @@ pub fn read_labels(text: &str) -> Result<Labels, String> {
     Ok(Labels::from_pairs(pairs))
 }
 
+/// The quoted text at the beginning, or else what stands before the first of `ends`, and what follows it.
+fn word<'t>(text: &'t str, ends: &[char]) -> Result<(String, &'t str), String> {
+    if let Some(read) = quoted(text)? {
+        return Ok(read);
+    }
+
+    let (word, after) = text.split_at(text.find(ends).unwrap_or(text.len()));
+    Ok((word.to_owned(), after))
+}
+
 /// A text in quotation marks at the beginning, and what follows it.
 fn quoted(text: &str) -> Result<Option<(String, &str)>, String> {
     if !text.starts_with('"') {
         return Ok(None);
     }
+
     let mut escaped = false;
     for (at, c) in text.char_indices().skip(1) {
         match c {
@@ -197,87 +207,75 @@ fn quoted(text: &str) -> Result<Option<(String, &str)>, String> {
 
 impl Tree<'_> {
     /// The route with those below it. Returns whether it is on the path.
-    fn draw(&mut self, out: &mut String, route: &Arc<Route>, parent: Option<&Route>) -> bool {
+    fn draw(&mut self, out: &mut Html, route: &Arc<Route>, parent: Option<&Route>) -> bool {
         let index = self.next;
         self.next += 1;
-        let mut below = String::new();
-        let mut on = self.ends.contains(&index);
+
+        let mut below = Html::default();
+        let is_end = self.ends.contains(&index);
+        let mut is_on_path = is_end;
         for child in &route.routes {
-            on |= self.draw(&mut below, child, Some(route));
+            is_on_path |= self.draw(&mut below, child, Some(route));
         }
-        let hit = match (self.ends.contains(&index), on) {
-            (true, _) => {
-                format!("notifies {}{}", Shown(&route.receiver), if route.continue_ { ", then goes on" } else { "" })
-            }
-            (false, true) => "on the path".to_owned(),
-            (false, false) => String::new(),
-        };
-        let matchers: String = route.matchers.iter().map(|m| matcher(m).0).collect::<Vec<_>>().join(" ");
-        let what = if parent.is_none() {
-            "<b>all alerts</b>".to_owned()
-        } else if matchers.is_empty() {
-            "<b>the rest</b>".to_owned()
-        } else {
-            matchers
-        };
-        let _ = write!(
-            out,
-            "<li><div class=\"rt{}\"><span class=\"ls\">{what}</span><span class=\"hit\">{hit}</span><span class=\"rx\">{}</span></div>",
-            if on { " on" } else { "" },
-            self.facts(route, parent, index)
-        );
-        if !below.is_empty() {
-            let _ = write!(out, "<ul>{below}</ul>");
-        }
-        out.push_str("</li>");
-        on
+
+        out.push(Html::render(&Branch {
+            route,
+            is_root: parent.is_none(),
+            is_end,
+            is_on_path,
+            matchers: join(route.matchers.iter().map(matcher), " "),
+            facts: self.facts(route, parent, index),
+            below,
+        }));
+        is_on_path
     }
 
     /// What differs from the route above.
-    fn facts(&self, route: &Route, parent: Option<&Route>, index: usize) -> String {
-        let mut out = format!("<span>→ <b><bdi>{}</bdi></b></span>", Shown(&route.receiver));
-        let mut add = |differs: bool, text: String| {
-            if differs {
-                let _ = write!(out, "<span>{text}</span>");
-            }
-        };
+    fn facts(&self, route: &Route, parent: Option<&Route>, index: usize) -> Vec<Html> {
+        let mut facts = vec![html!("→ <b>{}</b>", bdi(&route.receiver))];
         let by = (route.group_by_all, &route.group_by);
-        add(parent.is_none_or(|parent| (parent.group_by_all, &parent.group_by) != by), grouped_by(route));
-        let time = |length_: std::time::Duration| length(delta(length_));
-        add(
-            parent.is_none_or(|parent| parent.group_wait != route.group_wait),
-            format!("wait {}", time(route.group_wait)),
-        );
-        add(
-            parent.is_none_or(|parent| parent.group_interval != route.group_interval),
-            format!("every {}", time(route.group_interval)),
-        );
-        add(
-            parent.is_none_or(|parent| parent.repeat_interval != route.repeat_interval),
-            format!("repeat {}", time(route.repeat_interval)),
-        );
+        if parent.is_none_or(|parent| (parent.group_by_all, &parent.group_by) != by) {
+            facts.push(grouped_by(route));
+        }
+
+        let timers = [
+            ("wait", route.group_wait, parent.map(|parent| parent.group_wait)),
+            ("every", route.group_interval, parent.map(|parent| parent.group_interval)),
+            ("repeat", route.repeat_interval, parent.map(|parent| parent.repeat_interval)),
+        ];
+        for (name, own, inherited) in timers {
+            if inherited != Some(own) {
+                facts.push(html!("{} {}", name, length(delta(own))));
+            }
+        }
+
         let holds =
             |name: &str| self.config.time_intervals.get(name).is_some_and(|interval| interval.contains(self.time.now));
         for name in &route.mute_time_intervals {
-            add(true, format!("muted: <b>{}</b>{}", Shown(name), if holds(name) { ", now" } else { "" }));
+            facts.push(html!("muted: <b>{}</b>{}", Shown(name), if holds(name) { ", now" } else { "" }));
         }
         for name in &route.active_time_intervals {
-            add(true, format!("active only: <b>{}</b>, {}", Shown(name), if holds(name) { "now" } else { "not now" }));
+            facts.push(html!("active only: <b>{}</b>, {}", Shown(name), if holds(name) { "now" } else { "not now" }));
         }
-        add(route.continue_, "goes on to the next".to_owned());
+
+        if route.continue_ {
+            facts.push(html!("goes on to the next"));
+        }
         let alerts = self.counts.get(index).copied().unwrap_or_default();
-        add(alerts > 0, count(alerts, "alert", "alerts"));
-        out
+        if alerts > 0 {
+            facts.push(Html::of(count(alerts, "alert", "alerts")));
+        }
+        facts
     }
 }
 
-fn grouped_by(route: &Route) -> String {
+fn grouped_by(route: &Route) -> Html {
     if route.group_by_all {
-        "each alert alone".to_owned()
+        html!("each alert alone")
     } else if route.group_by.is_empty() {
-        "one group".to_owned()
+        html!("one group")
     } else {
-        format!("by {}", Shown(&route.group_by.join(", ")))
+        html!("by {}", Shown(&route.group_by.join(", ")))
     }
 }
 
@@ -290,57 +288,64 @@ fn end(route: &Route, labels: Option<&Labels>, cx: &Context<'_>) -> End {
     let integrations = integrations
         .filter(|names| !names.is_empty())
         .unwrap_or_else(|| "nothing: this receiver notifies nobody".to_owned());
+
     let mut facts = vec![
-        ("by", Html(integrations)),
-        ("grouped", Html(grouped_by(route))),
-        ("first message", Html(format!("{} after the first alert", length(delta(route.group_wait))))),
+        ("by", Html::of(integrations)),
+        ("grouped", grouped_by(route)),
+        ("first message", html!("{} after the first alert", length(delta(route.group_wait)))),
         (
             "then",
-            Html(format!(
+            html!(
                 "changes at most every {}, repeats after {}",
                 length(delta(route.group_interval)),
                 length(delta(route.repeat_interval))
-            )),
+            ),
         ),
     ];
+
     if let Some(failing) = cx.snapshot.failing.iter().find(|failing| *failing.name == *route.receiver) {
         let since = cx.request.time.short(failing.since);
-        facts.insert(1, ("now", Html(format!("<b class=\"crit\">not delivered since {since}</b>"))));
+        facts.insert(1, ("now", html!("<b class=\"crit\">not delivered since {}</b>", since)));
     }
-    let intervals: Vec<String> = route
+
+    let intervals: Vec<Html> = route
         .mute_time_intervals
         .iter()
-        .map(|name| format!("in {}", Shown(name)))
-        .chain(route.active_time_intervals.iter().map(|name| format!("outside {}", Shown(name))))
+        .map(|name| html!("in {}", Shown(name)))
+        .chain(route.active_time_intervals.iter().map(|name| html!("outside {}", Shown(name))))
         .collect();
-    facts.push(("muted", Html(if intervals.is_empty() { "never by time".to_owned() } else { intervals.join(", ") })));
-    let missing: Vec<String> = route
+    facts.push(("muted", if intervals.is_empty() { html!("never by time") } else { join(intervals, ", ") }));
+
+    let missing: Vec<Html> = route
         .group_by
         .iter()
         .filter(|name| labels.is_some_and(|labels| labels.get(name).is_none()))
-        .map(|name| Shown(name).to_string())
+        .map(|name| Html::of(Shown(name)))
         .collect();
     if !missing.is_empty() {
         facts.push((
             "missing labels",
-            Html(format!(
+            html!(
                 "<span class=\"warn\">{} {}</span>: not among your labels; such alerts share one group",
                 Icon("warn", "f"),
-                missing.join(", ")
-            )),
+                join(missing, ", ")
+            ),
         ));
     }
-    End { receiver: Html(format!("<bdi>{}</bdi>", Shown(&route.receiver))), facts }
+
+    End { receiver: bdi(&route.receiver), facts }
 }
 
 /// The days of this week, Monday first, as the user's clock shows them.
-fn week(name: &str, interval: &Arc<TimeInterval>, routes: &[Arc<Route>], time: &LocalTime) -> Week {
+fn week(name: &str, interval: &Arc<TimeInterval>, routes: &[&Route], time: &LocalTime) -> Week {
     let mutes = routes.iter().filter(|route| route.mute_time_intervals.iter().any(|n| n == name)).count();
     let active = routes.iter().filter(|route| route.active_time_intervals.iter().any(|n| n == name)).count();
+
     let holds = interval.contains(time.now);
     let change = next_change(&[interval], time.now, !holds).map(|at| time.short(at));
-    let change = change.map(|at| format!(", {} {at}", if holds { "until" } else { "next" })).unwrap_or_default();
-    let now = if holds { "<b class=\"suppressed\">now</b>" } else { "not now" };
+    let change = change.map(|at| html!(", {} {}", if holds { "until" } else { "next" }, at)).unwrap_or_default();
+    let now = if holds { html!("<b class=\"suppressed\">now</b>") } else { html!("not now") };
+
     let mut words = Vec::new();
     if mutes > 0 {
         words.push(format!("mutes {}", count(mutes, "route", "routes")));
@@ -351,10 +356,11 @@ fn week(name: &str, interval: &Arc<TimeInterval>, routes: &[Arc<Route>], time: &
     if words.is_empty() {
         words.push("used by no route".to_owned());
     }
+
     let class = if active > 0 && mutes == 0 { "act" } else { "on" };
     Week {
-        name: Html(Shown(name).to_string()),
-        words: Html(format!("{}, {now}{change}", words.join(", "))),
+        name: Html::of(Shown(name)),
+        words: html!("{}, {}{}", join(words, ", "), now, change),
         days: days(interval, time, class),
     }
 }
@@ -364,17 +370,20 @@ fn days(interval: &TimeInterval, time: &LocalTime, class: &'static str) -> Vec<D
     let today = here.date();
     let weekday = u64::from(chrono::Datelike::weekday(&today).num_days_from_monday());
     let Some(monday) = today.checked_sub_days(Days::new(weekday)) else { return Vec::new() };
+
     let names = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
     let mut days = Vec::new();
     for (number, name) in names.into_iter().enumerate() {
         let Some(date) = monday.checked_add_days(Days::new(number as u64)) else { continue };
         let at = |minute: i64| -> Time { time.moment_of(date.and_time(NaiveTime::MIN) + TimeDelta::minutes(minute)) };
         let spans = spans(&|minute| interval.contains(at(minute)));
+
         let clock = |minute: i64| format!("{:02}:{:02}", minute / 60, minute % 60);
         let words: Vec<String> =
             spans.iter().map(|(from, long)| format!("{} to {}", clock(*from), clock(from + long))).collect();
         let is_today = date == today;
         let minute = i64::from(chrono::Timelike::hour(&here)) * 60 + i64::from(chrono::Timelike::minute(&here));
+
         days.push(Day {
             name,
             is_today,
@@ -393,6 +402,7 @@ fn spans(holds: &dyn Fn(i64) -> bool) -> Vec<(i64, i64)> {
     let mut spans: Vec<(i64, i64)> = Vec::new();
     let mut open: Option<i64> = None;
     let mut before = 0;
+
     for minute in (0..1_440).step_by(STEP as usize) {
         let now = holds(minute);
         if now != open.is_some() {
@@ -405,34 +415,12 @@ fn spans(holds: &dyn Fn(i64) -> bool) -> Vec<(i64, i64)> {
         }
         before = minute;
     }
+
     if let Some(from) = open {
         let end = (before + 1..1_440).find(|minute| !holds(*minute)).unwrap_or(1_440);
         spans.push((from, end - from));
     }
     spans
-}
-
-/// The first routes beside an alert's `paths` that one matcher keeps it from, those with a wrong letter case first.
-pub fn missed_routes(labels: &Labels, paths: &[Vec<Arc<Route>>]) -> Vec<Html> {
-    const SHOWN: usize = 3;
-    let mut named: Vec<&str> = paths.iter().filter_map(|path| Some(&*path.last()?.receiver)).collect();
-    let mut missed = Vec::new();
-    for route in paths.iter().flatten().flat_map(|route| &route.routes) {
-        let mut failing = route.matchers.iter().filter(|matcher| !matcher.matches(labels));
-        if let (Some(needed), None) = (failing.next(), failing.next())
-            && needed.name() != "alertname"
-            && !named.contains(&&*route.receiver)
-        {
-            named.push(&route.receiver);
-            missed.push((route, needed));
-        }
-    }
-    missed
-        .sort_by_key(|(_, needed)| !labels.get(needed.name()).unwrap_or_default().eq_ignore_ascii_case(needed.value()));
-    let texts = missed.into_iter().take(SHOWN).map(|(route, needed)| {
-        Html(format!("Not to <bdi>{}</bdi>: its route needs {}.", Shown(&route.receiver), matcher(needed)))
-    });
-    texts.collect()
 }
 
 #[cfg(test)]

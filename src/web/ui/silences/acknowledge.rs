@@ -8,33 +8,36 @@ use std::collections::{BTreeMap, BTreeSet};
 use askama::Template;
 use http::StatusCode;
 
-use super::{
-    done::{self, Change},
-    linked::Linked,
-    saving,
-};
+use super::linked::Linked;
 use crate::{
     alert::{Answered, has_heartbeat_name},
     pipeline::on_call::Expectations,
-    state::silence::{Draft, Silences},
+    state::silence::{Draft, SilenceId, Silences},
     web::{
         api::Answer,
         ui::{
-            alerts::{held, title::Title},
+            address::Pairs,
+            changes::{
+                done::{self, Change},
+                group_scopes::GroupScopes,
+                lines::Lines,
+                saving, selection,
+            },
             context::Context,
-            editor::{group_scopes::GroupScopes, lines::Lines, selection},
-            html::{self, Html, Shown, count, cut, label, listing},
+            html::{self, Html, Shown, bdi, count, cut, html, label, listing, push_html},
             layout::{Layout, Tab, reached},
-            link_filter,
-            request::{PageRequest, Pairs},
+            list::title::Title,
+            request::PageRequest,
             response::{render, see_other},
+            shared::{
+                acknowledgements::{AT_ONCE_MAX, author, is_taken},
+                held, link_filter,
+            },
             snapshot::{ShownAlert, Snapshot},
         },
     },
 };
 
-/// More alerts than this are acknowledged only after a question.
-pub const AT_ONCE_MAX: usize = 10;
 /// Each alert may need a silence of its own.
 const NAMED_MAX: usize = 500;
 const LISTED_MAX: usize = 50;
@@ -79,6 +82,7 @@ pub fn page(cx: &Context<'_>) -> Answer {
         return in_doubt(cx, &cx.request.query)
             .unwrap_or_else(|| cx.not_found("Nothing to acknowledge: these alerts no longer fire."));
     }
+
     question(cx, &cx.request.query, &selected, is_uncertain)
 }
 
@@ -86,62 +90,79 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let target = if request.form.has("from") || request.form.has("filter") { &request.form } else { &request.query };
     if !["from", "filter", "by"].into_iter().any(|name| target.has(name)) {
-        let text = "<b>No alert is ticked.</b> Go back, and tick those that you are on.";
-        return saving::refused(cx, (StatusCode::CONFLICT, Html(text.to_owned())));
+        let text = html!("<b>No alert is ticked.</b> Go back, and tick those that you are on.");
+        return saving::refused(cx, (StatusCode::CONFLICT, text));
     }
+
     let mut selected = selected(cx, target).map(|linked| linked.alerts).unwrap_or_default();
-    let Some(first) = selected.first() else {
-        let text = "<b>Nothing to acknowledge:</b> the alert no longer fires.";
-        return in_doubt(cx, target)
-            .unwrap_or_else(|| saving::refused(cx, (StatusCode::CONFLICT, Html(text.to_owned()))));
+    let Some(&first) = selected.first() else {
+        let text = html!("<b>Nothing to acknowledge:</b> the alert no longer fires.");
+        return in_doubt(cx, target).unwrap_or_else(|| saving::refused(cx, (StatusCode::CONFLICT, text)));
     };
+
     let is_later = request.form.has("later");
     let takes_over = request.form.has("take") || request.query.has("take");
     let is_open =
         |alert: &&ShownAlert| is_later || !alert.is_acknowledged || (takes_over && is_taken(request, snapshot, alert));
-    let first = *first;
     if let Some(existing) = snapshot.acknowledgement(first)
         && !selected.iter().any(is_open)
     {
         let ids = std::slice::from_ref(&existing.id);
         return see_other(&done::address_at_alert(request, Change::AlreadyAcknowledged, ids, first).done());
     }
+
     selected.retain(is_open);
     if let Err(error) = selection::check_rights(&request.user, &selected) {
         return saving::refused(cx, saving::refusal(&error.into()));
     }
+
     let is_sure = request.form.has("sure") || (selected.len() <= AT_ONCE_MAX && warnings(cx, &selected).is_empty());
-    let Some(author) = author(request).filter(|_| is_sure && (is_later || selected.len() <= NAMED_MAX)) else {
-        return question(cx, target, &selected, false);
+    let fits = is_later || selected.len() <= NAMED_MAX;
+    let author = match author(request) {
+        Some(author) if is_sure && fits => author,
+        _ => return question(cx, target, &selected, false),
     };
+
     let all = if is_later { vec![selection::later_lines(cx, &selected)] } else { exact(cx, &selected) };
-    let note = request.form.text("note").unwrap_or_default();
-    let mut ids = Vec::new();
-    for lines in &all {
-        let draft = Draft::acknowledgement(lines.matchers(), author.to_owned(), note, request.time.now);
-        match silences.set(draft, &request.user).await {
-            Ok(id) => ids.push(id),
-            Err(error) => {
-                let (status, mut words) = saving::refusal(&error);
-                if !ids.is_empty() {
-                    words.0 += &format!(" Saved: {} of {} silences.", ids.len(), all.len());
-                }
-                return saving::refused(cx, (status, words));
-            }
-        }
-    }
+    let ids = match save_all(request, silences, &all, author).await {
+        Ok(ids) => ids,
+        Err(refusal) => return saving::refused(cx, refusal),
+    };
+
     if takes_over {
         end_replaced(cx, silences, &selected).await;
     }
+
     let change = if takes_over { Change::TakenOver } else { Change::Created };
     let mut answer = see_other(&done::address_at_alert(request, change, &ids, first).done());
     saving::remember_author(request, author, &mut answer);
     answer
 }
 
-/// Whether somebody other than the reader is on the alert.
-pub fn is_taken(request: &PageRequest, snapshot: &Snapshot, alert: &ShownAlert) -> bool {
-    snapshot.acknowledgement(alert).is_some_and(|silence| author(request) != Some(&*silence.created_by))
+/// Stops at the first silence that cannot be saved.
+async fn save_all(
+    request: &PageRequest,
+    silences: &Silences,
+    all: &[Lines],
+    author: &str,
+) -> Result<Vec<SilenceId>, (StatusCode, Html)> {
+    let note = request.form.text("note").unwrap_or_default();
+
+    let mut ids = Vec::new();
+    for lines in all {
+        let draft = Draft::acknowledgement(lines.matchers(), author.to_owned(), note, request.time.now);
+        match silences.set(draft, &request.user).await {
+            Ok(id) => ids.push(id),
+            Err(error) => {
+                let (status, mut words) = saving::refusal(&error);
+                if !ids.is_empty() {
+                    push_html!(words, " Saved: {} of {} silences.", ids.len(), all.len());
+                }
+                return Err((status, words));
+            }
+        }
+    }
+    Ok(ids)
 }
 
 /// Ends the earlier acknowledgements that cover no other alerts than these.
@@ -152,6 +173,7 @@ async fn end_replaced(cx: &Context<'_>, silences: &Silences, taken: &[&ShownAler
     {
         *counts.entry(&old.id).or_insert(0) += 1;
     }
+
     for (id, count) in counts {
         if cx.snapshot.silenced_counts.get(id) == Some(&count) {
             // One that this user may not end stays. The pages name the newest.
@@ -166,23 +188,26 @@ fn in_doubt(cx: &Context<'_>, target: &Pairs) -> Option<Answer> {
     let mut held = cx.held();
     held.retain(|entry| matchers.iter().all(|matcher| matcher.matches(entry.labels())));
     held.retain(|entry| !target.has("from") || target.all("from").any(|id| id == entry.fingerprint().to_string()));
-    let text = if held.is_empty() {
-        (reached(&cx.cluster()) == Answered::Few)
-            .then(|| Html("This node cannot tell whether these alerts fire.".to_owned()))?
-    } else {
+
+    let text = if !held.is_empty() {
         held::text(cx, &held)
+    } else if reached(&cx.cluster()) == Answered::Few {
+        html!("This node cannot tell whether these alerts fire.")
+    } else {
+        return None;
     };
-    Some(saving::refused(cx, (StatusCode::CONFLICT, Html(format!("{text} Try again later, or on another node.")))))
+    Some(saving::refused(cx, (StatusCode::CONFLICT, html!("{} Try again later, or on another node.", text))))
 }
 
 fn question(cx: &Context<'_>, target: &Pairs, selected: &[&ShownAlert], is_uncertain: bool) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let own: Vec<&ShownAlert> =
         selected.iter().copied().filter(|alert| request.user.rights.cover(alert.labels())).collect();
+
     let mut warnings = warnings(cx, &own);
     if is_uncertain && !own.is_empty() {
-        warnings.push(Html(
-            "<b>These alerts fire, but they may belong to other messages.</b> Tick those that you are on.".to_owned(),
+        warnings.push(html!(
+            "<b>These alerts fire, but they may belong to other messages.</b> Tick those that you are on."
         ));
     }
     if own.len() < selected.len() {
@@ -192,46 +217,32 @@ fn question(cx: &Context<'_>, target: &Pairs, selected: &[&ShownAlert], is_uncer
         } else {
             "You may only read, so you cannot acknowledge. Ask somebody who may silence these alerts.".to_owned()
         };
-        warnings.push(Html(format!("{}", Shown(&text))));
+        warnings.push(Html::of(Shown(&text)));
     }
+
     let needs_later = own.len() > NAMED_MAX;
     let mut action = request.to("silences/acknowledge");
     if needs_later {
-        warnings.push(Html(format!(
-            "<b>More than {NAMED_MAX} alerts</b> can be acknowledged only with later ones like them. Or go back and filter the list."
-        )));
+        warnings.push(html!(
+            "<b>More than {} alerts</b> can be acknowledged only with later ones like them. Or go back and \
+             filter the list.",
+            NAMED_MAX
+        ));
         let kept = target.iter().filter(|(name, _)| !matches!(*name, "token" | "back"));
         action = kept.fold(action, |to, (name, value)| to.with(name, value));
         action = action.with("filter", "{}");
     }
+
     let shown = if own.is_empty() { selected } else { &own };
     let first = || shown.iter().take(if shown.len() > NAMED_MAX { LISTED_MAX } else { NAMED_MAX });
     let title = Title::of_labels(first().map(|alert| alert.labels()).collect());
-    let listed = first().map(|alert| {
-        let labels = title
-            .fitting(alert.labels(), 60)
-            .0
-            .into_iter()
-            .map(|(name, value)| format!(" {}", label(name, &cut(value, 256))));
-        let receivers = snapshot.groups_of(alert).into_iter().filter(|group| group.has_integrations());
-        Listed {
-            id: alert.entry.fingerprint().to_string(),
-            title: Html(format!(
-                "{} <b><bdi>{}</bdi></b>{}",
-                alert.severity.mark(),
-                Shown(alert.name()),
-                labels.collect::<String>()
-            )),
-            receivers: receivers.map(|group| &*group.info.receiver.name).collect::<Vec<_>>().join(", "),
-            author: snapshot.acknowledgement(alert).map(|silence| cut(&silence.created_by, 40)),
-        }
-    });
+
     let later = selection::later_lines(cx, shown);
     let page = AcknowledgePage {
         layout: cx.layout(Tab::Alerts, "Acknowledge"),
         subject: count(shown.len(), "alert", "alerts"),
         warnings,
-        alerts: listed.collect(),
+        alerts: first().map(|alert| listed(snapshot, alert, &title)).collect(),
         unlisted: shown.len() - first().len(),
         may_acknowledge: !own.is_empty(),
         are_ticked: !is_uncertain,
@@ -247,9 +258,20 @@ fn question(cx: &Context<'_>, target: &Pairs, selected: &[&ShownAlert], is_uncer
     render(StatusCode::OK, &page)
 }
 
-fn author(request: &PageRequest) -> Option<&str> {
-    let typed = request.form.text("author").map(str::trim).filter(|name| !name.is_empty());
-    request.user.name.as_deref().or(typed).or(request.author.as_deref())
+fn listed(snapshot: &Snapshot, alert: &ShownAlert, among: &Title<'_>) -> Listed {
+    let mut title = html!("{} <b>{}</b>", alert.severity.mark(), bdi(alert.name()));
+    let (labels, _) = among.fitting(alert.labels(), 60);
+    for (name, value) in labels {
+        push_html!(title, " {}", label(name, &cut(value, 256)));
+    }
+
+    let groups = snapshot.groups_of(alert).into_iter().filter(|group| group.has_integrations());
+    Listed {
+        id: alert.entry.fingerprint().to_string(),
+        title,
+        receivers: groups.map(|group| &*group.info.receiver.name).collect::<Vec<_>>().join(", "),
+        author: snapshot.acknowledgement(alert).map(|silence| cut(&silence.created_by, 40)),
+    }
 }
 
 /// The alerts with the fingerprints in `from`, of the list's group `from=g-ID`, or else those of a message's link. The
@@ -264,27 +286,30 @@ fn selected<'s>(cx: &Context<'s>, target: &Pairs) -> Option<Linked<'s>> {
     } else {
         Linked::of(cx, target)?
     };
+
     selected.alerts.sort_by_key(|alert| (alert.severity.rank(), alert.labels()));
     Some(selected)
 }
 
 /// The reasons to ask first, other than the number of alerts.
 fn warnings(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Html> {
-    let named =
-        |names: BTreeSet<&str>| listing(names.into_iter().map(|name| format!("<bdi>{}</bdi>", Shown(&cut(name, 40)))));
+    let named = |names: BTreeSet<&str>| listing(names.into_iter().map(|name| bdi(&cut(name, 40))));
     let receiver =
         |alert: &ShownAlert| cx.snapshot.groups_of(alert).first().map_or("", |group| &*group.info.receiver.name);
+
     let mut warnings = Vec::new();
     let teams: BTreeSet<&str> = selected.iter().filter_map(|alert| alert.labels().get("team")).collect();
     let groups = selected
         .iter()
         .filter_map(|alert| cx.snapshot.groups_of(alert).into_iter().find(|group| group.has_integrations()));
     let receivers: BTreeSet<&str> = groups.map(|group| &*group.info.receiver.name).collect();
+
     if teams.len() > 1 {
-        warnings.push(Html(format!("<b>These are the alerts of several teams:</b> {}.", named(teams))));
+        warnings.push(html!("<b>These are the alerts of several teams:</b> {}.", named(teams)));
     } else if receivers.len() > 1 && selected.iter().any(|alert| alert.labels().get("team").is_none()) {
-        warnings.push(Html(format!("<b>These alerts go to different receivers:</b> {}.", named(receivers))));
+        warnings.push(html!("<b>These alerts go to different receivers:</b> {}.", named(receivers)));
     }
+
     let expected = Expectations::of(&cx.config.route);
     let is_heartbeat = |alert: &&&ShownAlert| {
         has_heartbeat_name(alert.name())
@@ -293,11 +318,11 @@ fn warnings(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Html> {
     };
     let heartbeats: BTreeSet<&str> = selected.iter().filter(is_heartbeat).map(|alert| alert.name()).collect();
     if !heartbeats.is_empty() {
-        warnings.push(Html(format!(
-            "<b>{} is a heartbeat:</b> it is meant to fire always. Acknowledging stops its notifications for 24 h, and a \
-             dead man’s switch that waits for them will page.",
+        warnings.push(html!(
+            "<b>{} is a heartbeat:</b> it is meant to fire always. Acknowledging stops its notifications for \
+             24 h, and a dead man’s switch that waits for them will page.",
             named(heartbeats)
-        )));
+        ));
     }
     warnings
 }
@@ -308,10 +333,12 @@ fn exact(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Lines> {
     if let Some(lines) = selection::allowed_exact_lines(cx, selected) {
         return vec![lines];
     }
+
     let names: BTreeSet<&str> = selected.iter().flat_map(|alert| alert.labels().names()).collect();
     let values =
         |name: &&str| selected.iter().map(|alert| selection::value(alert, name)).collect::<BTreeSet<_>>().len();
     let varying = names.into_iter().max_by_key(values);
+
     let mut kinds: BTreeMap<Vec<(&str, &str)>, Vec<&ShownAlert>> = BTreeMap::new();
     for alert in selected {
         kinds
@@ -319,6 +346,7 @@ fn exact(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Lines> {
             .or_default()
             .push(alert);
     }
+
     let each = |alerts: &[&ShownAlert]| {
         alerts.iter().filter_map(|alert| selection::allowed_exact_lines(cx, &[alert])).collect()
     };

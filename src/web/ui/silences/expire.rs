@@ -6,11 +6,8 @@ use askama::Template;
 use http::StatusCode;
 
 use super::{
-    Effects, SilenceView,
-    done::{self, Change},
-    forecast::Forecast,
     last_silenced::LastSilenced,
-    saving,
+    view::{Effects, SilenceView},
 };
 use crate::{
     pipeline::dispatch::Dispatcher,
@@ -18,11 +15,16 @@ use crate::{
     web::{
         api::Answer,
         ui::{
+            address::escaped,
+            changes::{
+                done::{self, Change},
+                saving,
+            },
             context::Context,
-            html::{self, Html, Shown, count, number},
+            html::{self, Html, Shown, count, html, number},
             layout::{Layout, Tab},
-            request::escaped,
             response::{render, see_other},
+            shared::forecast::Forecast,
             snapshot::ShownAlert,
         },
     },
@@ -70,6 +72,7 @@ fn confirmation(
     if chosen.is_empty() {
         return cx.not_found("There is nothing to end: no silence was chosen, or it is over already.");
     }
+
     let effects = Effects::of(snapshot);
     // This page does not show the history.
     let history = LastSilenced::default();
@@ -77,6 +80,7 @@ fn confirmation(
         .iter()
         .map(|(silence, state)| SilenceView::of(request, snapshot, silence, *state, &effects, &history))
         .collect();
+
     let title = match &*views {
         [one] if one.skip.is_some() => format!("Stop repeating “{}”?", one.plain),
         [one] => format!("End the silence “{}”?", one.plain),
@@ -88,6 +92,7 @@ fn confirmation(
     } else {
         "silences/expire".to_owned()
     };
+
     let page = ExpirePage {
         layout: cx.layout(Tab::Silences, title.clone()),
         effect: effect_of_expiry(cx, dispatcher, &chosen),
@@ -119,10 +124,12 @@ pub async fn submit(
     if !trusted {
         return confirmation(cx, silences, dispatcher, ids, single, Some(saving::stale_form()));
     }
+
     let chosen = to_expire(silences, ids);
     if let Err(error) = chosen.iter().try_for_each(|(silence, _)| request.user.may_change(silence)) {
         return saving::refused(cx, saving::refusal(&error.into()));
     }
+
     for (silence, _) in &chosen {
         match silences.expire(silence.id.as_str(), &request.user).await {
             Err(ExpireError::Forbidden(error)) => return saving::refused(cx, saving::refusal(&error.into())),
@@ -130,11 +137,11 @@ pub async fn submit(
             Err(ExpireError::NotDurable(error)) => {
                 tracing::error!(component = "ui", err = %error, "The end of a silence could not be made durable");
 
-                let words = format!(
+                let words = html!(
                     "<b>Not kept.</b> {}. The end is in effect on this node; a restart may undo it.",
                     Shown(&error.to_string())
                 );
-                return saving::refused(cx, (StatusCode::INTERNAL_SERVER_ERROR, Html(words)));
+                return saving::refused(cx, (StatusCode::INTERNAL_SERVER_ERROR, words));
             }
         }
     }
@@ -147,20 +154,23 @@ pub async fn submit(
 fn effect_of_expiry(cx: &Context<'_>, dispatcher: &Dispatcher, chosen: &Chosen) -> Html {
     let ids: HashSet<_> = chosen.iter().map(|(silence, _)| &silence.id).collect();
     let silenced = cx.snapshot.alerts.iter().filter(|alert| alert.silenced_by.iter().any(|id| ids.contains(id)));
+
     // Another silence, an inhibition or a time interval may still suppress the alert.
     let becomes_active = |alert: &&ShownAlert| {
         alert.silenced_by.iter().all(|id| ids.contains(id)) && alert.inhibited_by.is_none() && alert.is_unmuted
     };
     let (active, suppressed): (Vec<_>, Vec<_>) = silenced.partition(becomes_active);
+
     let forecast = Forecast::new(cx, dispatcher).ending(ids.iter().copied()).text_after_end(&active, &suppressed);
     if active.is_empty() {
-        return Html(format!("No alert becomes active now. {forecast}"));
+        return html!("No alert becomes active now. {}", forecast);
     }
+
     let critical = active.iter().filter(|alert| alert.severity.rank() == 0).count();
     let worst = match (critical, active.len()) {
         (0, _) => String::new(),
         (_, 1) => "; it is critical".to_owned(),
         _ => format!(", {critical} of them critical"),
     };
-    Html(format!("{} active{worst}. {forecast}", count(active.len(), "alert becomes", "alerts become")))
+    html!("{} active{}. {}", count(active.len(), "alert becomes", "alerts become"), worst, forecast)
 }

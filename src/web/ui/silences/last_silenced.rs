@@ -7,7 +7,7 @@ use crate::{
     history::decision_log::{Activity, Reader, SilenceActivity},
     state::silence::{Silence, State},
     web::ui::{
-        html::{Html, Shown, count},
+        html::{Html, bdi, count, html, join, push_html},
         times::LocalTime,
     },
 };
@@ -24,20 +24,20 @@ impl LastSilenced {
     }
 
     /// A short remark that follows the silence's current effect; may be empty.
-    pub fn remark(&self, time: &LocalTime, silence: &Silence, state: State) -> String {
+    pub fn remark(&self, time: &LocalTime, silence: &Silence, state: State) -> Html {
         let last = self.0.get(silence.id.as_str());
         match (state, last, self.0.since) {
-            (State::Pending, ..) | (_, None, None) => String::new(),
-            (State::Active, Some(last), _) => format!(", last {} ago: {}", time.ago(last.at), alerts(last)),
+            (State::Pending, ..) | (_, None, None) => Html::default(),
+            (State::Active, Some(last), _) => html!(", last {} ago: {}", time.ago(last.at), alerts(last)),
             (State::Expired, Some(last), _) => {
-                format!("last held back {} ago: {}", time.ago(last.at), alerts(last))
+                html!("last held back {} ago: {}", time.ago(last.at), alerts(last))
             }
             (State::Active, None, Some(since)) if since <= silence.starts_at => {
-                " and has held back nothing yet".to_owned()
+                html!(" and has held back nothing yet")
             }
-            (State::Expired, None, Some(since)) if since <= silence.starts_at => "held back nothing".to_owned(),
-            (State::Active, None, Some(since)) => format!(" and has held back nothing since {}", time.short(since)),
-            (State::Expired, None, Some(since)) => format!("held back nothing since {}", time.short(since)),
+            (State::Expired, None, Some(since)) if since <= silence.starts_at => html!("held back nothing"),
+            (State::Active, None, Some(since)) => html!(" and has held back nothing since {}", time.short(since)),
+            (State::Expired, None, Some(since)) => html!("held back nothing since {}", time.short(since)),
         }
     }
 
@@ -46,28 +46,29 @@ impl LastSilenced {
         if state == State::Pending {
             return None;
         }
+
         let mut words = match (self.0.get(silence.id.as_str()), self.0.since) {
-            (Some(last), _) => format!(
-                "{}, {} ago: {} of one group. <span class=\"two\">The latest check of a group, on any node, that left firing alerts out because of this silence.</span>",
-                time.clock(last.at),
-                time.ago(last.at),
-                alerts(last)
-            ),
+            (Some(last), _) => {
+                let meaning =
+                    "The latest check of a group, on any node, that left firing alerts out because of this silence.";
+                let when = html!("{}, {} ago", time.clock(last.at), time.ago(last.at));
+                html!("{}: {} of one group. <span class=\"two\">{}</span>", when, alerts(last), meaning)
+            }
             (None, Some(since)) if since <= silence.starts_at && state == State::Expired => {
-                "Did not hold back a notification.".to_owned()
+                html!("Did not hold back a notification.")
             }
-            (None, Some(since)) if since <= silence.starts_at => "Has not held back a notification yet.".to_owned(),
+            (None, Some(since)) if since <= silence.starts_at => html!("Has not held back a notification yet."),
             (None, Some(since)) => {
-                format!("not since {}; what was before is not in the decision log any more.", time.clock(since))
+                html!("not since {}; what was before is not in the decision log any more.", time.clock(since))
             }
-            (None, None) => "not known: no decision log is kept.".to_owned(),
+            (None, None) => html!("not known: no decision log is kept."),
         };
+
         if !self.0.unanswered.is_empty() {
-            let names: Vec<String> =
-                self.0.unanswered.iter().map(|name| format!("<bdi>{}</bdi>", Shown(name))).collect();
-            words += &format!(" Without {}, which did not answer.", names.join(", "));
+            let names = join(self.0.unanswered.iter().map(|name| bdi(name)), ", ");
+            push_html!(words, " Without {}, which did not answer.", names);
         }
-        Some(Html(words))
+        Some(words)
     }
 }
 
@@ -94,7 +95,8 @@ mod tests {
             let known = NodeActivity { last: vec![last], since: now - TimeDelta::days(since) };
             LastSilenced(SilenceActivity::of(Some(known), &["s".into()]))
         };
-        let remark = |history: LastSilenced, state| history.remark(&time, &silence, state);
+
+        let remark = |history: LastSilenced, state| history.remark(&time, &silence, state).to_string();
         assert_eq!(remark(history(20, Some((6, 3, false))), State::Active), ", last 6 d ago: 3 alerts");
         assert_eq!(remark(history(5, Some((3, 1, true))), State::Expired), "last held back 3 d ago: 1 alert or more");
         assert_eq!(remark(history(20, None), State::Active), " and has held back nothing yet");
@@ -102,12 +104,14 @@ mod tests {
         assert!(remark(history(5, None), State::Active).starts_with(" and has held back nothing since <time"));
         assert!(remark(history(5, None), State::Expired).starts_with("held back nothing since <time"));
         assert_eq!(remark(history(5, None), State::Pending) + &remark(LastSilenced::default(), State::Active), "");
-        let fact = |history: LastSilenced| history.fact(&time, &silence, State::Active).unwrap().0;
+
+        let fact = |history: LastSilenced| history.fact(&time, &silence, State::Active).unwrap().to_string();
         assert!(fact(history(20, Some((6, 3, false)))).contains(", 6 d ago: 3 alerts of one group."));
         assert!(
             fact(history(20, None)).starts_with("Has not held back")
                 && fact(history(5, None)).starts_with("not since <time")
         );
+
         let mut unanswered = SilenceActivity::default();
         unanswered.add(&"<n2>".into(), None, &[]);
         assert_eq!(

@@ -6,9 +6,9 @@
 use std::collections::BTreeSet;
 
 use crate::web::ui::{
+    address::Pairs,
     context::Context,
-    link_filter,
-    request::Pairs,
+    shared::link_filter,
     snapshot::{AlertState, Group, ShownAlert},
 };
 
@@ -24,16 +24,19 @@ impl<'s> Linked<'s> {
         let snapshot = cx.snapshot;
         let matchers = link_filter::matchers(cx, link).ok()?;
         let by = link.last("by").or(matchers.is_empty().then_some(""));
-        let is_named = |group: &&Group| {
+
+        let has_receiver = |group: &Group| {
             // A template gets the receiver's name escaped as a regular expression.
             link.text("receiver")
                 .is_none_or(|name| name.replace('\\', "") == group.info.receiver.name.replace('\\', ""))
-                && by.is_none_or(|by| {
-                    by.split(',').filter(|name| !name.is_empty()).collect::<BTreeSet<_>>()
-                        == group.info.labels.names().collect()
-                })
         };
+        let is_grouped_by = |group: &Group, by: &str| {
+            by.split(',').filter(|name| !name.is_empty()).collect::<BTreeSet<_>>()
+                == group.info.labels.names().collect()
+        };
+        let is_named = |group: &&Group| has_receiver(group) && by.is_none_or(|by| is_grouped_by(group, by));
         let groups = |alert: &'s ShownAlert| snapshot.groups_of(alert).into_iter().filter(is_named);
+
         let matching =
             snapshot.alerts.iter().filter(|alert| matchers.iter().all(|matcher| matcher.matches(alert.labels())));
         let (mut alerts, others): (Vec<_>, Vec<_>) = matching.partition(|alert| groups(alert).next().is_some());
@@ -41,10 +44,12 @@ impl<'s> Linked<'s> {
             // A reload may have moved them.
             return Some(Linked { alerts: others, is_uncertain: true });
         }
+
         let is_notified = |alert: &&ShownAlert| alert.is_acknowledged || alert.state() == AlertState::Active;
         if alerts.iter().any(is_notified) {
             alerts.retain(is_notified);
         }
+
         let own = alerts.iter().filter(|alert| cx.request.user.rights.cover(alert.labels()));
         // Routes may share their receiver and `group_by`, and the link names no route.
         let messages: BTreeSet<Vec<_>> = own.map(|alert| groups(alert).map(|group| group.id).collect()).collect();

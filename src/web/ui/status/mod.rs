@@ -1,11 +1,9 @@
 //! The Status page: deliveries by receiver, this node's state, flags and configuration.
 
-pub(super) mod failing;
 pub(super) mod send_test;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt::Write as _,
     sync::Arc,
 };
 
@@ -13,14 +11,14 @@ use askama::Template;
 use http::StatusCode;
 use prometheus::core::Collector as _;
 
-use self::failing::plain_error;
 use super::{
     context::Context,
-    html::{self, Html, Icon, Shown, cut, number},
+    html::{self, Html, Shown, bdi, cut, html, join, number, push_html, tag},
     layout::{Layout, Tab},
     response::render,
-    times::{LocalTime, took},
-    why::story,
+    shared::search::gaps,
+    snapshot::failing::plain_error,
+    times::{LocalTime, Moment, took},
 };
 use crate::{
     base::{
@@ -87,6 +85,21 @@ struct StatusPage {
     config: Html,
 }
 
+#[derive(Template)]
+#[template(path = "held_ends.html")]
+struct HeldEnds {
+    until: Moment,
+    peers: Html,
+}
+
+#[derive(Template)]
+#[template(path = "spark.html")]
+struct Spark {
+    /// The left edge and the height of each bar.
+    bars: Vec<(usize, usize)>,
+    points: String,
+}
+
 /// What one integration did.
 struct Attempts {
     sent: [usize; SLOTS],
@@ -107,18 +120,19 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_
     let now = request.time.now;
     let account = Account::read(decisions, &Query { since: Some(now - RECENT), ..Query::default() }, now).await;
     let attempts = attempts(&account, now);
-    let gaps = story::gaps(&request.time, &account);
+    let gaps = gaps(&request.time, &account);
     let (defaults, flags): (Vec<ShownFlag>, Vec<ShownFlag>) =
         node.flags.iter().cloned().partition(|flag| flag.is_default);
+
     let page = StatusPage {
         layout: cx.layout(Tab::Status, "Status"),
         rows: rows(cx.config, &attempts, &request.time),
         may_test,
         expected: expected(cx, node.alerts),
         since: if account.from <= now - RECENT {
-            Html("last 24 h".to_owned())
+            html!("last 24 h")
         } else {
-            Html(format!("since {}", request.time.short(account.from)))
+            html!("since {}", request.time.short(account.from))
         },
         note: (!gaps.is_empty()).then(|| Html::of(html::Prose(&gaps.join(" ")))),
         flags,
@@ -134,108 +148,111 @@ fn expected(cx: &Context<'_>, alerts: &Alerts) -> Vec<(String, Vec<Html>, Html)>
     let time = &cx.request.time;
     let mut expected = expected_alerts(cx.config, alerts, time.now);
     expected.sort_by_key(|alert| matches!(alert.state, ExpectedState::Received { .. }));
+
     let rows = expected.into_iter().map(|alert| {
         let state = match alert.state {
-            ExpectedState::Received { at } => tag("good", "ok", &format!("received {} ago", time.ago(at))),
-            ExpectedState::Missing { since } => tag("crit", "fail", &format!("missing since {}", time.short(since))),
+            ExpectedState::Received { at } => tag("good", "ok", html!("received {} ago", time.ago(at))),
+            ExpectedState::Missing { since } => tag("crit", "fail", html!("missing since {}", time.short(since))),
             ExpectedState::NeverReceived => tag("warn", "warn", "never received, so not watched yet"),
         };
         let labels = alert.labels.iter().map(|(name, value)| Html::of(html::label(name, value))).collect();
-        (alert.name, labels, Html(state))
+        (alert.name, labels, state)
     });
     rows.collect()
 }
 
-fn tag(class: &str, icon: &'static str, text: &str) -> String {
-    format!("<span class=\"tag {class}\">{}{text}</span>", Icon(icon, ""))
+/// Whether the configuration is that of the file.
+fn configuration(metrics: &Metrics, time: &LocalTime) -> Html {
+    let loaded = Time::from_timestamp(seconds(metrics.config_last_reload_success_timestamp_seconds.get()), 0);
+    let loaded = loaded.filter(|at| at.timestamp() > 0).map(|at| html!(" {}", time.clock(at))).unwrap_or_default();
+
+    if metrics.config_last_reload_successful.get() == 1 {
+        html!("{}{}", tag("good", "ok", "loaded"), loaded)
+    } else {
+        html!(
+            "{} the last reload failed; what was loaded{} goes on. The log says why.",
+            tag("crit", "fail", "not as in the file"),
+            loaded
+        )
+    }
 }
 
-fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)> {
-    let Context { request, snapshot, .. } = *cx;
-    let metrics = node.metrics;
-    let time = &request.time;
-    let loaded = Time::from_timestamp(seconds(metrics.config_last_reload_success_timestamp_seconds.get()), 0);
-    let loaded = loaded.filter(|at| at.timestamp() > 0).map(|at| format!(" {}", time.clock(at))).unwrap_or_default();
-    let reload = if metrics.config_last_reload_successful.get() == 1 {
-        format!("{}{loaded}", tag("good", "ok", "loaded"))
-    } else {
-        format!(
-            "{} the last reload failed; what was loaded{loaded} goes on. The log says why.",
-            tag("crit", "fail", "not as in the file")
-        )
-    };
-    let disk = if metrics.store_degraded.get() == 0 {
-        format!(
+fn disk(metrics: &Metrics) -> Html {
+    if metrics.store_degraded.get() == 0 {
+        html!(
             "{} {} commits, {} writes wait",
             tag("good", "ok", "durable"),
             metrics.store_commits_total.get(),
             metrics.store_queue_length.get()
         )
     } else {
-        format!(
+        html!(
             "{} {} writes failed; silences made now are in effect, but would not survive a restart",
             tag("crit", "fail", "refuses writes"),
             metrics.store_write_errors_total.get()
         )
-    };
+    }
+}
+
+fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)> {
+    let Context { request, snapshot, .. } = *cx;
+    let metrics = node.metrics;
+    let time = &request.time;
+
     let counts = node.silences.counts(snapshot.now);
     let limits: u64 = ["rate", "connections", "body_size", "bodies_size"]
         .iter()
         .map(|limit| metrics.http_limit_reached_total.with_label_values(&[limit]).get())
         .sum();
     let build = node.build;
+
     let held = node.dispatcher.held_ends(snapshot.now).map(|held| {
-        let peers: Vec<String> = held.peers.iter().map(|peer| format!("<bdi>{}</bdi>", Shown(peer))).collect();
-        let text = format!(
-            "{} Alerts that timed out are not notified as resolved before {}: {} may still receive them. If they are gone for good, \
-             restart this node without them in <code>--cluster.peer</code>.",
-            tag("warn", "wait", "nodes unreachable"),
-            time.clock(held.until),
-            peers.join(", ")
-        );
-        ("ends", Html(text))
+        let peers = join(held.peers.iter().map(|peer| bdi(peer)), ", ");
+        ("ends", Html::render(&HeldEnds { until: time.clock(held.until), peers }))
     });
+
     let mut facts = vec![
         (
             "version",
-            Html(format!(
+            html!(
                 "Carillon {} (build date {}), compatible with Alertmanager {}",
                 env!("CARILLON_VERSION"),
                 Shown(build.build_date),
                 Shown(build.version)
-            )),
+            ),
         ),
-        ("up since", Html(format!("{}, {}", time.clock(cx.started_at), time.ago(cx.started_at)))),
-        ("configuration", Html(reload)),
-        ("disk", Html(disk)),
+        ("up since", html!("{}, {}", time.clock(cx.started_at), time.ago(cx.started_at))),
+        ("configuration", configuration(metrics, time)),
+        ("disk", disk(metrics)),
         (
             "alerts",
-            Html(format!(
+            html!(
                 "{} in {} groups, {} of them firing",
                 number(snapshot.alerts.len()),
                 number(snapshot.groups.len()),
                 number(snapshot.firing())
-            )),
+            ),
         ),
         (
             "silences",
-            Html(format!(
+            html!(
                 "{} active, {} pending, {} expired",
                 number(counts.active),
                 number(counts.pending),
                 number(counts.expired)
-            )),
+            ),
         ),
-        ("under way", Html(format!("{} notifications being sent", metrics.notifications_in_flight.get()))),
+        ("under way", html!("{} notifications being sent", metrics.notifications_in_flight.get())),
         (
             "limits",
-            Html(if limits == 0 {
-                "none reached".to_owned()
+            if limits == 0 {
+                html!("none reached")
             } else {
-                format!("requests were refused {limits} times; see <code>alertmanager_http_limit_reached_total</code>")
-            }),
+                html!("requests were refused {} times; see <code>alertmanager_http_limit_reached_total</code>", limits)
+            },
         ),
     ];
+
     facts.extend(held);
     facts.extend(degraded(metrics));
     facts
@@ -250,6 +267,7 @@ fn degraded(metrics: &Metrics) -> Option<(&'static str, Html)> {
             one.get_label().iter().any(|label| (label.name(), label.value()) == ("reason", kind.as_str()))
         });
         let count: f64 = of_kind.map(|one| one.get_counter().get_value()).sum();
+
         let words = match kind {
             Degradation::Recipient => "with a rejected recipient",
             Degradation::Template => "with a fallback text",
@@ -258,9 +276,10 @@ fn degraded(metrics: &Metrics) -> Option<(&'static str, Html)> {
         };
         (count > 0.0).then(|| format!("{count} {words}"))
     };
+
     let counts = Degradation::ALL.into_iter().filter_map(describe).collect::<Vec<_>>().join(", ");
-    let text = format!("{} {counts}. The log says why.", tag("warn", "warn", "not as configured"));
-    (!counts.is_empty()).then_some(("deliveries", Html(text)))
+    let text = html!("{} {}. The log says why.", tag("warn", "warn", "not as configured"), counts);
+    (!counts.is_empty()).then_some(("deliveries", text))
 }
 
 #[allow(clippy::cast_possible_truncation, reason = "seconds since 1970")]
@@ -279,6 +298,7 @@ fn attempts(account: &Account, now: Time) -> BTreeMap<Key, Attempts> {
     let key = |target: &Target| {
         (target.receiver.clone(), format!("{}[{}]", target.integration.kind, target.integration.index))
     };
+
     let mut all: BTreeMap<Key, Attempts> = BTreeMap::new();
     for notified in &account.notifications {
         let entry = all.entry(key(&notified.target)).or_default();
@@ -286,6 +306,7 @@ fn attempts(account: &Account, now: Time) -> BTreeMap<Key, Attempts> {
         entry.took.extend(notified.took);
         entry.last = Some((notified.at, None));
     }
+
     for failure in &account.failures {
         let entry = all.entry(key(&failure.target)).or_default();
         // The attempts are spread over their time.
@@ -295,6 +316,7 @@ fn attempts(account: &Account, now: Time) -> BTreeMap<Key, Attempts> {
         for (index, slot) in covered.iter_mut().enumerate() {
             *slot += (count + index) / parts;
         }
+
         if entry.last.as_ref().is_none_or(|(at, _)| failure.last > *at) {
             entry.last = Some((failure.last, Some(failure.error.to_string())));
         }
@@ -313,6 +335,7 @@ fn rows(config: &Config, attempts: &BTreeMap<Key, Attempts>, time: &LocalTime) -
             rows.push(row(&receiver.name, &name, attempts, time));
         }
     }
+
     rows.sort_by(|a, b| a.order.cmp(&b.order));
     let mut seen = BTreeSet::new();
     for row in &mut rows {
@@ -322,34 +345,35 @@ fn rows(config: &Config, attempts: &BTreeMap<Key, Attempts>, time: &LocalTime) -
 }
 
 fn row(receiver: &str, name: &str, attempts: &Attempts, time: &LocalTime) -> Row {
-    let (sent, failed): (usize, usize) = (attempts.sent.iter().sum(), attempts.failed.iter().sum());
+    let sent: usize = attempts.sent.iter().sum();
+    let failed: usize = attempts.failed.iter().sum();
     let fails = attempts.last.as_ref().is_some_and(|(_, error)| error.is_some());
     let outcome = match (sent, failed, fails) {
-        (0, 0, _) => "<span class=\"dim\">nothing sent</span>".to_owned(),
-        (_, _, true) => {
-            format!("<span class=\"tag crit\">{}failing, {} failed</span>", Icon("fail", ""), number(failed))
-        }
-        (_, 0, _) => format!("<span class=\"tag good\">{}all delivered</span>", Icon("ok", "")),
-        _ => format!("<span class=\"tag warn\">{}works, {} failed before</span>", Icon("half", ""), number(failed)),
+        (0, 0, _) => html!("<span class=\"dim\">nothing sent</span>"),
+        (_, _, true) => tag("crit", "fail", format!("failing, {} failed", number(failed))),
+        (_, 0, _) => tag("good", "ok", "all delivered"),
+        _ => tag("warn", "half", format!("works, {} failed before", number(failed))),
     };
+
     let mut times = attempts.took.clone();
     times.sort_unstable();
     let slowest = times.get((times.len() * 95 / 100).min(times.len().saturating_sub(1))).map(|time| took(*time));
-    let last = attempts.last.as_ref().map_or_else(String::new, |(at, error)| {
-        let words = error
-            .as_ref()
-            .map_or_else(|| "delivered".to_owned(), |error| Shown(&cut(&plain_error(error), 120)).to_string());
-        format!("{} {words}", time.short(*at))
+
+    let last = attempts.last.as_ref().map_or_else(Html::default, |(at, error)| {
+        let words =
+            error.as_ref().map_or_else(|| html!("delivered"), |error| Html::of(Shown(&cut(&plain_error(error), 120))));
+        html!("{} {}", time.short(*at), words)
     });
+
     Row {
         receiver: receiver.to_owned(),
         is_first: false,
-        integration: Html(Shown(name).to_string()),
-        outcome: Html(outcome),
+        integration: Html::of(Shown(name)),
+        outcome,
         spark: spark(attempts),
         sent: number(sent),
         slowest: slowest.unwrap_or_default(),
-        last: Html(last),
+        last,
         order: (!fails, std::cmp::Reverse(sent), receiver.to_owned()),
     }
 }
@@ -360,32 +384,26 @@ fn spark(attempts: &Attempts) -> Html {
     if most == 0 {
         return Html::default();
     }
+
     let height = |n: usize| n * 20 / most;
-    let mut out =
-        String::from("<svg class=\"spark\" viewBox=\"0 0 240 24\" preserveAspectRatio=\"none\" aria-hidden=\"true\">");
-    for (index, n) in attempts.failed.iter().enumerate().filter(|(_, n)| **n > 0) {
-        let height = height(*n).max(2);
-        let _ = write!(
-            out,
-            "<rect class=\"ko\" x=\"{}\" y=\"{}\" width=\"4\" height=\"{height}\"/>",
-            index * 5,
-            24 - height
-        );
-    }
+    let failed = attempts.failed.iter().enumerate().filter(|(_, n)| **n > 0);
+    let bars = failed.map(|(index, n)| (index * 5, height(*n).max(2))).collect();
     let points: Vec<String> =
         attempts.sent.iter().enumerate().map(|(index, n)| format!("{},{}", index * 5 + 2, 22 - height(*n))).collect();
-    let _ = write!(out, "<polyline class=\"ok\" points=\"{}\"/></svg>", points.join(" "));
-    Html(out)
+
+    Html::render(&Spark { bars, points: points.join(" ") })
 }
 
 /// Each line in an element of its own, so that the style sheet can number them.
 fn config_lines(original: &str) -> Html {
-    let mut out = String::with_capacity(original.len() * 2);
+    const MASK: &str = "<secret>";
+    let marked = html!("<b class=\"sec\">{}</b>", MASK);
+
+    let mut out = Html::default();
     for line in original.lines() {
-        let line = Shown(line).to_string().replace("&lt;secret&gt;", "<b class=\"sec\">&lt;secret&gt;</b>");
-        let _ = write!(out, "<span>{line}</span>");
+        push_html!(out, "<span>{}</span>", join(line.split(MASK).map(Shown), &marked));
     }
-    Html(out)
+    out
 }
 
 #[cfg(test)]
@@ -416,9 +434,11 @@ mod tests {
             }),
             ..decision(Outcome::Failed, 70, 2)
         };
+
         let mut collector = Collector::new(&Query::default(), noon());
         collector.add(&failures);
         let all = attempts(&collector.finish(&[]), noon());
+
         let attempts = all.values().next().unwrap();
         assert_eq!(attempts.failed[SLOTS - 4..], [0, 2, 2, 3]);
         assert_eq!(attempts.last, Some((failures.last, error)));

@@ -8,11 +8,12 @@ use http::StatusCode;
 use crate::web::{
     api::{Answer, TestAttempt, TestError, TestOutcome, TestReceiver, TestRequest},
     ui::{
+        changes::saving::refused,
         context::Context,
-        html::{self, Html, Shown},
+        html::{self, Shown, html},
         layout::{Layout, Tab},
         response::render,
-        silences::saving::refused,
+        snapshot::failing::plain_error,
     },
 };
 
@@ -31,31 +32,28 @@ struct ResultPage {
 /// `tester` is `None` if this user may not send tests.
 pub async fn submit(cx: &Context<'_>, tester: Option<&TestReceiver>) -> Answer {
     let Some(tester) = tester else {
-        let text = "Sending a test needs a login, or the flag <code>--web.enable-receiver-test</code>.";
-        return refused(cx, (StatusCode::FORBIDDEN, Html(text.to_owned())));
+        let text = html!("Sending a test needs a login, or the flag <code>--web.enable-receiver-test</code>.");
+        return refused(cx, (StatusCode::FORBIDDEN, text));
     };
+
     let receiver = cx.request.form.text("receiver").unwrap_or_default().to_owned();
     let is_resolved = cx.request.query.has("resolved");
-    let report = match crate::web::api::run_test(
-        tester,
-        &cx.request.user,
-        receiver,
-        TestRequest { resolved: is_resolved, ..TestRequest::default() },
-    )
-    .await
-    {
+    let test = TestRequest { resolved: is_resolved, ..TestRequest::default() };
+    let report = match crate::web::api::run_test(tester, &cx.request.user, receiver, test).await {
         Ok(report) => report,
         Err(error) => {
             let status = match error {
                 TestError::NoSuchReceiver(_) => StatusCode::NOT_FOUND,
                 TestError::Unusable(_) => StatusCode::INTERNAL_SERVER_ERROR,
             };
-            return refused(cx, (status, Html(format!("<b>No test was sent:</b> {}", Shown(&error.to_string())))));
+            return refused(cx, (status, html!("<b>No test was sent:</b> {}", Shown(&error.to_string()))));
         }
     };
+
     let by_integration = report.attempts.chunk_by(|a, b| (a.integration, a.index) == (b.integration, b.index));
     let attempts: Vec<TestAttempt> = by_integration.filter_map(|attempts| attempts.last().cloned()).collect();
     let any = |outcome| attempts.iter().any(|attempt| attempt.outcome == outcome);
+
     let page = ResultPage {
         layout: cx.layout(Tab::Status, "Test notification"),
         receiver: report.receiver,

@@ -8,13 +8,17 @@ async fn press(browser: &Browser, path: &str, pairs: &[(&str, &str)]) -> Reply {
     let page = browser.page("/help").await;
     let token = attribute(page.split("id=\"act\"").nth(1).unwrap(), "value").unwrap();
     let mut form = vec![("token".to_owned(), token)];
-    pairs.iter().for_each(|(name, value)| set(&mut form, name, value));
+    for (name, value) in pairs {
+        set(&mut form, name, value);
+    }
     browser.post(path, &form).await
 }
 
 async fn save(browser: &Browser, path: &str, changes: &[(&str, &str)]) -> Reply {
     let (action, mut form) = fields(&browser.page(path).await, "id=\"ed\"");
-    changes.iter().for_each(|(name, value)| set(&mut form, name, value));
+    for (name, value) in changes {
+        set(&mut form, name, value);
+    }
     browser.post(&resolved(path, &action), &form).await
 }
 
@@ -48,6 +52,7 @@ async fn acknowledging_a_group_covers_only_what_the_list_showed() {
     let again = press(&browser, &path, &[("author", "kofi")]).await;
     assert!(confirmation(&browser, &again).await.contains("mira</bdi> is already on it"));
     assert_eq!(browser.silences(State::Active), ["alertname=\"A\",severity=\"warning\""]);
+
     for query in ["", "from=1", "from=g-1", "filter=a%3D~%22(%22"] {
         assert_eq!(press(&browser, &format!("/silences/acknowledge?{query}"), &[]).await.status, 409, "{query}");
     }
@@ -58,6 +63,7 @@ async fn undo_restores_the_times_of_a_pending_silence() {
     let browser = Browser::new();
     save(&browser, NEW, &[MIRA, ("sa", "2096-01-01T00:00")]).await;
     let old = browser.api.silences.all().remove(0);
+
     for action in ["extend", "expire"] {
         undo(&browser, &press(&browser, &format!("/silences/{}/{action}", old.id), &[]).await).await;
         let (now, _) = browser.api.silences.query(&crate::state::silence::Query::default()).remove(0);
@@ -70,13 +76,16 @@ async fn undo_restores_the_times_of_a_pending_silence() {
 async fn a_schedule_survives_an_edit_and_undo_ends_the_whole_series() {
     let browser = Browser::new();
     let created = save(&browser, NEW, &[MIRA, ("repeat", "daily")]).await;
+
     let next = || browser.api.silences.all().into_iter().find(|silence| silence.schedule().is_some()).unwrap();
     press(&browser, &format!("/silences/{}/skip", next().id), &[]).await;
     let old = next();
     assert_eq!(save(&browser, &format!("/silences/{}/edit", old.id), &[("comment", "backup")]).await.status, 303);
     assert_eq!((&*next().comment, next().starts_at), (&*old.comment.replace("patching", "backup"), old.starts_at));
+
     undo(&browser, &created).await;
     assert_eq!([State::Active, State::Pending].map(|state| browser.silences(state).len()), [0, 0]);
+
     let mistyped = save(&browser, NEW, &[("comment", "EVERY! tues 02:00-04:00 UTC")]).await;
     assert!(mistyped.status == 422 && mistyped.text.contains("It cannot repeat"));
 }
@@ -87,6 +96,7 @@ async fn editing_a_colleagues_silence_does_not_change_the_remembered_author() {
     save(&browser, NEW, &[("author", "kofi")]).await;
     let id = browser.api.silences.all()[0].id.clone();
     save(&browser, NEW, &[MIRA]).await;
+
     assert_eq!(save(&browser, &format!("/silences/{id}/edit"), &[]).await.status, 303);
     assert!(browser.page(NEW).await.contains("name=\"author\" value=\"mira\""));
 }
@@ -99,6 +109,7 @@ async fn buttons_need_the_token_and_tests_need_a_login_or_the_flag() {
             Box::pin(async move { Ok(crate::web::api::TestReport { receiver, attempts: Vec::new() }) })
         });
         browser.api.enable_receiver_tests(crate::web::api::ReceiverTests { open, run });
+
         assert_eq!(
             press(&browser, "/status/test", &[("receiver", "default")]).await.status,
             if open { 200 } else { 403 }
@@ -116,6 +127,7 @@ async fn an_alert_that_was_just_acknowledged_is_the_first_row_of_its_group() {
     crate::web::ui::testing::post_many(&browser.api, "A", 60).await;
     crate::web::ui::testing::post_many(&browser.api, "B", 1).await;
     let alert = crate::alert::Labels::from_pairs([("alertname", "A"), ("n", "7")]).fingerprint().to_string();
+
     press(&browser, "/silences/acknowledge", &[MIRA, ("from", &alert)]).await;
     let page = browser.page(&format!("/alerts?done=created&id={}", browser.api.silences.all()[0].id)).await;
     assert_eq!(attribute(page.split_once("<li class=\"a\"").unwrap().1, "data-a"), Some(alert));
@@ -144,6 +156,7 @@ async fn an_alert_that_fires_after_the_page_was_loaded_is_not_acknowledged_and_t
         let path = acknowledging(&browser.page("/").await);
         let (action, mut form) = fields(&browser.page(&path).await, "method=\"post\" action");
         assert!(browser.api.silences.all().is_empty());
+
         crate::web::ui::testing::post_many(&browser.api, "A", seen + 1).await;
         set(&mut form, "author", "mira");
         if seen > 10 {
@@ -152,6 +165,7 @@ async fn an_alert_that_fires_after_the_page_was_loaded_is_not_acknowledged_and_t
         } else {
             press(&browser, &path, &[MIRA]).await;
         }
+
         crate::web::ui::testing::post_many(&browser.api, "A", seen + 2).await;
         let page = browser.page("/").await;
         assert!(page.contains(&format!("<h1>{} firing</h1>", seen + 2)), "{page}");
@@ -164,6 +178,7 @@ async fn several_teams_and_heartbeats_are_acknowledged_only_after_a_question() {
     let browser = Browser::new();
     let of = |team| [("alertname", "A"), ("team", team)];
     browser.post_labels(&[&of("a"), &of("b"), &[("alertname", "Watchdog")]]).await;
+
     for (name, words) in [("A", "several teams"), ("Watchdog", "is a heartbeat")] {
         let path = format!("/silences/acknowledge?filter=%7Balertname%3D%22{name}%22%7D");
         let before = browser.api.silences.all().len();
@@ -180,10 +195,12 @@ async fn with_acknowledgements_off_no_page_offers_or_makes_one() {
     let browser = Browser::of(api_with(CONFIG, "--silences.disable-acknowledgements"), &WebOptions::default(), "");
     browser.post_labels(&[&[("alertname", "A")]]).await;
     let why = format!("/why/{}", crate::alert::Labels::from_pairs([("alertname", "A")]).fingerprint());
+
     for path in ["/", why.as_str()] {
         let page = browser.page(path).await;
         assert!(page.contains("silences/new?") && !page.contains("silences/acknowledge"), "{page}");
     }
+
     let path = "/silences/acknowledge?filter=alertname%3DA";
     for reply in [browser.get(path).await, press(&browser, path, &[MIRA]).await] {
         assert_eq!((reply.status, reply.text.contains("turned off")), (404, true));

@@ -21,6 +21,7 @@ async fn several_expired_silences_come_back_as_they_were() {
         }
         assert_eq!(browser.post("/silences/new", &form).await.status, 303);
     }
+
     let ends: BTreeSet<i64> = browser.api.silences.all().iter().map(|silence| silence.ends_at.timestamp()).collect();
     let ids: Vec<String> = browser.api.silences.all().iter().map(|silence| format!("id={}", silence.id)).collect();
     let path = format!("/silences/expire?{}", ids.join("&"));
@@ -36,6 +37,7 @@ async fn several_expired_silences_come_back_as_they_were() {
     assert!(
         browser.page(&resolved("/silences/restore", &back.location.unwrap())).await.contains("2 silences made again")
     );
+
     let mut active = browser.silences(State::Active);
     active.sort();
     assert_eq!(active, ["alertname=\"A\"", "alertname=\"B\""]);
@@ -52,6 +54,7 @@ async fn a_chosen_zone_is_that_of_all_pages_but_not_of_a_form_that_was_open() {
     browser.post_labels(&[&[("alertname", "A")], &[("alertname", "B")]]).await;
     browser.cookies.borrow_mut().push(("carillon_tz".into(), "Asia%2FKolkata".into()));
     let (_, mut form) = fields(&browser.page("/silences/new?filter=alertname%3DA").await, "id=\"ed\"");
+
     assert!(browser.page("/help?zone=Berlin").await.contains("There is no zone Berlin."));
     assert_eq!(browser.get("/help?zone=America%2FNew_York").await.status, 303);
     assert!(browser.page("/alerts").await.contains("Times in <span data-zone-name>America/New_York"));
@@ -84,10 +87,12 @@ async fn very_many_receivers_are_suggested_and_not_listed() {
     let config = format!("{{route: {{receiver: team.007, group_by: [alertname]}}, receivers: [{}]}}", names.join(", "));
     let browser = Browser::of(api(&config), &WebOptions::default(), "");
     browser.post_labels(&[&[("alertname", "A")]]).await;
+
     for path in ["/alerts", "/why"] {
         let page = browser.page(path).await;
         assert!(page.contains("<input id=\"rcv\" name=\"receiver\"") && !page.contains("team.1"), "{path}");
     }
+
     let offered = browser.page("/ui/suggest?what=receiver&q=TEAM").await;
     let first = offered.split("<li ").nth(1).unwrap();
     assert!(first.contains("data-filter=\"team\\.007\"") && first.contains("1 alert"), "{offered}");
@@ -119,6 +124,7 @@ async fn nine_nodes_are_a_table_in_which_each_fact_has_its_column() {
     let members = (0..9).map(member).collect();
     let cluster = ClusterStatus { name: Some("n0".into()), settled: true, members, ..ClusterStatus::default() };
     let browser = Browser::of(clustered_api(CONFIG, cluster), &WebOptions::default(), "");
+
     let page = browser.page("/cluster").await;
     let table = page.split("<table class=\"tbl-cards nodes-t\">").nth(1).unwrap().split("</table>").next().unwrap();
     let columns = table.matches("<th>").count();
@@ -126,6 +132,7 @@ async fn nine_nodes_are_a_table_in_which_each_fact_has_its_column() {
         assert_eq!(row.matches("<td").count(), columns, "{row}");
     }
     assert!(page.contains("8 of 9 nodes are alive"));
+
     // The node that is down does not receive a new silence.
     browser.post_labels(&[&[("alertname", "A")], &[("alertname", "B")]]).await;
     let (_, mut form) = fields(&browser.page("/silences/new?filter=alertname%3DA").await, "id=\"ed\"");
@@ -144,6 +151,7 @@ async fn the_cluster_page_shows_alertmanagers_and_a_configured_node_that_has_lef
     let left = Some(("<n2>".to_owned(), std::time::Duration::from_secs(60)));
     let absent = vec![Absent { address: "127.0.0.1:9413".parse().unwrap(), left }];
     let cluster = ClusterStatus { name: Some("n0".into()), settled: true, members, absent, ..ClusterStatus::default() };
+
     let page = Browser::of(clustered_api(CONFIG, cluster), &WebOptions::default(), "").page("/cluster").await;
     for part in [
         "2 of 3 nodes are alive",
@@ -194,10 +202,12 @@ async fn alert_names_are_shown_when_grouping_by_other_labels() {
             &[("alertname", "JobLate"), ("cluster", "b"), ("job", "j2")],
         ])
         .await;
+
     let page = browser.page("/alerts").await;
     let heads: Vec<&str> = page.split("<h2>").skip(1).map(|rest| rest.split("</h2>").next().unwrap()).collect();
     assert!(heads[0].starts_with("<bdi>DiskFull</bdi> <span class=\"dim\">and 1 more</span>"), "{heads:?}");
     assert_eq!(heads[1], "<bdi>JobLate</bdi>");
+
     let lines = page.split("<div class=\"x\">").skip(1).map(|rest| rest.split("<span class=\"time").next().unwrap());
     let rows: Vec<&str> = lines.filter(|line| !line.starts_with("<h2>")).collect();
     assert!(rows[0].starts_with("<b><bdi>DiskFull</bdi></b>") && rows[1].starts_with("<b><bdi>HostDown</bdi></b>"));

@@ -61,6 +61,7 @@ async fn an_alert_with_several_receivers_is_one_row() {
         let page = browser.page(&format!("/alerts?{query}")).await;
         assert_eq!((page.matches(" data-g=").count(), page.matches(" data-a=").count()), (groups, rows), "{query}");
     }
+
     for path in ["/alerts", "/alerts?view=custom"] {
         assert_eq!(texts(&browser.page(path).await, "rcv", "<svg"), ["pager (1)", "second (1)", "team"]);
     }
@@ -92,6 +93,7 @@ async fn rows_show_the_labels_that_tell_them_apart() {
         let rows = page.split_once("<li class=\"a\"").unwrap().1;
         assert_eq!(texts(rows, "t", "\n")[0], first_row);
     }
+
     let page = with_alerts(&["KubeDeploymentReplicasMismatch"]).await.page("/alerts").await;
     assert!(page.contains("Kube<wbr>Deployment<wbr>Replicas<wbr>Mismatch"));
 }
@@ -101,6 +103,7 @@ async fn an_open_row_has_link_buttons_and_does_not_repeat_the_summary() {
     let browser = with_alerts(&[]).await;
     let annotations = json!({"summary": "Disk full", "runbook_url": "https://r.example/1", "dashboard": "ask ops"});
     browser.post_alerts(&json!([{"labels": {"alertname": "A"}, "annotations": annotations}]).to_string()).await;
+
     let page = browser.page("/alerts").await;
     assert_eq!(texts(&page, "a-body", "<h3"), ["AcknowledgeSilenceWhyRunbookdashboardask ops"]);
     assert!(links(&page).contains(&"https://r.example/1".to_owned()));
@@ -112,6 +115,7 @@ async fn alerts_are_counted_by_labels_that_split_them_well() {
         .map(|n| format!("A pod={n} job={} team={} az={}", n / 18, if n < 12 { "web" } else { "db" }, n % 2))
         .collect();
     let browser = with_alerts(&alerts.iter().map(String::as_str).collect::<Vec<_>>()).await;
+
     let page = browser.page("/alerts").await;
     assert_eq!(texts(&page, "facets", "</nav>"), ["team: web 12 db 8 more labels az: 0 10 1 10"]);
     let narrowed = browser.page(&resolved("/alerts", &links(parts(&page, "facets", "</nav>")[0])[0])).await;
@@ -122,6 +126,7 @@ async fn alerts_are_counted_by_labels_that_split_them_well() {
 async fn a_silenced_alert_keeps_its_severity_and_offers_to_extend_or_end_the_silence() {
     let browser = with_alerts(&["A pod=1 severity=critical", "A pod=2"]).await;
     silence(&browser, "alertname", "A", "swap").await;
+
     let page = browser.page("/alerts?state=silenced").await;
     assert!(parts(&page, "a", "</summary>")[0].contains("aria-label=\"critical\""));
     assert_eq!(texts(&page, "a-acts", "</li>")[0], "Extend 2 hEnd silence 2 alertsWhy");
@@ -130,6 +135,7 @@ async fn a_silenced_alert_keeps_its_severity_and_offers_to_extend_or_end_the_sil
         parts(&page, "a-acts", "</li>")[0].contains("End silence <small>2 alerts</small></a>"),
         "the other row is affected, so it asks"
     );
+
     let why = links(parts(&page, "a-acts", "</li>")[0]).pop().unwrap();
     assert!(browser.page(&resolved("/alerts", &why)).await.contains("End silence (2 alerts)"));
     assert!(browser.page("/alerts").await.contains("2 alerts fire (1 critical), silenced until"));
@@ -142,8 +148,10 @@ async fn acknowledged_groups_count_as_firing_and_keep_their_place() {
         silence(&browser, "alertname", name, comment).await;
         tokio::time::advance(std::time::Duration::from_secs(1)).await;
     }
+
     let page = browser.page("/alerts").await;
     assert_eq!(texts(&page, "sum", "</div>"), ["2 firing 1 critical 1 other of them 2 acknowledgedand 1 silenced"]);
+
     let reasons = texts(&page, "delivery", "</summary>");
     assert!(
         reasons[1].starts_with("minh is on it since") && reasons[1].ends_with("· &lt;disk&gt; ordered"),
@@ -164,6 +172,7 @@ async fn acknowledging_a_group_never_reaches_alerts_outside_it() {
         let page = browser.page(&format!("/alerts?{query}")).await;
         attribute(parts(&page, "g-acts", "</div>")[0], "formaction")
     };
+
     for (query, alerts) in
         [("", 3), ("filter=team%3Dweb", 2), ("filter=web", 2), ("filter=team%3Dweb&view=custom&group=team", 2)]
     {
@@ -194,6 +203,7 @@ async fn a_new_server_shows_its_address() {
     let page = Browser::new().page("/alerts").await;
     assert!(page.contains("['am.example']\n    scheme: https\n    path_prefix: /path<"), "{page}");
     assert!(page.contains("--alertmanager.url=https://am.example/path<"));
+
     let (parts, ()) = http::Request::get("/am/alerts").header("host", "localhost:8").body(()).unwrap().into_parts();
     assert_eq!(
         crate::web::ui::base_url(&parts, crate::web::ui::Endpoint::Alerts.root(), "http://pod:9093"),

@@ -33,6 +33,7 @@ async fn an_update_has_the_current_state_of_each_shown_alert() {
     let disk = |instance| [("alertname", "DiskFull"), ("dc", "a"), ("instance", instance)];
     browser.post_labels(&[&disk("i1"), &disk("i2"), &disk("i3")]).await;
     let page = browser.page("/alerts").await;
+
     let of = |instance: &str| {
         let all = browser.api.alerts.snapshot();
         all.iter().find(|entry| entry.labels().get("instance") == Some(instance)).unwrap().fingerprint().to_string()
@@ -69,6 +70,7 @@ async fn alerts_that_moved_to_another_page_are_not_reported_as_gone() {
         browser.post_labels(&labels.iter().map(|labels| &labels[..]).collect::<Vec<_>>()).await;
     };
     post(0..50, "warning").await;
+
     for (view, new) in [("", 100..103), ("?view=flat", 103..106)] {
         let before = browser.page(&format!("/alerts{view}")).await;
         post(new, "critical").await;
@@ -86,6 +88,7 @@ async fn the_second_page_gets_its_own_updates() {
     let names: Vec<String> = (0..70).map(|n| format!("Alert{n:03}")).collect();
     let labels: Vec<_> = names.iter().map(|name| [("alertname", name.as_str())]).collect();
     browser.post_labels(&labels.iter().map(|labels| &labels[..]).collect::<Vec<_>>()).await;
+
     for (first, mark) in [("/alerts", "data-g"), ("/alerts?view=flat", "data-a")] {
         let next = links(&browser.page(first).await).into_iter().find(|link| link.contains("after=")).unwrap();
         let second = browser.page(&resolved("/alerts", &next)).await;
@@ -104,6 +107,7 @@ async fn a_stream_announces_changes_and_does_not_count_against_the_concurrency_l
         (200, &"text/event-stream".parse().unwrap())
     );
     assert!(answer.headers().get(header::CONTENT_ENCODING).is_none());
+
     let mut body = answer.into_body();
     let mut event =
         async || String::from_utf8(body.frame().await.unwrap().unwrap().into_data().unwrap().to_vec()).unwrap();

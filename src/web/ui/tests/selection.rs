@@ -29,6 +29,7 @@ async fn one_alert_is_silenced_alone_unless_the_user_widens_it() {
     let selected = pod("api", "api-1");
     let replica = pod("api", "api-2");
     let database = pod("db", "db-1");
+
     for (scope, silenced) in [("", [true, false, false]), ("service", [true, true, false]), ("name", [true; 3])] {
         let browser = Browser::new();
         browser.post_labels(&[&selected, &[("alertname", "Other")]]).await;
@@ -54,6 +55,7 @@ async fn several_alerts_have_the_same_scopes() {
     {
         let browser = Browser::new();
         browser.post_labels(&[&all[0], &all[1], &all[2], &all[3], &[("alertname", "Other")]]).await;
+
         let page = browser.page(&editor_path("pick", &[&all[0], &all[1]])).await;
         let link = links(page.split_once(&format!("{text} ({silenced} alerts)")).unwrap().0).pop().unwrap();
         assert_eq!(submit(&browser, &browser.page(&resolved("/silences/new", &link)).await).await.status, 303);
@@ -66,6 +68,7 @@ async fn an_alert_with_further_labels_is_not_silenced() {
     let browser = Browser::new();
     let selected = [("alertname", "A")];
     let other = [("alertname", "A"), ("disk", "b")];
+
     browser.post_labels(&[&selected, &other]).await;
     assert_eq!(submit(&browser, &browser.page(&editor_path("from", &[&selected])).await).await.status, 303);
     assert!(is_silenced(&browser, &selected) && !is_silenced(&browser, &other));
@@ -80,6 +83,7 @@ async fn a_later_alert_with_further_labels_is_silenced_only_by_a_wider_scope() {
         browser.post_labels(&[&selected]).await;
         let page = browser.page(&format!("{}&scope={scope}", editor_path("from", &[&selected]))).await;
         assert_eq!(submit(&browser, &page).await.status, 303);
+
         browser.post_labels(&[&later]).await;
         let list = browser.page("/silences").await;
         assert!(list.contains(&format!("silences <b>{silenced}</b> now")), "{list}");
@@ -107,6 +111,7 @@ async fn alerts_that_differ_in_several_labels_get_a_silence_each() {
     let errors = alert("Errors", "checkout");
     let lag = alert("Lag", "data");
     browser.post_labels(&[&errors, &lag]).await;
+
     let page = browser.page(&editor_path("pick", &[&errors, &lag, &lag])).await;
     assert!(page.contains("Silences 2 alerts now") && !page.contains("for all of"), "{page}");
     let next = resolved("/silences/new", &submit(&browser, &page).await.location.unwrap());
@@ -126,9 +131,11 @@ async fn a_selected_alert_that_resolves_is_reported_before_saving() {
     let b = [("alertname", "B"), ("x", "2")];
     browser.post_labels(&[&a, &b]).await;
     let page = browser.page(&editor_path("pick", &[&a, &b])).await;
+
     let resolved = serde_json::json!([{"labels": {"alertname": "A", "x": "1"},
         "startsAt": "2020-01-01T00:00:00Z", "endsAt": "2020-01-01T01:00:00Z"}]);
     browser.post_alerts(&resolved.to_string()).await;
+
     let refused = submit(&browser, &page).await;
     assert!(refused.status == 422 && refused.text.contains("1 selected alert has resolved"));
     assert_eq!(submit(&browser, &refused.text).await.status, 303);
@@ -146,6 +153,7 @@ async fn a_group_silences_what_the_list_showed_unless_the_user_widens_it() {
     fn alert<'a>(service: &'a str, pod: &'a str) -> [(&'a str, &'a str); 4] {
         [("alertname", "A"), ("service", service), ("pod", pod), ("instance", pod)]
     }
+
     // The last two: whether a later pod of the service is silenced, and an alert that the filter hid.
     for (size, scope, later, hidden) in [
         (1, "", false, false),
@@ -160,10 +168,12 @@ async fn a_group_silences_what_the_list_showed_unless_the_user_widens_it() {
         for n in 0..size {
             browser.post_labels(&[&alert("ledger", &n.to_string())]).await;
         }
+
         let path = group_editor(&browser, "/alerts?filter=ledger").await;
         let page = browser.page(&format!("{path}&scope={scope}")).await;
         assert_eq!(page.contains("also silences 1 alert that the group did not show"), hidden);
         assert_eq!(browser.page(&path).await.contains("id=\"ed\""), size <= 200, "a form without a choice");
+
         let next = resolved("/silences/new", &submit(&browser, &page).await.location.unwrap());
         let all = [alert("ledger", "0"), alert("ledger", "new"), alert("db", "db")];
         assert_eq!(all.map(|pairs| is_silenced(&browser, &pairs)), [true, later, hidden], "{size} {scope}");

@@ -1,19 +1,31 @@
 //! Formats what each node decided, one line each.
 
-use super::story::Line;
 use crate::{
     alert::Fingerprint,
     base::clock::{Time, delta},
     history::decision_log::{Alert, Answered, Decision, Muted, Outcome, Page, Phase, Why},
     web::ui::{
-        alerts::{rows::silence_summary, title},
+        address::escaped,
         context::Context,
-        html::{Html, Icon, Plain, Shown, count, cut, number},
+        html::{Html, Icon, Shown, bdi, count, cut, html, join, number},
         request::PageRequest,
-        status::failing::plain_error,
-        times::took,
+        shared::{naming::inhibition_source, silence_text::silence_summary},
+        snapshot::failing::plain_error,
+        times::{Moment, took},
     },
 };
+
+/// For `event.html`.
+pub struct Line {
+    pub at: Moment,
+    /// When it last happened, if it was repeated.
+    pub last: Option<Moment>,
+    /// Only where nodes are told apart.
+    pub node: Option<Html>,
+    pub icon: Icon,
+    pub text: Html,
+    pub small: Html,
+}
 
 /// Equal attempts in a row.
 struct Run<'d> {
@@ -36,17 +48,19 @@ pub fn events<'d>(
         let (icon, text, mut small) = words(cx, run.newest, about, several);
         if run.count > 1 {
             let times = number(usize::try_from(run.count).unwrap_or(usize::MAX));
-            small.insert(0, format!("{times} times"));
+            small.insert(0, html!("{} times", times));
         }
+
         Line {
             at: time.clock(run.first_at),
             last: (run.count > 1).then(|| time.clock(run.newest.last)),
             node: several.then(|| Html::of(Shown(&run.newest.node))),
             icon,
-            text: Html(text),
-            small: Html(small.join("; ")),
+            text,
+            small: join(small, "; "),
         }
     };
+
     runs(decisions, about, limit).into_iter().map(event).collect()
 }
 
@@ -55,6 +69,7 @@ fn runs<'d>(decisions: impl Iterator<Item = &'d Decision>, about: Fingerprint, l
     let delivery =
         |decision: &'d Decision| (&decision.node, &decision.group.key, &decision.receiver, &decision.integration);
     let result = |decision: &'d Decision| (decision.outcome, decision.why, error(decision), listed(decision, about));
+
     let mut runs: Vec<Run<'d>> = Vec::new();
     for decision in decisions {
         let same = runs
@@ -63,8 +78,10 @@ fn runs<'d>(decisions: impl Iterator<Item = &'d Decision>, about: Fingerprint, l
             .filter(|run| delivery(run.newest) == delivery(decision))
             .take_while(|run| matches!(run.newest.outcome, Outcome::Failed | Outcome::Deferred))
             .find(|run| result(run.newest) == result(decision));
+
         if let Some(run) = same {
-            (run.first_at, run.count) = (decision.at, run.count.saturating_add(decision.count));
+            run.first_at = decision.at;
+            run.count = run.count.saturating_add(decision.count);
         } else if runs.len() < limit {
             runs.push(Run { newest: decision, first_at: decision.at, count: decision.count });
         } else {
@@ -92,110 +109,118 @@ fn error(decision: &Decision) -> Option<&str> {
 }
 
 /// The receiver and integration, as HTML.
-fn target(decision: &Decision) -> String {
+fn target(decision: &Decision) -> Html {
     match &decision.integration {
-        Some(slot) => format!("<bdi>{}</bdi> {}[{}]", Shown(&decision.receiver), Shown(&slot.kind), slot.index),
-        None => format!("<bdi>{}</bdi>", Shown(&decision.receiver)),
+        Some(slot) => html!("<bdi>{}</bdi> {}[{}]", Shown(&decision.receiver), Shown(&slot.kind), slot.index),
+        None => bdi(&decision.receiver),
     }
 }
 
-fn totals(decision: &Decision) -> String {
+fn totals(decision: &Decision) -> Html {
     let totals = decision.totals;
     let parts = [(totals.firing, "firing"), (totals.resolved, "resolved"), (totals.muted, "suppressed")];
-    let parts: Vec<String> =
-        parts.into_iter().filter(|(n, _)| *n > 0).map(|(n, word)| format!("{} {word}", number(n as usize))).collect();
-    parts.join(", ")
+    let parts: Vec<Html> =
+        parts.into_iter().filter(|(n, _)| *n > 0).map(|(n, word)| html!("{} {}", number(n as usize), word)).collect();
+    join(parts, ", ")
 }
 
-fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: bool) -> (Icon, String, Vec<String>) {
+fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: bool) -> (Icon, Html, Vec<Html>) {
     let request = cx.request;
     let alert = listed(decision, about);
     let time = &request.time;
     let to = target(decision);
+
     let until =
-        |words: &str| decision.until.filter(|at| *at > time.now).map(|at| format!("{words} {}", time.clock(at)));
+        |words: &str| decision.until.filter(|at| *at > time.now).map(|at| html!("{} {}", words, time.clock(at)));
     let took = decision.attempt.as_ref().map(|attempt| took(attempt.took));
     let attempt = decision
         .attempt
         .as_ref()
         .filter(|attempt| attempt.number > 1)
-        .map(|attempt| format!("attempt {}", attempt.number));
-    let ended = decision.silence_ended.as_ref().map(|id| format!("the silence {} has ended", silence(cx, id)));
-    let reason = ended.unwrap_or_else(|| Shown(decision.why.as_str()).to_string());
-    let mut small: Vec<String> = Vec::new();
+        .map(|attempt| html!("attempt {}", attempt.number));
+    let ended = decision.silence_ended.as_ref().map(|id| html!("the silence {} has ended", silence(cx, id)));
+    let reason = ended.unwrap_or_else(|| Html::of(Shown(decision.why.as_str())));
+
+    let mut small: Vec<Html> = Vec::new();
     let (icon, text) = match alert.map_or(decision.outcome, |alert| outcome_for(decision, alert)) {
         Outcome::Notified => {
             small.extend(attempt);
             small.extend([reason, totals(decision)]);
             let fault = error(decision);
-            small.extend(fault.map(|fault| format!("not sent as configured: {}", Shown(&cut(fault, 200)))));
+            small.extend(fault.map(|fault| html!("not sent as configured: {}", Shown(&cut(fault, 200)))));
             let icon = if fault.is_some() { Icon("ok", "warn") } else { Icon("ok", "good") };
-            (icon, format!("<b>Delivered to {to}</b>{}", took.map(|took| format!(" in {took}")).unwrap_or_default()))
+            (icon, html!("<b>Delivered to {}</b>{}", to, took.map(|took| html!(" in {}", took)).unwrap_or_default()))
         }
         Outcome::LoggedOnly => {
-            small.extend([reason, "send_resolved is off".to_owned()]);
-            (Icon("ok", "dim"), format!("Recorded as resolved for {to}, nothing sent"))
+            small.extend([reason, html!("send_resolved is off")]);
+            (Icon("ok", "dim"), html!("Recorded as resolved for {}, nothing sent", to))
         }
         Outcome::Failed => {
             let error = error(decision).unwrap_or("no answer");
-            small.extend(took.map(|took| format!("after {took}")));
-            small.extend(until("next try at").filter(|_| decision.count == 1));
-            if decision.attempt.as_ref().is_some_and(|attempt| attempt.handed_over && several) {
-                small.push("the next node may try".to_owned());
+            small.extend(took.map(|took| html!("after {}", took)));
+            if decision.count == 1 {
+                small.extend(until("next try at"));
             }
-            (Icon("fail", "crit"), format!("<b>Not delivered to {to}</b>: {}", Shown(&cut(&plain_error(error), 200))))
+            if decision.attempt.as_ref().is_some_and(|attempt| attempt.handed_over && several) {
+                small.push(html!("the next node may try"));
+            }
+            (Icon("fail", "crit"), html!("<b>Not delivered to {}</b>: {}", to, Shown(&cut(&plain_error(error), 200))))
         }
         Outcome::Muted => {
             small.push(totals(decision));
             let (icon, by) = alert
                 .and_then(|alert| alert.muted.as_deref())
-                .map_or(("silenced", String::new()), |muted| muted_by(cx, muted));
-            (Icon(icon, "suppressed"), format!("Not sent to {to}{by}"))
+                .map_or(("silenced", Html::default()), |muted| muted_by(cx, muted));
+            (Icon(icon, "suppressed"), html!("Not sent to {}{}", to, by))
         }
         Outcome::Deferred => deferred(request, decision, &to, &mut small),
         Outcome::NotDue if decision.why == Why::NeverDelivered => {
-            (Icon("fail", "crit"), format!("<b>Gave up</b>: never delivered to {to}"))
+            (Icon("fail", "crit"), html!("<b>Gave up</b>: never delivered to {}", to))
         }
         Outcome::NotDue => {
-            small.extend(until("not due before").filter(|_| decision.outcome == Outcome::NotDue));
+            if decision.outcome == Outcome::NotDue {
+                small.extend(until("not due before"));
+            }
             let words = if decision.why == Why::NoLongerDue { "no longer due" } else { "nothing new" };
-            (Icon("wait", "dim"), format!("Checked {to}: {words}"))
+            (Icon("wait", "dim"), html!("Checked {}: {}", to, words))
         }
-        Outcome::Stopped => (Icon("fail", "warn"), format!("Sending to {to} was interrupted by a restart")),
+        Outcome::Stopped => (Icon("fail", "warn"), html!("Sending to {} was interrupted by a restart", to)),
     };
+
     if decision.omitted() > 0 {
-        small.push(format!("{} not listed", count(decision.omitted(), "alert is", "alerts are")));
+        small.push(html!("{} not listed", count(decision.omitted(), "alert is", "alerts are")));
     }
     small.retain(|text| !text.is_empty());
     (icon, text, small)
 }
 
-fn deferred(request: &PageRequest, decision: &Decision, to: &str, small: &mut Vec<String>) -> (Icon, String) {
-    let holder = decision.claim.as_ref().map(|claim| format!("<bdi>{}</bdi>", Shown(&claim.holder)));
-    let holder = holder.unwrap_or_else(|| "another node".to_owned());
+fn deferred(request: &PageRequest, decision: &Decision, to: &Html, small: &mut Vec<Html>) -> (Icon, Html) {
+    let holder = decision.claim.as_ref().map(|claim| bdi(&claim.holder));
+    let holder = holder.unwrap_or_else(|| html!("another node"));
+
     if let Some(claim) = decision.claim.as_ref().filter(|claim| claim.phase != Phase::Notified) {
-        small.push(format!("it is {}", Shown(claim.phase.as_str())));
+        small.push(html!("it is {}", Shown(claim.phase.as_str())));
     }
     if !decision.order.is_empty() {
-        let names: Vec<String> = decision.order.iter().map(|name| Shown(name).to_string()).collect();
-        small.push(format!("the order is {}", names.join(", ")));
+        let names: Vec<Html> = decision.order.iter().map(|name| Html::of(Shown(name))).collect();
+        small.push(html!("the order is {}", join(names, ", ")));
     }
-    small.extend(
-        decision
-            .until
-            .filter(|at| *at > request.time.now)
-            .map(|at| format!("checks again at {}", request.time.clock(at))),
-    );
+    if let Some(at) = decision.until
+        && at > request.time.now
+    {
+        small.push(html!("checks again at {}", request.time.clock(at)));
+    }
+
     match decision.why {
-        Why::NotifiedElsewhere => (Icon("ok", "dim"), format!("Did not send to {to}: sent by {holder}")),
-        Why::Claimed => (Icon("wait", "info"), format!("<b>Left to {holder}</b>, which is sending to {to}")),
-        Why::EarlierPosition => (Icon("wait", "info"), format!("Waits for its turn to notify {to}")),
-        Why::BackOff => (Icon("wait", "warn"), format!("Waits for the back-off or rate limit of {to}")),
+        Why::NotifiedElsewhere => (Icon("ok", "dim"), html!("Did not send to {}: sent by {}", to, holder)),
+        Why::Claimed => (Icon("wait", "info"), html!("<b>Left to {}</b>, which is sending to {}", holder, to)),
+        Why::EarlierPosition => (Icon("wait", "info"), html!("Waits for its turn to notify {}", to)),
+        Why::BackOff => (Icon("wait", "warn"), html!("Waits for the back-off or rate limit of {}", to)),
         Why::PeersUnreachable => (
             Icon("wait", "warn"),
-            format!("Not sent to {to} as resolved yet: nodes that may have newer alerts are unreachable"),
+            html!("Not sent to {} as resolved yet: nodes that may have newer alerts are unreachable", to),
         ),
-        _ => (Icon("wait", "info"), format!("Postponed: {to}")),
+        _ => (Icon("wait", "info"), html!("Postponed: {}", to)),
     }
 }
 
@@ -203,12 +228,12 @@ pub fn are_acknowledgements(cx: &Context<'_>, ids: &[std::sync::Arc<str>]) -> bo
     ids.iter().all(|id| cx.silence(id).is_some_and(|it| it.acknowledgement().is_some()))
 }
 
-pub fn muted_by(cx: &Context<'_>, muted: &Muted) -> (&'static str, String) {
+pub fn muted_by(cx: &Context<'_>, muted: &Muted) -> (&'static str, Html) {
     match muted {
         Muted::Silences(ids) => {
-            let links: Vec<String> = ids.iter().take(3).map(|id| silence(cx, id)).collect();
+            let links: Vec<Html> = ids.iter().take(3).map(|id| silence(cx, id)).collect();
             let word = if are_acknowledgements(cx, ids) { "acknowledged" } else { "silenced" };
-            (word, format!(": {word} by {}", links.join(", ")))
+            (word, html!(": {} by {}", word, join(links, ", ")))
         }
         Muted::Inhibited { source, labels, rule } => {
             let href = cx.request.to(&format!("why/{source}")).done();
@@ -217,31 +242,28 @@ pub fn muted_by(cx: &Context<'_>, muted: &Muted) -> (&'static str, String) {
                 let is_source = |labels| current.source.iter().all(|matcher| matcher.matches(labels));
                 labels.as_ref().is_some_and(is_source)
             });
-            let name = labels
-                .as_ref()
-                .map_or_else(|| "an alert".to_owned(), |labels| title::inhibition_source(labels, current));
+
+            let name =
+                labels.as_ref().map_or_else(|| "an alert".to_owned(), |labels| inhibition_source(labels, current));
             let rule = current
                 .filter(|rule| !rule.name.is_empty())
-                .map_or_else(|| (u64::from(*rule) + 1).to_string(), |rule| Shown(&rule.name).to_string());
-            (
-                "inhibited",
-                format!(": inhibited by <a href=\"{}\"><bdi>{}</bdi></a>, rule {}", Plain(&href), Shown(&name), rule),
-            )
+                .map_or_else(|| Html::of(u64::from(*rule) + 1), |rule| Html::of(Shown(&rule.name)));
+            ("inhibited", html!(": inhibited by <a href=\"{}\"><bdi>{}</bdi></a>, rule {}", href, Shown(&name), rule))
         }
-        Muted::MuteIntervals(names) => ("muted", format!(": muted by {}", named(names))),
-        Muted::OutsideActiveIntervals(names) => ("muted", format!(": outside of {}", named(names))),
+        Muted::MuteIntervals(names) => ("muted", html!(": muted by {}", named(names))),
+        Muted::OutsideActiveIntervals(names) => ("muted", html!(": outside of {}", named(names))),
     }
 }
 
 /// A link with the silence's comment and author, or its id if it is no longer retained.
-pub fn silence(cx: &Context<'_>, id: &str) -> String {
-    let Some(silence) = cx.silence(id) else { return format!("{} (deleted since)", Shown(&cut(id, 8))) };
-    let href = cx.request.to(&format!("silences/{}", crate::web::ui::request::escaped(id))).done();
-    format!("<a href=\"{}\">{}</a>", Plain(&href), silence_summary(&silence))
+pub fn silence(cx: &Context<'_>, id: &str) -> Html {
+    let Some(silence) = cx.silence(id) else { return html!("{} (deleted since)", Shown(&cut(id, 8))) };
+    let href = cx.request.to(&format!("silences/{}", escaped(id))).done();
+    html!("<a href=\"{}\">{}</a>", href, silence_summary(&silence))
 }
 
-fn named(names: &[std::sync::Arc<str>]) -> String {
-    names.iter().map(|name| Shown(name).to_string()).collect::<Vec<_>>().join(", ")
+fn named(names: &[std::sync::Arc<str>]) -> Html {
+    join(names.iter().map(|name| Shown(name)), ", ")
 }
 
 /// Which nodes' decision logs were read, and which are missing.
@@ -249,29 +271,33 @@ pub fn sources_note(cx: &Context<'_>, found: &Page) -> Html {
     let request = cx.request;
     let of = |state: Answered| {
         let names = found.nodes.iter().filter(|node| node.state == state);
-        names.map(|node| format!("<bdi>{}</bdi>", Shown(&node.node))).collect::<Vec<_>>().join(", ")
+        join(names.map(|node| bdi(&node.node)), ", ")
     };
+
     let mut parts = Vec::new();
     if found.nodes.len() > 1 {
-        parts.push(format!("from {}", of(Answered::Yes)));
+        parts.push(html!("from {}", of(Answered::Yes)));
     }
+
     let answered = found.nodes.iter().filter(|node| node.state == Answered::Yes);
     if let Some(oldest) = answered.filter_map(|node| node.oldest).max() {
-        parts.push(format!("the record begins {}", request.time.short(oldest)));
+        parts.push(html!("the record begins {}", request.time.short(oldest)));
     }
+
     for silent in found.nodes.iter().filter(|node| node.state == Answered::No) {
         // Its notifications up to the last exchange are known to the other nodes.
         let members = cx.cluster().members.into_iter();
         let ago = members.filter(|member| member.name == *silent.node).find_map(|member| member.last_exchange);
-        let contact = ago.map(|ago| format!(", last contact at {}", request.time.clock(request.time.now - delta(ago))));
+        let contact = ago.map(|ago| html!(", last contact at {}", request.time.clock(request.time.now - delta(ago))));
         let name = Shown(&silent.node);
-        parts.push(format!("<b class=\"warn\"><bdi>{name}</bdi> did not answer</b>{}", contact.unwrap_or_default()));
+        parts.push(html!("<b class=\"warn\"><bdi>{}</bdi> did not answer</b>{}", name, contact));
     }
+
     let off = of(Answered::Off);
     if !off.is_empty() {
-        parts.push(format!("{off} keeps no record"));
+        parts.push(html!("{} keeps no record", off));
     }
-    Html(parts.join("; "))
+    join(parts, "; ")
 }
 
 #[cfg(test)]

@@ -15,10 +15,12 @@ pub fn texts(alerts: &Alerts, time: &LocalTime, wanted: impl Fn(&str, Time) -> b
             DropCause::MemoryLimit => "--alerts.max-memory",
         };
         format!(
-            "This node has dropped alerts named {}, last at {}, because the limit {flag} was reached. Nobody is notified of those.",
+            "This node has dropped alerts named {}, last at {}, because the limit {flag} was reached. \
+             Nobody is notified of those.",
             shown_text(&name),
             time.clock(at).text()
         )
     };
+
     dropped.map(text).collect()
 }

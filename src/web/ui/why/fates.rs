@@ -18,8 +18,8 @@ use crate::{
     },
     web::ui::{
         context::Context,
-        html::{Html, Shown, cut},
-        status::failing::plain_error,
+        html::{Html, Shown, cut, html},
+        snapshot::failing::plain_error,
         times::length,
     },
 };
@@ -44,8 +44,9 @@ pub fn add_present(account: &mut Account, alert: &Alert, is_over: bool) {
         receivers: Vec::new(),
         unsent: Vec::new(),
     });
+
     let start = if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at };
-    let end = alert.ends_at.filter(|_| is_over);
+    let end = if is_over { alert.ends_at } else { None };
     match past.firings.last_mut() {
         Some(last) if start.timestamp() == last.start.timestamp() || start < last.end.unwrap_or(last.seen) => {
             last.end = end
@@ -70,6 +71,7 @@ impl Record<'_> {
         for one in &self.account.notifications {
             sent.entry((one.target.receiver.clone(), one.target.integration.clone())).or_default().push(one);
         }
+
         let mut present = BTreeSet::new();
         for receiver in self.routes.iter().filter_map(|route| self.cx.config.receiver(&route.receiver)) {
             for integration in &receiver.integrations {
@@ -81,6 +83,7 @@ impl Record<'_> {
                 present.insert(key);
             }
         }
+
         let firings = &self.past.firings;
         let mut fates = Vec::new();
         for (index, firing) in firings.iter().enumerate().skip(firings.len().saturating_sub(FIRINGS_MAX)) {
@@ -89,9 +92,10 @@ impl Record<'_> {
                 let first = sent.iter().find(|one| !one.firing.is_empty() && self.is_in(firing, one.at));
                 let outcome = match (first, end) {
                     (Some(first), _) => Ok(first.at),
-                    (None, Some(end)) if present.contains(key) => Err(Html(self.reason(firing, end, key, sent))),
+                    (None, Some(end)) if present.contains(key) => Err(self.reason(firing, end, key, sent)),
                     (None, _) => continue,
                 };
+
                 fates.push(Fate {
                     firing: *firing,
                     receiver: receiver.clone(),
@@ -113,43 +117,54 @@ impl Record<'_> {
         end: Time,
         (receiver, integration): &(Arc<str>, Slot),
         sent: &[&Notified],
-    ) -> String {
+    ) -> Html {
         let is_its = |target: &Target| target.receiver == *receiver && target.integration == *integration;
         let overlaps = |from: Time, last: Time| from <= end && firing.start <= last;
+
         if let Some(run) = self.account.failures.iter().rfind(|run| is_its(&run.target) && overlaps(run.from, run.last))
         {
-            return format!("the delivery failed: {}", Shown(&cut(&plain_error(&run.error), 200)));
+            return html!("the delivery failed: {}", Shown(&cut(&plain_error(&run.error), 200)));
         }
         if let Some(mute) =
             self.past.mutes.iter().rfind(|mute| mute.receiver == *receiver && overlaps(mute.from, mute.last))
         {
-            return format!("it was suppressed{}", muted_by(self.cx, &mute.by).1);
+            return html!("it was suppressed{}", muted_by(self.cx, &mute.by).1);
         }
+
         let unsent = self.past.unsent.iter().filter(|one| one.receiver == *receiver && self.is_in(firing, one.at));
         let earlier = sent.iter().rfind(|one| one.at < firing.start).filter(|one| !one.firing.is_empty());
         match (unsent.max_by_key(|one| one.at).map(|one| one.why), earlier) {
-(Some(Why::BackOff), _) => "it ended during the receiver’s back-off or rate limit".to_owned(),
-(Some(Why::EarlierPosition | Why::Claimed | Why::NotifiedElsewhere), _) => "it was left to another node, whose record has no delivery".to_owned(),
-(Some(_), Some(earlier)) => format!("the receiver still had it as firing, from the message at {}", self.cx.request.time.clock(earlier.at)),
-(Some(_), None) => "no message was due, either because it was not posted again after a restart, or because it was sent before the record begins".to_owned(),
-(None, _) => self.unchecked(receiver, end - firing.start),
-}
+            (Some(Why::BackOff), _) => html!("it ended during the receiver’s back-off or rate limit"),
+            (Some(Why::EarlierPosition | Why::Claimed | Why::NotifiedElsewhere), _) => {
+                html!("it was left to another node, whose record has no delivery")
+            }
+            (Some(_), Some(earlier)) => html!(
+                "the receiver still had it as firing, from the message at {}",
+                self.cx.request.time.clock(earlier.at)
+            ),
+            (Some(_), None) => html!(
+                "no message was due, either because it was not posted again after a restart, or because it was \
+                 sent before the record begins"
+            ),
+            (None, _) => self.unchecked(receiver, end - firing.start),
+        }
     }
 
     /// No recorded flush has seen it firing.
-    fn unchecked(&self, receiver: &str, lasted: TimeDelta) -> String {
+    fn unchecked(&self, receiver: &str, lasted: TimeDelta) -> Html {
         let route = self.routes.iter().find(|route| *route.receiver == *receiver);
         let timers = route.into_iter().flat_map(|route| {
             [("group_wait", delta(route.group_wait)), ("group_interval", delta(route.group_interval))]
         });
+
         // The record has whole seconds.
         match timers.into_iter().find(|(_, timer)| lasted <= *timer + TimeDelta::seconds(1)) {
-            _ if !self.cx.decisions().is_on() => "this node keeps no record".to_owned(),
+            _ if !self.cx.decisions().is_on() => html!("this node keeps no record"),
             _ if self.account.gaps.iter().any(|gap| matches!(gap, Gap::Unlisted | Gap::TooLarge)) => {
-                "the record is incomplete".to_owned()
+                html!("the record is incomplete")
             }
-            Some((name, timer)) => format!("it ended within {name} ({}), before its group was checked", length(timer)),
-            None => "its group was not checked between its arrival and its end".to_owned(),
+            Some((name, timer)) => html!("it ended within {} ({}), before its group was checked", name, length(timer)),
+            None => html!("its group was not checked between its arrival and its end"),
         }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use chrono::TimeDelta;
 
-use super::{Explanation, decision_text, story};
+use super::{decision_text, explanation::Explanation, story};
 use crate::{
     alert::label_set,
     base::clock::delta,
@@ -14,8 +14,8 @@ use crate::{
         decision_log::Why,
     },
     web::ui::{
-        alerts::rows::alert_summary,
-        html::{Html, Shown},
+        html::{Html, Shown, bdi, html},
+        shared::naming::alert_summary,
     },
 };
 
@@ -59,15 +59,21 @@ impl Explanation<'_> {
             let at = self.request.time.clock(last.at);
             let change = match self.routes.iter().find(|route| route.receiver == last.target.receiver) {
                 Some(route) => {
-                    format!("moved it to the group <code>{}</code>, which notifies anew", Shown(&self.group_key(route)))
+                    html!("moved it to the group <code>{}</code>, which notifies anew", Shown(&self.group_key(route)))
                 }
-                None => "routed it to another receiver".to_owned(),
+                None => html!("routed it to another receiver"),
             };
-            Html(format!(
-                "{target} got it at {at} in the group <code>{}</code>. A change of the configuration has since {change}. The old group sends no “resolved” for it: if that incident stays open, close it by hand.",
-                Shown(&last.target.group_key)
-            ))
+
+            html!(
+                "{} got it at {} in the group <code>{}</code>. A change of the configuration has since {}. The \
+                 old group sends no “resolved” for it: if that incident stays open, close it by hand.",
+                target,
+                at,
+                Shown(&last.target.group_key),
+                change
+            )
         };
+
         self.open().filter(|last| self.route_of(&last.target).is_none()).map(text).collect()
     }
 
@@ -81,32 +87,37 @@ impl Explanation<'_> {
             let is_due = all
                 .find(|one| one.kind == &*integration.kind && one.index == integration.index as usize)?
                 .send_resolved;
+
             let reason = if is_due {
                 self.end_waits_for(&last.target)?
             } else {
-                "is not sent, because send_resolved is off".to_owned()
+                html!("is not sent, because send_resolved is off")
             };
-            Some((Html(format!("The “resolved” for {} {reason}.", story::target(&last.target))), is_due))
+            Some((html!("The “resolved” for {} {}.", story::target(&last.target), reason), is_due))
         };
+
         self.open().filter_map(text).collect()
     }
 
     /// `None` if its group no longer has the alert.
-    fn end_waits_for(&self, target: &Target) -> Option<String> {
+    fn end_waits_for(&self, target: &Target) -> Option<Html> {
         let time = &self.request.time;
-        let dispatcher = self.writer.dispatcher;
+        let dispatcher = self.dispatcher;
         let group = dispatcher
             .group_snapshots(time.now)
             .into_iter()
             .find(|group| group.key == target.group_key && group.receiver.name == target.receiver)?;
-        group.entries.iter().find(|entry| entry.fingerprint() == self.fingerprint)?;
+        if !group.entries.iter().any(|entry| entry.fingerprint() == self.fingerprint) {
+            return None;
+        }
+
         let silences = self
             .cx
             .matching_silences(self.labels)
             .into_iter()
             .filter(|one| one.silences_at(time.now) && one.acknowledgement().is_none());
         Some(if let Some(silence) = silences.max_by_key(|one| one.ends_at) {
-            format!(
+            html!(
                 "waits for the silence {}, which ends at {}",
                 decision_text::silence(self.cx, silence.id.as_str()),
                 time.short(silence.ends_at)
@@ -114,11 +125,11 @@ impl Explanation<'_> {
         } else if let Some((source, _)) = dispatcher.inhibitor().inhibited_by(self.labels, time.now) {
             let name =
                 self.cx.snapshot.find(source).map_or("another alert".to_owned(), |alert| alert_summary(alert.labels()));
-            format!("waits while the alert is inhibited by {}", Shown(&name))
+            html!("waits while the alert is inhibited by {}", Shown(&name))
         } else if let Some((_, intervals)) = &group.muted_by {
-            format!("waits while its route is muted by time ({})", Shown(&intervals.join(", ")))
+            html!("waits while its route is muted by time ({})", Shown(&intervals.join(", ")))
         } else {
-            format!("is due by the next check, at {}", time.clock(group.next_flush))
+            html!("is due by the next check, at {}", time.clock(group.next_flush))
         })
     }
 
@@ -131,12 +142,17 @@ impl Explanation<'_> {
                 let flush = self.route_of(&first.target).map_or(TimeDelta::zero(), |route| delta(route.group_interval));
                 let is_again = second.why == Why::FirstNotification
                     || (second.why == first.why && second.at - first.at < flush / 2);
-                if first.node != second.node
-                    && first.firing == second.firing
-                    && is_again
-                    && texts.len() < DUPLICATES_MAX
-                {
-                    texts.push(Html(format!("{} got a duplicate from <bdi>{}</bdi> at {}. That node did not know of the message from <bdi>{}</bdi> at {}.", story::target(&first.target), Shown(&second.node), time.clock(second.at), Shown(&first.node), time.clock(first.at))));
+                let is_duplicate = first.node != second.node && first.firing == second.firing && is_again;
+
+                if is_duplicate && texts.len() < DUPLICATES_MAX {
+                    texts.push(html!(
+                        "{} got a duplicate from {} at {}. That node did not know of the message from {} at {}.",
+                        story::target(&first.target),
+                        bdi(&second.node),
+                        time.clock(second.at),
+                        bdi(&first.node),
+                        time.clock(first.at)
+                    ));
                 }
             }
         }

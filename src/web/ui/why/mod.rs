@@ -5,10 +5,11 @@
 
 mod decision_text;
 mod dropped;
+mod explanation;
 mod fates;
 mod incidents;
 mod steps;
-pub(super) mod story;
+mod story;
 mod verdict;
 pub(super) mod why_search;
 
@@ -17,36 +18,38 @@ use std::sync::Arc;
 use askama::Template;
 use http::StatusCode;
 use serde_json::json;
-use verdict::Verdict;
 
 use self::{
+    decision_text::Line,
+    explanation::{Explanation, GROUPS_MAX},
     fates::{Fate, Record},
     steps::Step,
-    story::{Line, Picture},
+    story::Picture,
+    verdict::Verdict,
 };
 use super::{
-    alerts::{
-        list_query::ListQuery,
-        rows::{RowWriter, annotations, split_annotations, summary},
-    },
+    address::escaped,
     context::Context,
-    distinct,
-    html::{self, Html, LabelLink, Prose, Shown, count, cut, is_web_url},
+    html::{self, Html, LabelLink, Prose, Shown, bdi, count, cut, html, is_web_url},
     layout::{Layout, Tab},
-    request::{PageRequest, escaped},
     response::{json, render},
-    silences::acknowledge::is_taken,
+    shared::{
+        acknowledgements::is_taken,
+        annotation_text::{annotations, split_annotations, summary},
+        distinct,
+        search::gaps,
+    },
     snapshot::{AlertState, Group, ShownAlert},
     times::{LocalTime, Moment},
 };
 use crate::{
-    alert::{Alert, Fingerprint, Labels, matcher::MatchOp},
+    alert::{Fingerprint, Labels, matcher::MatchOp},
     base::clock::Time,
     config::Route,
     go::text::{format_api_time, parse_time},
     history::{
-        account::{Account, Firing},
-        decision_log::{Cursor, Page, Query, Reader},
+        account::Account,
+        decision_log::{Cursor, Query, Reader},
     },
     pipeline::dispatch::{Dispatcher, IntegrationStatus},
     state::alert_store::Alerts,
@@ -58,8 +61,6 @@ const DECISIONS_MAX: usize = 100;
 const EVENTS_MAX: usize = 50;
 /// With the parameter `since`.
 const PERIOD_EVENTS_MAX: usize = 5_000;
-/// Groups of one alert that are described.
-const GROUPS_MAX: usize = 8;
 
 #[derive(Template)]
 #[template(path = "why.html")]
@@ -97,29 +98,6 @@ struct Action {
     field: Option<(&'static str, String)>,
 }
 
-/// Everything that is known about the alert.
-struct Explanation<'s> {
-    cx: &'s Context<'s>,
-    request: &'s PageRequest,
-    writer: &'s RowWriter<'s>,
-    fingerprint: Fingerprint,
-    labels: &'s Labels,
-    /// The routes at which it ends.
-    routes: &'s [Arc<Route>],
-    fates: &'s [Fate],
-    /// It has expired, and may still fire.
-    is_held: bool,
-    /// The limit that may have taken it from the store.
-    dropped: Vec<String>,
-    alert: Option<Alert>,
-    shown: Option<&'s ShownAlert>,
-    /// Its groups, with the state of each integration.
-    groups: Vec<(&'s Group, Vec<IntegrationStatus>)>,
-    account: &'s Account,
-    /// The newest decisions of all nodes.
-    found: &'s Page,
-}
-
 /// Also explains a deleted alert, as long as the decision log has it.
 pub async fn page(
     cx: &Context<'_>,
@@ -130,9 +108,11 @@ pub async fn page(
     may_test: bool,
 ) -> Answer {
     let Context { request, snapshot, .. } = *cx;
-    let Some(fingerprint) = u64::from_str_radix(id, 16).ok().filter(|_| id.len() == 16).map(Fingerprint) else {
-        return cx.not_found("This is no fingerprint of an alert: it has 16 digits and letters from a to f.");
+    let fingerprint = match u64::from_str_radix(id, 16) {
+        Ok(number) if id.len() == 16 => Fingerprint(number),
+        _ => return cx.not_found("This is no fingerprint of an alert: it has 16 digits and letters from a to f."),
     };
+
     let alert = alerts.get(fingerprint).map(|entry| entry.alert());
     let cursor = request.query.text("after").and_then(|text| text.parse::<Cursor>().ok());
     let log_query = Query {
@@ -142,35 +122,41 @@ pub async fn page(
         cursor,
         ..Query::default()
     };
+
     let time = &request.time;
     let before = request.query.text("before").and_then(|text| text.parse().ok()).and_then(Time::from_timestamp_micros);
     let since = request.query.text("since").and_then(|text| parse_time(text).ok());
+
     let whole = Query { cursor: None, ..log_query.clone() };
     let (found, mut account) =
         tokio::join!(decisions.everywhere(&log_query), Account::read(decisions, &whole, time.now));
+
     let remembered = account.alerts.get(&fingerprint).map(|past| past.labels.clone());
     let Some(labels) = alert.as_ref().map(|alert| alert.labels.clone()).or(remembered) else {
         let text = "No alert of this fingerprint is known, and no decision about one is remembered.".to_owned();
         return cx
             .not_found(&dropped::texts(alerts, time, |_, _| true).iter().fold(text, |text, more| text + " " + more));
     };
-    let query = ListQuery::read(request, cx.mode);
-    let writer = RowWriter::new(cx, dispatcher, &query);
+
     let shown = snapshot.find(fingerprint);
     let groups = shown.map(|shown| snapshot.groups_of(shown)).unwrap_or_default().into_iter().take(GROUPS_MAX);
     let groups = groups.filter_map(|group| Some((group, statuses(dispatcher, group, shown?, snapshot.now)))).collect();
+
     let is_held = cx.held().iter().any(|entry| entry.fingerprint() == fingerprint);
     if let Some(alert) = &alert {
         fates::add_present(&mut account, alert, alert.resolved_at(time.now) && !is_held);
     }
+
     let paths = route_paths(dispatcher, &cx.config.route, &labels);
     let routes: Vec<_> = paths.iter().filter_map(|path| path.last().cloned()).collect();
     let past = account.alerts.get(&fingerprint);
     let fates = past.map(|past| Record { cx, account: &account, past, routes: &routes }.fates()).unwrap_or_default();
+
     let vanished = past.and_then(|past| past.firings.last()).filter(|last| last.end.is_none() && alert.is_none());
     let dropped = dropped::texts(alerts, time, |name, at| {
         labels.get("alertname") == Some(name) && vanished.is_some_and(|last| last.seen <= at)
     });
+
     let history =
         decisions.is_on().then(|| Picture::of(time, &account, fingerprint, shown.map(|shown| shown.starts_at)));
     account.until = before.unwrap_or(account.until);
@@ -178,10 +164,12 @@ pub async fn page(
         story::lines(cx, &account, fingerprint, &fates, None, since.map_or(EVENTS_MAX, |_| PERIOD_EVENTS_MAX));
     events.retain(|line| Some(line.last.as_ref().unwrap_or(&line.at).at()) >= since);
     let older = older.filter(|at| Some(*at) >= since);
+
     let explanation = Explanation {
         cx,
         request,
-        writer: &writer,
+        dispatcher,
+        has_peers: cx.node_names().len() > 1,
         labels: &labels,
         routes: &routes,
         fates: &fates,
@@ -194,12 +182,13 @@ pub async fn page(
         account: &account,
         found: &found,
     };
+
     let here = || request.to(&format!("why/{fingerprint}"));
     let name = labels.get("alertname").unwrap_or("an alert");
     let verdict = explanation.verdict();
     let page = WhyPage {
         layout: cx.layout(Tab::Why, format!("Why: {}", html::shown_text(&cut(name, 60)))),
-        name: Html(format!("<bdi>{}</bdi>", Shown(name))),
+        name: bdi(name),
         identity: distinct::labels(&labels, &[]),
         labels: labels
             .iter()
@@ -220,7 +209,7 @@ pub async fn page(
         events,
         older: older.map(|at| here().with("before", &at.timestamp_micros().to_string()).done()),
         since: time.short(account.from),
-        gaps: story::gaps(time, &account),
+        gaps: gaps(time, &account),
         decisions: decision_text::events(cx, found.decisions.iter(), fingerprint, &found, DECISIONS_MAX),
         decisions_note: decision_text::sources_note(cx, &found),
         shows_decisions: log_query.cursor.is_some(),
@@ -228,6 +217,7 @@ pub async fn page(
         annotations: explanation.alert.as_ref().map(|alert| annotations(&alert.annotations)).unwrap_or_default(),
         verdict,
     };
+
     if request.query.text("format") == Some("json") {
         json(&page.as_text(&labels, &fates))
     } else {
@@ -240,21 +230,25 @@ fn state(time: &LocalTime, shown: &ShownAlert) -> Html {
     let mark = shown.severity.mark();
     let severity = Shown(shown.severity.word());
     let since = time.short(shown.starts_at);
-    Html(format!("{mark} <b>Firing since {since}</b>, {severity}. {}", Prose(&text)))
+
+    html!("{} <b>Firing since {}</b>, {}. {}", mark, since, severity, Prose(&text))
 }
 
 impl WhyPage {
     /// For `carillonctl why`.
     fn as_text(&self, labels: &Labels, fates: &[Fate]) -> serde_json::Value {
-        let texts = |all: &[Html]| {
-            all.iter().map(|html| Html(html.0.replace("</span><span>", " › ")).text()).collect::<Vec<_>>()
+        let text = |html: &Html| html.text().trim().to_owned();
+        let texts = |all: &[Html]| all.iter().map(text).collect::<Vec<_>>();
+
+        let step = |step: &Step| json!({ "title": step.title, "texts": texts(&step.texts) });
+        let event = |line: &Line| {
+            json!({
+                "at": line.at.text(),
+                "timestamp": format_api_time(line.at.at()),
+                "text": text(&line.text),
+                "detail": text(&line.small),
+            })
         };
-        let step = |step: &Step| {
-            // A link alone says nothing in a terminal.
-            let said: Vec<Html> = step.texts.iter().filter(|text| !text.0.starts_with("<a ")).cloned().collect();
-            json!({ "title": step.title, "texts": texts(&said) })
-        };
-        let event = |line: &Line| json!({ "at": line.at.text(), "timestamp": format_api_time(line.at.at()), "text": line.text.text(), "detail": line.small.text() });
         let fate = |fate: &Fate| {
             json!({
                 "startsAt": format_api_time(fate.firing.start),
@@ -262,14 +256,15 @@ impl WhyPage {
                 "receiver": &*fate.receiver,
                 "integration": fate.integration.to_string(),
                 "notifiedAt": fate.outcome.as_ref().ok().copied().map(format_api_time),
-                "reason": fate.outcome.as_ref().err().map(Html::text),
+                "reason": fate.outcome.as_ref().err().map(text),
             })
         };
+
         json!({
             "labels": labels,
             "firings": fates.iter().map(fate).collect::<Vec<_>>(),
-            "state": self.state.as_ref().map(Html::text),
-            "verdict": self.verdict.title.text(),
+            "state": self.state.as_ref().map(text),
+            "verdict": text(&self.verdict.title),
             "texts": texts(&self.verdict.texts),
             "steps": self.steps.iter().map(step).collect::<Vec<_>>(),
             "events": self.events.iter().map(event).collect::<Vec<_>>(),
@@ -309,16 +304,13 @@ fn path_to(root: &Arc<Route>, wanted: usize) -> Option<Vec<Arc<Route>>> {
         path.pop();
         false
     }
+
     let mut next = 0;
     let mut path = Vec::new();
     walk(root, &mut next, wanted, &mut path).then_some(path)
 }
 
 impl Explanation<'_> {
-    fn last_firing(&self) -> Option<&Firing> {
-        self.account.alerts.get(&self.fingerprint)?.firings.last()
-    }
-
     fn actions(&self, may_test: bool) -> Vec<Action> {
         let Some(shown) = self.shown else { return Vec::new() };
         let link =
@@ -327,30 +319,36 @@ impl Explanation<'_> {
             field: Some((name, value.to_owned())),
             ..link(text, path)
         };
+
         let mut actions = Vec::new();
         let failing = self.groups.iter().find(|(group, _)| group.failure.is_some());
-        if let Some((group, _)) = failing.filter(|_| shown.state() == AlertState::Active) {
+        if let Some((group, _)) = failing
+            && shown.state() == AlertState::Active
+        {
             let receiver = &*group.info.receiver.name;
             actions.push(link("Show the receiver", &format!("status#r-{}", escaped(receiver))));
-            actions.extend(may_test.then(|| post("Send a test", "status/test", "receiver", receiver)));
+            if may_test {
+                actions.push(post("Send a test", "status/test", "receiver", receiver));
+            }
         }
+
         if !self.request.user.rights.cover(shown.labels()) {
             return actions;
         }
         if is_taken(self.request, self.cx.snapshot, shown) {
             actions.push(post("Take over", "silences/acknowledge?take=1", "from", &self.fingerprint.to_string()));
         }
+
         let editor = link("Silence this alert", &format!("silences/new?from={}", self.fingerprint));
         let silences = shown.silenced_by.iter().filter_map(|id| self.cx.snapshot.silences.get(id));
-        let pair = match (
-            self.cx.snapshot.acknowledgement(shown),
-            silences.max_by_key(|each| each.ends_at).map(Arc::as_ref),
-        ) {
+        let last_silence = silences.max_by_key(|each| each.ends_at).map(Arc::as_ref);
+        match (self.cx.snapshot.acknowledgement(shown), last_silence) {
             (Some(silence), _) | (None, Some(silence)) if self.request.user.may_change(silence).is_err() => {
                 actions.push(editor);
-                return actions;
             }
-            (Some(silence), _) => [post("Hand back", "silences/expire", "id", silence.id.as_str()), editor],
+            (Some(silence), _) => {
+                actions.extend([post("Hand back", "silences/expire", "id", silence.id.as_str()), editor]);
+            }
             (None, Some(silence)) => {
                 let id = silence.id.as_str();
                 let extend = format!("silences/{}/extend", escaped(id));
@@ -362,17 +360,15 @@ impl Explanation<'_> {
                         &format!("silences/{}/expire", escaped(id)),
                     ),
                 };
-                [post("Extend 2 h", &extend, "id", id), end]
-            }
-            (None, None) if !self.cx.snapshot.may_acknowledge => {
-                actions.push(editor);
-                return actions;
+                actions.extend([post("Extend 2 h", &extend, "id", id), end]);
             }
             (None, None) => {
-                [post("Acknowledge", "silences/acknowledge", "from", &self.fingerprint.to_string()), editor]
+                if self.cx.snapshot.may_acknowledge {
+                    actions.push(post("Acknowledge", "silences/acknowledge", "from", &self.fingerprint.to_string()));
+                }
+                actions.push(editor);
             }
-        };
-        actions.extend(pair);
+        }
         actions
     }
 }

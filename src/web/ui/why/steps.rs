@@ -1,17 +1,19 @@
 //! How far an alert got: one step for each stage of the pipeline.
 
-use std::{fmt::Write as _, sync::Arc};
+use std::sync::Arc;
 
-use super::{Explanation, GROUPS_MAX, decision_text};
+use super::{
+    decision_text,
+    explanation::{Explanation, GROUPS_MAX},
+};
 use crate::{
     alert::Labels,
     base::clock::delta,
     config::Route,
     web::ui::{
-        html::{Html, Plain, Shown, count, cut, matcher},
-        routes::missed_routes,
-        snapshot::{AlertState, ShownAlert},
-        status::failing::plain_error,
+        html::{Html, Shown, bdi, count, cut, html, join, matcher},
+        shared::cause::Cause,
+        snapshot::{AlertState, ShownAlert, failing::plain_error},
         times::length,
     },
 };
@@ -22,17 +24,26 @@ pub struct Step {
     pub icon: &'static str,
     pub title: String,
     pub texts: Vec<Html>,
+    /// The URL of the alert's path on the Routes page.
+    pub tree: Option<String>,
+}
+
+impl Step {
+    fn new(class: &'static str, icon: &'static str, title: &str, texts: Vec<Html>) -> Self {
+        Step { class, icon, title: title.to_owned(), texts, tree: None }
+    }
 }
 
 impl Explanation<'_> {
     pub(super) fn steps(&self, labels: &Labels, paths: &[Vec<Arc<Route>>]) -> Vec<Step> {
         let mut steps = vec![self.received(), self.routed(labels, paths)];
         let Some(shown) = self.shown else { return steps };
+
         steps.push(self.grouped());
-        let state = shown.state();
         steps.push(self.suppression(shown));
-        let is_suppressed = state != AlertState::Active;
-        if self.writer.nodes.len() > 1 {
+
+        let is_suppressed = shown.state() != AlertState::Active;
+        if self.has_peers {
             steps.push(self.node_order(is_suppressed));
         }
         steps.push(self.outcome(is_suppressed));
@@ -44,53 +55,38 @@ impl Explanation<'_> {
         let texts = match &self.alert {
             Some(alert) => {
                 let end = match alert.ends_at {
-                    Some(end) if end <= time.now => format!(
+                    Some(end) if end <= time.now => html!(
                         "It ended {}{}.",
                         time.clock(end),
                         if alert.explicit { ", as its sender said" } else { ", since nobody refreshed it" }
                     ),
-                    Some(end) => format!("If nobody refreshes it, it ends at {}.", time.clock(end)),
-                    None => String::new(),
+                    Some(end) => html!("If nobody refreshes it, it ends at {}.", time.clock(end)),
+                    None => Html::default(),
                 };
-                vec![Html(format!(
-                    "First at {}, refreshed {} ago; fires since {}. {end}",
+                vec![html!(
+                    "First at {}, refreshed {} ago; fires since {}. {}",
                     time.clock(alert.accepted_at),
                     time.ago(alert.updated_at),
-                    time.clock(if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at })
-                ))]
+                    time.clock(if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at }),
+                    end
+                )]
             }
-            None => vec![Html("Long ago; the alert itself is forgotten.".to_owned())],
+            None => vec![html!("Long ago; the alert itself is forgotten.")],
         };
-        Step { class: "ok", icon: "in", title: "Received".to_owned(), texts }
+
+        Step::new("ok", "in", "Received", texts)
     }
 
     fn routed(&self, labels: &Labels, paths: &[Vec<Arc<Route>>]) -> Step {
-        let mut texts = Vec::new();
-        for path in paths.iter().take(GROUPS_MAX) {
-            let mut out = String::from("<span class=\"path\">");
-            for (depth, route) in path.iter().enumerate() {
-                let matchers: Vec<String> = route.matchers.iter().map(|m| matcher(m).0).collect();
-                let words = if depth == 0 {
-                    "all".to_owned()
-                } else if matchers.is_empty() {
-                    "the rest".to_owned()
-                } else {
-                    matchers.join(" ")
-                };
-                let _ = write!(out, "<span>{words}</span>");
-            }
-            let receiver = path.last().map(|route| route.receiver.to_string()).unwrap_or_default();
-            let _ = write!(out, "</span> → <b><bdi>{}</bdi></b>", Shown(&receiver));
-            texts.push(Html(out));
-        }
+        let mut texts: Vec<Html> = paths.iter().take(GROUPS_MAX).map(|path| path_text(path)).collect();
         texts.extend(missed_routes(labels, paths));
+
         let pairs: Vec<String> = labels
             .iter()
             .map(|(name, value)| format!("{}={}", crate::go::text::quote(name), crate::go::text::quote(value)))
             .collect();
         let href = self.request.to("routes").with("labels", &pairs.join(" ")).done();
-        texts.push(Html(format!("<a href=\"{}\">Show in the tree</a>", Plain(&href))));
-        Step { class: "ok", icon: "route", title: "Routed".to_owned(), texts }
+        Step { tree: Some(href), ..Step::new("ok", "route", "Routed", texts) }
     }
 
     fn grouped(&self) -> Step {
@@ -104,7 +100,8 @@ impl Explanation<'_> {
             } else {
                 route.group_by.join(", ")
             };
-            Html(format!(
+
+            html!(
                 "For <bdi>{}</bdi>: {}, grouped by {}. Wait {}, then every {}; repeat after {}. Next check at {}.",
                 Shown(&group.info.receiver.name),
                 count(group.members.len(), "alert", "alerts"),
@@ -113,46 +110,52 @@ impl Explanation<'_> {
                 length(delta(route.group_interval)),
                 length(delta(route.repeat_interval)),
                 time.clock(group.info.next_flush)
-            ))
+            )
         });
-        Step { class: "ok", icon: "group", title: "Grouped".to_owned(), texts: texts.collect() }
+
+        Step::new("ok", "group", "Grouped", texts.collect())
     }
 
     fn suppression(&self, shown: &ShownAlert) -> Step {
         let state = shown.state();
         let Some((group, _)) = self.groups.first() else {
-            return Step { class: "off", icon: "ok", title: "Not suppressed".to_owned(), texts: Vec::new() };
+            return Step::new("off", "ok", "Not suppressed", Vec::new());
         };
+
         if state == AlertState::Active && self.groups.iter().any(|(group, _)| group.is_muted()) {
             let texts = self.groups.iter().filter(|(group, _)| group.is_muted()).map(|(group, _)| {
-                let by = self.writer.suppressed_by(shown, group);
-                Html(format!("For <bdi>{}</bdi>: muted {by}.", Shown(&group.info.receiver.name)))
+                let by = Cause::of(self.cx, shown, group);
+                html!("For <bdi>{}</bdi>: muted {}.", Shown(&group.info.receiver.name), by)
             });
-            return Step { class: "stop", icon: "muted", title: "Partly muted".to_owned(), texts: texts.collect() };
+            return Step::new("stop", "muted", "Partly muted", texts.collect());
         }
+
         if state == AlertState::Active {
-            let text = format!(
+            let text = html!(
                 "No silence, no inhibiting alert, no muting interval applies now, {}.",
                 self.request.time.clock(self.request.time.now)
             );
-            return Step { class: "ok", icon: "ok", title: "Not suppressed".to_owned(), texts: vec![Html(text)] };
+            return Step::new("ok", "ok", "Not suppressed", vec![text]);
         }
+
         let (named, by) = match self.cx.snapshot.acknowledgement(shown) {
             Some(silence) => {
-                (AlertState::Acknowledged, Html(format!("by {}", decision_text::silence(self.cx, silence.id.as_str()))))
+                (AlertState::Acknowledged, html!("by {}", decision_text::silence(self.cx, silence.id.as_str())))
             }
-            None => (state, self.writer.suppressed_by(shown, group)),
+            None => (state, Html::of(Cause::of(self.cx, shown, group))),
         };
-        let mut texts = vec![Html(format!("{} {by}.", capital(named.word())))];
+        let mut texts = vec![html!("{} {}.", capital(named.word()), by)];
+
         // An inhibition still applies after the silence ends.
         if state == AlertState::Silenced && shown.inhibited_by.is_some() {
             let only = ShownAlert { silenced_by: Vec::new(), ..shown.clone() };
-            texts.push(Html(format!("It is also inhibited {}.", self.writer.suppressed_by(&only, group))));
+            texts.push(html!("It is also inhibited {}.", Cause::of(self.cx, &only, group)));
         }
         if group.info.muted_by.is_some() && state != AlertState::Muted {
-            texts.push(Html("Its route is muted by time as well.".to_owned()));
+            texts.push(html!("Its route is muted by time as well."));
         }
-        Step { class: "stop", icon: named.id(), title: capital(named.word()), texts }
+
+        Step::new("stop", named.id(), &capital(named.word()), texts)
     }
 
     fn node_order(&self, is_suppressed: bool) -> Step {
@@ -163,27 +166,26 @@ impl Explanation<'_> {
             .map(|integration| &integration.order)
             .find(|order| !order.is_empty());
         let mut texts = match order {
-            _ if is_suppressed => vec![Html("Not reached.".to_owned())],
+            _ if is_suppressed => vec![html!("Not reached.")],
             Some(order) => {
-                let names: Vec<String> = order.iter().map(|name| format!("<bdi>{}</bdi>", Shown(name))).collect();
-                vec![Html(format!("The order is {}.", names.join(", ")))]
+                let names: Vec<Html> = order.iter().map(|name| bdi(name)).collect();
+                vec![html!("The order is {}.", join(names, ", "))]
             }
-            None => vec![Html("There is no other node to ask.".to_owned())],
+            None => vec![html!("There is no other node to ask.")],
         };
+
         let holder = self
             .groups
             .iter()
             .flat_map(|(_, integrations)| integrations)
             .find_map(|integration| integration.holder.as_ref());
-        if let Some((name, _)) = holder.filter(|_| !is_suppressed) {
-            texts.push(Html(format!("<bdi>{}</bdi> is sending it.", Shown(name))));
+        if let Some((name, _)) = holder
+            && !is_suppressed
+        {
+            texts.push(html!("<bdi>{}</bdi> is sending it.", Shown(name)));
         }
-        Step {
-            class: if is_suppressed { "off" } else { "ok" },
-            icon: "nodes",
-            title: "Which node sends".to_owned(),
-            texts,
-        }
+
+        Step::new(if is_suppressed { "off" } else { "ok" }, "nodes", "Which node sends", texts)
     }
 
     fn outcome(&self, is_suppressed: bool) -> Step {
@@ -191,38 +193,43 @@ impl Explanation<'_> {
         let mut texts = Vec::new();
         let mut notified = false;
         let mut failed = false;
+
         for (group, integrations) in &self.groups {
             for integration in integrations {
-                let name = format!(
+                let name = html!(
                     "<bdi>{}</bdi> {}[{}]",
                     Shown(&group.info.receiver.name),
                     integration.kind,
                     integration.index
                 );
+
                 notified |= integration.notified_firing().is_some();
                 if let Some(delivery) = integration.delivery.as_ref().filter(|delivery| delivery.failures > 0) {
                     failed = true;
-                    texts.push(Html(format!(
-                        "{name}: {}, {}",
+                    texts.push(html!(
+                        "{}: {}, {}",
+                        name,
                         count(delivery.failures as usize, "try failed", "tries failed"),
                         Shown(&cut(&plain_error(delivery.error.as_deref().unwrap_or_default()), 200))
-                    )));
+                    ));
                 } else {
                     let words = match (integration.fired, integration.resolved) {
-                        (Some(at), None) => format!("notified at {}", time.clock(at)),
+                        (Some(at), None) => html!("notified at {}", time.clock(at)),
                         (Some(fired), Some(resolved)) if resolved > fired => {
-                            format!("notified as resolved at {}, before it fired again", time.clock(resolved))
+                            html!("notified as resolved at {}, before it fired again", time.clock(resolved))
                         }
-                        (Some(at), Some(_)) => format!("notified at {}", time.clock(at)),
-                        (None, _) => "not notified".to_owned(),
+                        (Some(at), Some(_)) => html!("notified at {}", time.clock(at)),
+                        (None, _) => html!("not notified"),
                     };
-                    texts.push(Html(format!("{name}: {words}")));
+                    texts.push(html!("{}: {}", name, words));
                 }
             }
         }
+
         if texts.is_empty() {
-            texts.push(Html("Nobody, so far.".to_owned()));
+            texts.push(html!("Nobody, so far."));
         }
+
         let class = if failed {
             "bad"
         } else if notified {
@@ -232,11 +239,53 @@ impl Explanation<'_> {
         } else {
             ""
         };
-        Step { class, icon: "bell", title: if notified { "Notified" } else { "Not notified" }.to_owned(), texts }
+        Step::new(class, "bell", if notified { "Notified" } else { "Not notified" }, texts)
     }
+}
+
+/// The matchers of each route from the root on, and the receiver.
+fn path_text(path: &[Arc<Route>]) -> Html {
+    let routes = path.iter().enumerate().map(|(depth, route)| {
+        let words = if depth == 0 {
+            html!("all")
+        } else if route.matchers.is_empty() {
+            html!("the rest")
+        } else {
+            join(route.matchers.iter().map(matcher), " ")
+        };
+        html!("<span>{}</span>", words)
+    });
+
+    let receiver = path.last().map_or("", |route| &*route.receiver);
+    html!("<span class=\"path\">{}</span> → <b>{}</b>", join(routes, Html::text_only(" › ")), bdi(receiver))
 }
 
 fn capital(word: &str) -> String {
     let mut chars = word.chars();
     chars.next().map(|first| first.to_uppercase().collect::<String>() + chars.as_str()).unwrap_or_default()
+}
+
+/// The first routes beside an alert's `paths` that one matcher keeps it from, those with a wrong letter case first.
+fn missed_routes(labels: &Labels, paths: &[Vec<Arc<Route>>]) -> Vec<Html> {
+    const SHOWN: usize = 3;
+    let mut named: Vec<&str> = paths.iter().filter_map(|path| Some(&*path.last()?.receiver)).collect();
+    let mut missed = Vec::new();
+    for route in paths.iter().flatten().flat_map(|route| &route.routes) {
+        let mut failing = route.matchers.iter().filter(|matcher| !matcher.matches(labels));
+        if let Some(needed) = failing.next()
+            && failing.next().is_none()
+            && needed.name() != "alertname"
+            && !named.contains(&&*route.receiver)
+        {
+            named.push(&route.receiver);
+            missed.push((route, needed));
+        }
+    }
+
+    missed
+        .sort_by_key(|(_, needed)| !labels.get(needed.name()).unwrap_or_default().eq_ignore_ascii_case(needed.value()));
+    let texts = missed.into_iter().take(SHOWN).map(|(route, needed)| {
+        html!("Not to <bdi>{}</bdi>: its route needs {}.", Shown(&route.receiver), matcher(needed))
+    });
+    texts.collect()
 }

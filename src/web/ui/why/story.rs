@@ -5,52 +5,34 @@ use std::{collections::BTreeMap, sync::Arc};
 use chrono::TimeDelta;
 
 use super::{
-    decision_text::{muted_by, silence},
+    decision_text::{Line, muted_by, silence},
     fates::Fate,
 };
 use crate::{
     alert::Fingerprint,
     base::clock::Time,
     history::{
-        account::{Account, Event, FLAPPING_FROM, Failure, Firing, Gap, Notified, Target, What},
+        account::{Account, Event, FLAPPING_FROM, Failure, Firing, Notified, Target, What},
         decision_log::{RECENT, Status, Why},
     },
     state::silence::{Act, Silence},
     web::ui::{
         context::Context,
-        html::{Html, Icon, Shown, count, cut, listing},
-        status::failing::plain_error,
-        strip,
-        times::{LocalTime, Moment, length, span},
+        html::{Html, Icon, Shown, bdi, count, cut, html, join, listing},
+        shared::strip,
+        snapshot::failing::plain_error,
+        times::{LocalTime, length, span},
     },
 };
 
 /// Notifications to the integrations of one receiver within this time are one line.
 const ONE_FLUSH: TimeDelta = TimeDelta::seconds(10);
 
-/// For `event.html`.
-pub struct Line {
-    pub at: Moment,
-    /// When it last happened, if it was repeated.
-    pub last: Option<Moment>,
-    /// Only where nodes are told apart.
-    pub node: Option<Html>,
-    pub icon: Icon,
-    pub text: Html,
-    pub small: Html,
-}
-
 /// For `history.html`: path data of each kind of mark.
 pub struct Picture {
     pub summary: String,
     /// Class, name, and path.
     pub layers: Vec<(&'static str, &'static str, String)>,
-}
-
-/// What the account lacks. That a young record begins after the period is said by the heading that names its start.
-pub fn gaps(time: &LocalTime, account: &Account) -> Vec<String> {
-    let from = time.short(account.from);
-    account.gaps.iter().filter(|gap| **gap != Gap::Short).map(|gap| gap.text(from.text())).collect()
 }
 
 fn silences(cx: &Context<'_>, account: &Account, alert: Fingerprint) -> Vec<Arc<Silence>> {
@@ -71,15 +53,15 @@ pub fn lines(
     events.retain(|event| {
         event.at <= account.until && receiver.zip(receiver_of(event)).is_none_or(|(wanted, its)| wanted == its)
     });
+
     let is_cluster = cx.node_names().len() > 1;
     let mut folded: Vec<Vec<&Event<'_>>> = Vec::new();
     for event in events.iter().rev() {
         let is_close = |index: &usize| folded[*index].iter().all(|other| other.at - event.at < ONE_FLUSH);
-        match (0..folded.len())
-            .rev()
-            .take_while(is_close)
-            .find(|index| folded[*index].iter().all(|other| is_one(event, other)))
-        {
+        let mut close = (0..folded.len()).rev().take_while(is_close);
+        let same = close.find(|index| folded[*index].iter().all(|other| is_one(event, other)));
+
+        match same {
             Some(index) => folded[index].push(event),
             None if folded.len() == limit => {
                 return (folded.iter().map(|same| line(cx, same, fates, is_cluster)).collect(), Some(event.at));
@@ -87,6 +69,7 @@ pub fn lines(
             None => folded.push(vec![event]),
         }
     }
+
     (folded.iter().map(|same| line(cx, same, fates, is_cluster)).collect(), None)
 }
 
@@ -112,16 +95,16 @@ fn is_one(a: &Event<'_>, b: &Event<'_>) -> bool {
     }
 }
 
-pub fn target(target: &Target) -> String {
-    format!("<bdi>{}</bdi> {}[{}]", Shown(&target.receiver), Shown(&target.integration.kind), target.integration.index)
+pub fn target(target: &Target) -> Html {
+    html!("<bdi>{}</bdi> {}[{}]", Shown(&target.receiver), Shown(&target.integration.kind), target.integration.index)
 }
 
-fn error(failure: &Failure) -> String {
-    Shown(&cut(&plain_error(&failure.error), 200)).to_string()
+fn error(failure: &Failure) -> Html {
+    Html::of(Shown(&cut(&plain_error(&failure.error), 200)))
 }
 
-fn attempts(failure: &Failure) -> String {
-    count(usize::try_from(failure.attempts).unwrap_or(usize::MAX), "failed attempt", "failed attempts")
+fn attempts(failure: &Failure) -> Html {
+    Html::of(count(usize::try_from(failure.attempts).unwrap_or(usize::MAX), "failed attempt", "failed attempts"))
 }
 
 fn line(cx: &Context<'_>, same: &[&Event<'_>], fates: &[Fate], is_cluster: bool) -> Line {
@@ -129,113 +112,122 @@ fn line(cx: &Context<'_>, same: &[&Event<'_>], fates: &[Fate], is_cluster: bool)
     let event = same[0];
     let mut last = None;
     let mut small = Vec::new();
+
     let (icon, text) = match event.what {
         What::Fired(firing) => {
             small.extend(reasons(fates, firing));
-            (Icon("bell", "crit"), if firing.is_exact { "<b>Fired</b>" } else { "<b>Seen firing</b>" }.to_owned())
+            (Icon("bell", "crit"), if firing.is_exact { html!("<b>Fired</b>") } else { html!("<b>Seen firing</b>") })
         }
         What::Resolved(firing) => {
-            (Icon("ok", "good"), format!("<b>Resolved</b> after {}", length(event.at - firing.start)))
+            (Icon("ok", "good"), html!("<b>Resolved</b> after {}", length(event.at - firing.start)))
         }
         What::Silenced(by) => match by.acknowledgement() {
             Some(_) => {
-                (Icon("acknowledged", "suppressed"), format!("<b>Acknowledged</b>: {}", silence(cx, by.id.as_str())))
+                (Icon("acknowledged", "suppressed"), html!("<b>Acknowledged</b>: {}", silence(cx, by.id.as_str())))
             }
-            None => (Icon("silenced", "suppressed"), format!("<b>Silenced</b> by {}", silence(cx, by.id.as_str()))),
+            None => (Icon("silenced", "suppressed"), html!("<b>Silenced</b> by {}", silence(cx, by.id.as_str()))),
         },
         What::SilenceEnded(by) => {
             let user = by
                 .last_update()
                 .filter(|update| update.act == Act::Ended)
-                .map(|update| format!(" by <bdi>{}</bdi>", Shown(&update.by)));
+                .map(|update| html!(" by <bdi>{}</bdi>", Shown(&update.by)));
             let is_by_hand = by.ends_at <= by.updated_at;
             let what = match by.acknowledgement() {
                 Some(_) if is_by_hand => "Handed back",
                 Some(_) => "Acknowledgement ended",
                 None => "Silence ended",
             };
-            (
-                Icon("bell", "warn"),
-                format!("<b>{what}</b>{}: {}", user.unwrap_or_default(), silence(cx, by.id.as_str())),
-            )
+            (Icon("bell", "warn"), html!("<b>{}</b>{}: {}", what, user, silence(cx, by.id.as_str())))
         }
         What::Muted(mute) => {
             let (icon, by) = muted_by(cx, &mute.by);
-            let receivers = same
-                .iter()
-                .rev()
-                .filter_map(|event| receiver_of(event))
-                .map(|name| format!("<bdi>{}</bdi>", Shown(name)));
+            let receivers = same.iter().rev().filter_map(|event| receiver_of(event)).map(|name| bdi(name));
             last = Some(mute.last);
-            (Icon(icon, "suppressed"), format!("Not sent to {}{by}", listing(receivers)))
+            (Icon(icon, "suppressed"), html!("Not sent to {}{}", listing(receivers), by))
         }
         What::Failed(failure) => {
             last = Some(failure.last);
             small.push(attempts(failure));
-            (Icon("fail", "crit"), format!("<b>Not delivered to {}</b>: {}", target(&failure.target), error(failure)))
+            (Icon("fail", "crit"), html!("<b>Not delivered to {}</b>: {}", target(&failure.target), error(failure)))
         }
         What::NeverDelivered(lost) => {
-            small.push("it ended before the receiver accepted it".to_owned());
-            (Icon("fail", "crit"), format!("<b>The firing was never delivered to {}</b>", target(&lost.target)))
+            small.push(html!("it ended before the receiver accepted it"));
+            (Icon("fail", "crit"), html!("<b>The firing was never delivered to {}</b>", target(&lost.target)))
         }
         What::Notified(notified, status, retried) => {
             let integrations = same.iter().rev().filter_map(|event| match event.what {
                 What::Notified(Notified { target, .. }, ..) => {
-                    Some(format!("{}[{}]", Shown(&target.integration.kind), target.integration.index))
+                    Some(html!("{}[{}]", Shown(&target.integration.kind), target.integration.index))
                 }
                 _ => None,
             });
-            small.extend(reason(cx, notified));
-            small.extend(is_cluster.then(|| format!("sent by <bdi>{}</bdi>", Shown(&notified.node))));
-            small.extend(
-                retried.map(|run| {
-                    format!("{} late, after {}: {}", span(notified.at - run.from), attempts(run), error(run))
-                }),
-            );
-            small.extend(
-                notified.fault.as_ref().map(|fault| format!("not sent as configured: {}", Shown(&cut(fault, 200)))),
-            );
+            small = delivery_remarks(cx, notified, retried, is_cluster);
+
             let how = if status == Status::Resolved { " as resolved" } else { "" };
             let icon = Icon("in", if notified.fault.is_some() { "warn" } else { "info" });
             (
                 icon,
-                format!(
-                    "<b>Delivered to <bdi>{}</bdi></b>{how} ({})",
+                html!(
+                    "<b>Delivered to <bdi>{}</bdi></b>{} ({})",
                     Shown(&notified.target.receiver),
+                    how,
                     listing(integrations)
                 ),
             )
         }
     };
+
     let last = last.filter(|last| *last - event.at >= TimeDelta::seconds(1)).map(|last| time.clock(last));
-    Line { at: time.clock(event.at), last, node: None, icon, text: Html(text), small: Html(small.join("; ")) }
+    Line { at: time.clock(event.at), last, node: None, icon, text, small: join(small, "; ") }
+}
+
+/// `retried`: the failed attempts before it.
+fn delivery_remarks(cx: &Context<'_>, notified: &Notified, retried: Option<&Failure>, is_cluster: bool) -> Vec<Html> {
+    let mut remarks = Vec::from_iter(reason(cx, notified));
+    if is_cluster {
+        remarks.push(html!("sent by {}", bdi(&notified.node)));
+    }
+
+    if let Some(run) = retried {
+        remarks.push(html!("{} late, after {}: {}", span(notified.at - run.from), attempts(run), error(run)));
+    }
+    if let Some(fault) = &notified.fault {
+        remarks.push(html!("not sent as configured: {}", Shown(&cut(fault, 200))));
+    }
+    remarks
 }
 
 /// Each reason for which integrations did not get this firing, with their names.
-pub fn reasons(fates: &[Fate], firing: &Firing) -> Vec<String> {
-    let mut by_reason: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+pub fn reasons(fates: &[Fate], firing: &Firing) -> Vec<Html> {
+    let mut by_reason: BTreeMap<&Html, Vec<Html>> = BTreeMap::new();
     for fate in fates.iter().filter(|fate| fate.firing == *firing) {
         if let Err(reason) = &fate.outcome {
-            by_reason.entry(&reason.0).or_default().push(format!(
+            by_reason.entry(reason).or_default().push(html!(
                 "<bdi>{}</bdi> {}",
                 Shown(&fate.receiver),
                 Shown(&fate.integration.to_string())
             ));
         }
     }
+
     by_reason
         .into_iter()
-        .map(|(reason, names)| format!("No page to {} is recorded: {reason}", listing(names.into_iter())))
+        .map(|(reason, names)| html!("No page to {} is recorded: {}", listing(names.into_iter()), reason))
         .collect()
 }
 
-fn reason(cx: &Context<'_>, notified: &Notified) -> Option<String> {
-    let ended = notified.silence_ended.as_ref().map(|id| format!("the silence {} has ended", silence(cx, id)));
-    let reason = ended.or((notified.why != Why::NotifiedElsewhere).then(|| notified.why.plain().to_owned()));
-    let others = notified.firing.len() + notified.resolved.len() - 1;
-    reason.map(|reason| {
-        if others > 0 { format!("{reason}; with {}", count(others, "other alert", "other alerts")) } else { reason }
-    })
+fn reason(cx: &Context<'_>, notified: &Notified) -> Option<Html> {
+    let reason = match &notified.silence_ended {
+        Some(id) => html!("the silence {} has ended", silence(cx, id)),
+        None if notified.why == Why::NotifiedElsewhere => return None,
+        None => Html::of(notified.why.plain()),
+    };
+
+    match notified.firing.len() + notified.resolved.len() - 1 {
+        0 => Some(reason),
+        others => Some(html!("{}; with {}", reason, count(others, "other alert", "other alerts"))),
+    }
 }
 
 impl Picture {
@@ -251,10 +243,12 @@ impl Picture {
             now - *end < RECENT && firing_since.is_none_or(|since| end.timestamp() <= since.timestamp())
         };
         let firings: Vec<_> = firings.filter(is_over).chain(firing_since.map(|since| (since, now))).collect();
+
         let sent = account.notifications.iter().filter(|sent| now - sent.at < RECENT && sent.firing.contains(&alert));
         let sent: Vec<_> = sent.map(|sent| (sent.at, sent.at)).collect();
         let mutes = past.iter().flat_map(|past| &past.mutes).map(|mute| (mute.from, mute.last));
         let failed = account.failures.iter().filter(|run| run.delivered_at.is_none()).map(|run| (run.from, run.last));
+
         let fired = match firings.len() {
             0 => "Not seen firing".to_owned(),
             1 => "Fired once".to_owned(),
@@ -267,6 +261,7 @@ impl Picture {
             time.short(since).text(),
             count(sent.len(), "notification", "notifications")
         );
+
         let bars = |spans: Vec<(Time, Time)>, height| strip::bars(now, spans, Self::WIDTH, 3, height);
         let layers = [
             (

@@ -10,8 +10,8 @@ use askama::Template;
 use http::StatusCode;
 
 use super::{
-    decision_text, dropped,
-    story::{self, Line},
+    decision_text::{self, Line},
+    dropped, story,
 };
 use crate::{
     alert::{Entry, Fingerprint, Labels},
@@ -25,13 +25,15 @@ use crate::{
         api::Answer,
         ui::{
             context::Context,
-            distinct,
-            html::{self, Html, Icon, Shown, count, cut},
+            html::{self, Html, Shown, count, cut, html, tag},
             layout::{Layout, Tab},
             request::PageRequest,
             response::{json, render},
-            search::{Choice, Search},
             severities::Severity,
+            shared::{
+                distinct,
+                search::{Choice, Search, gaps},
+            },
         },
     },
 };
@@ -105,10 +107,12 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
     let field = |name: &str| request.query.text(name).unwrap_or_default();
     let only =
         field("outcome").parse::<Outcome>().ok().filter(|only| OUTCOMES.iter().any(|(outcome, _)| outcome == only));
+
     let dropped = dropped::texts(alerts, &request.time, |name, at| {
         let mut of_name = search.filter.matchers().filter(|matcher| matcher.name() == "alertname");
         at >= search.since && of_name.all(|matcher| matcher.matches_value(name))
     });
+
     // `carillonctl why` asks for what neither the API's alerts nor the decision log have.
     if field("format") == "json" {
         let ended: BTreeMap<String, Labels> = ended(alerts, &search, request.time.now)
@@ -117,6 +121,7 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
             .collect();
         return json(&serde_json::json!({ "ended": ended, "dropped": dropped }));
     }
+
     let account = search.account(cx).await;
     let mut all = findings(&account);
     all.retain(|finding| only.is_none_or(|outcome| finding.has(outcome)));
@@ -133,23 +138,26 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
             finding.receiver,
         )
     });
+
     let skip = field("skip").parse::<usize>().unwrap_or(0).min(all.len());
     let shown: Vec<&Finding<'_>> = all.iter().skip(skip).take(ROWS).collect();
     let listed: Vec<&Labels> = shown.iter().map(|finding| finding.labels).collect();
+
     let is_plain_search =
         search.errors.is_empty() && only.is_none() && search.query.until.is_none() && !search.filter.items.is_empty();
     let time = &request.time;
     let end = skip + shown.len();
     let options = OUTCOMES.map(|(outcome, name)| (outcome.as_str().to_owned(), name.to_owned(), Some(outcome) == only));
     let any = (String::new(), "Any outcome".to_owned(), false);
+
     let page = SearchPage {
         layout: cx.layout(Tab::Why, "Why"),
         choice: Choice { name: "outcome", title: "Outcome", options: std::iter::once(any).chain(options).collect() },
-        gaps: [dropped, story::gaps(time, &account)].concat(),
-        period: Html(match search.query.until {
-            Some(until) => format!("From {} to {}", time.short(account.from), time.short(until)),
-            None => format!("Since {}", time.short(account.from)),
-        }),
+        gaps: [dropped, gaps(time, &account)].concat(),
+        period: match search.query.until {
+            Some(until) => html!("From {} to {}", time.short(account.from), time.short(until)),
+            None => html!("Since {}", time.short(account.from)),
+        },
         totals: totals(&search, &all, only),
         rows: shown.iter().map(|finding| row(cx, finding, &listed, &account)).collect(),
         firing: if is_plain_search { unrecorded(cx, alerts, &search, &all) } else { Vec::new() },
@@ -182,6 +190,7 @@ fn findings(account: &Account) -> Vec<Finding<'_>> {
             all.insert((fingerprint, &**receiver), finding);
         }
     }
+
     for notified in &account.notifications {
         for (alerts, status) in [(&notified.firing, Status::Firing), (&notified.resolved, Status::Resolved)] {
             for alert in alerts {
@@ -190,12 +199,14 @@ fn findings(account: &Account) -> Vec<Finding<'_>> {
             }
         }
     }
+
     for failure in account.failures.iter().filter(|failure| failure.delivered_at.is_none()) {
         for alert in &failure.alerts {
             all.entry((*alert, &*failure.target.receiver))
                 .and_modify(|finding| finding.failed = finding.failed.max(Some((failure.last, "not delivered"))));
         }
     }
+
     for lost in &account.never_delivered {
         all.entry((lost.alert, &*lost.target.receiver)).and_modify(|finding| {
             if finding.failed.is_none_or(|(at, _)| at <= lost.at) {
@@ -203,6 +214,7 @@ fn findings(account: &Account) -> Vec<Finding<'_>> {
             }
         });
     }
+
     all.into_values().collect()
 }
 
@@ -214,6 +226,7 @@ fn totals(search: &Search<'_>, all: &[Finding<'_>], only: Option<Outcome>) -> Ve
         (!alerts.is_empty() || outcome == Outcome::Notified)
             .then(|| (format!("{} {name}", count(alerts.len(), "alert", "alerts")), href))
     };
+
     OUTCOMES.into_iter().filter(|(outcome, _)| only.is_none_or(|only| only == *outcome)).filter_map(total).collect()
 }
 
@@ -229,6 +242,7 @@ fn row(cx: &Context<'_>, finding: &Finding<'_>, listed: &[&Labels], account: &Ac
         Muted::Inhibited { .. } => (at, "inhibited", "suppressed", "inhibited"),
         _ => (at, "muted", "suppressed", "muted by time"),
     });
+
     let mut outcomes: Vec<_> = [notified, muted, finding.failed.map(|(at, words)| (at, "fail", "crit", words))]
         .into_iter()
         .flatten()
@@ -237,13 +251,12 @@ fn row(cx: &Context<'_>, finding: &Finding<'_>, listed: &[&Labels], account: &Ac
     if outcomes.is_empty() {
         outcomes.push((finding.checked, "wait", "dim", "nothing new to send"));
     }
-    let tag = |(at, icon, class, text)| {
-        Html(format!("<span class=\"tag {class}\">{}{text} {}</span>", Icon(icon, ""), cx.request.time.short(at)))
-    };
+
+    let tagged = |(at, icon, class, text)| tag(class, icon, html!("{} {}", text, cx.request.time.short(at)));
     Row {
         alert: subject(cx.request, finding.fingerprint, finding.labels, listed),
         receiver: Html::of(Shown(finding.receiver)),
-        outcomes: outcomes.into_iter().map(tag).collect(),
+        outcomes: outcomes.into_iter().map(tagged).collect(),
         events: story::lines(cx, account, finding.fingerprint, &[], Some(finding.receiver), EVENTS_MAX).0,
     }
 }
@@ -255,9 +268,11 @@ fn unrecorded(cx: &Context<'_>, store: &Alerts, search: &Search<'_>, findings: &
     let members =
         cx.snapshot.groups.iter().filter(|group| filter.matches_group(group)).flat_map(|group| &group.members);
     let matching = members.filter_map(|index| cx.snapshot.alerts.get(*index)).filter(|alert| filter.matches(alert));
-    let ended = ended(store, search, cx.snapshot.now).filter(|_| filter.receiver.is_none());
-    let all = matching.map(|alert| Arc::clone(&alert.entry)).chain(ended);
+    let ended = filter.receiver.is_none().then(|| ended(store, search, cx.snapshot.now));
+
+    let all = matching.map(|alert| Arc::clone(&alert.entry)).chain(ended.into_iter().flatten());
     let alerts: Vec<_> = all.filter(|alert| seen.insert(alert.fingerprint())).take(FIRING_MAX).collect();
+
     let listed: Vec<&Labels> = alerts.iter().map(|alert| alert.labels()).collect();
     alerts.iter().map(|alert| subject(cx.request, alert.fingerprint(), alert.labels(), &listed)).collect()
 }
@@ -271,7 +286,7 @@ fn subject(request: &PageRequest, fingerprint: Fingerprint, labels: &Labels, lis
     Subject {
         href: request.to(&format!("why/{fingerprint}")).done(),
         mark: Severity::of(labels).mark(),
-        name: Html(html::Breakable(&cut(labels.get("alertname").unwrap_or("no name"), 60)).to_string()),
+        name: Html::of(html::Breakable(&cut(labels.get("alertname").unwrap_or("no name"), 60))),
         labels: distinct::labels(labels, listed),
     }
 }

@@ -1,0 +1,37 @@
+//! The headline that names the receivers to which this node cannot deliver.
+
+use askama::Template;
+
+use crate::web::ui::{
+    address::escaped,
+    html::{self, Html, count},
+    request::PageRequest,
+    snapshot::failing::FailingReceiver,
+};
+
+/// Receivers that the headline names.
+const NAMED_MAX: usize = 4;
+
+#[derive(Template)]
+#[template(path = "failing.html")]
+struct Headline<'a> {
+    root: &'a str,
+    title: String,
+    /// Each with its URL on the Status page, its number of alerts, and its error.
+    named: Vec<(&'a FailingReceiver, String, String, String)>,
+    more: usize,
+}
+
+/// The first line of the Alerts page; empty if all receivers work.
+pub fn headline(request: &PageRequest, failing: &[FailingReceiver]) -> Html {
+    let Some(first) = failing.first() else { return Html::default() };
+    let receivers = count(failing.len(), "receiver", "receivers");
+    let title = format!("Not delivered to {receivers} since {}", request.time.short(first.since).text());
+
+    let named = failing.iter().take(NAMED_MAX).map(|receiver| {
+        let href = format!("{}status#r-{}", request.root, escaped(&receiver.name));
+        (receiver, href, count(receiver.alerts, "alert", "alerts"), html::cut(&receiver.error, 200))
+    });
+    let more = failing.len().saturating_sub(NAMED_MAX);
+    Html::render(&Headline { root: request.root, title, named: named.collect(), more })
+}

@@ -1,0 +1,134 @@
+//! The editor's choices for a group of the list: only its alerts, alerts like them, or everything with its labels.
+
+use std::collections::BTreeSet;
+
+use super::{
+    lines::{Lines, alternatives},
+    selection::{REPLICA_LABELS, SELECTED_MAX, Scope, limit_to_rights, matched, value},
+};
+use crate::web::ui::{
+    context::Context,
+    html::{Html, count, html, push_html},
+    list::{
+        grouping::{self, ListGroup, Member},
+        list_query::ListQuery,
+        title,
+    },
+    snapshot::ShownAlert,
+};
+
+/// A label with more values gets no line, unless it is `alertname`.
+const VALUES_MAX: usize = 32;
+
+pub struct GroupScopes<'s> {
+    /// The members that the list showed, as far as the user may silence them.
+    pub alerts: Vec<&'s ShownAlert>,
+    /// The lines of the chosen scope; `None` if it is exactly `alerts`. Blank while the user has to choose.
+    pub lines: Option<Lines>,
+    pub scopes: Vec<Scope>,
+    pub lead: Html,
+}
+
+impl<'s> GroupScopes<'s> {
+    /// The URL has the list's query, `from=g-ID`, and perhaps the ids of the rows in `only`. `None` if there is no such
+    /// group.
+    pub fn of(cx: &Context<'s>) -> Option<Self> {
+        let request = cx.request;
+        let from = request.query.text("from")?;
+        let id = u64::from_str_radix(from.strip_prefix("g-")?, 16).ok()?;
+        let only = request.query.text("only");
+
+        let query = ListQuery::read(request, cx.mode);
+        let group = shown_group(cx, &query, id, only)?;
+        let alerts: Vec<_> = group.members.iter().map(|member| member.alert).collect();
+
+        let (mut similar, mut whole) = wider_lines(&query, &group, &alerts);
+        limit_to_rights(cx, &mut similar);
+        limit_to_rights(cx, &mut whole);
+        let similar_count = matched(cx, similar.chosen());
+
+        let mut choices = Vec::new();
+        if alerts.len() <= SELECTED_MAX {
+            choices.push(("alerts", "Only these alerts", alerts.len(), None));
+        }
+        let is_wider = whole.chosen().next().is_some() && whole != similar;
+        choices.push(("similar", "Also later ones like them", similar_count, Some(similar)));
+        if is_wider {
+            choices.push(("group", "Everything with the group’s labels", matched(cx, whole.chosen()), Some(whole)));
+        }
+
+        let chosen = choices.iter().position(|(id, ..)| request.query.text("scope") == Some(id));
+        // A wider scope is never the default.
+        let chosen = chosen.or((alerts.len() <= SELECTED_MAX).then_some(0));
+
+        let editor = query.fragment(request, "silences/new").with("from", from).with("back", &request.back_field());
+        let editor = only.iter().fold(editor, |to, ids| to.with("only", ids));
+        let scopes = choices.iter().enumerate().map(|(index, (id, text, n, _))| Scope {
+            text: format!("{text} ({})", count(*n, "alert", "alerts")),
+            href: editor.clone().with("scope", id).done(),
+            ticks: None,
+            is_chosen: Some(index) == chosen,
+        });
+        let scopes = scopes.collect();
+
+        let mut lead = html!("From the group <b>{}</b>.", title::group_name(&group));
+        let Some((.., n, lines)) = chosen.and_then(|index| choices.into_iter().nth(index)) else {
+            push_html!(
+                lead,
+                " It has more than {} alerts, too many to silence one by one. Choose a wider silence, or go back \
+                 and filter the list.",
+                SELECTED_MAX
+            );
+            return Some(GroupScopes { alerts, lines: Some(Lines::blank()), scopes, lead });
+        };
+        if n > alerts.len() {
+            let others = count(n - alerts.len(), "alert", "alerts");
+            push_html!(
+                lead,
+                " <b class=\"crit\">This choice also silences {} that the group did not show.</b>",
+                others
+            );
+        }
+        Some(GroupScopes { alerts, lines, scopes, lead })
+    }
+}
+
+/// The group `id` with the members in `only`. If the user may silence some of those, it has no others.
+fn shown_group<'s>(cx: &Context<'s>, query: &ListQuery, id: u64, only: Option<&str>) -> Option<ListGroup<'s>> {
+    let groups = grouping::groups(query, cx.snapshot, &grouping::matching(&query.filter, cx.snapshot));
+    let mut group = groups.into_iter().find(|group| group.id.0 == id)?;
+
+    group.members.retain(|member| only.is_none_or(|ids| ids.contains(&member.id().to_string())));
+    if group.members.is_empty() {
+        return None;
+    }
+    group.sort();
+
+    let is_own = |member: &Member<'_>| cx.request.user.rights.cover(member.alert.labels());
+    if group.members.iter().any(is_own) {
+        group.members.retain(is_own);
+    }
+    Some(group)
+}
+
+/// The lines for similar alerts, and for the whole group. Both keep the matchers of the list's filter.
+fn wider_lines(query: &ListQuery, group: &ListGroup<'_>, alerts: &[&ShownAlert]) -> (Lines, Lines) {
+    let mut whole = Lines(group.labels.iter().map(|(name, value)| alternatives(true, name, &[value])).collect());
+    let filter = query.filter.matchers().filter(|matcher| group.labels.get(matcher.name()).is_none());
+    whole.0.extend(Lines::of_matchers(&filter.cloned().collect::<Vec<_>>()).0);
+
+    let mut similar = whole.clone();
+    // The first member has all labels that the members have in common.
+    let names = alerts.iter().take(1).flat_map(|first| first.labels().names());
+    for name in names.chain(["alertname", "severity"]).collect::<BTreeSet<_>>() {
+        let values = Vec::from_iter(alerts.iter().map(|alert| value(alert, name)).collect::<BTreeSet<_>>());
+        let gets_line = values.len() <= VALUES_MAX || name == "alertname";
+        if gets_line && !whole.0.contains(&alternatives(true, name, &values)) {
+            similar.0.push(alternatives(values.len() == 1 || !REPLICA_LABELS.contains(&name), name, &values));
+            whole.0.push(alternatives(false, name, &values));
+        }
+    }
+
+    similar.0.sort_by_key(|line| !line.on);
+    (similar, whole)
+}

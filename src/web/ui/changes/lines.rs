@@ -1,0 +1,246 @@
+//! The matchers of the silence editor, one line with a checkbox each, and their defaults for a filter.
+
+use crate::{
+    alert::matcher::{MatchOp, Matcher, ParseMode, valid_label_name},
+    state::silence::{MatcherText, limits_label_names},
+    web::ui::{
+        address::Pairs,
+        context::Context,
+        html::{Html, Label, Shown, cut, html},
+        shared::{
+            filter::{quoted, unfinished_pattern},
+            link_filter,
+            silence_text::no_further_labels,
+        },
+    },
+};
+
+/// Lines of one form.
+const LINES_MAX: usize = 200;
+
+/// One matcher, with a checkbox.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Line {
+    pub on: bool,
+    pub name: String,
+    pub op: MatchOp,
+    pub value: String,
+    /// How the line changes the number of alerts: `narrows to 3`.
+    pub effect: String,
+    pub error: Option<Html>,
+}
+
+/// In the order of the form.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Lines(pub Vec<Line>);
+
+impl Line {
+    fn new(on: bool, op: MatchOp, name: &str, value: &str) -> Self {
+        Line { on, name: name.to_owned(), op, value: value.to_owned(), effect: String::new(), error: None }
+    }
+
+    pub fn text(&self) -> MatcherText {
+        MatcherText { op: self.op, name: self.name.clone(), value: self.value.clone() }
+    }
+
+    /// Whether the fields are written with `\n`, `\r` and `\0`, which inputs cannot hold, and read without trimming.
+    pub fn is_escaped(&self) -> bool {
+        self.name != self.name.trim() || [&self.name, &self.value].iter().any(|text| text.contains(['\n', '\r', '\0']))
+    }
+
+    /// The line's name or value as its input shows it.
+    pub fn field(&self, text: &str) -> String {
+        if self.is_escaped() {
+            text.replace('\\', "\\\\").replace('\n', "\\n").replace('\r', "\\r").replace('\0', "\\0")
+        } else {
+            text.to_owned()
+        }
+    }
+
+    pub fn limits_label_names(&self) -> bool {
+        limits_label_names(&self.name, self.op, &self.value)
+    }
+
+    pub fn op_text(&self) -> &'static str {
+        self.op.as_str()
+    }
+
+    /// The line's label. A long list of alternatives is shown by its first two.
+    pub fn shown(&self, all: &Lines) -> Html {
+        if self.limits_label_names() {
+            return no_further_labels(&self.value, all.0.iter().map(|line| &*line.name));
+        }
+
+        let alternatives = self.value.matches('|').count() + 1;
+        let value = if self.op == MatchOp::Regex && alternatives > 2 && self.value.len() > 60 {
+            let first: Vec<&str> = self.value.split('|').take(2).collect();
+            format!("{} or {} more", cut(&first.join("|"), 100), alternatives - 2)
+        } else {
+            cut(&self.value, 120)
+        };
+
+        if self.name.is_empty() && self.value.is_empty() {
+            return html!("<span class=\"l\">new line</span>");
+        }
+        Html::of(Label { name: &self.name, op: self.op.as_str(), value: &value })
+    }
+
+    /// The matcher, or what is wrong with the line.
+    pub fn compile(&self, mode: ParseMode) -> Result<Matcher, Html> {
+        if !valid_label_name(mode, &self.name) {
+            return Err(if self.name.is_empty() {
+                html!("A line has no label name.")
+            } else {
+                html!("{} is no label name.", Shown(&self.name))
+            });
+        }
+
+        Matcher::new(self.op, self.name.as_str(), self.value.as_str()).map_err(|error| {
+            let why = unfinished_pattern(&error).unwrap_or_else(|| error.to_string());
+            html!("{}: {}", Shown(&self.name), Shown(&why))
+        })
+    }
+}
+
+impl Lines {
+    /// From a form: `on` has the numbers of those that are ticked, `n`, `o`, `v` come once for each; `e` has the
+    /// numbers of those that are escaped.
+    pub fn read(pairs: &Pairs) -> Self {
+        let on: Vec<&str> = pairs.all("on").collect();
+        let escaped: Vec<&str> = pairs.all("e").collect();
+
+        let fields = pairs.all("n").zip(pairs.all("o")).zip(pairs.all("v")).take(LINES_MAX).enumerate();
+        let lines = fields.map(|(index, ((name, op), value))| {
+            let op = [MatchOp::Equal, MatchOp::NotEqual, MatchOp::Regex, MatchOp::NotRegex]
+                .into_iter()
+                .find(|known| known.as_str() == op);
+
+            let index = index.to_string();
+            let (name, value) = if escaped.contains(&&*index) {
+                (unescaped(name), unescaped(value))
+            } else {
+                (name.trim().to_owned(), value.to_owned())
+            };
+            Line::new(on.contains(&&*index), op.unwrap_or(MatchOp::Equal), &name, &value)
+        });
+        Lines(lines.collect())
+    }
+
+    pub fn of_matchers(matchers: &[Matcher]) -> Self {
+        Lines(matchers.iter().map(|m| Line::new(true, m.op(), m.name(), m.value())).collect())
+    }
+
+    pub fn blank() -> Self {
+        Lines(vec![Line::new(true, MatchOp::Equal, "alertname", "")])
+    }
+
+    /// Whether the form is still as [`Self::blank`] made it.
+    pub fn is_blank(&self) -> bool {
+        self.0.first().is_some_and(|first| first.on) && self.matchers() == Self::blank().matchers()
+    }
+
+    /// The index from which all lines are unticked. The page folds those.
+    pub fn folded_from(&self) -> usize {
+        self.0.iter().rposition(|line| line.on).map_or(self.0.len(), |last| last + 1)
+    }
+
+    pub fn chosen(&self) -> impl Iterator<Item = &Line> {
+        self.0.iter().filter(|line| line.on)
+    }
+
+    /// The ticked lines.
+    pub fn matchers(&self) -> Vec<MatcherText> {
+        self.chosen().map(Line::text).collect()
+    }
+
+    /// What is wrong with ticked lines.
+    pub fn errors(&self) -> impl Iterator<Item = Html> {
+        self.chosen().filter_map(|line| line.error.clone())
+    }
+
+    /// The default lines for the editor's URL, and a sentence that says where they come from.
+    pub fn from_query(cx: &Context<'_>) -> (Self, Html) {
+        let query = &cx.request.query;
+        // The filter beside a group is that of its list, and matches far more.
+        if query.has("from") || query.has("pick") {
+            return (Self::blank(), html!("The alert is gone meanwhile. Enter the labels to silence."));
+        }
+
+        match link_filter::matchers(cx, query) {
+            Ok(matchers) if matchers.is_empty() => (Self::blank(), html!("Enter the labels to silence.")),
+            Ok(matchers) => (Self::of_matchers(&matchers), html!("From a filter. Every matcher is ticked.")),
+            Err(bad) => {
+                let warning = html!("<b class=\"crit\">This link is cut off or damaged, so nothing is filled in.</b>");
+                (Self::blank(), html!("{} This part could not be read: <code>{}</code>.", warning, Shown(bad)))
+            }
+        }
+    }
+}
+
+/// The opposite of [`Line::field`].
+fn unescaped(field: &str) -> String {
+    let mut out = String::with_capacity(field.len());
+    let mut chars = field.chars();
+    while let Some(c) = chars.next() {
+        if c != '\\' {
+            out.push(c);
+            continue;
+        }
+
+        match chars.next() {
+            Some('n') => out.push('\n'),
+            Some('0') => out.push('\0'),
+            Some('r') => out.push('\r'),
+            Some('\\') | None => out.push('\\'),
+            Some(other) => out.extend(['\\', other]),
+        }
+    }
+    out
+}
+
+/// A line that matches any of `values`.
+pub fn alternatives(on: bool, name: &str, values: &[&str]) -> Line {
+    match *values {
+        [one] => Line::new(on, MatchOp::Equal, name, one),
+        _ => {
+            let quoted: Vec<String> = values.iter().map(|value| quoted(value)).collect();
+            Line::new(on, MatchOp::Regex, name, &quoted.join("|"))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_quoted_value_matches_only_itself() {
+        for value in ["a.b:9100", "x|y", "(a)[b]{c}^$*+?\\", "ü"] {
+            let line = Line::new(true, MatchOp::Regex, "n", &quoted(value));
+            let matcher = line.compile(ParseMode::Fallback).unwrap();
+            assert!(matcher.matches_value(value) && !matcher.matches_value("axb:9100"), "{value}");
+        }
+    }
+
+    #[test]
+    fn a_value_with_line_breaks_survives_a_field_of_one_line() {
+        for value in ["a\nb\r\n\\n c\\", "\n", r"C:\new\dir"] {
+            let line = Line::new(true, MatchOp::Equal, "n", value);
+            assert!(!line.field(&line.value).contains(['\n', '\r']));
+
+            let escaped = if line.is_escaped() { "&e=0" } else { "" };
+            let field: String = url::form_urlencoded::byte_serialize(line.field(&line.value).as_bytes()).collect();
+            let lines = Lines::read(&Pairs::parse(format!("on=0&n=n&o=%3D&v={field}{escaped}").as_bytes()));
+            assert_eq!(lines.0, [line]);
+        }
+    }
+
+    #[test]
+    fn lines_are_read_with_their_ticks() {
+        let pairs = Pairs::parse(b"on=1&n=a&o=%3D&v=1&n=+b+&o=%21%7E&v=2&n=c&o=zz&v=3");
+        let lines = Lines::read(&pairs);
+        let read: Vec<_> =
+            lines.0.iter().map(|line| (line.on, line.name.as_str(), line.op_text(), line.value.as_str())).collect();
+        assert_eq!(read, [(false, "a", "=", "1"), (true, "b", "!~", "2"), (false, "c", "=", "3")]);
+    }
+}

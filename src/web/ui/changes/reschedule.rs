@@ -1,0 +1,65 @@
+//! The buttons that change only the times of a silence: Extend and Skip.
+
+use chrono::{Datelike as _, TimeDelta};
+use http::StatusCode;
+
+use super::{
+    done::{self, Change},
+    saving,
+};
+use crate::{
+    state::silence::{Draft, Silence, Silences, State, Window},
+    web::{
+        api::Answer,
+        ui::{context::Context, html::html, response::see_other},
+    },
+};
+
+/// The buttons say "Extend 2 h".
+const EXTENSION: TimeDelta = TimeDelta::hours(2);
+
+pub async fn extend(cx: &Context<'_>, silences: &Silences, id: &str) -> Answer {
+    let later = |old: &Silence| {
+        Some(Window {
+            starts_at: old.starts_at,
+            ends_at: old.ends_at.checked_add_signed(EXTENSION).filter(|end| end.year() <= 9999)?,
+        })
+    };
+    set_times(cx, silences, id, Change::Extended, later).await
+}
+
+/// Moves a repeated silence that has not begun to its following window.
+pub async fn skip(cx: &Context<'_>, silences: &Silences, id: &str) -> Answer {
+    let following = |old: &Silence| {
+        if old.state(cx.request.time.now) != State::Pending {
+            return None;
+        }
+
+        let (schedule, _) = old.schedule()?;
+        schedule.window_after(old.ends_at)
+    };
+    set_times(cx, silences, id, Change::Skipped, following).await
+}
+
+/// `times` gives the new times, or `None` if the change does not apply to the silence.
+pub async fn set_times(
+    cx: &Context<'_>,
+    silences: &Silences,
+    id: &str,
+    change: Change,
+    times: impl FnOnce(&Silence) -> Option<Window>,
+) -> Answer {
+    let current = silences.get(id).filter(|(_, state)| *state != State::Expired);
+    let Some((times, old)) = current.and_then(|(old, _)| Some((times(&old)?, old))) else {
+        let text =
+            html!("<b>Nothing was changed:</b> the silence has begun, ended or changed since the page was loaded.");
+        return saving::refused(cx, (StatusCode::CONFLICT, text));
+    };
+
+    let draft = Draft { starts_at: Some(times.starts_at), ends_at: Some(times.ends_at), ..saving::draft_of(&old) };
+    match silences.set(draft, &cx.request.user).await {
+        Ok(id) if id == old.id => see_other(&done::undoable_address(cx.request, change, &[old]).done()),
+        Ok(id) => see_other(&done::address(cx.request, change, &[id]).done()),
+        Err(error) => saving::refused(cx, saving::refusal(&error)),
+    }
+}

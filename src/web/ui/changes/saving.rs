@@ -1,0 +1,100 @@
+//! What all pages that save silences share: storing one, error messages, and remembering the author.
+
+use askama::Template;
+use http::{HeaderValue, StatusCode, header};
+
+use super::lines::Lines;
+use crate::{
+    state::silence::{self, Draft, Schedule, SetError, Silence, SilenceId, Silences, State, User},
+    web::{
+        api::Answer,
+        ui::{
+            address::escaped,
+            context::Context,
+            cookies::AUTHOR_COOKIE,
+            html::{self, Html, Shown, html},
+            layout::{Layout, Tab},
+            request::PageRequest,
+            response::render,
+        },
+    },
+};
+
+#[derive(Template)]
+#[template(path = "refused.html")]
+struct RefusedPage {
+    layout: Layout,
+    error: Html,
+    back: String,
+}
+
+#[derive(Template)]
+#[template(path = "stale_form.html")]
+struct StaleForm;
+
+/// A draft that would leave the silence as it is.
+pub fn draft_of(silence: &Silence) -> Draft {
+    Draft {
+        id: Some(silence.id.to_string()),
+        matchers: Lines::of_matchers(silence.matchers().unwrap_or_default()).matchers(),
+        starts_at: Some(silence.starts_at),
+        ends_at: Some(silence.ends_at),
+        created_by: silence.created_by.to_string(),
+        comment: silence.comment.to_string(),
+        annotations: silence.annotations.clone(),
+    }
+}
+
+/// Stores the draft and returns its id. A repeated silence that begins at once is followed by the id of its next
+/// window, which Undo has to expire too.
+pub async fn set(silences: &Silences, draft: Draft, user: &User) -> Result<Vec<SilenceId>, SetError> {
+    let schedule = Schedule::parse(&draft.comment).ok().flatten().map(|(schedule, _)| schedule);
+    let id = silences.set(draft, user).await?;
+    let Some((saved, State::Active)) = silences.get(id.as_str()) else { return Ok(vec![id]) };
+    let Some(schedule) = schedule else { return Ok(vec![id]) };
+
+    let next = silences.query(&silence::Query::default()).into_iter().find(|(other, state)| {
+        *state == State::Pending
+            && other.matcher_sets == saved.matcher_sets
+            && other.schedule().is_some_and(|(other, _)| other == schedule)
+    });
+    Ok(std::iter::once(id).chain(next.map(|(next, _)| next.id.clone())).collect())
+}
+
+/// Sets the cookie from which later silences and acknowledgements take their author.
+pub fn remember_author(request: &PageRequest, author: &str, answer: &mut Answer) {
+    let cookie = format!("{AUTHOR_COOKIE}={}; Path=/; Max-Age=31536000; HttpOnly; SameSite=Lax", escaped(author));
+    if request.user.name.is_none()
+        && let Ok(value) = HeaderValue::from_str(&cookie)
+    {
+        answer.headers_mut().append(header::SET_COOKIE, value);
+    }
+}
+
+/// The error for a form that fails the CSRF check.
+pub fn stale_form() -> Html {
+    Html::render(&StaleForm)
+}
+
+/// The status and message for a failed save.
+pub fn refusal(error: &SetError) -> (StatusCode, Html) {
+    let text = error.to_string();
+    match error {
+        SetError::NotDurable(_) => (
+            StatusCode::INTERNAL_SERVER_ERROR,
+            html!(
+                "<b>Not kept: {}.</b> It would not survive a restart of this node. Try again, or make it on \
+                 another node.",
+                Shown(&text)
+            ),
+        ),
+        SetError::Forbidden(_) => (StatusCode::FORBIDDEN, html!("<b>Nothing was changed.</b> {}", Shown(&text))),
+        SetError::NotFound => (StatusCode::NOT_FOUND, html!("<b>The silence is gone.</b>")),
+        _ => (StatusCode::UNPROCESSABLE_ENTITY, html!("<b>Not saved.</b> {}", Shown(&text))),
+    }
+}
+
+/// The error page of a button, which has no form to show again.
+pub fn refused(cx: &Context<'_>, (status, error): (StatusCode, Html)) -> Answer {
+    render(status, &RefusedPage { layout: cx.layout(Tab::None, "Not done"), error, back: cx.request.back_or("alerts") })
+}

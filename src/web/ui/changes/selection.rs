@@ -1,0 +1,216 @@
+//! The matchers for selected alerts. By default a silence matches those alerts and no others; the user can widen it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::lines::{Line, Lines, alternatives};
+use crate::{
+    alert::{Fingerprint, matcher::Matcher},
+    state::silence::{self, Forbidden, LABEL_NAMES, User},
+    web::ui::{
+        context::Context,
+        html::{count, cut, listing, shown_text},
+        snapshot::{ShownAlert, Snapshot},
+    },
+};
+
+/// Selected alerts that are read from a URL or a form.
+pub const SELECTED_MAX: usize = 200;
+/// Labels that name a workload.
+const SERVICE_LABELS: [&str; 5] = ["deployment", "statefulset", "daemonset", "service", "app"];
+/// Labels that differ between the replicas of a workload.
+pub const REPLICA_LABELS: [&str; 6] = ["pod", "pod_ip", "uid", "container_id", "instance", "node"];
+/// Labels that stay ticked for "everything named …".
+const NAME_LABELS: [&str; 3] = ["alertname", "cluster", "namespace"];
+
+/// A choice of how much a silence covers.
+pub struct Scope {
+    /// With the number of alerts.
+    pub text: String,
+    /// The editor with this choice.
+    pub href: String,
+    /// The indices of its lines, separated by spaces, for the script. `None` if the choice needs another form.
+    pub ticks: Option<String>,
+    pub is_chosen: bool,
+}
+
+/// The valid fingerprints among `texts`, each once.
+pub fn fingerprints<'t>(texts: impl Iterator<Item = &'t str>) -> Vec<Fingerprint> {
+    let all: BTreeSet<u64> = texts.take(SELECTED_MAX).filter_map(|text| u64::from_str_radix(text, 16).ok()).collect();
+    all.into_iter().map(Fingerprint).collect()
+}
+
+/// The values of each label that any of the alerts has.
+fn values_by_name<'a>(alerts: &[&'a ShownAlert]) -> BTreeMap<&'a str, BTreeSet<&'a str>> {
+    let names: BTreeSet<&str> = alerts.iter().flat_map(|alert| alert.labels().names()).collect();
+    names.into_iter().map(|name| (name, alerts.iter().map(|alert| value(alert, name)).collect())).collect()
+}
+
+/// Lines for all labels of `selected`, which has no duplicates. `None` if they would also match a combination of values
+/// that was not selected; each alert then needs a silence of its own.
+pub fn exact_lines(snapshot: &Snapshot, selected: &[&ShownAlert]) -> Option<Lines> {
+    let values = values_by_name(selected);
+    let combinations = values.values().try_fold(1usize, |product, values| product.checked_mul(values.len()))?;
+    // A silence needs a matcher that an alert without the label fails.
+    if combinations != selected.len() || values.values().all(|values| values.contains("")) {
+        return None;
+    }
+
+    let only_names = alternatives(true, LABEL_NAMES, &Vec::from_iter([""].into_iter().chain(values.keys().copied())));
+    // Alertmanagers and earlier releases in the cluster ignore that line. For them, known further labels must be
+    // absent.
+    let similar =
+        snapshot.alerts.iter().filter(|alert| values.iter().all(|(name, values)| values.contains(value(alert, name))));
+    let absent: BTreeSet<&str> =
+        similar.filter_map(|alert| alert.labels().names().find(|name| !values.contains_key(name))).collect();
+
+    let present = values.into_iter().map(|(name, values)| alternatives(true, name, &Vec::from_iter(values)));
+    let absent = absent.into_iter().map(|name| alternatives(true, name, &[""]));
+    Some(Lines(present.chain(absent).chain([only_names]).collect()))
+}
+
+/// [`exact_lines`], with what the user's rights require. `None` also if no one rule of the user covers all alerts.
+pub fn allowed_exact_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Option<Lines> {
+    let mut lines = exact_lines(cx.snapshot, selected)?;
+    add_lacking(cx, &mut lines, selected.first()?);
+
+    let matchers = compiled(cx, lines.chosen());
+    let matches = |alert: &&ShownAlert| matchers.iter().all(|matcher| silence::matches(matcher, alert.labels()));
+    (cx.request.user.rights.allow(&matchers) && selected.iter().all(matches)).then_some(lines)
+}
+
+/// Lines for `selected` and for later alerts like them: of the same names, severities and owners, with the labels that
+/// all of them share. A single alert is like itself on another replica.
+pub fn later_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Lines {
+    const KEPT: [&str; 7] = ["alertname", "severity", "team", "cluster", "namespace", "env", "environment"];
+    let is_shared = |name: &str, values: &BTreeSet<&str>| {
+        values.len() == 1 && (selected.len() > 1 || !REPLICA_LABELS.contains(&name))
+    };
+
+    let mut values = values_by_name(selected);
+    values.retain(|name, values| KEPT.contains(name) || is_shared(name, values));
+    values.entry("severity").or_insert_with(|| BTreeSet::from([""]));
+
+    let mut lines =
+        Lines(values.into_iter().map(|(name, values)| alternatives(true, name, &Vec::from_iter(values))).collect());
+    limit_to_rights(cx, &mut lines);
+    lines
+}
+
+/// Adds the matchers of the user's rule, if an alert that the lines match lies within it. A blank form gets the first
+/// rule.
+pub fn limit_to_rights(cx: &Context<'_>, lines: &mut Lines) {
+    if let Some(rule) = cx.request.user.rights.rules().first()
+        && lines.is_blank()
+    {
+        lines.0.extend(Lines::of_matchers(rule).0);
+        return;
+    }
+
+    let rights = &cx.request.user.rights;
+    let matchers = compiled(cx, lines.chosen());
+    if matchers.is_empty() || rights.allow(&matchers) {
+        return;
+    }
+
+    let matches = |alert: &&ShownAlert| matchers.iter().all(|matcher| silence::matches(matcher, alert.labels()));
+    if let Some(alert) = cx.snapshot.alerts.iter().filter(matches).find(|alert| rights.cover(alert.labels())) {
+        add_lacking(cx, lines, alert);
+    }
+}
+
+fn add_lacking(cx: &Context<'_>, lines: &mut Lines, alert: &ShownAlert) {
+    let lacking = cx.request.user.rights.lacking(&compiled(cx, lines.chosen()), alert.labels());
+    let at = lines.folded_from();
+    lines.0.splice(at..at, Lines::of_matchers(&lacking).0);
+}
+
+/// For a change that makes several silences, and must make all or none.
+pub fn check_rights(user: &User, selected: &[&ShownAlert]) -> Result<(), Forbidden> {
+    let is_own = selected.iter().all(|alert| user.rights.cover(alert.labels()));
+    if is_own { Ok(()) } else { Err(user.refusal("Choose only such alerts.")) }
+}
+
+fn compiled<'l>(cx: &Context<'_>, lines: impl Iterator<Item = &'l Line>) -> Vec<Matcher> {
+    lines.filter_map(|line| line.compile(cx.mode).ok()).collect()
+}
+
+/// The choices for selected alerts, narrowest first, and the lines of the one that the URL's `scope` names. Without
+/// lines, each alert needs a silence of its own.
+pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option<Lines>) {
+    let request = cx.request;
+    let values = values_by_name(selected);
+    let exact = exact_lines(cx.snapshot, selected);
+    let all = exact.clone().unwrap_or_else(|| {
+        Lines(values.iter().map(|(name, values)| alternatives(true, name, &Vec::from_iter(values.clone()))).collect())
+    });
+
+    let only = |keeps: fn(&str) -> bool| {
+        let is_on = |line: &Line| {
+            values.contains_key(&*line.name) && (keeps(&line.name) || request.user.rights.depend_on(&line.name))
+        };
+        Some(Lines(all.0.iter().map(|line| Line { on: is_on(line), ..line.clone() }).collect()))
+    };
+    // The values of a label that all alerts have.
+    let listed = |name: &str| {
+        let values = values.get(name).filter(|values| !values.contains(""))?;
+        Some(listing(values.iter().map(|value| cut(value, 40))).text().to_owned())
+    };
+
+    let (alone, subject) =
+        if selected.len() == 1 { ("Only this alert", "This alert") } else { ("Only these alerts", "These alerts") };
+    let mut choices = vec![("alert", alone.to_owned(), exact.clone())];
+    if let Some(service) = SERVICE_LABELS.into_iter().find_map(listed)
+        && !mixes_services(selected)
+    {
+        choices.push((
+            "service",
+            format!("{subject} on any replica of {service}"),
+            only(|name| !REPLICA_LABELS.contains(&name)),
+        ));
+    }
+    if let Some(name) = listed("alertname") {
+        let place = |word, label| listed(label).map(|values| format!(" {word} {values}")).unwrap_or_default();
+        let text = format!("Everything named {name}{}{}", place("in", "namespace"), place("on", "cluster"));
+        choices.push(("name", text, only(|name| NAME_LABELS.contains(&name))));
+    }
+    choices.dedup_by(|a, b| a.2 == b.2);
+
+    let chosen = choices.iter().position(|(id, ..)| request.query.text("scope") == Some(id)).unwrap_or(0);
+    let ids = selected.iter().map(|alert| alert.entry.fingerprint().to_string());
+    let editor =
+        ids.fold(request.to("silences/new"), |to, id| to.with("from", &id)).with("back", &request.back_field());
+
+    let scopes = choices.iter().enumerate().map(|(index, (id, text, lines))| {
+        let matching = lines.as_ref().map_or(selected.len(), |lines| matched(cx, lines.chosen()));
+        let ticked = lines.iter().flat_map(|lines| &lines.0).enumerate().filter(|(_, line)| line.on);
+        Scope {
+            text: format!("{} ({})", shown_text(text), count(matching, "alert", "alerts")),
+            href: editor.clone().with("scope", id).done(),
+            ticks: exact.is_some().then(|| ticked.map(|(at, _)| at.to_string()).collect::<Vec<_>>().join(" ")),
+            is_chosen: index == chosen,
+        }
+    });
+    (scopes.collect(), choices.into_iter().nth(chosen).and_then(|(.., lines)| lines))
+}
+
+/// Whether one silence without the labels of replicas would also match one service's alert for another service.
+fn mixes_services(selected: &[&ShownAlert]) -> bool {
+    let mut values = values_by_name(selected);
+    values.retain(|name, _| !REPLICA_LABELS.contains(name));
+
+    let kinds: BTreeSet<Vec<&str>> =
+        selected.iter().map(|alert| values.keys().map(|name| value(alert, name)).collect()).collect();
+    values.values().map(BTreeSet::len).try_fold(1, usize::checked_mul) != Some(kinds.len())
+}
+
+/// The number of alerts that match all of `lines`.
+pub fn matched<'l>(cx: &Context<'_>, lines: impl Iterator<Item = &'l Line>) -> usize {
+    let matchers = compiled(cx, lines);
+    let matches = |alert: &&ShownAlert| matchers.iter().all(|matcher| silence::matches(matcher, alert.labels()));
+    cx.snapshot.alerts.iter().filter(matches).count()
+}
+
+/// Matchers treat an absent label as empty.
+pub fn value<'a>(alert: &'a ShownAlert, name: &str) -> &'a str {
+    alert.labels().get(name).unwrap_or_default()
+}

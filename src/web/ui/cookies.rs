@@ -1,0 +1,40 @@
+//! The cookies of the pages, and how they are read.
+
+use http::{HeaderMap, header};
+
+/// The browser's time zone, the zone that the user chose instead, and the author of the last silence.
+pub const ZONE_COOKIE: &str = "carillon_tz";
+pub const CHOSEN_ZONE_COOKIE: &str = "carillon_zone";
+pub const AUTHOR_COOKIE: &str = "carillon_author";
+
+/// The value of a cookie.
+#[must_use]
+pub fn cookie<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
+    let values = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
+    values.flat_map(|value| value.split(';')).find_map(|pair| {
+        let (n, value) = pair.trim().split_once('=')?;
+        (n == name).then_some(value)
+    })
+}
+
+/// The value of a cookie that was written escaped.
+#[must_use]
+pub fn cookie_text(headers: &HeaderMap, name: &str) -> Option<String> {
+    let value = percent_encoding::percent_decode_str(cookie(headers, name)?).decode_utf8().ok()?;
+    (!value.is_empty()).then(|| value.into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use http::HeaderValue;
+
+    use super::*;
+
+    #[test]
+    fn cookies_are_found_among_others() {
+        let headers =
+            HeaderMap::from_iter([(header::COOKIE, HeaderValue::from_static("a=1; tz=Europe%2FBerlin;b=x=y"))]);
+        assert_eq!(cookie_text(&headers, "tz").as_deref(), Some("Europe/Berlin"));
+        assert_eq!((cookie(&headers, "b"), cookie(&headers, "c")), (Some("x=y"), None));
+    }
+}

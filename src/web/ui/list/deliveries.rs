@@ -1,0 +1,146 @@
+//! The receivers of a group or a row, side by side, each with the state of its notifications.
+
+use std::collections::HashSet;
+
+use super::{grouping::Member, list_query::View, writer::RowWriter};
+use crate::web::ui::{
+    html::{Html, Icon, Shown, count, cut, html, number, push_html},
+    snapshot::{Delivery, DeliveryState, Group, ShownAlert},
+    times::LocalTime,
+};
+
+/// Further receivers are counted, unless they fail.
+const NAMED_MAX: usize = 4;
+
+/// One element for each receiver of the active members, in the order of the routes.
+pub fn of(writer: &RowWriter<'_>, members: &[Member<'_>]) -> Html {
+    // Each routing group with the index of one of its members.
+    let mut routed: Vec<(&Group, usize)> = Vec::new();
+    let mut active = 0;
+    for (index, member) in members.iter().enumerate().filter(|(_, member)| member.is_active()) {
+        let groups = member.alert.group_indices().filter_map(|at| writer.snapshot.groups.get(at));
+        let groups = groups.filter(|group| writer.query.view != View::Routes || group.id == member.group.id);
+        routed.extend(groups.map(|group| (group, index)));
+        active += 1;
+    }
+
+    if routed.iter().any(|(group, _)| group.has_integrations()) {
+        routed.retain(|(group, _)| group.has_integrations());
+    }
+
+    routed.sort_unstable_by_key(|&(group, _)| (&group.info.receiver.name, group.info.route_index, group.id));
+    let mut receivers: Vec<_> = routed.chunk_by(|a, b| a.0.info.receiver.name == b.0.info.receiver.name).collect();
+    receivers.sort_by_key(|routed| routed.first().map(|(group, _)| group.info.route_index));
+
+    let mut out = Html::default();
+    let mut unnamed: usize = 0;
+    for (position, routed) in receivers.into_iter().enumerate() {
+        if position >= NAMED_MAX && routed.iter().all(|(group, _)| group.failure.is_none()) {
+            unnamed += 1;
+            continue;
+        }
+
+        let deliveries = routed.chunk_by(|a, b| a.0.id == b.0.id).filter_map(|same| {
+            let alerts = same.iter().filter_map(|(_, index)| Some(members.get(*index)?.alert));
+            Some(delivery(writer, same.first()?.0, alerts))
+        });
+        let alerts = routed.iter().map(|(_, index)| index).collect::<HashSet<_>>().len();
+        if let Some(delivery) = deliveries.min_by_key(urgency) {
+            push(&mut out, writer, &delivery, (alerts < active).then_some(alerts));
+        }
+    }
+
+    if unnamed > 0 {
+        push_html!(out, "<span class=\"delivery\">and {} more</span>", unnamed);
+    }
+    out
+}
+
+/// The state of a routing group for some of its alerts, which may have joined since its last notification.
+fn delivery<'s>(writer: &RowWriter<'_>, group: &Group, alerts: impl Iterator<Item = &'s ShownAlert>) -> Delivery {
+    let now = writer.snapshot.now;
+    let mut delivery = Delivery::of(writer.dispatcher, group, now, &writer.nodes);
+    if let DeliveryState::Notified { unsent, .. } = &mut delivery.kind {
+        let entries = writer.dispatcher.log_entries(&group.info);
+        let (sent, new): (Vec<&ShownAlert>, Vec<_>) =
+            alerts.partition(|alert| entries.iter().any(|log| alert.notified_at(log.entry.as_deref(), now).is_some()));
+
+        *unsent = new.len();
+        if sent.is_empty() {
+            delivery.kind = DeliveryState::NotSent;
+        }
+    }
+    delivery
+}
+
+/// Of a receiver's routing groups, the one with the lowest value is shown.
+fn urgency(delivery: &Delivery) -> (u8, i64) {
+    match delivery.kind {
+        DeliveryState::Failing { since, .. } => (0, since.timestamp()),
+        DeliveryState::Sending
+        | DeliveryState::Waiting
+        | DeliveryState::NotSent
+        | DeliveryState::Notified { unsent: 1.., .. } => (1, delivery.next_flush.timestamp()),
+        DeliveryState::Notified { at, .. } => (2, -at.timestamp()),
+        DeliveryState::Muted | DeliveryState::NoIntegration => (3, 0),
+    }
+}
+
+/// `part`: how many of the alerts go to this receiver, unless all do.
+fn push(out: &mut Html, writer: &RowWriter<'_>, delivery: &Delivery, part: Option<usize>) {
+    let (class, icon, state) = match delivery.kind {
+        DeliveryState::Notified { .. } => (" ok", Icon("ok", "good"), "notified"),
+        DeliveryState::Failing { .. } => (" fail", Icon("fail", "crit"), "not delivered"),
+        DeliveryState::Sending => ("", Icon("wait", "info"), "sending now"),
+        DeliveryState::Waiting | DeliveryState::NotSent => ("", Icon("wait", "info"), "due"),
+        DeliveryState::Muted => ("", Icon("muted", "suppressed"), "muted by time"),
+        DeliveryState::NoIntegration => ("", Icon("none", "dim"), "notifies nobody: it has no integration"),
+    };
+
+    let time = &writer.request.time;
+    let text = match writer.query.view {
+        View::Flat => html!("<span class=\"state\">{}</span>", state),
+        View::Groups | View::Custom if class == " ok" => html!("<span>{}</span>{}", state, when(time, delivery)),
+        View::Groups | View::Custom => html!("{}{}", state, when(time, delivery)),
+        View::Routes => html!("{}{}{}", state, when(time, delivery), details(time, delivery)),
+    };
+
+    let part = part.map(|alerts| format!(" ({})", number(alerts))).unwrap_or_default();
+    let name = Shown(&delivery.receiver);
+    push_html!(
+        out,
+        "<span class=\"delivery{}\"><bdi class=\"rcv\">{}</bdi>{} {} {}</span> ",
+        class,
+        name,
+        part,
+        icon,
+        text
+    );
+}
+
+fn when(time: &LocalTime, delivery: &Delivery) -> Html {
+    match delivery.kind {
+        DeliveryState::Notified { at, unsent: 0, .. } => html!(" {}", time.short(at)),
+        DeliveryState::Notified { at, unsent, .. } => html!(" {} ({} more due)", time.short(at), number(unsent)),
+        DeliveryState::Failing { since, .. } => html!(" since {}", time.short(since)),
+        DeliveryState::Waiting | DeliveryState::NotSent => html!(" {}", time.short(delivery.next_flush)),
+        DeliveryState::Sending | DeliveryState::Muted | DeliveryState::NoIntegration => Html::default(),
+    }
+}
+
+fn details(time: &LocalTime, delivery: &Delivery) -> Html {
+    match &delivery.kind {
+        DeliveryState::Notified { by, .. } => {
+            let by = by.as_ref().map(|node| html!(" by {}", Shown(node))).unwrap_or_default();
+            html!("{} <span class=\"dim\">· next check {}</span>", by, time.clock(delivery.next_flush))
+        }
+        DeliveryState::Failing { error, tries, next, .. } => {
+            let tries = if *tries == 0 { "queued".to_owned() } else { count(*tries as usize, "try", "tries") };
+            let next = next
+                .filter(|next| *next > time.now)
+                .map(|next| html!(" <span class=\"dim\">· next try {}</span>", time.clock(next)));
+            html!(" ({}): {}{}", tries, Shown(&cut(error, 160)), next)
+        }
+        _ => Html::default(),
+    }
+}

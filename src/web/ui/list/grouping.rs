@@ -1,0 +1,254 @@
+//! Selects the alerts of a list, groups and sorts them, and cuts out the requested page.
+//!
+//! Routes with `continue` put an alert into several routing groups. Only [`View::Routes`] lists it in each of them.
+
+use std::cmp::Reverse;
+
+use super::list_query::{ListQuery, Sort, SortKey, View, page_of};
+use crate::{
+    alert::{Fingerprint, FingerprintMap, Labels, fingerprint_of},
+    web::ui::{
+        shared::filter::Filter,
+        snapshot::{AlertState, Group, ShownAlert, Snapshot},
+    },
+};
+
+/// Groups of a page, and rows of the table.
+const PAGE: usize = 50;
+/// Groups in the section at the bottom of the first page.
+const FOLDED_MAX: usize = 20;
+/// Rows of one group that are sent at once.
+pub const ROWS_MAX: usize = 50;
+
+/// An alert, and the routing group that it is listed for.
+#[derive(Clone, Copy)]
+pub struct Member<'s> {
+    pub alert: &'s ShownAlert,
+    pub group: &'s Group,
+}
+
+impl Member<'_> {
+    pub fn id(&self) -> Fingerprint {
+        self.alert.entry.fingerprint()
+    }
+
+    pub fn state(&self) -> AlertState {
+        if self.alert.is_acknowledged { AlertState::Acknowledged } else { self.group.state(self.alert) }
+    }
+
+    pub fn is_active(&self) -> bool {
+        self.state() == AlertState::Active
+    }
+
+    /// It is critical, and nobody is on it.
+    pub fn is_urgent(&self) -> bool {
+        self.alert.severity.rank() == 0 && self.is_active()
+    }
+
+    /// An alert that somebody works on still fires.
+    pub fn is_firing(&self) -> bool {
+        self.state() <= AlertState::Acknowledged
+    }
+
+    pub fn is_wanted(&self, filter: &Filter) -> bool {
+        filter.wants(self.alert, self.group.is_muted())
+    }
+
+    /// Such an alert is shown first in its group on the page that confirms the acknowledgement.
+    pub fn is_just_acknowledged(&self, query: &ListQuery) -> bool {
+        self.alert.is_acknowledged
+            && self.alert.silenced_by.iter().any(|id| query.created.as_deref() == Some(id.as_str()))
+    }
+
+    /// Sorts by state, then by severity, then the newest first.
+    fn order(&self) -> (AlertState, u8, Reverse<i64>) {
+        (self.state(), self.alert.severity.rank(), Reverse(self.since()))
+    }
+
+    /// In milliseconds.
+    pub fn since(&self) -> i64 {
+        self.alert.starts_at.timestamp_millis()
+    }
+}
+
+/// The alerts that match the filter, in any state. Each appears once, for the first of its routes that notifies.
+pub fn matching<'s>(filter: &Filter, snapshot: &'s Snapshot) -> Vec<Member<'s>> {
+    let groups: Vec<Option<&Group>> =
+        snapshot.groups.iter().map(|group| filter.matches_group(group).then_some(group)).collect();
+    let member = |alert: &'s ShownAlert| {
+        let groups = alert.group_indices().filter_map(|index| *groups.get(index)?);
+        let group = groups.min_by_key(|group| (group.is_muted(), !group.has_integrations(), group.info.route_index))?;
+        Some(Member { alert, group })
+    };
+
+    snapshot.alerts.iter().filter(|alert| filter.matches(alert)).filter_map(member).collect()
+}
+
+/// A group of the list. It has at least one member.
+#[derive(Clone)]
+pub struct ListGroup<'s> {
+    pub id: Fingerprint,
+    pub labels: Labels,
+    pub members: Vec<Member<'s>>,
+}
+
+impl ListGroup<'_> {
+    /// Puts the first [`ROWS_MAX`] members in order.
+    pub fn sort(&mut self) {
+        let key = |member: &Member<'_>| (member.order(), member.id());
+        if self.members.len() > ROWS_MAX {
+            self.members.select_nth_unstable_by_key(ROWS_MAX, key);
+        }
+        if let Some(first) = self.members.chunks_mut(ROWS_MAX).next() {
+            first.sort_unstable_by_key(|member| (member.order(), member.alert.labels()));
+        }
+    }
+
+    fn sort_key(&self, sort: Sort) -> SortKey {
+        let (state, rank, Reverse(newest)) =
+            self.members.iter().map(Member::order).min().unwrap_or((AlertState::Active, 0, Reverse(0)));
+        SortKey::new(sort, urgency(rank, state), newest, self.labels.get("alertname").unwrap_or_default(), self.id)
+    }
+}
+
+/// Among critical alerts, those that nobody is on come first. The others keep their place when they are acknowledged.
+fn urgency(rank: u8, state: AlertState) -> u8 {
+    2 * rank + u8::from(rank == 0 && state == AlertState::Acknowledged)
+}
+
+/// The groups of all pages, in no order. `matching` is the result of [`matching`].
+pub fn groups<'s>(query: &ListQuery, snapshot: &'s Snapshot, matching: &[Member<'s>]) -> Vec<ListGroup<'s>> {
+    if query.view == View::Routes {
+        return snapshot.groups.iter().filter_map(|group| routing_group(&query.filter, snapshot, group)).collect();
+    }
+
+    let is_custom = query.view == View::Custom;
+    let is_chosen = |name: &str| query.group_by.iter().any(|chosen| chosen == name);
+
+    let mut groups = FingerprintMap::default();
+    for member in matching.iter().filter(|member| member.is_wanted(&query.filter)) {
+        let own = member.alert.labels();
+        let routed = &member.group.info.labels;
+        let id = if is_custom {
+            fingerprint_of(own.iter().filter(|(name, _)| is_chosen(name)))
+        } else {
+            member.group.merged_id
+        };
+
+        let group = groups.entry(id).or_insert_with(|| {
+            let labels = if is_custom { own.restricted(is_chosen) } else { routed.clone() };
+            ListGroup { id, labels, members: Vec::new() }
+        });
+        group.members.push(*member);
+    }
+    groups.into_values().collect()
+}
+
+fn routing_group<'s>(filter: &Filter, snapshot: &'s Snapshot, group: &'s Group) -> Option<ListGroup<'s>> {
+    if !filter.matches_group(group) {
+        return None;
+    }
+
+    let alerts = group.members.iter().filter_map(|at| snapshot.alerts.get(*at)).filter(|alert| filter.matches(alert));
+    let members: Vec<_> =
+        alerts.map(|alert| Member { alert, group }).filter(|member| member.is_wanted(filter)).collect();
+    (!members.is_empty()).then(|| ListGroup { id: group.id, labels: group.info.labels.clone(), members })
+}
+
+/// The part of a sorted list that is on the requested page.
+pub struct Section<T> {
+    pub items: Vec<T>,
+    /// Of all pages.
+    pub total: usize,
+    /// The cursor of the next page.
+    pub next: Option<SortKey>,
+}
+
+impl<T> Section<T> {
+    fn of(mut items: Vec<(SortKey, T)>, after: Option<&SortKey>, count: usize) -> Self {
+        let total = items.len();
+        let has_more = page_of(&mut items, after, count);
+        let next = if has_more { items.last().map(|(key, _)| key.clone()) } else { None };
+        Section { items: items.into_iter().map(|(_, item)| item).collect(), total, next }
+    }
+}
+
+/// The groups of the requested page, with their members in order.
+pub struct GroupPage<'s> {
+    /// Groups with active or acknowledged alerts; with a filter for states, all groups.
+    pub main: Section<ListGroup<'s>>,
+    /// On the first page only.
+    pub suppressed: Section<ListGroup<'s>>,
+}
+
+impl<'s> GroupPage<'s> {
+    pub fn of(query: &ListQuery, groups: Vec<ListGroup<'s>>) -> Self {
+        let keyed = groups.into_iter().map(|group| (group.sort_key(query.sort), group));
+        let (main, suppressed) = keyed
+            .partition(|(_, group)| !query.filter.states.is_empty() || group.members.iter().any(Member::is_firing));
+
+        let folded = if query.after.is_some() { 0 } else { FOLDED_MAX };
+        let mut page = GroupPage {
+            main: Section::of(main, query.after.as_ref(), PAGE),
+            suppressed: Section::of(suppressed, None, folded),
+        };
+
+        for group in page.main.items.iter_mut().chain(&mut page.suppressed.items) {
+            group.sort();
+        }
+        page
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &ListGroup<'s>> {
+        self.main.items.iter().chain(&self.suppressed.items)
+    }
+}
+
+/// The rows of the requested page of the table. Suppressed alerts rank below all severities.
+pub fn table<'s>(query: &ListQuery, matching: &[Member<'s>]) -> Section<Member<'s>> {
+    let keyed = |member: &Member<'s>| {
+        let is_last = !member.is_firing() && query.filter.states.is_empty();
+        let rank = urgency(member.alert.severity.rank(), member.state()) + if is_last { 20 } else { 0 };
+        (SortKey::new(query.sort, rank, member.since(), member.alert.name(), member.id()), *member)
+    };
+
+    let wanted = matching.iter().filter(|member| member.is_wanted(&query.filter));
+    Section::of(wanted.map(keyed).collect(), query.after.as_ref(), PAGE)
+}
+
+/// Active alerts by severity, and the others by state.
+#[derive(Default)]
+pub struct Counts {
+    pub by_severity: [usize; 4],
+    /// In the order of [`AlertState::SUPPRESSED`].
+    by_state: [usize; 4],
+}
+
+impl Counts {
+    pub fn of(members: &[Member<'_>]) -> Self {
+        let mut counts = Counts::default();
+        for member in members {
+            let state = member.state();
+            match AlertState::SUPPRESSED.iter().position(|other| *other == state) {
+                Some(index) => counts.by_state[index] += 1,
+                None => counts.by_severity[usize::from(member.alert.severity.rank())] += 1,
+            }
+        }
+        counts
+    }
+
+    pub fn active(&self) -> usize {
+        self.by_severity.iter().sum()
+    }
+
+    /// Rank, name and count of the severities that occur.
+    pub fn severities(&self) -> impl Iterator<Item = (usize, &'static str, usize)> {
+        let named = ["critical", "warning", "info", "other"].into_iter().zip(self.by_severity);
+        named.enumerate().map(|(rank, (name, n))| (rank, name, n)).filter(|(.., n)| *n > 0)
+    }
+
+    /// The suppressed states that occur.
+    pub fn states(&self) -> impl Iterator<Item = (AlertState, usize)> {
+        AlertState::SUPPRESSED.into_iter().zip(self.by_state).filter(|(_, n)| *n > 0)
+    }
+}

@@ -1,0 +1,269 @@
+//! The query string of the list of alerts: parses it and builds links to variations of the list.
+
+use std::cmp::Ordering;
+
+use crate::{
+    alert::{
+        Fingerprint,
+        matcher::{MatchOp, ParseMode},
+    },
+    web::ui::{
+        address::Address, html::matcher_text, request::PageRequest, shared::filter::Filter, snapshot::AlertState,
+    },
+};
+
+/// How the list is laid out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum View {
+    /// By the labels of the routes, each alert once.
+    Groups,
+    /// The routing groups.
+    Routes,
+    /// One table.
+    Flat,
+    /// Grouped by labels of the user's choice.
+    Custom,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sort {
+    Severity,
+    Since,
+    Name,
+}
+
+/// Filter, layout and page of the list.
+#[derive(Debug)]
+pub struct ListQuery {
+    pub filter: Filter,
+    pub view: View,
+    pub sort: Sort,
+    /// Label names of [`View::Custom`]; none: no grouping.
+    pub group_by: Vec<String>,
+    /// Groups to be opened.
+    pub open: Vec<Fingerprint>,
+    pub after: Option<SortKey>,
+    /// The list replaces itself when it changes.
+    pub is_wall: bool,
+    /// The id of the silence whose creation the page confirms. Its live updates send it as `created`.
+    pub created: Option<String>,
+}
+
+/// A position in a sorted list. The last key of a page is the cursor of the next.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SortKey {
+    rank: u8,
+    /// Newest first.
+    age: i64,
+    name: String,
+    id: u64,
+}
+
+impl View {
+    /// The value in URLs; `None` for the default.
+    fn id(self) -> Option<&'static str> {
+        match self {
+            View::Groups => None,
+            View::Routes => Some("routes"),
+            View::Flat => Some("flat"),
+            View::Custom => Some("custom"),
+        }
+    }
+}
+
+impl Sort {
+    /// The value in URLs; `None` for the default.
+    fn id(self) -> Option<&'static str> {
+        match self {
+            Sort::Severity => None,
+            Sort::Since => Some("since"),
+            Sort::Name => Some("name"),
+        }
+    }
+}
+
+impl SortKey {
+    /// `since` in milliseconds.
+    pub fn new(sort: Sort, rank: u8, since: i64, name: &str, id: Fingerprint) -> Self {
+        let (rank, age, name) = match sort {
+            Sort::Severity => (rank, -since, String::new()),
+            Sort::Since => (0, -since, String::new()),
+            Sort::Name => (0, 0, name.to_owned()),
+        };
+        SortKey { rank, age, name, id: id.0 }
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let mut parts = text.splitn(4, '.');
+        let mut next = || parts.next();
+
+        let rank = next()?.parse().ok()?;
+        let age = next()?.parse().ok()?;
+        let id = u64::from_str_radix(next()?, 16).ok()?;
+        Some(SortKey { rank, age, id, name: next()?.to_owned() })
+    }
+
+    pub fn text(&self) -> String {
+        format!("{}.{}.{:x}.{}", self.rank, self.age, self.id, self.name)
+    }
+}
+
+/// The first `count` of `items` that come after `after`, in order, and whether there are more.
+pub fn page_of<T>(items: &mut Vec<(SortKey, T)>, after: Option<&SortKey>, count: usize) -> bool {
+    if let Some(after) = after {
+        items.retain(|(key, _)| key > after);
+    }
+
+    let order = |a: &(SortKey, T), b: &(SortKey, T)| -> Ordering { a.0.cmp(&b.0) };
+    let more = items.len() > count;
+    if more {
+        items.select_nth_unstable_by(count, order);
+        items.truncate(count);
+    }
+    items.sort_unstable_by(order);
+    more
+}
+
+impl ListQuery {
+    pub fn read(request: &PageRequest, mode: ParseMode) -> Self {
+        let parameters = &request.query;
+        let filter =
+            Filter::parse(parameters.all("filter"), parameters.text("receiver"), parameters.all("state"), mode);
+
+        let view = match parameters.text("view") {
+            Some("routes") => View::Routes,
+            Some("flat") => View::Flat,
+            Some("custom") => View::Custom,
+            _ => View::Groups,
+        };
+        let sort = match parameters.text("sort") {
+            Some("since") => Sort::Since,
+            Some("name") => Sort::Name,
+            _ => Sort::Severity,
+        };
+
+        // As in Alertmanager's pages, the default is `alertname` and an empty value means no grouping.
+        let names = parameters.last("group").unwrap_or("alertname").split(',').map(str::trim);
+        let confirmed = if parameters.text("done") == Some("created") { parameters.text("id") } else { None };
+
+        ListQuery {
+            filter,
+            view,
+            sort,
+            group_by: names.filter(|name| !name.is_empty()).map(str::to_owned).collect(),
+            open: parameters.all("open").filter_map(|id| u64::from_str_radix(id, 16).ok()).map(Fingerprint).collect(),
+            after: parameters.text("after").and_then(SortKey::parse),
+            is_wall: parameters.text("wall") == Some("1"),
+            created: confirmed.or(parameters.text("created")).map(str::to_owned),
+        }
+    }
+
+    /// The query parameters of the list's first page.
+    pub fn parameters(&self) -> Vec<(&'static str, String)> {
+        let mut all: Vec<_> = self.filters().map(|text| ("filter", text.to_owned())).collect();
+        all.extend(self.filter.receiver.iter().map(|(text, _)| ("receiver", text.clone())));
+        all.extend(self.filter.states.iter().map(|state| ("state", state.id().to_owned())));
+
+        all.extend(self.view.id().map(|id| ("view", id.to_owned())));
+        if self.view == View::Custom {
+            all.push(("group", self.group_by.join(",")));
+        }
+        all.extend(self.sort.id().map(|id| ("sort", id.to_owned())));
+        if self.is_wall {
+            all.push(("wall", "1".to_owned()));
+        }
+        all
+    }
+
+    fn filters(&self) -> impl Iterator<Item = &str> {
+        self.filter.items.iter().map(|(text, _)| text.as_str())
+    }
+
+    /// The first page of this list, with `values` for the parameter `name`.
+    fn replacing<'v>(&self, request: &PageRequest, name: &str, values: impl IntoIterator<Item = &'v str>) -> String {
+        let others = self.parameters().into_iter().filter(|(other, _)| *other != name);
+        let address = others.fold(request.to("alerts"), |to, (other, value)| to.with(other, &value));
+        values.into_iter().fold(address, |to, value| to.with(name, value)).done()
+    }
+
+    /// The first page of this list.
+    pub fn here(&self, request: &PageRequest) -> Address {
+        self.fragment(request, "alerts")
+    }
+
+    /// The URL of a fragment with the same query.
+    pub fn fragment(&self, request: &PageRequest, path: &str) -> Address {
+        self.parameters().iter().fold(request.to(path), |to, (name, value)| to.with(name, value))
+    }
+
+    /// The list with `text` as its last filter, without a duplicate.
+    pub fn with_filter(&self, request: &PageRequest, text: &str) -> String {
+        self.replacing(request, "filter", self.filters().filter(|filter| *filter != text).chain([text]))
+    }
+
+    pub fn with_label(&self, request: &PageRequest, name: &str, value: &str) -> String {
+        self.with_filter(request, &matcher_text(MatchOp::Equal, name, value))
+    }
+
+    /// The list without its filter number `index`.
+    pub fn without_filter(&self, request: &PageRequest, index: usize) -> String {
+        self.replacing(request, "filter", self.filters().take(index).chain(self.filters().skip(index + 1)))
+    }
+
+    pub fn in_states(&self, request: &PageRequest, states: &[AlertState]) -> String {
+        self.replacing(request, "state", states.iter().map(|state| state.id()))
+    }
+
+    pub fn in_view(&self, request: &PageRequest, view: View) -> String {
+        self.replacing(request, "view", view.id())
+    }
+
+    pub fn sorted(&self, request: &PageRequest, sort: Sort) -> String {
+        self.replacing(request, "sort", sort.id())
+    }
+
+    pub fn on_wall(&self, request: &PageRequest, is_wall: bool) -> String {
+        self.replacing(request, "wall", is_wall.then_some("1"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn key(rank: u8, since: i64, id: u64) -> SortKey {
+        SortKey::new(Sort::Severity, rank, since, "", Fingerprint(id))
+    }
+
+    #[test]
+    fn sort_keys_round_trip() {
+        for key in [key(1, 1_700_000_000_000, u64::MAX), SortKey::new(Sort::Name, 0, 5, "a.b.c", Fingerprint(1))] {
+            assert_eq!(SortKey::parse(&key.text()), Some(key));
+        }
+        for text in ["", "x", "1.2", "1.2.zz.", "999.1.1."] {
+            assert_eq!(SortKey::parse(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn pages_follow_each_other_without_gap_or_overlap() {
+        let all =
+            || -> Vec<(SortKey, u64)> { (0..25).map(|n| (key((n % 3) as u8, 100 - (n / 3) as i64, n), n)).collect() };
+
+        let mut visited = Vec::new();
+        let mut after = None;
+        loop {
+            let mut items = all();
+            let more = page_of(&mut items, after.as_ref(), 10);
+            visited.extend(items.iter().map(|(_, n)| *n));
+            after = items.last().map(|(key, _)| key.clone());
+            if !more {
+                break;
+            }
+        }
+
+        let mut sorted = all();
+        sorted.sort();
+        assert_eq!(visited, sorted.iter().map(|(_, n)| *n).collect::<Vec<_>>());
+    }
+}

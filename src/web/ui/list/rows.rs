@@ -1,0 +1,322 @@
+//! Builds the data of `group.html` and `row.html`.
+
+use std::collections::BTreeSet;
+
+use askama::Template;
+
+use super::{
+    actions, deliveries,
+    grouping::{Counts, ListGroup, Member, ROWS_MAX},
+    title::{self, Title},
+    writer::RowWriter,
+};
+use crate::{
+    alert::matcher::MatchOp,
+    web::ui::{
+        html::{
+            Breakable, Html, Icon, LabelLink, Prose, count, cut, html, is_web_url, label, listing, matcher_text,
+            number, push_html, shown_text,
+        },
+        shared::{
+            annotation_text::{SUMMARY_MAX, annotations, split_annotations, summary},
+            cause::Cause,
+            strip,
+        },
+        snapshot::{AlertState, Group, ShownAlert},
+        times::{LocalTime, Moment},
+    },
+};
+
+/// The room for labels in a closed row, in characters.
+const LABELS_WIDTH: usize = 50;
+/// Characters of a label's value in a row. The names of Kubernetes objects and of hosts fit.
+const VALUE_MAX: usize = 256;
+
+/// For `line.html`: the columns that groups and alerts have alike.
+#[derive(Default)]
+pub struct Line {
+    /// It is critical, and nobody is on it.
+    pub is_critical: bool,
+    pub mark: Html,
+    /// The alert name, unless the group above shows it.
+    pub name: Option<Html>,
+    pub text: Html,
+    /// The labels that distinguish it, and how many others it has.
+    pub labels: Vec<Html>,
+    pub more_labels: usize,
+    pub time: Html,
+    /// Its notifications, or why there are none.
+    pub status: Html,
+}
+
+impl Line {
+    /// The alert's mark and summary.
+    pub fn of(member: Member<'_>) -> Self {
+        Line {
+            is_critical: member.is_urgent(),
+            mark: member.alert.severity.mark(),
+            text: Html::of(Prose(&cut(&summary(&member.alert.entry.lock().annotations), SUMMARY_MAX))),
+            ..Line::default()
+        }
+    }
+}
+
+/// For `group.html`.
+pub struct GroupView {
+    pub id: String,
+    pub is_open: bool,
+    pub line: Line,
+    /// Without tags.
+    pub plain_name: String,
+    /// The alert of a group of one. The head of the group is its row.
+    pub only: Option<RowView>,
+    pub rows: Vec<RowView>,
+    /// The suppressed rows of a group that also has others.
+    pub folded: Vec<RowView>,
+    pub more: Option<(String, String)>,
+    /// URL and text of the link that opens a closed group.
+    pub closed: (String, String),
+    pub actions: Option<Html>,
+    pub why: Option<String>,
+    /// If all alerts are suppressed, the reason for the first, with links.
+    pub suppressed: Option<Html>,
+    /// Where its rows come from, for the script.
+    pub fragment: String,
+}
+
+#[derive(Template)]
+#[template(path = "group_status.html")]
+struct GroupStatus {
+    counts: Counts,
+    status: Html,
+}
+
+impl GroupStatus {
+    fn severities(&self) -> impl Iterator<Item = String> {
+        self.counts.severities().map(|(_, name, n)| {
+            if name == "other" && n == self.counts.active() {
+                count(n, "alert", "alerts")
+            } else {
+                format!("{} {name}", number(n))
+            }
+        })
+    }
+
+    fn states(&self) -> impl Iterator<Item = (String, &'static str)> {
+        self.counts.states().map(|(state, n)| (number(n), state.word()))
+    }
+}
+
+/// For `row.html`.
+pub struct RowView {
+    pub id: String,
+    pub line: Line,
+    /// Without tags.
+    pub plain_title: String,
+    pub since: Moment,
+    /// Why the alert is suppressed, with links.
+    pub by_linked: Option<Html>,
+    pub annotations: Vec<(Html, Html)>,
+    pub labels: Vec<Html>,
+    /// The buttons that change something. Without them, the row cannot be selected either.
+    pub actions: Option<Html>,
+    pub why: String,
+    /// Text and URL of the runbook, the dashboard and the source.
+    pub links: Vec<(&'static str, String)>,
+}
+
+impl RowWriter<'_> {
+    fn time(&self) -> &LocalTime {
+        &self.request.time
+    }
+
+    /// The members must be in order. `open`: with its rows. `heads` chooses among the labels of the page's groups.
+    pub fn group(&self, group: &ListGroup<'_>, open: bool, heads: &Title<'_>) -> GroupView {
+        let id = group.id.to_string();
+        let first = group.members.first();
+        let total = group.members.len();
+
+        let only = match *group.members {
+            [only] => Some(self.row(only.alert, only.group, only.state(), heads)),
+            _ => None,
+        };
+        let (rows, folded) = if open && only.is_none() { self.rows(group) } else { Default::default() };
+        let more = (open && total > ROWS_MAX).then(|| self.link_to_table(group));
+
+        let here = self.query.after.iter().fold(self.query.here(self.request), |to, key| to.with("after", &key.text()));
+        let line = first
+            .map(|first| self.line(*first, &group.members, heads.of_head(group, LABELS_WIDTH)))
+            .unwrap_or_default();
+        let line = self.head(group, line);
+
+        GroupView {
+            is_open: open,
+            plain_name: line.name.as_ref().map(|name| name.text().trim().to_owned()).unwrap_or_default(),
+            line,
+            only,
+            rows,
+            folded,
+            more,
+            closed: (
+                format!("{}#g-{id}", here.with("open", &id).done()),
+                format!("Show {}", count(total, "alert", "alerts")),
+            ),
+            actions: actions::of_group(self, group, open),
+            why: first.map(|first| self.why(first.alert)),
+            suppressed: if open { None } else { first.and_then(|first| self.reason(*first)).map(Html::of) },
+            fragment: self.query.fragment(self.request, "ui/group").with("g", &id).done(),
+            id,
+        }
+    }
+
+    /// The rows of an open group: those in sight, and those that are folded.
+    fn rows(&self, group: &ListGroup<'_>) -> (Vec<RowView>, Vec<RowView>) {
+        let is_pinned = |member: &&Member<'_>| member.is_just_acknowledged(self.query);
+        let others = group.members.iter().filter(|member| !is_pinned(member));
+        let shown = group.members.iter().filter(is_pinned).chain(others).take(ROWS_MAX);
+
+        // Folding a single silenced row would save no line, and hide its buttons.
+        let is_lone_silence =
+            group.members.iter().filter(|member| !member.is_firing()).map(Member::state).eq([AlertState::Silenced]);
+        // The page that confirms a new silence shows its rows.
+        let folds = group.members.first().is_some_and(Member::is_firing)
+            && self.query.filter.states.is_empty()
+            && self.query.created.is_none()
+            && !is_lone_silence;
+
+        let title = Title::of(group);
+        let mut rows = Vec::new();
+        let mut folded = Vec::new();
+        for member in shown {
+            let list = if folds && !member.is_firing() { &mut folded } else { &mut rows };
+            list.push(self.row(member.alert, member.group, member.state(), &title));
+        }
+        (rows, folded)
+    }
+
+    /// URL and text, for a group with more than [`ROWS_MAX`] members.
+    fn link_to_table(&self, group: &ListGroup<'_>) -> (String, String) {
+        let mut address = self.query.here(self.request).with("view", "flat");
+        for (name, value) in group.labels.iter() {
+            address = address.with("filter", &matcher_text(MatchOp::Equal, name, value));
+        }
+
+        (address.done(), format!("and {} more, as a table", number(group.members.len() - ROWS_MAX)))
+    }
+
+    /// Completes the `line` of a group's first member. A closed group hides no name of an urgent alert.
+    pub fn head(&self, group: &ListGroup<'_>, line: Line) -> Line {
+        let urgent = group.members.iter().take(ROWS_MAX).filter(|member| member.is_urgent());
+        let mut names: BTreeSet<&str> = urgent.map(|member| member.alert.name()).collect();
+        names.remove(group.members.first().map_or("", |first| first.alert.name()));
+
+        let others = listing(names.iter().map(|name| html!("<bdi>{}</bdi>", Breakable(name))));
+        let text = if names.is_empty() { line.text } else { html!("<b class=\"crit\">also {}</b>", others) };
+        Line { name: Some(title::group_name(group)), status: self.meta(group), text, ..line }
+    }
+
+    /// The line of `members`, without name and status. `first` is the most urgent of them.
+    fn line(
+        &self,
+        first: Member<'_>,
+        members: &[Member<'_>],
+        (pairs, more_labels): (Vec<(&str, &str)>, usize),
+    ) -> Line {
+        let time = self.time();
+        let firings = members
+            .iter()
+            .take(ROWS_MAX)
+            .filter(|each| title::is_like(first, each))
+            .map(|each| (self.history.recent_firings(each.id()), each.alert.starts_at));
+
+        let since = title::since(first, members);
+        let mut past = strip::of_row(time.now, firings);
+        push_html!(past, "<span class=\"since\">{} <span>{}</span></span>", time.short(since), time.ago(since));
+
+        Line { labels: pairs.into_iter().map(tinted_label).collect(), more_labels, time: past, ..Line::of(first) }
+    }
+
+    pub fn why(&self, alert: &ShownAlert) -> String {
+        self.request.to(&format!("why/{}", alert.entry.fingerprint())).done()
+    }
+
+    /// The group's counts, and its receivers or why it is suppressed.
+    fn meta(&self, group: &ListGroup<'_>) -> Html {
+        // For a group of one, the mark and the reason say it all.
+        let counts = if group.members.len() > 1 { Counts::of(&group.members) } else { Counts::default() };
+        let status = match group.members.first().and_then(|first| self.reason(*first)) {
+            Some(reason) => html!("<span class=\"delivery\">{}</span>", reason.without_link()),
+            None => deliveries::of(self, &group.members),
+        };
+
+        Html::render(&GroupStatus { counts, status })
+    }
+
+    /// The state of a suppressed alert and its cause.
+    pub fn reason(&self, member: Member<'_>) -> Option<Cause> {
+        let state = member.state();
+        if state == AlertState::Active {
+            return None;
+        }
+
+        let cause = match self.snapshot.acknowledgement(member.alert) {
+            Some(silence) => Cause::acknowledgement(&self.cx, silence),
+            None => Cause::of(&self.cx, member.alert, member.group)?.led_by(state.word()),
+        };
+        Some(cause.led_by(Icon(state.id(), "suppressed")))
+    }
+
+    /// For the table: why the alert is suppressed, or else the delivery state of each receiver.
+    pub fn status_cell(&self, member: Member<'_>) -> Html {
+        match self.reason(member) {
+            Some(reason) => html!("<span class=\"suppressed\">{}</span>", reason),
+            None => deliveries::of(self, &[member]),
+        }
+    }
+
+    pub fn row(&self, alert: &ShownAlert, group: &Group, state: AlertState, title: &Title<'_>) -> RowView {
+        let content = alert.entry.alert();
+        let member = Member { alert, group };
+        let text = cut(&summary(&content.annotations), SUMMARY_MAX);
+        let (pairs, more_labels) = title.fitting(alert.labels(), LABELS_WIDTH);
+
+        // A row is never empty.
+        let name = title.name(alert.labels()).or((text.is_empty() && pairs.is_empty()).then(|| alert.name()));
+        let plain_title = format!("{} {}", alert.name(), pairs.first().map_or("", |(_, value)| value));
+        let reason = if state == AlertState::Active { None } else { self.reason(member) };
+
+        let (mut links, others) = split_annotations(&content.annotations);
+        if is_web_url(&content.generator_url) {
+            links.push(("Source", content.generator_url.to_string()));
+        }
+
+        RowView {
+            id: member.id().to_string(),
+            line: Line {
+                name: name.map(|name| html!("<bdi>{}</bdi>", Breakable(name))),
+                status: reason.as_ref().map(Cause::without_link).unwrap_or_default(),
+                ..self.line(member, &[member], (pairs, more_labels))
+            },
+            plain_title: shown_text(&cut(plain_title.trim(), 120)),
+            since: self.time().short(alert.starts_at),
+            by_linked: reason.map(Html::of),
+            annotations: annotations(&others),
+            labels: alert
+                .labels()
+                .iter()
+                .map(|(name, value)| {
+                    Html::of(LabelLink { name, value, href: &self.query.with_label(self.request, name, value) })
+                })
+                .collect(),
+            actions: actions::of_alert(self, member),
+            why: self.why(alert),
+            links,
+        }
+    }
+}
+
+/// Equal values have the same colour, so that the eye finds what rows share.
+fn tinted_label((name, value): (&str, &str)) -> Html {
+    let tint = xxhash_rust::xxh64::xxh64(value.as_bytes(), 0) % 8;
+    html!("<span data-tint=\"{}\">{}</span>", tint, label(name, &cut(value, VALUE_MAX)))
+}

@@ -1,0 +1,27 @@
+//! What all rows of one list are made from.
+
+use super::list_query::ListQuery;
+use crate::{
+    history::decision_log::Reader,
+    pipeline::dispatch::Dispatcher,
+    web::ui::{context::Context, request::PageRequest, snapshot::Snapshot},
+};
+
+/// Builds the groups and rows of one list.
+pub struct RowWriter<'s> {
+    pub dispatcher: &'s Dispatcher,
+    pub cx: Context<'s>,
+    pub request: &'s PageRequest,
+    pub query: &'s ListQuery,
+    pub snapshot: &'s Snapshot,
+    /// Node names, to show which node notified.
+    pub nodes: Vec<String>,
+    pub history: &'s Reader,
+}
+
+impl<'s> RowWriter<'s> {
+    pub fn new(cx: &Context<'s>, dispatcher: &'s Dispatcher, query: &'s ListQuery) -> Self {
+        let Context { request, snapshot, .. } = *cx;
+        RowWriter { dispatcher, cx: *cx, request, query, snapshot, nodes: cx.node_names(), history: cx.decisions() }
+    }
+}

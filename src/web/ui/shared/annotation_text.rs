@@ -1,0 +1,54 @@
+//! How annotations are shown: as a summary, as buttons, or as text with links.
+
+use crate::{
+    alert::Labels,
+    web::ui::html::{Html, Linked, Shown, cut, html, is_web_url},
+};
+
+/// Characters of the summary in a closed row.
+pub const SUMMARY_MAX: usize = 400;
+/// An annotation becomes a button if it is a URL and its name contains one of these words.
+const LINK_BUTTONS: [(&str, &str); 3] = [("runbook", "Runbook"), ("playbook", "Playbook"), ("dashboard", "Dashboard")];
+
+/// The annotations that become buttons, and the rest. The summary is repeated only if it has links.
+pub fn split_annotations(annotations: &Labels) -> (Vec<(&'static str, String)>, Labels) {
+    let summary = cut(&summary(annotations), SUMMARY_MAX);
+    let mut links = Vec::new();
+    let mut others = Vec::new();
+    for (name, value) in annotations.iter() {
+        let button = LINK_BUTTONS.into_iter().find(|(word, _)| name.to_ascii_lowercase().contains(word));
+        let button = button.filter(|(_, text)| links.iter().all(|(used, _)| used != text));
+
+        match button {
+            Some((_, text)) if !value.contains(' ') && is_web_url(value) => links.push((text, value.to_owned())),
+            _ if value.trim() == summary && !value.contains("://") => {}
+            _ => others.push((name, value)),
+        }
+    }
+
+    (links, Labels::from_pairs(others))
+}
+
+/// The annotation that best summarizes an alert.
+pub fn summary(annotations: &Labels) -> String {
+    let named = ["summary", "message", "description", "title"].into_iter().find_map(|name| annotations.get(name));
+    let text = named.or_else(|| annotations.iter().next().map(|(_, value)| value)).unwrap_or_default();
+    text.trim().to_owned()
+}
+
+/// All annotations, URLs as links.
+pub fn annotations(annotations: &Labels) -> Vec<(Html, Html)> {
+    let value = |text: &str| {
+        let links = Html::of(Linked(text));
+        let scheme = text.split_once(':').is_some_and(|(scheme, _)| {
+            matches!(scheme.trim().to_ascii_lowercase().as_str(), "javascript" | "data" | "vbscript" | "file")
+        });
+        if scheme {
+            html!("<span class=\"m\">{}</span> <span class=\"dim s\">not a web link, shown as text</span>", links)
+        } else {
+            links
+        }
+    };
+
+    annotations.iter().map(|(name, text)| (Html::of(Shown(name)), value(text))).collect()
+}

@@ -1,0 +1,115 @@
+//! Says what suppresses an alert: an acknowledgement, a silence, another alert or a time interval.
+
+use super::{
+    naming::inhibition_source,
+    silence_text::{note_of, silence_summary},
+    waits::next_change,
+};
+use crate::{
+    alert::timeinterval::TimeInterval,
+    pipeline::notify::mute::Suppression,
+    state::silence::Silence,
+    web::ui::{
+        address::escaped,
+        context::Context,
+        html::{Html, Piece, Shown, cut, html, join, push_html},
+        snapshot::{Group, ShownAlert},
+    },
+};
+
+/// A phrase with one link in it.
+pub struct Cause {
+    before: Html,
+    href: String,
+    name: Html,
+    after: Html,
+}
+
+impl Cause {
+    /// `by …` or `during …`; `None` if nothing suppresses the alert in this group.
+    pub fn of(cx: &Context<'_>, alert: &ShownAlert, group: &Group) -> Option<Self> {
+        Self::silence(cx, alert).or_else(|| Self::inhibition(cx, alert)).or_else(|| Self::interval(cx, group))
+    }
+
+    pub fn acknowledgement(cx: &Context<'_>, silence: &Silence) -> Self {
+        let author = if silence.created_by.is_empty() { "somebody" } else { &*silence.created_by };
+        let note = note_of(silence).map(|note| html!(" · {}", Shown(&cut(note, 80))));
+
+        Cause {
+            before: Html::default(),
+            href: cx.request.to(&format!("silences/{}", escaped(silence.id.as_str()))).done(),
+            name: html!("<b><bdi>{}</bdi> is on it</b>", Shown(&cut(author, 40))),
+            after: html!(" since {}{}", cx.request.time.short(silence.starts_at), note),
+        }
+    }
+
+    /// The silence that ends last.
+    fn silence(cx: &Context<'_>, alert: &ShownAlert) -> Option<Self> {
+        let last = cx.snapshot.silences_of(alert).max_by_key(|silence| silence.ends_at);
+        let id = last.map(|silence| &silence.id).or(alert.silenced_by.first())?;
+
+        let mut after = Html::default();
+        if let Some(silence) = last {
+            push_html!(after, ", until {}", cx.request.time.short(silence.ends_at));
+        }
+        if alert.silenced_by.len() > 1 {
+            push_html!(after, " and {} more", alert.silenced_by.len() - 1);
+        }
+
+        Some(Cause {
+            before: html!("by "),
+            href: cx.request.to(&format!("silences/{}", escaped(id.as_str()))).done(),
+            name: last.map_or_else(|| html!("a silence"), silence_summary),
+            after,
+        })
+    }
+
+    /// Names the source by the labels that the rule compares, and the rule by its name if it has one.
+    fn inhibition(cx: &Context<'_>, alert: &ShownAlert) -> Option<Self> {
+        let (source, rule_index) = alert.inhibited_by?;
+        let rule = cx.config.inhibit_rules.get(rule_index);
+
+        let name = match cx.snapshot.find(source) {
+            Some(source) => Html::of(Shown(&inhibition_source(source.labels(), rule))),
+            None => html!("an alert"),
+        };
+        let after = match rule {
+            Some(rule) if !rule.name.is_empty() => html!(", rule “{}”", Shown(&cut(&rule.name, 60))),
+            _ => html!(", rule {}", rule_index + 1),
+        };
+
+        Some(Cause { before: html!("by "), href: cx.request.to(&format!("why/{source}")).done(), name, after })
+    }
+
+    fn interval(cx: &Context<'_>, group: &Group) -> Option<Self> {
+        let (suppression, names) = group.info.muted_by.as_ref()?;
+        let outside = *suppression == Suppression::ActiveTimeInterval;
+
+        let intervals: Vec<&TimeInterval> =
+            names.iter().filter_map(|name| cx.config.time_intervals.get(&**name)).map(|i| &**i).collect();
+        let end = next_change(&intervals, cx.snapshot.now, outside);
+
+        Some(Cause {
+            before: if outside { html!("outside ") } else { html!("during ") },
+            href: cx.request.to("routes#intervals").done(),
+            name: join(names.iter().map(|name| Shown(name)), ", "),
+            after: end.map(|end| html!(", until {}", cx.request.time.short(end))).unwrap_or_default(),
+        })
+    }
+
+    /// Puts `lead` and a space in front.
+    pub fn led_by(self, lead: impl Piece) -> Self {
+        Cause { before: html!("{} {}", lead, self.before), ..self }
+    }
+
+    /// For use inside clickable elements.
+    pub fn without_link(&self) -> Html {
+        html!("{}{}{}", self.before, self.name, self.after)
+    }
+}
+
+impl Piece for Cause {
+    fn add_to(&self, html: &mut Html) {
+        push_html!(html, "{}<a href=\"{}\">{}</a>{}", self.before, self.href, self.name, self.after);
+    }
+}

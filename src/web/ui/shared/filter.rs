@@ -1,0 +1,230 @@
+//! Which alerts are wanted: matchers, plain words, a receiver, states.
+
+use std::collections::BTreeSet;
+
+use crate::{
+    alert::{
+        Labels,
+        matcher::{Matcher, MatcherError, ParseMode, parse_matcher, parse_matchers},
+    },
+    go::re2::Anchored,
+    web::ui::snapshot::{AlertState, Group, ShownAlert},
+};
+
+/// One item of the filter as the user wrote it.
+#[derive(Debug)]
+pub enum Item {
+    Matcher(Matcher),
+    /// Each is somewhere in the names, values or annotations; lower case.
+    Words(Vec<String>),
+    Bad(MatcherError),
+}
+
+/// An alert must match all parts.
+#[derive(Debug, Default)]
+pub struct Filter {
+    /// Each item's text in the URL, and its parsed form.
+    pub items: Vec<(String, Item)>,
+    pub receiver: Option<(String, Result<Anchored, MatcherError>)>,
+    /// Empty: all states, with suppressed groups listed separately.
+    pub states: Vec<AlertState>,
+}
+
+impl Filter {
+    pub fn parse<'t>(
+        texts: impl Iterator<Item = &'t str>,
+        receiver: Option<&str>,
+        states: impl Iterator<Item = &'t str>,
+        mode: ParseMode,
+    ) -> Self {
+        let mut items = Vec::new();
+        for text in texts.map(str::trim).filter(|text| !text.is_empty()) {
+            // Several at once, in braces, as in links that other programs make.
+            if text.starts_with('{')
+                && let Ok(matchers) = parse_matchers(mode, text)
+            {
+                items.extend(matchers.into_iter().map(|matcher| (matcher.to_string(), Item::Matcher(matcher))));
+                continue;
+            }
+            items.push((text.to_owned(), Item::parse(text, mode)));
+        }
+
+        let all = || AlertState::SUPPRESSED.into_iter().chain([AlertState::Active]);
+        let states: Vec<AlertState> = states.filter_map(|word| all().find(|state| state.id() == word)).collect();
+        let receiver = receiver.map(|text| (text.to_owned(), Anchored::new(text).map_err(MatcherError::Regex)));
+        Filter { items, receiver, states }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.items.is_empty() && self.receiver.is_none() && self.states.is_empty()
+    }
+
+    pub fn matchers(&self) -> impl Iterator<Item = &Matcher> {
+        self.items.iter().filter_map(|(_, item)| match item {
+            Item::Matcher(matcher) => Some(matcher),
+            Item::Words(_) | Item::Bad(_) => None,
+        })
+    }
+
+    /// In lower case, each once.
+    pub fn words(&self) -> BTreeSet<&str> {
+        let words = self.items.iter().flat_map(|(_, item)| match item {
+            Item::Words(words) => words.as_slice(),
+            Item::Matcher(_) | Item::Bad(_) => &[],
+        });
+        words.map(String::as_str).collect()
+    }
+
+    /// The invalid items: text and error.
+    pub fn bad(&self) -> impl Iterator<Item = (&str, &MatcherError)> {
+        let items = self.items.iter().filter_map(|(text, item)| match item {
+            Item::Bad(why) => Some((text.as_str(), why)),
+            Item::Matcher(_) | Item::Words(_) => None,
+        });
+        let receiver =
+            self.receiver.iter().filter_map(|(text, pattern)| Some((text.as_str(), pattern.as_ref().err()?)));
+        items.chain(receiver)
+    }
+
+    /// By labels and text, whatever its state.
+    pub fn matches(&self, alert: &ShownAlert) -> bool {
+        self.matches_without(alert, None)
+    }
+
+    /// As if item number `without` were not there.
+    pub fn matches_without(&self, alert: &ShownAlert, without: Option<usize>) -> bool {
+        self.items.iter().enumerate().all(|(index, (_, item))| {
+            Some(index) == without
+                || match item {
+                    Item::Matcher(matcher) => matcher.matches(alert.labels()),
+                    Item::Words(words) => words.iter().all(|word| has_word(alert, word)),
+                    Item::Bad(_) => true,
+                }
+        })
+    }
+
+    pub fn matches_group(&self, group: &Group) -> bool {
+        match &self.receiver {
+            Some((_, Ok(pattern))) => pattern.is_match(&group.info.receiver.name),
+            _ => true,
+        }
+    }
+
+    /// Whether an alert in this state is wanted, as part of a group that is muted by time or not.
+    pub fn wants(&self, alert: &ShownAlert, muted: bool) -> bool {
+        self.states.is_empty()
+            || self.states.iter().any(|state| match state {
+                AlertState::Active => alert.state_in(muted) == AlertState::Active,
+                AlertState::Acknowledged => alert.is_acknowledged,
+                AlertState::Silenced => !alert.silenced_by.is_empty(),
+                AlertState::Inhibited => alert.inhibited_by.is_some(),
+                AlertState::Muted => muted,
+            })
+    }
+}
+
+impl Item {
+    fn parse(text: &str, mode: ParseMode) -> Self {
+        match parse_matcher(mode, text) {
+            Ok(matcher) => Item::Matcher(matcher),
+            Err(error) if text.contains(['=', '~', '!', '{', '}']) => Item::Bad(error),
+            Err(_) => Item::Words(text.split_whitespace().map(str::to_lowercase).collect()),
+        }
+    }
+}
+
+/// A plain message if `error` is about an unclosed bracket in a regular expression.
+pub fn unfinished_pattern(error: &MatcherError) -> Option<String> {
+    let bracket = error.unclosed_bracket()?;
+    Some(format!("Pattern not finished: a {bracket} is missing"))
+}
+
+/// Escapes a value for use as a literal in a regular expression.
+pub fn quoted(value: &str) -> String {
+    let mut out = String::with_capacity(value.len());
+    for c in value.chars() {
+        if "\\.+*?()|[]{}^$".contains(c) {
+            out.push('\\');
+        }
+        out.push(c);
+    }
+    out
+}
+
+/// Whether the word is somewhere in the alert.
+fn has_word(alert: &ShownAlert, word: &str) -> bool {
+    let has = |labels: &Labels| has_value(labels, word) || labels.names().any(|name| contains(name, word));
+    if has(alert.labels()) {
+        return true;
+    }
+
+    let annotations = alert.entry.lock().annotations.clone();
+    has(&annotations)
+}
+
+/// Whether some value has `word` (in lower case) in it.
+pub fn has_value(labels: &Labels, word: &str) -> bool {
+    may_have_value(labels, word) && labels.iter().any(|(_, value)| contains(value, word))
+}
+
+/// A fast check over the concatenated values. May return a false positive.
+pub fn may_have_value(labels: &Labels, word: &str) -> bool {
+    let text = labels.values_text();
+    !text.is_ascii() || !word.is_ascii() || has_bytes(text.as_bytes(), word.as_bytes())
+}
+
+/// Whether `text` has `word` (in lower case) in it, whatever its case.
+pub fn contains(text: &str, word: &str) -> bool {
+    if !text.is_ascii() || !word.is_ascii() {
+        return text.to_lowercase().contains(word);
+    }
+    has_bytes(text.as_bytes(), word.as_bytes())
+}
+
+/// Both are ASCII, `word` in lower case. Searches for the first byte, because this runs on millions of texts.
+fn has_bytes(text: &[u8], word: &[u8]) -> bool {
+    let Some((first, rest)) = word.split_first() else { return true };
+
+    let upper = first.to_ascii_uppercase();
+    let continues = |at: usize| text.get(at + 1..).and_then(|text| text.get(..rest.len()));
+    memchr::memchr2_iter(*first, upper, text).map_while(continues).any(|next| next.eq_ignore_ascii_case(rest))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn items(texts: &[&str]) -> Vec<String> {
+        let filter = Filter::parse(texts.iter().copied(), None, [].into_iter(), ParseMode::Fallback);
+        filter
+            .items
+            .iter()
+            .map(|(text, item)| match item {
+                Item::Matcher(matcher) => format!("matcher {matcher}"),
+                Item::Words(words) => format!("words {}", words.join("+")),
+                Item::Bad(_) => format!("bad {text}"),
+            })
+            .collect()
+    }
+
+    #[test]
+    fn items_parse_as_matchers_words_or_errors() {
+        assert_eq!(
+            items(&["a=b", "Disk Full", "{x=\"1\", y=~\"2\"}", "a=~\"(\"", " ", "=x"]),
+            ["matcher a=\"b\"", "words disk+full", "matcher x=\"1\"", "matcher y=~\"2\"", "bad a=~\"(\"", "bad =x"]
+        );
+    }
+
+    #[test]
+    fn words_are_found_whatever_their_case() {
+        assert!(contains("HostDown", "host") && contains("ÄRGER", "ärger") && contains("x", ""));
+        assert!(!contains("ab", "abc") && contains("aAaB", "aab") && contains("[x]", "[") && !contains("{", "["));
+
+        let labels = Labels::from_pairs([("a", "xY"), ("b", "Zw"), ("c", "ÄRGER")]);
+        assert!(["y", "zw", "ärg"].iter().all(|word| has_value(&labels, word)));
+        assert!(!has_value(&labels, "yz"), "values are looked at one by one");
+
+        let plain = Labels::from_pairs([("a", "xY"), ("b", "Zw")]);
+        assert!(may_have_value(&plain, "yz") && !has_value(&plain, "yz") && !may_have_value(&plain, "q"));
+    }
+}

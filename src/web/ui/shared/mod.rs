@@ -1,0 +1,16 @@
+//! What several pages filter by, work out or say. Nothing here knows of a page.
+
+pub(super) mod acknowledgements;
+pub(super) mod annotation_text;
+pub(super) mod cause;
+pub(super) mod distinct;
+pub(super) mod filter;
+pub(super) mod forecast;
+pub(super) mod held;
+pub(super) mod link_filter;
+pub(super) mod naming;
+pub(super) mod receivers;
+pub(super) mod search;
+pub(super) mod silence_text;
+pub(super) mod strip;
+pub(super) mod waits;

@@ -1,0 +1,79 @@
+//! Names an alert by the labels that say what is affected.
+
+use crate::{alert::Labels, config::InhibitRule, web::ui::html::cut};
+
+/// Labels that name an inhibiting alert, if none of them says what is affected.
+const SOURCE_LABELS_MAX: usize = 3;
+
+/// Labels that usually name the affected thing, best first.
+const IDENTIFYING: [&str; 14] = [
+    "expected",
+    "horizontalpodautoscaler",
+    "persistentvolumeclaim",
+    "pod",
+    "deployment",
+    "statefulset",
+    "daemonset",
+    "job_name",
+    "mountpoint",
+    "service",
+    "node",
+    "host",
+    "instance",
+    "container",
+];
+/// Labels that mean little to a reader, even if they are unique.
+const TECHNICAL: [&str; 7] =
+    ["job", "prometheus", "prometheus_replica", "endpoint", "metrics_path", "uid", "container_id"];
+
+/// All labels but `alertname` and `severity`, those that name the affected thing first.
+pub fn identifying(labels: &Labels) -> Vec<(&str, &str)> {
+    let mut pairs: Vec<_> = labels.iter().filter(|(name, _)| !matches!(*name, "alertname" | "severity")).collect();
+
+    // NodeDown is about its `node`, even if it also has the `pod` of an exporter.
+    let alertname = labels.get("alertname").unwrap_or_default().to_ascii_lowercase();
+    pairs.sort_by_cached_key(|(name, value)| {
+        let rank = IDENTIFYING.iter().position(|other| other == name);
+        let is_named = rank.is_some() && !matches!(*name, "container" | "service") && alertname.contains(name);
+        (!is_named && is_technical(labels, (name, value)), !is_named, rank.unwrap_or(IDENTIFYING.len()))
+    });
+    pairs
+}
+
+/// Whether the label means little, or names the exporter and not the affected thing.
+pub fn is_technical(labels: &Labels, (name, value): (&str, &str)) -> bool {
+    const OF_OBJECTS: &str = "kube-state-metrics";
+    let is_of_objects = || labels.get("job") == Some(OF_OBJECTS);
+    match name {
+        "instance" => is_of_objects(),
+        "pod" | "container" | "service" => {
+            value.contains(OF_OBJECTS) || (value.contains("exporter") && !is_of_objects())
+        }
+        _ => TECHNICAL.contains(&name),
+    }
+}
+
+/// Names an inhibiting alert by the labels that the rule compares: one that names the affected thing, or else several.
+pub fn inhibition_source(labels: &Labels, rule: Option<&InhibitRule>) -> String {
+    let mut pairs = identifying(labels);
+    let is_compared = |pair: &(&str, &str)| rule.is_some_and(|rule| rule.equal.iter().any(|name| name == pair.0));
+    if pairs.iter().any(is_compared) {
+        pairs.retain(is_compared);
+    }
+
+    let is_specific = pairs.first().is_some_and(|(name, _)| IDENTIFYING.contains(name));
+    pairs.truncate(if is_specific { 1 } else { SOURCE_LABELS_MAX });
+
+    let alertname = cut(labels.get("alertname").unwrap_or("an alert"), 60);
+    pairs.iter().fold(alertname, |text, (name, value)| format!("{text} {name}={}", cut(value, 60)))
+}
+
+/// An alert's name and one identifying label.
+pub fn alert_summary(labels: &Labels) -> String {
+    let name = labels.get("alertname").unwrap_or("an alert");
+    let pairs = identifying(labels);
+
+    // A mount point says nothing without its host.
+    let shown = 1 + usize::from(pairs.first().is_some_and(|(label, _)| *label == "mountpoint"));
+    pairs.iter().take(shown).fold(cut(name, 60), |text, (label, value)| format!("{text} {label}={}", cut(value, 60)))
+}

@@ -1,0 +1,139 @@
+//! The bar of Why and Report: a filter, a receiver and a period, and the account of the past that they select.
+
+use chrono::TimeDelta;
+
+use super::{filter::Filter, receivers::Receivers};
+use crate::{
+    base::clock::Time,
+    history::{
+        account::{Account, Gap},
+        decision_log::{Pattern, Query},
+    },
+    web::ui::{address::Address, context::Context, request::PageRequest, times::LocalTime},
+};
+
+/// Values of `since`: value, text, hours.
+const SPANS: [(&str, &str, i64); 5] = [
+    ("1h", "Last hour", 1),
+    ("12h", "Last 12 h", 12),
+    ("24h", "Last 24 h", 24),
+    ("168h", "Last week", 168),
+    ("336h", "Last 2 weeks", 336),
+];
+const PARAMETERS: [&str; 9] = ["heartbeats", "filter", "receiver", "outcome", "by", "night", "since", "from", "to"];
+
+/// For `search_bar.html`.
+pub struct Search<'r> {
+    request: &'r PageRequest,
+    pub path: &'static str,
+    pub filter: Filter,
+    pub query: Query,
+    pub since: Time,
+    /// The filter's items, each with the URL that removes it.
+    pub chips: Vec<(&'r str, String)>,
+    pub receivers: Receivers,
+    pub spans: Vec<(&'static str, &'static str, bool)>,
+    pub from: &'r str,
+    pub to: &'r str,
+    pub errors: Vec<String>,
+}
+
+/// The select that a page adds to the bar.
+pub struct Choice {
+    pub name: &'static str,
+    pub title: &'static str,
+    /// Value, text, and whether it is the current one.
+    pub options: Vec<(String, String, bool)>,
+}
+
+impl<'r> Search<'r> {
+    /// `span` is the value of `since` if the request has none.
+    pub fn read(cx: &Context<'r>, path: &'static str, span: &str) -> Self {
+        let request = cx.request;
+        let field = |name: &str| request.query.text(name).unwrap_or_default();
+        let filter =
+            Filter::parse(request.query.all("filter"), request.query.text("receiver"), [].into_iter(), cx.mode);
+        let mut errors: Vec<String> = filter.bad().map(|(text, error)| format!("{text}: {error}")).collect();
+
+        let named = |wanted: &str| SPANS.into_iter().find(|(value, ..)| *value == wanted);
+        let (span, _, hours) = named(field("since")).or(named(span)).unwrap_or(SPANS[2]);
+        let (since, until) = period(request, hours, &mut errors);
+
+        let query = Query {
+            matchers: filter.matchers().cloned().collect(),
+            words: filter.words().into_iter().map(str::to_owned).collect(),
+            receiver: filter.receiver.as_ref().and_then(|(text, _)| Pattern::new(text).ok()),
+            since: Some(since),
+            until,
+            ..Query::default()
+        };
+
+        let chips = request.query.all("filter").filter(|text| !text.trim().is_empty());
+        Search {
+            chips: chips.map(|text| (text, address(request, path, |pair| pair != ("filter", text)).done())).collect(),
+            receivers: Receivers::of(cx.config, request, field("receiver")),
+            spans: SPANS.map(|(value, text, _)| (value, text, value == span)).into(),
+            from: field("from"),
+            to: field("to"),
+            request,
+            path,
+            filter,
+            query,
+            since,
+            errors,
+        }
+    }
+
+    /// Empty if the request has errors.
+    pub async fn account(&self, cx: &Context<'_>) -> Account {
+        let now = self.request.time.now;
+        if self.errors.is_empty() {
+            Account::read(cx.decisions(), &self.query, now).await
+        } else {
+            Account { from: now, until: now, ..Account::default() }
+        }
+    }
+
+    /// This search on the page `path`, without these parameters.
+    pub fn without(&self, path: &str, names: &[&str]) -> Address {
+        address(self.request, path, |(name, _)| !names.contains(&name))
+    }
+
+    /// The same with another period.
+    pub fn between(&self, path: &str, from: Time, until: Time) -> Address {
+        let from = self.request.time.field(from);
+        let to = self.request.time.field(until - TimeDelta::minutes(1));
+        self.without(path, &["since", "from", "to"]).with("from", &from).with("to", &to)
+    }
+}
+
+fn address(request: &PageRequest, path: &str, keeps: impl Fn((&str, &str)) -> bool) -> Address {
+    let pairs = request.query.iter().filter(|pair| PARAMETERS.contains(&pair.0) && !pair.1.is_empty() && keeps(*pair));
+    pairs.fold(request.to(path), |to, (name, value)| to.with(name, value))
+}
+
+/// The fields `from` and `to`. Without `from` the period is `hours` long.
+fn period(request: &PageRequest, hours: i64, errors: &mut Vec<String>) -> (Time, Option<Time>) {
+    let mut read = |name: &str| {
+        let at = request.time.read_field(request.query.text(name)?);
+        if at.is_none() {
+            errors.push(format!("“{name}” is no time. It is written like 2026-11-22 05:58."));
+        }
+        at
+    };
+
+    // The minute of `to` is included.
+    let from = read("from");
+    let to = read("to").map(|to| to + TimeDelta::milliseconds(59_999));
+    if from.zip(to).is_some_and(|(from, to)| from > to) {
+        errors.push("“from” is later than “to”.".to_owned());
+    }
+
+    (from.unwrap_or(to.unwrap_or(request.time.now) - TimeDelta::hours(hours)), to)
+}
+
+/// What the account lacks. That a young record begins after the period is said by the heading that names its start.
+pub fn gaps(time: &LocalTime, account: &Account) -> Vec<String> {
+    let from = time.short(account.from);
+    account.gaps.iter().filter(|gap| **gap != Gap::Short).map(|gap| gap.text(from.text())).collect()
+}

@@ -1,0 +1,48 @@
+//! A silence in a few words, and its matchers.
+
+use super::filter::quoted;
+use crate::{
+    alert::matcher::Matcher,
+    state::silence::{Silence, limits_label_names},
+    web::ui::html::{Html, Shown, cut, html, matcher},
+};
+
+/// What the author of an acknowledgement has written, if anything.
+pub fn note_of(silence: &Silence) -> Option<&str> {
+    silence.acknowledgement().filter(|note| !matches!(*note, "" | "acknowledged"))
+}
+
+/// A silence's comment and author.
+pub fn silence_summary(silence: &Silence) -> Html {
+    if silence.acknowledgement().is_some() {
+        let name = if silence.created_by.is_empty() { "somebody" } else { &silence.created_by };
+        let note = note_of(silence).map(|note| html!(" (“{}”)", Shown(&cut(note, 60))));
+        return html!("<bdi>{}</bdi>{}", Shown(&cut(name, 40)), note);
+    }
+
+    let comment = silence.free_text();
+    let what = if comment.is_empty() { html!("no comment") } else { html!("“{}”", Shown(&cut(comment, 60))) };
+    if silence.created_by.is_empty() { what } else { html!("{} ({})", what, Shown(&cut(&silence.created_by, 40))) }
+}
+
+/// The matchers of a silence, formatted like labels.
+pub fn matchers(silence: &Silence) -> Vec<Html> {
+    let sets = silence.matcher_sets.iter().flat_map(|set| set.iter());
+    let names = sets.clone().map(Matcher::name);
+    sets.map(|m| {
+        if limits_label_names(m.name(), m.op(), m.value()) {
+            no_further_labels(m.value(), names.clone())
+        } else {
+            matcher(m)
+        }
+    })
+    .collect()
+}
+
+/// How the pages show the value of [`crate::state::silence::LABEL_NAMES`] beside matchers on the labels `shown`.
+pub fn no_further_labels<'a>(value: &str, shown: impl Iterator<Item = &'a str>) -> Html {
+    let rest = shown.fold(format!("{value}|"), |rest, name| rest.replace(&format!("|{}|", quoted(name)), "|"));
+    let rest = rest.trim_matches('|').replace('|', ", ");
+    let except = if rest.is_empty() { "" } else { " except " };
+    html!("<span class=\"l\"><i>no further labels{}{}</i></span>", except, Shown(&rest))
+}

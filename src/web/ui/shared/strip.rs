@@ -1,0 +1,91 @@
+//! Draws the last 24 hours of alerts as SVG. Recent time gets more room: the last hour is a fifth of the width.
+
+use std::fmt::Write as _;
+
+use askama::Template;
+use chrono::TimeDelta;
+
+use crate::{
+    base::clock::Time,
+    history::{
+        account::FLAPPING_FROM,
+        decision_log::{FIRINGS_MAX, RECENT},
+    },
+    web::ui::html::Html,
+};
+
+/// The distance of a moment from the left edge, in units of which the strip has `width`.
+pub fn x(now: Time, at: Time, width: i64) -> i64 {
+    let age = (now - at).clamp(TimeDelta::zero(), RECENT).num_seconds();
+    width - (width * width * age / RECENT.num_seconds()).isqrt()
+}
+
+/// Path data for bars from `top` to `bottom`, each at least `least` wide.
+pub fn bars(
+    now: Time,
+    spans: impl IntoIterator<Item = (Time, Time)>,
+    width: i64,
+    least: i64,
+    (top, bottom): (i64, i64),
+) -> String {
+    let recent = spans.into_iter().filter(|(_, end)| now - *end < RECENT);
+    let bar = |(start, end)| {
+        let left = x(now, start, width).min(width - least);
+        (left, x(now, end, width).max(left + least))
+    };
+    let mut bars: Vec<(i64, i64)> = recent.map(bar).collect();
+
+    bars.sort_unstable();
+    bars.dedup_by(|next, kept| {
+        let overlaps = next.0 <= kept.1;
+        if overlaps {
+            kept.1 = kept.1.max(next.1);
+        }
+        overlaps
+    });
+
+    let mut path = String::new();
+    for (left, right) in bars {
+        let _ = write!(path, "M{left} {top}H{right}V{bottom}H{left}z");
+    }
+    path
+}
+
+#[derive(Template)]
+#[template(path = "strip.html")]
+struct Strip {
+    width: i64,
+    path: String,
+    /// The most firings that one of the alerts had.
+    most: usize,
+}
+
+/// For a row of a list. Each alert is given by its ended firings and the start of its current one.
+pub fn of_row(now: Time, alerts: impl Iterator<Item = (Vec<(Time, Time)>, Time)>) -> Html {
+    const WIDTH: i64 = 192;
+    let mut spans = Vec::new();
+    let mut most = 0;
+    for (mut firings, since) in alerts {
+        firings.retain(|(start, _)| start.timestamp() < since.timestamp());
+        most = most.max(firings.len() + 1);
+        spans.extend(firings.into_iter().chain([(since, now)]));
+    }
+
+    Html::render(&Strip { width: WIDTH, path: bars(now, spans, WIDTH, 2, (0, 1)), most })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::web::ui::testing::noon;
+
+    #[test]
+    fn flaps_within_an_hour_are_drawn_apart_and_counted() {
+        let ago = |minutes| noon() - TimeDelta::minutes(minutes);
+        let firings = vec![(ago(3000), ago(2000)), (ago(40), ago(35)), (ago(20), ago(15))];
+        assert_eq!(bars(noon(), firings.clone(), 192, 2, (0, 1)), "M160 0H163V1H160zM170 0H173V1H170z");
+
+        let row = |firings: &[_]| of_row(noon(), [(firings.to_vec(), ago(5))].into_iter()).to_string();
+        assert!(row(&firings[1..]).ends_with("flapping, 3×</b>") && !row(&firings[2..]).contains("flapping"));
+    }
+}

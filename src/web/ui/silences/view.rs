@@ -1,0 +1,225 @@
+//! One silence as the pages show it: its matchers, its effect, its times and its buttons.
+
+use std::collections::HashMap;
+
+use super::last_silenced::LastSilenced;
+use crate::{
+    state::silence::{self, Act, Silence, SilenceId, State},
+    web::ui::{
+        address::{Address, escaped},
+        html::{Html, Icon, Linked, Shown, bdi, cut, html, number, shown_text},
+        request::PageRequest,
+        shared::{forecast, silence_text::matchers},
+        snapshot::{ShownAlert, Snapshot},
+        times::LocalTime,
+    },
+};
+
+/// A silence that has alerts and ends within this time gets a warning.
+const SOON: chrono::TimeDelta = chrono::TimeDelta::minutes(15);
+
+/// For `silence.html`.
+pub struct SilenceView {
+    pub id: String,
+    pub href: String,
+    /// Without tags, for the names of buttons.
+    pub plain: String,
+    pub matchers: Vec<Html>,
+    pub effect: Html,
+    /// On the list, if it ends soon: who is notified then.
+    pub forecast: Html,
+    pub comment: Html,
+    pub author: Html,
+    /// When it was last changed, and by whom if that was not its creation.
+    pub made: Html,
+    pub time: Html,
+    /// Percent of its time that is left.
+    pub left: Option<(i64, bool)>,
+    pub edit: Option<String>,
+    pub extend: Option<String>,
+    pub expire: Option<String>,
+    pub hand_back: Option<String>,
+    pub skip: Option<String>,
+    pub recreate: Option<String>,
+    /// Shown on its own page, without checkbox and link.
+    pub is_alone: bool,
+}
+
+/// The number of alerts of each silence, and of critical ones among them.
+pub struct Effects(HashMap<SilenceId, (usize, usize)>);
+
+impl Effects {
+    pub fn of(snapshot: &Snapshot) -> Self {
+        let mut effects: HashMap<SilenceId, (usize, usize)> = HashMap::new();
+        for alert in &snapshot.alerts {
+            for id in &alert.silenced_by {
+                let effect = effects.entry(id.clone()).or_default();
+                effect.0 += 1;
+                effect.1 += usize::from(alert.severity.rank() == 0);
+            }
+        }
+        Effects(effects)
+    }
+
+    pub fn get(&self, id: &SilenceId) -> (usize, usize) {
+        self.0.get(id).copied().unwrap_or_default()
+    }
+}
+
+/// The alerts that a silence matches, whether it is active or not.
+pub fn matching<'s>(snapshot: &'s Snapshot, silence: &Silence) -> Vec<&'s ShownAlert> {
+    snapshot.alerts.iter().filter(|alert| silence.matches(alert.labels())).collect()
+}
+
+impl SilenceView {
+    pub fn of(
+        request: &PageRequest,
+        snapshot: &Snapshot,
+        silence: &Silence,
+        state: State,
+        effects: &Effects,
+        history: &LastSilenced,
+    ) -> Self {
+        let path = format!("silences/{}", escaped(silence.id.as_str()));
+        let may_change = request.user.may_change(silence).is_ok();
+        let button =
+            |act: &str, applies: bool| (may_change && applies).then(|| request.to(&format!("{path}{act}")).done());
+
+        let is_over = state == State::Expired;
+        // The editor cannot show several matcher sets.
+        let editable = silence.matchers().is_some();
+        let is_acknowledged = state == State::Active && silence.acknowledgement().is_some();
+        let schedule = if state == State::Pending { silence.schedule() } else { None };
+
+        // `timing` explains the first words of these comments.
+        let note = if is_acknowledged { silence.acknowledgement() } else { schedule.map(|(_, text)| text) };
+        let comment = note.unwrap_or_else(|| silence.free_text());
+
+        SilenceView {
+            id: silence.id.as_str().to_owned(),
+            href: request.to(&path).done(),
+            plain: shown_text(&cut(if comment.is_empty() { silence.id.as_str() } else { comment }, 60)),
+            matchers: matchers(silence),
+            effect: effect(request, snapshot, silence, state, effects, history),
+            forecast: Html::default(),
+            comment: if comment.is_empty() {
+                html!("<span class=\"dim\">no comment</span>")
+            } else {
+                Html::of(Linked(comment))
+            },
+            author: if silence.created_by.is_empty() {
+                html!("<span class=\"dim\">nobody</span>")
+            } else {
+                bdi(&silence.created_by)
+            },
+            made: html!("{}{}", last_change(silence), request.time.short(silence.updated_at)),
+            time: timing(&request.time, silence, state),
+            left: (state == State::Active && !is_acknowledged).then(|| left(&request.time, silence)),
+            edit: button("/edit", editable && !is_over),
+            extend: button("/extend", editable && state == State::Active && !is_acknowledged),
+            hand_back: button("/expire", is_acknowledged),
+            skip: button("/skip", editable && schedule.is_some()),
+            expire: button("/expire", !is_over),
+            recreate: button("/edit", editable && is_over),
+            is_alone: false,
+        }
+    }
+}
+
+/// The words before the time of a change that a user with a name made after the creation.
+pub fn last_change(silence: &Silence) -> Option<Html> {
+    let update = silence.last_update().filter(|update| update.act != Act::Created)?;
+    Some(html!("{} by <bdi>{}</bdi> at ", update.act.as_str(), Shown(&update.by)))
+}
+
+pub fn ends_soon(request: &PageRequest, silence: &Silence) -> bool {
+    forecast::latest_end(silence) - request.time.now <= SOON
+}
+
+pub fn silenced<'s>(snapshot: &'s Snapshot, silence: &Silence) -> Vec<&'s ShownAlert> {
+    snapshot.alerts.iter().filter(|alert| alert.silenced_by.contains(&silence.id)).collect()
+}
+
+fn left(time: &LocalTime, silence: &Silence) -> (i64, bool) {
+    let whole = (silence.ends_at - silence.starts_at).num_milliseconds().max(1);
+    let rest = (silence.ends_at - time.now).num_milliseconds().clamp(0, whole);
+    (rest.saturating_mul(100) / whole, silence.ends_at - time.now <= SOON)
+}
+
+fn timing(time: &LocalTime, silence: &Silence, state: State) -> Html {
+    if let (State::Pending, Some((schedule, _))) = (state, silence.schedule()) {
+        let wait = time.until(silence.starts_at);
+        let start = time.short(silence.starts_at);
+        return html!("<b>{}</b><br>next in {}, {}", Shown(&schedule.describe()), wait, start);
+    }
+
+    match state {
+        State::Active if silence.acknowledgement().is_some() => html!(
+            "<b><bdi>{}</bdi> is on it</b> since {}<br>until resolved, {} at the latest",
+            Shown(&cut(&silence.created_by, 40)),
+            time.short(silence.starts_at),
+            time.short(forecast::latest_end(silence))
+        ),
+        State::Active => html!("ends in <b>{}</b>, {}", time.until(silence.ends_at), time.short(silence.ends_at)),
+        State::Pending => html!(
+            "starts in <b>{}</b>, {}; ends {}",
+            time.until(silence.starts_at),
+            time.short(silence.starts_at),
+            time.short(silence.ends_at)
+        ),
+        State::Expired => html!("ended <b>{}</b> ago, {}", time.ago(silence.ends_at), time.short(silence.ends_at)),
+    }
+}
+
+/// How many alerts the silence matches now.
+fn effect(
+    request: &PageRequest,
+    snapshot: &Snapshot,
+    silence: &Silence,
+    state: State,
+    effects: &Effects,
+    history: &LastSilenced,
+) -> Html {
+    let list = |n: usize, words: Html| {
+        let to = alerts_address(request, silence);
+        let all = ["active", "silenced", "inhibited", "muted"];
+        let to = all.iter().fold(to, |to, state| to.with("state", state)).done();
+
+        // The list's filter cannot exclude further labels.
+        let is_exact = silence.matcher_sets.iter().flatten().any(|matcher| matcher.name() == silence::LABEL_NAMES);
+        let to = if is_exact { request.to(&format!("silences/{}", escaped(silence.id.as_str()))).done() } else { to };
+        if n == 0 || silence.matchers().is_none() { words } else { html!("<a href=\"{}\">{}</a>", to, words) }
+    };
+    let critical =
+        |n: usize| if n == 0 { Html::default() } else { html!(", <b class=\"crit\">{} critical</b>", number(n)) };
+
+    match state {
+        State::Active => {
+            let (n, worst) = effects.get(&silence.id);
+            if n == 0 {
+                let before = history.remark(&request.time, silence, state);
+                return html!("<span class=\"warn\">{} silences nothing now</span>{}", Icon("warn", "f"), before);
+            }
+
+            let words = list(n, html!("silences <b>{}</b> now", number(n)));
+            let soon = if ends_soon(request, silence) {
+                html!("; <span class=\"warn\">{} ends soon</span>", Icon("wait", ""))
+            } else {
+                Html::default()
+            };
+            html!("<span class=\"suppressed\">{} {}</span>{}{}", Icon("silenced", ""), words, critical(worst), soon)
+        }
+        State::Pending => {
+            let n = matching(snapshot, silence).len();
+            list(n, html!("would silence <b>{}</b> now", number(n)))
+        }
+        State::Expired => history.remark(&request.time, silence, state),
+    }
+}
+
+/// The list of alerts, filtered by the silence's matchers on label values.
+pub fn alerts_address(request: &PageRequest, silence: &Silence) -> Address {
+    let matchers = silence.matchers().unwrap_or_default().iter();
+    let filters = matchers.filter(|m| !silence::limits_label_names(m.name(), m.op(), m.value()));
+    filters.fold(request.to("alerts"), |to, matcher| to.with("filter", &matcher.to_string()))
+}

@@ -1,0 +1,102 @@
+//! Receivers to which this node cannot deliver, for the header and the first line of the Alerts page.
+
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    sync::Arc,
+};
+
+use super::shown::{AlertState, Group, ShownAlert};
+use crate::{
+    base::clock::Time,
+    pipeline::dispatch::{DeliveryStatus, Dispatcher},
+    state::nflog::{AlertHash, LogKey},
+};
+
+/// A receiver with an integration that fails.
+pub struct FailingReceiver {
+    pub name: Arc<str>,
+    pub since: Time,
+    pub error: String,
+    /// Active alerts in the groups that wait for it.
+    pub alerts: usize,
+}
+
+/// The failing receivers, oldest failure first. Also sets [`Group::failure`].
+pub fn find(dispatcher: &Dispatcher, groups: &mut [Group], alerts: &[ShownAlert]) -> Vec<FailingReceiver> {
+    let mut deliveries = dispatcher.failing_deliveries();
+    deliveries.extend(groups.iter().flat_map(|group| from_before_restart(dispatcher, group, alerts)));
+    if deliveries.is_empty() {
+        return Vec::new();
+    }
+
+    // Those that were not tried yet come last.
+    deliveries.sort_by_key(|(_, status)| (status.failures == 0, status.since));
+
+    let mut receivers: BTreeMap<&str, (FailingReceiver, HashSet<usize>)> = BTreeMap::new();
+    let mut by_group = HashMap::new();
+    for (key, status) in &deliveries {
+        let error = status.error.as_ref().map(|error| format!("{}: {}", key.integration, plain_error(error)));
+        let (receiver, _) = receivers.entry(&key.receiver).or_insert_with(|| {
+            let error = error.clone().unwrap_or_else(|| "no answer".to_owned());
+            (FailingReceiver { name: key.receiver.clone(), since: status.since, error, alerts: 0 }, HashSet::new())
+        });
+        let error = error.or_else(|| Some(receiver.error.clone()));
+        by_group.entry((&*key.group_key, &*key.receiver)).or_insert(DeliveryStatus { error, ..*status });
+    }
+
+    for group in groups {
+        let name = &*group.info.receiver.name;
+        group.failure = by_group.get(&(&*group.info.key, name)).cloned().map(Box::new);
+        if group.failure.is_some()
+            && let Some((_, waiting)) = receivers.get_mut(name)
+        {
+            let is_active = |at: &usize| alerts.get(*at).is_some_and(|alert| group.state(alert) == AlertState::Active);
+            waiting.extend(group.members.iter().copied().filter(is_active));
+        }
+    }
+
+    let mut found: Vec<FailingReceiver> = receivers
+        .into_values()
+        .map(|(receiver, waiting)| FailingReceiver { alerts: waiting.len(), ..receiver })
+        .collect();
+    found.sort_by_key(|receiver| receiver.since.timestamp());
+    found
+}
+
+/// Undelivered notifications of restored alerts. No attempt is made until the alerts are confirmed, so no delivery
+/// knows of them.
+fn from_before_restart(dispatcher: &Dispatcher, group: &Group, alerts: &[ShownAlert]) -> Vec<(LogKey, DeliveryStatus)> {
+    let members = group.members.iter().filter_map(|at| alerts.get(*at));
+    let (restored, deadlines): (Vec<_>, Vec<_>) = members
+        .filter(|alert| group.state(alert) == AlertState::Active)
+        .filter_map(|alert| {
+            let until = alert.unconfirmed_until?;
+            let deadline = (!alert.entry.needs_post()).then_some(until);
+            Some(((AlertHash::of(alert.labels()), alert.entry.lock().accepted_at), deadline))
+        })
+        .unzip();
+    if restored.is_empty() || !group.info.has_flushed {
+        return Vec::new();
+    }
+
+    let deadline = deadlines.into_iter().flatten().min();
+    let status = |since| DeliveryStatus {
+        since,
+        failures: 0,
+        error: Some("after its restart, this node waits for the alert to be posted again".to_owned()),
+        next_try: deadline.map(|at| at.max(group.info.next_flush)),
+        is_running: false,
+    };
+
+    let missed = dispatcher.log_entries(&group.info).into_iter().filter_map(|log| {
+        let is_delivered = |hash: AlertHash| log.entry.as_ref().is_some_and(|entry| entry.has_as_firing(hash));
+        let since = restored.iter().filter(|(hash, _)| !is_delivered(*hash)).map(|(_, at)| *at).min()?;
+        Some((log.key, status(since)))
+    });
+    missed.collect()
+}
+
+/// An integration's error as the pages word it. The log and the API keep Alertmanager's text.
+pub fn plain_error(error: &str) -> String {
+    error.replacen("unexpected status code ", "answered ", 1)
+}

@@ -1,0 +1,470 @@
+//! A snapshot of all alerts with their states and groups. Taken for each request; with many alerts, cached for two
+//! seconds and shared between requests.
+
+pub(super) mod failing;
+mod shown;
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+    time::Duration,
+};
+
+use chrono::TimeDelta;
+use parking_lot::{Mutex, MutexGuard};
+use tokio::{
+    task::{JoinHandle, JoinSet},
+    time::Instant,
+};
+
+use self::failing::FailingReceiver;
+pub use self::shown::{AlertState, Group, ShownAlert};
+use super::severities::Severity;
+use crate::{
+    alert::{Entry, Fingerprint, FingerprintMap},
+    base::clock::{Clock, Time},
+    pipeline::dispatch::Dispatcher,
+    state::{
+        alert_store::Alerts,
+        silence::{Silence, SilenceId, Silences},
+    },
+    web::api::Handles,
+};
+
+/// Snapshots are cached from this number of alerts on.
+const CACHE_FROM: usize = 5_000;
+const CACHE_AGE_MAX: Duration = Duration::from_secs(2);
+/// The oldest snapshot that suggestions use.
+const STALE_AGE_MAX: Duration = Duration::from_secs(300);
+
+/// All unresolved alerts, each once, and their groups.
+pub struct Snapshot {
+    pub now: Time,
+    /// See [`Silences::may_acknowledge`].
+    pub may_acknowledge: bool,
+    pub alerts: Vec<ShownAlert>,
+    pub groups: Vec<Group>,
+    /// Alerts that nobody has resolved, whose end has passed, and that are still in a group.
+    pub expired: BTreeMap<Fingerprint, Arc<Entry>>,
+    by_fingerprint: FingerprintMap<usize>,
+    /// The silences that match an alert.
+    pub silences: HashMap<SilenceId, Arc<Silence>>,
+    /// How many alerts each of them matches.
+    pub silenced_counts: HashMap<SilenceId, usize>,
+    pub failing: Vec<FailingReceiver>,
+    /// When any alert was last posted or refreshed.
+    pub last_update: Option<Time>,
+    firing: usize,
+}
+
+impl Snapshot {
+    fn of(sources: &Sources) -> Self {
+        let now = sources.clock.now();
+        let inhibitor = sources.dispatcher.inhibitor();
+        let mut snapshot = Snapshot {
+            now,
+            may_acknowledge: sources.silences.may_acknowledge(),
+            alerts: Vec::with_capacity(sources.alerts.len()),
+            groups: Vec::new(),
+            expired: BTreeMap::new(),
+            by_fingerprint: FingerprintMap::with_capacity_and_hasher(sources.alerts.len(), Default::default()),
+            silences: HashMap::new(),
+            silenced_counts: HashMap::new(),
+            failing: Vec::new(),
+            last_update: None,
+            firing: 0,
+        };
+
+        for mut info in sources.dispatcher.group_snapshots(now) {
+            let entries = std::mem::take(&mut info.entries);
+            let index = snapshot.groups.len();
+            let unmuted = info.muted_by.is_none();
+            let mut members = Vec::with_capacity(entries.len());
+
+            for entry in entries {
+                if let Some(at) = snapshot.by_fingerprint.get(&entry.fingerprint()).copied() {
+                    if let Some(alert) = snapshot.alerts.get_mut(at) {
+                        alert.is_unmuted |= unmuted;
+                        alert.more_groups.push(index);
+                    }
+                    members.push(at);
+                    continue;
+                }
+
+                let alert = entry.lock();
+                let ends_at = alert.ends_at;
+                let updated_at = alert.updated_at;
+                // A post with only `endsAt` gets that as its start.
+                let starts_at = if alert.starts_at > updated_at { alert.accepted_at } else { alert.starts_at };
+                drop(alert);
+
+                if ends_at.is_some_and(|end| end < now) {
+                    if !entry.lock().explicit {
+                        snapshot.expired.insert(entry.fingerprint(), Arc::clone(&entry));
+                    }
+                    info.entries.push(entry);
+                    continue;
+                }
+
+                snapshot.last_update = snapshot.last_update.max(Some(updated_at));
+                let fingerprint = entry.fingerprint();
+                members.push(snapshot.alerts.len());
+                snapshot.by_fingerprint.insert(fingerprint, snapshot.alerts.len());
+                snapshot.alerts.push(ShownAlert {
+                    severity: Severity::of(entry.labels()),
+                    starts_at,
+                    unconfirmed_until: entry.unconfirmed_until().filter(|until| *until > now),
+                    silenced_by: sources.silences.silenced_by(fingerprint, entry.labels(), now),
+                    is_acknowledged: false,
+                    inhibited_by: inhibitor.inhibited_by(entry.labels(), now),
+                    is_unmuted: unmuted,
+                    group: index,
+                    more_groups: Vec::new(),
+                    entry,
+                });
+            }
+
+            if !members.is_empty() {
+                let id = info.id();
+                // Without labels, only the route says what the alerts have in common.
+                let merged_id = if info.labels.is_empty() { id } else { info.labels.fingerprint() };
+                snapshot.groups.push(Group { id, info, members, merged_id, failure: None });
+            }
+        }
+
+        snapshot.find_silences(&sources.silences);
+        snapshot.failing = failing::find(&sources.dispatcher, &mut snapshot.groups, &snapshot.alerts);
+        snapshot.firing =
+            snapshot.alerts.iter().filter(|alert| alert.is_acknowledged || alert.state() == AlertState::Active).count();
+        snapshot
+    }
+
+    fn find_silences(&mut self, silences: &Silences) {
+        for alert in &mut self.alerts {
+            for id in &alert.silenced_by {
+                if !self.silences.contains_key(id)
+                    && let Some((silence, _)) = silences.get(id.as_str())
+                {
+                    self.silences.insert(id.clone(), silence);
+                }
+
+                *self.silenced_counts.entry(id.clone()).or_default() += 1;
+                alert.is_acknowledged |= self.silences.get(id).is_some_and(|s| s.acknowledgement().is_some());
+            }
+        }
+    }
+
+    pub fn silences_of<'s>(&'s self, alert: &'s ShownAlert) -> impl Iterator<Item = &'s Silence> {
+        alert.silenced_by.iter().filter_map(|id| self.silences.get(id).map(Arc::as_ref))
+    }
+
+    /// The alert's newest acknowledgement, since one person can take over from another.
+    pub fn acknowledgement<'s>(&'s self, alert: &'s ShownAlert) -> Option<&'s Silence> {
+        self.silences_of(alert)
+            .filter(|silence| silence.acknowledgement().is_some())
+            .max_by_key(|silence| silence.starts_at)
+    }
+
+    pub fn find(&self, fingerprint: Fingerprint) -> Option<&ShownAlert> {
+        self.by_fingerprint.get(&fingerprint).and_then(|at| self.alerts.get(*at))
+    }
+
+    /// The groups of an alert, in the order of their routes.
+    pub fn groups_of(&self, alert: &ShownAlert) -> Vec<&Group> {
+        let mut groups: Vec<&Group> = alert.group_indices().filter_map(|index| self.groups.get(index)).collect();
+        groups.sort_by_key(|group| group.info.route_index);
+        groups
+    }
+
+    pub fn group(&self, id: Fingerprint) -> Option<&Group> {
+        self.groups.iter().find(|group| group.id == id)
+    }
+
+    /// The number of alerts that are active or acknowledged.
+    pub fn firing(&self) -> usize {
+        self.firing
+    }
+}
+
+/// Takes snapshots, and caches large ones.
+#[derive(Clone)]
+pub struct SnapshotCache {
+    sources: Arc<Sources>,
+    state: Arc<Mutex<CacheState>>,
+    /// Held while a request takes a large snapshot, so that those that come meanwhile share it.
+    turn: Arc<tokio::sync::Mutex<()>>,
+}
+
+/// What snapshots are taken from.
+struct Sources {
+    clock: Clock,
+    alerts: Arc<Alerts>,
+    silences: Arc<Silences>,
+    dispatcher: Dispatcher,
+}
+
+#[derive(Default)]
+struct CacheState {
+    cached: Option<Cached>,
+    /// Incremented after a change, so that a snapshot begun earlier is not cached.
+    generation: u64,
+    /// A background refresh is running.
+    is_refreshing: bool,
+}
+
+struct Cached {
+    made_at: Instant,
+    snapshot: Arc<Snapshot>,
+    /// Empties the cache at [`STALE_AGE_MAX`]: a snapshot keeps its alerts in memory. Aborted when dropped.
+    _expiry: JoinSet<()>,
+}
+
+impl SnapshotCache {
+    pub fn new(handles: &Handles) -> Self {
+        let sources = Sources {
+            clock: handles.clock.clone(),
+            alerts: Arc::clone(&handles.alerts),
+            silences: Arc::clone(&handles.silences),
+            dispatcher: handles.dispatcher.clone(),
+        };
+        SnapshotCache { sources: Arc::new(sources), state: Arc::default(), turn: Arc::default() }
+    }
+
+    /// Whether there are so many alerts that snapshots are cached.
+    pub fn is_large(&self) -> bool {
+        self.sources.alerts.len() >= CACHE_FROM
+    }
+
+    /// A snapshot that is at most [`CACHE_AGE_MAX`] old.
+    pub async fn snapshot(&self) -> Arc<Snapshot> {
+        if !self.is_large() {
+            return Arc::new(Snapshot::of(&self.sources));
+        }
+
+        let _turn = self.turn.lock().await;
+        match self.cached(CACHE_AGE_MAX) {
+            Some((snapshot, _)) => snapshot,
+            None => self.refresh(self.generation()).await,
+        }
+    }
+
+    /// A snapshot of this moment. It replaces the cached one and any that is being taken.
+    pub async fn fresh_snapshot(&self) -> Arc<Snapshot> {
+        if !self.is_large() {
+            return Arc::new(Snapshot::of(&self.sources));
+        }
+
+        self.lock().generation += 1;
+        self.refresh(self.generation()).await
+    }
+
+    /// For suggestions, which must be fast: may return a snapshot that is minutes old, and then refreshes it in the
+    /// background.
+    pub async fn stale_snapshot(&self) -> (Arc<Snapshot>, Option<JoinHandle<()>>) {
+        if !self.is_large() {
+            return (Arc::new(Snapshot::of(&self.sources)), None);
+        }
+
+        match self.cached(STALE_AGE_MAX) {
+            Some((snapshot, age)) if age <= CACHE_AGE_MAX => (snapshot, None),
+            Some((snapshot, _)) => (snapshot, self.refresh_in_background()),
+            None => (self.snapshot().await, None),
+        }
+    }
+
+    fn refresh_in_background(&self) -> Option<JoinHandle<()>> {
+        if std::mem::replace(&mut self.lock().is_refreshing, true) {
+            return None;
+        }
+
+        let cache = self.clone();
+        let generation = self.generation();
+        Some(tokio::spawn(async move {
+            cache.refresh(generation).await;
+            cache.lock().is_refreshing = false;
+        }))
+    }
+
+    /// `generation` is the value at the time of the request.
+    async fn refresh(&self, generation: u64) -> Arc<Snapshot> {
+        let worker = Arc::clone(&self.sources);
+        let made = tokio::task::spawn_blocking(move || Arc::new(Snapshot::of(&worker))).await;
+        let snapshot = made.unwrap_or_else(|_| Arc::new(Snapshot::of(&self.sources)));
+
+        let mut state = self.lock();
+        if state.generation == generation {
+            let made_at = self.sources.clock.monotonic();
+            let cache = Arc::downgrade(&self.state);
+            let expire = async move {
+                tokio::time::sleep(STALE_AGE_MAX).await;
+                if let Some(cache) = cache.upgrade() {
+                    cache.lock().cached.take_if(|cached| cached.made_at == made_at);
+                }
+            };
+
+            state.cached =
+                Some(Cached { made_at, snapshot: Arc::clone(&snapshot), _expiry: JoinSet::from_iter([expire]) });
+        }
+        snapshot
+    }
+
+    /// Called after a change, so that the next page shows it.
+    pub fn clear(&self) {
+        let mut state = self.lock();
+        state.cached = None;
+        state.generation += 1;
+    }
+
+    /// The cached snapshot and its age, unless it is older than `age_max`.
+    fn cached(&self, age_max: Duration) -> Option<(Arc<Snapshot>, Duration)> {
+        let state = self.lock();
+        let cached = state.cached.as_ref()?;
+        let age = self.sources.clock.monotonic().saturating_duration_since(cached.made_at);
+        (age <= age_max).then(|| (Arc::clone(&cached.snapshot), age))
+    }
+
+    fn generation(&self) -> u64 {
+        self.lock().generation
+    }
+
+    fn lock(&self) -> MutexGuard<'_, CacheState> {
+        self.state.lock()
+    }
+}
+
+/// The state of a group's notifications.
+pub struct Delivery {
+    pub kind: DeliveryState,
+    pub receiver: String,
+    pub next_flush: Time,
+}
+
+/// See [`Delivery`].
+pub enum DeliveryState {
+    /// When, by which node if that is known, and how many of the shown alerts have joined since.
+    Notified { at: Time, by: Option<String>, unsent: usize },
+    /// Since when, what the last answer was, how many tries, and when the next one is.
+    Failing { since: Time, error: String, tries: u32, next: Option<Time> },
+    /// An attempt is in flight.
+    Sending,
+    /// The first flush has not happened yet.
+    Waiting,
+    /// Flushed without a notification: all alerts were suppressed, or another node sends.
+    NotSent,
+    /// By a time interval.
+    Muted,
+    /// Its receiver has no integration.
+    NoIntegration,
+}
+
+impl Delivery {
+    /// `nodes`: the names by which writers of the log are known.
+    pub fn of(dispatcher: &Dispatcher, group: &Group, now: Time, nodes: &[String]) -> Self {
+        let info = &group.info;
+        let integrations = dispatcher.integration_statuses(info);
+
+        let failing = group.failure.as_ref().map(|failure| DeliveryState::Failing {
+            since: failure.since,
+            error: failure.error.clone().unwrap_or_default(),
+            tries: failure.failures,
+            next: failure.next_try,
+        });
+        let muted = group.is_muted().then_some(DeliveryState::Muted);
+
+        let notified = integrations
+            .iter()
+            .filter(|integration| integration.is_open)
+            .filter_map(|integration| integration.last_notified)
+            .max_by_key(|(at, _)| *at);
+        let notified = notified.map(|(at, writer)| DeliveryState::Notified {
+            at,
+            by: nodes.iter().find(|name| crate::state::nflog::Writer::named(name) == writer).cloned(),
+            unsent: 0,
+        });
+
+        let is_sending = integrations
+            .iter()
+            .any(|integration| integration.delivery.as_ref().is_some_and(|delivery| delivery.is_running));
+        let unsent = if integrations.is_empty() {
+            DeliveryState::NoIntegration
+        } else if is_sending {
+            DeliveryState::Sending
+        } else if !info.has_flushed && info.next_flush > now - TimeDelta::seconds(5) {
+            DeliveryState::Waiting
+        } else {
+            DeliveryState::NotSent
+        };
+
+        let kind = muted.or(failing).or(notified).unwrap_or(unsent);
+        Delivery { kind, receiver: (*info.receiver.name).to_owned(), next_flush: info.next_flush }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::web::{api::testing::api, ui::testing::post_many};
+
+    const CONFIG: &str = "{route: {receiver: x, group_by: [alertname]}, receivers: [{name: x}]}";
+
+    #[tokio::test(start_paused = true)]
+    async fn suggestions_use_a_stale_snapshot_while_it_is_refreshed() {
+        let api = api(CONFIG);
+        let cache = SnapshotCache::new(&api);
+        post_many(&api, "a", CACHE_FROM).await;
+        let count = |snapshot: &Snapshot| snapshot.alerts.len() - CACHE_FROM;
+
+        let (first, refresh) = cache.stale_snapshot().await;
+        assert!(count(&first) == 0 && refresh.is_none(), "there is none to show");
+        post_many(&api, "b", 7).await;
+        assert_eq!(count(&cache.stale_snapshot().await.0), 0, "of a moment ago");
+
+        tokio::time::advance(CACHE_AGE_MAX + Duration::from_millis(1)).await;
+        let (old, refresh) = cache.stale_snapshot().await;
+        assert!(count(&old) == 0 && cache.stale_snapshot().await.1.is_none(), "one is made, not two");
+        refresh.unwrap().await.unwrap();
+        assert_eq!(count(&cache.stale_snapshot().await.0), 7);
+
+        // Pages never get a stale snapshot.
+        post_many(&api, "c", 2).await;
+        tokio::time::advance(CACHE_AGE_MAX + Duration::from_millis(1)).await;
+        assert_eq!(count(&*cache.snapshot().await), 9);
+
+        // A snapshot that is too old is not used for suggestions either.
+        post_many(&api, "d", 1).await;
+        tokio::time::advance(STALE_AGE_MAX + Duration::from_millis(1)).await;
+        let (snapshot, refresh) = cache.stale_snapshot().await;
+        assert!(count(&snapshot) == 10 && refresh.is_none());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_snapshot_begun_before_a_change_is_not_cached() {
+        let api = api(CONFIG);
+        let cache = SnapshotCache::new(&api);
+        post_many(&api, "a", CACHE_FROM).await;
+        cache.stale_snapshot().await;
+
+        tokio::time::advance(CACHE_AGE_MAX + Duration::from_millis(1)).await;
+        let (_, refresh) = cache.stale_snapshot().await;
+        cache.clear();
+        refresh.unwrap().await.unwrap();
+
+        assert!(cache.cached(STALE_AGE_MAX).is_none());
+        assert!(!cache.lock().is_refreshing);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn concurrent_requests_share_a_snapshot_that_is_freed_when_it_is_too_old() {
+        let api = api(CONFIG);
+        let cache = SnapshotCache::new(&api);
+        post_many(&api, "a", CACHE_FROM).await;
+
+        let (first, second) = tokio::join!(cache.snapshot(), cache.snapshot());
+        assert!(Arc::ptr_eq(&first, &second));
+        drop(second);
+        assert_eq!(Arc::strong_count(&first), 2);
+
+        tokio::time::sleep(STALE_AGE_MAX + Duration::from_secs(1)).await;
+        assert_eq!(Arc::strong_count(&first), 1);
+    }
+}
