@@ -1,5 +1,5 @@
-//! The shape of `src`: `docs/developing/architecture.md` lists its folders, and each imports only from those above it. So do the
-//! parts of the folders that gather several.
+//! The shape of `src`: `docs/developing/architecture.md` lists its folders, and each imports only from those above it.
+//! So do the parts of the folders that gather several, and the files of the pages and of `carillonctl`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,10 +30,53 @@ const PARTS: [(&str, &str); 6] = [
 /// The files on an alert's way through `pipeline`, each importing only from those before it.
 const FILES: [(&str, &str); 5] = [
     ("routing", "tree plan"),
-    ("grouping", "schedule members group timers finished groups target logs observer placement follow sweep"),
+    ("grouping", "schedule members group timers finished groups target logs observer joining placement follow sweep"),
     ("stages", "mute content"),
     ("delivery", "attempt state episodes refusals queue pending permit wait send"),
     ("dispatch", "catch_up flush attempt runner"),
+];
+
+/// The modules of a folder, each importing only from those before it. Names joined by `|` do not import each other.
+/// `mod` is the folder's own file, and comes last unless it is named. A subfolder with several modules needs a row too.
+const ORDERS: &[(&str, &str)] = &[
+    (
+        "web/ui",
+        "times html paths address cookies csrf back request response form_body severities snapshot layout context \
+         shared list changes alerts|silences|editor|why|report|cluster|routes|status|help",
+    ),
+    ("web/ui/snapshot", "shown failing"),
+    (
+        "web/ui/shared",
+        "naming distinct filter link_filter receivers search held annotation_text silence_text acknowledgements waits \
+         cause forecast strip",
+    ),
+    ("web/ui/shared/forecast", "flushes"),
+    ("web/ui/list", "list_query grouping title writer actions deliveries rows"),
+    ("web/ui/changes", "lines selection group_scopes former done saving reschedule"),
+    ("web/ui/alerts", "failing full overview empty_lists wall live stream suggest"),
+    ("web/ui/silences", "last_silenced view expire linked acknowledge"),
+    ("web/ui/editor", "untouched repeat preview editor_form mod undo"),
+    ("web/ui/why", "dropped decision_text fates story explanation incidents verdict steps why_search"),
+    ("web/ui/report", "chart shift"),
+    ("web/ui/cluster", "reachability ready"),
+    ("web/ui/status", "send_test"),
+    (
+        "carillonctl",
+        "terminal table settings error model output parse args server context configuration rehearsing past alert \
+         silence receiver cluster doctor commands walk complete command_line",
+    ),
+    (
+        "carillonctl/configuration",
+        "note explain heartbeats lint loading own_functions template_check check_config config_show migrate routes \
+         template",
+    ),
+    ("carillonctl/rehearsing", "wording rendered settings renames effects unsendable preview diff test"),
+    ("carillonctl/rehearsing/diff", "space expressions hours pagers derived compare"),
+    ("carillonctl/rehearsing/test", "file timeline results junit judge"),
+    ("carillonctl/past", "period why report replay"),
+    ("carillonctl/past/replay", "episodes relabel prometheus played comparison"),
+    ("carillonctl/silence", "query add update import"),
+    ("carillonctl/doctor", "answers examine show"),
 ];
 
 /// Folder and its place in the table.
@@ -96,7 +139,9 @@ fn branches(text: &str) -> Vec<(&str, &str)> {
         text.split_at(text.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(text.len()))
     }
     let Some(list) = text.strip_prefix('{') else { return vec![name(text)] };
-    let (mut found, mut depth) = (vec![name(list)], 0);
+
+    let mut found = vec![name(list)];
+    let mut depth = 0;
     for (at, c) in list.char_indices() {
         match c {
             '{' => depth += 1,
@@ -120,7 +165,9 @@ fn place(folder: &str, part: &str) -> Option<usize> {
 fn folders_import_only_from_those_above_them() {
     let layers = layers();
     let source = Path::new(ROOT).join("src");
-    let (mut wrong, mut seen) = (Vec::new(), BTreeSet::new());
+
+    let mut wrong = Vec::new();
+    let mut seen = BTreeSet::new();
     for path in files(&source).iter().filter(|path| path.extension().is_some_and(|end| end == "rs")) {
         let inside = path.strip_prefix(&source).unwrap();
         let names: Vec<&str> = inside.iter().map(|name| name.to_str().unwrap().trim_end_matches(".rs")).collect();
@@ -172,7 +219,8 @@ fn the_files_on_the_way_of_an_alert_import_in_one_direction() {
 #[test]
 fn no_two_types_of_the_core_have_one_name() {
     let definition = regex::Regex::new(r"(?m)^(?:pub\S* )?(?:struct|enum|type|trait) (\w+)").unwrap();
-    let (source, mut places) = (Path::new(ROOT).join("src"), BTreeMap::<String, Vec<PathBuf>>::new());
+    let source = Path::new(ROOT).join("src");
+    let mut places = BTreeMap::<String, Vec<PathBuf>>::new();
     let core =
         ["alert", "state/alert_store", "state/nflog", "pipeline"].map(|folder| files(&source.join(folder))).concat();
     for path in core.iter().filter(|path| !path.strip_prefix(&source).unwrap().to_string_lossy().contains("tests")) {
@@ -201,4 +249,110 @@ fn imports_are_found_in_every_form() {
     let found: Vec<_> =
         imports(&product_code(code)).into_iter().map(|(folder, part)| format!("{folder}:{part}")).collect();
     assert_eq!(found, ["a:b", "a:c", "e:", "f:g", "i:j"]);
+}
+
+/// Each path that `text` begins with, with its lists in braces spread out.
+fn spread(text: &str) -> Vec<Vec<&str>> {
+    let mut paths = Vec::new();
+    for (name, rest) in branches(text) {
+        match rest.strip_prefix("::") {
+            Some(rest) => paths.extend(spread(rest).into_iter().map(|tail| [vec![name], tail].concat())),
+            None => paths.push(vec![name]),
+        }
+    }
+    paths
+}
+
+/// The paths in the code of `module` that begin with `crate`, `super` or `self`, as seen from the crate's root.
+fn absolute_paths<'a>(module: &[&'a str], code: &'a str) -> Vec<Vec<&'a str>> {
+    let starts = ["crate::", "super::", "self::"].into_iter().flat_map(|word| code.match_indices(word));
+    let continues_path = |before: &str| before.ends_with(|c: char| c.is_alphanumeric() || matches!(c, '_' | ':'));
+    let whole = starts.filter(|(at, _)| !continues_path(&code[..*at]) && !code[..*at].ends_with("pub(in "));
+
+    let mut paths = Vec::new();
+    for relative in whole.flat_map(|(at, _)| spread(&code[at..])) {
+        let mut path = module.to_vec();
+        for name in relative {
+            match name {
+                "crate" => path.clear(),
+                "super" => _ = path.pop(),
+                "self" => {}
+                name => path.push(name),
+            }
+        }
+        paths.push(path);
+    }
+    paths
+}
+
+/// The place of a module in a row of [`ORDERS`].
+fn rank(order: &str, name: &str) -> Option<usize> {
+    order.split(' ').chain(["mod"]).position(|peers| peers.split('|').any(|peer| peer == name))
+}
+
+/// The modules of `folder` that the code of `module`, which lies within it, imports against `order`.
+fn against_order<'a>(folder: &[&'a str], order: &str, module: &[&'a str], code: &'a str) -> BTreeSet<&'a str> {
+    let own = module.get(folder.len()).copied().unwrap_or("mod");
+    let own_rank = rank(order, own).unwrap_or_else(|| panic!("ORDERS lacks `{own}` in `{}`", folder.join("/")));
+
+    let mut wrong = BTreeSet::new();
+    for path in absolute_paths(module, code) {
+        let Some(inside) = path.strip_prefix(folder) else { continue };
+        // A name that is no module is an item of the folder's own file.
+        let other = inside.first().copied().filter(|name| rank(order, name).is_some()).unwrap_or("mod");
+        if other != own && rank(order, other) >= Some(own_rank) {
+            wrong.insert(other);
+        }
+    }
+    wrong
+}
+
+#[test]
+fn the_pages_and_carillonctl_import_in_one_direction() {
+    let source = Path::new(ROOT).join("src");
+    let mut wrong = Vec::new();
+
+    for path in ["web/ui", "carillonctl"].into_iter().flat_map(|top| files(&source.join(top))) {
+        let Some(file) = path.strip_prefix(&source).unwrap().to_str().unwrap().strip_suffix(".rs") else { continue };
+        let module: Vec<&str> = file.split('/').filter(|name| *name != "mod").collect();
+        if module.iter().any(|name| matches!(*name, "tests" | "testing")) {
+            continue;
+        }
+
+        let (parent, name) = file.rsplit_once('/').unwrap();
+        assert!(name == "mod" || ORDERS.iter().any(|(folder, _)| *folder == parent), "ORDERS lacks `{parent}`");
+
+        let code = product_code(&fs::read_to_string(&path).unwrap());
+        for (folder, order) in ORDERS {
+            let names: Vec<&str> = folder.split('/').collect();
+            if module.starts_with(&names) {
+                let others = against_order(&names, order, &module, &code);
+                wrong.extend(others.iter().map(|other| format!("{file} imports {folder}/{other}")));
+            }
+        }
+    }
+
+    assert!(wrong.is_empty(), "against the order:\n{}", wrong.join("\n"));
+}
+
+#[test]
+fn an_import_against_the_order_is_found_by_any_path() {
+    for (code, expected) in [
+        ("use super::{sibling, Item}; use crate::{other::high, top::low::{self, X}};", None),
+        ("use crate::{other, top::{low, high::X}};", Some("high")),
+        ("fn f() { super::super::peer::g() }", Some("peer")),
+        ("use crate::top::Item;", Some("mod")),
+        ("use super::super::*;", Some("mod")),
+    ] {
+        let wrong = against_order(&["top"], "low own|peer high", &["top", "own", "file"], code);
+        assert_eq!(wrong, BTreeSet::from_iter(expected), "{code}");
+    }
+}
+
+#[test]
+fn no_template_turns_escaping_off() {
+    let unescaped = regex::Regex::new(r#"(\||filter)\s*safe\b|escape\s*[=(]\s*"none""#).unwrap();
+    for path in files(&Path::new(ROOT).join("src/web/ui")) {
+        assert!(!unescaped.is_match(&fs::read_to_string(&path).unwrap()), "{}", path.display());
+    }
 }
