@@ -24,6 +24,8 @@ use crate::{
 };
 
 pub const PEER_TIMEOUT: Duration = Duration::from_secs(15);
+/// More than a step of the stories, so that an idle node sleeps through the next.
+const CALM_AHEAD_MAX: Ms = 120;
 
 /// What all nodes have in common.
 pub struct Surrounding {
@@ -34,12 +36,21 @@ pub struct Surrounding {
     pub file: Mutex<String>,
     /// If set, it takes the place of `receiver`, for all integrations.
     pub notifier: Option<Arc<dyn Notifier>>,
+    /// No node or link will fail, so the nodes need not spend their idle time probing each other.
+    pub is_calm: bool,
 }
 
 impl Surrounding {
     pub fn new(scenario: &Scenario, receiver: &Receiver, net: &SimNet) -> Self {
         let file = Mutex::new(scenario.configuration());
-        Surrounding { scenario: scenario.clone(), receiver: receiver.clone(), net: net.clone(), file, notifier: None }
+        Surrounding {
+            scenario: scenario.clone(),
+            receiver: receiver.clone(),
+            net: net.clone(),
+            file,
+            notifier: None,
+            is_calm: false,
+        }
     }
 }
 
@@ -83,7 +94,12 @@ impl Node {
         if self.starts_alertmanager {
             process.run_alertmanager(self.alertmanager_setup(around, clock), alertmanager::Differences::NONE);
         } else {
-            process.run_carillon(&self.flags(&around.scenario), self.machine(around, clock, &process, now));
+            let mut flags = self.flags(&around.scenario);
+            if around.is_calm {
+                flags += " --cluster.probe-interval=20s";
+                process.ahead_max = CALM_AHEAD_MAX;
+            }
+            process.run_carillon(&flags, self.machine(around, clock, &process, now));
         }
         self.life = Some(process);
     }

@@ -112,7 +112,7 @@ fn some_random_lives_and_the_shortest_equal_the_specification() {
 #[test]
 fn lives_that_once_differed_equal_the_specification() {
     let lives = [10133, 10644, 20189, 20592, 20769, 21405, 21565, 31011].map(Life::calm);
-    assert_eq!(findings(0, &Vec::from_iter(crate::sample(lives))), Findings::new());
+    assert_eq!(findings(0, &lives), Findings::new());
 }
 
 /// A line of `found.jsonl`.
@@ -128,7 +128,7 @@ struct Found {
 fn shrunk_lives_meet_the_specification_and_need_their_switches() {
     let text =
         std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/simulation/mirror/found.jsonl")).unwrap();
-    for Found { about, needs, life } in crate::sample(text.lines()).map(|line| serde_json::from_str(line).unwrap()) {
+    for Found { about, needs, life } in text.lines().map(|line| serde_json::from_str(line).unwrap()) {
         let story = |switches| compare(&life, Player::Carillon, switches).map(|found| found.story);
         // That switch would excuse the lives about failing receivers.
         let switches = if needs.is_some() { Differences::ALL } else { Differences::ALL.without(Difference::OwnTimes) };
@@ -140,7 +140,12 @@ fn shrunk_lives_meet_the_specification_and_need_their_switches() {
 #[test]
 fn a_planted_fault_turns_the_mirror_red() {
     let lives = Life::all_short(&[Setting::PlantedFault], 2);
-    assert!(!Baseline::of("mirror-short").news(&(0..lives.len() as u64), &findings(0, &lives)).is_empty());
+    let known = Baseline::of("mirror-short");
+    let all = 0..lives.len() as u64;
+
+    // One red life is enough, so those after it are not played.
+    let mut batches = all.clone().step_by(LIVES_PER_PROCESS).zip(lives.chunks(LIVES_PER_PROCESS));
+    assert!(batches.any(|(first, batch)| !known.news(&all, &findings(first, batch)).is_empty()));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::site::{DAY, HOUR, MINUTE, Site, second};
+use super::site::{DAY, HOUR, MINUTE, PLAIN, Site, second};
 
 on_one_node_and_three!(
     it_lasts_while_the_alert_fires,
@@ -19,14 +19,15 @@ on_one_node_and_three!(
 );
 
 /// `Disk/a` was notified at 30, and is acknowledged from 60 until `end`.
-fn acknowledged(nodes: usize, end: u64) -> (Site, Value) {
-    let mut site = Site::notified(nodes);
+fn acknowledged(mut site: Site, end: u64) -> (Site, Value) {
+    site.fire("Disk/a");
+    site.until(MINUTE);
     let id = site.silence("ACK! new disk ordered", end);
     (site, id)
 }
 
 fn it_lasts_while_the_alert_fires(nodes: usize) {
-    let (mut site, id) = acknowledged(nodes, 16 * MINUTE);
+    let (mut site, id) = acknowledged(Site::calm(nodes, PLAIN), 16 * MINUTE);
     while site.now() < HOUR + 2 * MINUTE {
         site.until(site.now() + 10);
         site.assert_silenced_by(&id);
@@ -37,7 +38,7 @@ fn it_lasts_while_the_alert_fires(nodes: usize) {
 }
 
 fn it_runs_out_after_the_alert_resolves(nodes: usize) {
-    let (mut site, _) = acknowledged(nodes, 16 * MINUTE);
+    let (mut site, _) = acknowledged(Site::calm(nodes, PLAIN), 16 * MINUTE);
     site.until(13 * MINUTE);
     site.resolve("Disk/a");
     site.until(24 * MINUTE);
@@ -46,7 +47,7 @@ fn it_runs_out_after_the_alert_resolves(nodes: usize) {
 }
 
 fn a_receiver_that_was_sent_the_end_is_sent_the_next_firing(nodes: usize) {
-    let (mut site, _) = acknowledged(nodes, 6 * MINUTE);
+    let (mut site, _) = acknowledged(Site::calm(nodes, PLAIN), 6 * MINUTE);
     for _ in 0..2 {
         site.resolve("Disk/a");
         site.until(site.now() + 3 * MINUTE);
@@ -64,7 +65,7 @@ fn a_receiver_that_was_sent_the_end_is_sent_the_next_firing(nodes: usize) {
 }
 
 fn it_ends_after_24_hours(nodes: usize) {
-    let (mut site, _) = acknowledged(nodes, 16 * MINUTE);
+    let (mut site, _) = acknowledged(Site::new(nodes, PLAIN), 16 * MINUTE);
     site.hop_to(DAY - 8 * MINUTE);
     site.until(DAY + 4 * MINUTE);
     assert_eq!(second(&site.silences(["expired"])[0]["endsAt"]), DAY + MINUTE);
@@ -73,13 +74,13 @@ fn it_ends_after_24_hours(nodes: usize) {
 }
 
 fn an_end_beyond_24_hours_is_not_moved(nodes: usize) {
-    let (mut site, _) = acknowledged(nodes, 30 * HOUR);
+    let (mut site, _) = acknowledged(Site::new(nodes, PLAIN), 30 * HOUR);
     site.skip_to(30 * HOUR);
     assert_eq!(second(&site.silences(["expired"])[0]["endsAt"]), 30 * HOUR);
 }
 
 fn it_outlasts_an_inhibition(nodes: usize) {
-    let (mut site, id) = acknowledged(nodes, 7 * MINUTE);
+    let (mut site, id) = acknowledged(Site::calm(nodes, PLAIN), 7 * MINUTE);
     site.fire("Outage/a");
     site.until(13 * MINUTE);
     assert_eq!(site.get(0, "/alerts?inhibited=false").len(), 1);
@@ -91,7 +92,7 @@ fn it_outlasts_an_inhibition(nodes: usize) {
 }
 
 fn expiring_it_wins_over_later_extensions(nodes: usize) {
-    let (mut site, id) = acknowledged(nodes, 8 * MINUTE);
+    let (mut site, id) = acknowledged(Site::new(nodes, PLAIN), 8 * MINUTE);
     site.until(170);
     site.isolate_first();
     site.expire(&id);
@@ -106,7 +107,7 @@ fn expiring_it_wins_over_later_extensions(nodes: usize) {
 }
 
 fn after_a_partition_the_later_end_holds(nodes: usize) {
-    let (mut site, _) = acknowledged(nodes, 11 * MINUTE);
+    let (mut site, _) = acknowledged(Site::new(nodes, PLAIN), 11 * MINUTE);
     site.until(70);
     site.isolate_first();
     site.targets = vec![0];
@@ -123,7 +124,7 @@ fn after_a_partition_the_later_end_holds(nodes: usize) {
 }
 
 fn it_is_over_after_all_nodes_were_down(nodes: usize) {
-    let (mut site, _) = acknowledged(nodes, 16 * MINUTE);
+    let (mut site, _) = acknowledged(Site::new(nodes, PLAIN), 16 * MINUTE);
     site.until(110);
     site.kill_all();
     site.until(110 + 20 * MINUTE);

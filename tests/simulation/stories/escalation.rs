@@ -10,16 +10,16 @@ on_one_node_and_three!(
     a_kill_does_not_restart_the_wait,
 );
 
+const CONFIG: &str = include_str!("../../../config/escalation.yml");
 const SECOND_RECEIVER: &str = "second-on-call";
 
-fn firing(nodes: usize) -> Site {
-    let mut site = Site::new(nodes, include_str!("../../../config/escalation.yml"));
+fn firing(mut site: Site) -> Site {
     site.fire("Disk/a");
     site
 }
 
 fn an_acknowledged_alert_is_not_escalated(nodes: usize) {
-    let mut site = firing(nodes);
+    let mut site = firing(Site::calm(nodes, CONFIG));
     site.until(5 * MINUTE);
     site.silence("ACK!", 14 * MINUTE);
     site.until(17 * MINUTE);
@@ -30,7 +30,7 @@ fn an_acknowledged_alert_is_not_escalated(nodes: usize) {
 }
 
 fn an_alert_that_resolves_in_time_is_not_escalated(nodes: usize) {
-    let mut site = firing(nodes);
+    let mut site = firing(Site::calm(nodes, CONFIG));
     site.until(14 * MINUTE);
     site.resolve("Disk/a");
     site.until(16 * MINUTE);
@@ -38,7 +38,7 @@ fn an_alert_that_resolves_in_time_is_not_escalated(nodes: usize) {
 }
 
 fn each_alert_waits_its_own_15_minutes(nodes: usize) {
-    let mut site = firing(nodes);
+    let mut site = firing(Site::calm(nodes, CONFIG));
     site.until(10 * MINUTE);
     site.fire("Disk/b");
     site.until(26 * MINUTE);
@@ -47,7 +47,7 @@ fn each_alert_waits_its_own_15_minutes(nodes: usize) {
 
 fn the_second_receiver_is_notified_when_the_first_fails(nodes: usize) {
     for failure in [Failure::Status500, Failure::Hang] {
-        let mut site = firing(nodes);
+        let mut site = firing(Site::calm(nodes, CONFIG));
         site.fail("on-call", failure);
         site.until(17 * MINUTE);
         site.resolve("Disk/a");
@@ -58,7 +58,7 @@ fn the_second_receiver_is_notified_when_the_first_fails(nodes: usize) {
 }
 
 fn a_kill_does_not_restart_the_wait(nodes: usize) {
-    let mut site = firing(nodes);
+    let mut site = firing(Site::new(nodes, CONFIG));
     site.until(10 * MINUTE);
     site.lose(0);
     site.until(21 * MINUTE);

@@ -29,6 +29,7 @@ on_one_node_and_three!(
 );
 
 const CONFIG: &str = include_str!("../../../config/expected-alerts.yml");
+const TWO_SITES: &str = include_str!("../../../config/two-sites.yml");
 const LIST: &str = "expected=~\"Watchdog|NightlyBackup\"";
 const MISSING: &str = "ExpectedAlertMissing/a";
 const BACK: &str = "ExpectedAlertMissing/a resolved";
@@ -37,8 +38,7 @@ const NO_NAMES: &str = "lists no names: nothing is expected by it";
 const SWEEP: u64 = 16;
 
 /// Two Prometheus servers have posted at 0 and at 60.
-fn watching(nodes: usize, config: &str) -> Site {
-    let mut site = Site::new(nodes, config);
+fn watching(mut site: Site) -> Site {
     site.fire("Watchdog/a");
     site.fire("Watchdog/b");
     site.until(70);
@@ -46,8 +46,8 @@ fn watching(nodes: usize, config: &str) -> Site {
 }
 
 /// The same, and the first has stopped: its Watchdog runs out at 300. The time is `now`.
-fn stopped(nodes: usize, config: &str, now: u64) -> Site {
-    let mut site = watching(nodes, config);
+fn stopped(site: Site, now: u64) -> Site {
+    let mut site = watching(site);
     site.stop_sending("Watchdog/a");
     site.until(now);
     site
@@ -74,7 +74,7 @@ fn assert_nothing_is_expected(site: &mut Site) {
 }
 
 fn each_outage_of_a_sender_is_notified_once(nodes: usize) {
-    let mut site = stopped(nodes, CONFIG, 14 * MINUTE);
+    let mut site = stopped(Site::calm(nodes, CONFIG), 14 * MINUTE);
     let alarm = alarms(&mut site).remove(0);
     assert_eq!((&alarm["labels"], second(&alarm["startsAt"])), (&alarm_labels(), 300));
     let notified = &site.sent("on-call")[0].alerts[0];
@@ -96,7 +96,7 @@ fn each_outage_of_a_sender_is_notified_once(nodes: usize) {
 }
 
 fn a_restart_while_the_sender_lives_raises_nothing(nodes: usize) {
-    let mut site = watching(nodes, CONFIG);
+    let mut site = watching(Site::new(nodes, CONFIG));
     site.kill_all();
     site.until(10 * MINUTE + 1);
     site.start();
@@ -108,7 +108,7 @@ fn a_restart_while_the_sender_lives_raises_nothing(nodes: usize) {
 }
 
 fn a_sender_that_stopped_before_a_restart_is_notified(nodes: usize) {
-    let mut site = stopped(nodes, CONFIG, 100);
+    let mut site = stopped(Site::new(nodes, CONFIG), 100);
     site.kill_all();
     site.until(600);
     site.start();
@@ -118,7 +118,7 @@ fn a_sender_that_stopped_before_a_restart_is_notified(nodes: usize) {
 
 fn a_restart_neither_resolves_nor_repeats_the_alarm(nodes: usize) {
     for at in [355, 700] {
-        let mut site = stopped(nodes, CONFIG, at);
+        let mut site = stopped(Site::new(nodes, CONFIG), at);
         site.restart_all();
         site.until(at + 10 * MINUTE);
         assert_eq!(alarms(&mut site).len(), 1);
@@ -136,7 +136,7 @@ fn garbage_collection_does_not_hide_the_end(nodes: usize) {
 }
 
 fn a_resolution_raises_the_alarm_at_the_next_sweep(nodes: usize) {
-    let mut site = watching(nodes, CONFIG);
+    let mut site = watching(Site::calm(nodes, CONFIG));
     site.resolve("Watchdog/a");
     site.until(70 + SWEEP);
     assert_eq!(second(&alarms(&mut site)[0]["startsAt"]), 70);
@@ -147,7 +147,7 @@ fn a_resolution_raises_the_alarm_at_the_next_sweep(nodes: usize) {
 fn an_alarm_that_was_resolved_by_hand_stays_resolved(nodes: usize) {
     // The second file keeps the Watchdog that has ended in its group, and so on disk.
     for config in [CONFIG, &CONFIG.replace("receiver: nobody", "receiver: nobody\n      group_interval: 1h")] {
-        let mut site = stopped(nodes, config, 370);
+        let mut site = stopped(Site::new(nodes, config), 370);
         site.ok(0, "POST", "/alerts", &json!([{"labels": alarm_labels(), "endsAt": time(370)}]));
         site.until(750);
         site.restart_all();
@@ -158,7 +158,7 @@ fn an_alarm_that_was_resolved_by_hand_stays_resolved(nodes: usize) {
 }
 
 fn a_sender_that_is_back_within_group_wait_is_not_notified(nodes: usize) {
-    let mut site = stopped(nodes, CONFIG, 300 + SWEEP);
+    let mut site = stopped(Site::calm(nodes, CONFIG), 300 + SWEEP);
     assert_eq!(alarms(&mut site).len(), 1);
     site.fire("Watchdog/a");
     site.until(660);
@@ -166,7 +166,7 @@ fn a_sender_that_is_back_within_group_wait_is_not_notified(nodes: usize) {
 }
 
 fn without_the_route_nothing_is_expected(nodes: usize) {
-    let mut site = stopped(nodes, &CONFIG.replace("ExpectedAlertMissing", "Other"), 400);
+    let mut site = stopped(Site::calm(nodes, &CONFIG.replace("ExpectedAlertMissing", "Other")), 400);
     assert_eq!(site.warnings(NO_NAMES), 0);
     assert_nothing_is_expected(&mut site);
 }
@@ -174,7 +174,7 @@ fn without_the_route_nothing_is_expected(nodes: usize) {
 fn a_route_without_names_warns_and_expects_nothing(nodes: usize) {
     for matcher in ["expected=~\".*\"", "expected!=Other", "instance=a"] {
         let config = CONFIG.replace(LIST, matcher);
-        let mut site = stopped(nodes, &config, 400);
+        let mut site = stopped(Site::calm(nodes, &config), 400);
         assert_eq!(site.warnings(NO_NAMES), nodes, "{matcher}");
         assert_nothing_is_expected(&mut site);
         site.reload(CONFIG);
@@ -185,7 +185,7 @@ fn a_route_without_names_warns_and_expects_nothing(nodes: usize) {
 }
 
 fn other_matchers_narrow_what_is_expected(nodes: usize) {
-    let mut site = stopped(nodes, &CONFIG.replace(LIST, "expected=Watchdog, instance=a"), 80);
+    let mut site = stopped(Site::calm(nodes, &CONFIG.replace(LIST, "expected=Watchdog, instance=a")), 80);
     site.stop_sending("Watchdog/b");
     site.until(400);
     assert_sent(&site, &[(330, MISSING)]);
@@ -193,7 +193,7 @@ fn other_matchers_narrow_what_is_expected(nodes: usize) {
 
 fn reloads_start_and_stop_the_watch(nodes: usize) {
     let without = CONFIG.replace(LIST, "expected=Other");
-    let mut site = stopped(nodes, &without, 100);
+    let mut site = stopped(Site::calm(nodes, &without), 100);
     site.reload(CONFIG);
     site.until(400);
     assert_sent(&site, &[(330, MISSING)]);
@@ -203,7 +203,7 @@ fn reloads_start_and_stop_the_watch(nodes: usize) {
 }
 
 fn an_alert_that_never_came_is_only_logged(nodes: usize) {
-    let mut site = watching(nodes, CONFIG);
+    let mut site = watching(Site::calm(nodes, CONFIG));
     site.until(14 * MINUTE);
     assert_eq!(site.warnings("never been received"), 0);
     site.until(17 * MINUTE);
@@ -212,14 +212,14 @@ fn an_alert_that_never_came_is_only_logged(nodes: usize) {
 }
 
 fn an_alarm_that_is_posted_as_a_test_runs_out(nodes: usize) {
-    let mut site = Site::new(nodes, CONFIG);
+    let mut site = Site::calm(nodes, CONFIG);
     site.post_alerts(&json!([{"labels": alarm_labels()}]));
     site.until(400);
     assert_sent(&site, &[(30, MISSING), (330, BACK)]);
 }
 
 fn the_alarm_ends_after_the_retention(nodes: usize) {
-    let mut site = stopped(nodes, CONFIG, 400);
+    let mut site = stopped(Site::new(nodes, CONFIG), 400);
     site.skip_to(5 * DAY + 4 * MINUTE);
     assert_eq!(alarms(&mut site).len(), 1);
     site.until(5 * DAY + 6 * MINUTE);
@@ -227,7 +227,7 @@ fn the_alarm_ends_after_the_retention(nodes: usize) {
 }
 
 fn a_node_that_is_cut_off_raises_the_alarm_until_it_is_back(nodes: usize) {
-    let mut site = watching(nodes, &CONFIG.replace(LIST, "expected=Watchdog, instance=a"));
+    let mut site = watching(Site::new(nodes, &CONFIG.replace(LIST, "expected=Watchdog, instance=a")));
     site.isolate_first();
     site.targets.remove(0);
     site.until(400);
@@ -255,7 +255,7 @@ fn the_last_post_of_a_daily_job_survives_the_node_that_got_it(nodes: usize) {
 #[test]
 fn a_node_that_missed_the_end_of_the_alarm_does_not_bring_it_back() {
     for by_hand in [false, true] {
-        let mut site = stopped(3, CONFIG, 400);
+        let mut site = stopped(Site::new(3, CONFIG), 400);
         site.kill(0);
         if by_hand {
             site.post_alerts(&json!([{"labels": alarm_labels(), "endsAt": time(400)}]));
@@ -273,7 +273,7 @@ fn a_node_that_missed_the_end_of_the_alarm_does_not_bring_it_back() {
 
 #[test]
 fn a_node_that_missed_the_start_of_the_alarm_does_not_resolve_it() {
-    let mut site = stopped(3, CONFIG, 100);
+    let mut site = stopped(Site::new(3, CONFIG), 100);
     site.kill(0);
     site.until(600);
     site.start();
@@ -299,8 +299,8 @@ fn run_both(sites: &mut [Site; 2], until: u64) {
 }
 
 /// Both sites have been up for longer than `resolve_timeout`, and have last forwarded at 360.
-fn two_sites(nodes: usize) -> [Site; 2] {
-    let mut sites = [(); 2].map(|()| Site::new(nodes, include_str!("../../../config/two-sites.yml")));
+fn beside_another(first: Site, nodes: usize) -> [Site; 2] {
+    let mut sites = [first, Site::calm(nodes, TWO_SITES)];
     sites.iter_mut().for_each(|site| site.fire("Watchdog/own"));
     run_both(&mut sites, 390);
     sites.iter().for_each(|site| assert_sent(site, &[]));
@@ -308,7 +308,7 @@ fn two_sites(nodes: usize) -> [Site; 2] {
 }
 
 fn a_site_notices_that_the_other_is_down(nodes: usize) {
-    let mut sites = two_sites(nodes);
+    let mut sites = beside_another(Site::new(nodes, TWO_SITES), nodes);
     sites[0].kill_all();
     run_both(&mut sites, 800);
     sites[0].start();
@@ -318,7 +318,7 @@ fn a_site_notices_that_the_other_is_down(nodes: usize) {
 }
 
 fn a_site_notices_that_the_other_has_lost_prometheus(nodes: usize) {
-    let mut sites = two_sites(nodes);
+    let mut sites = beside_another(Site::calm(nodes, TWO_SITES), nodes);
     sites[0].stop_sending("Watchdog/own");
     run_both(&mut sites, 1000);
     sites[0].fire("Watchdog/own");
@@ -330,7 +330,7 @@ fn a_site_notices_that_the_other_has_lost_prometheus(nodes: usize) {
 fn the_other_site_notifies_within_five_minutes_of_the_last_post(nodes: usize) {
     // Just after a flush, and between two.
     for last_post in [391, 406] {
-        let mut sites = two_sites(nodes);
+        let mut sites = beside_another(Site::calm(nodes, TWO_SITES), nodes);
         run_both(&mut sites, last_post);
         sites[0].fire("Watchdog/own");
         sites[0].stop_sending("Watchdog/own");

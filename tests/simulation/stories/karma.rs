@@ -23,7 +23,7 @@ fn karma_poll(site: &mut Site, node: usize) -> Vec<Value> {
 
 /// Two alerts are notified at 30. At 60 karma acknowledges their group, for its default of 15 minutes.
 fn acknowledged_by_karma(nodes: usize) -> (Site, Value) {
-    let mut site = Site::new(nodes, PLAIN);
+    let mut site = Site::calm(nodes, PLAIN);
     site.fire("Disk/a");
     site.fire("Disk/b");
     site.until(MINUTE);

@@ -106,6 +106,7 @@ impl Notifier for Receivers {
                 retry_after: None,
                 counts_at_once: false,
                 may_be_content: false,
+                is_of_template: false,
             }),
             None => {
                 self.sent.lock().push(Sent::of(n));
@@ -159,23 +160,33 @@ pub struct Site {
     _logging: DefaultGuard,
 }
 
-fn surrounding(scenario: &Scenario, net: &SimNet, config: &str, receivers: &Arc<Receivers>) -> Arc<Surrounding> {
-    Arc::new(Surrounding {
-        file: Mutex::new(config.to_owned()),
-        notifier: Some(Arc::clone(receivers) as _),
-        ..Surrounding::new(scenario, &Receiver::new(1), net)
-    })
-}
-
 impl Site {
+    /// Nodes with the default timers.
     pub fn new(nodes: usize, config: &str) -> Site {
+        Site::warmed_up(nodes, config, false)
+    }
+
+    /// Nodes that idle cheaply, for a long story in which no node or link fails.
+    pub fn calm(nodes: usize, config: &str) -> Site {
+        Site::warmed_up(nodes, config, true)
+    }
+
+    fn warmed_up(nodes: usize, config: &str, is_calm: bool) -> Site {
         let together = if nodes == 1 { Together::Not } else { Together::Cluster };
         let scenario = Scenario { nodes, gc_interval: 30 * SECOND, ..Scenario::drawn(1, CLASSES[0], together, 10) };
-        let (receivers, log) = (Arc::default(), Arc::<Log>::default());
+        let receivers = Arc::<Receivers>::default();
+        let around = Surrounding {
+            file: Mutex::new(config.to_owned()),
+            notifier: Some(Arc::clone(&receivers) as _),
+            is_calm,
+            ..Surrounding::new(&scenario, &Receiver::new(1), &SimNet::new(1))
+        };
+
+        let log = Arc::<Log>::default();
         let logger = tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(Arc::clone(&log));
         let mut site = Site {
             nodes: (0..nodes).map(|index| Node::new(index, (moment(0) - wall(WARM_UP)).num_milliseconds())).collect(),
-            around: surrounding(&scenario, &SimNet::new(1), config, &receivers),
+            around: Arc::new(around),
             receivers,
             now: 0,
             firing: BTreeMap::new(),
@@ -183,6 +194,7 @@ impl Site {
             log,
             _logging: tracing::subscriber::set_default(logger.finish()),
         };
+
         site.start();
         while site.now < WARM_UP {
             site.step();
@@ -248,13 +260,19 @@ impl Site {
         self.step();
     }
 
+    fn assert_may_fail(&self) {
+        assert!(!self.around.is_calm, "a story with faults needs the default timers of Site::new");
+    }
+
     pub fn kill(&mut self, node: usize) {
+        self.assert_may_fail();
         self.around.net.kill(self.nodes[node].ip);
         self.nodes[node].kill(&mut Rng::new(1, 1));
     }
 
     /// Stops a node, as SIGSTOP does. Prometheus does not reach it.
     pub fn pause(&mut self, node: usize) {
+        self.assert_may_fail();
         self.nodes[node].life.as_mut().unwrap().stopped = true;
         self.targets.retain(|target| *target != node);
     }
@@ -313,6 +331,7 @@ impl Site {
     }
 
     pub fn isolate_first(&self) {
+        self.assert_may_fail();
         self.nodes[1..].iter().for_each(|peer| self.around.net.cut(self.nodes[0].ip, peer.ip));
     }
 
