@@ -51,7 +51,10 @@ pub fn prepare() -> impl Fn() -> u64 {
     if let Ok(filter) = std::env::var("CARILLON_LOG") {
         // Creating a hash map changes the thread's later hash seeds, and so the run. The logger uses another thread.
         let start = move || {
-            tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stdout).without_time().init();
+            use tracing_subscriber::{filter::Targets, prelude::*};
+
+            let filter: Targets = filter.parse().expect("CARILLON_LOG is a level, or a list of `module=level`");
+            tracing_subscriber::registry().with(filter).with(tracing_subscriber::fmt::layer().without_time()).init();
         };
         std::thread::spawn(start).join().expect("a log");
     }
