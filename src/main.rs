@@ -7,6 +7,7 @@ use std::{process::ExitCode, sync::atomic::Ordering, time::Duration};
 use carillon::{
     app::{self, demo},
     base::{
+        allocator,
         clock::{self, Clock},
         logging,
     },
@@ -76,7 +77,8 @@ fn serve(options: Options) -> ExitCode {
 }
 
 fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().enable_all().on_thread_park(allocator::purge_if_asked).build()?;
     clock::timers_begin();
     Ok(runtime)
 }

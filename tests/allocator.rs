@@ -1,4 +1,4 @@
-//! `allocator::purge` relies on how mimalloc refuses a request. The test measures the whole process, so it has its own.
+//! This test measures the whole process, so it has its own.
 
 #![cfg(target_os = "linux")]
 

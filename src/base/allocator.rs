@@ -4,35 +4,41 @@
 //! size or another thread, so a node with a small limit can be killed for memory that it no longer needs.
 
 use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    },
-    time::Duration,
+    cell::Cell,
+    sync::atomic::{AtomicU64, Ordering},
 };
 
-/// Returns the process's free memory at once, except for what other threads still own.
-pub fn purge() {
-    // The call for this is `unsafe`, but mimalloc does the same before it refuses a request. No address space is this
-    // large.
-    let mut refused = Vec::<u8>::new();
-    let _ = refused.try_reserve_exact(usize::MAX / 4);
-    std::hint::black_box(refused);
+/// How often all workers have been asked to purge.
+static REQUESTS: AtomicU64 = AtomicU64::new(0);
+
+thread_local! {
+    /// The value of [`REQUESTS`] when this thread last answered one.
+    static ANSWERED: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Runs [`purge`] on each worker thread of the runtime, in the background.
+/// Returns the process's free memory at once, except for what other threads still own.
+#[allow(unsafe_code, reason = "the mimalloc crate has no safe wrapper for this call")]
+pub fn purge() {
+    // SAFETY: `mi_collect` takes no pointer and frees no block that is in use. Any thread may call it, also one that
+    // has never allocated with mimalloc.
+    unsafe { libmimalloc_sys::mi_collect(true) }
+}
+
+/// Asks each worker of the runtime for a [`purge`]. One that sleeps through this purges after its next work.
 pub(crate) fn purge_all_workers() {
+    REQUESTS.fetch_add(1, Ordering::Relaxed);
+
+    // These tasks wake idle workers, and reach those that are too busy to become idle.
     let workers = tokio::runtime::Handle::current().metrics().num_workers();
-    let arrived = Arc::new(AtomicUsize::new(0));
     for _ in 0..2 * workers {
-        let arrived = Arc::clone(&arrived);
-        tokio::spawn(async move {
-            arrived.fetch_add(1, Ordering::Relaxed);
-            purge();
-            // Each worker has to take one of these tasks, and on a busy machine the others are slow to wake.
-            for _ in (0..100).take_while(|_| arrived.load(Ordering::Relaxed) < workers) {
-                std::thread::sleep(Duration::from_millis(1));
-            }
-        });
+        tokio::spawn(async { purge_if_asked() });
+    }
+}
+
+/// The runtime calls this on each worker that is about to become idle.
+pub fn purge_if_asked() {
+    let requests = REQUESTS.load(Ordering::Relaxed);
+    if ANSWERED.replace(requests) != requests {
+        purge();
     }
 }
