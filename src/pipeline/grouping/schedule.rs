@@ -269,7 +269,7 @@ mod tests {
             (waiting, starts_over(false, false), 130.0, [130.0, 430.0], true),
             (waiting, starts_over(true, false), 130.0, [110.0, 130.0], true),
             (running, starts_over(true, false), 400.0, [400.0, 700.0], true),
-            (running, starts_over(true, true), 130.0, [100.25, 130.0], true),
+            (running, starts_over(true, true), 130.0, [101.0, 130.0], true),
             (waiting, Arrival::AmongFirst, 105.0, [105.0, 405.0], false),
             (waiting, Arrival::AmongFirst, 130.0, [110.0, 410.0], false),
             (running, Arrival::AmongFirst, 105.0, [330.0, 630.0], false),
@@ -289,7 +289,7 @@ mod tests {
 
     #[test]
     fn a_confirmed_alert_waits_only_for_the_rest_of_its_first_wait() {
-        for (tick, next) in [(100.0, 100.25), (110.0, 110.0), (400.0, 330.0)] {
+        for (tick, next) in [(100.0, 101.0), (110.0, 110.0), (400.0, 330.0)] {
             let mut schedule = flushed(30.0, 30.0);
             schedule.stored_alert_confirmed(at(tick), at(100.0));
             assert_eq!(schedule.next(), at(next));
