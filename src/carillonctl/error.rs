@@ -15,11 +15,20 @@ use crate::{
 pub enum LineError {
     #[error("{0}")]
     Wrong(String),
+    #[error("{mistake}")]
+    Mistyped { mistake: String, hint: String },
     #[error(transparent)]
     Settings(#[from] SettingsError),
 }
 
-/// Why a command failed. The message is all that the user sees.
+impl LineError {
+    #[must_use]
+    pub fn with_hint(self, hint: &str) -> Self {
+        LineError::Mistyped { mistake: self.to_string(), hint: hint.to_owned() }
+    }
+}
+
+/// Why a command failed.
 #[derive(Debug, thiserror::Error)]
 pub enum CtlError {
     #[error(transparent)]
@@ -76,8 +85,16 @@ pub enum CtlError {
     Rehearsal(#[from] crate::app::rehearsal::RehearsalError),
     #[error("{0}")]
     Text(String),
+    #[error("{text}")]
+    NoAlert { text: String, hint: Option<String> },
     #[error("{0} alert(s) go elsewhere")]
     GoElsewhere(usize),
+    #[error("{0} alert(s) are notified later")]
+    ComeLater(usize),
+    #[error("{0} alert(s) have a change that --fail-on names")]
+    FailOn(usize),
+    #[error("--pager must match the whole name of a receiver that has an integration; there are {known}")]
+    NoSuchPager { known: String },
     #[error("couldn't import {failed} out of {all} silences")]
     Import { failed: usize, all: usize },
     #[error(transparent)]
@@ -91,6 +108,24 @@ pub enum CtlError {
     /// The failure is on standard output already.
     #[error("")]
     AlreadyPrinted,
+}
+
+impl CtlError {
+    /// What to try instead. It is no part of the message, which scripts may compare with amtool's.
+    #[must_use]
+    pub fn hint(&self) -> Option<&str> {
+        Some(match self {
+            CtlError::Line(LineError::Mistyped { hint, .. }) => hint.as_str(),
+            CtlError::NoAlert { hint, .. } => hint.as_deref()?,
+            CtlError::NoComment => "give the reason with `-c TEXT`.",
+            CtlError::NoIds => "`silence query` lists the ids.",
+            CtlError::NoMatchers => "say what to silence, as in `silence add DiskFull instance=db-1`.",
+            CtlError::NoUrl => {
+                "to set it once, write `alertmanager.url: http://HOST:9093` into ~/.config/amtool/config.yml."
+            }
+            _ => return None,
+        })
+    }
 }
 
 /// Why a request to the server failed.

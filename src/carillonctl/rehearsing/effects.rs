@@ -5,15 +5,14 @@ use std::{
     time::Duration,
 };
 
-use super::wording::{length, name_of};
+use super::{
+    destinations::{Destinations, Routes},
+    wording::length,
+};
 use crate::{
     alert::{Labels, has_heartbeat_name, label_set},
-    carillonctl::{
-        configuration::{heartbeats::is_heartbeat_route, routes::targets},
-        terminal::wrapped,
-    },
+    carillonctl::{configuration::heartbeats::is_heartbeat_route, terminal::wrapped},
     config::{Config, Route},
-    integrations::IntegrationConfig,
 };
 
 /// Receivers that one line names.
@@ -23,7 +22,7 @@ const NAMED_MAX: usize = 4;
 pub enum Weight {
     /// The alert reached somebody, and now reaches nobody.
     Nobody,
-    /// The alert reached a pager, and now reaches none.
+    /// The alert's quickest pager is gone, or gets it more than --max-delay later.
     Pager,
     /// The receiver loses the alert, or gets it later. Or it gets no "resolved", a slower heartbeat, or a broken
     /// message.
@@ -51,11 +50,21 @@ pub struct Effect {
     beside: Option<Labels>,
     /// It gets a line of its own for each receiver, with an example of that receiver.
     is_apart: bool,
+    /// The alert still goes to this receiver, at other times.
+    is_timing: bool,
 }
 
 impl Effect {
     pub fn new(weight: Weight, before: &'static str, receiver: &str, after: impl Into<String>) -> Self {
-        Effect { weight, before, after: after.into(), receiver: receiver.to_owned(), beside: None, is_apart: false }
+        Effect {
+            weight,
+            before,
+            after: after.into(),
+            receiver: receiver.to_owned(),
+            beside: None,
+            is_apart: false,
+            is_timing: false,
+        }
     }
 
     pub fn beside(self, other: &Labels) -> Self {
@@ -64,6 +73,10 @@ impl Effect {
 
     pub fn apart(self) -> Self {
         Effect { is_apart: true, ..self }
+    }
+
+    pub fn timing(self) -> Self {
+        Effect { is_timing: true, ..self }
     }
 
     pub fn text(&self) -> String {
@@ -108,6 +121,11 @@ impl Effects {
         self.0.get(alert).and_then(BTreeSet::first).is_some_and(|worst| worst.weight != Weight::Harmless)
     }
 
+    /// Whether the alert fails for more than a timer.
+    pub fn goes_elsewhere(&self, alert: &Labels) -> bool {
+        self.0.get(alert).into_iter().flatten().any(|effect| effect.weight != Weight::Harmless && !effect.is_timing)
+    }
+
     /// Each change once, the worst first, with its receivers and the alert that has the fewest labels.
     pub fn folded(&self) -> String {
         let mut equal: BTreeMap<_, Vec<(&Labels, &Effect)>> = BTreeMap::new();
@@ -131,40 +149,42 @@ impl Effects {
         text
     }
 
-    /// Adds what a receiver that still gets the alert loses after the first notification: the end, or heartbeats.
-    pub fn add_ends_and_heartbeats(&mut self, configs: [&Config; 2], alert: &Labels) {
-        for (receiver, [old, new]) in by_receiver(configs, alert) {
-            let period = |routes: &[&Route]| routes.iter().copied().map(repeat_period).min();
-            let Some(before) = period(&old) else { continue };
-            let Some(after) = period(&new) else { continue };
-
-            if before != after {
-                let has_name = alert.get("alertname").is_some_and(has_heartbeat_name);
-                let is_heartbeat = || has_name || old.iter().any(|route| is_heartbeat_route(configs[0], route));
-                let every = format!(" is repeated every {}, not {}", length(after), length(before));
-                let effect = if after > before && is_heartbeat() {
-                    Effect::new(Weight::Worse, "the heartbeat to ", receiver, every)
-                } else {
-                    Effect::new(Weight::Harmless, "the message to ", receiver, every)
-                };
+    /// Adds what a destination that still gets the alert loses after the first notification: the end, or heartbeats.
+    pub fn add_ends_and_heartbeats(&mut self, destinations: &Destinations<'_>, alert: &Labels) {
+        for (id, routes) in destinations.reached_by(alert) {
+            if let Some(effect) = other_repeats(destinations.configs[0], &routes, alert) {
                 self.add(alert, effect);
             }
 
-            self.add_lost_ends(configs, alert, receiver);
-        }
-    }
-
-    fn add_lost_ends(&mut self, configs: [&Config; 2], alert: &Labels, receiver: &str) {
-        let [old, new] = configs.map(|config| integrations(config, receiver));
-
-        for (name, _) in old.iter().filter(|(_, old)| old.send_resolved) {
-            if new.get(name).is_some_and(|new| !new.send_resolved) {
-                self.add(
-                    alert,
-                    Effect::new(Weight::Worse, "no longer resolved at ", &format!("{receiver} {name}"), ""),
-                );
+            let outlets = destinations.outlets(id, &routes);
+            let [resolved, resolves] =
+                outlets.each_ref().map(|all| all.iter().any(|one| one.integration.send_resolved));
+            if resolved && !resolves {
+                for outlet in &outlets[1] {
+                    self.add(alert, Effect::new(Weight::Worse, "no longer resolved at ", &outlet.name(), ""));
+                }
             }
         }
+    }
+}
+
+fn other_repeats(old_config: &Config, [old, new]: &Routes<'_>, alert: &Labels) -> Option<Effect> {
+    let period = |routes: &[&Route]| routes.iter().copied().map(repeat_period).min();
+    let before = period(old)?;
+    let after = period(new)?;
+    if before == after {
+        return None;
+    }
+
+    let has_name = alert.get("alertname").is_some_and(has_heartbeat_name);
+    let is_heartbeat = || has_name || old.iter().any(|route| is_heartbeat_route(old_config, route));
+    let receiver = &new.first()?.receiver;
+    let every = format!(" is repeated every {}, not {}", length(after), length(before));
+
+    if after > before && is_heartbeat() {
+        Some(Effect::new(Weight::Worse, "the heartbeat to ", receiver, every).timing())
+    } else {
+        Some(Effect::new(Weight::Harmless, "the message to ", receiver, every))
     }
 }
 
@@ -199,25 +219,8 @@ fn repeat_period(route: &Route) -> Duration {
     route.group_interval.saturating_mul(u32::try_from(flushes).unwrap_or(u32::MAX))
 }
 
-/// The integrations of a receiver, by name.
-pub fn integrations<'c>(config: &'c Config, receiver: &str) -> BTreeMap<String, &'c IntegrationConfig> {
-    let all = config.receiver(receiver).into_iter().flat_map(|receiver| &receiver.integrations);
-    all.map(|integration| (name_of(integration), integration)).collect()
-}
-
 pub fn notifies(config: &Config, route: &Route) -> bool {
     config.receiver(&route.receiver).is_some_and(|receiver| !receiver.integrations.is_empty())
-}
-
-/// The alert's old and new routes, for each receiver that has an integration.
-pub fn by_receiver<'c>(configs: [&'c Config; 2], alert: &Labels) -> BTreeMap<&'c str, [Vec<&'c Route>; 2]> {
-    let mut found: BTreeMap<_, [Vec<_>; 2]> = BTreeMap::new();
-    for (side, config) in configs.into_iter().enumerate() {
-        for route in targets(&config.route, alert).into_iter().filter(|route| notifies(config, route)) {
-            found.entry(&*route.receiver).or_default()[side].push(route);
-        }
-    }
-    found
 }
 
 /// The labels with another value for `name`. An empty value removes the label.

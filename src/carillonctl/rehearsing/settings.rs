@@ -1,33 +1,32 @@
-//! Names the keys that differ in the integrations of two configurations. It never shows their values.
+//! The settings of integrations, key by key. They may be secrets, so they are compared and never shown.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    path::Path,
-};
+use std::{collections::BTreeMap, path::PathBuf};
 
 use crate::{
     config::{Loaded, places::places},
     go::yaml::emit,
+    integrations::IntegrationConfig,
 };
 
-/// For each receiver and integration, the value of each key.
-pub type Values = BTreeMap<(String, String), BTreeMap<String, String>>;
+/// The value of each key of an integration.
+pub type Keys = BTreeMap<String, String>;
 
-/// For each receiver, the keys that differ in integrations that both configurations have.
-pub fn changed([old, new]: &[Values; 2]) -> BTreeMap<&str, BTreeSet<String>> {
-    let mut changed: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
-    for (place @ (receiver, integration), old) in old {
-        let Some(new) = new.get(place) else { continue };
-        for key in old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key)) {
-            changed.entry(receiver).or_default().insert(format!("{integration}.{key}"));
-        }
-    }
-    changed
+/// By receiver and [`path_of`] its integration.
+pub type Values = BTreeMap<(String, String), Keys>;
+
+/// `slack_configs[0]`.
+pub fn path_of(integration: &IntegrationConfig) -> String {
+    format!("{}_configs[{}]", integration.kind, integration.index)
+}
+
+/// The keys that differ.
+pub fn changed<'k>(old: &'k Keys, new: &'k Keys) -> impl Iterator<Item = &'k String> {
+    old.keys().chain(new.keys()).filter(move |key| old.get(*key) != new.get(*key))
 }
 
 /// The values of a file, secrets included. A path below the folder of one of `files` counts from there, since the old
 /// file is often a copy elsewhere.
-pub fn of_file(loaded: &Loaded, files: [&Path; 2]) -> Values {
+pub fn of_file(loaded: &Loaded, files: &[PathBuf]) -> Values {
     let mut values = Values::new();
     for receiver in &loaded.config.receivers {
         for integration in &receiver.integrations {
@@ -36,15 +35,14 @@ pub fn of_file(loaded: &Loaded, files: [&Path; 2]) -> Values {
                 .filter(|place| !["", "null"].contains(&&*place.value))
                 .map(|place| (place.path, relative(&place.value, files).to_owned()));
 
-            let name = format!("{}_configs[{}]", integration.kind, integration.index);
-            values.insert((receiver.name.to_string(), name), set.collect());
+            values.insert((receiver.name.to_string(), path_of(integration)), set.collect());
         }
     }
     values
 }
 
 /// The value without the deepest folder of `files` that it begins with.
-fn relative<'v>(value: &'v str, files: [&Path; 2]) -> &'v str {
+fn relative<'v>(value: &'v str, files: &[PathBuf]) -> &'v str {
     let folders = files.iter().filter_map(|file| file.parent()?.to_str()).filter(|folder| !folder.is_empty());
     let rests = folders.filter_map(|folder| value.strip_prefix(folder)?.strip_prefix('/'));
     rests.min_by_key(|rest| rest.len()).unwrap_or(value)

@@ -10,7 +10,8 @@ use std::{
 use chrono::TimeDelta;
 
 use super::{
-    effects::{Effect, Effects, Weight, by_receiver, with_label},
+    destinations::Destinations,
+    effects::{Effect, Effects, Weight, with_label},
     rendered::Renderer,
     wording::name_of,
 };
@@ -18,7 +19,7 @@ use crate::{
     alert::Labels,
     app::rehearsal::{self, Event, Firing, Script, Sent},
     carillonctl::{context::Context, error::CtlError},
-    config::{Config, Loaded, Route},
+    config::{Loaded, Route},
 };
 
 /// Alerts that are rendered for each way to a receiver.
@@ -26,25 +27,29 @@ const SAMPLES_MAX: usize = 3;
 /// These values are valid as a recipient, as a channel and in a URL.
 const VALUES: [&str; 2] = ["one@example.org", "other@example.org"];
 
-/// An alert, a receiver with its integration, and whether the message is about firing alerts.
-type Message = (Labels, String, bool);
+/// An alert, the id of a destination, and whether the message is about firing alerts.
+type Message = (Labels, usize, bool);
+
+/// The receiver with its integration, and the error.
+type Failures = BTreeMap<Message, (String, String)>;
 
 /// # Errors
 /// The server would refuse one of the configurations.
 pub async fn add_to(
     effects: &mut Effects,
     [old, new]: [&Loaded; 2],
+    destinations: &Destinations<'_>,
     alerts: &BTreeSet<Labels>,
     context: &Context,
 ) -> Result<(), CtlError> {
-    let samples = samples([&old.config, &new.config], alerts);
-    let failing = failures(new, sent(new, &samples, context)?).await?;
+    let samples = samples(destinations, alerts);
+    let failing = failures(new, sent(new, &samples, context)?, destinations, 1).await?;
     if failing.is_empty() {
         return Ok(());
     }
 
-    let failed_before = failures(old, sent(old, &samples, context)?).await?;
-    for ((sample, target, _), error) in failing.iter().filter(|(message, _)| !failed_before.contains_key(message)) {
+    let failed_before = failures(old, sent(old, &samples, context)?, destinations, 0).await?;
+    for ((sample, ..), (target, error)) in failing.iter().filter(|(message, _)| !failed_before.contains_key(message)) {
         if let Some(alert) = samples.get(sample) {
             effects.add(
                 alert,
@@ -57,16 +62,16 @@ pub async fn add_to(
 
 /// The alerts to render, each with the compared alert that it stands for. They have the labels that they are grouped
 /// by, and differ in those that only the old file groups by, since templates rely on the common labels of a group.
-fn samples<'a>(configs: [&Config; 2], alerts: &'a BTreeSet<Labels>) -> BTreeMap<Labels, &'a Labels> {
+fn samples<'a>(destinations: &Destinations<'_>, alerts: &'a BTreeSet<Labels>) -> BTreeMap<Labels, &'a Labels> {
     let mut samples = BTreeMap::new();
     let mut counts = BTreeMap::new();
 
     for alert in alerts {
-        for (receiver, routes) in by_receiver(configs, alert) {
+        for (id, routes) in destinations.reached_by(alert) {
             let [old, new] =
                 routes.each_ref().map(|all| all.iter().flat_map(|route| &route.group_by).collect::<BTreeSet<_>>());
-            let route_labels = routes.map(|all| all.iter().map(|route| &route.labels).collect::<Vec<_>>());
-            let count: &mut usize = counts.entry((receiver, old.clone(), new.clone(), route_labels)).or_default();
+            let ways = routes.map(|all| all.iter().map(|route| (&route.receiver, &route.labels)).collect::<Vec<_>>());
+            let count: &mut usize = counts.entry((id, old.clone(), new.clone(), ways)).or_default();
             *count += 1;
             if *count > SAMPLES_MAX {
                 continue;
@@ -76,7 +81,7 @@ fn samples<'a>(configs: [&Config; 2], alerts: &'a BTreeSet<Labels>) -> BTreeMap<
             let filled = lacking.fold(alert.clone(), |alert, name| with_label(&alert, name, VALUES[0]));
             samples.extend(old.difference(&new).map(|name| (with_label(&filled, name, VALUES[1]), alert)));
 
-            let arrives = by_receiver(configs, &filled).contains_key(receiver);
+            let arrives = destinations.reached_by(&filled).contains_key(&id);
             samples.insert(if arrives { filled } else { alert.clone() }, alert);
         }
     }
@@ -127,15 +132,26 @@ pub(super) fn first_messages(
     Ok(all)
 }
 
-async fn failures(loaded: &Loaded, all: Vec<Sent>) -> Result<BTreeMap<Message, String>, CtlError> {
+async fn failures(
+    loaded: &Loaded,
+    all: Vec<Sent>,
+    destinations: &Destinations<'_>,
+    side: usize,
+) -> Result<Failures, CtlError> {
     let renderer = Renderer::of(loaded)?;
 
     let mut found = BTreeMap::new();
     for sent in all {
         let Some(error) = renderer.failure(&sent).await else { continue };
-        let target = format!("{} {}", sent.notification.receiver, name_of(&sent.integration));
+        let receiver = &sent.notification.receiver;
+        let integration = &sent.integration;
+        let Some(id) = destinations.of_integration(side, receiver, integration.kind, integration.index) else {
+            continue;
+        };
+
+        let target = format!("{receiver} {}", name_of(integration));
         for alert in &sent.notification.alerts {
-            found.insert((alert.labels.clone(), target.clone(), sent.notification.is_firing()), error.clone());
+            found.insert((alert.labels.clone(), id, sent.notification.is_firing()), (target.clone(), error.clone()));
         }
     }
     Ok(found)

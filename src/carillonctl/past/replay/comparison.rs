@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, io::Write, time::Duration};
 
 use serde_json::{Value, json};
 
-use super::played::{Played, key};
+use super::played::{Played, Target, key};
 use crate::{
     app::rehearsal::Firing,
     base::clock::Time,
@@ -13,6 +13,7 @@ use crate::{
         error::CtlError,
         past::report,
         rehearsing::{
+            destinations::Destinations,
             effects::{Effect, Effects, Weight},
             wording::length,
         },
@@ -35,24 +36,39 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    pub fn of([old, new]: [&Played<'_>; 2], firings: &[&Firing], terms: &Terms, delay_max: Duration) -> Self {
+    pub fn of(
+        [old, new]: [&Played<'_>; 2],
+        destinations: &Destinations<'_>,
+        firings: &[&Firing],
+        terms: &Terms,
+        delay_max: Duration,
+    ) -> Self {
         let mut all = Comparison::default();
         for firing in firings {
-            all.add([old, new], firing, terms, delay_max);
+            all.add([old, new], destinations, firing, terms, delay_max);
         }
         all
     }
 
-    fn add(&mut self, [old, new]: [&Played<'_>; 2], firing: &Firing, terms: &Terms, delay_max: Duration) {
+    fn add(
+        &mut self,
+        [old, new]: [&Played<'_>; 2],
+        destinations: &Destinations<'_>,
+        firing: &Firing,
+        terms: &Terms,
+        delay_max: Duration,
+    ) {
         let before = old.notified.get(&key(firing)).map(Vec::as_slice).unwrap_or_default();
         let after = new.notified.get(&key(firing)).map(Vec::as_slice).unwrap_or_default();
         let wait = |at: Time| (at - firing.from).to_std().unwrap_or_default();
+        let id_of = |side, (receiver, kind, index): &Target| destinations.of_integration(side, receiver, kind, *index);
 
         let mut reason_for_loss = None;
         let mut delay = Duration::ZERO;
         for (target @ (receiver, kind, index), old_at) in before {
-            let Some((_, new_at)) = after.iter().find(|(other, _)| other == target) else {
-                let why = new.reason(firing, target);
+            let Some(id) = id_of(0, target) else { continue };
+            let Some((_, new_at)) = after.iter().find(|(other, _)| id_of(1, other) == Some(id)) else {
+                let why = new.reason(firing, receiver, &destinations.all[id][1]);
                 let name = format!("{receiver} {kind}[{index}]");
                 let effect = Effect::new(Weight::Worse, "no longer sent to ", &name, format!(": {why}"));
                 self.effects.add(&firing.labels, effect.apart());

@@ -29,7 +29,7 @@ use crate::{
         context::Context,
         error::CtlError,
         parse,
-        rehearsing::{renames::Renames, settings, unsendable},
+        rehearsing::{destinations::Destinations, renames, unsendable},
         terminal::{Progress, wrapped},
     },
     config::{Loaded, Route},
@@ -108,11 +108,12 @@ pub async fn run(args: &ReplayArgs, context: &Context, out: &mut dyn Write) -> R
         return Ok(());
     };
 
-    let mut comparison = Comparison::of([old, new], &counted, &terms, args.delay_max);
+    let destinations = Destinations::of_files([old.file, new.file], &args.files);
+    let mut comparison = Comparison::of([old, new], &destinations, &counted, &terms, args.delay_max);
     for alert in &alerts {
-        comparison.effects.add_ends_and_heartbeats([&old.file.config, &new.file.config], alert);
+        comparison.effects.add_ends_and_heartbeats(&destinations, alert);
     }
-    unsendable::add_to(&mut comparison.effects, [old.file, new.file], &alerts, context).await?;
+    unsendable::add_to(&mut comparison.effects, [old.file, new.file], &destinations, &alerts, context).await?;
     comparison.print([&old.report, &new.report], &terms, context.globals.output, out)?;
 
     if !args.exit_code {
@@ -140,9 +141,9 @@ fn load_files(args: &ReplayArgs, context: &Context) -> Result<Vec<Loaded>, CtlEr
         return Err(CtlError::Text("--exit-code needs two files, and --csv one".to_owned()));
     }
 
-    if let ([old, new], [first, second]) = (files.as_mut_slice(), args.files.as_slice()) {
-        let values = [&*old, &*new].map(|loaded| settings::of_file(loaded, [first, second]));
-        *old = Renames::of([old, new], &values).apply(old);
+    if let [old, new] = files.as_mut_slice() {
+        let renamed = renames::with_new_names(old, &Destinations::of_files([old, new], &args.files));
+        *old = renamed;
     }
     Ok(files)
 }

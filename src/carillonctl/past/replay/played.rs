@@ -10,7 +10,7 @@ use crate::{
         configuration::routes::targets,
         context::Context,
         error::CtlError,
-        rehearsing::{effects::integrations, wording::length},
+        rehearsing::{destinations::Outlet, wording::length},
         terminal::Progress,
     },
     config::Loaded,
@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// A receiver, with the kind and the index of an integration.
-type Target = (Arc<str>, &'static str, usize);
+pub type Target = (Arc<str>, &'static str, usize);
 
 /// The first notification of each firing to each integration, by alert and start.
 type Notified = HashMap<(Fingerprint, Time), Vec<(Target, Time)>>;
@@ -38,17 +38,16 @@ pub struct Played<'l> {
 }
 
 impl Played<'_> {
-    /// Why the integration did not get the firing.
-    pub fn reason(&self, firing: &Firing, (receiver, kind, index): &Target) -> String {
-        let config = &self.file.config;
-        let routes = targets(&config.route, &firing.labels);
-        let Some(wait) = routes.iter().filter(|route| route.receiver == *receiver).map(|route| route.group_wait).min()
-        else {
+    /// Why a destination did not get the firing. It had it through `receiver`, and has these `outlets` in this file.
+    pub fn reason(&self, firing: &Firing, receiver: &str, outlets: &[Outlet<'_>]) -> String {
+        let routes = targets(&self.file.config.route, &firing.labels);
+        let leading_there = routes.iter().filter(|route| outlets.iter().any(|one| *one.receiver == *route.receiver));
+        let Some(wait) = leading_there.map(|route| route.group_wait).min() else {
+            if routes.iter().any(|route| *route.receiver == *receiver) {
+                return "the integration is gone".to_owned();
+            }
             return format!("goes to {}", routes.iter().map(|route| &*route.receiver).collect::<Vec<_>>().join(", "));
         };
-        if !integrations(config, receiver).contains_key(&format!("{kind}[{index}]")) {
-            return "the integration is gone".to_owned();
-        }
 
         let mutes = self.account.alerts.get(&firing.labels.fingerprint()).into_iter().flat_map(|past| &past.mutes);
         let mut mutes =

@@ -1,4 +1,4 @@
-//! Finds what changes for each alert and receiver: integrations, timers, grouping, hours and inhibition.
+//! Finds what changes for each alert and destination: integrations, timers, grouping, hours and inhibition.
 //!
 //! It reads these off the routes. `tests/simulation/diff.rs` holds the result against rehearsals of the pipeline.
 
@@ -18,91 +18,139 @@ use crate::{
     carillonctl::{
         configuration::routes::targets,
         rehearsing::{
-            effects::{Effect, Effects, Weight, by_receiver, integrations, notifies, with_label},
-            renames::Renames,
+            destinations::{Destinations, Outlet, Routes},
+            effects::{Effect, Effects, Weight, notifies, with_label},
             wording::length,
         },
     },
     config::{Config, Route},
 };
 
-/// The old and the new routes of one alert to one receiver.
-type Routes<'c> = [Vec<&'c Route>; 2];
+/// All pagers together are compared like one receiver of this name.
+const QUICKEST_PAGER: &str = "its quickest pager";
 
 pub struct Comparison<'c> {
     /// The old and the new one.
     pub configs: [&'c Config; 2],
-    pub now: Time,
+    pub destinations: &'c Destinations<'c>,
+    pub pagers: &'c Pagers<'c>,
     pub delay_max: Duration,
-    pub renames: &'c Renames,
-    pub pagers: &'c Pagers,
+    hours: [Hours<'c>; 2],
+    now: Time,
 }
 
 impl<'c> Comparison<'c> {
+    pub fn new(destinations: &'c Destinations<'c>, pagers: &'c Pagers<'c>, delay_max: Duration, now: Time) -> Self {
+        let configs = destinations.configs;
+        let hours = configs.map(|config| Hours::new(config, now));
+        Comparison { configs, destinations, pagers, delay_max, hours, now }
+    }
+
+    /// Whether the route reaches somebody at some hour.
+    pub fn reaches(&self, side: usize, route: &Route) -> bool {
+        notifies(self.configs[side], route) && self.hours[side].is_ever_open(route)
+    }
+
+    /// Whether the route reaches a pager at some hour.
+    pub fn pages(&self, side: usize, route: &Route) -> bool {
+        self.pagers.has(side, &route.receiver) && self.hours[side].is_ever_open(route)
+    }
+
+    /// The alert's routes that `count`.
+    fn routes(&self, alert: &Labels, count: impl Fn(usize, &Route) -> bool) -> Routes<'c> {
+        [0, 1].map(|side| {
+            targets(&self.configs[side].route, alert).into_iter().filter(|route| count(side, route)).collect()
+        })
+    }
+
     pub fn add_routing(&self, effects: &mut Effects, alerts: &BTreeSet<Labels>) {
-        let mut hours = self.configs.map(|config| Hours::new(config, self.now));
         let mut known = HashMap::new();
-        let members = self.members(alerts);
+        let members = members(alerts, |alert| self.destinations.reached_by(alert).into_values().collect());
 
         for alert in alerts {
-            let mut reached = [BTreeSet::new(), BTreeSet::new()];
-            for (receiver, routes) in by_receiver(self.configs, alert) {
-                let ids = routes.each_ref().map(|routes| routes.iter().map(|route| &*route.id).collect::<Vec<_>>());
-                let (found, reaches) = known.entry(ids).or_insert_with(|| {
-                    let found = self.effects_of_routes(receiver, &routes, &mut hours);
-                    let reaches = [0, 1].map(|side| hours[side].is_ever_open(&routes[side]));
-                    (found, reaches)
-                });
-
-                for side in [0, 1] {
-                    if reaches[side] {
-                        reached[side].insert(receiver);
-                    }
+            for (id, routes) in self.destinations.reached_by(alert) {
+                let mut found = self.outlets(id, &routes, alert);
+                if let (Some(_), Some(new)) = (routes[0].first(), routes[1].first()) {
+                    let receiver = &new.receiver;
+                    found.extend_from_slice(known.entry(ids(&routes)).or_insert_with(|| self.times(receiver, &routes)));
+                    found.extend(self.grouping(receiver, &routes, alert, &members));
+                    found.extend(reload(receiver, &routes, alert));
                 }
 
-                let regrouped = self.grouping(receiver, &routes, alert, &members);
-                let repeated = reload(receiver, &routes, alert);
-                for effect in found.iter().cloned().chain(regrouped).chain(repeated) {
+                for effect in found {
                     effects.add(alert, effect);
                 }
             }
 
-            effects.add_ends_and_heartbeats(self.configs, alert);
+            effects.add_ends_and_heartbeats(self.destinations, alert);
             self.add_silent_receivers(effects, alert);
-            self.add_losses(effects, alert, &reached);
+            self.add_total_loss(effects, alert);
         }
     }
 
-    /// The effects that are the same for all alerts with these routes.
-    fn effects_of_routes(&self, receiver: &str, routes: &Routes<'c>, hours: &mut [Hours<'c>; 2]) -> Vec<Effect> {
-        let mut found = self.integrations(receiver, routes);
-        if routes.iter().any(Vec::is_empty) {
-            return found;
-        }
+    /// Adds the alerts whose quickest pager is gone, or late.
+    pub fn add_paging(&self, effects: &mut Effects, alerts: &BTreeSet<Labels>) {
+        let routes_of = |alert: &Labels| self.routes(alert, |side, route| self.pages(side, route));
+        let mut known = HashMap::new();
+        let members = members(alerts, |alert| vec![routes_of(alert)]);
 
-        found.extend(self.timers(receiver, routes));
-        for (old, new) in &self.renames.0 {
-            if **new == *receiver {
-                let text = format!(" is the new name of {old}; the reload notifies it again");
-                found.push(Effect::new(Weight::Harmless, "", receiver, text));
+        for alert in alerts {
+            let routes = routes_of(alert);
+            let mut found = known.entry(ids(&routes)).or_insert_with(|| self.worse_pages(&routes)).clone();
+            if found.is_empty() {
+                found.extend(self.grouping(QUICKEST_PAGER, &routes, alert, &members));
+            }
+
+            for mut effect in found {
+                effect.weight = Weight::Pager;
+                effects.add(alert, effect);
             }
         }
-        found.extend(self.hours(receiver, routes, hours));
-        found
     }
 
-    /// `reached` has the old and the new receivers that get the alert at some hour.
-    fn add_losses(&self, effects: &mut Effects, alert: &Labels, reached: &[BTreeSet<&str>; 2]) {
-        if reached[1].is_empty() {
-            for receiver in &reached[0] {
-                effects.add(alert, Effect::new(Weight::Nobody, "reaches nobody; it went to ", receiver, ""));
-            }
+    /// `routes` are those of an alert to all pagers.
+    fn worse_pages(&self, routes: &Routes<'c>) -> Vec<Effect> {
+        let lost = routes[0].iter().filter(|route| self.is_lost_pager(route, routes));
+        let lost: Vec<_> =
+            lost.map(|route| Effect::new(Weight::Pager, "loses its pager: ", &route.receiver, "")).collect();
+        if routes[0].is_empty() || !lost.is_empty() {
+            return lost;
         }
 
-        let pagers = |side: usize| reached[side].iter().filter(move |name| self.pagers.has(self.configs, side, name));
-        if pagers(1).next().is_none() {
-            for pager in pagers(0) {
-                effects.add(alert, Effect::new(Weight::Pager, "loses its pager: ", pager, ""));
+        self.times(QUICKEST_PAGER, routes).into_iter().filter(|effect| effect.weight == Weight::Worse).collect()
+    }
+
+    /// Whether the pager of an old route is gone, and nobody stands in at an hour at which it was the quickest. An
+    /// escalation does not stand in, however soon it follows.
+    fn is_lost_pager(&self, route: &Route, [old, new]: &Routes<'c>) -> bool {
+        let pagers = |side, route: &Route| self.pagers.of_receiver(side, &route.receiver);
+        let is_same_pager = |before: &Route, after: &Route| !pagers(0, before).is_disjoint(&pagers(1, after));
+        if new.iter().any(|after| is_same_pager(route, after)) {
+            return false;
+        }
+
+        let is_escalation = |after: &Route| {
+            let waited = old.iter().filter(|before| is_same_pager(before, after)).map(|before| before.group_wait).min();
+            waited.is_some_and(|waited| waited.min(after.group_wait) > route.group_wait)
+        };
+        let stand_ins: Vec<_> = new.iter().copied().filter(|after| !is_escalation(after)).collect();
+        let quicker: Vec<_> = old.iter().copied().filter(|other| other.group_wait < route.group_wait).collect();
+
+        let [before, after] = &self.hours;
+        let covered = before.open(&quicker).zip(after.open(&stand_ins)).map(|(one, other)| [one, other].concat());
+        before.gap(before.open(&[route]).as_deref(), covered.as_deref()).is_some()
+    }
+
+    /// What timers and time intervals change for all alerts with these routes.
+    fn times(&self, receiver: &str, routes: &Routes<'c>) -> Vec<Effect> {
+        [self.timers(receiver, routes), self.hours(receiver, routes)].concat()
+    }
+
+    fn add_total_loss(&self, effects: &mut Effects, alert: &Labels) {
+        let [old, new] = self.routes(alert, |side, route| self.reaches(side, route));
+        if new.is_empty() {
+            for route in old {
+                effects.add(alert, Effect::new(Weight::Nobody, "reaches nobody; it went to ", &route.receiver, ""));
             }
         }
     }
@@ -126,21 +174,38 @@ impl<'c> Comparison<'c> {
         }
     }
 
-    fn integrations(&self, receiver: &str, routes: &Routes<'c>) -> Vec<Effect> {
-        let [old, new] = [0, 1].map(|side| {
-            if routes[side].is_empty() {
-                return BTreeSet::new();
-            }
-            integrations(self.configs[side], receiver).into_keys().collect()
-        });
+    /// Whether a destination loses the alert, gains it, or gets it from another place in the file.
+    fn outlets(&self, id: usize, routes: &Routes<'c>, alert: &Labels) -> Vec<Effect> {
+        let [old, new] = self.destinations.outlets(id, routes);
+        let Some(former) = old.first() else { return new.iter().map(|outlet| self.gained(outlet, alert)).collect() };
+        if new.is_empty() {
+            let names = old.iter().map(|outlet| outlet.name());
+            return names.map(|name| Effect::new(Weight::Worse, "no longer sent to ", &name, "").apart()).collect();
+        }
 
-        let effect =
-            |weight, words, name: &String| Effect::new(weight, words, &format!("{receiver} {name}"), "").apart();
-        let was_silent = self.configs[0].receiver(receiver).is_some_and(|known| known.integrations.is_empty());
-        let weight = if old.is_empty() && !was_silent { Weight::Rerouted } else { Weight::Harmless };
+        let moved = new.iter().filter(|outlet| old.iter().all(|other| other.name() != outlet.name()));
+        moved.map(|outlet| self.moved(former, outlet)).collect()
+    }
 
-        let lost = old.difference(&new).map(|name| effect(Weight::Worse, "no longer sent to ", name));
-        lost.chain(new.difference(&old).map(|name| effect(weight, "now sent to ", name))).collect()
+    /// A further integration of a receiver is harmless.
+    fn gained(&self, outlet: &Outlet<'_>, alert: &Labels) -> Effect {
+        let old = self.configs[0];
+        let was_routed = targets(&old.route, alert).iter().any(|route| *route.receiver == *outlet.receiver);
+        let was_silent = old.receiver(outlet.receiver).is_some_and(|known| known.integrations.is_empty());
+
+        let weight = if was_routed || was_silent { Weight::Harmless } else { Weight::Rerouted };
+        Effect::new(weight, "now sent to ", &outlet.name(), "").apart()
+    }
+
+    /// The notification log knows an integration by its receiver and its index.
+    fn moved(&self, old: &Outlet<'_>, new: &Outlet<'_>) -> Effect {
+        if self.destinations.new_name(old.receiver) == Some(new.receiver) {
+            let text = format!(" is the new name of {}; the reload notifies it again", old.receiver);
+            return Effect::new(Weight::Harmless, "", new.receiver, text);
+        }
+
+        let text = format!(" sends where {} did; the reload may notify it again", old.name());
+        Effect::new(Weight::Harmless, "", &new.name(), text)
     }
 
     fn timers(&self, receiver: &str, routes: &Routes<'c>) -> Vec<Effect> {
@@ -152,7 +217,7 @@ impl<'c> Comparison<'c> {
             }
 
             let text = format!("{after} {}, not {}", length(new), length(old));
-            Some(Effect::new(Weight::of_delay(old, new, self.delay_max), before, receiver, text))
+            Some(Effect::new(Weight::of_delay(old, new, self.delay_max), before, receiver, text).timing())
         };
 
         let mut found = Vec::from_iter(changed(|route| route.group_wait, "", " is notified after"));
@@ -171,21 +236,6 @@ impl<'c> Comparison<'c> {
         }
 
         found
-    }
-
-    /// For each route of each file, an alert for each list of routes to the same receiver that its alerts have in the
-    /// other file.
-    fn members<'a>(&self, alerts: &'a BTreeSet<Labels>) -> Members<'c, 'a> {
-        let mut members = Members::new();
-        for alert in alerts {
-            for routes in by_receiver(self.configs, alert).values() {
-                for (side, route) in with_sides(routes) {
-                    let others = routes[1 - side].iter().map(|other| &*other.id).collect();
-                    members.entry((side, &route.id)).or_default().entry(others).or_insert(alert);
-                }
-            }
-        }
-        members
     }
 
     /// An alert that opens a group waits for `group_wait`, and one that joins a group for up to `group_interval`. So an
@@ -213,13 +263,15 @@ impl<'c> Comparison<'c> {
             let [old, new] = [0, 1].map(|side| wait_beside(self.configs[side], &routes[side], alert, &other));
             if is_later(old, new) {
                 let text = format!(" within {}, not {}", length(new), length(old));
-                return Some(Effect::new(Weight::Worse, "in another group it reaches ", receiver, text).beside(&other));
+                return Some(
+                    Effect::new(Weight::Worse, "in another group it reaches ", receiver, text).timing().beside(&other),
+                );
             }
         }
         None
     }
 
-    fn hours(&self, receiver: &str, routes: &Routes<'c>, [old, new]: &mut [Hours<'c>; 2]) -> Vec<Effect> {
+    fn hours(&self, receiver: &str, routes: &Routes<'c>) -> Vec<Effect> {
         let [before, after] = [0, 1].map(|side| {
             let timers = |route: &Route| (routes[side].len() > 1).then_some((route.group_wait, route.group_interval));
             routes[side]
@@ -233,6 +285,7 @@ impl<'c> Comparison<'c> {
 
         let effect =
             |weight, words: &str, gap: Gap| Effect::new(weight, "", receiver, format!(" is {words} {}", when(&gap)));
+        let [old, new] = &self.hours;
         let before = old.open(&routes[0]);
         let after = new.open(&routes[1]);
         let opened =
@@ -240,14 +293,14 @@ impl<'c> Comparison<'c> {
         let muted = old.gap(before.as_deref(), after.as_deref()).map(|gap| effect(Weight::Worse, "muted", gap));
 
         // A slow route does not make up for the hours that a quick one has lost.
-        let mut slowed = |timer: fn(&Route) -> Duration| {
+        let slowed = |timer: fn(&Route) -> Duration| {
             routes[0].iter().find_map(|route| {
                 let mut quick = routes[1].clone();
                 quick.retain(|other| Weight::of_delay(timer(route), timer(other), self.delay_max) != Weight::Worse);
                 let before = old.open(&[route]);
                 let after = new.open(&quick).filter(|open| !open.is_empty());
                 old.gap(before.as_deref(), after.as_deref())
-                    .map(|gap| effect(Weight::Worse, "left to a slower route", gap))
+                    .map(|gap| effect(Weight::Worse, "left to a slower route", gap).timing())
             })
         };
 
@@ -263,7 +316,7 @@ impl<'c> Comparison<'c> {
         for alert in targets {
             match (old.inhibited_by(alert, self.now), new.inhibited_by(alert, self.now)) {
                 (None, Some((source, rule))) => {
-                    let was_notified = by_receiver(self.configs, alert).values().any(|[old, _]| !old.is_empty());
+                    let was_notified = self.destinations.reached_by(alert).values().any(|[old, _]| !old.is_empty());
                     let weight = if was_notified { Weight::Worse } else { Weight::Harmless };
                     let source = new.source(source).map(|entry| entry.labels().clone()).unwrap_or_default();
                     let effect = Effect::new(weight, "", "", format!("inhibited by inhibit_rules[{rule}]"));
@@ -279,8 +332,26 @@ impl<'c> Comparison<'c> {
     }
 }
 
-/// See [`Comparison::members`].
+/// For each route of each file, an alert for each list of routes to the same destination that its alerts have in the
+/// other file.
 type Members<'c, 'a> = HashMap<(usize, &'c str), BTreeMap<Vec<&'c str>, &'a Labels>>;
+
+fn members<'c, 'a>(alerts: &'a BTreeSet<Labels>, routes_of: impl Fn(&Labels) -> Vec<Routes<'c>>) -> Members<'c, 'a> {
+    let mut members = Members::new();
+    for alert in alerts {
+        for routes in routes_of(alert) {
+            for (side, route) in with_sides(&routes) {
+                let others = routes[1 - side].iter().map(|other| &*other.id).collect();
+                members.entry((side, &route.id)).or_default().entry(others).or_insert(alert);
+            }
+        }
+    }
+    members
+}
+
+fn ids<'c>(routes: &Routes<'c>) -> [Vec<&'c str>; 2] {
+    routes.each_ref().map(|routes| routes.iter().map(|route| &*route.id).collect())
+}
 
 /// Each route, with 0 if it is of the old file and 1 if it is of the new one.
 fn with_sides<'c>(routes: &Routes<'c>) -> impl Iterator<Item = (usize, &'c Route)> {
@@ -319,7 +390,7 @@ fn wait_beside(config: &Config, routes: &[&Route], alert: &Labels, other: &Label
 fn reload(receiver: &str, [old, new]: &Routes<'_>, alert: &Labels) -> Option<Effect> {
     let is_known =
         |route: &&Route| old.iter().any(|old| old.key == route.key && group(old, alert) == group(route, alert));
-    if old.is_empty() || new.iter().all(is_known) {
+    if new.iter().all(is_known) {
         return None;
     }
 

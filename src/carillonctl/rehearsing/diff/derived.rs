@@ -7,13 +7,12 @@ use std::{
     cell::Cell,
     collections::{BTreeSet, HashSet},
     rc::Rc,
-    time::Duration,
 };
 
 use super::{
+    compare::Comparison,
     expressions,
     hours::intervals_of,
-    pagers::Pagers,
     space::{Label, Set, Space},
 };
 use crate::{
@@ -56,7 +55,8 @@ struct Search<'c> {
 }
 
 impl Derived {
-    pub fn of(configs: [&Config; 2], pagers: &Pagers, delay_max: Duration) -> Self {
+    pub fn of(comparison: &Comparison<'_>) -> Self {
+        let configs = comparison.configs;
         let rules = || configs.into_iter().flat_map(|config| &config.inhibit_rules);
         let matchers = configs.map(|config| {
             let of_routes = config.route.all_routes().into_iter().flat_map(|route| route.matchers.iter());
@@ -73,14 +73,16 @@ impl Derived {
         for (own, other) in [(0, 1), (1, 0)] {
             for way in &ways[own] {
                 let mut found = search.examples(way);
-                found.extend(search.differences(way, &ways[other], [configs[own], configs[other]], delay_max));
+                found.extend(search.differences(way, own, &ways[other], comparison));
                 let room = ALERTS_MAX.saturating_sub(derived.alerts.len());
                 derived.alerts.extend(found.iter().map(|set| search.space.alert(set)).take(room));
             }
         }
 
-        derived.alerts.extend(search.losses(&ways, |side, route| notifies(configs[side], route)));
-        derived.alerts.extend(search.losses(&ways, |side, route| pagers.has(configs, side, &route.receiver)));
+        let reaching = those(&ways, |side, route| comparison.reaches(side, route));
+        let paging = those(&ways, |side, route| comparison.pages(side, route));
+        let lost = [search.losses(&reaching), search.left_to_escalations(&paging, comparison)].concat();
+        derived.alerts.extend(lost.iter().map(|set| search.space.alert(set)));
 
         let notified: Vec<&Way<'_>> = ways[0].iter().filter(|way| notifies(configs[0], way.route)).collect();
         for rule in rules().filter(|rule| !configs.iter().all(|config| has_rule(config, rule))) {
@@ -91,6 +93,37 @@ impl Derived {
         derived.is_cut_short = search.gave_up.get() || derived.alerts.len().max(derived.pairs.len()) >= ALERTS_MAX;
         derived
     }
+}
+
+/// The old and the new ways whose routes `count`.
+fn those<'w, 'c>(ways: &'w [Vec<Way<'c>>; 2], count: impl Fn(usize, &Route) -> bool) -> [Vec<&'w Way<'c>>; 2] {
+    [0, 1].map(|side| ways[side].iter().filter(|way| count(side, way.route)).collect())
+}
+
+/// Lists of indexes into `others`, the ways of the other file: those to each of the route's destinations, those that
+/// also send it the end, and those to any pager.
+fn counterparts(route: &Route, side: usize, others: &[Way<'_>], comparison: &Comparison<'_>) -> BTreeSet<Vec<usize>> {
+    let destinations = comparison.destinations;
+    let indexes =
+        |fits: &dyn Fn(&Route) -> bool| Vec::from_iter((0..others.len()).filter(|at| fits(others[*at].route)));
+
+    let mut lists = BTreeSet::new();
+    for id in destinations.of_receiver(side, &route.receiver) {
+        let sends_end = |other: &Route| {
+            destinations.outlet(*id, 1 - side, &other.receiver).map(|outlet| outlet.integration.send_resolved)
+        };
+        lists.insert(indexes(&|other| sends_end(other).is_some()));
+        lists.insert(indexes(&|other| sends_end(other) == Some(true)));
+    }
+
+    // A receiver without integrations has only its name.
+    if lists.is_empty() {
+        lists.insert(indexes(&|other| other.receiver == route.receiver));
+    }
+    if comparison.pages(side, route) {
+        lists.insert(indexes(&|other| comparison.pages(1 - side, other)));
+    }
+    lists
 }
 
 fn has_rule(config: &Config, rule: &InhibitRule) -> bool {
@@ -164,8 +197,11 @@ impl Search<'_> {
         sets.iter().filter_map(|set| self.find(way, set, &[])).collect()
     }
 
-    /// For each respect, an alert of the way for which `others` have no equal way to the same receiver.
-    fn differences(&self, way: &Way<'_>, others: &[Way<'_>], configs: [&Config; 2], delay_max: Duration) -> Vec<Set> {
+    /// For each respect, an alert of the way for which `others` have no equal way to the same destination.
+    fn differences(&self, way: &Way<'_>, side: usize, others: &[Way<'_>], comparison: &Comparison<'_>) -> Vec<Set> {
+        let configs = [side, 1 - side].map(|side| comparison.configs[side]);
+        let delay_max = comparison.delay_max;
+
         let own = way.route;
         let hours = intervals_of(configs[0], way.route);
         let waits = |other: &Route| other.group_wait <= own.group_wait.saturating_add(delay_max);
@@ -184,23 +220,46 @@ impl Search<'_> {
             &|other| other.key == own.key,
         ];
 
-        let others = || others.iter().enumerate().filter(|(_, other)| other.route.receiver == own.receiver);
         let mut tried = HashSet::new();
         let mut found = Vec::new();
-        for is_equal in respects {
-            let (indexes, equal): (Vec<_>, Vec<_>) = others().filter(|(_, other)| is_equal(other.route)).unzip();
-            if tried.insert(indexes) {
-                found.extend(self.find(way, &way.matching, &equal));
+        for indexes in counterparts(own, side, others, comparison) {
+            for is_equal in respects {
+                let indexes: Vec<usize> = indexes.iter().copied().filter(|at| is_equal(others[*at].route)).collect();
+                let equal: Vec<_> = indexes.iter().map(|at| &others[*at]).collect();
+                if tried.insert(indexes) {
+                    found.extend(self.find(way, &way.matching, &equal));
+                }
             }
         }
         found
     }
 
-    /// For each old way that `counts`, an alert that takes no such way in the new file.
-    fn losses(&self, ways: &[Vec<Way<'_>>; 2], counts: impl Fn(usize, &Route) -> bool) -> Vec<Labels> {
-        let [old, new] = [0, 1].map(|side| Vec::from_iter(ways[side].iter().filter(|way| counts(side, way.route))));
-        let lost = old.iter().filter_map(|way| self.find(way, &way.matching, &new));
-        lost.map(|set| self.space.alert(&set)).collect()
+    /// For each old way, an alert that takes none of the new ones.
+    fn losses(&self, [old, new]: &[Vec<&Way<'_>>; 2]) -> Vec<Set> {
+        old.iter().filter_map(|way| self.find(way, &way.matching, new)).collect()
+    }
+
+    /// For each old way to a pager, alerts whose quickest it was, and that only other and slower pagers get now.
+    fn left_to_escalations(&self, [old, new]: &[Vec<&Way<'_>>; 2], comparison: &Comparison<'_>) -> Vec<Set> {
+        let pagers = |side, way: &Way<'_>| comparison.pagers.of_receiver(side, &way.route.receiver);
+
+        let mut found = Vec::new();
+        for way in old {
+            let wait = way.route.group_wait;
+            let own = pagers(0, way);
+            let quicker = old.iter().filter(|other| other.route.group_wait < wait);
+            let as_good =
+                new.iter().filter(|other| other.route.group_wait <= wait || !own.is_disjoint(&pagers(1, other)));
+            let avoided: Vec<_> = quicker.chain(as_good).copied().collect();
+
+            let Some(alert) = self.find(way, &way.matching, &avoided) else { continue };
+            found.push(alert);
+
+            // That alert may have got a new pager, so each escalation is tried too.
+            let slower = old.iter().filter(|other| other.route.group_wait > wait);
+            found.extend(slower.filter_map(|other| self.find(way, &other.matching, &avoided)));
+        }
+        found
     }
 
     /// The values of labels that may decide whether one of the rules applies.

@@ -1,7 +1,7 @@
 //! When time intervals let a route notify: for each minute of the coming week, and each quarter hour of the year after
 //! it.
 
-use std::{collections::HashMap, rc::Rc};
+use std::{cell::RefCell, collections::HashMap, rc::Rc};
 
 use chrono::{DurationRound as _, TimeDelta};
 
@@ -21,7 +21,8 @@ type Open = Rc<[bool]>;
 pub struct Hours<'c> {
     config: &'c Config,
     start: Time,
-    known: HashMap<(&'c [String], &'c [String]), Open>,
+    /// By the names of the mute intervals and of the active ones.
+    known: RefCell<HashMap<[Vec<String>; 2], Open>>,
 }
 
 /// The time in which one configuration notifies and the other does not.
@@ -33,29 +34,29 @@ pub struct Gap {
 
 impl<'c> Hours<'c> {
     pub fn new(config: &'c Config, now: Time) -> Self {
-        Hours { config, start: now.duration_trunc(TimeDelta::hours(1)).unwrap_or(now), known: HashMap::new() }
+        Hours { config, start: now.duration_trunc(TimeDelta::hours(1)).unwrap_or(now), known: RefCell::default() }
     }
 
     /// `None` if one of the routes may always notify.
-    pub fn open(&mut self, routes: &[&'c Route]) -> Option<Vec<Open>> {
+    pub fn open(&self, routes: &[&Route]) -> Option<Vec<Open>> {
         routes.iter().map(|route| self.of_route(route)).collect()
     }
 
-    /// Whether one of the routes may notify at some moment.
-    pub fn is_ever_open(&mut self, routes: &[&'c Route]) -> bool {
-        self.open(routes).is_none_or(|open| open.iter().any(|route| route.contains(&true)))
+    /// Whether the route may notify at some moment.
+    pub fn is_ever_open(&self, route: &Route) -> bool {
+        self.of_route(route).is_none_or(|open| open.contains(&true))
     }
 
-    fn of_route(&mut self, route: &'c Route) -> Option<Open> {
+    fn of_route(&self, route: &Route) -> Option<Open> {
         if route.mute_time_intervals.is_empty() && route.active_time_intervals.is_empty() {
             return None;
         }
 
-        let names = (route.mute_time_intervals.as_slice(), route.active_time_intervals.as_slice());
+        let names = [route.mute_time_intervals.clone(), route.active_time_intervals.clone()];
         let intervals = Intervals::of(route, &self.config.time_intervals);
         let start = self.start;
         let all = || (0..MOMENTS).map(|index| intervals.muting(moment(start, index)).is_none()).collect();
-        Some(Rc::clone(self.known.entry(names).or_insert_with(all)))
+        Some(Rc::clone(self.known.borrow_mut().entry(names).or_insert_with(all)))
     }
 
     /// Where `before` is open and `after` is not.

@@ -5,6 +5,7 @@ mod derived;
 mod expressions;
 mod hours;
 mod pagers;
+mod sides;
 mod space;
 #[cfg(test)]
 mod tests;
@@ -14,17 +15,16 @@ use std::{
     io::Write,
     path::{Path, PathBuf},
     slice,
-    sync::Arc,
     time::Duration,
 };
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use self::{compare::Comparison, derived::Derived, pagers::Pagers};
+use self::{compare::Comparison, derived::Derived, pagers::Pagers, sides::Sides};
 use super::{
+    destinations::Destinations,
     effects::{Effect, Effects, Weight, some_of},
-    renames::Renames,
     settings, unsendable,
     wording::length,
 };
@@ -32,7 +32,7 @@ use crate::{
     alert::Labels,
     carillonctl::{
         args::{Output, duration, existing_file},
-        configuration::{loading, routes::targets},
+        configuration::routes::targets,
         context::Context,
         error::CtlError,
         parse,
@@ -41,6 +41,7 @@ use crate::{
     },
     config::{Config, Loaded, Route},
     go::re2::Anchored,
+    template::Templates,
 };
 
 #[derive(Debug, clap::Args)]
@@ -54,11 +55,12 @@ pub struct DiffArgs {
     /// Fail if an alert goes to other receivers, if a receiver is worse off, or if nothing was compared.
     #[arg(long = "exit-code")]
     exit_code: bool,
-    /// Fail only for these changes, separated by commas, or if the files cannot be compared.
+    /// Fail only for these changes, separated by commas, or if the files cannot be compared. A file that mends a
+    /// broken one passes.
     #[arg(long = "fail-on", value_name = "CHANGES", value_delimiter = ',')]
     fail_on: Vec<Weight>,
-    /// The receivers that are pagers. By default those with a pager service, or with a word like pager or on-call in
-    /// their name.
+    /// The receivers that are pagers. By default those with a pager service, and webhooks and mails with a word like
+    /// pager or on-call in their name.
     #[arg(long, value_name = "REGEX", value_parser = Anchored::new)]
     pager: Option<Anchored>,
     /// By how much a notification may be later than today.
@@ -79,14 +81,6 @@ struct Source {
     alerts: BTreeSet<Labels>,
 }
 
-/// The configurations that are compared.
-struct Sides {
-    old: Loaded,
-    new: Loaded,
-    /// The settings of the old and the new integrations.
-    values: [settings::Values; 2],
-}
-
 /// What a comparison has found.
 #[derive(Default)]
 struct Findings {
@@ -103,15 +97,18 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
     let needs_server = args.files.len() < 2 || wants_its_alerts;
     let server = if needs_server { Some(context.server().await?) } else { None };
 
-    let Sides { old: as_written, new, mut values } = Sides::load(args, server.as_ref(), context).await?;
-    let renames = Renames::of([&as_written, &new], &values);
-    let old = renames.apply(&as_written);
-    values[0] = renames.apply_to_values(std::mem::take(&mut values[0]));
+    let Sides { old, new } = Sides::load(&args.files, args.old_extra_file.as_deref(), server.as_ref(), context).await?;
+    let old = match old {
+        Ok(old) => old,
+        Err(error) if args.exit_code || args.fail_on.is_empty() => return Err(error),
+        Err(error) => return pass_mended(args, &error, &new, context.globals.output, out),
+    };
 
-    let configs = [&*old.config, &*new.config];
-    let pagers = &Pagers(args.pager.clone());
-    let comparison =
-        Comparison { configs, now: context.clock.now(), delay_max: args.delay_max, pagers, renames: &renames };
+    let files = [&old, &new];
+    let destinations =
+        if args.files.len() == 2 { Destinations::of_files(files, &args.files) } else { Destinations::as_shown(files) };
+    let pagers = pagers(args, &destinations)?;
+    let comparison = Comparison::new(&destinations, &pagers, args.delay_max, context.clock.now());
 
     let mut findings = Findings::default();
     if let Some(file) = &args.alerts {
@@ -123,58 +120,105 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
         findings.add_derived(&comparison);
     }
 
-    let Findings { mut effects, sources, doubts } = findings;
-    let alerts: BTreeSet<Labels> = sources.iter().flat_map(|source| source.alerts.iter().cloned()).collect();
-    comparison.add_routing(&mut effects, &alerts);
-    unsendable::add_to(&mut effects, [&old, &new], &alerts, context).await?;
+    let alerts = findings.alerts();
+    comparison.add_routing(&mut findings.effects, &alerts);
+    comparison.add_paging(&mut findings.effects, &alerts);
+    unsendable::add_to(&mut findings.effects, files, &destinations, &alerts, context).await?;
+    findings.print(args, &comparison, context.globals.output, out)?;
 
-    let settings = settings::changed(&values);
-    match context.globals.output {
-        Output::Json => {
-            let changed: Vec<Value> =
-                alerts.iter().filter_map(|alert| changed([&as_written.config, &new.config], alert, &effects)).collect();
-            let sources: Vec<Value> =
-                sources.iter().map(|it| json!({ "origin": it.origin, "alerts": it.alerts.len() })).collect();
-            let all = json!({ "alerts": alerts.len(), "sources": sources, "changed": changed, "settings": settings });
-            writeln!(out, "{all}")?;
-        }
-        Output::Simple => write!(out, "{}{}", effects.folded(), summary(&effects, &settings, &sources))?,
-        Output::Extended => write!(out, "{}{}", effects.listed(), summary(&effects, &settings, &sources))?,
-    }
-
-    let doubt = if alerts.is_empty() { Some("no alert was compared") } else { doubts.first().map(String::as_str) };
-    verdict(args, &effects, doubt)
+    let doubt =
+        if alerts.is_empty() { Some("no alert was compared") } else { findings.doubts.first().map(String::as_str) };
+    verdict(args, &findings.effects, doubt)
 }
 
-impl Sides {
-    async fn load(args: &DiffArgs, server: Option<&Server>, context: &Context) -> Result<Self, CtlError> {
-        match (args.files.as_slice(), server) {
-            ([first, second], _) => {
-                let old_extra = args.old_extra_file.as_deref().or(context.globals.extra_file.as_deref());
-                let old = loading::file(first, old_extra, context)?;
-                let new = loading::load(second, context)?;
-
-                let values = [&old, &new].map(|loaded| settings::of_file(loaded, [first, second]));
-                Ok(Sides { old, new, values })
-            }
-            ([_], _) if args.old_extra_file.is_some() => {
-                Err(CtlError::Text("--old-extra-file needs two files".to_owned()))
-            }
-            ([new], Some(server)) => {
-                let mut old = loading::running(server, context).await?;
-                let new = loading::load(new, context)?;
-                // The server's template files are out of reach.
-                Arc::make_mut(&mut old.config).templates.clone_from(&new.config.templates);
-
-                let values = [&old, &new].map(settings::as_shown);
-                Ok(Sides { old, new, values })
-            }
-            _ => Err(CtlError::NoConfig),
-        }
+fn pagers<'c>(args: &DiffArgs, destinations: &'c Destinations<'c>) -> Result<Pagers<'c>, CtlError> {
+    let pagers = Pagers::of(destinations, args.pager.as_ref());
+    if !pagers.names().is_empty() {
+        return Ok(pagers);
     }
+
+    if args.pager.is_some() {
+        let outlets = destinations.all.iter().flatten().flatten();
+        let known: BTreeSet<&str> = outlets.map(|outlet| outlet.receiver).collect();
+        return Err(CtlError::NoSuchPager {
+            known: if known.is_empty() { "none".to_owned() } else { some_of(&known) },
+        });
+    }
+
+    if args.fail_on.contains(&Weight::Pager) {
+        terminal::warn("no receiver is known as a pager, so --fail-on=pager checks nothing. Name yours with --pager.");
+    }
+    Ok(pagers)
+}
+
+/// A gate must let the commit through that mends a broken file.
+fn pass_mended(
+    args: &DiffArgs,
+    old: &CtlError,
+    new: &Loaded,
+    form: Output,
+    out: &mut dyn Write,
+) -> Result<(), CtlError> {
+    Templates::load(&new.config.templates)?;
+    let destinations = Destinations::of_files([new, new], &args.files);
+    let pagers = pagers(args, &destinations)?.names();
+
+    let text = format!("Nothing was compared: the new file loads, but the old one does not: {old}");
+    if form != Output::Json {
+        return Ok(write!(out, "{}", wrapped(&text, "    "))?);
+    }
+
+    terminal::warn(&text);
+    let mut all = json!({ "alerts": 0, "sources": [], "changed": [], "settings": {}, "pagers": pagers });
+    all["notCompared"] = json!([text]);
+    Ok(writeln!(out, "{all}")?)
 }
 
 impl Findings {
+    fn alerts(&self) -> BTreeSet<Labels> {
+        self.sources.iter().flat_map(|source| source.alerts.iter().cloned()).collect()
+    }
+
+    fn print(
+        &self,
+        args: &DiffArgs,
+        comparison: &Comparison<'_>,
+        form: Output,
+        out: &mut dyn Write,
+    ) -> Result<(), CtlError> {
+        match form {
+            Output::Json => return Ok(writeln!(out, "{}", self.json(comparison))?),
+            Output::Simple => write!(out, "{}", self.effects.folded())?,
+            Output::Extended => write!(out, "{}", self.effects.listed())?,
+        }
+
+        if args.pager.is_some() || args.fail_on.contains(&Weight::Pager) {
+            let names = Vec::from_iter(comparison.pagers.names()).join(", ");
+            let names = if names.is_empty() { "none is known; name yours with --pager" } else { &names };
+            write!(out, "{}", wrapped(&format!("Pagers: {names}"), "    "))?;
+        }
+
+        let settings = changed_settings(comparison.destinations);
+        Ok(write!(out, "{}", summary(&self.effects, &settings, &self.sources))?)
+    }
+
+    fn json(&self, comparison: &Comparison<'_>) -> Value {
+        let alerts = self.alerts();
+        let changed: Value =
+            alerts.iter().filter_map(|alert| changed(comparison.configs, alert, &self.effects)).collect();
+        let sources: Value =
+            self.sources.iter().map(|it| json!({ "origin": it.origin, "alerts": it.alerts.len() })).collect();
+
+        json!({
+            "alerts": alerts.len(),
+            "sources": sources,
+            "changed": changed,
+            "settings": changed_settings(comparison.destinations),
+            "pagers": comparison.pagers.names(),
+            "notCompared": self.doubts,
+        })
+    }
+
     /// Adds alerts that fire together, and so may inhibit each other.
     fn add_given(&mut self, comparison: &Comparison<'_>, origin: String, alerts: Vec<Labels>) {
         comparison.add_inhibition(&mut self.effects, &alerts, &[]);
@@ -184,7 +228,7 @@ impl Findings {
     }
 
     fn add_derived(&mut self, comparison: &Comparison<'_>) {
-        let mut derived = Derived::of(comparison.configs, comparison.pagers, comparison.delay_max);
+        let mut derived = Derived::of(comparison);
         for (target, source) in derived.pairs {
             comparison.add_inhibition(&mut self.effects, slice::from_ref(&target), &[source]);
             derived.alerts.insert(target);
@@ -206,12 +250,13 @@ impl Findings {
 fn verdict(args: &DiffArgs, effects: &Effects, doubt: Option<&str>) -> Result<(), CtlError> {
     let failing = effects.failing().count();
     if args.exit_code && failing > 0 {
-        return Err(CtlError::GoElsewhere(failing));
+        let elsewhere = effects.failing().filter(|alert| effects.goes_elsewhere(alert)).count();
+        return Err(if elsewhere > 0 { CtlError::GoElsewhere(elsewhere) } else { CtlError::ComeLater(failing) });
     }
 
     let chosen = effects.count(&args.fail_on);
     if chosen > 0 {
-        return Err(CtlError::Text(format!("{chosen} alert(s) have a change that --fail-on names")));
+        return Err(CtlError::FailOn(chosen));
     }
 
     let Some(doubt) = doubt else { return Ok(()) };
@@ -242,6 +287,23 @@ fn of_alerts_file(path: &Path) -> Result<Vec<Labels>, CtlError> {
     Ok(entries.iter().map(|(Entry::Alert { labels } | Entry::Labels(labels))| parse::labels(labels)).collect())
 }
 
+/// For each receiver, the keys that differ in destinations that both configurations have.
+fn changed_settings<'c>(destinations: &Destinations<'c>) -> BTreeMap<&'c str, BTreeSet<String>> {
+    let mut changed: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
+    for [old, new] in &destinations.all {
+        let Some(old) = old.first() else { continue };
+        for new in new {
+            for key in settings::changed(&old.keys, &new.keys) {
+                changed
+                    .entry(new.receiver)
+                    .or_default()
+                    .insert(format!("{}.{key}", settings::path_of(new.integration)));
+            }
+        }
+    }
+    changed
+}
+
 /// The changed settings, and what was compared.
 fn summary(effects: &Effects, settings: &BTreeMap<&str, BTreeSet<String>>, sources: &[Source]) -> String {
     let mut equal: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
@@ -252,7 +314,7 @@ fn summary(effects: &Effects, settings: &BTreeMap<&str, BTreeSet<String>>, sourc
         equal.iter().map(|(keys, names)| format!("Other settings of {}: {keys}", some_of(names))).collect();
 
     for Source { origin, alerts } in sources {
-        let elsewhere = alerts.iter().filter(|alert| effects.fails(alert)).count();
+        let elsewhere = alerts.iter().filter(|alert| effects.goes_elsewhere(alert)).count();
         let all = alerts.len();
         let others = alerts.iter().filter(|alert| effects.0.contains_key(alert)).count() - elsewhere;
         lines.push(format!("Compared the alerts {origin}:"));
@@ -267,21 +329,21 @@ fn summary(effects: &Effects, settings: &BTreeMap<&str, BTreeSet<String>>, sourc
 
 /// The JSON of an alert that is notified differently.
 fn changed(configs: [&Config; 2], alert: &Labels, effects: &Effects) -> Option<Value> {
-    let [old, new] = configs.map(|config| destinations(config, alert));
+    let [old, new] = configs.map(|config| shown_routes(config, alert));
     let own = || effects.0.get(alert).into_iter().flatten();
     let texts = own().map(Effect::text).collect::<BTreeSet<_>>();
     if old == new && texts.is_empty() {
         return None;
     }
 
-    let elsewhere = effects.fails(alert);
+    let elsewhere = effects.goes_elsewhere(alert);
     let worse = own().any(|effect| effect.weight <= Weight::Worse);
     Some(json!({ "labels": alert, "old": old, "new": new, "elsewhere": elsewhere, "worse": worse, "effects": texts }))
 }
 
 /// One receiver of an alert, with grouping and intervals.
 #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
-struct Destination {
+struct ShownRoute {
     receiver: String,
     group_by: String,
     times: String,
@@ -290,14 +352,14 @@ struct Destination {
 }
 
 /// Sorted, since the order of routes does not change what is sent.
-fn destinations(config: &Config, labels: &Labels) -> Vec<Destination> {
-    let mut destinations: Vec<Destination> = targets(&config.route, labels).into_iter().map(destination).collect();
-    destinations.sort();
-    destinations
+fn shown_routes(config: &Config, labels: &Labels) -> Vec<ShownRoute> {
+    let mut routes: Vec<ShownRoute> = targets(&config.route, labels).into_iter().map(shown_route).collect();
+    routes.sort();
+    routes
 }
 
-fn destination(route: &Route) -> Destination {
-    Destination {
+fn shown_route(route: &Route) -> ShownRoute {
+    ShownRoute {
         receiver: route.receiver.to_string(),
         group_by: compare::group_by(route),
         times: [route.group_wait, route.group_interval, route.repeat_interval].map(length).join("/"),

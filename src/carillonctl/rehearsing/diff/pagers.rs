@@ -1,32 +1,111 @@
-//! Which receivers wake somebody.
+//! Which destinations wake somebody.
 
-use crate::{config::Config, go::re2::Anchored};
+use std::collections::BTreeSet;
 
-const SERVICES: [&str; 5] = ["pagerduty", "opsgenie", "victorops", "incidentio", "pushover"];
-/// A webhook or a mail may lead to a pager too, and only its name tells.
-const WORDS: [&str; 7] = ["page", "pages", "pager", "pagerduty", "paging", "oncall", "sms"];
+use crate::{
+    carillonctl::rehearsing::destinations::{Destination, Destinations, Outlet},
+    config::Config,
+    go::re2::Anchored,
+};
 
-/// The receivers of `--pager`; `None`: the usual ones.
-pub struct Pagers(pub Option<Anchored>);
+/// A webhook or a mail may lead to a pager too, and only its receiver's name tells.
+const PAGER_WORDS: [&str; 7] = ["page", "pages", "pager", "pagerduty", "paging", "oncall", "sms"];
+/// Or it leads to a chat, as in `oncall-slack`.
+const CHAT_WORDS: [&str; 9] =
+    ["chat", "channel", "slack", "teams", "msteams", "discord", "telegram", "mattermost", "matrix"];
 
-impl Pagers {
-    /// `configs` are the old and the new file. A receiver that had a pager service and keeps only its chat is no pager
-    /// any more.
-    pub fn has(&self, configs: [&Config; 2], side: usize, name: &str) -> bool {
-        let integrations =
-            |side: usize| configs[side].receiver(name).into_iter().flat_map(|receiver| &receiver.integrations);
-        let has_service = |side| integrations(side).any(|one| SERVICES.contains(&one.kind));
-        let is_named = self.0.as_ref().map_or_else(|| has_usual_name(name), |names| names.is_match(name));
+/// How likely an integration is to wake somebody. Within a receiver, only the likeliest count.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    ChatOrTicket,
+    Mail,
+    Gateway,
+    PagerService,
+}
 
-        if has_service(0) || has_service(side) {
-            has_service(side) && (is_named || self.0.is_none())
-        } else {
-            is_named && integrations(side).next().is_some()
+impl Rank {
+    fn of(kind: &str) -> Self {
+        match kind {
+            "pagerduty" | "opsgenie" | "victorops" | "incidentio" | "pushover" => Rank::PagerService,
+            "webhook" | "sns" => Rank::Gateway,
+            "email" => Rank::Mail,
+            _ => Rank::ChatOrTicket,
         }
     }
 }
 
-fn has_usual_name(name: &str) -> bool {
+pub struct Pagers<'c> {
+    destinations: &'c Destinations<'c>,
+    ids: BTreeSet<usize>,
+}
+
+impl<'c> Pagers<'c> {
+    /// `chosen` is `--pager`. A pager of one file is one in the other too, whatever its name there.
+    pub fn of(destinations: &'c Destinations<'c>, chosen: Option<&Anchored>) -> Self {
+        let configs = destinations.configs;
+        let is_meant = |side: usize, outlet: &Outlet<'_>| match chosen {
+            Some(names) => names.is_match(outlet.receiver),
+            None => looks_like_pager(configs[side], outlet),
+        };
+
+        let mut ids = BTreeSet::new();
+        for (id, destination) in destinations.all.iter().enumerate() {
+            let is_named = (0..2).any(|side| destination[side].iter().any(|outlet| is_meant(side, outlet)));
+            if is_named && !is_mere_copy(configs, destination) {
+                ids.insert(id);
+            }
+        }
+
+        Pagers { destinations, ids }
+    }
+
+    /// The ids of a receiver's destinations that are pagers.
+    pub fn of_receiver(&self, side: usize, receiver: &str) -> BTreeSet<usize> {
+        self.destinations.of_receiver(side, receiver).iter().copied().filter(|id| self.ids.contains(id)).collect()
+    }
+
+    pub fn has(&self, side: usize, receiver: &str) -> bool {
+        self.destinations.of_receiver(side, receiver).iter().any(|id| self.ids.contains(id))
+    }
+
+    /// Their receivers in both files.
+    pub fn names(&self) -> BTreeSet<&'c str> {
+        let outlets = self.ids.iter().flat_map(|id| self.destinations.all[*id].iter().flatten());
+        outlets.map(|outlet| outlet.receiver).collect()
+    }
+}
+
+fn ranks(config: &Config, receiver: &str) -> Vec<Rank> {
+    let integrations = config.receiver(receiver).into_iter().flat_map(|receiver| &receiver.integrations);
+    integrations.map(|integration| Rank::of(integration.kind)).collect()
+}
+
+/// Whether its receiver has or had a likelier pager. A receiver that keeps only its chat is no pager any more.
+fn is_mere_copy(configs: [&Config; 2], [old, new]: &Destination<'_>) -> bool {
+    let is_outranked = |side: usize, outlet: &Outlet<'_>| {
+        ranks(configs[side], outlet.receiver).into_iter().any(|rank| rank > Rank::of(outlet.integration.kind))
+    };
+
+    if old.is_empty() {
+        new.iter().all(|outlet| is_outranked(0, outlet) || is_outranked(1, outlet))
+    } else {
+        old.iter().all(|outlet| is_outranked(0, outlet))
+    }
+}
+
+fn looks_like_pager(config: &Config, outlet: &Outlet<'_>) -> bool {
+    match Rank::of(outlet.integration.kind) {
+        Rank::PagerService => true,
+        Rank::ChatOrTicket => false,
+        Rank::Gateway | Rank::Mail => {
+            let has_chat_beside = ranks(config, outlet.receiver).contains(&Rank::ChatOrTicket);
+            let leads_to_chat = has_word(outlet.receiver, &CHAT_WORDS) && !has_chat_beside;
+            has_word(outlet.receiver, &PAGER_WORDS) && !leads_to_chat
+        }
+    }
+}
+
+fn has_word(name: &str, words: &[&str]) -> bool {
     let name = name.to_ascii_lowercase().replace(['_', ' '], "-").replace("on-call", "oncall");
-    name.split(|letter: char| !letter.is_ascii_alphabetic()).any(|word| WORDS.contains(&word))
+    name.split(|letter: char| !letter.is_ascii_alphabetic()).any(|word| words.contains(&word))
 }

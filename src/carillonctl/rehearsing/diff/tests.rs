@@ -1,3 +1,5 @@
+use serde_json::json;
+
 use crate::carillonctl::testing::{ctl, example};
 
 /// `routing.yml` against itself with one edit, on derived alerts.
@@ -190,5 +192,209 @@ fn a_route_or_rule_for_alerts_that_lack_labels_is_compared() {
             let (text, passes) = ctl("diff --exit-code DIR/old DIR/new", &[("old", &old), ("new", &new)]);
             assert!(!passes && text.contains(said), "{new}\n{text}");
         }
+    }
+}
+
+const RECIPE: &str = "--fail-on=nobody,pager";
+
+fn diff(flags: &str, old: &str, new: &str) -> (String, bool) {
+    assert_ne!(old, new);
+    ctl(&format!("diff {flags} DIR/old DIR/new"), &[("old", old), ("new", new)])
+}
+
+/// The chat gets all alerts. Each of `pages` has the keys of a route for critical ones.
+fn paging(pages: &[&str]) -> String {
+    let routes =
+        pages.iter().map(|keys| format!("{{matchers: [severity=critical], continue: true, receiver: {keys}}}, "));
+    format!(
+        "route: {{receiver: room, routes: [{}{{receiver: room}}]}}\nreceivers:\n\
+         - {{name: room, slack_configs: [{{api_url: 'http://x/', channel: a}}]}}\n\
+         - {{name: duty, pagerduty_configs: [{{routing_key: a}}]}}\n\
+         - {{name: second, pagerduty_configs: [{{routing_key: b}}]}}\n\
+         time_intervals: [{{name: sunday, time_intervals: [{{weekdays: [sunday]}}]}}]",
+        String::from_iter(routes)
+    )
+}
+
+#[test]
+fn the_recipe_fails_if_the_quickest_pager_is_gone_or_late() {
+    let weekdays = "duty, mute_time_intervals: [sunday]";
+    let sundays = "second, active_time_intervals: [sunday]";
+    let cases: [(&[&str], &[&str], &str); 8] = [
+        (&["duty", "second, group_wait: 15m"], &["second, group_wait: 15m"], "loses its pager: duty"),
+        (&["duty", "second, group_wait: 5m"], &["second, group_wait: 5m"], "loses its pager: duty"),
+        (&["duty", "duty, group_wait: 15m"], &["duty, group_wait: 15m"], "quickest pager is notified after 15m"),
+        (&["duty"], &["duty, group_wait: 631s"], "quickest pager is notified after 10m31s, not 30s"),
+        (&["duty"], &["second, group_wait: 1h"], "quickest pager is notified after 1h"),
+        (&["duty"], &["duty, group_interval: 1h"], "reach its quickest pager within 1h"),
+        (&["duty"], &[weekdays], "quickest pager is muted for another 24h"),
+        (&[weekdays, sundays], &[weekdays], "loses its pager: second"),
+    ];
+
+    for (old, new, said) in cases {
+        let (text, passes) = diff(RECIPE, &paging(old), &paging(new));
+        assert!(!passes && text.contains(said), "{old:?} to {new:?}:\n{text}");
+    }
+}
+
+#[test]
+fn the_recipe_passes_if_a_pager_gets_the_alert_in_time() {
+    let cases: [(&[&str], &[&str]); 7] = [
+        (&["duty"], &["duty, group_wait: 630s"]),
+        (&["duty"], &["second, group_wait: 1m"]),
+        (&["duty", "second"], &["second"]),
+        (&["duty", "second, group_wait: 15m"], &["duty"]),
+        (&["duty", "second, group_wait: 15m"], &["second"]),
+        (&["duty"], &["duty, mute_time_intervals: [sunday]", "second, active_time_intervals: [sunday]"]),
+        (&[], &["duty, group_wait: 1h"]),
+    ];
+
+    for (old, new) in cases {
+        let (text, passes) = diff(RECIPE, &paging(old), &paging(new));
+        assert!(passes && text.contains("Pagers: duty, second\n"), "{old:?} to {new:?}:\n{text}");
+    }
+}
+
+#[test]
+fn the_recipe_fails_the_manuals_typo_in_the_shipped_escalation() {
+    let old = example("escalation.yml");
+    let (text, passes) = diff(RECIPE, &old, &old.replacen("=\"critical", "=\"critcal", 1));
+    assert!(!passes && text.starts_with("! loses its pager: on-call\n"), "{text}");
+}
+
+const SLACK: &str = "slack_configs: [{api_url: 'http://x/', channel: a}]";
+const HOOK: &str = "webhook_configs: [{url: 'http://x/'}]";
+
+fn only_receiver(name: &str, lists: &str) -> String {
+    format!("route: {{receiver: {name}}}\nreceivers: [{{name: {name}, {lists}}}]")
+}
+
+#[test]
+fn the_pagers_are_named_and_a_chat_is_one_only_if_it_is_chosen() {
+    let asks = "Pagers: none is known; name yours with --pager";
+
+    for (name, lists, flags, said, wanted) in [
+        ("on-call", HOOK, RECIPE, "Pagers: on-call", true),
+        ("on-call", SLACK, RECIPE, asks, true),
+        ("oncall-slack", HOOK, RECIPE, asks, true),
+        ("duty", HOOK, RECIPE, asks, true),
+        ("duty", SLACK, "--pager=duty", "Pagers: duty", true),
+        ("duty", HOOK, "--pager=dty", "--pager must match", false),
+        ("duty", "", "--pager=duty", "--pager must match", false),
+    ] {
+        let old = only_receiver(name, lists);
+        let (text, passes) = diff(flags, &old, &format!("{old}\n"));
+        assert!(passes == wanted && text.starts_with(said), "{old}\n{text}");
+    }
+}
+
+#[test]
+fn a_pager_may_lose_its_chat_or_its_name_but_not_its_webhook() {
+    let old = only_receiver("on-call", &format!("{HOOK}, {SLACK}"));
+
+    for flags in [RECIPE, "--fail-on=pager --pager=on-call"] {
+        for (name, lists, wanted) in [("on-call", HOOK, true), ("duty", HOOK, true), ("on-call", SLACK, false)] {
+            let (text, passes) = diff(flags, &old, &only_receiver(name, lists));
+            assert_eq!(passes, wanted, "{flags} {name} {lists}\n{text}");
+        }
+    }
+}
+
+/// Each receiver is `NAME TEAM HOOKS`. A hook is a letter, and as a capital it sends no end.
+fn with_hooks(receivers: &[&str]) -> String {
+    let hook = |letter: char| json!({ "url": format!("http://x/{}", letter.to_lowercase()), "send_resolved": letter.is_lowercase() });
+
+    let mut routes = Vec::new();
+    let mut all = vec![json!({ "name": "nobody" })];
+    for receiver in receivers {
+        let [name, team, hooks] = Vec::from_iter(receiver.split(' '))[..] else { panic!("{receiver}") };
+        routes.push(json!({ "receiver": name, "match_re": { "team": team }, "continue": true }));
+        all.push(json!({ "name": name, "webhook_configs": Vec::from_iter(hooks.chars().map(hook)) }));
+    }
+    json!({ "route": { "receiver": "nobody", "routes": routes }, "receivers": all }).to_string()
+}
+
+#[test]
+fn destinations_count_and_not_their_place_in_the_file() {
+    let one = with_hooks(&["r db|web aB"]);
+    let others: [&[&str]; 5] = [
+        &["r db|web Ba"],
+        &["s db|web Ba"],
+        &["r db|web a", "s db|web B"],
+        &["r db aB", "s web aB"],
+        &["s db aB", "t web Ba"],
+    ];
+
+    for other in others.map(with_hooks) {
+        for (old, new) in [(&one, &other), (&other, &one)] {
+            let (text, passes) = diff("--exit-code", old, new);
+            assert!(passes && !text.contains("Other settings"), "{old}\n{new}\n{text}");
+        }
+    }
+}
+
+#[test]
+fn a_new_place_in_the_file_hides_no_loss() {
+    let cases: [(&[&str], &[&str], &str); 7] = [
+        (&["r db aB"], &["r db B"], "no longer sent to r webhook[0]"),
+        (&["r db aB"], &["r db bA"], "no longer resolved at r webhook[1]"),
+        (&["r db aB"], &["r db a", "s bd B"], "no longer sent to r webhook[1]"),
+        (&["r db aB"], &["r db a", "s db C"], "no longer sent to r webhook[1]"),
+        (&["r db|web a"], &["r db a", "s web A"], "no longer resolved at s webhook[0]"),
+        (&["r db a", "s web b"], &["r db b", "s web a"], "no longer sent to r webhook[0]"),
+        // An address that all receivers have is a dummy.
+        (&["r db|web a", "s ops a"], &["r db a", "s ops a", "t web a"], "no longer sent to r webhook[0]"),
+    ];
+
+    for (old, new, said) in cases {
+        let (text, passes) = diff("--exit-code", &with_hooks(old), &with_hooks(new));
+        assert!(!passes && text.contains(said), "{old:?} to {new:?}:\n{text}");
+    }
+}
+
+#[test]
+fn an_address_with_the_receivers_name_or_a_variable_proves_no_copy() {
+    for path in ["{{ .Receiver }}", "$(PATH)"] {
+        let files = [with_hooks(&["r db|web a"]), with_hooks(&["r db a", "s web a"])];
+        let [old, new] = files.map(|text| text.replace("x/a", &format!("x/{path}")));
+
+        let (text, passes) = diff("--exit-code --config.expand-env", &old, &new);
+        assert!(!passes && text.contains("no longer sent to r webhook[0]"), "{path}:\n{text}");
+    }
+}
+
+#[test]
+fn a_changed_timer_is_worse_but_not_elsewhere() {
+    let old = paging(&["duty"]);
+    let new = paging(&["duty, group_wait: 1h"]);
+
+    let (text, passes) = diff("--exit-code", &old, &new);
+    assert!(text.contains("0 of 2 alert(s) go elsewhere, 1 to the same"), "{text}");
+    assert!(!passes && text.ends_with("1 alert(s) are notified later"), "{text}");
+
+    let (text, _) = diff("-o json", &old, &new);
+    assert!(text.contains(r#""elsewhere":false"#) && text.contains(r#""worse":true"#), "{text}");
+}
+
+#[test]
+fn only_fail_on_passes_a_mended_file_and_says_that_nothing_was_compared() {
+    let good = &*paging(&["duty"]);
+    let broken = &*paging(&["dty"]);
+    let with_variable = &*good.replace("key: a", "key: $(CARILLON_NEVER_SET)");
+
+    for (flags, old, new, wanted) in [
+        (RECIPE, broken, good, true),
+        (RECIPE, "route: [", good, true),
+        ("--fail-on=worse -o json", broken, good, true),
+        (RECIPE, good, broken, false),
+        (RECIPE, "route: [", broken, false),
+        (RECIPE, "", good, false),
+        ("--fail-on=pager --config.expand-env", with_variable, good, false),
+        ("--fail-on=pager --pager=dty", broken, good, false),
+        ("--fail-on=pager --exit-code", broken, good, false),
+        ("-o simple", broken, good, false),
+    ] {
+        let (text, passes) = diff(flags, old, new);
+        assert_eq!((passes, text.contains("Nothing was compared")), (wanted, wanted), "{flags}\n{old}\n{text}");
     }
 }

@@ -1,0 +1,236 @@
+//! Finds the integrations of two files that send to the same place, wherever they stand. `diff` and `replay` compare
+//! what these destinations get.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    path::PathBuf,
+};
+
+use super::{
+    settings::{self, Keys, Values},
+    wording::name_of,
+};
+use crate::{
+    alert::Labels,
+    carillonctl::configuration::routes::targets,
+    config::{Config, Loaded, Route},
+    integrations::IntegrationConfig,
+};
+
+/// These keys say what is sent, not where.
+const CONTENT: [&str; 13] = [
+    "send_resolved",
+    "max_alerts",
+    "title",
+    "title_link",
+    "text",
+    "html",
+    "message",
+    "summary",
+    "description",
+    "color",
+    "headers.Subject",
+    "headers.From",
+    "headers.To",
+];
+
+/// The old and the new routes of one alert to one destination.
+pub type Routes<'c> = [Vec<&'c Route>; 2];
+
+/// One integration of one file.
+pub struct Outlet<'c> {
+    pub receiver: &'c str,
+    pub integration: &'c IntegrationConfig,
+    pub keys: Keys,
+    /// The keys that say where it sends.
+    address: Keys,
+    /// The address has the value of a variable, which in CI is a dummy.
+    has_variable: bool,
+}
+
+impl Outlet<'_> {
+    /// `team slack[0]`.
+    pub fn name(&self) -> String {
+        format!("{} {}", self.receiver, name_of(self.integration))
+    }
+
+    fn is_in_same_list(&self, other: &Self) -> bool {
+        self.receiver == other.receiver && self.integration.kind == other.integration.kind
+    }
+
+    fn has_same_address(&self, other: &Self) -> bool {
+        if self.integration.kind != other.integration.kind || self.address != other.address {
+            return false;
+        }
+
+        let depends_on_name = self.address.values().any(|value| value.contains(".Receiver"));
+        self.receiver == other.receiver || !depends_on_name
+    }
+}
+
+/// The old and the new outlets to one place; at most one of each receiver.
+pub type Destination<'c> = [Vec<Outlet<'c>>; 2];
+
+pub struct Destinations<'c> {
+    /// The old and the new one. An index into such a pair is a side.
+    pub configs: [&'c Config; 2],
+    /// A destination's id is its index.
+    pub all: Vec<Destination<'c>>,
+    by_receiver: [HashMap<&'c str, Vec<usize>>; 2],
+}
+
+impl<'c> Destinations<'c> {
+    pub fn of_files(files: [&'c Loaded; 2], paths: &[PathBuf]) -> Self {
+        let mut pairing = Pairing::of(files, files.map(|file| settings::of_file(file, paths)));
+
+        pairing.pair(|old, new| old.is_in_same_list(new) && old.keys == new.keys);
+        pairing.pair(|old, new| old.is_in_same_list(new) && old.has_same_address(new));
+        pairing.pair(|old, new| old.has_same_address(new) && old.keys == new.keys);
+        pairing.pair(Outlet::has_same_address);
+        // What is left in both lists has a new address, as when a key is replaced.
+        pairing.pair(Outlet::is_in_same_list);
+        pairing.join_copies();
+
+        pairing.finish(files)
+    }
+
+    /// A server's masks make all secrets look equal, so integrations are only paired within their receiver.
+    pub fn as_shown(files: [&'c Loaded; 2]) -> Self {
+        let mut pairing = Pairing::of(files, files.map(settings::as_shown));
+
+        pairing.pair(|old, new| old.is_in_same_list(new) && old.has_same_address(new));
+        pairing.pair(Outlet::is_in_same_list);
+
+        pairing.finish(files)
+    }
+
+    /// The ids of a receiver's destinations.
+    pub fn of_receiver(&self, side: usize, receiver: &str) -> &[usize] {
+        self.by_receiver[side].get(receiver).map(Vec::as_slice).unwrap_or_default()
+    }
+
+    /// The id of an integration's destination.
+    pub fn of_integration(&self, side: usize, receiver: &str, kind: &str, index: usize) -> Option<usize> {
+        let is_wanted = |outlet: &Outlet<'_>| outlet.integration.kind == kind && outlet.integration.index == index;
+        let mut ids = self.of_receiver(side, receiver).iter().copied();
+        ids.find(|id| self.outlet(*id, side, receiver).is_some_and(is_wanted))
+    }
+
+    pub fn outlet(&self, id: usize, side: usize, receiver: &str) -> Option<&Outlet<'c>> {
+        self.all[id][side].iter().find(|outlet| outlet.receiver == receiver)
+    }
+
+    /// The old and the new outlets through which these routes reach a destination.
+    pub fn outlets(&self, id: usize, routes: &Routes<'_>) -> [Vec<&Outlet<'c>>; 2] {
+        [0, 1].map(|side| routes[side].iter().filter_map(|route| self.outlet(id, side, &route.receiver)).collect())
+    }
+
+    /// The alert's routes, by the id of their destination.
+    pub fn reached_by(&self, alert: &Labels) -> BTreeMap<usize, Routes<'c>> {
+        let mut found: BTreeMap<usize, Routes<'c>> = BTreeMap::new();
+        for (side, config) in self.configs.into_iter().enumerate() {
+            for route in targets(&config.route, alert) {
+                for id in self.of_receiver(side, &route.receiver) {
+                    found.entry(*id).or_default()[side].push(route);
+                }
+            }
+        }
+        found
+    }
+
+    /// The name in the new file of a receiver that is gone, if a new receiver has just its destinations.
+    pub fn new_name(&self, old: &str) -> Option<&'c str> {
+        if self.configs[1].receiver(old).is_some() {
+            return None;
+        }
+
+        let ids = self.of_receiver(0, old);
+        let [before, after] = &self.all[*ids.first()?];
+        let ([_], [new]) = (before.as_slice(), after.as_slice()) else { return None };
+
+        let is_new = self.configs[0].receiver(new.receiver).is_none();
+        (is_new && self.of_receiver(1, new.receiver) == ids).then_some(new.receiver)
+    }
+}
+
+struct Pairing<'c> {
+    paired: Vec<Destination<'c>>,
+    /// The old and the new outlets that have no counterpart yet.
+    left: [Vec<Outlet<'c>>; 2],
+}
+
+impl<'c> Pairing<'c> {
+    fn of([old, new]: [&'c Loaded; 2], [old_values, new_values]: [Values; 2]) -> Self {
+        Pairing { paired: Vec::new(), left: [outlets_of(old, old_values), outlets_of(new, new_values)] }
+    }
+
+    /// Gives each old outlet the first new one that `fits`.
+    fn pair(&mut self, fits: impl Fn(&Outlet<'c>, &Outlet<'c>) -> bool) {
+        for old in std::mem::take(&mut self.left[0]) {
+            match self.left[1].iter().position(|new| fits(&old, new)) {
+                Some(at) => self.paired.push([vec![old], vec![self.left[1].remove(at)]]),
+                None => self.left[0].push(old),
+            }
+        }
+    }
+
+    /// Finds the receivers that were copied, or merged into one.
+    fn join_copies(&mut self) {
+        for side in [0, 1] {
+            for outlet in std::mem::take(&mut self.left[side]) {
+                match self.original_of(&outlet, side) {
+                    Some(id) => self.paired[id][side].push(outlet),
+                    None => self.left[side].push(outlet),
+                }
+            }
+        }
+    }
+
+    /// An address that several destinations have, or that comes from a variable, may be a dummy and proves nothing.
+    fn original_of(&self, copy: &Outlet<'c>, side: usize) -> Option<usize> {
+        let has_address = |id: &usize| self.paired[*id][1 - side].iter().any(|other| other.has_same_address(copy));
+        let mut ids = (0..self.paired.len()).filter(has_address);
+        let id = ids.next()?;
+        if copy.has_variable || ids.next().is_some() {
+            return None;
+        }
+
+        let is_second_message = self.paired[id][side].iter().any(|other| other.receiver == copy.receiver);
+        (!is_second_message).then_some(id)
+    }
+
+    fn finish(self, files: [&'c Loaded; 2]) -> Destinations<'c> {
+        let [gone, added] = self.left;
+        let mut all = self.paired;
+        all.extend(gone.into_iter().map(|old| [vec![old], Vec::new()]));
+        all.extend(added.into_iter().map(|new| [Vec::new(), vec![new]]));
+
+        let by_receiver = [0, 1].map(|side| {
+            let mut ids: HashMap<&str, Vec<usize>> = HashMap::new();
+            for (id, destination) in all.iter().enumerate() {
+                for outlet in &destination[side] {
+                    ids.entry(outlet.receiver).or_default().push(id);
+                }
+            }
+            ids
+        });
+
+        Destinations { configs: files.map(|file| &*file.config), all, by_receiver }
+    }
+}
+
+fn outlets_of(file: &Loaded, mut values: Values) -> Vec<Outlet<'_>> {
+    let mut outlets = Vec::new();
+    for receiver in &file.config.receivers {
+        for integration in &receiver.integrations {
+            let keys = values.remove(&(receiver.name.to_string(), settings::path_of(integration))).unwrap_or_default();
+
+            let mut address = keys.clone();
+            address.retain(|key, _| !CONTENT.contains(&key.as_str()));
+            let has_variable = file.expansion.values().any(|value| address.values().any(|own| own == value));
+
+            outlets.push(Outlet { receiver: &receiver.name, integration, keys, address, has_variable });
+        }
+    }
+    outlets
+}
