@@ -1,16 +1,17 @@
-//! Holds `carillonctl diff --exit-code` against rehearsals of the pipeline, for random edits of random configurations.
+//! Holds `carillonctl diff` against rehearsals of the pipeline, for random edits of random configurations. It judges
+//! `--exit-code`, and the manual's recipe for CI.
 //!
-//! `CARILLON_SEEDS` sets their number and `CARILLON_SEED` the first. Alerts start and end on whole hours, as time intervals do, so that a
-//! delay which is allowed cannot turn into a loss.
+//! `CARILLON_SEEDS` sets their number and `CARILLON_SEED` the first. Alerts start and end on whole hours, as time
+//! intervals do, so that a delay which is allowed cannot turn into a loss.
 
-use std::{collections::BTreeMap, ops::ControlFlow, path::Path};
+use std::{collections::BTreeMap, ops::ControlFlow, path::Path, sync::Arc};
 
 use carillon::{
     alert::{Labels, matcher::ParseMode},
-    app::rehearsal::{Event, Firing, Script, rehearse},
+    app::rehearsal::{Event, Firing, Script, rehearse, unmuted},
     base::clock::{Clock, Time},
     carillonctl::{self, Action, CtlError, read_command_line},
-    config::{self, LoadOptions},
+    config::{self, LoadOptions, Loaded, Route},
 };
 use chrono::{Datelike as _, DurationRound as _, TimeDelta};
 use serde_json::{Value, json};
@@ -19,6 +20,11 @@ use crate::{chance::Rng, child};
 
 const NAMES: [&str; 4] = ["alertname", "team", "severity", "env"];
 const HOURS: u64 = 6;
+const DELAY_MAX: TimeDelta = TimeDelta::minutes(10);
+/// One is a pager by its name, and one by its service.
+const PAGERS: [&str; 2] = ["pager", "duty"];
+/// No pager, in spite of its name.
+const CHAT: &str = "on-call-room";
 const ROUTE_KEYS: [&str; 12] = [
     "receiver",
     "matchers",
@@ -82,7 +88,7 @@ impl Maker {
         let day = self.start + TimeDelta::days(self.chance.pick(&[0, 0, 400]));
         let chance = &mut self.chance;
         match key {
-            "receiver" => json!(chance.pick(&["pager", "chat", "mail", "nobody"])),
+            "receiver" => json!(chance.pick(&["pager", CHAT, "duty", "nobody"])),
             "continue" => json!(chance.chance(80)),
             "group_by" if chance.chance(15) => json!(["..."]),
             "group_by" | "equal" => NAMES.into_iter().chain(["instance"]).filter(|_| chance.chance(35)).collect(),
@@ -128,11 +134,18 @@ impl Maker {
 
     fn config(&mut self) -> Value {
         let mut route = self.block(&ROOT_KEYS[..5]);
-        (route["receiver"], route["routes"]) = (json!("chat"), self.value("routes"));
-        let hook = |name| json!({"name": name, "webhook_configs": [{"url": format!("http://127.0.0.1:1/to-{name}")}]});
+        route["receiver"] = json!(CHAT);
+        route["routes"] = self.value("routes");
+
         let intervals =
             ["early", "late"].map(|name| json!({"name": name, "time_intervals": [self.block(&INTERVAL_KEYS)]}));
-        let receivers = [hook("pager"), hook("chat"), hook("mail"), json!({"name": "nobody"})];
+        let channel = |name, ends| json!({"api_url": "http://127.0.0.1:1/", "channel": name, "send_resolved": ends});
+        let receivers = json!([
+            {"name": "pager", "webhook_configs": [{"url": "http://127.0.0.1:1/to-pager"}]},
+            {"name": CHAT, "slack_configs": [channel("one", true), channel("other", false)]},
+            {"name": "duty", "pagerduty_configs": [{"url": "http://127.0.0.1:1/", "routing_key": "key"}]},
+            {"name": "nobody"},
+        ]);
         json!({"route": route, "inhibit_rules": self.value("inhibit_rules"), "time_intervals": intervals, "receivers": receivers})
     }
 
@@ -211,14 +224,54 @@ impl Maker {
     }
 }
 
-fn load(config: &Value) -> Option<config::Loaded> {
+/// Gives each of the chat's channels a receiver of its own, and lets routes without children send to both.
+fn split_chat(config: &mut Value) {
+    fn split(route: &mut Value, inherited: &Value) {
+        let receiver = route.get("receiver").unwrap_or(inherited).clone();
+        let mut children = route["routes"].as_array().cloned().unwrap_or_default();
+        for child in &mut children {
+            split(child, &receiver);
+        }
+
+        // A route with children keeps only what none of them matches, which a further child cannot say.
+        if receiver == CHAT && children.is_empty() {
+            children.extend(["one-half", "other-half"].map(|name| {
+                let mut half = route.clone();
+                half["receiver"] = json!(name);
+                half["continue"] = json!(true);
+                half
+            }));
+        }
+        route["routes"] = json!(children);
+    }
+
+    if config["route"]["routes"].as_array().is_some_and(|routes| !routes.is_empty()) {
+        split(&mut config["route"], &Value::Null);
+    }
+
+    let receivers = config["receivers"].as_array_mut().unwrap();
+    let channels = receivers.iter().find(|receiver| receiver["name"] == CHAT).unwrap()["slack_configs"].clone();
+    receivers.push(json!({"name": "one-half", "slack_configs": [channels[0]]}));
+    receivers.push(json!({"name": "other-half", "slack_configs": [channels[1]]}));
+}
+
+/// Sends every alert to the chat and to an escalation too, which takes nothing from anybody.
+fn with_copies(config: &Value) -> Value {
+    let mut config = config.clone();
+    let routes = config["route"]["routes"].as_array_mut().unwrap();
+    routes.insert(0, json!({"receiver": CHAT, "continue": true}));
+    routes.insert(0, json!({"receiver": "duty", "continue": true, "group_wait": "40m"}));
+    config
+}
+
+fn load(config: &Value) -> Option<Loaded> {
     config::parse(&config.to_string(), Path::new(""), &LoadOptions::default()).ok()
 }
 
 /// When each receiver first hears of each alert.
-fn notified(config: &Value, life: &Script) -> BTreeMap<(Labels, String), Time> {
+fn notified(loaded: &Loaded, life: &Script) -> BTreeMap<(Labels, String), Time> {
     let mut first = BTreeMap::new();
-    let played = rehearse(&load(config).unwrap(), ParseMode::default(), life, |event| {
+    let played = rehearse(loaded, ParseMode::default(), life, |event| {
         if let Event::Sent(sent) = event {
             let sent = sent.notification;
             for alert in sent.alerts.iter().filter(|alert| !alert.resolved_at(sent.now)) {
@@ -230,12 +283,20 @@ fn notified(config: &Value, life: &Script) -> BTreeMap<(Labels, String), Time> {
     played.map(|()| first).unwrap()
 }
 
-/// The longest wait of an alert for this receiver in a group that is open, under the quickest of its routes.
-fn group_interval(route: &config::Route, alert: &Labels, receiver: &str) -> Option<TimeDelta> {
+fn routes_of<'r>(route: &'r Route, alert: &Labels) -> Vec<&'r Route> {
     let matching: Vec<_> = route.routes.iter().filter(|child| child.matchers.matches(alert)).collect();
+    if matching.is_empty() {
+        return vec![route];
+    }
+
     let count = matching.iter().position(|child| !child.continue_).map_or(matching.len(), |last| last + 1);
-    let own = TimeDelta::from_std(route.group_interval).ok().filter(|_| count == 0 && *route.receiver == *receiver);
-    own.or_else(|| matching[..count].iter().filter_map(|child| group_interval(child, alert, receiver)).min())
+    matching[..count].iter().flat_map(|child| routes_of(child, alert)).collect()
+}
+
+/// The longest wait of an alert for this receiver in a group that is open, under the quickest of its routes.
+fn group_interval(route: &Route, alert: &Labels, receiver: &str) -> Option<TimeDelta> {
+    let routes = routes_of(route, alert).into_iter().filter(|route| *route.receiver == *receiver);
+    routes.map(|route| TimeDelta::from_std(route.group_interval).unwrap()).min()
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -246,15 +307,16 @@ enum Harm {
     LostOrLate,
 }
 
-fn harm(old: &Value, new: &Value, life: &Script) -> (Harm, String) {
-    let (after, route) = (notified(new, life), load(old).unwrap().config.route.clone());
+fn harm(old: &Loaded, new: &Loaded, life: &Script) -> (Harm, String) {
+    let after = notified(new, life);
+    let route = &old.config.route;
     let of_alert = |(key, before): ((Labels, String), Time)| {
-        let (hour, allowed) = (before.duration_trunc(TimeDelta::hours(1)).unwrap(), TimeDelta::minutes(10));
+        let hour = before.duration_trunc(TimeDelta::hours(1)).unwrap();
         let start = life.firings.iter().find(|firing| firing.labels == key.0).unwrap().from;
         let opened_its_group = [10, 30, 60, 1200].contains(&(before - start).num_seconds());
         let harm = match after.get(&key) {
-            Some(at) if *at <= before + allowed => Harm::None,
-            Some(at) if !opened_its_group && *at <= hour + group_interval(&route, &key.0, &key.1).unwrap() => {
+            Some(at) if *at <= before + DELAY_MAX => Harm::None,
+            Some(at) if !opened_its_group && *at <= hour + group_interval(route, &key.0, &key.1).unwrap() => {
                 Harm::OtherFlush
             }
             _ => Harm::LostOrLate,
@@ -264,19 +326,102 @@ fn harm(old: &Value, new: &Value, life: &Script) -> (Harm, String) {
     notified(old, life).into_iter().map(of_alert).max().unwrap_or((Harm::None, String::new()))
 }
 
-fn passes(old: &Value, new: &Value) -> bool {
+/// The recipe leaves inhibition to `--fail-on=worse`.
+fn uninhibited(loaded: &Loaded) -> Loaded {
+    let mut loaded = loaded.clone();
+    Arc::make_mut(&mut loaded.config).inhibit_rules.clear();
+    loaded
+}
+
+/// Each alert is notified as if no other fired.
+fn apart(loaded: &Loaded) -> Loaded {
+    fn ungrouped(route: &Route) -> Arc<Route> {
+        let routes = route.routes.iter().map(|child| ungrouped(child)).collect();
+        Arc::new(Route { group_by: Vec::new(), group_by_all: true, routes, ..route.clone() })
+    }
+
+    let mut loaded = uninhibited(loaded);
+    Arc::make_mut(&mut loaded.config).route = ungrouped(&loaded.config.route);
+    loaded
+}
+
+/// When each of [`PAGERS`] first hears of the alert.
+fn pages(notified: &BTreeMap<(Labels, String), Time>, alert: &Labels) -> [Option<Time>; 2] {
+    PAGERS.map(|pager| notified.get(&(alert.clone(), pager.to_owned())).copied())
+}
+
+fn first(pages: [Option<Time>; 2]) -> Option<Time> {
+    pages.into_iter().flatten().min()
+}
+
+/// An alert for which the recipe must fail. Each fires by itself and within one hour, so no luck decides its times.
+fn harm_to_a_lone_alert(files: [&Loaded; 2], life: &Script) -> Option<String> {
+    let mut life = life.clone();
+    for firing in &mut life.firings {
+        firing.until = Some(firing.from + TimeDelta::minutes(30));
+    }
+    let [before, after] = files.map(|file| notified(&apart(file), &life));
+    let [ever_before, ever_after] = files.map(|file| notified(&unmuted(&apart(file)), &life));
+
+    for Firing { labels, from, .. } in &life.firings {
+        let [reached, reaches] = [&before, &ever_after].map(|all| all.keys().any(|(alert, _)| alert == labels));
+        if reached && !reaches {
+            return Some(format!("{labels:?} from {from} reaches nobody"));
+        }
+
+        let [old, new] = [&before, &after].map(|all| pages(all, labels));
+        let Some(quickest) = first(old) else { continue };
+        let is_late = first(new).is_none_or(|at| at > quickest + DELAY_MAX);
+
+        let [ever_old, ever_new] = [&ever_before, &ever_after].map(|all| pages(all, labels));
+        let is_gone = |pager: usize| old[pager] == Some(quickest) && ever_new[pager].is_none();
+        let is_escalation = |pager: usize| [old, ever_old, new].iter().all(|pages| pages[pager] > Some(quickest));
+        let is_left_to_escalation = (0..2).any(|pager| is_gone(pager) && is_escalation(1 - pager));
+
+        if is_late || is_left_to_escalation {
+            return Some(format!("{labels:?} from {from} paged at {old:?}, then at {new:?}"));
+        }
+    }
+    None
+}
+
+/// The same among other alerts. The flush that an alert meets is luck, so the old file's longest timer is allowed.
+fn harm_in_a_group(files: [&Loaded; 2], life: &Script) -> Option<String> {
+    let [before, after] = files.map(|file| notified(&uninhibited(file), life));
+
+    life.firings.iter().find_map(|Firing { labels, from, .. }| {
+        let old = first(pages(&before, labels))?;
+        let new = first(pages(&after, labels));
+
+        let routes = routes_of(&files[0].config.route, labels);
+        let paging = routes.iter().filter(|route| PAGERS.contains(&&*route.receiver));
+        let longest = paging.map(|route| route.group_wait.max(route.group_interval)).max().unwrap();
+        let latest = old.duration_trunc(TimeDelta::hours(1)).unwrap() + longest + DELAY_MAX;
+
+        new.is_none_or(|at| at > latest)
+            .then(|| format!("{labels:?} from {from} paged at {old}, in a group at {new:?}"))
+    })
+}
+
+/// The `--fail-on` of the manual's recipe for CI.
+fn recipe() -> &'static str {
+    let (_, section) = include_str!("../../docs/test-a-configuration.md").split_once("## In CI").unwrap();
+    section.split_whitespace().find(|word| word.starts_with("--fail-on=")).unwrap()
+}
+
+fn passes(flag: &str, old: &Value, new: &Value) -> bool {
     let folder = tempfile::tempdir().unwrap();
     let files = [("old", old), ("new", new)].map(|(name, config)| {
         std::fs::write(folder.path().join(name), config.to_string()).unwrap();
         folder.path().join(name).display().to_string()
     });
-    let line = ["diff", "--exit-code"].map(str::to_owned).into_iter().chain(files);
+    let line = ["diff", flag].map(str::to_owned).into_iter().chain(files);
     let Ok(Action::Run(cli)) = read_command_line(line, || Ok(BTreeMap::new())) else {
         panic!("the command line is wrong")
     };
     match carillonctl::run(*cli, &mut Vec::new()) {
         Ok(()) => true,
-        Err(CtlError::GoElsewhere(_)) => false,
+        Err(CtlError::GoElsewhere(_) | CtlError::ComeLater(_) | CtlError::FailOn(_)) => false,
         Err(other) => panic!("{other}\n{old}\n{new}"),
     }
 }
@@ -285,6 +430,8 @@ fn passes(old: &Value, new: &Value) -> bool {
 struct Verdict {
     harm: Harm,
     has_passed: bool,
+    must_fail_recipe: bool,
+    has_passed_recipe: bool,
     wrong: Vec<String>,
 }
 
@@ -301,23 +448,41 @@ fn verdict_of(seed: u64, start: Time) -> Verdict {
     let mut same = old.clone();
     maker.reword("", &mut same);
 
-    // A new name must neither fail by itself nor hide the other edit.
-    let name = maker.chance.pick(&["pager", "chat", "nobody", "unused"]);
-    let renamed =
-        |config: &Value| -> Value { config.to_string().replace(&format!("{name:?}"), "\"new-name\"").parse().unwrap() };
+    // Another place in the file must neither fail by itself nor hide the other edit.
+    let name = maker.chance.pick(&["pager", CHAT, "nobody", "unused"]);
+    let is_split = maker.chance.chance(30);
+    let moved = |config: &Value| -> Value {
+        let mut config = config.clone();
+        if is_split {
+            split_chat(&mut config);
+        }
+        config.to_string().replace(&format!("{name:?}"), "\"new-name\"").parse().unwrap()
+    };
 
     let mut wrong = Vec::new();
-    let same = renamed(&same);
-    if !passes(&old, &same) {
-        wrong.push(format!("seed {seed}: a false alarm\n{old}\n{same}"));
+    for (flag, harmless) in [("--exit-code", moved(&same)), (recipe(), moved(&with_copies(&same)))] {
+        if !passes(flag, &old, &harmless) {
+            wrong.push(format!("seed {seed}: a false alarm of {flag}\n{old}\n{harmless}"));
+        }
     }
 
-    let (harm, example) = [4, 10, 40].map(|alerts| harm(&old, &new, &maker.life(alerts))).into_iter().max().unwrap();
-    let has_passed = passes(&old, &renamed(&new));
+    let files = [&load(&old).unwrap(), &load(&new).unwrap()];
+    let lives = [4, 10, 40].map(|alerts| maker.life(alerts));
+    let new = moved(&new);
+
+    let (harm, example) = lives.iter().map(|life| harm(files[0], files[1], life)).max().unwrap();
+    let has_passed = passes("--exit-code", &old, &new);
     if has_passed && harm == Harm::LostOrLate {
         wrong.push(format!("seed {seed}: missed {example}\n{old}\n{new}"));
     }
-    Verdict { harm, has_passed, wrong }
+
+    let lost_page = harm_to_a_lone_alert(files, &lives[2]).or_else(|| harm_in_a_group(files, &lives[2]));
+    let has_passed_recipe = passes(recipe(), &old, &new);
+    if has_passed_recipe && let Some(example) = &lost_page {
+        wrong.push(format!("seed {seed}: the recipe missed {example}\n{old}\n{new}"));
+    }
+
+    Verdict { harm, has_passed, must_fail_recipe: lost_page.is_some(), has_passed_recipe, wrong }
 }
 
 #[test]
@@ -327,14 +492,19 @@ fn diff_fails_for_every_harmful_edit_and_passes_every_rewording() {
     let first = number("CARILLON_SEED", 0);
     let seeds = first..first + number("CARILLON_SEEDS", 6);
 
+    let result = |has_passed| if has_passed { "passed" } else { "failed" };
     let mut counts = BTreeMap::new();
+    let mut recipe_counts = BTreeMap::new();
     let mut wrong = Vec::new();
     for verdict in child::on_all_processors(seeds.collect(), |seed| verdict_of(seed, start)) {
-        *counts.entry((verdict.harm, if verdict.has_passed { "passed" } else { "failed" })).or_insert(0) += 1;
+        *counts.entry((verdict.harm, result(verdict.has_passed))).or_insert(0) += 1;
+        let harm = if verdict.must_fail_recipe { Harm::LostOrLate } else { Harm::None };
+        *recipe_counts.entry((harm, result(verdict.has_passed_recipe))).or_insert(0) += 1;
         wrong.extend(verdict.wrong);
     }
 
-    println!("{counts:?}");
+    println!("--exit-code: {counts:?}\n{}: {recipe_counts:?}", recipe());
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     assert!(counts.contains_key(&(Harm::LostOrLate, "failed")));
+    assert!(recipe_counts.contains_key(&(Harm::LostOrLate, "failed")));
 }
