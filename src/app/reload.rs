@@ -182,6 +182,7 @@ impl Planner {
     #[allow(clippy::cast_precision_loss, reason = "48 bits and milliseconds fit")]
     fn note_success(&self, loaded: &Loaded) {
         self.metrics.config_hash.set(loaded.hash as f64);
+        self.metrics.config_ignored_parts.set(i64::try_from(loaded.ignored_parts.len()).unwrap_or(i64::MAX));
         self.metrics.config_last_reload_successful.set(1);
         let now = self.clock.now().timestamp_millis() as f64 / 1e3;
         self.metrics.config_last_reload_success_timestamp_seconds.set(now);

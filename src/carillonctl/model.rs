@@ -125,6 +125,9 @@ pub struct StatusConfig {
     /// Ids of the routes that group by nothing, which `original` does not show. Only from Carillon.
     #[serde(default, rename = "ungroupedRoutes")]
     pub ungrouped_routes: Vec<String>,
+    /// What its files have to no effect. Only from Carillon.
+    #[serde(default, rename = "ignoredParts")]
+    pub ignored_parts: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]

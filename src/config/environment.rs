@@ -30,6 +30,12 @@ const PART_BYTES_MIN: usize = 4;
 #[allow(clippy::expect_used, reason = "a constant")]
 static VARIABLE: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\$\(([A-Za-z0-9_]+)\)").expect("valid"));
 
+/// Whether the text is YAML, and names a variable that is not set.
+#[must_use]
+pub fn lacks_variable(text: &str, environment: Environment) -> bool {
+    Tree::parse(text).is_ok_and(|mut tree| Expansion::default().apply(&mut tree, environment).is_err())
+}
+
 /// The values that seem to name an environment variable which is not expanded, each with a warning. Only names in
 /// capitals count, because messages may quote shell commands and the variables of dashboards.
 pub fn unexpanded(places: &[Place], is_expanding: bool) -> impl Iterator<Item = (&Place, &'static str)> {
@@ -109,8 +115,8 @@ impl Expansion {
         self.scalars.is_empty()
     }
 
-    /// The values, for the hash of the configuration.
-    pub(super) fn values(&self) -> impl Iterator<Item = &str> {
+    /// The values of the file that have a variable, expanded.
+    pub fn values(&self) -> impl Iterator<Item = &str> {
         self.scalars.iter().map(|(expanded, _)| expanded.as_str())
     }
 

@@ -8,6 +8,7 @@ use super::{
     places::{Place, line_of, places},
     read, refuse_faults,
     schema::top::{File, Global, Receiver},
+    unread_document,
 };
 use crate::go::{
     text::quote,
@@ -121,8 +122,25 @@ impl<'p> ExtraFile<'p> {
             .map(|(_, value)| *value)
     }
 
-    /// Appends the integrations to the main file's receivers. A receiver that it lacks gets a warning and no error, so
-    /// that whoever writes the main file can still change it.
+    /// The integrations whose receiver the main file lacks, and a second document. These are no errors, so that whoever
+    /// writes the main file can still change it.
+    pub fn ignored_parts(&self, main: &File, own: &[Receiver]) -> Vec<String> {
+        let mut parts = Vec::new();
+        for receiver in own.iter().filter(|receiver| !receiver.integrations.is_zero()) {
+            if main.receivers.iter().all(|known| known.name != receiver.name) {
+                parts.push(format!("{}, so these integrations get nothing", self.lacking(receiver)));
+            }
+        }
+
+        parts.extend(unread_document(self.path, &self.text));
+        parts
+    }
+
+    fn lacking(&self, receiver: &Receiver) -> String {
+        format!("{}: the main file has no receiver {}", self.path.display(), quote(&receiver.name))
+    }
+
+    /// Appends the integrations to the main file's receivers. Returns the warnings beside [`Self::ignored_parts`].
     pub fn add_receivers(&self, main: &mut File, own: Vec<Receiver>, is_expanding: bool) -> Vec<String> {
         let path = self.path.display();
         let unexpanded = environment::unexpanded(&self.places, is_expanding);
@@ -132,10 +150,8 @@ impl<'p> ExtraFile<'p> {
         for receiver in own {
             match main.receivers.iter_mut().find(|known| known.name == receiver.name) {
                 Some(known) => known.integrations.append(receiver.integrations),
-                None => warnings.push(format!(
-                    "{path}: the main file has no receiver {}, so these integrations get nothing",
-                    quote(&receiver.name)
-                )),
+                None if receiver.integrations.is_zero() => warnings.push(self.lacking(&receiver)),
+                None => {}
             }
         }
 
@@ -193,6 +209,24 @@ mod tests {
         assert!(commented.content_hash == loaded.content_hash && changed.content_hash != loaded.content_hash);
         assert_ne!(changed.hash, loaded.hash);
         assert_eq!(load("# nothing yet\n").unwrap().config.receivers[0].integrations.len(), 1);
+    }
+
+    #[test]
+    fn lost_integrations_and_a_second_document_load_and_are_named() {
+        let good = "---\nreceivers: [{name: r, webhook_configs: [{url: 'http://y/'}]}]\n";
+        for (extra, said) in [
+            (good.replace("name: r", "name: s"), "extra.yml: the main file has no receiver \"s\""),
+            (good.repeat(2), "extra.yml:3: a second document"),
+            (format!("---\n{good}"), "extra.yml:2: a second document"),
+        ] {
+            let loaded = load(&extra).unwrap();
+            assert!(matches!(&loaded.ignored_parts[..], [part] if part.contains(said)), "{:?}", loaded.ignored_parts);
+            assert_eq!(loaded.warnings, loaded.ignored_parts);
+        }
+
+        for extra in [good, "receivers: [{name: s}]"] {
+            assert_eq!(load(extra).unwrap().ignored_parts, Vec::<String>::new());
+        }
     }
 
     #[test]

@@ -13,6 +13,7 @@ mod absent;
 mod content;
 mod convert;
 mod deprecations;
+pub mod documents;
 pub mod environment;
 mod extra;
 #[cfg(test)]
@@ -83,6 +84,8 @@ pub struct Loaded {
     pub content_hash: u64,
     /// For the log: what was accepted but is likely meant otherwise.
     pub warnings: Vec<String>,
+    /// What loads and has no effect, so that notifications may be missing. [`load`] warns of each too.
+    pub ignored_parts: Vec<String>,
     /// For the log: files of secrets and certificates that cannot be read now.
     pub absent_files: Vec<String>,
     pub expansion: Arc<Expansion>,
@@ -134,7 +137,15 @@ pub fn load(path: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {
     loaded.absent_files.extend(absent_file_lines(&places, dir));
     let unexpanded = environment::unexpanded(&places, options.environment.is_some());
     loaded.warnings.extend(unexpanded.map(|(place, what)| format!("line {}: {}: {what}", place.line, place.path)));
+
+    let unread = unread_document(path, &text);
+    loaded.warnings.extend(unread.clone());
+    loaded.ignored_parts.extend(unread);
     Ok(loaded)
+}
+
+fn unread_document(path: &Path, text: &str) -> Option<String> {
+    documents::first_unread(text).map(|line| format!("{}:{line}: {}", path.display(), documents::UNREAD))
 }
 
 fn absent_file_lines(places: &[places::Place], dir: &Path) -> Vec<String> {
@@ -263,6 +274,9 @@ fn decode(
     refuse_faults(&mut decoder, others)?;
 
     let refused_by_alertmanager = way_back::refused_by_alertmanager(&file);
+    let ignored_parts = extra.map(|extra| extra.ignored_parts(&file, &added)).unwrap_or_default();
+    decoder.warnings.extend_from_slice(&ignored_parts);
+
     if let Some(extra) = extra
         && let Some(global) = &mut file.global
     {
@@ -284,6 +298,7 @@ fn decode(
         refused_by_alertmanager,
         content_hash,
         warnings: decoder.warnings.iter().map(|warning| expansion.hide(warning)).collect(),
+        ignored_parts: ignored_parts.iter().map(|part| expansion.hide(part)).collect(),
         absent_files: extra.map(|extra| extra.absent_files(dir)).unwrap_or_default(),
         expansion: Arc::clone(expansion),
     })

@@ -11,10 +11,9 @@ use super::note::{Kind, Note};
 use crate::{
     carillonctl::{context::Context, error::CtlError, server::Server, terminal},
     config::{
-        self, ConfigError, LoadOptions, Loaded, Route, environment,
+        self, ConfigError, LoadOptions, Loaded, Route, documents, environment,
         places::{Place, line_of, places},
     },
-    go::yaml,
     template::Templates,
 };
 
@@ -61,10 +60,10 @@ pub fn unread(text: &str, places: &[Place], context: &Context) -> Vec<Note> {
         ..Note::default()
     });
 
-    let second = yaml::documents(text).get(1).map(|(lines_before, _)| Note {
+    let second = documents::first_unread(text).map(|line| Note {
         kind: Some(Kind::Ambiguous),
-        line: u32::try_from(lines_before + 1).ok(),
-        what: "a second document begins here, and the server reads only the first".to_owned(),
+        line: u32::try_from(line).ok(),
+        what: documents::UNREAD.to_owned(),
         ..Note::default()
     });
 

@@ -228,6 +228,10 @@ fn rest(loaded: &Loaded, started_at: Time, build: BuildInfo) -> Vec<u8> {
         out.extend_from_slice(b",\"ungroupedRoutes\":");
         push_array(&mut out, &routes, |out, id| push_string(out, id));
     }
+    if !loaded.ignored_parts.is_empty() {
+        out.extend_from_slice(b",\"ignoredParts\":");
+        push_array(&mut out, &loaded.ignored_parts, |out, part| push_string(out, part));
+    }
 
     out.extend_from_slice(b"},\"uptime\":");
     push_time(&mut out, started_at);

@@ -1,0 +1,39 @@
+//! Finds a YAML document that is not read. As in Alertmanager, only the first one of a file is.
+
+use super::places::places;
+use crate::go::yaml;
+
+pub const UNREAD: &str = "a second document begins here, and the server reads only the first";
+
+/// The line at which the first document begins that has some content and is not read.
+#[must_use]
+pub fn first_unread(text: &str) -> Option<usize> {
+    let documents = yaml::documents(text);
+    let (lines_before, first) = documents.first()?;
+
+    // That list leaves out an empty document, which the parser takes for the first all the same.
+    let follows_empty_one = *lines_before > 0 && places(text).is_empty() && !places(first).is_empty();
+    let unread = if follows_empty_one { documents.first() } else { documents.get(1) };
+    unread.map(|(lines_before, _)| lines_before + 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_later_document_with_content_is_unread() {
+        for (text, line) in [
+            ("", None),
+            ("# note\n---\na: b\n", None),
+            ("# note\n---\n{}\n", None),
+            ("---\na: b\n---\n# note\n", None),
+            ("a: |\n  ---\n  b\n", None),
+            ("---\na: b\n---\nc: d\n", Some(3)),
+            ("a: b\r\n...\r\nc: d\r\n", Some(2)),
+            ("---\n# note\n---\nc: d\n", Some(3)),
+        ] {
+            assert_eq!(first_unread(text), line, "{text}");
+        }
+    }
+}
