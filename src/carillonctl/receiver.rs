@@ -55,6 +55,9 @@ fn print_attempt(attempt: &TestAttempt, paint: Paint, out: &mut dyn Write) -> Re
             let indented: String = message.lines().map(|line| format!("  {line}\n")).collect();
             writeln!(out, "{place}: {}\n{indented}", paint.good("would send"))?;
         }
+        "sent" if !message.is_empty() => {
+            writeln!(out, "{place}: {} after {seconds:.3} s, but not as configured: {message}", paint.warning("sent"))?;
+        }
         "sent" => writeln!(out, "{place}: {} after {seconds:.3} s", paint.good("sent"))?,
         "failed" => writeln!(out, "{place}: {} after {seconds:.3} s: {message}", paint.bad("failed"))?,
         other => writeln!(out, "{place}: {}: {message}", paint.warning(other))?,

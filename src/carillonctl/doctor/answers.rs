@@ -50,6 +50,12 @@ pub struct Node {
     pub reload_failed: bool,
     /// A recent post of alerts was refused for lack of rights.
     pub turns_alerts_away: bool,
+    /// What its configuration files have to no effect.
+    pub ignored_parts: Vec<String>,
+    /// The labels of the integrations whose notifications fail now.
+    pub failing: Vec<String>,
+    /// The labels of the deliveries since its start that were not as configured.
+    pub degraded: Vec<String>,
     /// With `--receiver`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub deliveries: Vec<Delivery>,
@@ -63,6 +69,9 @@ pub struct Delivery {
     /// `webhook[0]`; empty if the test could not be run.
     pub integration: String,
     pub error: Option<String>,
+    /// Why it was delivered, but not as configured.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fault: Option<String>,
 }
 
 /// A node as another one sees it.

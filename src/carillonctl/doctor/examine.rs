@@ -125,6 +125,13 @@ impl Found {
             );
         }
 
+        for part in &node.ignored_parts {
+            self.add(
+                format!("{} ignores a part of its configuration: {part}", named(url, node)),
+                "Notifications may be missing. Mend the files until carillonctl check-config --strict passes, and reload.",
+            );
+        }
+
         if node.reload_failed {
             self.add(
                 format!(
@@ -137,7 +144,7 @@ impl Found {
     }
 
     fn deliveries(&mut self, url: &str, node: &Node) {
-        for Delivery { integration, error } in &node.deliveries {
+        for Delivery { integration, error, .. } in &node.deliveries {
             let Some(error) = error else { continue };
             if integration.is_empty() {
                 self.add(
@@ -336,7 +343,7 @@ impl Found {
     }
 }
 
-fn named<'a>(url: &'a str, node: &'a Node) -> &'a str {
+pub(super) fn named<'a>(url: &'a str, node: &'a Node) -> &'a str {
     if node.name.is_empty() { url } else { &node.name }
 }
 

@@ -5,6 +5,7 @@
 //! and addresses of its peers.
 
 mod answers;
+mod coverage;
 mod examine;
 mod show;
 
@@ -65,7 +66,7 @@ async fn deliver(server: &Server, receiver: &str, node: &str) -> Vec<Delivery> {
         let order = json!({ "labels": { "node": node }, "annotations": { "summary": summary }, "resolved": resolved });
         server.test_receiver(receiver, &order).await.map(|report| report.value.attempts)
     };
-    let not_run = |why: &str| vec![Delivery { integration: String::new(), error: Some(why.to_owned()) }];
+    let not_run = |why: &str| vec![Delivery { integration: String::new(), error: Some(why.to_owned()), fault: None }];
 
     let attempts = match test(false).await {
         Ok(attempts) if attempts.is_empty() => return not_run("the receiver has no integration"),
@@ -73,28 +74,30 @@ async fn deliver(server: &Server, receiver: &str, node: &str) -> Vec<Delivery> {
         Err(error) => return not_run(error.to_string().lines().next().unwrap_or_default()),
     };
     let was_sent = attempts.iter().any(|attempt| attempt.outcome == "sent");
-    let mut errors = BTreeMap::new();
-    note_errors(attempts, &mut errors);
+    let mut deliveries = BTreeMap::new();
+    note_errors(attempts, &mut deliveries);
 
     if was_sent {
         match test(true).await {
-            Ok(attempts) => note_errors(attempts, &mut errors),
+            Ok(attempts) => note_errors(attempts, &mut deliveries),
             Err(error) => return not_run(&format!("the test was sent, but not resolved: {error}")),
         }
     }
 
-    errors.into_iter().map(|(integration, error)| Delivery { integration, error }).collect()
+    deliveries.into_values().collect()
 }
 
-/// Notes for each integration whether its last attempt has failed. An error that is known already stays.
-fn note_errors(attempts: Vec<TestAttempt>, errors: &mut BTreeMap<String, Option<String>>) {
+/// Notes for each integration what went wrong in its last attempt. What is known already stays.
+fn note_errors(attempts: Vec<TestAttempt>, deliveries: &mut BTreeMap<String, Delivery>) {
     let last: BTreeMap<_, _> =
         attempts.into_iter().map(|each| (format!("{}[{}]", each.integration, each.index), each)).collect();
 
     for (integration, attempt) in last {
-        let known = errors.entry(integration).or_default();
-        if known.is_none() && attempt.outcome == "failed" {
-            *known = Some(attempt.message);
+        let known = deliveries.entry(integration.clone()).or_insert(Delivery { integration, error: None, fault: None });
+        if attempt.outcome == "failed" {
+            known.error.get_or_insert(attempt.message);
+        } else if attempt.outcome == "sent" && !attempt.message.is_empty() {
+            known.fault.get_or_insert(attempt.message);
         }
     }
 }
@@ -128,9 +131,18 @@ fn node(status: &super::model::Status, metrics: BTreeMap<String, String>) -> Nod
             .and_then(|at| at.parse().ok())
             .is_some_and(|at| access::turns_alerts_away(at, Clock::system().now().timestamp())),
         reload_failed: metrics.get("alertmanager_config_last_reload_successful").is_some_and(|value| value == "0"),
+        ignored_parts: status.config.ignored_parts.clone(),
+        failing: above_zero(&metrics, "alertmanager_notification_failing_seconds"),
+        degraded: above_zero(&metrics, "alertmanager_notifications_degraded_total"),
         deliveries: Vec::new(),
         members,
     }
+}
+
+/// The labels, in their braces, of a metric's series that are not 0.
+fn above_zero(metrics: &BTreeMap<String, String>, name: &str) -> Vec<String> {
+    let series = metrics.iter().filter(|(_, value)| value.parse().is_ok_and(|value: f64| value > 0.0));
+    series.filter_map(|(series, _)| series.strip_prefix(name)).map(str::to_owned).collect()
 }
 
 /// Writes a number out that Go shows with an exponent.

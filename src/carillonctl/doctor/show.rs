@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::{
     answers::{ALERTMANAGER, Asked, CARILLON, Member, Node},
+    coverage,
     examine::Problem,
 };
 use crate::carillonctl::{
@@ -13,6 +14,8 @@ use crate::carillonctl::{
     table::Table,
     terminal::{Paint, wrapped},
 };
+
+const SCOPE: &str = "This covers the nodes, their connections and their files. Only --receiver tries a delivery.";
 
 pub(super) fn json(asked: &[Asked], problems: &[Problem], out: &mut dyn Write) -> Result<(), CtlError> {
     let nodes: Vec<_> = asked
@@ -22,7 +25,7 @@ pub(super) fn json(asked: &[Asked], problems: &[Problem], out: &mut dyn Write) -
             Err(error) => json!({ "url": asked.url, "error": error.to_string() }),
         })
         .collect();
-    Ok(writeln!(out, "{}", json!({ "nodes": nodes, "problems": problems }))?)
+    Ok(writeln!(out, "{}", json!({ "nodes": nodes, "problems": problems, "warnings": coverage::warnings(asked) }))?)
 }
 
 pub(super) fn text(
@@ -59,13 +62,30 @@ pub(super) fn text(
         write!(out, "\n{}", wrapped(&text, ""))?;
     }
 
-    print_problems(problems, &names, paint, out)
+    let warnings = coverage::warnings(asked);
+    for warning in &warnings {
+        writeln!(out, "\n{}", paint.warning(wrapped(&format!("Warning: {warning}."), "  ").trim_end()))?;
+    }
+
+    if !problems.is_empty() {
+        return print_problems(problems, &names, paint, out);
+    }
+
+    let verdict = if !warnings.is_empty() {
+        "Apart from these warnings, nothing was found.".to_owned()
+    } else if !unasked.is_empty() {
+        "No problem found on the nodes that were asked.".to_owned()
+    } else {
+        paint.good("No problem found.")
+    };
+    Ok(writeln!(out, "\n{SCOPE}\n{verdict}")?)
 }
 
 /// Names the nodes whose test notifications have all arrived.
 fn print_deliveries(nodes: &[&Node], out: &mut dyn Write) -> Result<(), CtlError> {
     for node in nodes {
-        let delivers = !node.deliveries.is_empty() && node.deliveries.iter().all(|each| each.error.is_none());
+        let delivers = !node.deliveries.is_empty()
+            && node.deliveries.iter().all(|each| each.error.is_none() && each.fault.is_none());
         if !delivers {
             continue;
         }
@@ -78,10 +98,6 @@ fn print_deliveries(nodes: &[&Node], out: &mut dyn Write) -> Result<(), CtlError
 }
 
 fn print_problems(problems: &[Problem], names: &Names<'_>, paint: Paint, out: &mut dyn Write) -> Result<(), CtlError> {
-    if problems.is_empty() {
-        return Ok(writeln!(out, "\n{}", paint.good("No problem found."))?);
-    }
-
     writeln!(out, "\n{}", paint.bad(&format!("{} problem(s):", problems.len())))?;
     for Problem { what, advice } in problems {
         let what = wrapped(&format!("- {}.", names.shorten(what)), "  ");
@@ -237,4 +253,40 @@ fn unasked<'a>(nodes: &[&'a Node]) -> Vec<&'a str> {
     let all: BTreeSet<&str> =
         nodes.iter().flat_map(|node| node.members.iter().map(|member| member.name.as_str())).collect();
     all.into_iter().filter(|name| !nodes.iter().any(|node| node.name == *name)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::carillonctl::doctor::answers::Delivery;
+
+    fn printed(node: Node) -> String {
+        let mut out = Vec::new();
+        text(&[Asked { url: "http://a".to_owned(), answer: Ok(node) }], &[], false, Paint::of_output(), &mut out)
+            .unwrap();
+        String::from_utf8(out).unwrap()
+    }
+
+    #[test]
+    fn no_problem_is_found_only_if_all_was_checked_and_deliveries_work() {
+        let good = || Node { name: "a".to_owned(), config_hash: Some("1".to_owned()), ..Node::default() };
+        assert!(printed(good()).contains("No problem found."));
+
+        let peer = Member { name: "b".to_owned(), ..Member::default() };
+        let partly = Delivery { integration: "email[0]".to_owned(), error: None, fault: Some("refused".to_owned()) };
+        for (node, said) in [
+            (Node { config_hash: None, ..good() }, "The metrics of a cannot be read"),
+            (Node { program: ALERTMANAGER, ..good() }, "a is an Alertmanager"),
+            (Node { failing: vec!["email".to_owned()], ..good() }, "Notifications fail on a: email"),
+            (Node { degraded: vec!["email".to_owned()], ..good() }, "as configured: email"),
+            (Node { deliveries: vec![partly], ..good() }, "email[0] was not as configured: refused"),
+            (Node { members: vec![peer], ..good() }, "on the nodes that were asked"),
+        ] {
+            let text = printed(node);
+            assert!(
+                text.contains(said) && !text.contains("No problem found.") && !text.contains("delivers to"),
+                "{text}"
+            );
+        }
+    }
 }

@@ -48,7 +48,7 @@ pub struct TestAttempt {
     /// Counted from 1.
     pub attempt: usize,
     pub outcome: TestOutcome,
-    /// The error, why nothing was sent, or what would be sent.
+    /// The error, why nothing was sent, what was not sent as configured, or what would be sent.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub message: String,
     pub seconds: f64,

@@ -11,7 +11,8 @@ def mail(html="text", **options):
 def counted(integration, words):
     server = Server(f"route: {{receiver: r, group_wait: 1s}}\nreceivers: [{{name: r, {integration}}}]")
     server.send(*[alert("Down", instance=f"host-{number}") for number in range(100)])
-    check(wait_for(lambda: "all delivered" in server.get("/status").text, 20), "the notification is delivered")
+    outcome = "1 not as configured" if words else "all delivered"
+    check(wait_for(lambda: outcome in server.get("/status").text, 20), f"the receiver's row says: {outcome}")
     page = server.get("/status").text
     check(words in page if words else "not as configured" not in page, f"the Status page says: {words}")
     reasons = ["recipient", "template", "plainer", "shortened"]

@@ -3,7 +3,7 @@
 //! The format is Alertmanager's (tests/alertmanager/receivers.md), down to the two spaces before `boundary`, since mail
 //! filters may depend on it. Template and address errors are found here, before connecting.
 
-use std::{borrow::Cow, fmt::Write};
+use std::{borrow::Cow, fmt::Write, sync::Arc};
 
 use chrono::{DateTime, FixedOffset, Offset as _, Utc};
 use sha2::{Digest, Sha256};
@@ -35,6 +35,8 @@ pub(super) struct Message {
     pub text: String,
     /// No part was cut off.
     pub is_whole: bool,
+    /// For the log.
+    pub receiver: Arc<str>,
     /// Those of its notification.
     pub faults: Faults,
 }
@@ -82,7 +84,8 @@ pub(super) fn compose(
     push_parts(&mut text, &parts, &boundary(inputs.random));
 
     let is_whole = parts.iter().all(|part| part.body.is_whole);
-    Ok(Message { from, to, text, is_whole, faults: inputs.notification.faults.clone() })
+    let receiver = Arc::clone(&inputs.notification.receiver);
+    Ok(Message { from, to, text, is_whole, receiver, faults: inputs.notification.faults.clone() })
 }
 
 struct Writer<'a> {
@@ -236,6 +239,7 @@ impl Writer<'_> {
             let fault = "the mail was too large, and names fewer alerts".to_owned();
             if notification.faults.note(Degradation::Shortened, fault) {
                 tracing::warn!(
+                    receiver = &*notification.receiver,
                     integration = "email",
                     limit = room,
                     alerts = notification.alerts.len(),

@@ -445,8 +445,8 @@ impl<'a> Session<'a> {
                 Ok(_) => taken += 1,
                 // One rejected recipient must not block the mail for the others.
                 Err(failure) if matches!(failure.cause, Cause::Reply { code: 500.., .. }) && message.to.len() > 1 => {
-                    tracing::warn!(integration = "email", to = %to.for_smtp(true), err = %failure,
-                        "a recipient is refused: the mail goes to the others");
+                    tracing::warn!(receiver = &*message.receiver, integration = "email", to = %to.for_smtp(true),
+                        err = %failure, "a recipient is refused: the mail goes to the others");
                     message.faults.note(Degradation::Recipient, format!("{} is refused: {failure}", to.for_smtp(true)));
                     refused = Some(failure);
                 }

@@ -1,33 +1,29 @@
 //! The Status page: deliveries by receiver, this node's state, flags and configuration.
 
+mod receivers;
 pub(super) mod send_test;
-
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
 
 use askama::Template;
 use http::StatusCode;
 use prometheus::core::Collector as _;
 
+use self::receivers::Row;
 use super::{
     context::Context,
-    html::{self, Html, Shown, bdi, cut, html, join, number, push_html, tag},
+    html::{self, Html, Shown, bdi, html, join, number, push_html, tag},
     layout::{Layout, Tab},
     response::render,
     shared::search::gaps,
-    snapshot::failing::plain_error,
-    times::{LocalTime, Moment, took},
+    times::{LocalTime, Moment},
 };
 use crate::{
     base::{
         clock::Time,
         metrics::{BuildInfo, Metrics},
     },
-    config::{Config, server_flags::ShownFlag},
+    config::{Loaded, server_flags::ShownFlag},
     history::{
-        account::{Account, Target},
+        account::Account,
         decision_log::{Query, RECENT, Reader},
     },
     integrations::Degradation,
@@ -39,40 +35,23 @@ use crate::{
     web::api::Answer,
 };
 
-/// Half hours in a day.
-const SLOTS: usize = 48;
-
 /// The sources of what the page shows about this node.
 #[derive(Clone, Copy)]
 pub struct NodeInfo<'a> {
     pub build: BuildInfo,
     pub flags: &'a [ShownFlag],
-    /// With secrets masked.
-    pub config_text: &'a str,
+    pub loaded: &'a Loaded,
     pub metrics: &'a Metrics,
     pub alerts: &'a Alerts,
     pub silences: &'a Silences,
     pub dispatcher: &'a Dispatcher,
 }
 
-struct Row {
-    receiver: String,
-    /// The receiver's first row has its anchor and its test button.
-    is_first: bool,
-    integration: Html,
-    outcome: Html,
-    spark: Html,
-    sent: String,
-    slowest: String,
-    last: Html,
-    /// Failing ones first, then those that send most.
-    order: (bool, std::cmp::Reverse<usize>, String),
-}
-
 #[derive(Template)]
 #[template(path = "status.html")]
 struct StatusPage {
     layout: Layout,
+    ignored_parts: Vec<String>,
     rows: Vec<Row>,
     may_test: bool,
     /// Name, labels and state.
@@ -92,41 +71,18 @@ struct HeldEnds {
     peers: Html,
 }
 
-#[derive(Template)]
-#[template(path = "spark.html")]
-struct Spark {
-    /// The left edge and the height of each bar.
-    bars: Vec<(usize, usize)>,
-    points: String,
-}
-
-/// What one integration did.
-struct Attempts {
-    sent: [usize; SLOTS],
-    failed: [usize; SLOTS],
-    took: Vec<std::time::Duration>,
-    /// The newest attempt.
-    last: Option<(Time, Option<String>)>,
-}
-
-impl Default for Attempts {
-    fn default() -> Self {
-        Attempts { sent: [0; SLOTS], failed: [0; SLOTS], took: Vec::new(), last: None }
-    }
-}
-
 pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_test: bool) -> Answer {
     let request = cx.request;
     let now = request.time.now;
     let account = Account::read(decisions, &Query { since: Some(now - RECENT), ..Query::default() }, now).await;
-    let attempts = attempts(&account, now);
     let gaps = gaps(&request.time, &account);
     let (defaults, flags): (Vec<ShownFlag>, Vec<ShownFlag>) =
         node.flags.iter().cloned().partition(|flag| flag.is_default);
 
     let page = StatusPage {
         layout: cx.layout(Tab::Status, "Status"),
-        rows: rows(cx.config, &attempts, &request.time),
+        ignored_parts: node.loaded.ignored_parts.clone(),
+        rows: receivers::rows(cx, &account, node.dispatcher),
         may_test,
         expected: expected(cx, node.alerts),
         since: if account.from <= now - RECENT {
@@ -137,7 +93,7 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_
         note: (!gaps.is_empty()).then(|| Html::of(html::Prose(&gaps.join(" ")))),
         flags,
         defaults,
-        config: config_lines(node.config_text),
+        config: config_lines(&node.loaded.original),
         facts: node_facts(cx, node),
     };
     render(StatusCode::OK, &page)
@@ -167,7 +123,9 @@ fn configuration(metrics: &Metrics, time: &LocalTime) -> Html {
     let loaded = loaded.filter(|at| at.timestamp() > 0).map(|at| html!(" {}", time.clock(at))).unwrap_or_default();
 
     if metrics.config_last_reload_successful.get() == 1 {
-        html!("{}{}", tag("good", "ok", "loaded"), loaded)
+        let is_whole = metrics.config_ignored_parts.get() == 0;
+        let state = if is_whole { tag("good", "ok", "loaded") } else { tag("crit", "fail", "loaded only in part") };
+        html!("{}{}", state, loaded)
     } else {
         html!(
             "{} the last reload failed; what was loaded{} goes on. The log says why.",
@@ -200,10 +158,6 @@ fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)>
     let time = &request.time;
 
     let counts = node.silences.counts(snapshot.now);
-    let limits: u64 = ["rate", "connections", "body_size", "bodies_size"]
-        .iter()
-        .map(|limit| metrics.http_limit_reached_total.with_label_values(&[limit]).get())
-        .sum();
     let build = node.build;
 
     let held = node.dispatcher.held_ends(snapshot.now).map(|held| {
@@ -243,19 +197,37 @@ fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)>
             ),
         ),
         ("under way", html!("{} notifications being sent", metrics.notifications_in_flight.get())),
-        (
-            "limits",
-            if limits == 0 {
-                html!("none reached")
-            } else {
-                html!("requests were refused {} times; see <code>alertmanager_http_limit_reached_total</code>", limits)
-            },
-        ),
+        ("limits", limits(metrics)),
     ];
 
     facts.extend(held);
     facts.extend(degraded(metrics));
     facts
+}
+
+/// The limits at which this node has refused or dropped requests and alerts.
+fn limits(metrics: &Metrics) -> Html {
+    let families = [
+        metrics.http_limit_reached_total.collect(),
+        metrics.http_concurrency_limit_exceeded_total.collect(),
+        metrics.alerts_limited_total.collect(),
+        metrics.alerts_refused_total.collect(),
+        metrics.alerts_evicted_total.collect(),
+        metrics.dispatcher_aggregation_group_limit_reached_total.collect(),
+    ];
+
+    let mut reached = Vec::new();
+    for family in families.iter().flatten() {
+        let count: f64 = family.get_metric().iter().map(|one| one.get_counter().get_value()).sum();
+        if count > 0.0 {
+            reached.push(html!("<code>{}</code> is {}", Shown(family.name()), count.to_string()));
+        }
+    }
+
+    if reached.is_empty() {
+        return html!("none for requests, alerts or groups reached since the start");
+    }
+    html!("{} {}", tag("warn", "warn", "reached since the start"), join(reached, ", "))
 }
 
 /// The deliveries that count as successes, although somebody got less than was configured.
@@ -278,120 +250,13 @@ fn degraded(metrics: &Metrics) -> Option<(&'static str, Html)> {
     };
 
     let counts = Degradation::ALL.into_iter().filter_map(describe).collect::<Vec<_>>().join(", ");
-    let text = html!("{} {}. The log says why.", tag("warn", "warn", "not as configured"), counts);
+    let text = html!("{} {} since the start. The log says why.", tag("warn", "warn", "not as configured"), counts);
     (!counts.is_empty()).then_some(("deliveries", text))
 }
 
 #[allow(clippy::cast_possible_truncation, reason = "seconds since 1970")]
 fn seconds(timestamp: f64) -> i64 {
     timestamp as i64
-}
-
-type Key = (Arc<str>, String);
-
-/// The half hour that contains `at`. Times outside of the day get the first or the last one.
-fn slot_of(now: Time, at: Time) -> usize {
-    (SLOTS - 1).saturating_sub(usize::try_from((now - at).num_minutes() / 30).unwrap_or(0))
-}
-
-fn attempts(account: &Account, now: Time) -> BTreeMap<Key, Attempts> {
-    let key = |target: &Target| {
-        (target.receiver.clone(), format!("{}[{}]", target.integration.kind, target.integration.index))
-    };
-
-    let mut all: BTreeMap<Key, Attempts> = BTreeMap::new();
-    for notified in &account.notifications {
-        let entry = all.entry(key(&notified.target)).or_default();
-        entry.sent[slot_of(now, notified.at)] += 1;
-        entry.took.extend(notified.took);
-        entry.last = Some((notified.at, None));
-    }
-
-    for failure in &account.failures {
-        let entry = all.entry(key(&failure.target)).or_default();
-        // The attempts are spread over their time.
-        let covered = entry.failed.get_mut(slot_of(now, failure.from)..=slot_of(now, failure.last)).unwrap_or_default();
-        let count = u32::try_from(failure.attempts).unwrap_or(u32::MAX) as usize;
-        let parts = covered.len();
-        for (index, slot) in covered.iter_mut().enumerate() {
-            *slot += (count + index) / parts;
-        }
-
-        if entry.last.as_ref().is_none_or(|(at, _)| failure.last > *at) {
-            entry.last = Some((failure.last, Some(failure.error.to_string())));
-        }
-    }
-    all
-}
-
-/// One for each integration of each receiver, also of those that sent nothing.
-fn rows(config: &Config, attempts: &BTreeMap<Key, Attempts>, time: &LocalTime) -> Vec<Row> {
-    let nothing = Attempts::default();
-    let mut rows = Vec::new();
-    for receiver in &config.receivers {
-        for integration in &receiver.integrations {
-            let name = format!("{}[{}]", integration.kind, integration.index);
-            let attempts = attempts.get(&(receiver.name.clone(), name.clone())).unwrap_or(&nothing);
-            rows.push(row(&receiver.name, &name, attempts, time));
-        }
-    }
-
-    rows.sort_by(|a, b| a.order.cmp(&b.order));
-    let mut seen = BTreeSet::new();
-    for row in &mut rows {
-        row.is_first = seen.insert(row.receiver.clone());
-    }
-    rows
-}
-
-fn row(receiver: &str, name: &str, attempts: &Attempts, time: &LocalTime) -> Row {
-    let sent: usize = attempts.sent.iter().sum();
-    let failed: usize = attempts.failed.iter().sum();
-    let fails = attempts.last.as_ref().is_some_and(|(_, error)| error.is_some());
-    let outcome = match (sent, failed, fails) {
-        (0, 0, _) => html!("<span class=\"dim\">nothing sent</span>"),
-        (_, _, true) => tag("crit", "fail", format!("failing, {} failed", number(failed))),
-        (_, 0, _) => tag("good", "ok", "all delivered"),
-        _ => tag("warn", "half", format!("works, {} failed before", number(failed))),
-    };
-
-    let mut times = attempts.took.clone();
-    times.sort_unstable();
-    let slowest = times.get((times.len() * 95 / 100).min(times.len().saturating_sub(1))).map(|time| took(*time));
-
-    let last = attempts.last.as_ref().map_or_else(Html::default, |(at, error)| {
-        let words =
-            error.as_ref().map_or_else(|| html!("delivered"), |error| Html::of(Shown(&cut(&plain_error(error), 120))));
-        html!("{} {}", time.short(*at), words)
-    });
-
-    Row {
-        receiver: receiver.to_owned(),
-        is_first: false,
-        integration: Html::of(Shown(name)),
-        outcome,
-        spark: spark(attempts),
-        sent: number(sent),
-        slowest: slowest.unwrap_or_default(),
-        last,
-        order: (!fails, std::cmp::Reverse(sent), receiver.to_owned()),
-    }
-}
-
-/// A line for what was sent, bars for what failed.
-fn spark(attempts: &Attempts) -> Html {
-    let most = attempts.sent.iter().chain(&attempts.failed).copied().max().unwrap_or(0);
-    if most == 0 {
-        return Html::default();
-    }
-
-    let height = |n: usize| n * 20 / most;
-    let failed = attempts.failed.iter().enumerate().filter(|(_, n)| **n > 0);
-    let bars = failed.map(|(index, n)| (index * 5, height(*n).max(2))).collect();
-    let points: Vec<String> =
-        attempts.sent.iter().enumerate().map(|(index, n)| format!("{},{}", index * 5 + 2, 22 - height(*n))).collect();
-
-    Html::render(&Spark { bars, points: points.join(" ") })
 }
 
 /// Each line in an element of its own, so that the style sheet can number them.
@@ -404,43 +269,4 @@ fn config_lines(original: &str) -> Html {
         push_html!(out, "<span>{}</span>", join(line.split(MASK).map(Shown), &marked));
     }
     out
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::{
-        history::{
-            account::Collector,
-            decision_log::{Attempt, Decision, Outcome, Slot},
-        },
-        web::ui::testing::{decision, noon},
-    };
-
-    #[test]
-    fn repeated_failures_count_until_their_last_repetition() {
-        let took = std::time::Duration::ZERO;
-        let error = Some("refused".to_owned());
-        let failures = Decision {
-            count: 7,
-            integration: Some(Slot { kind: "email".into(), index: 0 }),
-            attempt: Some(Attempt {
-                number: 11,
-                sent: noon(),
-                took,
-                error: error.clone(),
-                kind: None,
-                handed_over: false,
-            }),
-            ..decision(Outcome::Failed, 70, 2)
-        };
-
-        let mut collector = Collector::new(&Query::default(), noon());
-        collector.add(&failures);
-        let all = attempts(&collector.finish(&[]), noon());
-
-        let attempts = all.values().next().unwrap();
-        assert_eq!(attempts.failed[SLOTS - 4..], [0, 2, 2, 3]);
-        assert_eq!(attempts.last, Some((failures.last, error)));
-    }
 }

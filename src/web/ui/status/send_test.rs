@@ -26,7 +26,7 @@ struct ResultPage {
     attempts: Vec<TestAttempt>,
     is_resolved: bool,
     any_sent: bool,
-    any_failed: bool,
+    is_partial: bool,
 }
 
 /// `tester` is `None` if this user may not send tests.
@@ -53,13 +53,14 @@ pub async fn submit(cx: &Context<'_>, tester: Option<&TestReceiver>) -> Answer {
     let by_integration = report.attempts.chunk_by(|a, b| (a.integration, a.index) == (b.integration, b.index));
     let attempts: Vec<TestAttempt> = by_integration.filter_map(|attempts| attempts.last().cloned()).collect();
     let any = |outcome| attempts.iter().any(|attempt| attempt.outcome == outcome);
+    let has_fault = attempts.iter().any(|attempt| attempt.outcome == TestOutcome::Sent && !attempt.message.is_empty());
 
     let page = ResultPage {
         layout: cx.layout(Tab::Status, "Test notification"),
         receiver: report.receiver,
         is_resolved,
         any_sent: any(TestOutcome::Sent),
-        any_failed: any(TestOutcome::Failed),
+        is_partial: any(TestOutcome::Failed) || has_fault,
         attempts,
     };
     render(StatusCode::OK, &page)

@@ -1,0 +1,42 @@
+//! What keeps the doctor from saying that all is well, although it is no fault of the cluster. Scripts wait for the exit
+//! code between restarts, and a receiver's outage must not stop them, so none of this changes it.
+
+use super::{
+    answers::{ALERTMANAGER, Asked},
+    examine::named,
+};
+
+/// A sentence for each delivery that goes wrong, and for what a node did not tell.
+pub(super) fn warnings(asked: &[Asked]) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for Asked { url, answer } in asked {
+        let Ok(node) = answer else { continue };
+        let name = named(url, node);
+
+        if node.config_hash.is_none() {
+            warnings.push(format!(
+                "The metrics of {name} cannot be read, so its file, disk and deliveries were not checked"
+            ));
+        } else if node.program == ALERTMANAGER {
+            warnings
+                .push(format!("{name} is an Alertmanager, so its connections, disk and deliveries were not checked"));
+        }
+
+        if !node.failing.is_empty() {
+            warnings
+                .push(format!("Notifications fail on {name}: {}. Its Status page says why", node.failing.join(", ")));
+        }
+        if !node.degraded.is_empty() {
+            let which = node.degraded.join(", ");
+            warnings.push(format!("Since its start, {name} has not always delivered as configured: {which}"));
+        }
+
+        for delivery in &node.deliveries {
+            if let Some(fault) = &delivery.fault {
+                warnings
+                    .push(format!("The test from {name} to {} was not as configured: {fault}", delivery.integration));
+            }
+        }
+    }
+    warnings
+}

@@ -1,0 +1,312 @@
+//! The table of receivers on the Status page: what each integration did in the last day, as all nodes recorded it.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use askama::Template;
+
+use crate::{
+    base::clock::Time,
+    history::account::{Account, Gap, Target},
+    pipeline::dispatch::Dispatcher,
+    web::ui::{
+        context::Context,
+        html::{Html, Shown, cut, html, number, tag},
+        snapshot::failing::plain_error,
+        times::{LocalTime, took},
+    },
+};
+
+/// Half hours in a day.
+const SLOTS: usize = 48;
+
+pub struct Row {
+    pub receiver: String,
+    /// The receiver's first row has its anchor and its test button.
+    pub is_first: bool,
+    pub integration: Html,
+    pub outcome: Html,
+    pub spark: Html,
+    pub sent: String,
+    pub slowest: String,
+    pub last: Html,
+    /// Failing ones first, then those that have delivered only in part, then those that send most.
+    order: (bool, bool, std::cmp::Reverse<usize>, String),
+}
+
+#[derive(Template)]
+#[template(path = "spark.html")]
+struct Spark {
+    /// The left edge and the height of each bar.
+    bars: Vec<(usize, usize)>,
+    points: String,
+}
+
+/// What the record can tell.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Record {
+    Whole,
+    /// A node's attempts are missing.
+    Partial,
+    /// A shadow records what it would have sent.
+    OfShadow,
+}
+
+/// What one integration did.
+struct Attempts {
+    sent: [usize; SLOTS],
+    failed: [usize; SLOTS],
+    took: Vec<std::time::Duration>,
+    /// The newest attempt.
+    last: Option<(Time, Option<String>)>,
+    /// The deliveries that were not as configured, oldest first.
+    faults: Vec<(Time, Box<str>)>,
+    /// Firings that were given up.
+    given_up: usize,
+    /// A notification fails on this node now, whatever those of other groups do.
+    is_stuck: bool,
+}
+
+impl Default for Attempts {
+    fn default() -> Self {
+        Attempts {
+            sent: [0; SLOTS],
+            failed: [0; SLOTS],
+            took: Vec::new(),
+            last: None,
+            faults: Vec::new(),
+            given_up: 0,
+            is_stuck: false,
+        }
+    }
+}
+
+impl Attempts {
+    fn fails(&self) -> bool {
+        self.is_stuck || self.last.as_ref().is_some_and(|(_, error)| error.is_some())
+    }
+
+    /// The worst that is known. It is green only if each attempt is on record, and went as configured.
+    fn outcome(&self, record: Record) -> Html {
+        let sent: usize = self.sent.iter().sum();
+        let failed: usize = self.failed.iter().sum();
+
+        if self.fails() {
+            let count = if failed > 0 { format!(", {} failed", number(failed)) } else { String::new() };
+            return tag("crit", "fail", format!("failing{count}"));
+        }
+        if self.given_up > 0 {
+            return tag("warn", "warn", format!("{} never delivered", number(self.given_up)));
+        }
+        if !self.faults.is_empty() {
+            return tag("warn", "warn", format!("{} not as configured", number(self.faults.len())));
+        }
+        if failed > 0 {
+            return tag("warn", "half", format!("{} failed before", number(failed)));
+        }
+
+        // Only its sender knows how long a delivery took, and how it went.
+        let is_known = record == Record::Whole && self.took.len() == sent;
+        let words = match (sent, record) {
+            (0, Record::Partial) => "nothing recorded",
+            (0, _) => "nothing sent",
+            (_, Record::OfShadow) => "would have sent",
+            _ if is_known => return tag("good", "ok", "all delivered"),
+            _ => "failures not known",
+        };
+        html!("<span class=\"dim\">{}</span>", words)
+    }
+
+    /// The newest attempt, and the newest fault.
+    fn last_answer(&self, record: Record, time: &LocalTime) -> Html {
+        let Some((at, error)) = &self.last else { return Html::default() };
+        let words = match error {
+            Some(error) => cut(&plain_error(error), 120),
+            None if record == Record::OfShadow => "not sent by a shadow".to_owned(),
+            None => "delivered".to_owned(),
+        };
+        let last = html!("{} {}", time.short(*at), Shown(&words));
+
+        let Some((fault_at, fault)) = self.faults.last() else { return last };
+        let fault = html!("{} {}", time.short(*fault_at), Shown(&cut(fault, 200)));
+        if fault_at == at { fault } else { html!("{}<br>{}", last, fault) }
+    }
+}
+
+type Key = (Arc<str>, String);
+
+/// The half hour that contains `at`. Times outside of the day get the first or the last one.
+fn slot_of(now: Time, at: Time) -> usize {
+    (SLOTS - 1).saturating_sub(usize::try_from((now - at).num_minutes() / 30).unwrap_or(0))
+}
+
+fn attempts(account: &Account, now: Time) -> BTreeMap<Key, Attempts> {
+    let key = |target: &Target| {
+        (target.receiver.clone(), format!("{}[{}]", target.integration.kind, target.integration.index))
+    };
+
+    let mut all: BTreeMap<Key, Attempts> = BTreeMap::new();
+    for notified in &account.notifications {
+        let entry = all.entry(key(&notified.target)).or_default();
+        entry.sent[slot_of(now, notified.at)] += 1;
+        entry.took.extend(notified.took);
+        entry.last = Some((notified.at, None));
+        entry.faults.extend(notified.fault.clone().map(|fault| (notified.at, fault)));
+    }
+
+    for lost in &account.never_delivered {
+        all.entry(key(&lost.target)).or_default().given_up += 1;
+    }
+
+    for failure in &account.failures {
+        let entry = all.entry(key(&failure.target)).or_default();
+        // The attempts are spread over their time.
+        let covered = entry.failed.get_mut(slot_of(now, failure.from)..=slot_of(now, failure.last)).unwrap_or_default();
+        let count = u32::try_from(failure.attempts).unwrap_or(u32::MAX) as usize;
+        let parts = covered.len();
+        for (index, slot) in covered.iter_mut().enumerate() {
+            *slot += (count + index) / parts;
+        }
+
+        if entry.last.as_ref().is_none_or(|(at, _)| failure.last > *at) {
+            entry.last = Some((failure.last, Some(failure.error.to_string())));
+        }
+    }
+    all
+}
+
+/// One for each integration of each receiver, also of those that sent nothing.
+pub fn rows(cx: &Context<'_>, account: &Account, dispatcher: &Dispatcher) -> Vec<Row> {
+    let time = &cx.request.time;
+    let record = if cx.shadow().is_some() {
+        Record::OfShadow
+    } else if account.gaps.iter().any(|gap| matches!(gap, Gap::Node(..))) {
+        Record::Partial
+    } else {
+        Record::Whole
+    };
+
+    let mut attempts = attempts(account, time.now);
+    for (key, _) in dispatcher.failing_deliveries() {
+        let name = format!("{}[{}]", key.integration, key.index);
+        attempts.entry((key.receiver, name)).or_default().is_stuck = true;
+    }
+
+    let nothing = Attempts::default();
+    let mut rows = Vec::new();
+    for receiver in &cx.config.receivers {
+        for integration in &receiver.integrations {
+            let name = format!("{}[{}]", integration.kind, integration.index);
+            let attempts = attempts.get(&(receiver.name.clone(), name.clone())).unwrap_or(&nothing);
+            rows.push(row(&receiver.name, &name, attempts, record, time));
+        }
+    }
+
+    rows.sort_by(|a, b| a.order.cmp(&b.order));
+    let mut seen = BTreeSet::new();
+    for row in &mut rows {
+        row.is_first = seen.insert(row.receiver.clone());
+    }
+    rows
+}
+
+fn row(receiver: &str, name: &str, attempts: &Attempts, record: Record, time: &LocalTime) -> Row {
+    let sent: usize = attempts.sent.iter().sum();
+    let is_whole = attempts.faults.is_empty() && attempts.given_up == 0;
+
+    let mut times = attempts.took.clone();
+    times.sort_unstable();
+    let slowest = times.get((times.len() * 95 / 100).min(times.len().saturating_sub(1))).map(|time| took(*time));
+
+    Row {
+        receiver: receiver.to_owned(),
+        is_first: false,
+        integration: Html::of(Shown(name)),
+        outcome: attempts.outcome(record),
+        spark: spark(attempts),
+        sent: number(sent),
+        slowest: slowest.unwrap_or_default(),
+        last: attempts.last_answer(record, time),
+        order: (!attempts.fails(), is_whole, std::cmp::Reverse(sent), receiver.to_owned()),
+    }
+}
+
+/// A line for what was sent, bars for what failed.
+fn spark(attempts: &Attempts) -> Html {
+    let most = attempts.sent.iter().chain(&attempts.failed).copied().max().unwrap_or(0);
+    if most == 0 {
+        return Html::default();
+    }
+
+    let height = |n: usize| n * 20 / most;
+    let failed = attempts.failed.iter().enumerate().filter(|(_, n)| **n > 0);
+    let bars = failed.map(|(index, n)| (index * 5, height(*n).max(2))).collect();
+    let points: Vec<String> =
+        attempts.sent.iter().enumerate().map(|(index, n)| format!("{},{}", index * 5 + 2, 22 - height(*n))).collect();
+
+    Html::render(&Spark { bars, points: points.join(" ") })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        history::{
+            account::Collector,
+            decision_log::{Attempt, Decision, Outcome, Query, Slot},
+        },
+        web::ui::testing::{decision, noon},
+    };
+
+    #[test]
+    fn all_is_delivered_only_if_each_attempt_is_known_and_went_as_configured() {
+        let good =
+            || Attempts { sent: [1; SLOTS], took: vec![std::time::Duration::ZERO; SLOTS], ..Attempts::default() };
+
+        for (attempts, record, said) in [
+            (good(), Record::Whole, "all delivered"),
+            (good(), Record::Partial, "failures not known"),
+            (good(), Record::OfShadow, "would have sent"),
+            (Attempts { took: Vec::new(), ..good() }, Record::Whole, "failures not known"),
+            (Attempts { faults: vec![(noon(), "refused".into())], ..good() }, Record::Whole, "1 not as configured"),
+            (Attempts { given_up: 2, ..good() }, Record::Whole, "2 never delivered"),
+            (Attempts { failed: [1; SLOTS], ..good() }, Record::Whole, "48 failed before"),
+            (Attempts { is_stuck: true, ..good() }, Record::Whole, "failing"),
+            (Attempts::default(), Record::Whole, "nothing sent"),
+            (Attempts::default(), Record::Partial, "nothing recorded"),
+        ] {
+            let outcome = attempts.outcome(record).to_string();
+            assert!(outcome.contains(said), "{outcome}");
+            assert_eq!(outcome.contains("good"), said == "all delivered", "{outcome}");
+        }
+    }
+
+    #[test]
+    fn repeated_failures_count_until_their_last_repetition() {
+        let took = std::time::Duration::ZERO;
+        let error = Some("refused".to_owned());
+        let failures = Decision {
+            count: 7,
+            integration: Some(Slot { kind: "email".into(), index: 0 }),
+            attempt: Some(Attempt {
+                number: 11,
+                sent: noon(),
+                took,
+                error: error.clone(),
+                kind: None,
+                handed_over: false,
+            }),
+            ..decision(Outcome::Failed, 70, 2)
+        };
+
+        let mut collector = Collector::new(&Query::default(), noon());
+        collector.add(&failures);
+        let all = attempts(&collector.finish(&[]), noon());
+
+        let attempts = all.values().next().unwrap();
+        assert_eq!(attempts.failed[SLOTS - 4..], [0, 2, 2, 3]);
+        assert_eq!(attempts.last, Some((failures.last, error)));
+    }
+}
