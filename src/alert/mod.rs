@@ -10,6 +10,7 @@ mod merge;
 mod phase;
 mod post;
 mod prefetch;
+pub mod severity;
 pub mod timeinterval;
 
 use std::{

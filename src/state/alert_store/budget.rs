@@ -11,7 +11,7 @@ use std::{
 use xxhash_rust::xxh64::xxh64;
 
 use crate::{
-    alert::{Alert, Entry, Fingerprint, Labels, Posted},
+    alert::{Alert, Entry, Fingerprint, Labels, Posted, severity::Level},
     base::shrink::shrink,
 };
 
@@ -20,8 +20,6 @@ const ALERT_BYTES: usize = 600;
 /// A name with one alert gives way only if it is larger. Otherwise, in a storm of names, each would push out the one
 /// before it, and none would last until its notification.
 const SINGLE_BYTES_MAX: usize = 16 << 10;
-/// The values of `severity` for which the first alert of a name may use the reserve.
-const CRITICAL: [&str; 4] = ["critical", "page", "error", "fatal"];
 
 /// The bytes that an alert counts for.
 pub(super) fn weight(alert: &Alert) -> usize {
@@ -51,7 +49,7 @@ impl Newcomer {
     }
 
     fn of(name: &str, bytes: usize, fires: bool, severity: Option<&str>) -> Self {
-        let is_critical = severity.is_some_and(|value| CRITICAL.iter().any(|known| value.eq_ignore_ascii_case(known)));
+        let is_critical = severity.is_some_and(|value| Level::of(value) == Level::Critical);
         Newcomer { name: NameId::new(0, name), bytes, fires, is_critical }
     }
 }

@@ -503,6 +503,18 @@ mod budget {
     }
 
     #[test]
+    fn the_reserve_is_for_each_word_that_means_critical() {
+        for (severity, refused) in [("P1", 0), ("Emergency", 0), ("P3", 1), ("odd", 1)] {
+            let alerts = small_store();
+            let storm: Vec<_> = (0..500).map(|name| labelled(&[("alertname", name.to_string())], 0)).collect();
+            alerts.put(&storm, at(10));
+
+            let late = labelled(&[("alertname", "down".into()), ("severity", severity.into())], 2000);
+            assert_eq!(alerts.put(&[late], at(11)).refused, refused, "{severity}");
+        }
+    }
+
+    #[test]
     fn in_a_storm_of_names_a_critical_alert_enters_and_stays() {
         let alerts = small_store();
         let storm = |from: usize| {

@@ -7,13 +7,14 @@ use super::{
     address::escaped,
     context::Context,
     cookies::CHOSEN_ZONE_COOKIE,
-    html,
+    html::{self, Icon},
     layout::{Layout, Tab},
     request::PageRequest,
     response::{render, see_other},
+    severities::level_icon,
     times::LocalTime,
 };
-use crate::web::api::Answer;
+use crate::{alert::severity::Level, web::api::Answer};
 
 #[derive(Template)]
 #[template(path = "help.html")]
@@ -21,6 +22,7 @@ struct HelpPage {
     layout: Layout,
     /// The input, if it is not a time zone.
     unknown_zone: Option<String>,
+    levels: [(Icon, Level); 4],
 }
 
 pub fn page(cx: &Context<'_>) -> Answer {
@@ -31,7 +33,8 @@ pub fn page(cx: &Context<'_>) -> Answer {
     }
 
     let layout = cx.layout(Tab::None, "Help");
-    render(StatusCode::OK, &HelpPage { layout, unknown_zone: wanted.map(str::to_owned) })
+    let levels = Level::ALL.map(|level| (level_icon(level), level));
+    render(StatusCode::OK, &HelpPage { layout, levels, unknown_zone: wanted.map(str::to_owned) })
 }
 
 /// Stores the zone in a cookie. An empty name returns to the browser's zone.

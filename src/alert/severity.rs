@@ -1,0 +1,83 @@
+//! What the values of the label `severity` mean. Routes and notifications do not depend on it.
+
+/// The worst sorts first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Level {
+    Critical,
+    Warning,
+    /// An unknown word, or none. It may be serious, so it ranks above what is known to be harmless.
+    Other,
+    Info,
+}
+
+impl Level {
+    /// The worst first.
+    pub const ALL: [Level; 4] = [Level::Critical, Level::Warning, Level::Other, Level::Info];
+
+    /// Ignores case.
+    #[must_use]
+    pub fn of(value: &str) -> Self {
+        let is_value = |word: &&str| value.eq_ignore_ascii_case(word);
+
+        // This runs for each alert, and most have a level's own name.
+        let named = Level::ALL.into_iter().find(|level| value == level.name());
+        named
+            .or_else(|| Level::ALL.into_iter().find(|level| level.words().iter().any(is_value)))
+            .unwrap_or(Level::Other)
+    }
+
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Level::Critical => "critical",
+            Level::Warning => "warning",
+            Level::Other => "other",
+            Level::Info => "info",
+        }
+    }
+
+    /// The values that mean this level, in lower case.
+    #[must_use]
+    #[rustfmt::skip]
+    pub fn words(self) -> &'static [&'static str] {
+        match self {
+            Level::Critical => &[
+                "critical", "crit", "page", "error", "fatal", "emergency", "alert", "disaster", "urgent", "high",
+                "major", "p0", "p1", "s0", "s1", "sev0", "sev1",
+            ],
+            Level::Warning => &[
+                "warning", "warn", "medium", "moderate", "average", "minor", "ticket",
+                "p2", "p3", "s2", "s3", "sev2", "sev3",
+            ],
+            Level::Other => &[],
+            Level::Info => &[
+                "info", "information", "informational", "notice", "low", "debug", "none",
+                "p4", "p5", "s4", "s5", "sev4", "sev5",
+            ],
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn whole_words_count_whatever_their_case() {
+        assert_eq!(["Critical", "EMERGENCY", "high", "P1"].map(Level::of), [Level::Critical; 4]);
+        assert_eq!(["Warning", "P3", "ticket"].map(Level::of), [Level::Warning; 3]);
+        assert_eq!(["", "noncritical", "p10", "严重"].map(Level::of), [Level::Other; 4]);
+        assert_eq!(["INFO", "none", "Low"].map(Level::of), [Level::Info; 3]);
+    }
+
+    #[test]
+    fn each_word_has_one_level_and_the_manual_lists_it() {
+        let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/pages.md")).unwrap();
+
+        for level in [Level::Critical, Level::Warning, Level::Info] {
+            let row = format!("| {} | `{}` |", level.name(), level.words().join("`, `"));
+            assert!(manual.contains(&row), "{row}");
+            assert!(level.words().iter().all(|word| Level::of(word) == level));
+        }
+    }
+}
