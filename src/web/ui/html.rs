@@ -8,7 +8,7 @@ use std::fmt::{self, Display, Write as _};
 
 use askama::{Template, filters::HtmlSafe};
 
-use super::times::Moment;
+use super::{link_end::url_at, times::Moment};
 use crate::{
     alert::matcher::{MatchOp, Matcher},
     go::text::is_printable,
@@ -336,49 +336,59 @@ pub struct Linked<'a>(pub &'a str);
 
 impl Piece for Linked<'_> {
     fn add_to(&self, html: &mut Html) {
-        let mut rest = self.0;
-        while let Some((at, length)) = find_link(rest) {
-            let (before, from) = rest.split_at(at);
-            let (url, after) = from.split_at(length);
-            let text = if before.is_empty() && after.is_empty() { without_scheme(url) } else { url };
+        let link = |url: &str, text: &str| {
+            html!("<a href=\"{}\" rel=\"noopener noreferrer\"><bdi>{}</bdi></a>", url, Shown(text))
+        };
+        if let Some(url) = sole_url(self.0) {
+            return html.push(link(url, without_scheme(url)));
+        }
 
-            html.push(Prose(before));
-            push_html!(html, "<a href=\"{}\" rel=\"noopener noreferrer\"><bdi>{}</bdi></a>", url, Shown(text));
-            rest = after;
+        let mut rest = self.0;
+        while let Some((at, url)) = find_link(rest) {
+            html.push(Prose(&rest[..at]));
+            html.push(link(url, url));
+            rest = &rest[at + url.len()..];
         }
         html.push(Prose(rest));
     }
+}
+
+/// The URL, if the text has nothing else.
+pub fn sole_url(text: &str) -> Option<&str> {
+    let text = text.trim();
+    (is_web_url(text) && !text.contains(' ')).then_some(text)
 }
 
 fn without_scheme(url: &str) -> &str {
     url.split_once("://").map_or(url, |(_, rest)| rest)
 }
 
-/// Where the next URL is, and how long.
-fn find_link(text: &str) -> Option<(usize, usize)> {
-    let mut from = 0;
-    while let Some(found) = text.get(from..)?.find("http") {
-        let at = from + found;
-        let tail = text.get(at..)?;
-        let end =
-            tail.find(|c: char| c.is_whitespace() || matches!(c, '<' | '>' | '"' | '\'' | '`') || !is_printable(c));
-        let url =
-            tail.get(..end.unwrap_or(tail.len()))?.trim_end_matches(['.', ',', ';', ':', '!', '?', ')', ']', '}']);
-
-        if is_web_url(url) {
-            return Some((at, url.len()));
+/// The next URL, and where it begins.
+fn find_link(text: &str) -> Option<(usize, &str)> {
+    let mut read_to = 0;
+    for (at, _) in text.match_indices("http") {
+        let (before, tail) = text.split_at(at);
+        if at < read_to || !has_web_scheme(tail) {
+            continue;
         }
-        from = at + 4;
+
+        let url = url_at(tail, before.chars().next_back());
+        if is_web_url(url) {
+            return Some((at, url));
+        }
+        read_to = at + url.len();
     }
     None
+}
+
+fn has_web_scheme(text: &str) -> bool {
+    text.starts_with("http://") || text.starts_with("https://")
 }
 
 /// Whether it may be the target of a link.
 #[must_use]
 pub fn is_web_url(text: &str) -> bool {
-    (text.starts_with("http://") || text.starts_with("https://"))
-        && text.chars().all(is_printable)
-        && url::Url::parse(text).is_ok_and(|url| url.has_host())
+    has_web_scheme(text) && text.chars().all(is_printable) && url::Url::parse(text).is_ok_and(|url| url.has_host())
 }
 
 /// A decorative icon: id and CSS class.
@@ -548,6 +558,8 @@ pub fn count(n: usize, one: &str, many: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use proptest::{prelude::*, test_runner::RngSeed};
+
     use super::*;
 
     #[test]
@@ -593,6 +605,61 @@ mod tests {
         assert!(
             Html::of(Linked("https://runbooks.example/x")).to_string().ends_with("<bdi>runbooks.example/x</bdi></a>")
         );
+    }
+
+    #[test]
+    fn a_link_has_all_of_its_url_and_nothing_of_the_sentence() {
+        let urls = [
+            "https://x.example/a?from=now-1h",
+            "https://x.example/#/?_g=(time:(from:now-1h,to:now))",
+            "https://x.example/#/?_a=(columns:!(),query:(language:kuery,query:'pod:cart-1'))",
+            r#"https://x.example/explore?left=["now-1h",{"expr":"{a=\"b\"}"}]"#,
+            "http://[::1]:9090/wiki/Ärger_(IT)",
+        ];
+        let sentences = [
+            "URL",
+            "URL\n",
+            "See URL.",
+            "(see URL), or",
+            "[logs](URL)",
+            "'URL'",
+            "\"see URL\".",
+            "`URL`",
+            "<URL>",
+            "<URL|logs>",
+            "<a href=\"URL\">x</a>",
+            "at URL<br>",
+            "见URL，谢谢",
+            r#"{"a":"see URL","b":1}"#,
+        ];
+        let check = |sentence: &str, url: &str| {
+            let html = Html::of(Linked(&sentence.replace("URL", url))).to_string();
+            assert!(html.contains(&format!("<a href=\"{}\" ", Plain(url))), "{url} in {sentence}: {html}");
+        };
+
+        for url in urls {
+            for sentence in sentences {
+                check(sentence, url);
+            }
+        }
+        for query in ["q='a'", "q=~\".*\"", "q=up>0", "q=a|b", "q=o'clock", "q=a)b"] {
+            check("See URL, then.", &format!("https://x.example/?{query}"));
+        }
+        check("URL", "https://x.example/?q=a)!");
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn linking_loses_no_text_and_adds_only_links(text in r#"x(http://a/|http://|[ ()\[\]{}<>|"'`.=aü，]){0,20}"#) {
+            let html = Html::of(Linked(&text));
+            let markup = html.to_string();
+            let links = markup.matches("<a href=\"http://").count();
+
+            prop_assert_eq!(html.text(), text.as_str());
+            prop_assert_eq!(markup.matches(['<', '"']).count(), 8 * links);
+        }
     }
 
     #[test]

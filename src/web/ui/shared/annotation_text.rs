@@ -2,7 +2,7 @@
 
 use crate::{
     alert::Labels,
-    web::ui::html::{Html, Linked, Shown, cut, html, is_web_url},
+    web::ui::html::{Html, Linked, Shown, cut, html, sole_url},
 };
 
 /// Characters of the summary in a closed row.
@@ -19,8 +19,8 @@ pub fn split_annotations(annotations: &Labels) -> (Vec<(&'static str, String)>, 
         let button = LINK_BUTTONS.into_iter().find(|(word, _)| name.to_ascii_lowercase().contains(word));
         let button = button.filter(|(_, text)| links.iter().all(|(used, _)| used != text));
 
-        match button {
-            Some((_, text)) if !value.contains(' ') && is_web_url(value) => links.push((text, value.to_owned())),
+        match button.zip(sole_url(value)) {
+            Some(((_, text), url)) => links.push((text, url.to_owned())),
             _ if value.trim() == summary && !value.contains("://") => {}
             _ => others.push((name, value)),
         }
