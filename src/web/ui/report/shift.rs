@@ -15,7 +15,7 @@ use crate::{
     web::ui::{
         context::Context,
         html::{count, cut, shown_text},
-        shared::{filter::Filter, held, naming::alert_summary, silence_text::note_of},
+        shared::{distinct::Names, filter::Filter, held, silence_text::note_of},
         snapshot::{AlertState, Group, ShownAlert, Snapshot},
     },
 };
@@ -84,12 +84,10 @@ fn firing_alerts(out: &mut String, snapshot: &Snapshot, alerts: &[&ShownAlert], 
         }
     }
 
+    let names = Names::among(&alerts.iter().map(|alert| alert.labels()).collect::<Vec<_>>());
     let named = |alert: &ShownAlert, count: usize| {
-        format!(
-            "{}{}",
-            alert_summary(alert.labels()),
-            if count > 1 { format!(" and {} more", count - 1) } else { String::new() }
-        )
+        let name = names.of(alert.labels());
+        if count > 1 { format!("{name} and {} more", count - 1) } else { name }
     };
     let open_max = open.keys().filter(|(rank, ..)| *rank == 0).count().max(LINES_MAX);
     let taken_max = taken.keys().filter(|((rank, ..), _)| *rank == 0).count().max(LINES_MAX);

@@ -68,12 +68,25 @@ pub fn inhibition_source(labels: &Labels, rule: Option<&InhibitRule>) -> String 
     pairs.iter().fold(alertname, |text, (name, value)| format!("{text} {name}={}", cut(value, 60)))
 }
 
+/// Whether the label usually names the affected thing.
+pub fn is_subject(labels: &Labels, pair: (&str, &str)) -> bool {
+    IDENTIFYING.contains(&pair.0) && !is_technical(labels, pair)
+}
+
 /// An alert's name and one identifying label.
 pub fn alert_summary(labels: &Labels) -> String {
-    let name = labels.get("alertname").unwrap_or("an alert");
-    let pairs = identifying(labels);
+    name_with(labels, leading(&identifying(labels)))
+}
 
+/// The first of these labels, with what it needs to be understood.
+pub fn leading<'p, 'l>(pairs: &'p [(&'l str, &'l str)]) -> &'p [(&'l str, &'l str)] {
     // A mount point says nothing without its host.
     let shown = 1 + usize::from(pairs.first().is_some_and(|(label, _)| *label == "mountpoint"));
-    pairs.iter().take(shown).fold(cut(name, 60), |text, (label, value)| format!("{text} {label}={}", cut(value, 60)))
+    &pairs[..shown.min(pairs.len())]
+}
+
+/// An alert's name, followed by these labels.
+pub fn name_with(labels: &Labels, pairs: &[(&str, &str)]) -> String {
+    let name = labels.get("alertname").unwrap_or("an alert");
+    pairs.iter().fold(cut(name, 60), |text, (label, value)| format!("{text} {label}={}", cut(value, 60)))
 }
