@@ -1,5 +1,5 @@
 
-// The silence editor, and the confirmation after a change. Appended to script.js, whose helpers it uses.
+// The silence editor, an edited chip, and the confirmation after a change. Appended to script.js, whose helpers it uses.
 
 function dropFromAddress(...names) {
   const url = new URL(location.href);
@@ -43,6 +43,7 @@ function offerLastValues(form) {
 function showPreview(preview) {
   const copyInto = (target, source) => $(target).replaceChildren(...$(source, preview).cloneNode(true).childNodes);
   $('#preview').replaceWith(preview);
+  $('#ed').dispatchEvent(new CustomEvent('previewed', { detail: preview.dataset }));
   copyInto('#pn2', '#pn');
   copyInto('#es', '[data-end-short]');
   copyInto('#endsay', '[data-end]');
@@ -111,14 +112,40 @@ function suggestLabels(form) {
   }
 }
 
+// A typed duration and the buttons exclude each other. Emptying the field returns to the last button.
+function keepOneLength(form) {
+  const typed = $('#for');
+  let button = $('[name=d][value=x]');
+  form.addEventListener('input', ({ target }) => {
+    if (target.matches('#ea, [name=d]')) typed.value = '';
+    if (target !== typed) return;
+    button = $('[name=d]:checked') ?? button;
+    button.checked = !typed.value.trim();
+  });
+}
+
 // The end follows the start and the last chosen duration, unless it was typed or came with the form.
 function keepEndCurrent(form) {
   const { sa: start, ea: end } = form.elements;
-  let length = $('[name=d]:checked').dataset, computed = length.ends ? end.defaultValue : null;
+  let length = $('[name=d]:checked')?.dataset ?? {}, computed = $('[name=d][value=x]').checked ? null : end.defaultValue;
+  // Only the server reads a typed duration. Without one, the end from before it comes back.
+  let before = null;
+  form.addEventListener('previewed', ({ detail }) => {
+    if (!$('#for').value.trim() || !detail.endField) return;
+    before ??= { value: end.value, computed, length };
+    end.value = computed = detail.endField;
+    length = {};
+  });
+  form.addEventListener('input', ({ target }) => {
+    if ($('#for').value.trim()) return;
+    if (before && target.matches('#for')) ({ value: end.value, computed, length } = before);
+    before = null;
+  });
   form.addEventListener('input', ({ target }) => {
     if (target === end) computed = null;
     if (end.value !== computed || !target.matches('#sa, [name=d]')) return;
     if (target.dataset.ends) length = target.dataset;
+    if (!length.ends) return;
     // Both fields are in the page's zone, which need not be the browser's, so they are read as UTC.
     const fromStart = Number(length.minutes) && start?.valueAsNumber + length.minutes * 60000;
     end.valueAsNumber = Math.max(fromStart || 0, Date.parse(length.ends + 'Z'));
@@ -129,11 +156,11 @@ function keepEndCurrent(form) {
 // Some scopes load another form, which gets the comment and the duration in its URL.
 function carryInputToScopes(form) {
   form.addEventListener('input', () => {
-    const minutes = Number($('[name=d]:checked').dataset.minutes);
+    const minutes = Number($('[name=d]:checked')?.dataset.minutes);
     for (const scope of $$('.scopes a:not([data-ticks])')) {
       const url = new URL(scope.href);
       url.searchParams.set('comment', form.elements.comment.value);
-      url.searchParams.set('for', minutes ? `${minutes}m` : '');
+      url.searchParams.set('for', minutes ? `${minutes}m` : $('#for').value);
       scope.href = url;
     }
   });
@@ -179,6 +206,7 @@ function setUpEditor(form) {
   reopenInOwnZone(form);
   if ('new' in form.dataset) offerLastValues(form);
   form.addEventListener('input', selectEditedField);
+  keepOneLength(form);
   keepEndCurrent(form);
   carryInputToScopes(form);
   switchScopesInPlace(form);
@@ -191,5 +219,11 @@ function setUpEditor(form) {
 }
 
 if ($('#ed')) setUpEditor($('#ed'));
+// A chip that is edited arrives in the filter's field.
+if (q?.defaultValue) {
+  dropFromAddress('edit');
+  q.focus();
+  q.setSelectionRange(q.value.length, q.value.length);
+}
 // A reload or a copied link shall not repeat the confirmation and its Undo.
 if ($('#done')) dropFromAddress('done', 'id', 'count', 'was');

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use chrono::{TimeDelta, Weekday};
+use chrono::{Datelike as _, TimeDelta, Weekday};
 
 use super::{
+    duration,
     preview::{Preview, Times},
     repeat::{self, Repeat},
     untouched,
@@ -12,7 +13,6 @@ use super::{
 use crate::{
     alert::Fingerprint,
     base::clock::{Time, delta},
-    go::text::parse_prometheus_duration,
     pipeline::dispatch::Dispatcher,
     state::silence::{ACK_PREFIX, Draft, Schedule, Silence, State},
     web::ui::{
@@ -35,7 +35,7 @@ use crate::{
 const LENGTHS: [(&str, &str, i64); 4] =
     [("30m", "30 min", 30), ("1h", "1 h", 60), ("2h", "2 h", 120), ("8h", "8 h", 480)];
 const LENGTH: &str = "2h";
-/// The longest duration that is filled in.
+/// The longest duration that is filled in or typed.
 const SILENCE_MAX: TimeDelta = TimeDelta::days(3650);
 
 /// The fields of the form.
@@ -48,6 +48,8 @@ pub struct Form {
     pub lead: Html,
     /// One of [`LENGTHS`], `morning`, `monday`, or `x` for the time in `ends`.
     pub length: String,
+    /// A duration as it was typed. Unless it is empty, it counts instead of `length`.
+    pub typed: String,
     pub starts: String,
     pub ends: String,
     pub repeat: Repeat,
@@ -86,12 +88,18 @@ impl Form {
             |text: &str| matches!(text, "morning" | "monday") || LENGTHS.iter().any(|known| known.0 == text);
         let annotations = pairs.all("an").zip(pairs.all("av")).map(|(name, value)| (name.to_owned(), value.to_owned()));
 
+        // A form that shows a typed duration has no button selected, so a selected one is the later choice.
+        let shown = pairs.text("shown_for");
+        let is_replaced = pairs.has("d") && shown == pairs.text("for");
+        let unselected = if shown.is_some() { "x" } else { LENGTH };
+
         Form {
             lines: Lines::read(pairs),
             each: selection::fingerprints(pairs.all("each")),
             scopes: Vec::new(),
             lead: Html::default(),
-            length: pairs.text("d").map_or(LENGTH, |text| if is_length(text) { text } else { "x" }).to_owned(),
+            length: pairs.text("d").map_or(unselected, |text| if is_length(text) { text } else { "x" }).to_owned(),
+            typed: if is_replaced { String::new() } else { text("for").trim().to_owned() },
             starts: text("sa"),
             ends: text("ea"),
             repeat: Repeat::parse(&text("repeat")),
@@ -109,6 +117,7 @@ impl Form {
             scopes: Vec::new(),
             lead: Html::default(),
             length: LENGTH.to_owned(),
+            typed: String::new(),
             starts: String::new(),
             ends: request.time.field(request.time.now + TimeDelta::minutes(120)),
             repeat: Repeat::Never,
@@ -118,12 +127,13 @@ impl Form {
             sure: false,
         };
 
-        if let Some(length) = request.query.text("for").and_then(|text| parse_prometheus_duration(text).ok()) {
-            form.set_end(&request.time, request.time.now + delta(length).min(SILENCE_MAX));
-            if let Some((value, ..)) =
-                LENGTHS.iter().find(|(.., minutes)| delta(length) == TimeDelta::minutes(*minutes))
-            {
-                form.length = (*value).to_owned();
+        let wanted = request.query.text("for").unwrap_or_default().trim();
+        if let Some(length) = duration::parse(wanted).map(delta) {
+            form.set_end(&request.time, request.time.now + length.min(SILENCE_MAX));
+            match LENGTHS.iter().find(|(.., minutes)| length == TimeDelta::minutes(*minutes)) {
+                Some((value, ..)) => form.length = (*value).to_owned(),
+                None if length <= SILENCE_MAX => form.typed = wanted.to_owned(),
+                None => {}
             }
         }
         form
@@ -203,6 +213,13 @@ impl Form {
         } else {
             Preview::of_each(cx, dispatcher, self.selected(cx.snapshot), times)
         };
+
+        let time = &cx.request.time;
+        let start = self.start(time, subject.silence()).ok().flatten();
+        match self.end(time, start, subject.silence()) {
+            Ok(end) => preview.end_field = time.field(end),
+            Err(error) => preview.end = html!("<span class=\"crit\">{}</span>", error),
+        }
         preview.blocks.extend(errors);
         preview
     }
@@ -280,14 +297,6 @@ impl Form {
         lengths
     }
 
-    /// Shows the end of the chosen duration in the field for the exact end.
-    pub fn fill_in_end(&mut self, time: &LocalTime, subject: &Subject) {
-        let start = self.start(time, subject.silence()).ok().flatten();
-        if let Ok(end) = self.end(time, start, subject.silence()) {
-            self.ends = time.field(end);
-        }
-    }
-
     /// The form of an existing silence. The query parameter `extend` moves its end.
     pub fn of(request: &PageRequest, silence: &Silence, state: State) -> Self {
         let time = &request.time;
@@ -299,7 +308,7 @@ impl Form {
             ..Form::new(request, Lines::of_matchers(silence.matchers().unwrap_or_default()))
         };
 
-        let extended = request.query.text("extend").and_then(|text| parse_prometheus_duration(text).ok());
+        let extended = request.query.text("extend").and_then(duration::parse);
         match (state, extended) {
             (State::Expired, _) => form.set_end(
                 time,
@@ -323,6 +332,7 @@ impl Form {
 
     fn set_end(&mut self, time: &LocalTime, at: Time) {
         self.length = "x".to_owned();
+        self.typed.clear();
         self.ends = time.field(at);
     }
 
@@ -341,8 +351,12 @@ impl Form {
     }
 
     fn end(&self, time: &LocalTime, start: Option<Time>, subject: Option<&Silence>) -> Result<Time, Html> {
+        let from = start.unwrap_or(time.now).max(time.now);
+        if !self.typed.is_empty() {
+            return self.typed_end(from);
+        }
         if let Some((.., minutes)) = LENGTHS.iter().find(|(value, ..)| *value == self.length) {
-            return Ok(start.unwrap_or(time.now).max(time.now) + TimeDelta::minutes(*minutes));
+            return Ok(from + TimeDelta::minutes(*minutes));
         }
         match self.length.as_str() {
             "morning" => return Ok(time.next(8, None)),
@@ -355,6 +369,18 @@ impl Form {
             return Ok(old.ends_at);
         }
         time.read_field(&self.ends).ok_or_else(|| html!("The end is no time. It is written like 2026-11-22 05:58."))
+    }
+
+    fn typed_end(&self, from: Time) -> Result<Time, Html> {
+        let Some(length) = duration::parse(&self.typed).map(delta) else {
+            let typed = html::cut(&self.typed, 40);
+            return Err(html!("<b>“{}” is no duration.</b> It is written like 45m, 4h, 3d or 2w.", Shown(&typed)));
+        };
+
+        match from.checked_add_signed(length) {
+            Some(end) if length <= SILENCE_MAX && end.year() <= 9999 => Ok(end),
+            _ => Err(html!("<b>The duration is too long.</b> For more than ten years, give an exact end.")),
+        }
     }
 
     /// The times that the silence would get, as far as they are valid, and what is wrong with them.

@@ -2,6 +2,7 @@
 //!
 //! The form works without the script. After an error it is shown again with everything that was typed.
 
+mod duration;
 mod editor_form;
 mod preview;
 mod repeat;
@@ -113,7 +114,9 @@ fn form_page(
     errors.extend(form.lines.errors());
 
     let (title, button) = subject.words();
-    form.fill_in_end(time, subject);
+    if !preview.end_field.is_empty() {
+        form.ends.clone_from(&preview.end_field);
+    }
     if let Some(old) = subject.silence()
         && request.user.name.is_some()
     {

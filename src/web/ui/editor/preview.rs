@@ -6,6 +6,7 @@ use crate::{
     alert::{
         Labels,
         matcher::{MatchOp, Matcher, ParseMode},
+        severity::Level,
     },
     base::clock::Time,
     pipeline::dispatch::Dispatcher,
@@ -16,7 +17,7 @@ use crate::{
         context::Context,
         html::{Breakable, Html, Shown, count, cut, html, join, label, number},
         request::PageRequest,
-        severities::Severity,
+        severities::level_icon,
         shared::{distinct, forecast::Forecast, receivers, silence_text::silence_summary},
         snapshot::{ShownAlert, Snapshot},
     },
@@ -38,6 +39,8 @@ pub struct Preview {
     pub receivers: Html,
     pub end: Html,
     pub end_short: Html,
+    /// The end as its field shows it, for the script.
+    pub end_field: String,
     pub warnings: Vec<Html>,
     /// Errors that prevent saving.
     pub blocks: Vec<Html>,
@@ -131,14 +134,9 @@ impl Preview {
             }
         }
 
-        let kinds = [Severity::Critical, Severity::Warning, Severity::Info, Severity::None(None)];
-        let words = ["critical", "warning", "info", "other"];
-        self.severities = by_rank
-            .iter()
-            .zip(kinds)
-            .zip(words)
-            .filter(|((n, _), _)| **n > 0)
-            .map(|((n, kind), word)| (kind.mark(), format!("{} {word}", number(*n))))
+        let present = Level::ALL.into_iter().zip(by_rank).filter(|(_, n)| *n > 0);
+        self.severities = present
+            .map(|(level, n)| (Html::of(level_icon(level)), format!("{} {}", number(n), level.name())))
             .collect();
 
         let others = |alert: &&&ShownAlert| alert.silenced_by.iter().find(|id| Some(*id) != own).cloned();
