@@ -7,6 +7,7 @@ use serde_json::json;
 use crate::{
     night::{Night, pod_alert, run_cases, time},
     support::pass,
+    tasks::{BACKSPACE, ENTER},
 };
 
 #[test]
@@ -20,6 +21,8 @@ fn silences_do_what_the_pages_say() {
         the_first_page_of_a_browser_uses_its_zone,
         the_end_follows_the_start_unless_somebody_set_it,
         the_matchers_are_on_the_first_screen,
+        the_last_choice_of_a_length_counts,
+        an_edited_chip_narrows_what_is_silenced,
     ]);
 }
 
@@ -111,6 +114,47 @@ fn the_end_follows_the_start_unless_somebody_set_it(night: &Night<'_>) {
     night.go(&format!("/silences/{}/edit", night.silences("pending")[0]["id"].as_str().unwrap()));
     enter("#sa", "2090-01-04T00:00");
     assert_eq!(end(), "2090-01-05T00:00", "stored");
+}
+
+fn the_last_choice_of_a_length_counts(night: &Night<'_>) {
+    let w = night.window;
+    let end = || w.value(&w.see("#ea"));
+    night.go("/silences/new?filter=pod%3Dcart-1");
+    w.type_into("#for", "2w");
+    w.see_text("#es", "14 d");
+    night.click(".durs label", "8 h");
+    w.see_text("#es", "8 h");
+
+    w.type_into("#for", "3");
+    w.see_text("#endsay", "is no duration");
+    w.press("d");
+    w.see_text("#es", "3 d");
+    assert!(w.all("[name=d]:checked").is_empty());
+    night.create_silence();
+    let silence = night.silences("active").remove(0);
+    assert_eq!(((time(&silence["endsAt"]) - time(&silence["startsAt"])).num_seconds() + 30) / 60, 72 * 60);
+
+    night.go(&format!("/silences/{}/edit", silence["id"].as_str().unwrap()));
+    let stored = end();
+    w.type_into("#for", "4h");
+    w.see_text("#es", "4 h");
+    assert!(end() < stored);
+    w.press(&BACKSPACE.repeat(2));
+    w.see_text("#es", "3 d");
+    assert_eq!(end(), stored);
+}
+
+fn an_edited_chip_narrows_what_is_silenced(night: &Night<'_>) {
+    let w = night.window;
+    night.go("/alerts?filter=pod%3Dcart+team!%3Ddata");
+    night.click(".chip .term", "pod=cart");
+    w.see("#q[value][role=combobox]:focus");
+    w.press(&format!("-1{ENTER}"));
+    w.see_text(".chip", "pod=cart-1");
+
+    w.click_on("a.these");
+    night.create_silence();
+    assert_eq!(night.silenced_pods(), ["cart-1"]);
 }
 
 fn the_matchers_are_on_the_first_screen(night: &Night<'_>) {

@@ -10,8 +10,8 @@ use super::{
     csrf::is_own_page,
 };
 
-/// Parameters of the confirmation of an earlier change (see `done`).
-const DROPPED: [&str; 4] = ["done", "id", "count", "was"];
+/// Parameters of the confirmation of an earlier change (see `done`), and the term that was being edited.
+const DROPPED: [&str; 5] = ["done", "id", "count", "was", "edit"];
 
 /// A page and its query.
 #[derive(Clone, Debug)]

@@ -9,7 +9,7 @@ use http::StatusCode;
 use crate::{
     alert::{
         Labels,
-        matcher::{MatchOp, ParseMode, parse_matcher},
+        matcher::{MatchOp, ParseMode},
         value_in,
     },
     web::{
@@ -20,8 +20,8 @@ use crate::{
             list::list_query::ListQuery,
             response::render,
             shared::{
-                filter::{contains, may_have_value, quoted, unfinished_pattern},
-                receivers,
+                filter::{Item, contains, items_of, karma_hint, may_have_value, quoted, unfinished_pattern},
+                receivers, terms,
             },
             snapshot::{ShownAlert, Snapshot},
         },
@@ -62,16 +62,43 @@ pub fn fragment(cx: &Context<'_>) -> Answer {
         return render(StatusCode::OK, &SuggestFragment { offered: label_names(snapshot, text), wrong: None });
     }
 
-    let query = ListQuery::read(request, cx.mode);
+    let mut query = ListQuery::read(request, cx.mode);
     if let Some(name) = request.query.text("values") {
         let found = counted(snapshot, &query, &Typed::Value(name, MatchOp::Equal, text), 1).into_iter().take(OFFERED);
         let offered = found.map(|((_, value), n)| (value.to_owned(), shown_text(value), number(n))).collect();
         return render(StatusCode::OK, &SuggestFragment { offered, wrong: None });
     }
 
-    let typed = Typed::of(text);
-    let offered = offered(snapshot, &query, &typed);
-    render(StatusCode::OK, &SuggestFragment { offered, wrong: mistake(text, &typed, cx.mode) })
+    let terms = terms::split(text);
+    let wrong = terms.iter().find_map(|term| mistake(term, &Typed::of(term), cx.mode));
+    render(StatusCode::OK, &SuggestFragment { offered: completions(cx, &mut query, terms), wrong })
+}
+
+/// Completes the last term among the alerts that the others leave. Each completion replaces the field, so it has all.
+fn completions(cx: &Context<'_>, query: &mut ListQuery, mut terms: Vec<&str>) -> Vec<(String, String, String)> {
+    let last = terms.pop().unwrap_or_default();
+    query.filter.items.extend(terms.iter().flat_map(|term| items_of(term, cx.mode)));
+    let mut found = offered(cx.snapshot, query, &Typed::of(last));
+
+    // What follows a space may be the beginning of the next matcher.
+    let apart = match Typed::of(last) {
+        Typed::Word(_) => last.rsplit_once(' '),
+        Typed::Value(..) => terms::words_apart(last),
+    };
+    if found.is_empty()
+        && let Some((finished, begun)) = apart
+    {
+        terms.push(finished);
+        query.filter.items.extend(items_of(finished, cx.mode));
+        found = offered(cx.snapshot, query, &Typed::Word(begun));
+    }
+
+    if !terms.is_empty() {
+        for (text, ..) in &mut found {
+            *text = format!("{} {text}", terms.join(" "));
+        }
+    }
+    found
 }
 
 /// Completes the last of a comma-separated list of label names.
@@ -101,11 +128,9 @@ impl<'t> Typed<'t> {
 
         let ops = [MatchOp::Regex, MatchOp::NotRegex, MatchOp::NotEqual, MatchOp::Equal];
         match ops.into_iter().find_map(|op| Some((op, rest.strip_prefix(op.as_str())?))) {
-            Some((op, value)) => Typed::Value(
-                name.trim().trim_matches('"'),
-                op,
-                value.trim().trim_start_matches('"').trim_end_matches('"'),
-            ),
+            Some((op, value)) => {
+                Typed::Value(name.trim().trim_matches('"'), op, value.trim().trim_matches(['"', '\'', '`']))
+            }
             None => Typed::Word(name.trim()),
         }
     }
@@ -290,8 +315,11 @@ fn mistake(text: &str, typed: &Typed<'_>, mode: ParseMode) -> Option<String> {
 
     // An open quotation mark is not an error yet.
     let whole = if are_quotes_closed { text.to_owned() } else { format!("{text}\"") };
-    let error = parse_matcher(mode, &whole).err()?;
-    if !looks_finished {
+    let Item::Bad(error) = Item::parse(&whole, mode) else { return None };
+
+    // An error here keeps the form from being sent, and the page has a better answer to these.
+    let is_left_to_page = karma_hint(text).is_some() || terms::words_apart(text).is_some();
+    if !looks_finished || is_left_to_page {
         return None;
     }
 

@@ -2,13 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use super::terms;
 use crate::{
     alert::{
         Labels,
         matcher::{Matcher, MatcherError, ParseMode, parse_matcher, parse_matchers},
     },
     go::re2::Anchored,
-    web::ui::snapshot::{AlertState, Group, ShownAlert},
+    web::ui::{
+        context::Context,
+        snapshot::{AlertState, Group, ShownAlert},
+    },
 };
 
 /// One item of the filter as the user wrote it.
@@ -37,22 +41,25 @@ impl Filter {
         states: impl Iterator<Item = &'t str>,
         mode: ParseMode,
     ) -> Self {
-        let mut items = Vec::new();
-        for text in texts.map(str::trim).filter(|text| !text.is_empty()) {
-            // Several at once, in braces, as in links that other programs make.
-            if text.starts_with('{')
-                && let Ok(matchers) = parse_matchers(mode, text)
-            {
-                items.extend(matchers.into_iter().map(|matcher| (matcher.to_string(), Item::Matcher(matcher))));
-                continue;
-            }
-            items.push((text.to_owned(), Item::parse(text, mode)));
-        }
+        let items = texts.flat_map(|text| items_of(text, mode)).collect();
 
         let all = || AlertState::SUPPRESSED.into_iter().chain([AlertState::Active]);
         let states: Vec<AlertState> = states.filter_map(|word| all().find(|state| state.id() == word)).collect();
         let receiver = receiver.map(|text| (text.to_owned(), Anchored::new(text).map_err(MatcherError::Regex)));
         Filter { items, receiver, states }
+    }
+
+    /// Where a text of the request has two readings, lets the firing alerts decide. The items then have only one, so
+    /// the links and updates of a page need not do this again.
+    pub fn settle(&mut self, cx: &Context<'_>) {
+        self.items.clear();
+        for text in cx.request.query.all("filter") {
+            let items = items_of(text, cx.mode);
+            match as_one_label(cx, text.trim(), &items) {
+                Some(matcher) => self.items.push(printed(matcher)),
+                None => self.items.extend(items.into_iter().flat_map(|item| with_words_apart(cx, item))),
+            }
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -93,14 +100,7 @@ impl Filter {
 
     /// As if item number `without` were not there.
     pub fn matches_without(&self, alert: &ShownAlert, without: Option<usize>) -> bool {
-        self.items.iter().enumerate().all(|(index, (_, item))| {
-            Some(index) == without
-                || match item {
-                    Item::Matcher(matcher) => matcher.matches(alert.labels()),
-                    Item::Words(words) => words.iter().all(|word| has_word(alert, word)),
-                    Item::Bad(_) => true,
-                }
-        })
+        self.items.iter().enumerate().all(|(index, (_, item))| Some(index) == without || item.matches(alert))
     }
 
     pub fn matches_group(&self, group: &Group) -> bool {
@@ -124,13 +124,96 @@ impl Filter {
 }
 
 impl Item {
-    fn parse(text: &str, mode: ParseMode) -> Self {
-        match parse_matcher(mode, text) {
+    pub fn parse(term: &str, mode: ParseMode) -> Self {
+        if let Some(hint) = karma_hint(term) {
+            return Item::Bad(MatcherError::Syntax(hint));
+        }
+
+        match parse_matcher(mode, terms::double_quoted(term).as_deref().unwrap_or(term)) {
             Ok(matcher) => Item::Matcher(matcher),
-            Err(error) if text.contains(['=', '~', '!', '{', '}']) => Item::Bad(error),
-            Err(_) => Item::Words(text.split_whitespace().map(str::to_lowercase).collect()),
+            Err(error) if term.contains(['=', '~', '!', '{', '}']) => Item::Bad(error),
+            Err(_) => Item::Words(words_of(term)),
         }
     }
+
+    fn matches(&self, alert: &ShownAlert) -> bool {
+        match self {
+            Item::Matcher(matcher) => matcher.matches(alert.labels()),
+            Item::Words(words) => words.iter().all(|word| has_word(alert, word)),
+            Item::Bad(_) => true,
+        }
+    }
+}
+
+fn words_of(term: &str) -> Vec<String> {
+    let words = term.split_whitespace().map(|word| word.trim_matches([',', '"']));
+    words.filter(|word| !word.is_empty()).map(str::to_lowercase).collect()
+}
+
+/// Each term of `text`, and its parsed form.
+pub fn items_of(text: &str, mode: ParseMode) -> Vec<(String, Item)> {
+    let text = text.trim();
+    let terms = terms::split(text);
+
+    // Other programs link to a list in braces, for which Alertmanager chooses one grammar as a whole.
+    if text.starts_with('{')
+        && terms.iter().all(|term| terms::double_quoted(term).is_none() && karma_hint(term).is_none())
+        && let Ok(matchers) = parse_matchers(mode, text)
+        && matchers.len() == terms.len()
+    {
+        return matchers.into_iter().map(printed).collect();
+    }
+
+    terms.into_iter().map(|term| (term.to_owned(), Item::parse(term, mode))).collect()
+}
+
+fn printed(matcher: Matcher) -> (String, Item) {
+    (terms::unambiguous(&matcher), Item::Matcher(matcher))
+}
+
+/// All of `text` as one matcher, if `items` read it otherwise although an alert has that label: `subject=CN=a, O=b`.
+fn as_one_label(cx: &Context<'_>, text: &str, items: &[(String, Item)]) -> Option<Matcher> {
+    let inner = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}'));
+    let whole = parse_matcher(cx.mode, inner.unwrap_or(text)).ok()?;
+
+    let is_read_so = matches!(items, [(_, Item::Matcher(only))] if *only == whole);
+    (!is_read_so && names_a_firing_value(cx, &whole)).then_some(whole)
+}
+
+/// Whether an alert has the matcher's value, letter for letter.
+pub fn names_a_firing_value(cx: &Context<'_>, matcher: &Matcher) -> bool {
+    cx.snapshot.alerts.iter().any(|alert| alert.labels().get(matcher.name()) == Some(matcher.value()))
+}
+
+/// Makes two items of `team=db disk`, if only that finds an alert.
+fn with_words_apart(cx: &Context<'_>, (term, item): (String, Item)) -> Vec<(String, Item)> {
+    let Some((matcher, words)) = terms::words_apart(&term) else { return vec![(term, item)] };
+    let apart = [matcher, words].map(|part| (part.to_owned(), Item::parse(part, cx.mode)));
+
+    let alerts = &cx.snapshot.alerts;
+    let is_meant = match item {
+        Item::Bad(_) => matches!(apart[0].1, Item::Matcher(_)) || karma_hint(matcher).is_some(),
+        _ if apart.iter().any(|(_, part)| matches!(part, Item::Bad(_))) => false,
+        _ if alerts.iter().any(|alert| item.matches(alert)) => false,
+        _ => alerts.iter().any(|alert| apart.iter().all(|(_, part)| part.matches(alert))),
+    };
+    if is_meant { apart.into() } else { vec![(term, item)] }
+}
+
+/// What to do instead, if the term is one of karma's special filters.
+pub fn karma_hint(term: &str) -> Option<String> {
+    let (name, _) = term.strip_prefix('@')?.split_once(['=', '!', '<', '>'])?;
+    let name = name.trim_end();
+
+    let advice = match name {
+        "state" | "inhibited" | "inhibited_by" => "Here, click the count of a state above the list of alerts",
+        "receiver" => "Here, choose the receiver beside the filter",
+        "silenced_by" | "silence_id" | "silence_author" | "silence_ticket" => "Here, search on the page Silences",
+        "age" => "Here, sort the view Flat by time",
+        "alertmanager" | "cluster" | "fingerprint" | "limit" => "There is none like it here",
+        _ => return None,
+    };
+    Some(format!("@{name} is a filter of karma. {advice}"))
 }
 
 /// A plain message if `error` is about an unclosed bracket in a regular expression.

@@ -2,14 +2,14 @@
 
 use chrono::TimeDelta;
 
-use super::{filter::Filter, receivers::Receivers};
+use super::{filter::Filter, filter_field::FilterField, receivers::Receivers};
 use crate::{
     base::clock::Time,
     history::{
         account::{Account, Gap},
         decision_log::{Pattern, Query},
     },
-    web::ui::{address::Address, context::Context, request::PageRequest, times::LocalTime},
+    web::ui::{address::Address, context::Context, node_names::node_text, request::PageRequest, times::LocalTime},
 };
 
 /// Values of `since`: value, text, hours.
@@ -29,8 +29,7 @@ pub struct Search<'r> {
     pub filter: Filter,
     pub query: Query,
     pub since: Time,
-    /// The filter's items, each with the URL that removes it.
-    pub chips: Vec<(&'r str, String)>,
+    pub field: FilterField,
     pub receivers: Receivers,
     pub spans: Vec<(&'static str, &'static str, bool)>,
     pub from: &'r str,
@@ -51,8 +50,9 @@ impl<'r> Search<'r> {
     pub fn read(cx: &Context<'r>, path: &'static str, span: &str) -> Self {
         let request = cx.request;
         let field = |name: &str| request.query.text(name).unwrap_or_default();
-        let filter =
+        let mut filter =
             Filter::parse(request.query.all("filter"), request.query.text("receiver"), [].into_iter(), cx.mode);
+        filter.settle(cx);
         let mut errors: Vec<String> = filter.bad().map(|(text, error)| format!("{text}: {error}")).collect();
 
         let named = |wanted: &str| SPANS.into_iter().find(|(value, ..)| *value == wanted);
@@ -68,9 +68,8 @@ impl<'r> Search<'r> {
             ..Query::default()
         };
 
-        let chips = request.query.all("filter").filter(|text| !text.trim().is_empty());
         Search {
-            chips: chips.map(|text| (text, address(request, path, |pair| pair != ("filter", text)).done())).collect(),
+            field: FilterField::for_alerts(cx, &filter, &address(request, path, |(name, _)| name != "filter")),
             receivers: Receivers::of(cx.config, request, field("receiver")),
             spans: SPANS.map(|(value, text, _)| (value, text, value == span)).into(),
             from: field("from"),
@@ -88,7 +87,9 @@ impl<'r> Search<'r> {
     pub async fn account(&self, cx: &Context<'_>) -> Account {
         let now = self.request.time.now;
         if self.errors.is_empty() {
-            Account::read(cx.decisions(), &self.query, now).await
+            let mut account = Account::read(cx.decisions(), &self.query, now).await;
+            name_missing_nodes(cx, &mut account);
+            account
         } else {
             Account { from: now, until: now, ..Account::default() }
         }
@@ -130,6 +131,15 @@ fn period(request: &PageRequest, hours: i64, errors: &mut Vec<String>) -> (Time,
     }
 
     (from.unwrap_or(to.unwrap_or(request.time.now) - TimeDelta::hours(hours)), to)
+}
+
+/// Calls the nodes in the account's gaps as the pages do.
+pub fn name_missing_nodes(cx: &Context<'_>, account: &mut Account) {
+    for gap in &mut account.gaps {
+        if let Gap::Node(name, _) = gap {
+            *name = node_text(&cx.cluster(), name).into();
+        }
+    }
 }
 
 /// What the account lacks. That a young record begins after the period is said by the heading that names its start.

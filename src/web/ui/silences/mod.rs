@@ -4,6 +4,7 @@ pub(super) mod acknowledge;
 pub(super) mod expire;
 mod last_silenced;
 mod linked;
+mod search;
 mod view;
 
 use askama::Template;
@@ -15,13 +16,14 @@ use self::{
 };
 use super::{
     context::Context,
-    html::{self, Html, Linked, Shown, count, html, number, shown_text},
+    html::{self, Html, Linked, Shown, count, html, number},
     layout::{Layout, Tab},
     list::{list_query::ListQuery, rows::RowView, title::Title, writer::RowWriter},
     request::PageRequest,
     response::render,
     shared::{
-        filter::contains,
+        filter::Filter,
+        filter_field::{FilterField, with_terms},
         forecast::{self, Forecast},
     },
     snapshot::ShownAlert,
@@ -47,7 +49,7 @@ struct SilencesPage {
     layout: Layout,
     states: Vec<(String, String, &'static str, bool)>,
     state: &'static str,
-    chips: Vec<(String, String)>,
+    field: FilterField,
     kept: Vec<(&'static str, String)>,
     sorts: Vec<(&'static str, &'static str, bool)>,
     /// Schedules, shown below the active silences.
@@ -80,36 +82,25 @@ fn wanted_state(request: &PageRequest) -> State {
     }
 }
 
-/// Searches comment, author, id and matchers.
-fn has_text(silence: &Silence, text: &str) -> bool {
-    let mut matchers = silence.matcher_sets.iter().flat_map(|set| set.iter());
-    contains(&silence.comment, text)
-        || contains(&silence.created_by, text)
-        || contains(silence.id.as_str(), text)
-        || matchers.any(|matcher| contains(&matcher.to_string(), text))
-}
-
 pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader, dispatcher: &Dispatcher) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let state = wanted_state(request);
-    let texts: Vec<String> =
-        request.query.all("filter").map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned).collect();
+    let filter = Filter::parse(request.query.all("filter"), None, [].into_iter(), cx.mode);
+    let terms = || filter.items.iter().map(|(term, _)| term.as_str());
     let sort = request.query.text("sort").unwrap_or_default();
-    let address = |state: State, texts: &[String]| {
+    let unfiltered = |state: State| {
         let to = request.to("silences").with("state", state.as_str());
-        let to = texts.iter().fold(to, |to, text| to.with("filter", text));
         if sort.is_empty() { to } else { to.with("sort", sort) }
     };
+    let address = |state: State| with_terms(&unfiltered(state), terms());
 
     let effects = Effects::of(snapshot);
-    let words: Vec<String> = texts.iter().map(|text| text.to_lowercase()).collect();
     let mut all = silences.query(&silence::Query::default());
-    all.retain(|(silence, _)| words.iter().all(|word| has_text(silence, word)));
+    search::retain(&mut all, &filter, cx.mode);
 
     let of = |wanted: State| all.iter().filter(|(_, state)| *state == wanted).count();
     let states = [(State::Active, "active"), (State::Pending, "pending"), (State::Expired, "expired")];
-    let states =
-        states.map(|(each, word)| (address(each, &texts).done(), number(of(each)), word, each == state)).into();
+    let states = states.map(|(each, word)| (address(each).done(), number(of(each)), word, each == state)).into();
 
     let repeated = (all.iter())
         .filter(|(silence, each)| state == State::Active && *each == State::Pending && silence.schedule().is_some())
@@ -145,12 +136,7 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
         })
         .collect();
 
-    let chips = texts.iter().enumerate().map(|(index, text)| {
-        let mut rest = texts.clone();
-        rest.remove(index);
-        (shown_text(text), address(state, &rest).done())
-    });
-    let mut kept: Vec<(&'static str, String)> = texts.iter().map(|text| ("filter", text.clone())).collect();
+    let mut kept: Vec<(&'static str, String)> = terms().map(|term| ("filter", term.to_owned())).collect();
     kept.push(("state", state.as_str().to_owned()));
 
     let end = skip + shown.len();
@@ -158,7 +144,7 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
         layout: cx.layout(Tab::Silences, "Silences"),
         states,
         state: state.as_str(),
-        chips: chips.collect(),
+        field: FilterField { hints: search::hints(&filter), ..FilterField::new(cx, &filter, &unfiltered(state)) },
         kept,
         sorts: [("", "Ending soonest"), ("new", "Newest"), ("most", "Silences most")]
             .map(|(value, word)| (value, word, value == sort))
@@ -169,7 +155,7 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
             number(shown.len()),
             count(total, &format!("{} silence", state.as_str()), &format!("{} silences", state.as_str()))
         ),
-        next: (end < total).then(|| address(state, &texts).with("skip", &end.to_string()).done()),
+        next: (end < total).then(|| address(state).with("skip", &end.to_string()).done()),
         silences: shown,
         may_write: request.may_write(),
         new: request.to("silences/new").done(),

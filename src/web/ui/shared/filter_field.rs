@@ -1,0 +1,81 @@
+//! The filter's terms as chips that can be edited or removed, and the field for one more.
+
+use super::{
+    filter::{Filter, Item, names_a_firing_value},
+    terms,
+};
+use crate::{
+    alert::severity::Level,
+    web::ui::{
+        address::Address,
+        context::Context,
+        html::{Html, Shown, html, shown_text},
+        severities::SEVERITY_FILTERS,
+    },
+};
+
+/// The links of a chip repeat all other terms, so later terms share the last chip.
+const CHIPS_MAX: usize = 32;
+
+/// For `chips.html`.
+pub struct FilterField {
+    pub chips: Vec<Chip>,
+    /// The term that is being edited.
+    pub draft: String,
+    /// How doubtful terms were read.
+    pub hints: Vec<Html>,
+}
+
+pub struct Chip {
+    pub shown: String,
+    /// The URL of the page without the term.
+    pub remove: String,
+    /// The same, with the term in the field.
+    pub edit: String,
+}
+
+impl FilterField {
+    /// `page` has all parameters but the filter's terms.
+    pub fn new(cx: &Context<'_>, filter: &Filter, page: &Address) -> Self {
+        let terms: Vec<&str> = filter.items.iter().map(|(term, _)| term.as_str()).collect();
+        let chips = (0..terms.len().min(CHIPS_MAX)).map(|index| {
+            let end = if index + 1 == CHIPS_MAX { terms.len() } else { index + 1 };
+            let text = terms[index..end].join(" ");
+            let without = with_terms(page, terms[..index].iter().chain(&terms[end..]).copied());
+            Chip { shown: shown(&text), remove: without.clone().done(), edit: without.with("edit", &text).done() }
+        });
+
+        let draft = cx.request.query.text("edit").unwrap_or_default().to_owned();
+        FilterField { chips: chips.collect(), draft, hints: Vec::new() }
+    }
+
+    /// Also says if words became part of a value that no firing alert has.
+    pub fn for_alerts(cx: &Context<'_>, filter: &Filter, page: &Address) -> Self {
+        let hints = filter.items.iter().take(CHIPS_MAX).filter_map(|(term, item)| {
+            let Item::Matcher(whole) = item else { return None };
+            let (matcher, words) = terms::words_apart(term)?;
+            if names_a_firing_value(cx, whole) {
+                return None;
+            }
+
+            let others = filter.items.iter().map(|(other, _)| other.as_str()).filter(|other| *other != term.as_str());
+            let href = with_terms(page, others.chain([matcher, words])).done();
+            let link = html!("<a href=\"{}\">Look for {} and “{}”</a>", href, Shown(matcher), Shown(words));
+            Some(html!("“{}” is read as one value. {}", Shown(whole.value()), link))
+        });
+
+        FilterField { hints: hints.collect(), ..FilterField::new(cx, filter, page) }
+    }
+}
+
+pub fn with_terms<'t>(page: &Address, terms: impl Iterator<Item = &'t str>) -> Address {
+    terms.fold(page.clone(), |to, term| to.with("filter", term))
+}
+
+/// The matcher of a level lists all of its words, which is too long to read.
+pub fn shown(term: &str) -> String {
+    match SEVERITY_FILTERS.iter().position(|filter| *filter == term) {
+        Some(rank) => format!("severity: {}", Level::ALL[rank].name()),
+        None => shown_text(term),
+    }
+}
