@@ -129,15 +129,21 @@ impl Degradation {
     }
 }
 
-/// Why the message was not sent as configured. Clones share the list.
+/// Why the message was not sent as configured, and which alerts it lacks. Clones share all of it.
 #[derive(Clone, Debug, Default)]
-pub struct Faults(Arc<Mutex<Vec<(Degradation, String)>>>);
+pub struct Faults(Arc<Noted>);
+
+#[derive(Debug, Default)]
+struct Noted {
+    faults: Mutex<Vec<(Degradation, String)>>,
+    cut: Mutex<Vec<Fingerprint>>,
+}
 
 impl Faults {
     /// Records a fault; returns whether it is new.
     pub fn note(&self, kind: Degradation, text: String) -> bool {
         let fault = (kind, text);
-        let mut faults = self.0.lock();
+        let mut faults = self.0.faults.lock();
         let is_new = !faults.contains(&fault);
         if is_new {
             faults.push(fault);
@@ -147,13 +153,26 @@ impl Faults {
 
     #[must_use]
     pub fn has(&self, kind: Degradation) -> bool {
-        self.0.lock().iter().any(|(known, _)| *known == kind)
+        self.0.faults.lock().iter().any(|(known, _)| *known == kind)
     }
 
-    /// All of them in one text; `None`: there is none.
+    /// Records the alerts that a limit keeps out of the message. The last call counts. That is no [`Degradation`].
+    pub fn note_cut<'a>(&self, alerts: impl Iterator<Item = (Fingerprint, &'a Alert)>) {
+        *self.0.cut.lock() = alerts.map(|(fingerprint, _)| fingerprint).collect();
+    }
+
+    /// The alerts of [`Self::note_cut`], sorted.
+    #[must_use]
+    pub fn take_cut(&self) -> Vec<Fingerprint> {
+        let mut cut = std::mem::take(&mut *self.0.cut.lock());
+        cut.sort_unstable();
+        cut
+    }
+
+    /// All faults in one text; `None`: there is none.
     #[must_use]
     pub fn text(&self) -> Option<String> {
-        let faults = self.0.lock();
+        let faults = self.0.faults.lock();
         if faults.is_empty() {
             return None;
         }

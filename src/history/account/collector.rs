@@ -7,7 +7,7 @@ use std::{
 
 use chrono::TimeDelta;
 
-use super::{Account, Failure, Firing, Gap, Mute, NeverDelivered, Notified, Past, Target, Unsent};
+use super::{Account, Failure, Firing, Gap, Mute, NeverDelivered, Notified, Past, Target};
 use crate::{
     alert::Fingerprint,
     base::clock::Time,
@@ -79,13 +79,7 @@ impl Collector {
         let past = self.account.alerts.entry(alert.fingerprint).or_insert_with(|| {
             let labels = alert.labels.as_ref().unwrap_or(&decision.group.labels).clone();
             self.bytes += 2 * size_of::<Past>() + labels.size();
-            Past {
-                labels,
-                firings: Vec::with_capacity(1),
-                mutes: Vec::new(),
-                unsent: Vec::new(),
-                receivers: Vec::with_capacity(1),
-            }
+            Past { labels, firings: Vec::with_capacity(1), mutes: Vec::new(), receivers: Vec::with_capacity(1) }
         });
 
         match past.receivers.iter_mut().find(|(receiver, _)| *receiver == decision.receiver) {
@@ -107,17 +101,7 @@ impl Collector {
         if end.is_some() || alert.notified {
             return;
         }
-        let Some(by) = &alert.muted else {
-            if self.query.fingerprint.is_some() {
-                self.bytes += size_of::<Unsent>();
-                past.unsent.push(Unsent {
-                    at: decision.at,
-                    receiver: Arc::clone(&decision.receiver),
-                    why: decision.why,
-                });
-            }
-            return;
-        };
+        let Some(by) = &alert.muted else { return };
 
         let is_same = |mute: &&mut Mute| {
             mute.receiver == decision.receiver
@@ -211,6 +195,7 @@ impl Collector {
             is_firing: !firing.is_empty() || unlisted_may_fire,
             firing,
             resolved,
+            cut: alerts.iter().map(|alert| alert.fingerprint).filter(|alert| decision.cut.contains(alert)).collect(),
             took: decision.attempt.as_ref().map(|attempt| attempt.took),
             fault: error,
             silence_ended: decision.silence_ended.clone(),
@@ -250,7 +235,6 @@ impl Collector {
             account.alerts.retain(|_, past| {
                 past.firings.retain(|firing| firing.seen >= from);
                 past.mutes.retain(|mute| mute.last >= from);
-                past.unsent.retain(|unsent| unsent.at >= from);
                 !past.firings.is_empty()
             });
             self.targets.retain(|target| Arc::strong_count(target) > 1);

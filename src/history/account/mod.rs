@@ -18,7 +18,7 @@ pub use self::{
     collector::Collector,
     events::{Event, What},
 };
-use super::decision_log::{Answered, Muted, NodeAnswer, Query, Reader, Slot, Why};
+use super::decision_log::{Answered, Decision, Muted, NodeAnswer, Query, Reader, Slot, Why};
 use crate::{
     alert::{Fingerprint, FingerprintMap, Labels, has_heartbeat_name},
     base::{blocking, clock::Time},
@@ -72,6 +72,8 @@ pub struct Notified {
     pub why: Why,
     pub firing: Box<[Fingerprint]>,
     pub resolved: Box<[Fingerprint]>,
+    /// Those of them that a limit has kept out of the message, if its sender has a record.
+    pub cut: Box<[Fingerprint]>,
     /// Also if only alerts fire that are not listed.
     pub is_firing: bool,
     /// The request, if its sender has a record.
@@ -114,16 +116,6 @@ pub struct Past {
     pub mutes: Vec<Mute>,
     /// Each with its last flush.
     pub receivers: Vec<(Arc<str>, Time)>,
-    /// Only in the account of one alert.
-    pub unsent: Vec<Unsent>,
-}
-
-/// A decision that found an alert firing and not muted, and that did not send it.
-#[derive(Debug)]
-pub struct Unsent {
-    pub at: Time,
-    pub receiver: Arc<str>,
-    pub why: Why,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -149,10 +141,19 @@ pub struct Mute {
 impl Account {
     /// The account of the alerts, receivers and period of `query`, from all nodes that answer.
     pub async fn read(reader: &Reader, query: &Query, now: Time) -> Self {
+        Self::read_with(reader, query, now, |_| {}).await
+    }
+
+    /// As [`Self::read`], and shows each decision to `also`.
+    pub async fn read_with(reader: &Reader, query: &Query, now: Time, mut also: impl FnMut(&Decision)) -> Self {
         let mut collector = Collector::new(query, now);
         // A node may record a peer's notification only at its own next flush.
         let wider = Query { until: query.until.map(|until| until + TimeDelta::minutes(15)), ..query.clone() };
-        let nodes = reader.all(&wider, |decision| collector.add(&decision)).await;
+        let add = |decision: Decision| {
+            also(&decision);
+            collector.add(&decision);
+        };
+        let nodes = reader.all(&wider, add).await;
 
         let is_large = collector.is_large();
         let finish = move || collector.finish(&nodes);

@@ -37,6 +37,8 @@ pub struct Decision {
     pub until: Option<Time>,
     /// Up to [`ALERTS_MAX`].
     pub alerts: Vec<Alert>,
+    /// Those of `alerts` that count as notified, though a limit such as `max_alerts` has kept them out of the message.
+    pub cut: Vec<Fingerprint>,
     pub totals: Totals,
     /// The silence whose end made the notification due.
     pub silence_ended: Option<Arc<str>>,
@@ -67,6 +69,7 @@ impl Decision {
             tick: None,
             until: None,
             alerts: Vec::new(),
+            cut: Vec::new(),
             totals: Totals::default(),
             silence_ended: None,
             claim: None,

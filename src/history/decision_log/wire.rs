@@ -145,7 +145,7 @@ pub struct DecisionMessage {
 struct AlertMessage {
     #[prost(fixed64, tag = "1")]
     fingerprint: u64,
-    /// [`RESOLVED`] and [`NOTIFIED`].
+    /// [`RESOLVED`], [`NOTIFIED`] and [`CUT`]. Readers ignore the bits that they do not know.
     #[prost(uint32, tag = "2")]
     flags: u32,
     /// Index in [`DecisionMessage::muted_by`], from 1; 0 if it is not muted.
@@ -160,6 +160,7 @@ struct AlertMessage {
 
 const RESOLVED: u32 = 1;
 const NOTIFIED: u32 = 2;
+const CUT: u32 = 4;
 
 /// Values of [`MutedMessage::stage`].
 const SILENCES: u32 = 1;
@@ -258,10 +259,11 @@ impl Dictionary {
 
             let resolved = if alert.status == Status::Resolved { RESOLVED } else { 0 };
             let notified = if alert.notified { NOTIFIED } else { 0 };
+            let cut = if decision.cut.contains(&alert.fingerprint) { CUT } else { 0 };
             let seconds_ago = |at: Time| decision.at.timestamp() - at.timestamp();
             message.alerts.push(AlertMessage {
                 fingerprint: alert.fingerprint.0,
-                flags: resolved | notified,
+                flags: resolved | notified | cut,
                 muted_by,
                 started: alert.starts_at.map(seconds_ago),
                 ended: alert.ends_at.map(seconds_ago),
@@ -553,6 +555,7 @@ impl Records {
             tick: message.tick.map(since),
             until: message.until.map(since),
             alerts: message.alerts.iter().map(alert).collect(),
+            cut: message.cut().collect(),
             totals: message.totals(),
             silence_ended: message.silence_ended.as_deref().map(Arc::from),
             claim: message.holder.as_deref().zip(phase).map(|(holder, phase)| Claim { holder: holder.into(), phase }),
@@ -599,6 +602,10 @@ impl DecisionMessage {
 
     pub fn alerts(&self) -> impl ExactSizeIterator<Item = Fingerprint> + '_ {
         self.alerts.iter().map(|alert| Fingerprint(alert.fingerprint))
+    }
+
+    fn cut(&self) -> impl Iterator<Item = Fingerprint> {
+        self.alerts.iter().filter(|alert| alert.flags & CUT != 0).map(|alert| Fingerprint(alert.fingerprint))
     }
 
     /// The silences that muted firing alerts, with the number of listed ones. An alert with several silences counts for

@@ -170,6 +170,7 @@ impl<'a> Composer<'a> {
         let fits = |text: &str| self.service.fits(&[Arc::new(Part { text: text.to_owned(), ..frame.clone() })]);
 
         if let Some(plain) = Fallback::Alerts.in_form(self.notification) {
+            self.note_listed(self.notification.alerts.len());
             let text = self.service.markup().escape(&plain);
             return if fits(&text) { text } else { self.truncated(&text, 0, &fits, part) };
         }
@@ -192,18 +193,24 @@ impl<'a> Composer<'a> {
         };
 
         if let Some(text) = listing(most) {
+            self.note_listed(most);
             return text;
         }
         if let Some((text, listed)) = largest(most.saturating_sub(1), listing) {
             part.warnings.push(format!("Truncated text to {listed} of {alerts} alerts"));
+            self.note_listed(listed);
             return text;
         }
+
+        self.note_listed(1);
         self.truncated(&text(1), alerts.saturating_sub(1), fits, part)
     }
 
     fn own_text(&self, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> String {
         let markup = self.service.markup();
         let wanted = self.alerts_wanted();
+        self.note_listed(wanted);
+
         let mut data = match markup {
             Markup::Matrix => self.data.with_first(wanted),
             _ => without_mentions(self.notification).template_data().with_first(wanted),
@@ -227,6 +234,14 @@ impl<'a> Composer<'a> {
             alerts_url: &self.alerts_url(),
         };
         shortener.shorten(&all).unwrap_or_default()
+    }
+
+    /// Notes the alerts that [`Data::with_first`] leaves out, which takes the firing ones first.
+    fn note_listed(&self, count: usize) {
+        let notification = self.notification;
+        let firing = notification.fingerprinted().filter(|(_, alert)| !alert.resolved_at(notification.now));
+        let resolved = notification.fingerprinted().filter(|(_, alert)| alert.resolved_at(notification.now));
+        notification.faults.note_cut(firing.chain(resolved).skip(count));
     }
 
     /// All alerts, unless `max_alerts` asks for fewer.

@@ -75,12 +75,15 @@ fn read_ahead(alerts: &[Alert]) {
     std::hint::black_box(alerts.iter().take(PREFETCH_BATCH).fold(0, sum));
 }
 
-/// The notification as templates see it: with its first `max_alerts` alerts (all if 0).
+/// The notification as templates see it: with its first `max_alerts` alerts (all if 0). Notes the others as cut.
 #[must_use]
 pub fn truncated(notification: &Notification, max_alerts: u64) -> Cow<'_, Notification> {
     match first_alerts(&notification.alerts, max_alerts) {
         (_, 0) => Cow::Borrowed(notification),
-        (kept, _) => Cow::Owned(Notification { alerts: kept.to_vec(), ..notification.clone() }),
+        (kept, _) => {
+            notification.faults.note_cut(notification.fingerprinted().skip(kept.len()));
+            Cow::Owned(Notification { alerts: kept.to_vec(), ..notification.clone() })
+        }
     }
 }
 

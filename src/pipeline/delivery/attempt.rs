@@ -6,6 +6,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 
 use crate::{
+    alert::Fingerprint,
     base::clock::Time,
     net::trace::{self, Span},
     pipeline::{
@@ -91,6 +92,8 @@ pub(crate) enum Outcome {
         entry: Arc<LogEntry>,
         /// Why it was not sent as configured.
         faults: Option<String>,
+        /// The alerts that a limit has kept out of the message, sorted.
+        cut: Vec<Fingerprint>,
     },
     NotDue(NotDue),
     Wait(Wait),

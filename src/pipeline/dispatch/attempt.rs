@@ -69,10 +69,11 @@ impl Courier {
 
         // Gossip. It does not wait for the disk: a crash before the write causes a duplicate either way.
         let faults = content.notification.faults.text();
+        let cut = content.notification.faults.take_cut();
         let _span = report::log_write_span();
         let record = content.into_log_record(times, receipt.receiver_data, &attempt.target.route);
         let (entry, _) = self.nflog.record(&attempt.target.key, &record);
-        Outcome::Notified { entry, faults }
+        Outcome::Notified { entry, faults, cut }
     }
 
     /// Returns when the request began and when it was accepted, or else how the attempt ends.

@@ -173,6 +173,9 @@ impl DecisionWriter {
             _ => {}
         }
 
+        // Without `send_resolved`, a message about firing alerts only notes the ends in the log.
+        let omits_ends = decision.outcome == Outcome::Notified && !integration.send_resolved;
+
         // An alert may have changed while the request was in flight.
         let sent_as = |hash, current| {
             if sent.binary_search(&hash).is_err() {
@@ -180,6 +183,7 @@ impl DecisionWriter {
             }
             match entry.map(|entry| entry.status(hash)) {
                 Some(LastStatus::Fired(_)) => Some(Status::Firing),
+                Some(LastStatus::Resolved(_)) if omits_ends => None,
                 Some(LastStatus::Resolved(_)) => Some(Status::Resolved),
                 _ => Some(current),
             }
@@ -187,7 +191,7 @@ impl DecisionWriter {
 
         if !is_witnessed {
             let causes = request.map_or(&[][..], |request| &request.causes);
-            let make = || self.with_alerts(decision, &state, moment.now, causes, &sent_as);
+            let make = || with_cut(self.with_alerts(decision, &state, moment.now, causes, &sent_as), &record.outcome);
             match signature {
                 Some(signature) => self.decisions.note(&mut run, signature, moment.now, make),
                 None => self.decisions.record(&mut run, make),
@@ -425,6 +429,14 @@ fn in_listed_order<'a>(
         Reverse((causes.contains(&member.hash), is_sent, !member.muted, accepted_at))
     });
     members
+}
+
+fn with_cut(mut decision: Box<Decision>, outcome: &attempt::Outcome) -> Box<Decision> {
+    if let attempt::Outcome::Notified { cut, .. } = outcome {
+        let listed = decision.alerts.iter().map(|alert| alert.fingerprint);
+        decision.cut = listed.filter(|alert| cut.binary_search(alert).is_ok()).collect();
+    }
+    decision
 }
 
 /// A post with only `endsAt` gets that as its start, so its acceptance is shown instead.
