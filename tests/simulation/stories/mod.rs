@@ -26,3 +26,4 @@ mod reloads;
 mod shipped_rules;
 mod silence_ends;
 mod site;
+mod why;

@@ -17,7 +17,7 @@ use super::{
     context::Context,
     html::{self, Html, Icon, Shown, bdi, count, cut, html, join, tag},
     layout::{Layout, Tab},
-    request::PageRequest,
+    node_names::{node_name, node_text},
     response::render,
     snapshot::{Group, failing::plain_error},
     times::{LocalTime, span},
@@ -94,9 +94,16 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, reports: &[ReachabilityRe
         (group.id.to_string(), group_summary(group), is_chosen)
     });
 
-    let mut verdict = verdict(&cluster, &request.time);
+    let mut verdict = verdict(cx, &cluster);
     let differing = differing(&cluster, reports);
-    let troubles = [foreign_note(&differing), failing_note(cx)];
+    let matrix = Matrix::of(reports, &cluster, cluster.members.len() >= TABLE_FROM);
+    let troubles = [
+        foreign_note(&cluster, &differing),
+        failing_note(cx),
+        discovery_note(&cluster),
+        (matrix.has_faults && verdict.class.is_empty()).then(|| html!("<b>Not all connections between them work.</b>")),
+        cx.store_is_degraded().then(|| html!("<b>This node’s disk refuses writes.</b>")),
+    ];
     if verdict.class.is_empty() && troubles.iter().any(Option::is_some) {
         verdict.class = " w";
         verdict.icon = Icon("warn", "f warn");
@@ -110,9 +117,9 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, reports: &[ReachabilityRe
         verdict,
         as_table: cluster.members.len() >= TABLE_FROM,
         nodes: cluster.members.iter().map(|member| node(member, &request.time)).collect(),
-        matrix: Matrix::of(reports, &cluster, cluster.members.len() >= TABLE_FROM),
+        matrix,
         groups: offered.collect(),
-        orders: chosen.map(|group| orders(dispatcher, group, request)).unwrap_or_default(),
+        orders: chosen.map(|group| orders(cx, dispatcher, group)).unwrap_or_default(),
         ready: readiness(&cluster, &request.time, cx.started_at, cx.store_is_degraded()),
         is_alone: cluster.members.len() <= 1,
     };
@@ -134,19 +141,27 @@ fn failing_note(cx: &Context<'_>) -> Option<Html> {
         .then(|| html!("<b>Notifications to <a href=\"{}\">{}</a> fail.</b>", href, receivers))
 }
 
-/// For a cluster without any trouble.
-fn agreement(cluster: &ClusterStatus, reports: &[ReachabilityReport]) -> Html {
-    let behind = cluster.members.iter().map(|member| member.unacknowledged).max().unwrap_or_default();
-    let state = match usize::try_from(behind).unwrap_or(usize::MAX) {
-        0 if reports.iter().all(|report| report.config_hash.is_some()) => "All nodes agree".to_owned(),
-        0 => "Not every node says which configuration it has".to_owned(),
-        behind => format!("At most {} on the way", count(behind, "change is", "changes are")),
-    };
-    html!("Notifications work. {}.", state)
+/// A name that gives no address may stand for nodes that this one does not know.
+fn discovery_note(cluster: &ClusterStatus) -> Option<Html> {
+    let name = cluster.setup.names.iter().find(|name| name.addresses == 0)?;
+    Some(html!("<b>The peer {} has no address</b>, so nodes may be missing here.", bdi(&name.host)))
 }
 
-fn foreign_note(differing: &BTreeSet<&str>) -> Option<Html> {
-    let names: Vec<Html> = differing.iter().take(NAMED_MAX).map(|name| bdi(name)).collect();
+/// What was compared, for a cluster in which this node sees no trouble.
+fn agreement(cluster: &ClusterStatus, reports: &[ReachabilityReport]) -> Html {
+    let has_reported =
+        |member: &MemberStatus| reports.iter().any(|report| report.node == member.name && report.config_hash.is_some());
+    let configuration = if cluster.members.iter().all(has_reported) {
+        "All have the same configuration"
+    } else {
+        "Not every node says which configuration it has"
+    };
+
+    html!("{}. No delivery is failing on this node.", configuration)
+}
+
+fn foreign_note(cluster: &ClusterStatus, differing: &BTreeSet<&str>) -> Option<Html> {
+    let names: Vec<Html> = differing.iter().take(NAMED_MAX).map(|name| node_name(cluster, name)).collect();
     (!names.is_empty()).then(|| {
         html!(
             "<b>The configuration differs from that of {}.</b> Until all have the same file, each node \
@@ -157,11 +172,11 @@ fn foreign_note(differing: &BTreeSet<&str>) -> Option<Html> {
 }
 
 /// For each integration of the group, the order in which the nodes notify.
-fn orders(dispatcher: &Dispatcher, group: &Group, request: &PageRequest) -> Vec<(String, Html)> {
+fn orders(cx: &Context<'_>, dispatcher: &Dispatcher, group: &Group) -> Vec<(String, Html)> {
     let integrations = dispatcher.integration_statuses(&group.info);
     integrations
         .iter()
-        .map(|integration| (format!("{}[{}]", integration.kind, integration.index), order(integration, &request.time)))
+        .map(|integration| (format!("{}[{}]", integration.kind, integration.index), order(cx, integration)))
         .collect()
 }
 
@@ -172,7 +187,8 @@ fn group_summary(group: &Group) -> String {
     html::shown_text(&format!("{words} → {}", group.info.receiver.name))
 }
 
-fn order(integration: &IntegrationStatus, time: &LocalTime) -> Html {
+fn order(cx: &Context<'_>, integration: &IntegrationStatus) -> Html {
+    let cluster = cx.cluster();
     let nodes = integration.order.iter().map(|name| {
         let claim = integration.holder.as_ref().filter(|(holder, _)| holder == name);
         let doing = match claim.map(|(_, phase)| phase) {
@@ -181,13 +197,14 @@ fn order(integration: &IntegrationStatus, time: &LocalTime) -> Html {
             Some(ClaimPhase::Failing) => tag("crit", "fail", "failed, tries again"),
             Some(ClaimPhase::None) | None => Html::default(),
         };
-        (bdi(name), doing)
+        (node_name(&cluster, name), doing)
     });
 
-    Html::render(&Order { nodes: nodes.collect(), state: delivery_state(integration, time) })
+    Html::render(&Order { nodes: nodes.collect(), state: delivery_state(cx, integration) })
 }
 
-fn delivery_state(integration: &IntegrationStatus, time: &LocalTime) -> Html {
+fn delivery_state(cx: &Context<'_>, integration: &IntegrationStatus) -> Html {
+    let time = &cx.request.time;
     let mut parts: Vec<Html> = Vec::new();
     match &integration.delivery {
         Some(delivery) => {
@@ -207,16 +224,22 @@ fn delivery_state(integration: &IntegrationStatus, time: &LocalTime) -> Html {
                 .unwrap_or_default();
             parts.push(html!("{}{}{}", doing, error, next));
         }
-        None => parts.push(html!("nothing is due now")),
+        None => parts.push(html!("this node has nothing to send now")),
     }
 
     if let Some((at, _)) = integration.last_notified {
-        parts.push(html!("last notified at {}", time.clock(at)));
+        parts.push(html!("last entry in the notification log at {}", time.clock(at)));
     }
     join(parts, "; ")
 }
 
-fn verdict(cluster: &ClusterStatus, time: &LocalTime) -> Verdict {
+fn verdict(cx: &Context<'_>, cluster: &ClusterStatus) -> Verdict {
+    if cx.shadow().is_some() {
+        let title = "A shadow joins no cluster, and notifies nobody.".into();
+        return Verdict { class: " q", icon: Icon("none", "dim"), title, texts: Vec::new() };
+    }
+
+    let time = &cx.request.time;
     let Some(name) = &cluster.name else {
         return Verdict {
             class: "",
@@ -229,12 +252,12 @@ fn verdict(cluster: &ClusterStatus, time: &LocalTime) -> Verdict {
     };
 
     let total = cluster.members.len() + cluster.absent.len();
-    let down: Vec<&MemberStatus> = cluster.members.iter().filter(|member| member.state == "down").collect();
+    let down: Vec<&MemberStatus> = cluster.members.iter().filter(|member| member.state != "alive").collect();
     if !cluster.settled {
         return Verdict {
             class: " w",
             icon: Icon("wait", "warn"),
-            title: format!("{} is catching up.", html::shown_text(name)),
+            title: format!("{} is catching up.", html::shown_text(&node_text(cluster, name))),
             texts: vec![html!(
                 "Alerts are shown; nothing is sent until state was exchanged with the nodes in reach, or the \
                  time for that is over."
@@ -252,7 +275,7 @@ fn verdict(cluster: &ClusterStatus, time: &LocalTime) -> Verdict {
 
     let alive = cluster.members.len() - down.len();
     let mut texts: Vec<Html> = cluster.absent.iter().take(NAMED_MAX).map(|peer| absence(peer, time)).collect();
-    if alive == 1 {
+    if alive == 1 && down.iter().all(|member| member.state == "down") {
         texts.push(html!(
             "It sends all notifications itself. If the others still run, people are notified twice. Silences that \
              are made here are not known there yet."
@@ -262,7 +285,7 @@ fn verdict(cluster: &ClusterStatus, time: &LocalTime) -> Verdict {
             icon: Icon("fail", "crit"),
             title: format!(
                 "{} is alone: it reaches none of {}.",
-                html::shown_text(name),
+                html::shown_text(&node_text(cluster, name)),
                 count(total - 1, "other node", "other nodes")
             ),
             texts,
@@ -281,17 +304,11 @@ fn verdict(cluster: &ClusterStatus, time: &LocalTime) -> Verdict {
     if !down.is_empty() {
         let state =
             if down.len() == 1 { "does not answer. If it still runs" } else { "do not answer. If they still run" };
-        let names = down.iter().take(NAMED_MAX).map(|member| html!("<b>{}</b>", bdi(&member.name)));
+        let names = down.iter().take(NAMED_MAX).map(|member| html!("<b>{}</b>", node_name(cluster, &member.name)));
         texts.push(html!("{} {}, people may be notified twice.", join(names, ", "), state));
     }
-    texts.push(html!("Nothing is lost: silences and the log are on {}.", count(alive, "live node", "live nodes")));
 
-    Verdict {
-        class: " w",
-        icon: Icon("half", "warn"),
-        title: format!("{alive} of {total} nodes are alive, and go on notifying."),
-        texts,
-    }
+    Verdict { class: " w", icon: Icon("half", "warn"), title: format!("{alive} of {total} nodes are alive."), texts }
 }
 
 fn absence(peer: &Absent, time: &LocalTime) -> Html {
@@ -361,9 +378,11 @@ fn clock_offset(offset: TimeDelta) -> Html {
 
 fn sync_state(member: &MemberStatus) -> String {
     let waits = usize::try_from(member.unacknowledged).unwrap_or(usize::MAX);
+    let confirms = member.program == Program::Carillon && member.last_exchange.is_some();
+
     match (member.state, waits) {
-        ("down", _) => "not known".to_owned(),
-        (_, 0) => "yes".to_owned(),
+        ("alive", 0) if confirms => "no change of this node waits for it".to_owned(),
+        ("down", _) | (_, 0) => "not known".to_owned(),
         _ => format!("{} not acknowledged yet", count(waits, "change", "changes")),
     }
 }

@@ -9,7 +9,10 @@ use crate::{
     cluster::Program,
     web::{
         api::{ClusterStatus, ReachabilityReport, SeenPeer},
-        ui::html::{Html, Shown, bdi, count, html, tag},
+        ui::{
+            html::{Html, Shown, count, html, tag},
+            node_names::node_name,
+        },
     },
 };
 
@@ -25,6 +28,8 @@ pub struct Matrix {
     pub columns: Vec<Html>,
     pub rows: Vec<Row>,
     pub advice: Vec<Html>,
+    /// Some node does not know or fully reach another.
+    pub has_faults: bool,
 }
 
 #[derive(Debug)]
@@ -157,18 +162,19 @@ impl Matrix {
 
         Matrix {
             words: words(&reports, cluster, only_faults, columns.len()),
-            columns: columns.iter().map(|name| bdi(name)).collect(),
+            columns: columns.iter().map(|name| node_name(cluster, name)).collect(),
             rows,
             advice: advice(&reports, cluster),
+            has_faults: reports.pairs().any(|(_, _, pair)| pair.is_faulty()),
         }
     }
 }
 
 fn row_name(name: &str, cluster: &ClusterStatus) -> Html {
     if cluster.name.as_deref() == Some(name) {
-        html!("{} <span class=\"dim\">this node</span>", bdi(name))
+        html!("{} <span class=\"dim\">this node</span>", node_name(cluster, name))
     } else {
-        bdi(name)
+        node_name(cluster, name)
     }
 }
 
@@ -221,8 +227,8 @@ fn advice(reports: &Reports<'_>, cluster: &ClusterStatus) -> Vec<Html> {
     let mut all = Vec::new();
     for (from, to, pair) in reports.pairs() {
         let Pair::Known(peer) = pair else { continue };
-        let a = bdi(from);
-        let b = bdi(to);
+        let a = node_name(cluster, from);
+        let b = node_name(cluster, to);
 
         if peer.state == "down" {
             // A node that is down for all is already in the page's headline.
@@ -246,8 +252,8 @@ fn advice(reports: &Reports<'_>, cluster: &ClusterStatus) -> Vec<Html> {
             ));
         } else if peer.udp == Some(false) {
             all.push(html!(
-                "<b>UDP from {} to {} is not answered.</b> TCP works, so only speed suffers. Check the firewall \
-                 for UDP from {} to {}.",
+                "<b>UDP from {} to {} is not answered.</b> While TCP works, only speed suffers. Check the \
+                 firewall for UDP from {} to {}.",
                 a,
                 b,
                 address(from),
@@ -339,7 +345,7 @@ mod tests {
             ]
         );
         assert_eq!(matrix.words, "Every node reaches every other, by UDP and by TCP.");
-        assert!(matrix.advice.is_empty());
+        assert!(matrix.advice.is_empty() && !matrix.has_faults);
     }
 
     #[test]
@@ -406,6 +412,7 @@ mod tests {
                 "<b><bdi>ccc</bdi> cannot reach <bdi>bb</bdi>"
             ]
         );
+        assert!(matrix.has_faults);
         assert!(texts[0].ends_with("from 10.0.0.2:9094 to 10.0.0.3:9094."));
     }
 

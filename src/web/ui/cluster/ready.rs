@@ -37,7 +37,7 @@ pub fn readiness(
     let disk = if store_is_degraded {
         html!("{} silences are in effect, but would not survive a restart", tag("crit", "fail", "refuses writes"))
     } else {
-        tag("good", "ok", "writable")
+        tag("good", "ok", "no write is failing")
     };
     facts.push(("disk", disk));
     facts
@@ -47,7 +47,7 @@ fn state(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> Html {
     let ready = html!("{} the configuration is loaded", tag("good", "ok", "ready"));
     match (&cluster.name, cluster.settled) {
         (None, _) => ready,
-        (Some(_), true) => html!("{}, and state was exchanged with every node in reach", ready),
+        (Some(_), true) => html!("{}, and it no longer waits for the state of other nodes", ready),
         (Some(_), false) => html!(
             "{} state has not been exchanged with every node in reach; nothing is sent until then{}",
             tag("warn", "wait", "not ready"),

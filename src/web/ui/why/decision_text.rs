@@ -3,17 +3,20 @@
 use crate::{
     alert::Fingerprint,
     base::clock::{Time, delta},
-    history::decision_log::{Alert, Answered, Decision, Muted, Outcome, Page, Phase, Why},
+    history::decision_log::{Alert, Answered, Decision, Muted, Outcome, Page, Phase, Status, Why},
     web::ui::{
         address::escaped,
         context::Context,
         html::{Html, Icon, Shown, bdi, count, cut, html, join, number},
-        request::PageRequest,
+        node_names::node_name,
         shared::{naming::inhibition_source, silence_text::silence_summary},
         snapshot::failing::plain_error,
         times::{Moment, took},
     },
 };
+
+/// What keeps an alert out of a message. The record does not tell which of the two.
+pub const CUT_BY: &str = "max_alerts or the limit of its size";
 
 /// For `event.html`.
 pub struct Line {
@@ -43,6 +46,7 @@ pub fn events<'d>(
     limit: usize,
 ) -> Vec<Line> {
     let time = &cx.request.time;
+    let cluster = cx.cluster();
     let several = found.nodes.len() > 1;
     let event = |run: Run<'_>| {
         let (icon, text, mut small) = words(cx, run.newest, about, several);
@@ -54,7 +58,7 @@ pub fn events<'d>(
         Line {
             at: time.clock(run.first_at),
             last: (run.count > 1).then(|| time.clock(run.newest.last)),
-            node: several.then(|| Html::of(Shown(&run.newest.node))),
+            node: several.then(|| node_name(&cluster, &run.newest.node)),
             icon,
             text,
             small: join(small, "; "),
@@ -143,13 +147,22 @@ fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: boo
 
     let mut small: Vec<Html> = Vec::new();
     let (icon, text) = match alert.map_or(decision.outcome, |alert| outcome_for(decision, alert)) {
+        Outcome::Notified if decision.cut.contains(&about) => (Icon("warn", "f warn"), cut_from(cx, &to)),
         Outcome::Notified => {
             small.extend(attempt);
             small.extend([reason, totals(decision)]);
             let fault = error(decision);
             small.extend(fault.map(|fault| html!("not sent as configured: {}", Shown(&cut(fault, 200)))));
             let icon = if fault.is_some() { Icon("ok", "warn") } else { Icon("ok", "good") };
-            (icon, html!("<b>Delivered to {}</b>{}", to, took.map(|took| html!(" in {}", took)).unwrap_or_default()))
+            (
+                icon,
+                html!(
+                    "<b>{} to {}</b>{}",
+                    delivered(cx),
+                    to,
+                    took.map(|took| html!(" in {}", took)).unwrap_or_default()
+                ),
+            )
         }
         Outcome::LoggedOnly => {
             small.extend([reason, html!("send_resolved is off")]);
@@ -170,10 +183,10 @@ fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: boo
             small.push(totals(decision));
             let (icon, by) = alert
                 .and_then(|alert| alert.muted.as_deref())
-                .map_or(("silenced", Html::default()), |muted| muted_by(cx, muted));
+                .map_or(("silenced", Html::default()), |muted| muted_by(cx, muted, decision.at));
             (Icon(icon, "suppressed"), html!("Not sent to {}{}", to, by))
         }
-        Outcome::Deferred => deferred(request, decision, &to, &mut small),
+        Outcome::Deferred => deferred(cx, decision, &to, &mut small),
         Outcome::NotDue if decision.why == Why::NeverDelivered => {
             (Icon("fail", "crit"), html!("<b>Gave up</b>: never delivered to {}", to))
         }
@@ -181,7 +194,11 @@ fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: boo
             if decision.outcome == Outcome::NotDue {
                 small.extend(until("not due before"));
             }
-            let words = if decision.why == Why::NoLongerDue { "no longer due" } else { "nothing new" };
+            let words = match decision.why {
+                _ if decision.outcome != Outcome::NotDue => "the message was without this alert",
+                Why::NoLongerDue => "no longer due",
+                _ => "nothing new",
+            };
             (Icon("wait", "dim"), html!("Checked {}: {}", to, words))
         }
         Outcome::Stopped => (Icon("fail", "warn"), html!("Sending to {} was interrupted by a restart", to)),
@@ -194,15 +211,32 @@ fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: boo
     (icon, text, small)
 }
 
-fn deferred(request: &PageRequest, decision: &Decision, to: &Html, small: &mut Vec<Html>) -> (Icon, Html) {
-    let holder = decision.claim.as_ref().map(|claim| bdi(&claim.holder));
+pub fn delivered(cx: &Context<'_>) -> &'static str {
+    cx.or_shadow("Delivered", "Would have been sent")
+}
+
+pub fn notified(cx: &Context<'_>, status: Status) -> &'static str {
+    match status {
+        Status::Firing => cx.or_shadow("notified", "would have been notified"),
+        Status::Resolved => cx.or_shadow("notified as resolved", "would have been notified as resolved"),
+    }
+}
+
+pub fn cut_from(cx: &Context<'_>, to: &Html) -> Html {
+    html!("<b>{} from the message to {}</b>, by {}", cx.or_shadow("Cut", "Would have been cut"), to, CUT_BY)
+}
+
+fn deferred(cx: &Context<'_>, decision: &Decision, to: &Html, small: &mut Vec<Html>) -> (Icon, Html) {
+    let request = cx.request;
+    let cluster = cx.cluster();
+    let holder = decision.claim.as_ref().map(|claim| node_name(&cluster, &claim.holder));
     let holder = holder.unwrap_or_else(|| html!("another node"));
 
     if let Some(claim) = decision.claim.as_ref().filter(|claim| claim.phase != Phase::Notified) {
         small.push(html!("it is {}", Shown(claim.phase.as_str())));
     }
     if !decision.order.is_empty() {
-        let names: Vec<Html> = decision.order.iter().map(|name| Html::of(Shown(name))).collect();
+        let names: Vec<Html> = decision.order.iter().map(|name| node_name(&cluster, name)).collect();
         small.push(html!("the order is {}", join(names, ", ")));
     }
     if let Some(at) = decision.until
@@ -228,7 +262,8 @@ pub fn are_acknowledgements(cx: &Context<'_>, ids: &[std::sync::Arc<str>]) -> bo
     ids.iter().all(|id| cx.silence(id).is_some_and(|it| it.acknowledgement().is_some()))
 }
 
-pub fn muted_by(cx: &Context<'_>, muted: &Muted) -> (&'static str, Html) {
+/// The icon and the words for what has muted an alert `at` that time.
+pub fn muted_by(cx: &Context<'_>, muted: &Muted, at: Time) -> (&'static str, Html) {
     match muted {
         Muted::Silences(ids) => {
             let links: Vec<Html> = ids.iter().take(3).map(|id| silence(cx, id)).collect();
@@ -240,7 +275,7 @@ pub fn muted_by(cx: &Context<'_>, muted: &Muted) -> (&'static str, Html) {
             // The log has only the rule's position, which a reload may have given to another rule.
             let current = cx.config.inhibit_rules.get(*rule as usize).filter(|current| {
                 let is_source = |labels| current.source.iter().all(|matcher| matcher.matches(labels));
-                labels.as_ref().is_some_and(is_source)
+                cx.loaded_at() <= at && labels.as_ref().is_some_and(is_source)
             });
 
             let name =
@@ -248,7 +283,8 @@ pub fn muted_by(cx: &Context<'_>, muted: &Muted) -> (&'static str, Html) {
             let rule = current
                 .filter(|rule| !rule.name.is_empty())
                 .map_or_else(|| Html::of(u64::from(*rule) + 1), |rule| Html::of(Shown(&rule.name)));
-            ("inhibited", html!(": inhibited by <a href=\"{}\"><bdi>{}</bdi></a>, rule {}", href, Shown(&name), rule))
+            let then = if current.is_some() { "" } else { " at that time" };
+            ("inhibited", html!(": inhibited by <a href=\"{}\">{}</a>, rule {}{}", href, bdi(&name), rule, then))
         }
         Muted::MuteIntervals(names) => ("muted", html!(": muted by {}", named(names))),
         Muted::OutsideActiveIntervals(names) => ("muted", html!(": outside of {}", named(names))),
@@ -269,9 +305,10 @@ fn named(names: &[std::sync::Arc<str>]) -> Html {
 /// Which nodes' decision logs were read, and which are missing.
 pub fn sources_note(cx: &Context<'_>, found: &Page) -> Html {
     let request = cx.request;
+    let cluster = cx.cluster();
     let of = |state: Answered| {
         let names = found.nodes.iter().filter(|node| node.state == state);
-        join(names.map(|node| bdi(&node.node)), ", ")
+        join(names.map(|node| node_name(&cluster, &node.node)), ", ")
     };
 
     let mut parts = Vec::new();
@@ -286,11 +323,11 @@ pub fn sources_note(cx: &Context<'_>, found: &Page) -> Html {
 
     for silent in found.nodes.iter().filter(|node| node.state == Answered::No) {
         // Its notifications up to the last exchange are known to the other nodes.
-        let members = cx.cluster().members.into_iter();
+        let members = cluster.members.iter();
         let ago = members.filter(|member| member.name == *silent.node).find_map(|member| member.last_exchange);
         let contact = ago.map(|ago| html!(", last contact at {}", request.time.clock(request.time.now - delta(ago))));
-        let name = Shown(&silent.node);
-        parts.push(html!("<b class=\"warn\"><bdi>{}</bdi> did not answer</b>{}", name, contact));
+        let name = node_name(&cluster, &silent.node);
+        parts.push(html!("<b class=\"warn\">{} did not answer</b>{}", name, contact));
     }
 
     let off = of(Answered::Off);

@@ -1,13 +1,17 @@
-//! What the Why page knows of its alert. `verdict`, `incidents` and `steps` put it into words.
+//! What the Why page knows of its alert. `verdict`, `ended`, `incidents` and `steps` put it into words.
 
 use std::sync::Arc;
 
-use super::fates::Fate;
+use super::{
+    checks::Check,
+    fates::{Addressee, Fate, Record},
+};
 use crate::{
     alert::{Alert, Fingerprint, Labels},
+    base::clock::Time,
     config::Route,
     history::{
-        account::{Account, Firing},
+        account::{Account, Firing, Notified},
         decision_log::Page,
     },
     pipeline::dispatch::{Dispatcher, IntegrationStatus},
@@ -31,6 +35,7 @@ pub struct Explanation<'s> {
     pub labels: &'s Labels,
     /// The routes at which it ends.
     pub routes: &'s [Arc<Route>],
+    pub record: &'s Record<'s>,
     pub fates: &'s [Fate],
     /// It has expired, and may still fire.
     pub is_held: bool,
@@ -45,8 +50,51 @@ pub struct Explanation<'s> {
     pub found: &'s Page,
 }
 
+/// What an integration has got of the present firing.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Got {
+    /// First at this time.
+    Page(Time),
+    /// Only messages that a limit has cut it from.
+    Cut,
+    Nothing,
+}
+
 impl Explanation<'_> {
     pub fn last_firing(&self) -> Option<&Firing> {
-        self.account.alerts.get(&self.fingerprint)?.firings.last()
+        self.record.past.firings.last()
     }
+
+    pub fn last_fates(&self) -> impl Iterator<Item = &Fate> {
+        self.fates.iter().filter(|fate| Some(&fate.firing) == self.last_firing())
+    }
+
+    pub fn last_checks(&self) -> Vec<&Check> {
+        self.last_firing().map(|firing| self.record.checks.of(self.record.past, firing)).unwrap_or_default()
+    }
+
+    pub fn last_pages(&self) -> impl Iterator<Item = &Notified> {
+        self.last_firing().into_iter().flat_map(|firing| self.record.pages(firing))
+    }
+
+    /// Whether the present configuration is that of the last firing.
+    pub fn had_this_config(&self) -> bool {
+        self.last_firing().is_some_and(|firing| self.record.had_this_config(firing))
+    }
+
+    /// The notification log says whether it counts as notified, and the record whether a message really had it.
+    pub fn got(&self, group: &Group, integration: &IntegrationStatus) -> Got {
+        let Some(last) = integration.notified_firing() else { return Got::Nothing };
+
+        let to = addressee(group, integration);
+        match self.last_fates().find(|fate| fate.to == to).map(|fate| &fate.outcome) {
+            Some(Ok(first)) => Got::Page(*first),
+            Some(Err(_)) => Got::Cut,
+            None => Got::Page(last),
+        }
+    }
+}
+
+pub fn addressee(group: &Group, integration: &IntegrationStatus) -> Addressee {
+    Addressee::new(&group.info.receiver.name, integration.kind, integration.index)
 }

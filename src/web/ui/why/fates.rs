@@ -1,24 +1,26 @@
 //! What became of each firing of an alert, for each integration: when it was delivered, or why it was not.
+//!
+//! Receivers and reasons come from the record. The configuration counts only for a firing that began under it.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use chrono::TimeDelta;
 
-use super::decision_text::muted_by;
+use super::{
+    checks::{Check, Checks, Found},
+    decision_text::{CUT_BY, muted_by},
+};
 use crate::{
     alert::Alert,
     base::clock::{Time, delta},
     config::Route,
     history::{
-        account::{Account, Firing, Gap, Notified, Past, Target},
-        decision_log::{Slot, Why},
+        account::{Account, Firing, Gap, Notified, Past},
+        decision_log::Slot,
     },
     web::ui::{
         context::Context,
-        html::{Html, Shown, cut, html},
+        html::{Html, Shown, bdi, cut, html},
         snapshot::failing::plain_error,
         times::length,
     },
@@ -27,12 +29,41 @@ use crate::{
 /// The newest firings that are explained.
 const FIRINGS_MAX: usize = 200;
 
+/// A receiver and its integration. The record of a group that is muted as a whole names no integration.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Addressee {
+    pub receiver: Arc<str>,
+    pub integration: Option<Slot>,
+}
+
 pub struct Fate {
     pub firing: Firing,
-    pub receiver: Arc<str>,
-    pub integration: Slot,
+    pub to: Addressee,
     /// The first delivery, or the reason for none.
     pub outcome: Result<Time, Html>,
+}
+
+impl Addressee {
+    pub fn new(receiver: &Arc<str>, kind: &str, index: usize) -> Self {
+        let slot = Slot { kind: kind.into(), index: u32::try_from(index).unwrap_or(u32::MAX) };
+        Addressee { receiver: Arc::clone(receiver), integration: Some(slot) }
+    }
+
+    pub fn got(&self, sent: &Notified) -> bool {
+        sent.target.receiver == self.receiver && Some(&sent.target.integration) == self.integration.as_ref()
+    }
+
+    /// Like `webhook[0]`, or empty.
+    pub fn slot(&self) -> String {
+        self.integration.as_ref().map(ToString::to_string).unwrap_or_default()
+    }
+
+    pub fn name(&self) -> Html {
+        match self.integration {
+            Some(_) => html!("{} {}", bdi(&self.receiver), Shown(&self.slot())),
+            None => bdi(&self.receiver),
+        }
+    }
 }
 
 /// Adds the alert's present firing, or its end, if no flush has recorded that yet.
@@ -42,7 +73,6 @@ pub fn add_present(account: &mut Account, alert: &Alert, is_over: bool) {
         firings: Vec::new(),
         mutes: Vec::new(),
         receivers: Vec::new(),
-        unsent: Vec::new(),
     });
 
     let start = if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at };
@@ -60,111 +90,196 @@ pub struct Record<'a> {
     pub cx: &'a Context<'a>,
     pub account: &'a Account,
     pub past: &'a Past,
+    pub checks: &'a Checks,
     /// The routes at which the alert ends now.
     pub routes: &'a [Arc<Route>],
+    /// When its last firing arrived, if the store still has it.
+    pub accepted_at: Option<Time>,
+    /// The messages of its groups that are due now, and since when. They are recorded only when an attempt ends.
+    pub under_way: Vec<(Addressee, Time)>,
 }
 
 impl Record<'_> {
-    /// Oldest first. A firing that lasts has a fate only where it was delivered.
+    /// Oldest first. A firing that lasts has a fate only where a message was sent for it.
     pub fn fates(&self) -> Vec<Fate> {
-        let mut sent: BTreeMap<(Arc<str>, Slot), Vec<&Notified>> = BTreeMap::new();
-        for one in &self.account.notifications {
-            sent.entry((one.target.receiver.clone(), one.target.integration.clone())).or_default().push(one);
-        }
-
-        let mut present = BTreeSet::new();
-        for receiver in self.routes.iter().filter_map(|route| self.cx.config.receiver(&route.receiver)) {
-            for integration in &receiver.integrations {
-                let key = (
-                    receiver.name.clone(),
-                    Slot { kind: integration.kind.into(), index: u32::try_from(integration.index).unwrap_or(u32::MAX) },
-                );
-                sent.entry(key.clone()).or_default();
-                present.insert(key);
-            }
-        }
-
         let firings = &self.past.firings;
         let mut fates = Vec::new();
         for (index, firing) in firings.iter().enumerate().skip(firings.len().saturating_sub(FIRINGS_MAX)) {
             let end = firing.end.or(firings.get(index + 1).map(|next| next.start));
-            for (key @ (receiver, integration), sent) in &sent {
-                let first = sent.iter().find(|one| !one.firing.is_empty() && self.is_in(firing, one.at));
-                let outcome = match (first, end) {
-                    (Some(first), _) => Ok(first.at),
-                    (None, Some(end)) if present.contains(key) => Err(self.reason(firing, end, key, sent)),
-                    (None, _) => continue,
-                };
+            let checks = self.checks.of(self.past, firing);
 
-                fates.push(Fate {
-                    firing: *firing,
-                    receiver: receiver.clone(),
-                    integration: integration.clone(),
-                    outcome,
-                });
+            for to in self.addressees(firing, &checks) {
+                let mut its_checks = checks.clone();
+                its_checks.retain(|check| check.concerns(&to.receiver, to.integration.as_ref()));
+
+                let unsent = || end.map(|end| Err(self.reason(firing, end, &to, &its_checks)));
+                if let Some(outcome) = self.delivery(firing, &to).or_else(unsent) {
+                    fates.push(Fate { firing: *firing, to, outcome });
+                }
             }
         }
         fates
     }
 
-    fn is_in(&self, firing: &Firing, at: Time) -> bool {
-        self.past.firing_at(at) == Some(firing)
+    /// Whether this node has had its present configuration during all of the firing.
+    pub fn had_this_config(&self, firing: &Firing) -> bool {
+        self.cx.loaded_at() <= self.arrival(firing)
     }
 
-    fn reason(
-        &self,
-        firing: &Firing,
-        end: Time,
-        (receiver, integration): &(Arc<str>, Slot),
-        sent: &[&Notified],
-    ) -> Html {
-        let is_its = |target: &Target| target.receiver == *receiver && target.integration == *integration;
-        let overlaps = |from: Time, last: Time| from <= end && firing.start <= last;
+    /// The messages that were sent for the firing, oldest first.
+    pub fn pages(&self, firing: &Firing) -> impl Iterator<Item = &Notified> {
+        let all = &self.account.notifications;
+        let start_of = |sent: &Notified| self.past.firing_at(sent.at).map(|its| its.start);
+        let from = all.partition_point(|sent| start_of(sent) < Some(firing.start));
+        let until = all.partition_point(|sent| start_of(sent) <= Some(firing.start));
 
-        if let Some(run) = self.account.failures.iter().rfind(|run| is_its(&run.target) && overlaps(run.from, run.last))
-        {
-            return html!("the delivery failed: {}", Shown(&cut(&plain_error(&run.error), 200)));
-        }
-        if let Some(mute) =
-            self.past.mutes.iter().rfind(|mute| mute.receiver == *receiver && overlaps(mute.from, mute.last))
-        {
-            return html!("it was suppressed{}", muted_by(self.cx, &mute.by).1);
-        }
+        all.iter().take(until).skip(from).filter(|sent| !sent.firing.is_empty())
+    }
 
-        let unsent = self.past.unsent.iter().filter(|one| one.receiver == *receiver && self.is_in(firing, one.at));
-        let earlier = sent.iter().rfind(|one| one.at < firing.start).filter(|one| !one.firing.is_empty());
-        match (unsent.max_by_key(|one| one.at).map(|one| one.why), earlier) {
-            (Some(Why::BackOff), _) => html!("it ended during the receiver’s back-off or rate limit"),
-            (Some(Why::EarlierPosition | Why::Claimed | Why::NotifiedElsewhere), _) => {
-                html!("it was left to another node, whose record has no delivery")
+    /// A sender may date the start back, and the record has only that.
+    fn arrival(&self, firing: &Firing) -> Time {
+        let is_last = self.past.firings.last() == Some(firing);
+        let first_check = self.checks.of(self.past, firing).first().map(|check| check.at);
+        let latest = first_check.into_iter().chain(firing.end).min();
+
+        match self.accepted_at {
+            Some(at) if is_last && latest.is_none_or(|latest| at <= latest) => at.max(firing.start),
+            _ => firing.start,
+        }
+    }
+
+    fn addressees(&self, firing: &Firing, checks: &[&Check]) -> BTreeSet<Addressee> {
+        let checked = checks.iter().map(|check| (&check.receiver, check.integration.clone()));
+        let paged = self.pages(firing).map(|sent| (&sent.target.receiver, Some(sent.target.integration.clone())));
+        let mut all: BTreeSet<Addressee> = checked
+            .chain(paged)
+            .map(|(receiver, integration)| Addressee { receiver: Arc::clone(receiver), integration })
+            .collect();
+
+        // A receiver as a whole stays only where its integrations are not known.
+        let mut known: BTreeSet<Arc<str>> =
+            all.iter().filter(|to| to.integration.is_some()).map(|to| Arc::clone(&to.receiver)).collect();
+        if self.had_this_config(firing) {
+            for receiver in self.routes.iter().filter_map(|route| self.cx.config.receiver(&route.receiver)) {
+                known.insert(Arc::clone(&receiver.name));
+                all.extend(receiver.integrations.iter().map(|one| Addressee::new(&receiver.name, one.kind, one.index)));
             }
-            (Some(_), Some(earlier)) => html!(
-                "the receiver still had it as firing, from the message at {}",
-                self.cx.request.time.clock(earlier.at)
-            ),
-            (Some(_), None) => html!(
-                "no message was due, either because it was not posted again after a restart, or because it was \
-                 sent before the record begins"
-            ),
-            (None, _) => self.unchecked(receiver, end - firing.start),
         }
+
+        all.retain(|to| to.integration.is_some() || !known.contains(&to.receiver));
+        all
     }
 
-    /// No recorded flush has seen it firing.
-    fn unchecked(&self, receiver: &str, lasted: TimeDelta) -> Html {
-        let route = self.routes.iter().find(|route| *route.receiver == *receiver);
-        let timers = route.into_iter().flat_map(|route| {
-            [("group_wait", delta(route.group_wait)), ("group_interval", delta(route.group_interval))]
+    /// `None` if no message was sent for the firing.
+    fn delivery(&self, firing: &Firing, to: &Addressee) -> Option<Result<Time, Html>> {
+        let pages = || self.pages(firing).filter(|sent| to.got(sent));
+        if let Some(whole) = pages().find(|sent| sent.cut.is_empty()) {
+            return Some(Ok(whole.at));
+        }
+
+        let at = self.cx.request.time.clock(pages().last()?.at);
+        Some(Err(html!("it was cut from the message at {}, by {}", at, CUT_BY)))
+    }
+
+    fn reason(&self, firing: &Firing, end: Time, to: &Addressee, checks: &[&Check]) -> Html {
+        // The last check that found a cause decides, but the waits that follow a failure are no cause of their own.
+        let mut ranked = checks.to_vec();
+        ranked.sort_by_key(|check| match check.found {
+            Found::Failed(_) => 2,
+            Found::GivenUp => 1,
+            _ => 0,
         });
-
-        // The record has whole seconds.
-        match timers.into_iter().find(|(_, timer)| lasted <= *timer + TimeDelta::seconds(1)) {
-            _ if !self.cx.decisions().is_on() => html!("this node keeps no record"),
-            _ if self.account.gaps.iter().any(|gap| matches!(gap, Gap::Unlisted | Gap::TooLarge)) => {
-                html!("the record is incomplete")
-            }
-            Some((name, timer)) => html!("it ended within {} ({}), before its group was checked", name, length(timer)),
-            None => html!("its group was not checked between its arrival and its end"),
+        if let Some(cause) = ranked.iter().rev().find_map(|check| self.cause(firing, to, check)) {
+            return cause;
         }
+
+        if let Some(since) = self.busy_since(to, checks).filter(|since| *since < end) {
+            let since = self.cx.request.time.clock(since);
+            return html!("it ended while a message of its group, due since {}, had not got through", since);
+        }
+        self.unchecked(firing, end, to, checks)
+    }
+
+    fn cause(&self, firing: &Firing, to: &Addressee, check: &Check) -> Option<Html> {
+        let time = &self.cx.request.time;
+        Some(match &check.found {
+            Found::Failed(error) => html!("the delivery failed: {}", Shown(&cut(&plain_error(error), 200))),
+            Found::GivenUp => html!("it ended before the receiver accepted it"),
+            Found::Muted(by) => html!("it was suppressed{}", muted_by(self.cx, by, check.at).1),
+            Found::Interrupted => html!("the node was stopped at {}, before it had an answer", time.clock(check.at)),
+            Found::BackOff => html!("it waited for the receiver’s back-off or rate limit"),
+            Found::LeftToPeer => html!("it was left to another node"),
+            Found::NothingDue => match self.still_open(firing, to, check) {
+                Some(at) => html!("the receiver still had it as firing, from the message at {}", time.clock(at)),
+                None => html!("no message was due at {}, and the reason is not recorded", time.clock(check.at)),
+            },
+            Found::Firing | Found::Ended { .. } | Found::EndNoted => return None,
+        })
+    }
+
+    /// When the group sent an earlier firing, if that was its last word and it has not noted the end either.
+    fn still_open(&self, firing: &Firing, to: &Addressee, check: &Check) -> Option<Time> {
+        let is_earlier =
+            |sent: &&Notified| sent.at < firing.start && to.got(sent) && sent.target.group_key == check.group_key;
+        let last = self.account.notifications.iter().rfind(is_earlier)?;
+
+        let checks = self.checks.of(self.past, self.past.firing_at(last.at)?);
+        let is_noted = checks.iter().any(|check| {
+            matches!(check.found, Found::EndNoted) && check.concerns(&to.receiver, to.integration.as_ref())
+        });
+        (!last.firing.is_empty() && last.cut.is_empty() && !is_noted).then_some(last.at)
+    }
+
+    /// Since when the first message after the end had been due.
+    fn busy_since(&self, to: &Addressee, checks: &[&Check]) -> Option<Time> {
+        match checks.iter().find(|check| check.saw_end()).map(|check| &check.found) {
+            Some(Found::Ended { due_since }) => *due_since,
+            Some(_) => None,
+            None => self.under_way.iter().find(|(other, _)| other == to).map(|(_, since)| *since),
+        }
+    }
+
+    /// No recorded check has found a cause.
+    fn unchecked(&self, firing: &Firing, end: Time, to: &Addressee, checks: &[&Check]) -> Html {
+        if !self.cx.decisions().is_on() {
+            return html!("this node keeps no record");
+        }
+        if self.account.gaps.iter().any(|gap| matches!(gap, Gap::Unlisted | Gap::TooLarge)) {
+            return html!("the record is incomplete");
+        }
+        if !checks.iter().all(|check| check.saw_end()) {
+            return html!("the reason is not recorded");
+        }
+
+        if let Some((wait, interval)) = self.timers(firing, end, to) {
+            return html!(
+                "it ended before its group was checked, which takes group_wait ({}) in a new group, and up to \
+                 group_interval ({}) in a running one",
+                length(wait),
+                length(interval)
+            );
+        }
+        match checks.first() {
+            Some(first) => {
+                html!("it had ended by the first check on record, at {}", self.cx.request.time.clock(first.at))
+            }
+            None => html!("the reason is not recorded"),
+        }
+    }
+
+    /// `group_wait` and `group_interval`, if they were in force, can explain the lack of a check, and no check can be
+    /// missing from the record. Which of them ran is not recorded.
+    fn timers(&self, firing: &Firing, end: Time, to: &Addressee) -> Option<(TimeDelta, TimeDelta)> {
+        let routes = self.routes.iter().filter(|route| route.receiver == to.receiver);
+        let mut timers = routes.map(|route| (delta(route.group_wait), delta(route.group_interval)));
+        let (wait, interval) = timers.next()?;
+        let were_in_force = self.had_this_config(firing) && timers.all(|other| other == (wait, interval));
+
+        let arrival = self.arrival(firing);
+        let is_whole = self.account.from <= arrival && self.account.gaps.iter().all(|gap| *gap == Gap::Short);
+        // The record has whole seconds.
+        let is_short = end - arrival <= wait.max(interval) + TimeDelta::seconds(1);
+
+        (were_in_force && is_whole && is_short).then_some((wait, interval))
     }
 }

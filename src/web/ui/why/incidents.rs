@@ -4,7 +4,12 @@ use std::collections::BTreeMap;
 
 use chrono::TimeDelta;
 
-use super::{decision_text, explanation::Explanation, story};
+use super::{
+    checks::{Check, Found},
+    decision_text,
+    explanation::Explanation,
+    story,
+};
 use crate::{
     alert::label_set,
     base::clock::delta,
@@ -14,7 +19,8 @@ use crate::{
         decision_log::Why,
     },
     web::ui::{
-        html::{Html, Shown, bdi, html},
+        html::{Html, Shown, html},
+        node_names::node_name,
         shared::naming::alert_summary,
     },
 };
@@ -22,12 +28,20 @@ use crate::{
 /// The newest duplicates that are named.
 const DUPLICATES_MAX: usize = 3;
 
+/// Why an integration has not got the "resolved".
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum UnsentEnd {
+    Unwanted,
+    Due,
+    NotKnown,
+}
+
 impl Explanation<'_> {
     /// The messages of the last firing, for each integration and group.
     fn messages(&self) -> impl Iterator<Item = Vec<&Notified>> {
         let start = self.last_firing().map(|firing| firing.start);
         let mut all: BTreeMap<_, Vec<&Notified>> = BTreeMap::new();
-        for sent in self.account.notifications.iter().filter(|sent| Some(sent.at) >= start) {
+        for sent in self.account.notifications.iter().filter(|sent| Some(sent.at) >= start && sent.cut.is_empty()) {
             all.entry((&sent.target.receiver, &sent.target.integration, &sent.target.group_key))
                 .or_default()
                 .push(sent);
@@ -52,51 +66,81 @@ impl Explanation<'_> {
             .find(|route| route.receiver == target.receiver && self.group_key(route) == *target.group_key)
     }
 
+    /// The checks of this group that found the last firing over.
+    fn end_checks(&self, target: &Target) -> Vec<&Check> {
+        let mut checks = self.last_checks();
+        checks.retain(|check| {
+            check.saw_end()
+                && check.group_key == target.group_key
+                && check.concerns(&target.receiver, Some(&target.integration))
+        });
+        checks
+    }
+
+    /// An edit after the group has seen the end has taken nothing from it.
+    fn is_left_by_edit(&self, target: &Target) -> bool {
+        self.route_of(target).is_none() && self.end_checks(target).is_empty()
+    }
+
     /// A sentence for each group that an edit has taken the alert from.
     pub(super) fn left_by_edits(&self) -> Vec<Html> {
         let text = |last: &Notified| {
-            let target = story::target(&last.target);
-            let at = self.request.time.clock(last.at);
             let change = match self.routes.iter().find(|route| route.receiver == last.target.receiver) {
-                Some(route) => {
-                    html!("moved it to the group <code>{}</code>, which notifies anew", Shown(&self.group_key(route)))
-                }
-                None => html!("routed it to another receiver"),
+                Some(route) => html!("puts it in the group <code>{}</code>", Shown(&self.group_key(route))),
+                None => html!("routes it to another receiver"),
             };
 
             html!(
-                "{} got it at {} in the group <code>{}</code>. A change of the configuration has since {}. The \
-                 old group sends no “resolved” for it: if that incident stays open, close it by hand.",
-                target,
-                at,
+                "{} {} it at {} in the group <code>{}</code>. This node’s configuration now {}. The old group {}.",
+                story::target(&last.target),
+                self.cx.or_shadow("got", "would have got"),
+                self.request.time.clock(last.at),
                 Shown(&last.target.group_key),
-                change
+                change,
+                self.cx.or_shadow(
+                    "sends no “resolved” for it: if that incident stays open, close it by hand",
+                    "would send no “resolved” for it"
+                )
             )
         };
 
-        self.open().filter(|last| self.route_of(&last.target).is_none()).map(text).collect()
+        self.open().filter(|last| self.is_left_by_edit(&last.target)).map(text).collect()
     }
 
-    /// For an alert that is over: a sentence for each integration that was not told so, and whether it is still to be
-    /// told.
-    pub(super) fn unsent_ends(&self) -> Vec<(Html, bool)> {
+    /// For an alert that is over: a sentence for each integration that was not told so.
+    pub(super) fn unsent_ends(&self) -> Vec<(Html, UnsentEnd)> {
         let text = |last: &Notified| {
-            let Target { receiver, integration, .. } = &*last.target;
-            self.route_of(&last.target)?;
-            let mut all = self.cx.config.receiver(receiver)?.integrations.iter();
-            let is_due = all
-                .find(|one| one.kind == &*integration.kind && one.index == integration.index as usize)?
-                .send_resolved;
-
-            let reason = if is_due {
-                self.end_waits_for(&last.target)?
-            } else {
-                html!("is not sent, because send_resolved is off")
-            };
-            Some((html!("The “resolved” for {} {}.", story::target(&last.target), reason), is_due))
+            let (reason, kind) = self.unsent_end(&last.target);
+            (html!("The “resolved” for {} {}.", story::target(&last.target), reason), kind)
         };
 
-        self.open().filter_map(text).collect()
+        self.open().filter(|last| !self.is_left_by_edit(&last.target)).map(text).collect()
+    }
+
+    fn unsent_end(&self, target: &Target) -> (Html, UnsentEnd) {
+        if self.end_checks(target).iter().any(|check| matches!(check.found, Found::EndNoted)) {
+            return (html!("was not sent, because send_resolved was off"), UnsentEnd::Unwanted);
+        }
+
+        let takes_ends = self.takes_ends(target);
+        let ended_under_this_config = self.last_firing().and_then(|last| last.end) >= Some(self.cx.loaded_at());
+        if takes_ends == Some(false) && ended_under_this_config {
+            return (html!("is not sent, because send_resolved is off"), UnsentEnd::Unwanted);
+        }
+
+        if takes_ends == Some(true)
+            && let Some(reason) = self.end_waits_for(target)
+        {
+            return (reason, UnsentEnd::Due);
+        }
+        (html!("is in no recorded message"), UnsentEnd::NotKnown)
+    }
+
+    /// `send_resolved` as it is now; `None` if the integration is gone.
+    fn takes_ends(&self, Target { receiver, integration, .. }: &Target) -> Option<bool> {
+        let mut all = self.cx.config.receiver(receiver)?.integrations.iter();
+        let config = all.find(|one| one.kind == &*integration.kind && one.index == integration.index as usize)?;
+        Some(config.send_resolved)
     }
 
     /// `None` if its group no longer has the alert.
@@ -136,21 +180,23 @@ impl Explanation<'_> {
     /// Two nodes have sent the same for the same reason, and no timer explains the second message.
     pub(super) fn duplicates(&self) -> Vec<Html> {
         let time = &self.request.time;
+        let cluster = self.cx.cluster();
         let mut texts = Vec::new();
         for sent in self.messages() {
             for (first, second) in sent.iter().zip(sent.iter().skip(1)).rev() {
-                let flush = self.route_of(&first.target).map_or(TimeDelta::zero(), |route| delta(route.group_interval));
+                let route = if self.cx.loaded_at() <= first.at { self.route_of(&first.target) } else { None };
+                let flush = route.map_or(TimeDelta::zero(), |route| delta(route.group_interval));
                 let is_again = second.why == Why::FirstNotification
                     || (second.why == first.why && second.at - first.at < flush / 2);
                 let is_duplicate = first.node != second.node && first.firing == second.firing && is_again;
 
                 if is_duplicate && texts.len() < DUPLICATES_MAX {
                     texts.push(html!(
-                        "{} got a duplicate from {} at {}. That node did not know of the message from {} at {}.",
+                        "{} got a duplicate from {} at {}, after the message from {} at {}.",
                         story::target(&first.target),
-                        bdi(&second.node),
+                        node_name(&cluster, &second.node),
                         time.clock(second.at),
-                        bdi(&first.node),
+                        node_name(&cluster, &first.node),
                         time.clock(first.at)
                     ));
                 }

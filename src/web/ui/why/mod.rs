@@ -3,8 +3,10 @@
 //! The past comes from the logs of all nodes that answer. The current state (alert, groups, suppression, notification
 //! log) is this node's.
 
+mod checks;
 mod decision_text;
 mod dropped;
+mod ended;
 mod explanation;
 mod fates;
 mod incidents;
@@ -20,9 +22,10 @@ use http::StatusCode;
 use serde_json::json;
 
 use self::{
+    checks::Checks,
     decision_text::Line,
     explanation::{Explanation, GROUPS_MAX},
-    fates::{Fate, Record},
+    fates::{Addressee, Fate, Record},
     steps::Step,
     story::Picture,
     verdict::Verdict,
@@ -37,7 +40,7 @@ use super::{
         acknowledgements::is_taken,
         annotation_text::{annotations, split_annotations, summary},
         distinct,
-        search::gaps,
+        search::{gaps, name_missing_nodes},
     },
     snapshot::{AlertState, Group, ShownAlert},
     times::{LocalTime, Moment},
@@ -128,38 +131,46 @@ pub async fn page(
     let since = request.query.text("since").and_then(|text| parse_time(text).ok());
 
     let whole = Query { cursor: None, ..log_query.clone() };
-    let (found, mut account) =
-        tokio::join!(decisions.everywhere(&log_query), Account::read(decisions, &whole, time.now));
-
-    let remembered = account.alerts.get(&fingerprint).map(|past| past.labels.clone());
-    let Some(labels) = alert.as_ref().map(|alert| alert.labels.clone()).or(remembered) else {
-        let text = "No alert of this fingerprint is known, and no decision about one is remembered.".to_owned();
-        return cx
-            .not_found(&dropped::texts(alerts, time, |_, _| true).iter().fold(text, |text, more| text + " " + more));
-    };
-
-    let shown = snapshot.find(fingerprint);
-    let groups = shown.map(|shown| snapshot.groups_of(shown)).unwrap_or_default().into_iter().take(GROUPS_MAX);
-    let groups = groups.filter_map(|group| Some((group, statuses(dispatcher, group, shown?, snapshot.now)))).collect();
+    let (found, (mut account, checks)) =
+        tokio::join!(decisions.everywhere(&log_query), read_past(decisions, &whole, time.now));
 
     let is_held = cx.held().iter().any(|entry| entry.fingerprint() == fingerprint);
     if let Some(alert) = &alert {
         fates::add_present(&mut account, alert, alert.resolved_at(time.now) && !is_held);
     }
+    name_missing_nodes(cx, &mut account);
+    account.until = before.unwrap_or(account.until);
+
+    let Some(past) = account.alerts.get(&fingerprint) else {
+        let text = "This node has no alert of this fingerprint, and has found no decision about one.".to_owned();
+        let texts = [vec![text], dropped::texts(alerts, time, |_, _| true), gaps(time, &account)];
+        return cx.not_found(&texts.concat().join(" "));
+    };
+    let labels = alert.as_ref().map_or(&past.labels, |alert| &alert.labels).clone();
+
+    let shown = snapshot.find(fingerprint);
+    let groups = shown.map(|shown| snapshot.groups_of(shown)).unwrap_or_default().into_iter().take(GROUPS_MAX);
+    let groups = groups.filter_map(|group| Some((group, statuses(dispatcher, group, shown?, snapshot.now)))).collect();
 
     let paths = route_paths(dispatcher, &cx.config.route, &labels);
     let routes: Vec<_> = paths.iter().filter_map(|path| path.last().cloned()).collect();
-    let past = account.alerts.get(&fingerprint);
-    let fates = past.map(|past| Record { cx, account: &account, past, routes: &routes }.fates()).unwrap_or_default();
+    let record = Record {
+        cx,
+        account: &account,
+        past,
+        checks: &checks,
+        routes: &routes,
+        accepted_at: alert.as_ref().map(|alert| alert.accepted_at),
+        under_way: if shown.is_none() { under_way(dispatcher, fingerprint, time.now) } else { Vec::new() },
+    };
+    let fates = record.fates();
 
-    let vanished = past.and_then(|past| past.firings.last()).filter(|last| last.end.is_none() && alert.is_none());
+    let vanished = past.firings.last().filter(|last| last.end.is_none() && alert.is_none());
     let dropped = dropped::texts(alerts, time, |name, at| {
         labels.get("alertname") == Some(name) && vanished.is_some_and(|last| last.seen <= at)
     });
 
-    let history =
-        decisions.is_on().then(|| Picture::of(time, &account, fingerprint, shown.map(|shown| shown.starts_at)));
-    account.until = before.unwrap_or(account.until);
+    let history = decisions.is_on().then(|| Picture::of(cx, &account, fingerprint, shown.map(|shown| shown.starts_at)));
     let (mut events, older) =
         story::lines(cx, &account, fingerprint, &fates, None, since.map_or(EVENTS_MAX, |_| PERIOD_EVENTS_MAX));
     events.retain(|line| Some(line.last.as_ref().unwrap_or(&line.at).at()) >= since);
@@ -172,6 +183,7 @@ pub async fn page(
         has_peers: cx.node_names().len() > 1,
         labels: &labels,
         routes: &routes,
+        record: &record,
         fates: &fates,
         is_held,
         dropped,
@@ -185,7 +197,9 @@ pub async fn page(
 
     let here = || request.to(&format!("why/{fingerprint}"));
     let name = labels.get("alertname").unwrap_or("an alert");
-    let verdict = explanation.verdict();
+    let mut verdict = shown.map_or_else(|| explanation.ended(), |shown| explanation.verdict(shown));
+    explanation.add_remarks(&mut verdict);
+
     let page = WhyPage {
         layout: cx.layout(Tab::Why, format!("Why: {}", html::shown_text(&cut(name, 60)))),
         name: bdi(name),
@@ -225,6 +239,34 @@ pub async fn page(
     }
 }
 
+/// Both in one pass through the logs. `query` asks for one alert.
+async fn read_past(decisions: &Reader, query: &Query, now: Time) -> (Account, Checks) {
+    let mut checks = Checks::default();
+    let account = Account::read_with(decisions, query, now, |decision| {
+        if let Some(alert) = decision.alerts.iter().find(|alert| Some(alert.fingerprint) == query.fingerprint) {
+            checks.add(decision, alert);
+        }
+    })
+    .await;
+
+    (account, checks)
+}
+
+/// See [`Record::under_way`].
+fn under_way(dispatcher: &Dispatcher, alert: Fingerprint, now: Time) -> Vec<(Addressee, Time)> {
+    let mut groups = dispatcher.group_snapshots(now);
+    groups.retain(|group| group.entries.iter().any(|entry| entry.fingerprint() == alert));
+
+    let mut all = Vec::new();
+    for group in &groups {
+        for status in dispatcher.integration_statuses(group) {
+            let to = Addressee::new(&group.receiver.name, status.kind, status.index);
+            all.extend(status.delivery.map(|delivery| (to, delivery.since)));
+        }
+    }
+    all
+}
+
 fn state(time: &LocalTime, shown: &ShownAlert) -> Html {
     let text = cut(&summary(&shown.entry.lock().annotations), 400);
     let mark = shown.severity.mark();
@@ -253,8 +295,8 @@ impl WhyPage {
             json!({
                 "startsAt": format_api_time(fate.firing.start),
                 "endsAt": fate.firing.end.map(format_api_time),
-                "receiver": &*fate.receiver,
-                "integration": fate.integration.to_string(),
+                "receiver": &*fate.to.receiver,
+                "integration": fate.to.slot(),
                 "notifiedAt": fate.outcome.as_ref().ok().copied().map(format_api_time),
                 "reason": fate.outcome.as_ref().err().map(text),
             })
@@ -262,6 +304,7 @@ impl WhyPage {
 
         json!({
             "labels": labels,
+            "shadow": self.layout.shadow.is_some(),
             "firings": fates.iter().map(fate).collect::<Vec<_>>(),
             "state": self.state.as_ref().map(text),
             "verdict": text(&self.verdict.title),

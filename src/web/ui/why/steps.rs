@@ -4,16 +4,19 @@ use std::sync::Arc;
 
 use super::{
     decision_text,
-    explanation::{Explanation, GROUPS_MAX},
+    explanation::{Explanation, GROUPS_MAX, Got, addressee},
 };
 use crate::{
     alert::Labels,
     base::clock::delta,
     config::Route,
+    history::decision_log::Status,
+    pipeline::dispatch::IntegrationStatus,
     web::ui::{
         html::{Html, Shown, bdi, count, cut, html, join, matcher},
+        node_names::node_name,
         shared::cause::Cause,
-        snapshot::{AlertState, ShownAlert, failing::plain_error},
+        snapshot::{AlertState, Group, ShownAlert, failing::plain_error},
         times::length,
     },
 };
@@ -71,7 +74,7 @@ impl Explanation<'_> {
                     end
                 )]
             }
-            None => vec![html!("Long ago; the alert itself is forgotten.")],
+            None => vec![html!("This node does not have the alert itself, only records of it.")],
         };
 
         Step::new("ok", "in", "Received", texts)
@@ -81,12 +84,18 @@ impl Explanation<'_> {
         let mut texts: Vec<Html> = paths.iter().take(GROUPS_MAX).map(|path| path_text(path)).collect();
         texts.extend(missed_routes(labels, paths));
 
+        let is_certain = self.shown.is_some() || self.had_this_config();
+        if !is_certain {
+            let loaded = self.request.time.clock(self.cx.loaded_at());
+            texts.insert(0, html!("By the configuration loaded at {}, which may not be that of this firing:", loaded));
+        }
+
         let pairs: Vec<String> = labels
             .iter()
             .map(|(name, value)| format!("{}={}", crate::go::text::quote(name), crate::go::text::quote(value)))
             .collect();
         let href = self.request.to("routes").with("labels", &pairs.join(" ")).done();
-        Step { tree: Some(href), ..Step::new("ok", "route", "Routed", texts) }
+        Step { tree: Some(href), ..Step::new(if is_certain { "ok" } else { "off" }, "route", "Routed", texts) }
     }
 
     fn grouped(&self) -> Step {
@@ -159,6 +168,7 @@ impl Explanation<'_> {
     }
 
     fn node_order(&self, is_suppressed: bool) -> Step {
+        let cluster = self.cx.cluster();
         let order = self
             .groups
             .iter()
@@ -168,7 +178,7 @@ impl Explanation<'_> {
         let mut texts = match order {
             _ if is_suppressed => vec![html!("Not reached.")],
             Some(order) => {
-                let names: Vec<Html> = order.iter().map(|name| bdi(name)).collect();
+                let names: Vec<Html> = order.iter().map(|name| node_name(&cluster, name)).collect();
                 vec![html!("The order is {}.", join(names, ", "))]
             }
             None => vec![html!("There is no other node to ask.")],
@@ -182,64 +192,59 @@ impl Explanation<'_> {
         if let Some((name, _)) = holder
             && !is_suppressed
         {
-            texts.push(html!("<bdi>{}</bdi> is sending it.", Shown(name)));
+            texts.push(html!("{} is trying to send it.", node_name(&cluster, name)));
         }
 
         Step::new(if is_suppressed { "off" } else { "ok" }, "nodes", "Which node sends", texts)
     }
 
     fn outcome(&self, is_suppressed: bool) -> Step {
-        let time = &self.request.time;
         let mut texts = Vec::new();
-        let mut notified = false;
+        let mut notified = 0;
         let mut failed = false;
-
         for (group, integrations) in &self.groups {
             for integration in integrations {
-                let name = html!(
-                    "<bdi>{}</bdi> {}[{}]",
-                    Shown(&group.info.receiver.name),
-                    integration.kind,
-                    integration.index
-                );
-
-                notified |= integration.notified_firing().is_some();
-                if let Some(delivery) = integration.delivery.as_ref().filter(|delivery| delivery.failures > 0) {
-                    failed = true;
-                    texts.push(html!(
-                        "{}: {}, {}",
-                        name,
-                        count(delivery.failures as usize, "try failed", "tries failed"),
-                        Shown(&cut(&plain_error(delivery.error.as_deref().unwrap_or_default()), 200))
-                    ));
-                } else {
-                    let words = match (integration.fired, integration.resolved) {
-                        (Some(at), None) => html!("notified at {}", time.clock(at)),
-                        (Some(fired), Some(resolved)) if resolved > fired => {
-                            html!("notified as resolved at {}, before it fired again", time.clock(resolved))
-                        }
-                        (Some(at), Some(_)) => html!("notified at {}", time.clock(at)),
-                        (None, _) => html!("not notified"),
-                    };
-                    texts.push(html!("{}: {}", name, words));
-                }
+                let got = self.got(group, integration);
+                notified += usize::from(matches!(got, Got::Page(_)));
+                failed |= got == Got::Cut || integration.delivery.as_ref().is_some_and(|one| one.failures > 0);
+                texts.push(html!("{}: {}", addressee(group, integration).name(), self.state_of(group, integration)));
             }
         }
 
+        let (class, title) = match notified {
+            0 => (if is_suppressed { "off" } else { "" }, self.cx.or_shadow("Not notified", "Would not have notified")),
+            _ if notified < texts.len() => ("", self.cx.or_shadow("Partly notified", "Would have notified some")),
+            _ => ("ok", self.cx.or_shadow("Notified", "Would have notified")),
+        };
         if texts.is_empty() {
-            texts.push(html!("Nobody, so far."));
+            texts.push(html!("Nobody, by its present route."));
+        }
+        Step::new(if failed { "bad" } else { class }, "bell", title, texts)
+    }
+
+    fn state_of(&self, group: &Group, integration: &IntegrationStatus) -> Html {
+        if let Some(delivery) = integration.delivery.as_ref().filter(|delivery| delivery.failures > 0) {
+            let tries = count(delivery.failures as usize, "try failed", "tries failed");
+            return html!(
+                "{}, {}",
+                tries,
+                Shown(&cut(&plain_error(delivery.error.as_deref().unwrap_or_default()), 200))
+            );
         }
 
-        let class = if failed {
-            "bad"
-        } else if notified {
-            "ok"
-        } else if is_suppressed {
-            "off"
-        } else {
-            ""
-        };
-        Step::new(class, "bell", if notified { "Notified" } else { "Not notified" }, texts)
+        let to = addressee(group, integration);
+        let last = self.last_pages().filter(|sent| to.got(sent)).last();
+        let is_cut = last.is_some_and(|sent| !sent.cut.is_empty());
+
+        let time = &self.request.time;
+        match (integration.fired, integration.resolved) {
+            (Some(fired), Some(resolved)) if resolved > fired => {
+                html!("not notified since it fired again; its last end was logged at {}", time.clock(resolved))
+            }
+            (Some(at), _) if is_cut => html!("cut from the message at {}", time.clock(at)),
+            (Some(at), _) => html!("{} at {}", decision_text::notified(self.cx, Status::Firing), time.clock(at)),
+            (None, _) => html!("not notified"),
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use chrono::TimeDelta;
 
 use super::{
-    decision_text::{Line, muted_by, silence},
+    decision_text::{self, Line, muted_by, silence},
     fates::Fate,
 };
 use crate::{
@@ -19,9 +19,10 @@ use crate::{
     web::ui::{
         context::Context,
         html::{Html, Icon, Shown, bdi, count, cut, html, join, listing},
+        node_names::node_name,
         shared::strip,
         snapshot::failing::plain_error,
-        times::{LocalTime, length, span},
+        times::{length, span},
     },
 };
 
@@ -64,13 +65,13 @@ pub fn lines(
         match same {
             Some(index) => folded[index].push(event),
             None if folded.len() == limit => {
-                return (folded.iter().map(|same| line(cx, same, fates, is_cluster)).collect(), Some(event.at));
+                return (folded.iter().map(|same| line(cx, alert, same, fates, is_cluster)).collect(), Some(event.at));
             }
             None => folded.push(vec![event]),
         }
     }
 
-    (folded.iter().map(|same| line(cx, same, fates, is_cluster)).collect(), None)
+    (folded.iter().map(|same| line(cx, alert, same, fates, is_cluster)).collect(), None)
 }
 
 fn receiver_of<'a>(event: &Event<'a>) -> Option<&'a str> {
@@ -88,6 +89,7 @@ fn is_one(a: &Event<'_>, b: &Event<'_>) -> bool {
     match (&a.what, &b.what) {
         (What::Notified(a, status, None), What::Notified(b, other, None)) => {
             (&a.target.receiver, status, &a.fault, &a.node) == (&b.target.receiver, other, &b.fault, &b.node)
+                && a.cut == b.cut
                 && a.target.integration != b.target.integration
         }
         (What::Muted(a), What::Muted(b)) => a.by == b.by,
@@ -107,7 +109,7 @@ fn attempts(failure: &Failure) -> Html {
     Html::of(count(usize::try_from(failure.attempts).unwrap_or(usize::MAX), "failed attempt", "failed attempts"))
 }
 
-fn line(cx: &Context<'_>, same: &[&Event<'_>], fates: &[Fate], is_cluster: bool) -> Line {
+fn line(cx: &Context<'_>, alert: Fingerprint, same: &[&Event<'_>], fates: &[Fate], is_cluster: bool) -> Line {
     let time = &cx.request.time;
     let event = same[0];
     let mut last = None;
@@ -141,7 +143,7 @@ fn line(cx: &Context<'_>, same: &[&Event<'_>], fates: &[Fate], is_cluster: bool)
             (Icon("bell", "warn"), html!("<b>{}</b>{}: {}", what, user, silence(cx, by.id.as_str())))
         }
         What::Muted(mute) => {
-            let (icon, by) = muted_by(cx, &mute.by);
+            let (icon, by) = muted_by(cx, &mute.by, mute.from);
             let receivers = same.iter().rev().filter_map(|event| receiver_of(event)).map(|name| bdi(name));
             last = Some(mute.last);
             (Icon(icon, "suppressed"), html!("Not sent to {}{}", listing(receivers), by))
@@ -164,17 +166,15 @@ fn line(cx: &Context<'_>, same: &[&Event<'_>], fates: &[Fate], is_cluster: bool)
             });
             small = delivery_remarks(cx, notified, retried, is_cluster);
 
-            let how = if status == Status::Resolved { " as resolved" } else { "" };
-            let icon = Icon("in", if notified.fault.is_some() { "warn" } else { "info" });
-            (
-                icon,
-                html!(
-                    "<b>Delivered to <bdi>{}</bdi></b>{} ({})",
-                    Shown(&notified.target.receiver),
-                    how,
-                    listing(integrations)
-                ),
-            )
+            if notified.cut.contains(&alert) {
+                let to = html!("{} ({})", bdi(&notified.target.receiver), listing(integrations));
+                (Icon("warn", "f warn"), decision_text::cut_from(cx, &to))
+            } else {
+                let how = if status == Status::Resolved { " as resolved" } else { "" };
+                let icon = Icon("in", if notified.fault.is_some() { "warn" } else { "info" });
+                let to = bdi(&notified.target.receiver);
+                (icon, html!("<b>{} to {}</b>{} ({})", decision_text::delivered(cx), to, how, listing(integrations)))
+            }
         }
     };
 
@@ -186,7 +186,7 @@ fn line(cx: &Context<'_>, same: &[&Event<'_>], fates: &[Fate], is_cluster: bool)
 fn delivery_remarks(cx: &Context<'_>, notified: &Notified, retried: Option<&Failure>, is_cluster: bool) -> Vec<Html> {
     let mut remarks = Vec::from_iter(reason(cx, notified));
     if is_cluster {
-        remarks.push(html!("sent by {}", bdi(&notified.node)));
+        remarks.push(html!("sent by {}", node_name(&cx.cluster(), &notified.node)));
     }
 
     if let Some(run) = retried {
@@ -203,11 +203,7 @@ pub fn reasons(fates: &[Fate], firing: &Firing) -> Vec<Html> {
     let mut by_reason: BTreeMap<&Html, Vec<Html>> = BTreeMap::new();
     for fate in fates.iter().filter(|fate| fate.firing == *firing) {
         if let Err(reason) = &fate.outcome {
-            by_reason.entry(reason).or_default().push(html!(
-                "<bdi>{}</bdi> {}",
-                Shown(&fate.receiver),
-                Shown(&fate.integration.to_string())
-            ));
+            by_reason.entry(reason).or_default().push(fate.to.name());
         }
     }
 
@@ -234,7 +230,8 @@ impl Picture {
     pub const WIDTH: i64 = 960;
 
     /// `firing_since` is the start of the alert if it fires now.
-    pub fn of(time: &LocalTime, account: &Account, alert: Fingerprint, firing_since: Option<Time>) -> Self {
+    pub fn of(cx: &Context<'_>, account: &Account, alert: Fingerprint, firing_since: Option<Time>) -> Self {
+        let time = &cx.request.time;
         let now = time.now;
         let past = account.alerts.get(&alert);
         let firings =
@@ -245,7 +242,7 @@ impl Picture {
         let firings: Vec<_> = firings.filter(is_over).chain(firing_since.map(|since| (since, now))).collect();
 
         let sent = account.notifications.iter().filter(|sent| now - sent.at < RECENT && sent.firing.contains(&alert));
-        let sent: Vec<_> = sent.map(|sent| (sent.at, sent.at)).collect();
+        let sent: Vec<_> = sent.filter(|sent| !sent.cut.contains(&alert)).map(|sent| (sent.at, sent.at)).collect();
         let mutes = past.iter().flat_map(|past| &past.mutes).map(|mute| (mute.from, mute.last));
         let failed = account.failures.iter().filter(|run| run.delivered_at.is_none()).map(|run| (run.from, run.last));
 
@@ -257,9 +254,10 @@ impl Picture {
         };
         let since = firing_since.map_or(account.from, |since| since.min(account.from)).max(now - RECENT);
         let summary = format!(
-            "{fired} since {}; {} recorded.",
+            "{fired} since {}; {} {}.",
             time.short(since).text(),
-            count(sent.len(), "notification", "notifications")
+            count(sent.len(), "notification", "notifications"),
+            cx.or_shadow("recorded", "would have been sent")
         );
 
         let bars = |spans: Vec<(Time, Time)>, height| strip::bars(now, spans, Self::WIDTH, 3, height);
@@ -271,7 +269,7 @@ impl Picture {
             ),
             ("h-firing", "firing", bars(firings, (14, 30))),
             ("h-suppressed", "suppressed", bars(mutes.collect(), (6, 12))),
-            ("h-notified", "notified", bars(sent, (0, 12))),
+            ("h-notified", decision_text::notified(cx, Status::Firing), bars(sent, (0, 12))),
             ("h-failed", "not delivered", bars(failed.collect(), (0, 4))),
         ];
         Picture { summary, layers: layers.into_iter().filter(|(.., path)| !path.is_empty()).collect() }

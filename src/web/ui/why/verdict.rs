@@ -2,16 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use super::{explanation::Explanation, story};
+use super::{
+    decision_text,
+    explanation::{Explanation, Got, addressee},
+    fates::Addressee,
+    story,
+};
 use crate::{
     base::clock::Time,
-    history::{
-        account::What,
-        decision_log::{Answered, Status, Why},
-    },
     pipeline::dispatch::IntegrationStatus,
     web::ui::{
-        html::{Html, Icon, Shown, bdi, count, cut, html, join, listing, tag},
+        html::{Html, Icon, Shown, bdi, count, cut, html, join, listing},
         severities::Severity,
         shared::{
             cause::Cause,
@@ -31,32 +32,70 @@ pub struct Verdict {
 }
 
 impl Explanation<'_> {
-    pub(super) fn verdict(&self) -> Verdict {
-        let mut verdict = match self.shown {
-            None => self.resolved(),
-            Some(shown) if shown.state() == AlertState::Active => self.active(shown),
-            Some(shown) => self.suppressed(shown),
-        };
-
-        verdict.texts.extend(self.left_by_edits().into_iter().chain(self.duplicates()));
-        verdict.texts.retain(|text| !text.is_empty());
+    /// For an alert that fires.
+    pub(super) fn verdict(&self, shown: &ShownAlert) -> Verdict {
+        let mut verdict = if shown.state() == AlertState::Active { self.active(shown) } else { self.suppressed(shown) };
+        verdict.texts.extend(self.unverified());
         verdict
     }
 
-    /// When each integration first got this firing, as HTML: `at 02:40:02: pager; at 02:49:52: second`.
-    fn notified(&self) -> Option<Html> {
-        let mut by_second: BTreeMap<i64, (Time, Vec<Html>)> = BTreeMap::new();
-        for (group, integration) in self.integrations() {
-            let Some(last) = integration.notified_firing() else { continue };
-            let fate = self.fates.iter().rfind(|fate| {
-                Some(&fate.firing) == self.last_firing()
-                    && fate.receiver == group.info.receiver.name
-                    && (&*fate.integration.kind, fate.integration.index as usize)
-                        == (integration.kind, integration.index)
-            });
+    /// Adds what qualifies any verdict.
+    pub(super) fn add_remarks(&self, verdict: &mut Verdict) {
+        verdict.texts.extend([self.faults(), self.left_by_edits(), self.duplicates()].concat());
+        if self.cx.shadow().is_some() {
+            verdict.texts.push(html!("This is a shadow: it says what it would have done, and sends nothing."));
+        }
+        verdict.texts.retain(|text| !text.is_empty());
+    }
 
-            let at = *fate.and_then(|fate| fate.outcome.as_ref().ok()).unwrap_or(&last);
-            by_second.entry(at.timestamp()).or_insert((at, Vec::new())).1.push(integration_name(group, integration));
+    /// A sentence for each integration whose last message of this firing was not as configured.
+    pub(super) fn faults(&self) -> Vec<Html> {
+        let last: BTreeMap<_, _> =
+            self.last_pages().map(|sent| ((&sent.target.receiver, &sent.target.integration), sent)).collect();
+        let was_not = self.cx.or_shadow("was not", "would not have been");
+
+        let texts = last.values().filter_map(|sent| {
+            let fault = cut(sent.fault.as_deref()?, 200);
+            Some(html!(
+                "The message to {} {} sent as configured: {}.",
+                story::target(&sent.target),
+                was_not,
+                Shown(&fault)
+            ))
+        });
+        texts.collect()
+    }
+
+    /// Only the record of its sender tells which alerts of a group a message had.
+    fn unverified(&self) -> Option<Html> {
+        let unverified = self.integrations().filter(|(group, integration)| {
+            let to = addressee(group, integration);
+            let is_recorded = self.last_pages().any(|sent| to.got(sent) && sent.took.is_some());
+            group.members.len() > 1 && integration.notified_firing().is_some() && !is_recorded
+        });
+
+        let to = names(unverified.map(|(group, _)| group))?;
+        Some(html!("No record says whether it was cut from the message to {}, by {}.", to, decision_text::CUT_BY))
+    }
+
+    /// When each integration of its present groups first got this firing.
+    fn present_pages(&self) -> Vec<(Addressee, Time)> {
+        let pages = self.integrations().filter_map(|(group, integration)| match self.got(group, integration) {
+            Got::Page(at) => Some((addressee(group, integration), at)),
+            Got::Cut | Got::Nothing => None,
+        });
+        pages.collect()
+    }
+
+    /// As HTML: `at 02:40:02: pager (webhook[0]); at 02:49:52: second (email[0])`.
+    fn times(&self, pages: impl IntoIterator<Item = (Addressee, Time)>) -> Option<Html> {
+        let mut by_second: BTreeMap<i64, (Time, Vec<Html>)> = BTreeMap::new();
+        for (to, at) in pages {
+            let name = html!("{} ({})", bdi(&to.receiver), Shown(&to.slot()));
+            let (_, names) = by_second.entry(at.timestamp()).or_insert((at, Vec::new()));
+            if !names.contains(&name) {
+                names.push(name);
+            }
         }
 
         let parts: Vec<Html> = by_second
@@ -125,6 +164,12 @@ impl Explanation<'_> {
             .filter(|(group, each)| group.failure.is_none() && each.notified_firing().is_none())
             .partition(|(_, each)| each.delivery.is_some());
 
+        let cut_from: Vec<&Group> = self
+            .integrations()
+            .filter(|(group, each)| self.got(group, each) == Got::Cut)
+            .map(|(group, _)| group)
+            .collect();
+
         let (class, icon) = match failing {
             Some(_) => (" c", Icon("fail", "crit")),
             None if !sending.is_empty() || !waiting.is_empty() => (" w", Icon("wait", "warn")),
@@ -132,14 +177,22 @@ impl Explanation<'_> {
             None => (" w", Icon("bell", "warn")),
         };
 
+        let cx = self.cx;
+        let notified = cx.or_shadow("Notified", "Carillon would have notified");
         let title = [
-            self.notified().map(|times| html!("Notified {}.", times)),
-            failing.map(|to| html!("Not delivered to {}.", to)),
-            names(sending.iter().map(|(group, _)| *group)).map(|to| html!("Being sent to {}.", to)),
-            names(waiting.iter().map(|(group, _)| *group)).map(|to| html!("Not notified yet: {}.", to)),
+            self.times(self.present_pages()).map(|times| html!("{} {}.", notified, times)),
+            names(cut_from.iter().copied()).map(|to| html!("{}.", decision_text::cut_from(cx, &to))),
+            failing.map(|to| html!("{} to {}.", cx.or_shadow("Not delivered", "It would have failed to get"), to)),
+            names(sending.iter().map(|(group, _)| *group))
+                .map(|to| html!("{} to {}.", cx.or_shadow("Being sent", "It would now be sent"), to)),
+            names(waiting.iter().map(|(group, _)| *group))
+                .map(|to| html!("{} yet: {}.", cx.or_shadow("Not notified", "Would not have notified"), to)),
         ];
 
         let mut texts = self.failures();
+        if !cut_from.is_empty() {
+            texts.push(html!("It counts as sent all the same, so it causes no further message."));
+        }
         if let Some(until) = shown.unconfirmed_until
             && (!waiting.is_empty() || shown.entry.needs_post())
         {
@@ -149,7 +202,10 @@ impl Explanation<'_> {
             ));
         }
 
-        let is_idle = |group: &Group| group.failure.is_none() && sending.iter().all(|(other, _)| other.id != group.id);
+        let is_idle = |group: &Group| {
+            let mut explained = sending.iter().map(|(other, _)| other).chain(&cut_from);
+            group.failure.is_none() && explained.all(|other| other.id != group.id)
+        };
         texts.push(Forecast::new(self.cx, self.dispatcher).text_for(&[shown], time.now, is_idle));
         Verdict { class, icon, title: join(title.into_iter().flatten(), " "), texts }
     }
@@ -159,19 +215,22 @@ impl Explanation<'_> {
         let group = self.groups.first().map(|(group, _)| *group);
         let by = group.and_then(|group| Cause::of(self.cx, shown, group));
 
-        let notified = self.notified();
-        let title = match (state, &notified) {
-            (AlertState::Silenced, None) => "Not notified: silenced",
-            (AlertState::Inhibited, None) => "Not notified: inhibited",
-            (AlertState::Muted, None) => "Not notified: muted by time",
-            (AlertState::Silenced, Some(_)) => "No longer notified: silenced",
-            (AlertState::Inhibited, Some(_)) => "No longer notified: inhibited",
-            _ => "No longer notified: muted by time",
+        // The record also has the receivers from before an edit.
+        let recorded = self.last_fates().filter_map(|fate| Some((fate.to.clone(), *fate.outcome.as_ref().ok()?)));
+        let notified = self.times(self.present_pages().into_iter().chain(recorded));
+        let outcome = match notified {
+            None => self.cx.or_shadow("Not notified", "Would not have been notified"),
+            Some(_) => self.cx.or_shadow("No longer notified", "Would no longer be notified"),
+        };
+        let title = match state {
+            AlertState::Silenced => html!("{}: silenced", outcome),
+            AlertState::Inhibited => html!("{}: inhibited", outcome),
+            _ => html!("{}: muted by time", outcome),
         };
 
         let mut texts = Vec::new();
         if let Some(times) = &notified {
-            texts.push(html!("Before that it was notified {}.", times));
+            texts.push(html!("Before that it {} notified {}.", self.cx.or_shadow("was", "would have been"), times));
         }
 
         if let Some(silence) = self.cx.snapshot.acknowledgement(shown) {
@@ -187,106 +246,15 @@ impl Explanation<'_> {
         if shown.inhibited_by.is_none() {
             texts.push(Forecast::new(self.cx, self.dispatcher).text(&[shown], self.request.time.now));
         } else if let Some(names) = receivers::of_alerts(self.cx.snapshot, &[shown]) {
-            let next = if notified.is_some() { "it is in the next notification to" } else { "the next check notifies" };
+            let next = if self.present_pages().is_empty() {
+                self.cx.or_shadow("the next check notifies", "the next check would notify")
+            } else {
+                self.cx.or_shadow("it is in the next notification to", "it would be in the next notification to")
+            };
             texts.push(html!("Once nothing suppresses it, {} {}.", next, names));
         }
         Verdict { class: " q", icon: Icon(state.id(), "suppressed"), title: html!("{} {}.", title, by), texts }
     }
-
-    /// Says what the "resolved" of an expired alert waits for, if it is held.
-    fn held(&self) -> Option<Html> {
-        let time = &self.request.time;
-        let end = self.alert.as_ref().filter(|alert| !alert.explicit)?.ends_at?;
-        if self.account.notifications.iter().any(|sent| sent.at >= end && sent.resolved.contains(&self.fingerprint)) {
-            return None;
-        }
-
-        let holding = self.found.decisions.iter().filter(|each| each.why == Why::PeersUnreachable && each.last >= end);
-        let until = holding.filter_map(|each| each.until).max().filter(|until| *until > time.now)?;
-
-        let silent: Vec<_> = self.found.nodes.iter().filter(|node| node.state == Answered::No).collect();
-        let cause = if silent.is_empty() {
-            html!("It waits for the alert’s sender, whose posts a node may have missed")
-        } else {
-            let names = listing(silent.iter().map(|node| bdi(&node.node)));
-            html!("It waits for {}, which cannot be reached and may still get the alert", names)
-        };
-        Some(html!("The “resolved” is held until {}. {}.", time.short(until), cause))
-    }
-
-    /// For each integration: whether its last delivery failed, and a tag that says what happened.
-    fn last_deliveries(&self) -> BTreeMap<Html, (bool, Html)> {
-        let mut last = BTreeMap::new();
-        for event in self.account.events(self.fingerprint, &[]) {
-            let (target, class, icon, words) = match event.what {
-                What::Notified(sent, Status::Firing, _) => (&sent.target, "good", "ok", "notified"),
-                What::Notified(sent, Status::Resolved, _) => (&sent.target, "good", "ok", "notified as resolved"),
-                What::Failed(failure) => (&failure.target, "crit", "fail", "not delivered"),
-                What::NeverDelivered(lost) => (&lost.target, "crit", "fail", "never delivered"),
-                _ => continue,
-            };
-
-            let outcome = tag(class, icon, html!("{} {}", words, self.request.time.short(event.at)));
-            last.insert(story::target(target), (icon == "fail", outcome));
-        }
-        last
-    }
-
-    /// The verdict for an alert that no longer fires.
-    fn resolved(&self) -> Verdict {
-        let time = &self.request.time;
-        let title = match &self.alert {
-            Some(alert) => html!("Resolved since {}.", time.clock(alert.ends_at.unwrap_or(alert.updated_at))),
-            None => html!("Resolved; only the decision log still has it."),
-        };
-
-        let last = self.last_deliveries();
-        let mut texts: Vec<_> = last.iter().map(|(target, (_, tag))| html!("{}: {}", target, tag)).collect();
-        let reasons = self.last_firing().map(|firing| story::reasons(self.fates, firing)).unwrap_or_default();
-        texts.splice(0..0, reasons.into_iter().map(|reason| html!("{}.", reason)));
-
-        let mut receivers = self.routes.iter().filter_map(|route| self.cx.config.receiver(&route.receiver));
-        if receivers.all(|receiver| receiver.integrations.is_empty()) {
-            texts.push(html!("Its route ends at a receiver that notifies nobody."));
-        }
-
-        if !self.dropped.is_empty() {
-            texts.splice(0..0, self.dropped.iter().map(|text| Html::of(Shown(text))));
-            return Verdict {
-                class: " c",
-                icon: Icon("fail", "crit"),
-                title: html!("It was dropped, and may still fire."),
-                texts,
-            };
-        }
-
-        let doubt = || html!("The “resolved” is held, because this node may have missed a post.");
-        if let Some(held) = self.held().or(self.is_held.then(doubt)) {
-            texts.insert(0, held);
-            let title = html!("It has expired, and is not notified as resolved yet.");
-            return Verdict { class: " w", icon: Icon("wait", "warn"), title, texts };
-        }
-
-        let has_failed = last.values().any(|(has_failed, _)| *has_failed);
-        let unsent = self.unsent_ends();
-        let is_open = unsent.iter().any(|(_, is_due)| *is_due);
-        texts.splice(0..0, unsent.into_iter().map(|(text, _)| text));
-        if is_open && !has_failed {
-            return Verdict {
-                class: " w",
-                icon: Icon("wait", "warn"),
-                title: html!("{} That is not notified yet.", title),
-                texts,
-            };
-        }
-
-        let (class, icon) = if has_failed { (" c", Icon("fail", "crit")) } else { ("", Icon("ok", "good")) };
-        Verdict { class, icon, title, texts }
-    }
-}
-
-fn integration_name(group: &Group, integration: &IntegrationStatus) -> Html {
-    html!("<bdi>{}</bdi> ({}[{}])", Shown(&group.info.receiver.name), integration.kind, integration.index)
 }
 
 /// Lists the receivers of the groups; `None` without groups.

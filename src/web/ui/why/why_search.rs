@@ -158,7 +158,7 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
             Some(until) => html!("From {} to {}", time.short(account.from), time.short(until)),
             None => html!("Since {}", time.short(account.from)),
         },
-        totals: totals(&search, &all, only),
+        totals: totals(cx, &search, &all, only),
         rows: shown.iter().map(|finding| row(cx, finding, &listed, &account)).collect(),
         firing: if is_plain_search { unrecorded(cx, alerts, &search, &all) } else { Vec::new() },
         next: (end < all.len()).then(|| {
@@ -194,8 +194,12 @@ fn findings(account: &Account) -> Vec<Finding<'_>> {
     for notified in &account.notifications {
         for (alerts, status) in [(&notified.firing, Status::Firing), (&notified.resolved, Status::Resolved)] {
             for alert in alerts {
-                all.entry((*alert, &*notified.target.receiver))
-                    .and_modify(|finding| finding.notified = Some((notified.at, status)));
+                let Some(finding) = all.get_mut(&(*alert, &*notified.target.receiver)) else { continue };
+                if notified.cut.contains(alert) {
+                    finding.failed = Some((notified.at, "cut from the message"));
+                } else {
+                    finding.notified = Some((notified.at, status));
+                }
             }
         }
     }
@@ -218,10 +222,11 @@ fn findings(account: &Account) -> Vec<Finding<'_>> {
     all.into_values().collect()
 }
 
-fn totals(search: &Search<'_>, all: &[Finding<'_>], only: Option<Outcome>) -> Vec<(String, String)> {
+fn totals(cx: &Context<'_>, search: &Search<'_>, all: &[Finding<'_>], only: Option<Outcome>) -> Vec<(String, String)> {
     let total = |(outcome, name): (Outcome, &str)| {
         let alerts: HashSet<Fingerprint> =
             all.iter().filter(|finding| finding.has(outcome)).map(|finding| finding.fingerprint).collect();
+        let name = if outcome == Outcome::Notified { decision_text::notified(cx, Status::Firing) } else { name };
         let href = search.without("why", &["outcome"]).with("outcome", outcome.as_str()).done();
         (!alerts.is_empty() || outcome == Outcome::Notified)
             .then(|| (format!("{} {name}", count(alerts.len(), "alert", "alerts")), href))
@@ -231,9 +236,7 @@ fn totals(search: &Search<'_>, all: &[Finding<'_>], only: Option<Outcome>) -> Ve
 }
 
 fn row(cx: &Context<'_>, finding: &Finding<'_>, listed: &[&Labels], account: &Account) -> Row {
-    let notified = finding.notified.map(|(at, status)| {
-        (at, "ok", "good", if status == Status::Firing { "notified" } else { "notified as resolved" })
-    });
+    let notified = finding.notified.map(|(at, status)| (at, "ok", "good", decision_text::notified(cx, status)));
     let muted = finding.muted.map(|(at, by)| match by {
         Muted::Silences(ids) if decision_text::are_acknowledgements(cx, ids) => {
             (at, "acknowledged", "suppressed", "acknowledged")
@@ -249,7 +252,7 @@ fn row(cx: &Context<'_>, finding: &Finding<'_>, listed: &[&Labels], account: &Ac
         .collect();
     outcomes.sort_unstable();
     if outcomes.is_empty() {
-        outcomes.push((finding.checked, "wait", "dim", "nothing new to send"));
+        outcomes.push((finding.checked, "wait", "dim", "no message recorded; checked"));
     }
 
     let tagged = |(at, icon, class, text)| tag(class, icon, html!("{} {}", text, cx.request.time.short(at)));

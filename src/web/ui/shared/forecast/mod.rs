@@ -119,7 +119,8 @@ impl<'a> Forecast<'a> {
                 return too_many();
             }
 
-            let key = (receiver, wording(next, snapshot.failing.iter().any(|failing| *failing.name == *receiver)));
+            let key =
+                (receiver, wording(self.cx, next, snapshot.failing.iter().any(|failing| *failing.name == *receiver)));
             by_receiver.entry(key).or_insert((group.info.route_index, Vec::new())).1.extend(next.map(|next| next.at));
         }
         if by_receiver.is_empty() {
@@ -253,13 +254,15 @@ impl<'a> Forecast<'a> {
 }
 
 /// The words before and after the time.
-fn wording(next: Option<Notification>, receiver_fails: bool) -> (&'static str, &'static str) {
-    let Some(next) = next else { return ("is not notified", " while its route is muted or silences last") };
+fn wording(cx: &Context<'_>, next: Option<Notification>, receiver_fails: bool) -> (&'static str, &'static str) {
+    let Some(next) = next else {
+        return (cx.or_shadow("is not notified", "would not be notified"), " while its route is muted or silences last");
+    };
     let after = if next.follows_mute { " when its route is no longer muted" } else { "" };
     match next.is_repeat {
         _ if receiver_fails => ("is due for a notification", " but currently fails"),
-        true => ("(already notified) gets a repeat", after),
-        false => ("is notified", after),
+        true => (cx.or_shadow("(already notified) gets a repeat", "would get a repeat"), after),
+        false => (cx.or_shadow("is notified", "would be notified"), after),
     }
 }
 

@@ -1,0 +1,138 @@
+//! The verdict for an alert that no longer fires here. It is green only if the record shows that all went well.
+
+use std::collections::BTreeMap;
+
+use super::{decision_text, explanation::Explanation, incidents::UnsentEnd, story, verdict::Verdict};
+use crate::{
+    history::{
+        account::{Gap, What},
+        decision_log::{Answered, Why},
+    },
+    web::ui::{
+        html::{Html, Icon, Shown, html, listing, tag},
+        node_names::node_name,
+    },
+};
+
+impl Explanation<'_> {
+    pub(super) fn ended(&self) -> Verdict {
+        let last = self.last_deliveries();
+        let mut texts = self.missing_pages();
+        texts.extend(last.iter().map(|(target, (_, tag))| html!("{}: {}", target, tag)));
+
+        if !self.dropped.is_empty() {
+            texts.splice(0..0, self.dropped.iter().map(|text| Html::of(Shown(text))));
+            let title = html!("It was dropped, and may still fire.");
+            return Verdict { class: " c", icon: Icon("fail", "crit"), title, texts };
+        }
+
+        let doubt = || html!("The “resolved” is held, because this node may have missed a post.");
+        if let Some(held) = self.held().or(self.is_held.then(doubt)) {
+            texts.insert(0, held);
+            let title = html!("It has expired, and is not notified as resolved yet.");
+            return Verdict { class: " w", icon: Icon("wait", "warn"), title, texts };
+        }
+
+        let Some(mut title) = self.resolved_since() else {
+            let title = html!("This node does not have it, and no end is recorded.");
+            return Verdict { class: " w", icon: Icon("warn", "f warn"), title, texts };
+        };
+
+        let (unsent_texts, unsent): (Vec<_>, Vec<_>) = self.unsent_ends().into_iter().unzip();
+        texts.splice(0..0, unsent_texts);
+
+        let may_stay_open = unsent.contains(&UnsentEnd::NotKnown) || !self.left_by_edits().is_empty();
+        let (class, icon) = if last.values().any(|(has_failed, _)| *has_failed) {
+            (" c", Icon("fail", "crit"))
+        } else if unsent.contains(&UnsentEnd::Due) {
+            title.push(" That is not notified yet.");
+            (" w", Icon("wait", "warn"))
+        } else if may_stay_open || !self.faults().is_empty() {
+            (" w", Icon("warn", "f warn"))
+        } else if self.has_reached_all() {
+            ("", Icon("ok", "good"))
+        } else {
+            (" q", Icon("none", "dim"))
+        };
+        Verdict { class, icon, title, texts }
+    }
+
+    fn resolved_since(&self) -> Option<Html> {
+        let time = &self.request.time;
+        Some(match &self.alert {
+            Some(alert) => html!("Resolved since {}.", time.clock(alert.ends_at.unwrap_or(alert.updated_at))),
+            None => {
+                html!("Resolved since {}; only the decision log still has it.", time.clock(self.last_firing()?.end?))
+            }
+        })
+    }
+
+    fn has_reached_all(&self) -> bool {
+        let is_whole = self.account.gaps.iter().all(|gap| *gap == Gap::Short);
+        is_whole && self.last_fates().next().is_some() && self.last_fates().all(|fate| fate.outcome.is_ok())
+    }
+
+    /// Why integrations did not get the last firing.
+    fn missing_pages(&self) -> Vec<Html> {
+        if let Some(fate) = self.last_fates().next() {
+            return story::reasons(self.fates, &fate.firing).iter().map(|reason| html!("{}.", reason)).collect();
+        }
+
+        let mut receivers = self.routes.iter().filter_map(|route| self.cx.config.receiver(&route.receiver));
+        let text = if self.had_this_config() && receivers.all(|receiver| receiver.integrations.is_empty()) {
+            html!("Its route ends at a receiver that notifies nobody.")
+        } else if self.last_checks().is_empty() {
+            html!("No page is recorded, and neither is the route that it took at that time.")
+        } else {
+            html!("No page is recorded.")
+        };
+        vec![text]
+    }
+
+    /// Says what the "resolved" of an expired alert waits for, if it is held.
+    fn held(&self) -> Option<Html> {
+        let time = &self.request.time;
+        let end = self.alert.as_ref().filter(|alert| !alert.explicit)?.ends_at?;
+        if self.account.notifications.iter().any(|sent| sent.at >= end && sent.resolved.contains(&self.fingerprint)) {
+            return None;
+        }
+
+        let holding = self.found.decisions.iter().filter(|each| each.why == Why::PeersUnreachable && each.last >= end);
+        let until = holding.filter_map(|each| each.until).max().filter(|until| *until > time.now)?;
+
+        let silent: Vec<_> = self.found.nodes.iter().filter(|node| node.state == Answered::No).collect();
+        let cause = if silent.is_empty() {
+            html!("It waits for the alert’s sender, whose posts a node may have missed")
+        } else {
+            let names = listing(silent.iter().map(|node| node_name(&self.cx.cluster(), &node.node)));
+            html!("It waits for {}, which cannot be reached and may still get the alert", names)
+        };
+        Some(html!("The “resolved” is held until {}. {}.", time.short(until), cause))
+    }
+
+    /// For each integration: whether the last delivery of the last firing failed, and a tag that says what happened.
+    fn last_deliveries(&self) -> BTreeMap<Html, (bool, Html)> {
+        let mut last = BTreeMap::new();
+        for event in self.account.events(self.fingerprint, &[]) {
+            let (target, at, has_failed, words) = match event.what {
+                What::Notified(sent, ..) if !sent.cut.is_empty() => {
+                    (&sent.target, sent.at, true, "cut from the message")
+                }
+                What::Notified(sent, status, _) => {
+                    (&sent.target, sent.at, false, decision_text::notified(self.cx, status))
+                }
+                What::Failed(failure) => (&failure.target, failure.last, true, "not delivered"),
+                What::NeverDelivered(lost) => (&lost.target, lost.start, true, "never delivered"),
+                _ => continue,
+            };
+            if self.record.past.firing_at(at) != self.last_firing() {
+                continue;
+            }
+
+            let (class, icon) = if has_failed { ("crit", "fail") } else { ("good", "ok") };
+            let outcome = tag(class, icon, html!("{} {}", words, self.request.time.short(event.at)));
+            last.insert(story::target(target), (has_failed, outcome));
+        }
+        last
+    }
+}

@@ -1,0 +1,106 @@
+//! Why tells the past from the record, whatever the file says today.
+
+use carillon::alert::Labels;
+
+use super::site::{Failure, PLAIN, Site};
+
+on_one_node_and_three!(
+    an_edit_changes_nothing_that_is_said_of_an_earlier_firing,
+    a_null_route_is_named_only_while_it_is_known_to_have_applied,
+    a_short_firing_is_not_blamed_on_one_timer_or_on_later_ones,
+    no_timer_is_blamed_for_a_receiver_that_hangs,
+    an_end_that_was_only_logged_is_not_called_delivered,
+);
+
+const GREEN: &str = "class=\"verdict\"";
+
+fn why(site: &mut Site, nodes: usize, instance: &str) -> String {
+    let labels = Labels::from_pairs([("alertname", "Disk"), ("instance", instance), ("severity", "critical")]);
+    site.page(nodes - 1, &format!("/why/{}", labels.fingerprint()))
+}
+
+#[track_caller]
+fn assert_says(page: &str, said: &[&str], not_said: &[&str]) {
+    let story = page.split_once("id=\"story\"").map_or(page, |(_, story)| story);
+    for words in said {
+        assert!(story.contains(words), "no {words:?} in {story}");
+    }
+    for words in not_said {
+        assert!(!story.contains(words), "{words:?} in {story}");
+    }
+}
+
+fn null_route() -> String {
+    PLAIN.replace(", webhook_configs: [{url: 'http://127.0.0.1/'}]", "")
+}
+
+fn an_edit_changes_nothing_that_is_said_of_an_earlier_firing(nodes: usize) {
+    let mut site = Site::notified(nodes);
+    site.resolve("Disk/a");
+    site.until(100);
+
+    let second_integration = PLAIN.replace("[{url:", "[{url: 'http://127.0.0.1/new'}, {url:");
+    for file in [PLAIN.replace("on-call", "pager"), second_integration, null_route()] {
+        site.reload(&file);
+        site.until(site.now() + 5);
+        assert_says(
+            &why(&mut site, nodes, "a"),
+            &[GREEN, "Delivered to <bdi>on-call", "may not be that of this firing"],
+            &["No page", "notifies nobody"],
+        );
+    }
+}
+
+fn a_null_route_is_named_only_while_it_is_known_to_have_applied(nodes: usize) {
+    let mut site = Site::new(nodes, &null_route());
+    site.fire("Disk/a");
+    site.until(35);
+    site.resolve("Disk/a");
+    site.until(37);
+    assert_says(&why(&mut site, nodes, "a"), &["notifies nobody"], &[GREEN]);
+
+    site.reload(PLAIN);
+    site.until(40);
+    assert_says(&why(&mut site, nodes, "a"), &["No page"], &[GREEN, "group_wait", "group_interval"]);
+}
+
+fn a_short_firing_is_not_blamed_on_one_timer_or_on_later_ones(nodes: usize) {
+    let mut site = Site::notified(nodes);
+    site.fire("Disk/b");
+    site.until(65);
+    site.resolve("Disk/b");
+    site.until(100);
+    assert_says(&why(&mut site, nodes, "b"), &["group_wait (30 s)", "group_interval (1 min)"], &[GREEN]);
+
+    site.reload(&PLAIN.replace("30s", "40s"));
+    site.until(105);
+    assert_says(&why(&mut site, nodes, "b"), &["had ended by the first check on record"], &[GREEN, "group_wait"]);
+}
+
+fn no_timer_is_blamed_for_a_receiver_that_hangs(nodes: usize) {
+    let mut site = Site::new(nodes, PLAIN);
+    site.fail("on-call", Failure::Hang);
+    site.fire("Disk/a");
+    site.until(33);
+    site.resolve("Disk/a");
+
+    for second in [35, 100, 200] {
+        site.until(second);
+        assert_says(&why(&mut site, nodes, "a"), &["No page"], &[GREEN, "group_wait", "first check"]);
+    }
+}
+
+fn an_end_that_was_only_logged_is_not_called_delivered(nodes: usize) {
+    let mut site = Site::new(nodes, &PLAIN.replace("{url:", "{send_resolved: false, url:"));
+    site.fire("Disk/a");
+    site.until(40);
+    site.resolve("Disk/a");
+    site.fire("Disk/b");
+    site.until(100);
+    site.assert_sent(&[(30, "Disk/a"), (90, "Disk/b")]);
+    assert_says(&why(&mut site, nodes, "a"), &[GREEN, "send_resolved is off"], &["as resolved"]);
+
+    site.reload(&PLAIN.replace("on-call", "pager"));
+    site.until(105);
+    assert_says(&why(&mut site, nodes, "a"), &[], &["as resolved", "close it by hand"]);
+}
