@@ -1,5 +1,6 @@
 //! The commands about what has happened: `why`, `report` and `replay`.
 
+mod near_matches;
 mod period;
 pub(super) mod replay;
 pub(super) mod report;

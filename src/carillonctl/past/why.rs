@@ -1,12 +1,22 @@
 //! `why`: prints the Why page of an alert.
 
-use std::{collections::BTreeMap, io::Write};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    io::{self, IsTerminal as _, Write},
+};
 
 use serde::Deserialize;
 
-use super::period::{moment, zone};
+use super::{
+    near_matches,
+    period::{moment, zone},
+};
 use crate::{
-    alert::{Labels, label_set, matcher::Matcher},
+    alert::{
+        Labels, label_set,
+        matcher::{MatchOp, Matcher},
+    },
     carillonctl::{
         args::Output,
         context::Context,
@@ -14,14 +24,16 @@ use crate::{
         parse,
         server::{AlertFilter, Pair, Server},
         table::Table,
-        terminal::{Paint, wrapped},
+        terminal::{Paint, print_to_stderr, wrapped},
     },
-    go::text::format_api_time,
+    go::text::{format_api_time, quote},
 };
 
 /// More alerts are only listed.
 const EXPLAINED_MAX: usize = 3;
 const LISTED_MAX: usize = 20;
+/// Labels in a line of that list.
+const LABELS_MAX: usize = 4;
 /// Without `-o extended`.
 const EVENTS_MAX: usize = 10;
 
@@ -80,13 +92,17 @@ pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Resu
         [one] if is_fingerprint(one) => BTreeMap::from([(one.clone(), Labels::default())]),
         matchers => {
             let matchers = parse::matchers(context.mode, &parse::with_alertname(context.mode, matchers))?;
-            find(&server, period, &query, &matchers).await?
+            match find(&server, period.clone(), &query, &matchers).await {
+                Err(CtlError::NoAlert { text, .. }) => {
+                    let known = candidates(&server.for_hints(), period, &matchers).await;
+                    return Err(CtlError::NoAlert { text, hint: Some(near_matches::hint(&matchers, &known)) });
+                }
+                found => found?,
+            }
         }
     };
     if alerts.len() > EXPLAINED_MAX {
-        for (fingerprint, labels) in alerts.iter().take(LISTED_MAX) {
-            writeln!(out, "{fingerprint}  {}", label_set(labels))?;
-        }
+        list(&server.for_hints(), &query, &alerts, out).await?;
         return Err(CtlError::Text(format!("{} alerts match: add a matcher, or give a fingerprint", alerts.len())));
     }
 
@@ -101,6 +117,84 @@ pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Resu
 
 fn is_fingerprint(text: &str) -> bool {
     text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// Scripts get each alert with all labels. People get an overview on standard error, with the verdicts that come in
+/// time.
+async fn list(
+    server: &Server,
+    query: &[Pair],
+    alerts: &BTreeMap<String, Labels>,
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    if !io::stdout().is_terminal() {
+        for (fingerprint, labels) in alerts.iter().take(LISTED_MAX) {
+            writeln!(out, "{fingerprint}  {}", label_set(labels))?;
+        }
+        out.flush()?;
+    }
+
+    let all: Vec<&Labels> = alerts.values().collect();
+    let names = telling_names(&all);
+    let mut sorted: Vec<(&String, &Labels)> = alerts.iter().collect();
+    sorted.sort_by_key(|(_, labels)| *labels);
+
+    let mut table = Table::default();
+    for (fingerprint, labels) in sorted.into_iter().take(LISTED_MAX) {
+        let pairs = names.iter().filter_map(|name| Some(format!("{name}={}", quote(labels.get(name)?))));
+        table.open_row(&[fingerprint, &pairs.collect::<Vec<_>>().join(" ")]);
+
+        if let Ok(text) = server.own(&format!("/why/{fingerprint}"), query).await
+            && let Ok(answer) = serde_json::from_str::<Answer>(&text)
+        {
+            table.open_row(&["", &answer.verdict]);
+        }
+    }
+    if alerts.len() > LISTED_MAX {
+        table.open_row(&["", &format!("and {} more", alerts.len() - LISTED_MAX)]);
+    }
+
+    print_to_stderr(&table.fitted());
+    Ok(())
+}
+
+/// `alertname`, and the few labels that tell most of the alerts apart. Of equally good ones, the shortest is taken.
+fn telling_names<'a>(alerts: &[&'a Labels]) -> Vec<&'a str> {
+    let candidates: BTreeSet<&str> = alerts.iter().copied().flat_map(Labels::names).collect();
+    let told_apart = |names: &[&str]| {
+        let rows = alerts.iter().map(|alert| names.iter().map(|name| alert.get(name)).collect::<Vec<_>>());
+        rows.collect::<BTreeSet<_>>().len()
+    };
+    let width = |name: &str| alerts.iter().filter_map(|alert| alert.get(name)).map(str::len).max();
+
+    let mut names = vec!["alertname"];
+    while names.len() < LABELS_MAX && told_apart(&names) < alerts.len() {
+        let best = candidates.iter().copied().max_by_key(|name| {
+            let with_it = [names.as_slice(), &[*name]].concat();
+            (told_apart(&with_it), Reverse(width(name)))
+        });
+        let Some(best) = best else { break };
+        names.push(best);
+    }
+    names
+}
+
+/// The alerts that may have been meant, as far as the server tells. The narrow questions come first, because a large
+/// site has too many alerts for the wide ones.
+async fn candidates(server: &Server, period: Option<Pair>, matchers: &[Matcher]) -> Vec<Labels> {
+    let widened = matchers.iter().filter(|matcher| matcher.op().is_equal()).filter_map(|matcher| {
+        let pattern = format!("(?i).*{}.*", regex::escape(matcher.value()));
+        Some(Matcher::new(MatchOp::from_flags(true, true), matcher.name(), pattern).ok()?.to_string())
+    });
+
+    let mut known = Vec::new();
+    for filters in [widened.collect::<Vec<String>>(), Vec::new()] {
+        let query: Vec<Pair> = filters.iter().map(|text| ("filter", text.clone())).chain(period.clone()).collect();
+        let present = server.alerts(&AlertFilter { matchers: filters, ..AlertFilter::all() }).await;
+        known.extend(present.unwrap_or_default().iter().map(|alert| parse::labels(&alert.value.labels)));
+        known.extend(recorded(server, &query, &[]).await.unwrap_or_default().into_values());
+    }
+    known
 }
 
 /// Prints the server's answers, one for each alert.
@@ -186,7 +280,7 @@ async fn unrecorded(server: &Server, query: &[Pair]) -> Result<BTreeMap<String, 
     let Found { ended, dropped } = serde_json::from_str(&server.own("/why", query).await?).unwrap_or_default();
     if ended.is_empty() {
         let text = "no alert matches, now or in the decision log".to_owned();
-        return Err(CtlError::Text(dropped.iter().fold(text, |text, line| text + "\n" + line)));
+        return Err(CtlError::NoAlert { text: dropped.iter().fold(text, |text, line| text + "\n" + line), hint: None });
     }
 
     Ok(ended.into_iter().map(|(fingerprint, labels)| (fingerprint, parse::labels(&labels))).collect())

@@ -1,0 +1,85 @@
+//! `carillonctl why` with a real server and real integrations.
+
+use std::{process::Command, time::Duration};
+
+use serde_json::{Value, json};
+
+use crate::support::{Server, dir_with, hook::Hook, wait_for};
+
+const LIMIT: Duration = Duration::from_secs(30);
+
+/// Exit code, standard output and standard error.
+fn why(server: &Server, arguments: &[&str]) -> (Option<i32>, String, String) {
+    let url = format!("--alertmanager.url=http://{}", server.address);
+    let mut command = Command::new(env!("CARGO_BIN_EXE_carillonctl"));
+    let output = command.env_clear().arg(url).arg("why").args(arguments).output().unwrap();
+
+    (output.status.code(), String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap())
+}
+
+fn wait_for_answer(server: &Server, matcher: &str, words: &str) -> String {
+    wait_for(words, LIMIT, || {
+        let text = why(server, &[matcher]).1.split_whitespace().collect::<Vec<_>>().join(" ");
+        text.contains(words).then_some(text)
+    })
+}
+
+fn config(hook: &Hook, max_alerts: usize) -> String {
+    format!(
+        "route: {{receiver: team, group_wait: 1s}}
+receivers: [{{name: team, webhook_configs: [{{url: '{}', max_alerts: {max_alerts}}}]}}]",
+        hook.url()
+    )
+}
+
+fn alerts(count: usize) -> Value {
+    let alert = |n: usize| {
+        let labels = json!({"alertname": "DiskFull", "instance": format!("db-{n}"), "uid": format!("{n:0200}")});
+        json!({"labels": labels})
+    };
+    (0..count).map(alert).collect()
+}
+
+#[test]
+fn an_alert_that_max_alerts_has_cut_is_not_called_notified_even_when_the_limit_is_gone() {
+    let hook = Hook::start();
+    let dir = dir_with(&config(&hook, 1));
+    let server = Server::start(dir.path(), &[]);
+    server.post_alerts(&alerts(2));
+
+    let check = |server: &Server| {
+        let sent = wait_for_answer(server, "instance=db-0", "Delivered to team");
+        assert!(sent.contains("Notified at") && !sent.contains("max_alerts"), "{sent}");
+
+        let cut = wait_for_answer(server, "instance=db-1", "Cut from the message to team, by max_alerts");
+        assert!(["otified at", "Delivered", "already notified"].iter().all(|words| !cut.contains(words)), "{cut}");
+        assert!(server.text("/why").contains(">1 alert notified<"));
+    };
+    check(&server);
+    server.stop();
+
+    std::fs::write(dir.path().join("alertmanager.yml"), config(&hook, 0)).unwrap();
+    let server = Server::start(dir.path(), &[]);
+    assert!(server.text("/api/v2/status").contains("max_alerts: 0"));
+    check(&server);
+}
+
+#[test]
+fn no_match_gets_a_hint_and_many_get_an_overview_beside_what_scripts_read() {
+    let hook = Hook::start();
+    let dir = dir_with(&config(&hook, 0));
+    let server = Server::start(dir.path(), &[]);
+    server.post_alerts(&alerts(5));
+    wait_for_answer(&server, "instance=db-0", "Notified at");
+
+    let (code, output, errors) = why(&server, &["disk"]);
+    assert_eq!((code, output.as_str()), (Some(1), ""));
+    assert!(errors.starts_with("carillonctl: error: no alert matches, now or in the decision log\n"), "{errors}");
+    assert!(errors.contains("alertname=\"DiskFull\""), "{errors}");
+
+    let (code, output, errors) = why(&server, &["DiskFull"]);
+    assert_eq!((code, output.lines().count()), (Some(1), 5));
+    assert!(output.lines().all(|line| line[16..].starts_with("  {alertname=") && line.contains("uid=")), "{output}");
+    assert!(errors.contains("instance=\"db-4\"") && errors.contains("Notified at"), "{errors}");
+    assert!(errors.lines().all(|line| line.len() <= 100), "{errors}");
+}
