@@ -15,7 +15,7 @@ assert status == 200, made
 editor = server.get("/silences/new", headers=SECOND)
 token = re.search(r'name="token" value="(\w+)', editor.text)[1]
 form = {**SECOND, "Cookie": editor.header("Set-Cookie").split(";")[0], "Content-Type": "application/x-www-form-urlencoded"}
-ended = server.req("POST", f"/api/v2/silence/{made['silenceID']}/expire", f"token={token}", form)
+ended = server.req("POST", f"/api/v2/silence/{made['silenceID']}/expire", f"token={token}&sure=1", form)
 page = server.get("/" + ended.header("Location").lstrip("./"), headers=form).text
 was = re.search(r'name="was" value="([^"]+)', page)[1]
 server.call("POST", "/api/v2/silences/restore", f"token={token}&was={was}", form)

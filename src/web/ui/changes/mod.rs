@@ -7,3 +7,4 @@ pub(super) mod lines;
 pub(super) mod reschedule;
 pub(super) mod saving;
 pub(super) mod selection;
+pub(super) mod sight;

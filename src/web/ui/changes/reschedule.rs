@@ -5,13 +5,13 @@ use http::StatusCode;
 
 use super::{
     done::{self, Change},
-    saving,
+    saving, sight,
 };
 use crate::{
     state::silence::{Draft, Silence, Silences, State, Window},
     web::{
         api::Answer,
-        ui::{context::Context, html::html, response::see_other},
+        ui::{address::escaped, context::Context, html::html, response::see_other},
     },
 };
 
@@ -19,6 +19,11 @@ use crate::{
 const EXTENSION: TimeDelta = TimeDelta::hours(2);
 
 pub async fn extend(cx: &Context<'_>, silences: &Silences, id: &str) -> Answer {
+    if sight::reaches_unseen(cx, &[id]) {
+        let editor = cx.request.to(&format!("silences/{}/edit", escaped(id)));
+        return see_other(&editor.with("extend", "2h").with("back", &cx.request.back_field()).done());
+    }
+
     let later = |old: &Silence| {
         Some(Window {
             starts_at: old.starts_at,

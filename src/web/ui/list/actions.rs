@@ -9,145 +9,189 @@ use super::{
     writer::RowWriter,
 };
 use crate::{
-    alert::Fingerprint,
     state::silence::Silence,
     web::ui::{
         address::{Address, escaped},
         html::{Html, number},
-        request::PageRequest,
-        shared::acknowledgements::{AT_ONCE_MAX, is_taken},
+        shared::acknowledgements::{AT_ONCE_MAX, is_of_colleague, is_taken},
     },
 };
 
 /// Silences that one button ends. With more, the URL would be too long.
 const SILENCES_MAX: usize = 20;
 
+/// Where the buttons stand.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Place {
+    Row,
+    /// The head of a group whose rows are on the page, though perhaps out of sight.
+    AboveRows,
+    /// The head of a group that lacks rows.
+    Head,
+}
+
 struct Action {
     text: &'static str,
     url: String,
-    /// It acts at once. Otherwise it is a link to a form.
-    is_post: bool,
+    /// The ids of the alerts that one click acts on. Empty for a link to a page that asks.
+    rows: String,
     /// How many alerts the silences that it ends cover, if more than one.
     covers: Option<String>,
+}
+
+impl Action {
+    fn link(text: &'static str, to: Address) -> Self {
+        Action { text, url: to.done(), rows: String::new(), covers: None }
+    }
+
+    /// A button that changes the silences of these members.
+    fn on_silences(text: &'static str, to: Address, members: &[Member<'_>]) -> Self {
+        let rows = ids(members);
+        Action { text, url: to.with("rows", &rows).done(), rows, covers: None }
+    }
 }
 
 #[derive(Template)]
 #[template(path = "actions.html")]
 struct Actions {
     actions: Vec<Action>,
+    is_of_group: bool,
 }
 
 /// `None` if the user may silence nothing of it.
 pub fn of_alert(writer: &RowWriter<'_>, member: Member<'_>) -> Option<Html> {
-    render(writer, &[member], None, writer.request.to("silences/new").with("from", &member.id().to_string()))
+    render(writer, &[member], Place::Row, |path| naming(writer.request.to(path), &[member]))
 }
 
 /// `None` if the user may silence nothing of it. With `has_rows`, the forms leave out alerts that join later.
 pub fn of_group(writer: &RowWriter<'_>, group: &ListGroup<'_>, has_rows: bool) -> Option<Html> {
-    if let [only] = *group.members {
-        return of_alert(writer, only);
-    }
+    let members = group.members.as_slice();
+    let place = if has_rows && members.len() <= ROWS_MAX { Place::AboveRows } else { Place::Head };
 
-    let only = (has_rows && group.members.len() <= ROWS_MAX)
-        .then(|| Vec::from_iter(group.members.iter().map(|member| member.id().to_string())).join("."));
-    let to = |path| {
+    render(writer, members, place, |path| {
+        if members.len() == 1 {
+            return naming(writer.request.to(path), members);
+        }
+
         let to = writer.query.fragment(writer.request, path).with("from", &format!("g-{}", group.id));
-        only.iter().fold(to, |to, ids| to.with("only", ids))
-    };
-    render(writer, &group.members, Some(to("silences/acknowledge")), to("silences/new"))
+        if place == Place::AboveRows { to.with("only", &ids(members)) } else { to }
+    })
 }
 
-/// `question` is the page that lists the alerts, for when they are too many for one click.
-fn render(writer: &RowWriter<'_>, members: &[Member<'_>], question: Option<Address>, silence: Address) -> Option<Html> {
-    let is_own = |member: &&Member<'_>| writer.request.user.rights.cover(member.alert.labels());
-    if !members.iter().any(|member| is_own(&member)) {
+fn ids(members: &[Member<'_>]) -> String {
+    Vec::from_iter(members.iter().map(|member| member.id().to_string())).join(".")
+}
+
+fn naming(to: Address, members: &[Member<'_>]) -> Address {
+    members.iter().fold(to, |to, member| to.with("from", &member.id().to_string()))
+}
+
+/// `form` gives the address of a form for all of the members.
+fn render(
+    writer: &RowWriter<'_>,
+    members: &[Member<'_>],
+    place: Place,
+    form: impl Fn(&str) -> Address,
+) -> Option<Html> {
+    let is_own = |member: &Member<'_>| writer.request.user.rights.cover(member.alert.labels());
+    if !members.iter().any(is_own) {
         return None;
     }
+
+    let is_of_group = place != Place::Row;
     if members.iter().all(|member| !member.alert.silenced_by.is_empty()) {
-        return Some(Html::render(&Actions { actions: for_silenced(writer, members) }));
+        return Some(Html::render(&Actions { actions: for_silenced(writer, members, place), is_of_group }));
     }
 
-    let active = members.iter().filter(|member| member.is_active()).filter(is_own);
-    let ids: Vec<_> = active.take(AT_ONCE_MAX + 1).map(Member::id).collect();
-
+    let active: Vec<_> =
+        members.iter().copied().filter(Member::is_active).filter(is_own).take(AT_ONCE_MAX + 1).collect();
     let mut actions = Vec::new();
-    if writer.snapshot.may_acknowledge && !ids.is_empty() {
-        actions.push(acknowledge(writer.request, &ids, question));
+    if writer.snapshot.may_acknowledge && !active.is_empty() {
+        actions.push(acknowledge(writer, &active, place, &form));
     }
-    actions.push(Action { text: "Silence", url: silence.done(), is_post: false, covers: None });
-    Some(Html::render(&Actions { actions }))
+    actions.push(Action::link("Silence", form("silences/new")));
+    Some(Html::render(&Actions { actions, is_of_group }))
 }
 
-fn acknowledge(request: &PageRequest, ids: &[Fingerprint], question: Option<Address>) -> Action {
-    let text = "Acknowledge";
-    if let Some(question) = question
-        && ids.len() > AT_ONCE_MAX
-    {
-        return Action { text, url: question.done(), is_post: false, covers: None };
+fn acknowledge(writer: &RowWriter<'_>, active: &[Member<'_>], place: Place, form: impl Fn(&str) -> Address) -> Action {
+    if active.len() > AT_ONCE_MAX {
+        return Action::link("Acknowledge", form("silences/acknowledge"));
     }
 
-    let to = ids.iter().fold(request.to("silences/acknowledge"), |to, id| to.with("from", &id.to_string()));
-    Action { text, url: to.done(), is_post: true, covers: None }
+    let question = Action::link("Acknowledge", naming(writer.request.to("silences/acknowledge"), active));
+    if place == Place::Head { question } else { Action { rows: ids(active), ..question } }
 }
 
-fn for_silenced(writer: &RowWriter<'_>, members: &[Member<'_>]) -> Vec<Action> {
-    let request = writer.request;
+/// The silences that the buttons change, each with the number of members that it matches. Acknowledgements go before
+/// other silences, and the reader's own before those of colleagues.
+fn changed_silences<'s>(writer: &RowWriter<'s>, members: &[Member<'s>]) -> Vec<(&'s Silence, usize)> {
     let snapshot = writer.snapshot;
-    let is_acknowledged = members.iter().any(|member| member.alert.is_acknowledged);
-
-    // Each silence, and how many of the members it matches.
     let mut silences: BTreeMap<&str, (&Silence, usize)> = BTreeMap::new();
     for silence in members.iter().flat_map(|member| snapshot.silences_of(member.alert)) {
-        if !is_acknowledged || silence.acknowledgement().is_some() {
-            silences.entry(silence.id.as_str()).or_insert((silence, 0)).1 += 1;
-        }
+        silences.entry(silence.id.as_str()).or_insert((silence, 0)).1 += 1;
     }
 
-    let is_foreign = silences.values().any(|(silence, _)| request.user.may_change(silence).is_err());
-    if silences.is_empty() || silences.len() > SILENCES_MAX || is_foreign {
+    let order = |silence: &Silence| (silence.acknowledgement().is_none(), is_of_colleague(writer.request, silence));
+    let first = silences.values().map(|(silence, _)| order(silence)).min();
+    silences.into_values().filter(|(silence, _)| Some(order(silence)) == first).collect()
+}
+
+fn for_silenced<'s>(writer: &RowWriter<'s>, members: &[Member<'s>], place: Place) -> Vec<Action> {
+    let request = writer.request;
+    let silences = changed_silences(writer, members);
+    let Some(&(first, _)) = silences.first() else { return Vec::new() };
+
+    let is_foreign = silences.iter().any(|(silence, _)| request.user.may_change(silence).is_err());
+    if silences.len() > SILENCES_MAX || is_foreign {
         return Vec::new();
     }
 
-    let expire = silences.keys().fold(request.to("silences/expire"), |to, id| to.with("id", id)).done();
-    let total = |silence: &Silence| snapshot.silenced_counts.get(&silence.id).copied().unwrap_or_default();
-    let covers_others = silences.values().any(|(silence, count)| total(silence) != *count);
-    let own = members.iter().filter(|member| member.alert.is_acknowledged == is_acknowledged).count();
-    let covered = silences.values().map(|(silence, _)| total(silence)).fold(own, usize::max);
+    let total = |silence: &Silence| writer.snapshot.silenced_counts.get(&silence.id).copied().unwrap_or_default();
+    let covers_others = silences.iter().any(|(silence, count)| total(silence) != *count);
+    let asks = covers_others || place == Place::Head || is_of_colleague(request, first);
+
+    let is_covered =
+        |member: &&Member<'_>| silences.iter().any(|(silence, _)| member.alert.silenced_by.contains(&silence.id));
+    let own = members.iter().filter(is_covered).count();
+    let covered = silences.iter().map(|(silence, _)| total(silence)).fold(own, usize::max);
     // Several silences may overlap, so their counts give only a lower bound.
     let or_more = if covers_others && silences.len() > 1 { "+" } else { "" };
-    let covers = (covered > 1).then(|| format!("{}{or_more} alerts", number(covered)));
 
-    if is_acknowledged {
-        let hand_back = Action { text: "Hand back", url: expire, is_post: true, covers };
-        return [hand_back].into_iter().chain(take_over(writer, members)).collect();
-    }
-
-    let only = silences.values().next().filter(|(silence, _)| silences.len() == 1 && silence.matchers().is_some());
-    let extend = only.map(|(silence, _)| Action {
-        text: "Extend 2 h",
-        url: request.to(&format!("silences/{}/extend", escaped(silence.id.as_str()))).done(),
-        is_post: true,
-        covers: None,
-    });
-
-    let end = Action {
-        text: if silences.len() == 1 { "End silence" } else { "End silences" },
-        url: expire,
-        // If other alerts would become active too, the confirmation page says so first.
-        is_post: !covers_others,
-        covers,
+    let end = |text| {
+        let to =
+            silences.iter().fold(request.to("silences/expire"), |to, (silence, _)| to.with("id", silence.id.as_str()));
+        let action = if asks { Action::link(text, to) } else { Action::on_silences(text, to, members) };
+        Action { covers: (covered > 1).then(|| format!("{}{or_more} alerts", number(covered))), ..action }
     };
-    extend.into_iter().chain([end]).collect()
+
+    if first.acknowledgement().is_some() {
+        return [end("Hand back")].into_iter().chain(take_over(writer, members)).collect();
+    }
+    if silences.len() > 1 {
+        return vec![end("End silences")];
+    }
+    extend(writer, first, members, asks).into_iter().chain([end("End silence")]).collect()
 }
 
-/// `None` if nobody else is on any of the members, or they are too many for one click.
+/// `None` if the silence cannot be edited.
+fn extend(writer: &RowWriter<'_>, silence: &Silence, members: &[Member<'_>], asks: bool) -> Option<Action> {
+    silence.matchers()?;
+
+    let to = |verb: &str| writer.request.to(&format!("silences/{}/{verb}", escaped(silence.id.as_str())));
+    Some(if asks {
+        Action::link("Extend 2 h", to("edit").with("extend", "2h"))
+    } else {
+        Action::on_silences("Extend 2 h", to("extend"), members)
+    })
+}
+
+/// `None` if nobody else is on any of the members, or they are too many to name.
 fn take_over(writer: &RowWriter<'_>, members: &[Member<'_>]) -> Option<Action> {
-    let taken = || members.iter().filter(|member| is_taken(writer.request, writer.snapshot, member.alert));
-    if members.len() > AT_ONCE_MAX || taken().next().is_none() {
+    if members.len() > AT_ONCE_MAX {
         return None;
     }
 
-    let to = writer.request.to("silences/acknowledge").with("take", "1");
-    let url = taken().fold(to, |to, member| to.with("from", &member.id().to_string())).done();
-    Some(Action { text: "Take over", url, is_post: true, covers: None })
+    let mut taken = members.to_vec();
+    taken.retain(|member| is_taken(writer.request, writer.snapshot, member.alert));
+    (!taken.is_empty()).then(|| Action::link("Take over", naming(writer.request.to("silences/acknowledge"), &taken)))
 }

@@ -21,7 +21,7 @@ use crate::{
                 done::{self, Change},
                 group_scopes::GroupScopes,
                 lines::Lines,
-                saving, selection,
+                saving, selection, sight,
             },
             context::Context,
             html::{self, Html, Shown, bdi, count, cut, html, label, listing, push_html},
@@ -116,7 +116,8 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
         return saving::refused(cx, saving::refusal(&error.into()));
     }
 
-    let is_sure = request.form.has("sure") || (selected.len() <= AT_ONCE_MAX && warnings(cx, &selected).is_empty());
+    let is_plain = !takes_over && !sight::wants_question(request) && selected.len() <= AT_ONCE_MAX;
+    let is_sure = request.form.has("sure") || (is_plain && warnings(cx, &selected).is_empty());
     let fits = is_later || selected.len() <= NAMED_MAX;
     let author = match author(request) {
         Some(author) if is_sure && fits => author,

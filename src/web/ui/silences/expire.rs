@@ -1,6 +1,9 @@
 //! Expires one or several silences, after a confirmation that names the receivers that will be notified.
 
-use std::{collections::HashSet, sync::Arc};
+use std::{
+    collections::{BTreeSet, HashSet},
+    sync::Arc,
+};
 
 use askama::Template;
 use http::StatusCode;
@@ -18,13 +21,13 @@ use crate::{
             address::escaped,
             changes::{
                 done::{self, Change},
-                saving,
+                saving, sight,
             },
             context::Context,
-            html::{self, Html, Shown, count, html, number},
+            html::{self, Html, Shown, bdi, count, html, listing, number},
             layout::{Layout, Tab},
             response::{render, see_other},
-            shared::forecast::Forecast,
+            shared::{acknowledgements::is_of_colleague, forecast::Forecast, naming::alert_summary},
             snapshot::ShownAlert,
         },
     },
@@ -39,6 +42,11 @@ struct ExpirePage {
     layout: Layout,
     title: String,
     effect: Html,
+    /// The alerts that the silences cover.
+    alerts: Html,
+    /// The other people whose acknowledgements would end.
+    colleagues: Html,
+    button: &'static str,
     silences: Vec<SilenceView>,
     ids: Vec<String>,
     action: String,
@@ -81,7 +89,14 @@ fn confirmation(
         .map(|(silence, state)| SilenceView::of(request, snapshot, silence, *state, &effects, &history))
         .collect();
 
+    let hands_back = chosen.iter().all(|(silence, _)| silence.acknowledgement().is_some());
+    let button = match chosen.len() {
+        _ if hands_back => "Hand back",
+        1 => "End silence",
+        _ => "End silences",
+    };
     let title = match &*views {
+        _ if hands_back => format!("End {}?", count(views.len(), "acknowledgement", "acknowledgements")),
         [one] if one.skip.is_some() => format!("Stop repeating “{}”?", one.plain),
         [one] => format!("End the silence “{}”?", one.plain),
         _ => format!("End {} silences?", number(views.len())),
@@ -96,6 +111,9 @@ fn confirmation(
     let page = ExpirePage {
         layout: cx.layout(Tab::Silences, title.clone()),
         effect: effect_of_expiry(cx, dispatcher, &chosen),
+        alerts: covered_alerts(cx, &chosen),
+        colleagues: listing(colleagues(cx, &chosen).into_iter().map(bdi)),
+        button,
         ids: chosen.iter().map(|(silence, _)| silence.id.as_str().to_owned()).collect(),
         silences: views,
         action: request.to(&path).done(),
@@ -130,6 +148,11 @@ pub async fn submit(
         return saving::refused(cx, saving::refusal(&error.into()));
     }
 
+    let needs_question = !colleagues(cx, &chosen).is_empty() || sight::reaches_unseen(cx, ids);
+    if needs_question && !request.form.has("sure") {
+        return confirmation(cx, silences, dispatcher, ids, single, None);
+    }
+
     for (silence, _) in &chosen {
         match silences.expire(silence.id.as_str(), &request.user).await {
             Err(ExpireError::Forbidden(error)) => return saving::refused(cx, saving::refusal(&error.into())),
@@ -148,6 +171,20 @@ pub async fn submit(
 
     let former: Vec<_> = chosen.into_iter().map(|(silence, _)| silence).collect();
     see_other(&done::undoable_address(request, Change::Expired, &former).done())
+}
+
+fn colleagues<'c>(cx: &Context<'_>, chosen: &'c Chosen) -> BTreeSet<&'c str> {
+    let theirs = chosen.iter().filter(|(silence, _)| is_of_colleague(cx.request, silence));
+    theirs.map(|(silence, _)| &*silence.created_by).collect()
+}
+
+/// The most severe come first.
+fn covered_alerts(cx: &Context<'_>, chosen: &Chosen) -> Html {
+    let is_covered = |alert: &&ShownAlert| chosen.iter().any(|(silence, _)| alert.silenced_by.contains(&silence.id));
+    let mut alerts: Vec<&ShownAlert> = cx.snapshot.alerts.iter().filter(is_covered).collect();
+    alerts.sort_by_key(|alert| (alert.severity.rank(), alert.labels()));
+
+    listing(alerts.iter().map(|alert| alert_summary(alert.labels())).map(|summary| bdi(&summary)))
 }
 
 /// Which alerts become active, and their receivers.
