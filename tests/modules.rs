@@ -15,7 +15,8 @@ const FILES_MAX: usize = 21;
 const PARTS: [(&str, &str); 6] = [
     (
         "base",
-        "durations clock tasks pauses random host_port sockets blocking shrink time_zones metrics logging storage",
+        "durations clock tasks pauses random host_port sockets blocking shrink spelling time_zones metrics logging \
+         storage",
     ),
     ("go", "text json url re2 yaml"),
     ("net", "settings trace tls http_client otlp web_file"),
@@ -41,42 +42,43 @@ const FILES: [(&str, &str); 5] = [
 const ORDERS: &[(&str, &str)] = &[
     (
         "web/ui",
-        "times html paths address cookies csrf back request response form_body severities snapshot layout context \
+        "times link_end html node_names paths address cookies csrf back request response form_body severities snapshot layout context \
          shared list changes alerts|silences|editor|why|report|cluster|routes|status|help",
     ),
     ("web/ui/snapshot", "shown failing"),
     (
         "web/ui/shared",
-        "naming distinct filter link_filter receivers search held annotation_text silence_text acknowledgements waits \
+        "naming distinct terms filter filter_field link_filter receivers search held annotation_text silence_text acknowledgements waits \
          cause forecast strip",
     ),
     ("web/ui/shared/forecast", "flushes"),
-    ("web/ui/list", "list_query grouping title writer actions deliveries rows"),
-    ("web/ui/changes", "lines selection group_scopes former done saving reschedule"),
-    ("web/ui/alerts", "failing full overview empty_lists wall live stream suggest"),
-    ("web/ui/silences", "last_silenced view expire linked acknowledge"),
-    ("web/ui/editor", "untouched repeat preview editor_form mod undo"),
-    ("web/ui/why", "dropped decision_text fates story explanation incidents verdict steps why_search"),
+    ("web/ui/list", "list_query grouping folding texts title writer actions deliveries rows"),
+    ("web/ui/changes", "lines selection group_scopes former done saving sight reschedule"),
+    ("web/ui/alerts", "failing full doubt heartbeats overview empty_lists wall live stream suggest"),
+    ("web/ui/silences", "last_silenced search view expire linked acknowledge"),
+    ("web/ui/editor", "untouched duration repeat preview editor_form mod undo"),
+    ("web/ui/why", "dropped decision_text checks fates story explanation incidents verdict ended steps why_search"),
     ("web/ui/report", "chart shift"),
     ("web/ui/cluster", "reachability ready"),
-    ("web/ui/status", "send_test"),
+    ("web/ui/status", "receivers send_test"),
     (
         "carillonctl",
         "terminal table settings error model output parse args server context configuration rehearsing past alert \
-         silence receiver cluster doctor commands walk complete command_line",
+         silence receiver cluster doctor commands help walk complete command_line",
     ),
     (
         "carillonctl/configuration",
         "note explain heartbeats lint loading own_functions template_check check_config config_show migrate routes \
          template",
     ),
-    ("carillonctl/rehearsing", "wording rendered settings renames effects unsendable preview diff test"),
-    ("carillonctl/rehearsing/diff", "space expressions hours pagers derived compare"),
+    ("carillonctl/rehearsing", "wording rendered settings destinations renames effects unsendable preview diff test"),
+    ("carillonctl/rehearsing/diff", "space expressions hours pagers compare derived sides"),
     ("carillonctl/rehearsing/test", "file timeline results junit judge"),
-    ("carillonctl/past", "period why report replay"),
+    ("carillonctl/past", "period near_matches why report replay"),
     ("carillonctl/past/replay", "episodes relabel prometheus played comparison"),
-    ("carillonctl/silence", "query add update import"),
-    ("carillonctl/doctor", "answers examine show"),
+    ("carillonctl/help", "tree examples page suggest"),
+    ("carillonctl/silence", "query unmatched add update import"),
+    ("carillonctl/doctor", "answers examine coverage show"),
 ];
 
 /// Folder and its place in the table.

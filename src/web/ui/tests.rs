@@ -2,9 +2,12 @@
 
 mod buttons;
 mod choices;
+mod glance;
+mod habits;
 mod list;
 mod live;
 mod selection;
+mod sight;
 
 use std::collections::BTreeSet;
 

@@ -2,6 +2,7 @@
 
 use askama::Template;
 
+use super::{doubt, overview::scope};
 use crate::{
     alert::matcher::{MatchOp, MatcherError},
     base::clock::Time,
@@ -9,6 +10,7 @@ use crate::{
         api::ClusterStatus,
         ui::{
             html::{self, Html, Icon, LabelLink, Piece, Shown, count, html, matcher, matcher_text, number},
+            layout::Layout,
             list::{
                 grouping::Member,
                 list_query::{ListQuery, View},
@@ -104,30 +106,46 @@ pub fn catching_up(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) 
     Some(Html::render(&CatchingUp { name, deadline: settles_by(cluster, time, started_at) }))
 }
 
-/// The headline when there is no filter and all alerts are suppressed.
-pub fn all_suppressed(writer: &RowWriter<'_>, suppressed: usize) -> Html {
-    let request = writer.request;
-    let received = match writer.snapshot.last_update {
-        Some(at) => {
-            html!("<p>The last alert was received {} ago, at {}.</p>", request.time.ago(at), request.time.clock(at))
-        }
-        None => Html::default(),
-    };
-
-    let critical = match writer.snapshot.alerts.iter().filter(|alert| alert.severity.rank() == 0).count() {
+/// The headline when there is no filter and all of its alerts are suppressed.
+pub fn all_suppressed(writer: &RowWriter<'_>, layout: &Layout, members: &[Member<'_>]) -> Html {
+    let time = &writer.request.time;
+    let critical = match members.iter().filter(|member| member.alert.severity.rank() == 0).count() {
         0 => Html::default(),
         n => html!(" ({} critical)", number(n)),
     };
 
-    let end = |alert: &ShownAlert| writer.snapshot.silences_of(alert).map(|silence| silence.ends_at).max();
-    let mut ends = writer.snapshot.alerts.iter().map(end);
+    let end = |member: &Member<'_>| writer.snapshot.silences_of(member.alert).map(|silence| silence.ends_at).max();
+    let mut ends = members.iter().map(end);
     let state = match ends.next().flatten().filter(|first| ends.all(|other| other == Some(*first))) {
-        Some(end) => html!("silenced until {}. Nothing else", request.time.short(end)),
-        None => html!("but nobody is notified"),
+        Some(end) => html!("silenced until {}", time.short(end)),
+        None => html!("suppressed for now"),
     };
 
-    let title = html!("{}{}, {}.", count(suppressed, "alert fires", "alerts fire"), critical, state);
-    verdict(" q", Icon("silenced", "suppressed"), title, &html!("<p>The reasons are listed below.</p>{}", received))
+    let alerts = count(members.len(), "alert fires", "alerts fire");
+    let title = html!("{}{}, {}. Nothing else{}.", alerts, critical, state, scope(&writer.cx, layout, writer.query));
+    verdict(" q", Icon("silenced", "suppressed"), title, &grounds(writer, layout, writer.snapshot.last_update))
+}
+
+/// The headline of a list without alerts, or of a wall screen that has only heartbeats.
+pub fn all_clear(writer: &RowWriter<'_>, layout: &Layout, last_received_at: Option<Time>) -> Html {
+    let except = if writer.snapshot.alerts.is_empty() { "" } else { ", except heartbeats" };
+    let title = format!("Nothing is firing{}{except}.", scope(&writer.cx, layout, writer.query));
+    let body = grounds(writer, layout, last_received_at);
+
+    if doubt::reason(&writer.cx, layout).is_some() {
+        return verdict(" w", Icon("half", "warn"), title, &body);
+    }
+    verdict("", Icon("ok", "good"), title, &body)
+}
+
+/// How far a quiet list can be trusted.
+fn grounds(writer: &RowWriter<'_>, layout: &Layout, last_received_at: Option<Time>) -> Html {
+    let time = &writer.request.time;
+    let doubt =
+        doubt::reason(&writer.cx, layout).map(|why| html!("<p>This node may lack alerts: {}.</p>", Shown(&why)));
+    let received = last_received_at
+        .map(|at| html!("<p>Alerts were received last {} ago, at {}.</p>", time.ago(at), time.clock(at)));
+    html!("{}{}", doubt, received)
 }
 
 fn verdict(class: &str, icon: Icon, title: impl Piece, body: &Html) -> Html {
@@ -135,23 +153,13 @@ fn verdict(class: &str, icon: Icon, title: impl Piece, body: &Html) -> Html {
 }
 
 /// Shown instead of an empty list. `url` is this server's.
-pub fn nothing(last_received_at: Option<Time>, writer: &RowWriter<'_>, url: &str) -> Html {
-    let query = writer.query;
-    let snapshot = writer.snapshot;
-    if !query.filter.is_empty() {
+pub fn nothing(last_received_at: Option<Time>, writer: &RowWriter<'_>, layout: &Layout, url: &str) -> Html {
+    if !writer.query.filter.is_empty() {
         return nothing_matches(writer);
     }
 
-    if !snapshot.alerts.is_empty() || last_received_at.is_some() {
-        let time = &writer.request.time;
-        let received = last_received_at
-            .map(|at| html!("Alerts were received last {} ago, at {}; all have ended.", time.ago(at), time.clock(at)));
-        return verdict(
-            "",
-            Icon("ok", "good"),
-            "Nothing is firing.",
-            &html!("<p>Nothing is silenced, inhibited or muted. {}</p>", received),
-        );
+    if last_received_at.is_some() {
+        return all_clear(writer, layout, last_received_at);
     }
 
     let (scheme, rest) = url.split_once("://").unwrap_or(("http", url));

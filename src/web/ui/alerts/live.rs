@@ -10,7 +10,7 @@ use askama::Template;
 use http::{Response, StatusCode};
 use xxhash_rust::xxh64::xxh64;
 
-use super::overview::Overview;
+use super::{heartbeats, overview::Overview};
 use crate::{
     alert::Fingerprint,
     pipeline::dispatch::Dispatcher,
@@ -30,7 +30,7 @@ use crate::{
             },
             request::PageRequest,
             response::{add_page_headers, html_answer, plain},
-            shared::annotation_text::{annotations, split_annotations},
+            shared::annotation_text::annotations,
             times::Moment,
         },
     },
@@ -67,6 +67,7 @@ struct LiveGroup {
 
 struct LiveHead {
     line: Line,
+    is_firing: bool,
     since: Moment,
     actions: Html,
     why: String,
@@ -76,6 +77,7 @@ struct LiveAlert {
     id: String,
     is_listed: bool,
     is_firing: bool,
+    is_urgent: bool,
     text: Html,
     annotations: Vec<(Html, Html)>,
     /// Why the alert is suppressed; in the table, also its delivery state.
@@ -106,13 +108,15 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let query = ListQuery::read(request, cx.mode);
     let writer = RowWriter::new(cx, dispatcher, &query);
-    let matching = grouping::matching(&query.filter, snapshot);
+    let layout = cx.layout(Tab::Alerts, "");
+    let mut matching = grouping::matching(&query.filter, snapshot);
+    heartbeats::take(cx, &query, &mut matching);
     let shown = Shown::read(request);
 
     let is_table = query.view == View::Flat;
     let fragment = LiveFragment {
-        overview: Overview::of(cx, &query, &matching, matching.len() <= FACETS_ALERTS_MAX),
-        layout: cx.layout(Tab::Alerts, ""),
+        overview: Overview::of(cx, &layout, &query, &matching, matching.len() <= FACETS_ALERTS_MAX),
+        layout,
         groups: if is_table { Vec::new() } else { groups(&writer, &shown, &matching) },
         rows: if is_table { table(&writer, &shown, &matching) } else { Vec::new() },
     };
@@ -139,6 +143,7 @@ fn groups<'s>(writer: &RowWriter<'s>, shown: &Shown, matching: &[Member<'s>]) ->
         moved.sort();
     }
 
+    let writer = &writer.among(page.iter().chain(&off_page).flat_map(ListGroup::rows));
     let listed = page.iter().map(|listed| group(writer, shown, listed, true));
     listed.chain(off_page.iter().map(|moved| group(writer, shown, moved, false))).collect()
 }
@@ -153,6 +158,7 @@ fn group(writer: &RowWriter<'_>, shown: &Shown, group: &ListGroup<'_>, is_listed
     let first = if shown.groups.contains(&group.id) { described.members.first() } else { None };
     let head = first.map(|first| LiveHead {
         line: writer.head(described, Line::of(*first)),
+        is_firing: first.is_firing(),
         since: writer.request.time.short(title::since(*first, &described.members)),
         actions: actions::of_group(writer, described, is_of_rows).unwrap_or_default(),
         why: writer.why(first.alert),
@@ -177,6 +183,7 @@ fn table(writer: &RowWriter<'_>, shown: &Shown, matching: &[Member<'_>]) -> Vec<
             && listed.iter().all(|other| other.id() != member.id())
     });
 
+    let writer = &writer.among(listed.iter().copied());
     let rows = listed.iter().map(|member| alert(writer, *member, true));
     rows.chain(off_page.map(|member| alert(writer, *member, false))).collect()
 }
@@ -186,8 +193,9 @@ fn alert(writer: &RowWriter<'_>, member: Member<'_>, is_listed: bool) -> LiveAle
     LiveAlert {
         id: member.id().to_string(),
         is_firing: member.is_firing(),
-        text: Line::of(member).text,
-        annotations: if writer.query.view == View::Flat { Vec::new() } else { annotations(&split_annotations(&all).1) },
+        is_urgent: member.is_urgent(),
+        text: writer.texts.line(&all),
+        annotations: if writer.query.view == View::Flat { Vec::new() } else { annotations(&writer.texts.body(&all).1) },
         is_listed,
         by: if writer.query.view == View::Flat { writer.status_cell(member) } else { Html::of(writer.reason(member)) },
         actions: actions::of_alert(writer, member).unwrap_or_default(),

@@ -3,9 +3,11 @@
 //! A page has 50 groups or rows (`grouping`); the counts (`overview`) cover all pages. Suppressed
 //! groups are folded at the bottom.
 
+mod doubt;
 mod empty_lists;
 mod failing;
 mod full;
+mod heartbeats;
 pub(super) mod live;
 mod overview;
 pub(super) mod stream;
@@ -18,10 +20,11 @@ use http::StatusCode;
 use self::overview::Overview;
 use super::{
     context::Context,
-    html::{self, Html, count, cut_link, number, shown_text},
+    html::{self, Html, bdi, count, cut_link, listing, number},
     layout::{Layout, Tab},
     list::{
-        grouping::{self, GroupPage, Member},
+        folding,
+        grouping::{self, GroupPage, ListGroup, Member},
         list_query::{ListQuery, Sort, SortKey, View},
         rows::{GroupView, RowView},
         title::Title,
@@ -29,7 +32,7 @@ use super::{
     },
     response::{plain, render},
     severities::Severity,
-    shared::{held, receivers::Receivers},
+    shared::{filter_field::FilterField, filter::Filter, held, receivers::Receivers},
     snapshot::AlertState,
 };
 use crate::{alert::Fingerprint, base::clock::Time, pipeline::dispatch::Dispatcher, web::api::Answer};
@@ -58,13 +61,16 @@ struct AlertsPage<'a> {
     external_url: Option<&'a str>,
     live: String,
     is_wall: bool,
+    /// The wall screen has no filter bar, so it shows the filter as text.
+    wall_filter: String,
+    /// Their names, on the wall screen.
+    heartbeats: Html,
     wall_toggle: String,
 }
 
 /// The filter bar.
 struct Bar {
-    /// Each filter, and the URL of the list without it.
-    chips: Vec<(String, String)>,
+    field: FilterField,
     receivers: Receivers,
     /// Hidden fields of the form.
     kept: Vec<(&'static str, String)>,
@@ -83,8 +89,7 @@ struct List {
     groups: Vec<GroupView>,
     suppressed: Option<Suppressed>,
     table: Option<Table>,
-    /// With the number of those that are left out.
-    tiles: (Vec<wall::Tile>, usize),
+    tiles: wall::Limited<wall::Tile>,
     foot: String,
     next: Option<SortKey>,
 }
@@ -117,9 +122,12 @@ pub fn page(
     external_url: Option<&str>,
 ) -> Answer {
     let Context { request, snapshot, .. } = *cx;
-    let query = ListQuery::read(request, cx.mode);
+    let mut query = ListQuery::read(request, cx.mode);
+    query.filter.settle(cx);
     let writer = RowWriter::new(cx, dispatcher, &query);
-    let matching = grouping::matching(&query.filter, snapshot);
+    let layout = cx.layout(Tab::Alerts, "");
+    let mut matching = grouping::matching(&query.filter, snapshot);
+    let heartbeats = heartbeats::take(cx, &query, &mut matching);
 
     let mut notes = empty_lists::mistakes(&query);
     notes.extend(empty_lists::catching_up(&cx.cluster(), &request.time, cx.started_at));
@@ -131,19 +139,30 @@ pub fn page(
         _ => groups(&writer, &matching),
     };
 
-    let is_sure = held::matching(cx, &query.filter).is_empty();
-    if is_sure && list.groups.is_empty() && !matching.iter().any(|member| member.is_wanted(&query.filter)) {
-        notes.push(empty_lists::nothing(last_received_at, &writer, external_url.unwrap_or(&request.base_url)));
-    } else if is_sure && snapshot.firing() == 0 && query.filter.is_empty() && query.view != View::Flat {
-        notes.push(empty_lists::all_suppressed(&writer, matching.len()));
+    if held::matching(cx, &query.filter).is_empty() {
+        let is_empty = list.groups.is_empty() && !matching.iter().any(|member| member.is_wanted(&query.filter));
+        let is_all_suppressed = query.filter.is_empty() && !matching.iter().any(Member::is_firing);
+
+        if matching.is_empty() && !heartbeats.is_empty() {
+            notes.push(empty_lists::all_clear(&writer, &layout, snapshot.last_update));
+        } else if is_empty {
+            notes.push(empty_lists::nothing(
+                last_received_at,
+                &writer,
+                &layout,
+                external_url.unwrap_or(&request.base_url),
+            ));
+        } else if is_all_suppressed && list.table.is_none() {
+            notes.push(empty_lists::all_suppressed(&writer, &layout, &matching));
+        }
     }
 
-    let overview = Overview::of(cx, &query, &matching, true);
+    let overview = Overview::of(cx, &layout, &query, &matching, true);
     let live = query.after.iter().fold(query.fragment(request, "ui/live"), |to, key| to.with("after", &key.text()));
     let live = query.created.iter().fold(live, |to, id| to.with("created", id));
 
     let page = AlertsPage {
-        layout: cx.layout(Tab::Alerts, overview.title.clone()),
+        layout: Layout { title: format!("{}{}", overview.title, overview.scope), ..layout },
         overview,
         bar: filter_bar(cx, &query),
         notes,
@@ -154,6 +173,8 @@ pub fn page(
         external_url,
         live: live.done(),
         is_wall: query.is_wall,
+        wall_filter: wall::filter_text(&query.filter),
+        heartbeats: listing(heartbeats.into_iter().map(bdi)),
         wall_toggle: query.on_wall(request, !query.is_wall),
     };
     render(StatusCode::OK, &page)
@@ -171,46 +192,59 @@ pub fn group_rows(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     };
 
     group.sort();
-    let group = RowWriter::new(cx, dispatcher, &query).group(&group, true, &Title::of(&group));
+    let writer = RowWriter::new(cx, dispatcher, &query).among(group.rows());
+    let group = writer.group(&group, true, folding::FEW, &Title::of(&group));
     render(StatusCode::OK, &RowsFragment { group })
 }
 
 fn filter_bar(cx: &Context<'_>, query: &ListQuery) -> Bar {
     let request = cx.request;
     let filter = &query.filter;
-    let chips = filter.items.iter().enumerate();
-    let chips = chips.map(|(index, (text, _))| (shown_text(text), query.without_filter(request, index)));
+    let others = query.parameters().into_iter().filter(|(name, _)| *name != "filter");
+    let without_terms = others.fold(request.to("alerts"), |to, (name, value)| to.with(name, &value));
 
     let mut kept = query.parameters();
     kept.retain(|(name, _)| !matches!(*name, "receiver" | "group"));
     let views = [("Groups", View::Groups), ("By route", View::Routes), ("Flat", View::Flat), ("Custom", View::Custom)];
 
     let offers_silence = request.may_write() && !filter.items.is_empty();
-    // A silence with only the other items would match more than the list shows.
-    let has_text = filter.matchers().count() < filter.items.len();
+    let no_silence = if offers_silence { lost_in_silence(filter) } else { None };
     let silence = filter.matchers().fold(request.to("silences/new"), |to, m| to.with("filter", &m.to_string()));
 
     Bar {
-        chips: chips.collect(),
+        field: FilterField::for_alerts(cx, filter, &without_terms),
         receivers: Receivers::of(cx.config, request, filter.receiver.as_ref().map_or("", |(text, _)| text)),
         kept,
         views: views.into_iter().map(|(name, view)| (name, query.in_view(request, view), query.view == view)).collect(),
-        silence: (offers_silence && !has_text).then(|| silence.done()),
-        no_silence: (offers_silence && has_text).then_some("A silence needs matchers, not words."),
+        silence: (offers_silence && no_silence.is_none()).then(|| silence.done()),
+        no_silence,
         suggest: query.fragment(request, "ui/suggest").done(),
         custom: (query.view == View::Custom).then(|| query.group_by.join(",")),
     }
 }
 
-fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
-    let query = writer.query;
-    let snapshot = writer.snapshot;
-    let page = GroupPage::of(query, grouping::groups(query, snapshot, matching));
-    let mut list = List::default();
-    let heads = Title::among_groups(page.iter());
+/// The part of the filter that a silence cannot keep. Without it, the silence would match more than the list shows.
+fn lost_in_silence(filter: &Filter) -> Option<&'static str> {
+    let all_states = [AlertState::Active, AlertState::Silenced, AlertState::Inhibited, AlertState::Muted];
+    let hides_states = !filter.states.is_empty() && !all_states.iter().all(|state| filter.states.contains(state));
 
+    if filter.matchers().count() < filter.items.len() {
+        Some("A silence needs matchers, not words.")
+    } else if filter.receiver.is_some() {
+        Some("A silence holds for all receivers.")
+    } else if hides_states {
+        Some("A silence holds for alerts in any state.")
+    } else {
+        None
+    }
+}
+
+/// For each group of the main section, whether it starts open.
+fn open_groups(query: &ListQuery, page: &GroupPage<'_>) -> Vec<bool> {
     let alerts: usize = page.main.items.iter().map(|group| group.members.len()).sum();
     let is_short = (alerts <= SHORT_LIST_MAX && page.main.next.is_none()) || page.main.total == 1;
+
+    let mut are_open = Vec::new();
     let mut room = CRITICAL_ROWS_MAX;
     for group in &page.main.items {
         let is_critical = |member: &Member<'_>| member.alert.severity == Severity::Critical;
@@ -223,12 +257,32 @@ fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
         let is_confirmed = query.created.is_some()
             && group.members.iter().filter(|member| member.is_just_acknowledged(query)).count() == 1;
         let opens = group.members.len() > 1 && (is_short || fits || is_confirmed);
-        list.groups.push(writer.group(group, opens || query.open.contains(&group.id), &heads));
+        are_open.push(opens || query.open.contains(&group.id));
+    }
+    are_open
+}
+
+fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
+    let query = writer.query;
+    let snapshot = writer.snapshot;
+    let page = GroupPage::of(query, grouping::groups(query, snapshot, matching));
+    let mut list = List::default();
+    let heads = Title::among_groups(page.iter());
+    let writer = writer.among(page.iter().flat_map(ListGroup::rows));
+
+    let are_open = open_groups(query, &page);
+    let plan = folding::plan(query, &page.main.items, &are_open);
+    for ((group, is_open), few) in page.main.items.iter().zip(are_open).zip(plan) {
+        list.groups.push(writer.group(group, is_open, few, &heads));
     }
 
     let section = &page.suppressed;
     list.suppressed = (!section.items.is_empty()).then(|| Suppressed {
-        groups: section.items.iter().map(|group| writer.group(group, query.open.contains(&group.id), &heads)).collect(),
+        groups: section
+            .items
+            .iter()
+            .map(|group| writer.group(group, query.open.contains(&group.id), folding::FEW, &heads))
+            .collect(),
         more: section.next.is_some().then(|| {
             let more = count(section.total - section.items.len(), "more group", "more groups");
             (query.in_states(writer.request, &[AlertState::Silenced, AlertState::Inhibited, AlertState::Muted]), more)
@@ -256,6 +310,7 @@ fn table(writer: &RowWriter<'_>, matching: &[Member<'_>]) -> List {
     }
 
     let title = Title::among(&page.items);
+    let writer = writer.among(page.items.iter().copied());
     let rows = page.items.iter().map(|member| {
         let mut row = writer.row(member.alert, member.group, member.state(), &title);
         let (labels, more) = title.fitting(member.alert.labels(), TABLE_LABELS_WIDTH);

@@ -3,18 +3,19 @@
 
 use std::{cmp::Reverse, collections::HashMap};
 
-use super::{failing, full};
+use super::{doubt, failing, full};
 use crate::{
-    alert::Column,
+    alert::{Column, severity::Level},
     web::ui::{
         context::Context,
         html::{Html, Icon, count, cut, number, shown_text},
+        layout::Layout,
         list::{
             grouping::{Counts, Member},
             list_query::ListQuery,
         },
         request::PageRequest,
-        severities::{SEVERITY_FILTERS, Severity},
+        severities::{SEVERITY_FILTERS, Severity, level_icon},
         shared::held,
         snapshot::AlertState,
     },
@@ -37,6 +38,8 @@ const CRITICAL_MAX: usize = 50;
 pub struct Overview {
     pub failing: Html,
     pub title: String,
+    /// What a count of zero covers, unless that is everything.
+    pub scope: &'static str,
     pub severities: Vec<CountLink>,
     /// Among those that fire.
     pub acknowledged: Option<CountLink>,
@@ -72,7 +75,13 @@ pub struct CriticalAlert {
 
 impl Overview {
     /// `matching`: the alerts that match the filter, in any state.
-    pub fn of(cx: &Context<'_>, query: &ListQuery, matching: &[Member<'_>], with_facets: bool) -> Self {
+    pub fn of(
+        cx: &Context<'_>,
+        layout: &Layout,
+        query: &ListQuery,
+        matching: &[Member<'_>],
+        with_facets: bool,
+    ) -> Self {
         let request = cx.request;
         let mut counts = Counts::of(matching);
         for member in matching.iter().filter(|member| member.alert.is_acknowledged) {
@@ -109,6 +118,7 @@ impl Overview {
         Overview {
             failing: headlines,
             title,
+            scope: if counted.is_empty() { scope(cx, layout, query) } else { "" },
             severities: severity_links(request, query, &counts),
             acknowledged: acknowledged.into_iter().next().map(link),
             suppressed: suppressed.into_iter().map(link).collect(),
@@ -119,16 +129,26 @@ impl Overview {
     }
 }
 
+/// The words that limit a statement about the list, with a space before them.
+pub fn scope(cx: &Context<'_>, layout: &Layout, query: &ListQuery) -> &'static str {
+    let is_filtered = !query.filter.items.is_empty() || query.filter.receiver.is_some();
+    match (doubt::reason(cx, layout).is_some(), is_filtered) {
+        (true, true) => " on this node with this filter",
+        (true, false) => " on this node",
+        (false, true) => " with this filter",
+        (false, false) => "",
+    }
+}
+
 fn severity_links(request: &PageRequest, query: &ListQuery, counts: &Counts) -> Vec<CountLink> {
-    const ICONS: [(&str, &str); 4] = [("crit", "f crit"), ("warn", "f warn"), ("info", "f info"), ("none", "dim")];
     // Where no alert has a severity, "1 other" beside "1 firing" would read as two.
-    if counts.by_severity[3] == counts.active() {
+    if counts.by_severity[Level::Other as usize] == counts.active() {
         return Vec::new();
     }
 
     let links = counts.severities().map(|(rank, name, n)| CountLink {
         href: query.with_filter(request, SEVERITY_FILTERS[rank]),
-        icon: Html::of(Icon(ICONS[rank].0, ICONS[rank].1)),
+        icon: Html::of(level_icon(Level::ALL[rank])),
         count: number(n),
         text: name.to_owned(),
     });

@@ -6,26 +6,62 @@ use crate::{
     base::clock::Time,
     pipeline::on_call::{EXPECTED_LABEL, MISSING_ALERT},
     web::ui::{
-        html::{Html, cut, number},
+        html::{Html, cut, number, shown_text},
         list::grouping::Member,
+        shared::{filter::Filter, filter_field},
         times::span,
     },
 };
 
 /// The first of these that at least half of the alerts have, with more than one value, decides.
 const LABELS: [&str; 4] = ["team", "service", "cluster", "namespace"];
-const TILES_MAX: usize = 12;
-/// Urgent alerts get tiles and lines beyond the usual room, up to this many of each. The script shrinks them to fit.
-const URGENT_MAX: usize = 48;
+/// Tiles that are shown without the script.
+const USUAL_TILES: usize = 12;
+/// Tiles, and lines of a tile, that are sent. The script shows as many as fit.
+const SENT_MAX: usize = 48;
+
+/// Tiles or lines, of which some may find no room.
+pub struct Limited<T> {
+    /// Each with its number of alerts.
+    pub items: Vec<(T, usize)>,
+    /// How many of the first items are always shown.
+    pub urgent: usize,
+    /// How many are shown without the script.
+    pub shown: usize,
+    /// All alerts, also those whose item is not sent.
+    pub total: usize,
+}
+
+impl<T> Default for Limited<T> {
+    fn default() -> Self {
+        Limited { items: Vec::new(), urgent: 0, shown: 0, total: 0 }
+    }
+}
+
+impl<T> Limited<T> {
+    /// `room` is the usual number of items.
+    fn of(parts: &[(&str, Vec<&Member<'_>>)], room: usize, item: impl Fn(&str, &[&Member<'_>]) -> T) -> Self {
+        let urgent = parts.iter().filter(|(_, members)| members[0].is_urgent()).count();
+        Limited {
+            items: parts.iter().take(SENT_MAX).map(|(key, members)| (item(key, members), members.len())).collect(),
+            urgent,
+            shown: urgent.max(room),
+            total: parts.iter().map(|(_, members)| members.len()).sum(),
+        }
+    }
+
+    /// The alerts beyond the items that are shown.
+    pub fn more(&self) -> usize {
+        self.total - self.items.iter().take(self.shown).map(|(_, alerts)| alerts).sum::<usize>()
+    }
+}
 
 /// For `wall.html`.
 pub struct Tile {
     pub class: String,
     pub title: String,
     pub count: String,
-    pub lines: Vec<Line>,
-    /// Further alert names.
-    pub more: usize,
+    pub lines: Limited<Line>,
 }
 
 /// The alerts of one name.
@@ -36,8 +72,14 @@ pub struct Line {
     pub remark: String,
 }
 
-/// The tiles of the firing alerts, the worst first, and how many more there are.
-pub fn tiles(members: &[Member<'_>], now: Time) -> (Vec<Tile>, usize) {
+pub fn filter_text(filter: &Filter) -> String {
+    let items = filter.items.iter().map(|(text, _)| filter_field::shown(text));
+    let receiver = filter.receiver.iter().map(|(text, _)| format!("receiver: {text}"));
+    shown_text(&Vec::from_iter(items.chain(receiver)).join(" · "))
+}
+
+/// The tiles of the firing alerts, the worst first.
+pub fn tiles(members: &[Member<'_>], now: Time) -> Limited<Tile> {
     let mut firing: Vec<&Member<'_>> = members.iter().filter(|member| member.is_firing()).collect();
     firing.sort_by_key(|member| {
         (!member.is_active(), member.alert.severity.rank(), std::cmp::Reverse(member.since()), member.id())
@@ -54,30 +96,22 @@ pub fn tiles(members: &[Member<'_>], now: Time) -> (Vec<Tile>, usize) {
     // Tiles keep their places for as long as they are equally bad.
     parts.sort_by_key(|(value, members)| (!members[0].is_active(), members[0].alert.severity.rank(), *value));
 
-    let shown = urgent(&parts).clamp(TILES_MAX, URGENT_MAX);
     // Wide tiles have several columns.
     let room = match parts.len() {
         0..=1 => 36,
         2..=3 => 12,
         4..=6 => 5,
-        7..=TILES_MAX => 3,
+        7..=USUAL_TILES => 3,
         _ => 1,
     };
 
-    let tiles = parts.iter().take(shown).map(|(value, members)| tile(label, value, members, room, now));
-    (tiles.collect(), parts.len().saturating_sub(shown))
-}
-
-/// How many of the parts begin with an urgent alert.
-fn urgent(parts: &[(&str, Vec<&Member<'_>>)]) -> usize {
-    parts.iter().filter(|(_, members)| members[0].is_urgent()).count()
+    Limited::of(&parts, USUAL_TILES, |value, members| tile(label, value, members, room, now))
 }
 
 /// `room` is the usual number of lines.
 fn tile(label: &str, value: &str, members: &[&Member<'_>], room: usize, now: Time) -> Tile {
     let names = in_parts(members, |member| missing(member).unwrap_or(member.alert.name()));
-    let lines = urgent(&names).clamp(room, URGENT_MAX);
-    let line = |(name, same): &(&str, Vec<&Member<'_>>)| Line {
+    let line = |name: &str, same: &[&Member<'_>]| Line {
         mark: same[0].alert.severity.mark(),
         name: cut(name, 60) + missing(same[0]).map_or("", |_| " is missing"),
         count: same.len(),
@@ -92,8 +126,7 @@ fn tile(label: &str, value: &str, members: &[&Member<'_>], room: usize, now: Tim
         },
         title: if value.is_empty() { format!("no {label}") } else { cut(value, 40) },
         count: number(members.len()),
-        lines: names.iter().take(lines).map(line).collect(),
-        more: names.len().saturating_sub(lines),
+        lines: Limited::of(&names, room, line),
     }
 }
 

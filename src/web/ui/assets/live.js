@@ -59,12 +59,52 @@ function reconcile(key, shown, current, update) {
   return [...byId.values()].filter(el => !el.hasAttribute('data-off')).length;
 }
 
+/** The reader may be aiming at the button that was there before, so its successor asks first. */
+function putActions(old, next) {
+  if (old && next && old.textContent !== next.textContent) old.dataset.changed = '';
+  putContent(old, next);
+}
+
+/** Whether the row is on the screen: not closed, folded, scrolled away or covered. */
+function isInSight(row) {
+  const box = row && $('.mark', row)?.getBoundingClientRect();
+  return !!box && row.contains(document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2));
+}
+
+/** A button named `ask` leads to a page that asks (changes/sight.rs). */
+function decideQuestion(button) {
+  const rows = button.dataset.rows?.split('.').map(id => $(`[data-a="${id}"]`, button.closest('.g'))) ?? [];
+  const isPlain = rows.every(isInSight) && !button.closest('[data-changed]');
+  button.name = isPlain ? '' : 'ask';
+}
+
+/** Corrects the headings above what was suppressed when the list was loaded. Returns how many of those fire now. */
+function showUnsuppressed() {
+  const firing = '[data-fires]:not([data-gone])', groups = $$('#suppressed + .gs > ' + firing).length;
+  $('#suppressed h2')?.replaceChildren(groups ? 'Suppressed earlier' : 'Suppressed');
+  $('#suppressed span')?.toggleAttribute('hidden', groups > 0);
+  $('#suppressed b')?.replaceChildren(groups ? `${groups} no longer suppressed` : '');
+
+  let total = groups;
+  for (const label of $$('[data-suppressed]')) {
+    const fold = label.closest('details'), rows = $$(firing, fold).length;
+    const still = $$('.a:not([data-gone])', fold).length - rows;
+    label.textContent = `${still} suppressed` + (rows ? `, ${rows} no longer` : '');
+    if (rows) fold.open = true;
+    total += rows;
+  }
+  return total;
+}
+
+function copyState(el, now) {
+  for (const name of ['data-crit', 'data-fires']) el.toggleAttribute(name, now.hasAttribute(name));
+}
+
 function updateRow(row, now) {
   putContent($('.gx, .c-txt', row), $('.gx', now));
   putContent($('.kv', row), $('.kv', now));
-  // The buttons of its group cover it again, so it must be in sight.
-  if (now.hasAttribute('data-fires')) row.closest('.folded')?.setAttribute('open', '');
-  for (const actions of $$('.actions', row)) putContent(actions, $('.actions', now));
+  if (!row.closest('.one')) copyState(row, now);
+  for (const actions of $$('.actions', row)) putActions(actions, $('.actions', now));
   const reason = $('.by', now);
   putContent($('.reason, .c-by', row), reason);
   for (const link of $$('a', reason)) link.replaceWith(...link.childNodes);
@@ -86,14 +126,14 @@ function updateHead(group, now) {
   markGone(group, !head);
   if (!head) return;
   putContent($('.meta', line), $('.meta', head));
+  copyState(group, head);
   const isOfRows = now.hasAttribute('data-of-rows') && $$('[data-a]', now).every(row => ids.includes(row.dataset.a));
   if (ids.length && !isOfRows) return;
   $('.since span', head).textContent = ageText($('.since time', head).dateTime);
   for (const part of ['.mark', 'h2', '.gx', '.since']) putContent($(part, line), $(part, head));
-  putContent($('.g-acts .actions', group), $('.actions', head));
-  $('.g-acts > a', group).setAttribute('href', head.dataset.why);
+  putActions($('.g-acts .actions', group), $('.actions', group.matches('.one') ? $('[data-a]', now) : head));
+  $('.g-acts > .btn', group).setAttribute('href', head.dataset.why);
   $('.g-acts', group).ariaLabel = 'Group ' + $('h2', head).textContent;
-  group.toggleAttribute('data-crit', head.hasAttribute('data-crit'));
 }
 
 /** Returns a text for what is new and gone. */
@@ -107,14 +147,40 @@ function updateInPlace(update, rows) {
     if (hasAllRows(group, rows)) alerts += now.dataset.size - shown.filter(row => !row.hasAttribute('data-gone')).length;
   });
   const gone = $$('[data-gone]:not(.one[data-gone] *)').length, added = (n, noun) => n && `${n} new ${noun}${n > 1 ? 's' : ''}`;
-  return [added(groups, 'group'), added(alerts, 'alert'), gone && `${gone} gone`].filter(Boolean).join(', ');
+  const back = showUnsuppressed();
+  return [added(groups, 'group'), added(alerts, 'alert'), back && `${back} no longer suppressed`, gone && `${gone} gone`].filter(Boolean).join(', ');
 }
 
-async function replaceList() {
-  const results = $('#results', await fragment(location.href));
-  if (!results) throw new Error('another page');
-  putContent($('#results'), results);
-  fitTiles();
+async function currentPage() {
+  const page = await fragment(location.href);
+  if (!$('#results', page)) throw new Error('another page');
+  return page;
+}
+
+function putResults(part, page) {
+  if ($(part).textContent === $(part, page).textContent) return;
+  putContent($(part), $(part, page));
+  $$('[data-copy][hidden]').forEach(setUpCopy);
+}
+
+const hasRows = page => !!$('.g, tr[data-a]', page);
+/** Whether the page says that nothing fires. */
+const isCalm = page => !hasRows(page) || !!$('#notes .verdict', page);
+
+/** A list on which nothing fires has nothing to keep still. Returns whether it was replaced. */
+async function renewCalmList() {
+  const page = await currentPage(), hadRows = hasRows(document);
+  const staysSuppressed = hadRows && hasRows(page) && isCalm(page);
+  putResults(staysSuppressed ? '#notes' : '#results', page);
+  if (staysSuppressed) return false;
+
+  alertList.toggleAttribute('data-changed', hadRows);
+  $('#critical').replaceWith($('#critical', page));
+  applyFold(document);
+  restore();
+  showNews();
+  if (hasRows(document)) say($('#sum h1').textContent);
+  return true;
 }
 
 /** Names the critical alerts of `now` that `before` lacks. Both list only the newest, down to a cutoff. */
@@ -140,7 +206,9 @@ function showNews(critical = '', changes = '') {
 
 async function applyUpdate(update, rows) {
   for (const part of ['#standing', '#failing', '#sum', '#facets', '[data-firing]', '#health']) putContent($(part), $(part, update));
-  document.title = document.title.replace(/^.*? ·/, $('#sum h1').textContent + ' ·');
+  document.title = document.title.replace(/^.*? ·/, $$('#sum h1, #sum .scope').map(part => part.textContent).join('') + ' ·');
+  if (!isWall && isCalm(document) && await renewCalmList()) return;
+
   const critical = newCriticalText($('#critical'), $('#critical', update));
   if (!isWall) return showNews(critical, updateInPlace(update, rows));
   $('#critical').replaceWith($('#critical', update));
@@ -150,7 +218,8 @@ async function applyUpdate(update, rows) {
     clearTimeout(wallNewsTimer);
     wallNewsTimer = setTimeout(showNews, WALL_NEWS_MS);
   }
-  await replaceList();
+  putContent($('#results'), $('#results', await currentPage()));
+  fitTiles();
 }
 
 function followServer() {
@@ -185,8 +254,8 @@ function followServer() {
     if (!update) return;
     if (!$('[data-version]', update)) throw Object.assign(new Error('another page'), { isSignedOut: !!$('form', update) });
     await applyUpdate(update, rows);
-    // The update does not cover all rows, so a wall screen never skips one.
-    if (!isWall) version = $('[data-version]', update).dataset.version;
+    // The update does not cover all that a wall screen or a calm list shows, so they never skip one.
+    version = isWall || isCalm(document) ? '' : $('[data-version]', update).dataset.version;
   }
 
   // One request at a time, so that an older answer never replaces a newer one.
@@ -238,6 +307,9 @@ if (alertList) {
   document.addEventListener('click', event => {
     const details = event.target.closest('summary')?.parentElement;
     if (details) toggledByUser.set(detailsId(details), !details.open);
+
+    const button = event.target.closest('.actions button');
+    if (button) decideQuestion(button);
   });
   newsButton.addEventListener('click', () => {
     // Critical alerts are at the top of the first page.

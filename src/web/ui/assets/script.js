@@ -121,10 +121,8 @@ if (q && bar?.dataset.suggest) {
   suggests(q, $('#sugg'), bar.dataset.suggest, text => { q.value = text; bar.requestSubmit(); }, $('#qerr'), recentFilters);
   q.addEventListener('keydown', ev => {
     const chip = ev.key === 'Backspace' && !q.value && !ev.repeat && $$('.chip', bar).pop(); if (!chip) return;
-    ev.preventDefault(); sessionStorage.setItem('carillon-back', $('span', chip).textContent); location.href = $('a', chip).href;
+    ev.preventDefault(); location.href = $('.term', chip).href;
   });
-  const back = sessionStorage.getItem('carillon-back');
-  if (back) { sessionStorage.removeItem('carillon-back'); q.value = back; q.focus(); }
 }
 if (rcv) rcv.addEventListener('focus', suggests(rcv, $('#rsugg'), rcv.dataset.suggest, text => { rcv.value = text; rcv.form.requestSubmit(); }));
 const groupBy = $('#grp');
@@ -152,6 +150,7 @@ async function loadRows(group) {
   try {
     placeholder.replaceWith(...(await fragment(group.dataset.fragment)).childNodes);
     delete group.dataset.fragment;
+    applyFold(group);
     dispatchEvent(new Event('rowsloaded'));
     restore();
   } catch {
@@ -206,7 +205,7 @@ async function copyFor(button, text) {
   button.onblur = () => { button.textContent = button.dataset.label; };
   say(button.textContent);
 }
-for (const button of $$('[data-copy]')) {
+function setUpCopy(button) {
   button.hidden = false;
   button.addEventListener('click', () => {
     const source = $(button.dataset.copy), acts = $$('.acts', source);
@@ -216,12 +215,13 @@ for (const button of $$('[data-copy]')) {
     copyFor(button, text);
   });
 }
+$$('[data-copy]').forEach(setUpCopy);
 
 // ---- 8. keyboard ----
 const keysOff = () => store.get('carillonKeys') === 'off';
 const keys = $('#keys-on');
 if (keys) { keys.closest('[hidden]')?.removeAttribute('hidden'); keys.checked = !keysOff(); keys.addEventListener('change', () => store.set('carillonKeys', keys.checked ? 'on' : 'off')); }
-const rows = () => $$('.a summary, .g > details > summary, .flat tbody .c-name a, .sil a').filter(el => el.offsetParent);
+const rows = () => $$('.a summary, .g > details > summary, .folded > summary, .flat tbody .c-name a, .sil a').filter(el => el.checkVisibility?.() ?? el.offsetParent);
 const step = d => { const r = rows(), i = r.indexOf(document.activeElement); r[Math.max(0, Math.min(r.length - 1, i + d))]?.focus(); };
 /** Clicks the link of the focused row or group, not that of a row inside the group. */
 function near(selector) {
@@ -235,7 +235,7 @@ document.addEventListener('keydown', ev => {
   if (go) { location.href = at(go); return; }
   const act = { '/': () => q?.focus(), j: () => step(1), k: () => step(-1), '.': () => $('[data-news]:not([hidden])')?.click(), '?': () => { location.href = at('help'); },
     x: () => document.activeElement?.closest('.one, li.a, tr, .sil')?.querySelector('input[type=checkbox]')?.click(),
-    s: () => selection().size ? $('button', selbar).click() : near('a[href*="silences/new"]'), w: () => near('a[href*="why/"]'),
+    s: () => selection().size ? $('button', selbar).click() : near('a[href*="silences/new"]'), w: () => near('a[href*="why/"]:not(.book)'),
     o: () => $('[data-fold=open]')?.click(), c: () => $('[data-fold=closed]')?.click(),
     e: () => $('.g summary')?.focus(), q: () => $('#suppressed + .gs summary')?.focus(), Escape: () => document.activeElement?.blur() }[ev.key];
   if (act) { ev.preventDefault(); act(); }

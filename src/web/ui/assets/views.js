@@ -5,7 +5,7 @@ const tools = $('.tools');
 /** Opens or closes the groups under `scope`, as "Open all" or "Close all" was last pressed. */
 function applyFold(scope) {
   const fold = store.get('carillonFold');
-  if (fold) for (const group of $$('.g > details', scope)) group.open = fold === 'open';
+  if (fold) for (const group of $$('.g > details, .rest', scope)) group.open = fold === 'open';
   for (const button of $$('[data-fold]')) button.setAttribute('aria-pressed', String(button.dataset.fold === fold));
 }
 
@@ -14,7 +14,7 @@ function setUpFolding() {
     button.addEventListener('click', () => {
       const { fold } = button.dataset;
       // Pressing it again, with nothing left to do, returns to the default.
-      const isDone = $$('.g > details').every(group => group.open === (fold === 'open'));
+      const isDone = $$('.g > details, .rest').every(group => group.open === (fold === 'open'));
       store.set('carillonFold', store.get('carillonFold') === fold && isDone ? '' : fold);
       toggledByUser.clear();
       applyFold(document);

@@ -32,6 +32,7 @@ function showAlarmState() {
   if (!isSecureContext) blocked.push('Browser notifications need HTTPS.');
   else if (window.Notification?.permission !== 'granted') blocked.push('The browser has not allowed notifications.');
   $('#alarm-state').textContent = alarm.checked ? blocked.join(' ') : '';
+  fitTiles();
 }
 
 async function startAudio() {
@@ -40,15 +41,56 @@ async function startAudio() {
   await audio.resume();
 }
 
-/** Nobody scrolls a wall screen, so its tiles shrink until each critical alert is in sight. */
+/** Steps by which the tiles shrink for any alert, and for a critical one. */
+const SHRUNK_USUAL = 2, SHRUNK_MAX = 6;
+
+/** Shows the urgent tiles or lines of `list`, and others up to `room`. Its last child counts the remaining alerts. */
+function limitItems(list, room) {
+  const items = [...list.children], more = items.pop();
+  const shown = Math.max(room, list.dataset.urgent);
+  // Counting one line would take a line too.
+  const keepsAll = list.matches('ul') && items.length === shown + 1;
+  items.forEach((item, index) => { item.hidden = index >= shown && !keepsAll; });
+
+  const left = items.reduce((sum, item) => item.hidden ? sum : sum - item.dataset.alerts, Number(list.dataset.total));
+  more.hidden = !left;
+  more.firstChild.textContent = `and ${left} more`;
+}
+
+/** Calls `apply` with the largest number from 1 to `most` at which the wall fits. */
+function applyLargest(most, apply, fits) {
+  let least = 1;
+  while (least < most) {
+    const middle = Math.ceil((least + most) / 2);
+    apply(middle);
+    if (fits()) least = middle;
+    else most = middle - 1;
+  }
+  apply(least);
+}
+
+/** Nobody scrolls a wall screen. It shrinks a little, then counts lines and tiles, and shrinks more only for critical alerts. */
 function fitTiles() {
-  const tiles = $('.tiles'), isCut = () => $$('.tile.r0 .crit').some(mark => mark.getBoundingClientRect().bottom + scrollY > innerHeight - 40);
+  const tiles = $('.tiles'), lists = $$('ul', tiles);
+  const fits = () => $('main').getBoundingClientRect().bottom + scrollY <= innerHeight;
+  const shrink = most => { while (!fits() && tiles.dataset.shrunk < most) tiles.dataset.shrunk++; };
+  const limitTiles = room => limitItems(tiles, room);
+  const limitLines = room => lists.forEach(list => limitItems(list, room));
+
   tiles.dataset.shrunk = 0;
-  while (innerWidth >= 1100 && tiles.dataset.shrunk < 4 && isCut()) tiles.dataset.shrunk++;
+  limitTiles(Infinity);
+  limitLines(Infinity);
+  shrink(SHRUNK_USUAL);
+  if (fits()) return;
+
+  limitTiles(1);
+  limitLines(1);
+  shrink(SHRUNK_MAX);
+  applyLargest(lists.length, limitTiles, fits);
+  applyLargest(Math.max(...lists.map(list => list.children.length)), limitLines, fits);
 }
 
 if (alarm) {
-  fitTiles();
   addEventListener('resize', fitTiles);
   alarm.checked = store.get('carillonAlarm') === 'on';
   alarm.addEventListener('change', () => {

@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 
 use super::list_query::{ListQuery, Sort, SortKey, View, page_of};
 use crate::{
-    alert::{Fingerprint, FingerprintMap, Labels, fingerprint_of},
+    alert::{Fingerprint, FingerprintMap, Labels, severity::Level, fingerprint_of},
     web::ui::{
         shared::filter::Filter,
         snapshot::{AlertState, Group, ShownAlert, Snapshot},
@@ -92,7 +92,12 @@ pub struct ListGroup<'s> {
     pub members: Vec<Member<'s>>,
 }
 
-impl ListGroup<'_> {
+impl<'s> ListGroup<'s> {
+    /// The members that can get a row.
+    pub fn rows(&self) -> impl Iterator<Item = Member<'s>> {
+        self.members.iter().copied().take(ROWS_MAX)
+    }
+
     /// Puts the first [`ROWS_MAX`] members in order.
     pub fn sort(&mut self) {
         let key = |member: &Member<'_>| (member.order(), member.id());
@@ -243,7 +248,7 @@ impl Counts {
 
     /// Rank, name and count of the severities that occur.
     pub fn severities(&self) -> impl Iterator<Item = (usize, &'static str, usize)> {
-        let named = ["critical", "warning", "info", "other"].into_iter().zip(self.by_severity);
+        let named = Level::ALL.map(Level::name).into_iter().zip(self.by_severity);
         named.enumerate().map(|(rank, (name, n))| (rank, name, n)).filter(|(.., n)| *n > 0)
     }
 

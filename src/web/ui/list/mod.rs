@@ -3,8 +3,10 @@
 
 pub(super) mod actions;
 mod deliveries;
+pub(super) mod folding;
 pub(super) mod grouping;
 pub(super) mod list_query;
 pub(super) mod rows;
+mod texts;
 pub(super) mod title;
 pub(super) mod writer;

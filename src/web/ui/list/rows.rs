@@ -1,11 +1,15 @@
 //! Builds the data of `group.html` and `row.html`.
 
-use std::collections::BTreeSet;
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use askama::Template;
 
 use super::{
     actions, deliveries,
+    folding::Folding,
     grouping::{Counts, ListGroup, Member, ROWS_MAX},
     title::{self, Title},
     writer::RowWriter,
@@ -14,11 +18,11 @@ use crate::{
     alert::matcher::MatchOp,
     web::ui::{
         html::{
-            Breakable, Html, Icon, LabelLink, Prose, count, cut, html, is_web_url, label, listing, matcher_text,
+            Breakable, Html, Icon, LabelLink, Prose, bdi, count, cut, html, is_web_url, label, listing, matcher_text,
             number, push_html, shown_text,
         },
         shared::{
-            annotation_text::{SUMMARY_MAX, annotations, split_annotations, summary},
+            annotation_text::{SUMMARY_MAX, annotations, summary},
             cause::Cause,
             strip,
         },
@@ -71,6 +75,9 @@ pub struct GroupView {
     /// The alert of a group of one. The head of the group is its row.
     pub only: Option<RowView>,
     pub rows: Vec<RowView>,
+    /// The rows that a long group folds, and their names.
+    pub rest: Vec<RowView>,
+    pub rest_names: Html,
     /// The suppressed rows of a group that also has others.
     pub folded: Vec<RowView>,
     pub more: Option<(String, String)>,
@@ -125,13 +132,20 @@ pub struct RowView {
     pub links: Vec<(&'static str, String)>,
 }
 
+impl RowView {
+    pub fn runbook(&self) -> Option<&str> {
+        self.links.iter().find(|(text, _)| matches!(*text, "Runbook" | "Playbook")).map(|(_, url)| url.as_str())
+    }
+}
+
 impl RowWriter<'_> {
     fn time(&self) -> &LocalTime {
         &self.request.time
     }
 
-    /// The members must be in order. `open`: with its rows. `heads` chooses among the labels of the page's groups.
-    pub fn group(&self, group: &ListGroup<'_>, open: bool, heads: &Title<'_>) -> GroupView {
+    /// The members must be in order. `open`: with its rows, of which `few` are in sight besides the critical ones.
+    /// `heads` chooses among the labels of the page's groups.
+    pub fn group(&self, group: &ListGroup<'_>, open: bool, few: usize, heads: &Title<'_>) -> GroupView {
         let id = group.id.to_string();
         let first = group.members.first();
         let total = group.members.len();
@@ -140,7 +154,11 @@ impl RowWriter<'_> {
             [only] => Some(self.row(only.alert, only.group, only.state(), heads)),
             _ => None,
         };
-        let (rows, folded) = if open && only.is_none() { self.rows(group) } else { Default::default() };
+        let actions = only.as_ref().map_or_else(|| actions::of_group(self, group, open), |row| row.actions.clone());
+
+        let has_rows = open && only.is_none();
+        let folding = if has_rows { Folding::of(self.query, group, few) } else { Folding::default() };
+        let title = if has_rows { Title::of(group) } else { Title::without(&[]) };
         let more = (open && total > ROWS_MAX).then(|| self.link_to_table(group));
 
         let here = self.query.after.iter().fold(self.query.here(self.request), |to, key| to.with("after", &key.text()));
@@ -154,14 +172,16 @@ impl RowWriter<'_> {
             plain_name: line.name.as_ref().map(|name| name.text().trim().to_owned()).unwrap_or_default(),
             line,
             only,
-            rows,
-            folded,
+            rows: self.rows(&folding.shown, &title),
+            rest: self.rows(&folding.rest, &title),
+            rest_names: counted_names(&folding.rest),
+            folded: self.rows(&folding.suppressed, &title),
             more,
             closed: (
                 format!("{}#g-{id}", here.with("open", &id).done()),
                 format!("Show {}", count(total, "alert", "alerts")),
             ),
-            actions: actions::of_group(self, group, open),
+            actions,
             why: first.map(|first| self.why(first.alert)),
             suppressed: if open { None } else { first.and_then(|first| self.reason(*first)).map(Html::of) },
             fragment: self.query.fragment(self.request, "ui/group").with("g", &id).done(),
@@ -169,29 +189,8 @@ impl RowWriter<'_> {
         }
     }
 
-    /// The rows of an open group: those in sight, and those that are folded.
-    fn rows(&self, group: &ListGroup<'_>) -> (Vec<RowView>, Vec<RowView>) {
-        let is_pinned = |member: &&Member<'_>| member.is_just_acknowledged(self.query);
-        let others = group.members.iter().filter(|member| !is_pinned(member));
-        let shown = group.members.iter().filter(is_pinned).chain(others).take(ROWS_MAX);
-
-        // Folding a single silenced row would save no line, and hide its buttons.
-        let is_lone_silence =
-            group.members.iter().filter(|member| !member.is_firing()).map(Member::state).eq([AlertState::Silenced]);
-        // The page that confirms a new silence shows its rows.
-        let folds = group.members.first().is_some_and(Member::is_firing)
-            && self.query.filter.states.is_empty()
-            && self.query.created.is_none()
-            && !is_lone_silence;
-
-        let title = Title::of(group);
-        let mut rows = Vec::new();
-        let mut folded = Vec::new();
-        for member in shown {
-            let list = if folds && !member.is_firing() { &mut folded } else { &mut rows };
-            list.push(self.row(member.alert, member.group, member.state(), &title));
-        }
-        (rows, folded)
+    fn rows(&self, members: &[Member<'_>], title: &Title<'_>) -> Vec<RowView> {
+        members.iter().map(|member| self.row(member.alert, member.group, member.state(), title)).collect()
     }
 
     /// URL and text, for a group with more than [`ROWS_MAX`] members.
@@ -211,7 +210,11 @@ impl RowWriter<'_> {
         names.remove(group.members.first().map_or("", |first| first.alert.name()));
 
         let others = listing(names.iter().map(|name| html!("<bdi>{}</bdi>", Breakable(name))));
-        let text = if names.is_empty() { line.text } else { html!("<b class=\"crit\">also {}</b>", others) };
+        let text = match *group.members {
+            [only] => self.texts.line(&only.alert.entry.lock().annotations),
+            _ if names.is_empty() => line.text,
+            _ => html!("<b class=\"crit\">also {}</b>", others),
+        };
         Line { name: Some(title::group_name(group)), status: self.meta(group), text, ..line }
     }
 
@@ -277,7 +280,7 @@ impl RowWriter<'_> {
     pub fn row(&self, alert: &ShownAlert, group: &Group, state: AlertState, title: &Title<'_>) -> RowView {
         let content = alert.entry.alert();
         let member = Member { alert, group };
-        let text = cut(&summary(&content.annotations), SUMMARY_MAX);
+        let text = self.texts.line(&content.annotations);
         let (pairs, more_labels) = title.fitting(alert.labels(), LABELS_WIDTH);
 
         // A row is never empty.
@@ -285,7 +288,7 @@ impl RowWriter<'_> {
         let plain_title = format!("{} {}", alert.name(), pairs.first().map_or("", |(_, value)| value));
         let reason = if state == AlertState::Active { None } else { self.reason(member) };
 
-        let (mut links, others) = split_annotations(&content.annotations);
+        let (mut links, others) = self.texts.body(&content.annotations);
         if is_web_url(&content.generator_url) {
             links.push(("Source", content.generator_url.to_string()));
         }
@@ -295,6 +298,7 @@ impl RowWriter<'_> {
             line: Line {
                 name: name.map(|name| html!("<bdi>{}</bdi>", Breakable(name))),
                 status: reason.as_ref().map(Cause::without_link).unwrap_or_default(),
+                text,
                 ..self.line(member, &[member], (pairs, more_labels))
             },
             plain_title: shown_text(&cut(plain_title.trim(), 120)),
@@ -313,6 +317,18 @@ impl RowWriter<'_> {
             links,
         }
     }
+}
+
+/// The most frequent comes first.
+fn counted_names(members: &[Member<'_>]) -> Html {
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    for name in members.iter().map(|member| member.alert.name()).filter(|name| !name.is_empty()) {
+        *counts.entry(name).or_default() += 1;
+    }
+
+    let mut counts = Vec::from_iter(counts);
+    counts.sort_by_key(|(_, n)| Reverse(*n));
+    listing(counts.into_iter().map(|(name, n)| html!("{}{}", bdi(&cut(name, 60)), (n > 1).then(|| format!(" ×{n}")))))
 }
 
 /// Equal values have the same colour, so that the eye finds what rows share.

@@ -128,7 +128,7 @@ impl<'s> Title<'s> {
     }
 }
 
-/// The name of the group's first member, which is its most severe one.
+/// The name of the group's first member, which is its most severe one. If names differ, it counts the other alerts.
 pub fn group_name(group: &ListGroup<'_>) -> Html {
     let name = match group.members.first().map_or("", |first| first.alert.name()) {
         "" => html!("<span class=\"dim\">no alertname</span>"),
@@ -137,7 +137,7 @@ pub fn group_name(group: &ListGroup<'_>) -> Html {
 
     match name_count(group) {
         0 | 1 => name,
-        names => html!("{} <span class=\"dim\">and {} more</span>", name, number(names - 1)),
+        _ => html!("{} <span class=\"dim\">and {} more</span>", name, number(group.members.len() - 1)),
     }
 }
 

@@ -4,7 +4,7 @@ use super::*;
 use crate::web::ui::testing::Reply;
 
 /// Presses a button of the form that every page has.
-async fn press(browser: &Browser, path: &str, pairs: &[(&str, &str)]) -> Reply {
+pub(super) async fn press(browser: &Browser, path: &str, pairs: &[(&str, &str)]) -> Reply {
     let page = browser.page("/help").await;
     let token = attribute(page.split("id=\"act\"").nth(1).unwrap(), "value").unwrap();
     let mut form = vec![("token".to_owned(), token)];

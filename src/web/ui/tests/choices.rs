@@ -100,7 +100,7 @@ async fn very_many_receivers_are_suggested_and_not_listed() {
     assert!(browser.page("/alerts?receiver=team%5C.007").await.contains("<h1>1 firing</h1>"));
 }
 
-fn member(n: usize) -> MemberStatus {
+pub(super) fn member(n: usize) -> MemberStatus {
     let is_self = n == 0;
     MemberStatus {
         program: crate::cluster::Program::Carillon,
@@ -142,6 +142,29 @@ async fn nine_nodes_are_a_table_in_which_each_fact_has_its_column() {
     assert!(
         browser.page(&resolved("/silences/new", &made)).await.contains("Not known yet on <bdi>n5</bdi>: unreachable.")
     );
+}
+
+async fn cluster_page_with(peer: MemberStatus) -> String {
+    let members = vec![member(0), peer];
+    let cluster = ClusterStatus { name: Some("n0".into()), settled: true, members, ..ClusterStatus::default() };
+    Browser::of(clustered_api(CONFIG, cluster), &WebOptions::default(), "").page("/cluster").await
+}
+
+#[tokio::test]
+async fn the_cluster_page_is_green_only_while_all_answer_and_says_what_it_covers() {
+    let page = cluster_page_with(member(1)).await;
+    assert!(page.contains("class=\"verdict\""), "{page}");
+    assert!(page.contains("Not every node says which configuration it has. No delivery is failing on this node."));
+
+    let page = cluster_page_with(MemberStatus { state: "suspect", ..member(1) }).await;
+    assert!(page.contains("class=\"verdict w\"") && page.contains("<bdi>n1</bdi></b> does not answer"), "{page}");
+}
+
+#[tokio::test]
+async fn a_node_without_a_name_is_shown_with_its_address() {
+    let name = "01MB57FECQNWMBSDRPMM7J64Z4".to_owned();
+    let page = cluster_page_with(MemberStatus { name, state: "suspect", ..member(1) }).await;
+    assert!(page.contains("<bdi>10.0.0.1:9094 (…MM7J64Z4)</bdi></b> does not answer"), "{page}");
 }
 
 #[tokio::test]

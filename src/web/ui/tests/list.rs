@@ -20,7 +20,7 @@ receivers: [{name: team}, {name: pager}, {name: second}]
 ";
 
 /// A server with these alerts, each written as `Name label=value ...`.
-async fn with_alerts(alerts: &[&str]) -> Browser {
+pub(super) async fn with_alerts(alerts: &[&str]) -> Browser {
     let browser = Browser::of(api(CONFIG), &WebOptions::default(), "");
     for alert in alerts {
         let labels: Vec<_> = alert.split(' ').map(|pair| pair.split_once('=').unwrap_or(("alertname", pair))).collect();
@@ -29,7 +29,7 @@ async fn with_alerts(alerts: &[&str]) -> Browser {
     browser
 }
 
-async fn silence(browser: &Browser, name: &str, value: &str, comment: &str) {
+pub(super) async fn silence(browser: &Browser, name: &str, value: &str, comment: &str) {
     let now = browser.api.clock.now();
     let body = json!({"matchers": [{"name": name, "value": value, "isRegex": false}], "createdBy": "minh",
         "comment": comment, "startsAt": now.to_rfc3339(), "endsAt": (now + TimeDelta::hours(1)).to_rfc3339()});
@@ -38,13 +38,13 @@ async fn silence(browser: &Browser, name: &str, value: &str, comment: &str) {
 }
 
 /// The HTML from each element with this class up to `end`.
-fn parts<'p>(page: &'p str, class: &str, end: &str) -> Vec<&'p str> {
+pub(super) fn parts<'p>(page: &'p str, class: &str, end: &str) -> Vec<&'p str> {
     let start = format!(" class=\"{class}\"");
     page.split(&start).skip(1).map(|rest| rest.split_once('>').unwrap().1.split(end).next().unwrap()).collect()
 }
 
 /// As [`parts`], without tags.
-fn texts(page: &str, class: &str, end: &str) -> Vec<String> {
+pub(super) fn texts(page: &str, class: &str, end: &str) -> Vec<String> {
     let plain = |html: &str| html.split('<').filter_map(|part| part.rsplit('>').next()).collect::<String>();
     parts(page, class, end)
         .into_iter()

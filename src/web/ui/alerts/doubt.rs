@@ -1,0 +1,17 @@
+//! Why an empty list on this node may not mean that nothing fires.
+
+use super::full;
+use crate::web::ui::{context::Context, layout::Layout};
+
+/// `None` if this node knows no such reason.
+pub fn reason(cx: &Context<'_>, layout: &Layout) -> Option<String> {
+    if layout.shadow.as_ref().is_some_and(|(_, standing)| standing.is_out_of_date) {
+        return Some("its Alertmanager cannot be read".to_owned());
+    }
+    if !full::headline(cx.memory(), cx.snapshot.now).is_empty() {
+        return Some("its memory for alerts was full".to_owned());
+    }
+
+    let health = &layout.health;
+    health.is_bad.then(|| format!("{} ({})", health.short, health.long))
+}
