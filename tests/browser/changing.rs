@@ -13,7 +13,7 @@ use crate::{
 
 const LIMIT: Duration = Duration::from_secs(20);
 
-fn config(hook: &Hook) -> String {
+pub fn config(hook: &Hook) -> String {
     let receivers = ["pager", "second-on-call", "team-chat"]
         .map(|name| format!("{{name: {name}, webhook_configs: [{{url: '{}'}}]}}", hook.url()));
     format!(
@@ -33,7 +33,7 @@ receivers: [{}]",
     )
 }
 
-fn strings(list: &Value) -> BTreeSet<String> {
+pub fn strings(list: &Value) -> BTreeSet<String> {
     list.as_array().unwrap().iter().map(|text| text.as_str().unwrap().to_owned()).collect()
 }
 
@@ -190,4 +190,98 @@ fn what_matters_is_on_the_first_screen_of_desk_wall_and_phone() {
     }
     let silences: Vec<Value> = serde_json::from_str(&server.text("/api/v2/silences")).unwrap();
     assert!(silences.iter().all(|one| (one["status"]["state"] == "active") == (one["createdBy"] == "second")));
+}
+
+/// So many alerts of one name.
+pub fn many(name: &str, namespace: &str, severity: &str, count: usize) -> Value {
+    let one = |n: usize| {
+        let pod = n.to_string();
+        alert(
+            &[
+                ("alertname", name),
+                ("namespace", namespace),
+                ("team", namespace),
+                ("severity", severity),
+                ("pod", &pod),
+            ],
+            &[],
+            5,
+        )
+    };
+    (0..count).map(one).collect()
+}
+
+#[test]
+fn warnings_push_no_critical_alert_off_the_list_or_off_a_small_wall() {
+    let Some(driver) = Driver::shared() else { return };
+    let hook = Hook::start();
+    let dir = dir_with(&config(&hook));
+    let server = Server::start(dir.path(), &[]);
+    let window = driver.open(DESKTOP);
+    let go = |path: &str| window.go(&format!("http://{}{path}", server.address));
+
+    for (index, warnings) in [24, 0, 5, 5, 5, 5].into_iter().enumerate() {
+        let namespace = format!("n{index}");
+        server.post_alerts(&many("Down", &namespace, "critical", 1));
+        for n in 0..warnings {
+            server.post_alerts(&many(&format!("Slow{n}"), &namespace, "warning", 1));
+        }
+
+        go("/alerts");
+        assert_eq!(in_sight(&window, ":is(.a, .one)[data-crit]"), index + 1);
+    }
+
+    let counted =
+        "const shown = [...document.querySelectorAll('.tile li, .tiles > p')].filter(el => el.checkVisibility());
+        return shown.reduce((sum, el) => sum + Number(el.dataset.alerts ?? el.textContent.split(' ')[1]), 0)";
+    for (teams, width, height) in [(6, 960, 540), (6, 800, 480), (25, 960, 540), (25, 1920, 1080)] {
+        for team in 6..teams {
+            server.post_alerts(&many("Down", &format!("n{team}"), "critical", 1));
+        }
+
+        window.set_size(width, height);
+        go("/alerts?wall=1");
+        assert_eq!(in_sight(&window, ".tile li:has(.crit)"), teams, "{width}");
+        assert_eq!(window.run(counted, &[]), teams + 44, "each alert is named or counted");
+        assert_eq!(window.run("return document.documentElement.scrollHeight", &[]), height);
+    }
+}
+
+#[test]
+fn an_open_list_stops_reassuring_when_an_alert_fires() {
+    let Some(driver) = Driver::shared() else { return };
+    let hook = Hook::start();
+    let dir = dir_with(&config(&hook));
+    let server = Server::start(dir.path(), &[]);
+    let window = driver.open(DESKTOP);
+    let open = || window.go(&format!("http://{}/alerts", server.address));
+    let end = |name: &str, namespace: &str, severity: &str| {
+        let mut alerts = many(name, namespace, severity, 1);
+        alerts[0]["endsAt"] = chrono::Utc::now().to_rfc3339().into();
+        server.post_alerts(&alerts);
+    };
+
+    end("Earlier", "db", "info");
+    open();
+    window.see_text(".verdict", "Nothing is firing");
+    server.post_alerts(&many("DiskFull", "db", "critical", 1));
+    window.see_text(".g", "DiskFull");
+    assert!(window.all(".verdict, .pill:not([hidden])").is_empty());
+
+    crate::sight::silence(&server, "db", "DiskFull", "colleague", "swap");
+    open();
+    window.see_text(".verdict", "Nothing else");
+    server.post_alerts(&many("Lag", "db", "warning", 1));
+    window.see_text(".active", "Lag");
+    assert!(window.all(".verdict").is_empty());
+
+    // The critical alert inhibits these.
+    server.post_alerts(&many("KubeHpaMaxedOut", "db", "warning", 1));
+    server.post_alerts(&many("KubeHpaMaxedOut", "shop", "warning", 2));
+    open();
+    window.see_text(".folded", "2 suppressed");
+    end("DiskFull", "db", "critical");
+    window.see_text("#suppressed", "1 no longer suppressed");
+    window.see_text(".folded[open]", "0 suppressed, 1 no longer");
+    window.see_text(".pill", "2 no longer suppressed");
 }

@@ -286,7 +286,10 @@ impl Window<'_> {
     }
 
     fn set_viewport(&self, width: u32) {
-        let height = self.device.height();
+        self.set_size(width, self.device.height());
+    }
+
+    pub fn set_size(&self, width: u32, height: u32) {
         let mobile = self.device.is_phone();
         let metrics = json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": mobile});
         self.devtools("Emulation.setDeviceMetricsOverride", &metrics);

@@ -44,7 +44,10 @@ pub fn pages(server: &Server) -> Vec<(&'static str, String)> {
         "createdBy": "minh", "comment": "ACK! new disk ordered",
         "startsAt": "2024-01-01T00:00:00Z", "endsAt": "2090-01-01T00:00:00Z"});
     assert_eq!(server.post("/api/v2/silences", &acknowledgement).unwrap().0, 200);
-    vec![("alerts-wall", "/alerts?view=routes&wall=1&filter=warning&filter=alertname%3D~Queue.*|Alert29".to_owned())]
+    vec![
+        ("alerts-folded", "/alerts?view=custom&group=dc&filter=dc%3Dams1".to_owned()),
+        ("alerts-wall", "/alerts?view=routes&wall=1&filter=warning&filter=alertname%3D~Queue.*|Alert29".to_owned()),
+    ]
 }
 
 #[test]

@@ -13,6 +13,7 @@ mod list;
 mod live;
 mod night;
 mod receivers;
+mod sight;
 mod silencing;
 #[path = "../support/mod.rs"]
 mod support;
