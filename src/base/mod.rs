@@ -16,6 +16,7 @@ pub mod pauses;
 pub mod random;
 pub(crate) mod shrink;
 pub(crate) mod sockets;
+pub(crate) mod spelling;
 pub mod storage;
 pub mod tasks;
 pub mod time_zones;

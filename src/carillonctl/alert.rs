@@ -30,6 +30,10 @@ pub async fn query(args: &AlertQueryArgs, context: &Context, out: &mut dyn Write
 
     let server = context.server().await?;
     let alerts = server.alerts(&filter).await?;
+    if alerts.is_empty() {
+        context.hint_at_command(&args.matchers);
+    }
+
     print(alerts, context, out)
 }
 

@@ -50,6 +50,9 @@ pub struct Globals {
     /// The long names of the flags on the command line.
     #[arg(skip)]
     pub given: Vec<String>,
+    /// For a first argument that is taken as an alertname, but looks like a command: `alert list`.
+    #[arg(skip)]
+    pub command_hint: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use clap::{ArgAction, CommandFactory as _, FromArgMatches as _, error::ErrorKind};
 
-use super::{commands::Cli, complete, error::LineError, settings, walk::Walk};
+use super::{commands::Cli, complete, error::LineError, help::page, settings, walk::Walk};
 
 /// Boolean flags that are true by default.
 const TRUE_BY_DEFAULT: [&str; 2] = ["version-check", "require-comment"];
@@ -37,19 +37,25 @@ pub fn read(
         return Ok(Action::Print(text));
     }
 
-    let mut line = Walk::along(&tree, &args).finish()?;
+    let walk = Walk::along(&tree, &args);
+    let topic = walk.topic();
+    let hint = walk.hint();
+    let command_hint = walk.command_hint.clone();
+
+    let mut line = walk.finish().map_err(|error| error.with_hint(&hint))?;
     if !line.asks_for_help {
         line.add_defaults(&load()?)?;
     }
 
     let matches = match tree.clone().try_get_matches_from(line.words) {
         Ok(matches) => matches,
-        Err(error) if error.kind() == ErrorKind::DisplayHelp => return Ok(Action::Print(error.to_string())),
-        Err(error) => return Err(amtool_error(&error)),
+        Err(error) if error.kind() == ErrorKind::DisplayHelp => return Ok(Action::Print(page::text(&tree, topic))),
+        Err(error) => return Err(amtool_error(&error).with_hint(&hint)),
     };
 
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| amtool_error(&error))?;
     cli.globals.given = line.given;
+    cli.globals.command_hint = command_hint;
     Ok(Action::Run(Box::new(cli)))
 }
 
@@ -94,7 +100,7 @@ fn let_boolean_take_value(arg: clap::Arg) -> clap::Arg {
 /// The text of flags that only print something, wherever they stand.
 fn text_to_print(tree: &clap::Command, args: &[String]) -> Option<String> {
     if args.is_empty() {
-        return Some(tree.clone().render_help().to_string());
+        return Some(page::text(tree, tree));
     }
 
     let before_dashes = args.iter().take_while(|arg| *arg != "--");
@@ -156,9 +162,16 @@ fn amtool_error(error: &clap::Error) -> LineError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::carillonctl::{
-        args::{AlertCommand, ConfigCommand, Output, RoutesCommand, SilenceCommand},
-        commands::Command,
+    use crate::{
+        base::random::Random,
+        carillonctl::{
+            args::{AlertCommand, ConfigCommand, Output, RoutesCommand, SilenceCommand},
+            commands::Command,
+            help::{
+                examples,
+                tree::{below, leaves, path},
+            },
+        },
     };
 
     fn with(args: &[&str], defaults: &[(&str, &str)]) -> Result<Cli, String> {
@@ -263,5 +276,130 @@ mod tests {
         assert!(cli(&["help", "silence", "add"]).unwrap_err().contains("--comment"));
         assert!(cli(&["silence", "--help"]).unwrap_err().contains("expire"));
         assert!(cli(&[]).unwrap_err().contains("check-config"));
+    }
+
+    #[test]
+    fn the_help_of_every_command_begins_with_its_examples_and_only_names_the_global_flags() {
+        let tree = tree();
+        for command in below(&tree) {
+            let words: Vec<&str> = path(command).split(' ').collect();
+            let help = cli(&[&words[..], &["--help"]].concat()).unwrap_err();
+            assert_eq!(help, cli(&[&["help"], &words[..]].concat()).unwrap_err());
+
+            let after_summary = help.split("\n\n").nth(1).unwrap();
+            assert!(after_summary.starts_with("Examples:\n"), "{help}");
+            assert!(after_summary.contains(&format!("\n  carillonctl {}", path(command))), "{help}");
+            assert!(help.contains("--date.format,") && !help.contains("--date.format <"), "{help}");
+
+            let flags = command.get_arguments().filter(|flag| !flag.is_hide_set());
+            for name in flags.filter_map(clap::Arg::get_long) {
+                assert!(help.contains(&format!("--{name}")), "{name}\n{help}");
+            }
+        }
+
+        let top = cli(&["--help"]).unwrap_err();
+        assert!(top.contains("\n  carillonctl why ") && top.contains("--date.format <"), "{top}");
+    }
+
+    /// The words that a shell makes of a line with single quotes.
+    fn shell_words(line: &str) -> Vec<String> {
+        let mut words = vec![String::new()];
+        let mut is_quoted = false;
+        for letter in line.chars() {
+            assert!(is_quoted || !"\"*?!$&|;<>(){}".contains(letter), "a shell would change {line}");
+            match letter {
+                '\'' => is_quoted = !is_quoted,
+                ' ' if !is_quoted => words.push(String::new()),
+                _ => words.last_mut().unwrap().push(letter),
+            }
+        }
+        words
+    }
+
+    #[test]
+    fn every_example_is_shown_and_is_a_valid_line() {
+        let tree = tree();
+        let shown: Vec<_> = leaves(&tree).flat_map(examples::of).collect();
+        assert_eq!(shown.len(), examples::ALL.len());
+
+        for (_, line) in shown {
+            let with_files = line.replace("alertmanager.yml", "/dev/null").replace("silences.json", "/dev/null");
+            let with_files = with_files.replace("old.yml", "/dev/null").replace("routing.test.yml", "/dev/null");
+            let action = read(shell_words(&with_files), || Ok(BTreeMap::new()));
+            assert!(matches!(action, Ok(Action::Run(_))), "{line}: {action:?}");
+        }
+    }
+
+    /// The hint of a wrong line, or the one that a valid line has ready.
+    fn hint(line: &str) -> Option<String> {
+        match read(line.split(' ').map(str::to_owned), || Ok(BTreeMap::new())) {
+            Ok(Action::Run(cli)) => cli.globals.command_hint,
+            Err(LineError::Mistyped { hint, .. }) => Some(hint),
+            other => panic!("{line}: {other:?}"),
+        }
+    }
+
+    #[test]
+    fn a_mistyped_command_or_flag_gets_a_suggestion() {
+        for (line, meant) in [
+            ("alerts", "alert"),
+            ("alerts query --silenced", "alert"),
+            ("help silense", "silence"),
+            ("help silence ad", "silence add"),
+            ("doctor", "cluster doctor"),
+            ("validate x.yml", "check-config"),
+            ("query", "alert query` or `silence query"),
+            ("cluster status", "cluster show"),
+            ("config route", "config routes"),
+            ("config routes tset a=b", "config routes test"),
+            ("template rendr", "template render"),
+            ("alert list", "alert query"),
+            ("alert -s ls", "alert query"),
+            ("silence create a=b -c why", "silence add"),
+            ("silence rm 1", "silence expire"),
+            ("alert --silence", "--silenced"),
+            ("silence add --coment=x", "--comment"),
+            ("--url http://h alert", "--alertmanager.url"),
+            ("-alertmanager.url=http://h alert", "--alertmanager.url"),
+            ("alert --no-version-chek", "--no-version-check"),
+        ] {
+            assert_eq!(hint(line), Some(format!("did you mean `{meant}`?")), "{line}");
+        }
+
+        assert_eq!(hint("--silenced alert").unwrap(), "`--silenced` goes after `alert query`.");
+        assert_eq!(hint("silence cpu -c why").unwrap(), "`-c` goes after `silence add` or `silence update`.");
+    }
+
+    #[test]
+    fn what_is_like_no_command_gets_no_suggestion() {
+        for line in
+            ["alert DiskFull", "alert query list", "alert -- list", "alert add=", "silence cpu list", "why list"]
+        {
+            assert_eq!(hint(line), None, "{line}");
+        }
+
+        assert_eq!(hint("bogus").unwrap(), "`--help` shows examples.");
+        assert_eq!(hint("silence add --bogus").unwrap(), "`silence add --help` shows examples.");
+    }
+
+    #[test]
+    fn a_wrong_letter_anywhere_in_a_command_or_flag_leads_back_to_it() {
+        let random = Random::seeded(1);
+        let spoilt = |name: &str| {
+            let at = usize::try_from(random.next_u64() % name.len() as u64).unwrap();
+            format!("{}é{}", &name[..at], &name[at + 1..])
+        };
+
+        let tree = tree();
+        let hint = |line: String| Walk::along(&tree, &shell_words(&line)).hint();
+        for command in leaves(&tree).filter(|command| command.get_name() != "migrate") {
+            let path = path(command);
+            let group = path.strip_suffix(command.get_name()).unwrap();
+            assert_eq!(hint(format!("{group}{}", spoilt(command.get_name()))), format!("did you mean `{path}`?"));
+
+            for name in command.get_arguments().filter_map(clap::Arg::get_long) {
+                assert_eq!(hint(format!("{path} --{}", spoilt(name))), format!("did you mean `--{name}`?"));
+            }
+        }
     }
 }

@@ -2,7 +2,14 @@
 
 use std::fmt::Write as _;
 
-use super::walk::{Walk, is_boolean};
+use super::{
+    help::{
+        examples,
+        page::{self, about},
+        tree::{leaves, path},
+    },
+    walk::{Walk, is_boolean},
+};
 
 /// The script calls the program for completions, so that it need not be updated with it.
 pub const BASH: &str = r#"_carillonctl_complete() {
@@ -41,18 +48,6 @@ The command succeeded, and what it checks holds.
 .TP
 1
 A flag or a file is wrong, a server does not answer, or a check fails. Standard error says which.
-.SH "EXAMPLES"
-Silence an alert for two hours:
-.IP
-carillonctl silence add DiskFull \-d 2h \-c "disk ordered" \-\-alertmanager.url=http://localhost:9093
-.PP
-Find out why somebody was paged:
-.IP
-carillonctl why DiskFull instance=db\-1 \-\-alertmanager.url=http://localhost:9093
-.PP
-Fail if a change loses or delays a notification:
-.IP
-carillonctl diff \-\-exit\-code old.yml alertmanager.yml
 .SH "SEE ALSO"
 \fBcarillon\fR(1)
 "#;
@@ -88,20 +83,16 @@ fn values(arg: &clap::Arg) -> Vec<String> {
 
 /// `--help-long`: every command with its flags.
 pub fn long_help(tree: &clap::Command) -> String {
-    let mut text = tree.clone().render_long_help().to_string();
-    for (path, command) in leaves(tree) {
+    let mut text = page::text(tree, tree);
+    for command in leaves(tree) {
         // Writing to a String cannot fail.
-        let _ = write!(text, "\n\n{path}\n\n{}", command.clone().render_long_help());
+        let _ = write!(text, "\n\n{}\n\n{}", path(command), page::text(tree, command));
     }
     text
 }
 
 /// `--help-man`: a troff page.
 pub fn man_page(tree: &clap::Command) -> String {
-    let about = |command: &clap::Command| {
-        command.get_long_about().or(command.get_about()).map(ToString::to_string).unwrap_or_default()
-    };
-
     let mut text = format!(
         ".TH carillonctl 1\n.SH \"NAME\"\ncarillonctl \\- command-line tool for Carillon and Alertmanager\n\
          .SH \"SYNOPSIS\"\n.TP\n\\fBcarillonctl [<flags>] <command> [<args> ...]\\fR\n\
@@ -111,12 +102,23 @@ pub fn man_page(tree: &clap::Command) -> String {
     flags(&mut text, tree, true);
 
     text.push_str(".SH \"COMMANDS\"\n");
-    for (path, command) in leaves(tree) {
-        let _ = write!(text, ".SS\n\\fB{path}\\fR\n.PP\n{}\n", troff(&about(command)));
+    for command in leaves(tree) {
+        let _ = write!(text, ".SS\n\\fB{}\\fR\n.PP\n{}\n", path(command), troff(&about(command)));
+        example_lines(&mut text, command);
         flags(&mut text, command, false);
     }
 
+    text.push_str(".SH \"EXAMPLES\"\n");
+    example_lines(&mut text, tree);
     text + MAN_PAGE_END
+}
+
+fn example_lines(text: &mut String, command: &clap::Command) {
+    for (purpose, line) in examples::of(command) {
+        // troff would print a curly quote, which a shell does not take.
+        let line = troff(line).replace('\'', "\\(aq");
+        let _ = write!(text, ".PP\n{}:\n.IP\n.nf\ncarillonctl {line}\n.fi\n", troff(purpose));
+    }
 }
 
 fn flags(text: &mut String, command: &clap::Command, globals: bool) {
@@ -137,24 +139,6 @@ fn troff(text: &str) -> String {
         .collect::<String>()
         .trim_end()
         .to_owned()
-}
-
-/// All commands without subcommands, with their full names.
-fn leaves(tree: &clap::Command) -> Vec<(String, &clap::Command)> {
-    let mut found = Vec::new();
-    let mut waiting: Vec<(String, &clap::Command)> = vec![(String::new(), tree)];
-
-    while let Some((path, command)) = waiting.pop() {
-        if command.get_subcommands().next().is_none() {
-            found.push((path.trim_start().to_owned(), command));
-        }
-
-        let mut below: Vec<_> = command.get_subcommands().filter(|below| below.get_name() != "help").collect();
-        below.reverse();
-        waiting.extend(below.into_iter().map(|below| (format!("{path} {}", below.get_name()), below)));
-    }
-
-    found
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! The global flags and the clock, as each command gets them.
 
-use super::{args::Globals, error::CtlError, server::Server};
+use super::{args::Globals, error::CtlError, server::Server, terminal};
 use crate::{
     alert::matcher::ParseMode,
     base::clock::Clock,
@@ -47,6 +47,13 @@ impl Context {
 
         let elapsed = self.clock.monotonic() - self.began;
         Some(self.globals.timeout.saturating_sub(elapsed))
+    }
+
+    /// For a query that has found nothing: says so if its first argument may have been meant as a command.
+    pub fn hint_at_command(&self, arguments: &[String]) {
+        if let (Some(hint), Some(word)) = (&self.globals.command_hint, arguments.first()) {
+            terminal::hint(&format!("{word:?} was taken as an alertname; {hint}"));
+        }
     }
 
     pub fn has_url(&self) -> bool {

@@ -3,7 +3,7 @@
 //! `commands` and `args` declare the commands and flags, `command_line` reads a line with the defaults of `settings`
 //! into a [`Cli`], and [`run`] calls the module of the command with a `context`. Commands send requests through
 //! `server`, which returns the types of `model`, and print through `table` and `output`. Every failure ends as one
-//! [`CtlError`].
+//! [`CtlError`]. `help` has the pages of `--help`, and the suggestions after a mistake.
 //!
 //! A running server is reached over its HTTP API only. The commands in `configuration` read files with the same modules
 //! as the server, those in `rehearsing` run its pipeline, and those in `past` are about what has happened.
@@ -18,6 +18,7 @@ mod configuration;
 mod context;
 mod doctor;
 mod error;
+mod help;
 mod model;
 mod output;
 mod parse;
@@ -58,9 +59,13 @@ pub fn main(name: &str, arguments: impl IntoIterator<Item = String>) -> ExitCode
     let home = std::env::var_os("HOME").map(PathBuf::from);
     let mut out = terminal::Screen::over(io::BufWriter::new(io::stdout().lock()));
 
+    let mut command_hint = None;
     let result = match read_command_line(arguments, || settings::load(home.as_deref())) {
         Ok(Action::Print(text)) => out.write_all(text.as_bytes()).map_err(CtlError::from),
-        Ok(Action::Run(cli)) => run(*cli, &mut out),
+        Ok(Action::Run(cli)) => {
+            command_hint.clone_from(&cli.globals.command_hint);
+            run(*cli, &mut out)
+        }
         Err(error) => Err(error.into()),
     };
 
@@ -77,6 +82,9 @@ pub fn main(name: &str, arguments: impl IntoIterator<Item = String>) -> ExitCode
         Err(CtlError::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::FAILURE,
         Err(error) => {
             terminal::print_to_stderr(&format!("{name}: error: {error}\n"));
+            for hint in command_hint.as_deref().into_iter().chain(error.hint()) {
+                terminal::hint(hint);
+            }
             ExitCode::FAILURE
         }
     }

@@ -3,7 +3,7 @@
 //! Every command has one time limit, `--timeout`, which starts when the [`Server`] is created. Errors name the request
 //! and the answer; passwords in URLs are never shown.
 
-use std::{collections::BTreeMap, fmt::Write as _, path::Path};
+use std::{collections::BTreeMap, fmt::Write as _, path::Path, time::Duration};
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, header};
@@ -22,11 +22,17 @@ use crate::{
     app::BUILD,
     base::{clock::Clock, random::Random},
     config,
-    net::http_client::{Client, ClientOptions, DialMetrics, ProxyEnvironment, Request, Response},
+    net::{
+        http_client::{Client, ClientOptions, DialMetrics, ProxyEnvironment, Request, Response},
+        settings::HttpConfig,
+    },
 };
 
 /// Limit of an answer in bytes, larger than any useful list of alerts or silences.
 const ANSWER_BYTES_MAX: usize = 1 << 30;
+/// Limits of the requests that only serve a hint.
+const HINT_BYTES_MAX: usize = 2 << 20;
+const HINT_TIME: Duration = Duration::from_secs(2);
 /// Bytes of an error's body that are shown.
 const SHOWN_BYTES_MAX: usize = 2000;
 
@@ -105,6 +111,7 @@ pub struct Server {
     client: Client,
     clock: Clock,
     deadline: Instant,
+    answer_bytes_max: usize,
     verbose: bool,
 }
 
@@ -132,7 +139,21 @@ impl Server {
         let clock = Clock::system();
         let client = client(globals.http_config_file.as_deref(), &clock)?;
         let deadline = clock.monotonic() + globals.timeout;
-        Ok(Server { base, shown, client, clock, deadline, verbose: globals.verbose })
+        Ok(Server {
+            base,
+            shown,
+            client,
+            clock,
+            deadline,
+            answer_bytes_max: ANSWER_BYTES_MAX,
+            verbose: globals.verbose,
+        })
+    }
+
+    /// A client that gives up on slow and large answers, so that a hint does not hold a script up.
+    pub fn for_hints(self) -> Self {
+        let deadline = self.deadline.min(self.clock.monotonic() + HINT_TIME);
+        Server { deadline, answer_bytes_max: HINT_BYTES_MAX, ..self }
     }
 
     /// The URL without its password.
@@ -190,7 +211,7 @@ impl Server {
         let response = self.send(&Method::GET, url, &shown, None).await?;
 
         let text = String::from_utf8_lossy(&response.body);
-        let series = text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(' '));
+        let series = text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.rsplit_once(' '));
         Ok(series.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
     }
 
@@ -333,7 +354,7 @@ impl Server {
             timeout: Some(left),
             body_wanted: true,
         };
-        let answer = self.client.fetch(request, ANSWER_BYTES_MAX).await;
+        let answer = self.client.fetch(request, self.answer_bytes_max).await;
 
         if self.verbose {
             let outcome =
@@ -408,11 +429,19 @@ fn base_of(text: &str, has_http_config: bool) -> Result<(String, String), CtlErr
     Ok((base, url.as_str().trim_end_matches('/').to_owned()))
 }
 
+/// As in amtool, the proxy variables count unless there is a file, which has `proxy_from_environment` for that.
+fn http_config(file: Option<&Path>) -> Result<HttpConfig, CtlError> {
+    if let Some(file) = file {
+        return Ok(config::load_http_config(file)?);
+    }
+
+    let mut http = config::default_http_config();
+    http.proxy.from_environment = true;
+    Ok(http)
+}
+
 fn client(file: Option<&Path>, clock: &Clock) -> Result<Client, CtlError> {
-    let http = match file {
-        Some(file) => config::load_http_config(file)?,
-        None => config::default_http_config(),
-    };
+    let http = http_config(file)?;
 
     let cannot = |why: &dyn std::fmt::Display| CtlError::Http(why.to_string());
     let options = ClientOptions {
@@ -512,5 +541,14 @@ mod tests {
     fn ids_are_escaped() {
         assert_eq!(path_of("a-b"), "/silence/a-b");
         assert_eq!(path_of("a/../b?"), "/silence/a%2F%2E%2E%2Fb%3F");
+    }
+
+    #[test]
+    fn a_file_decides_whether_the_proxy_variables_count() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for (text, expected) in [("follow_redirects: true", false), ("proxy_from_environment: true", true)] {
+            std::fs::write(&file, text).unwrap();
+            assert_eq!(http_config(Some(file.path())).unwrap().proxy.from_environment, expected);
+        }
     }
 }

@@ -22,6 +22,11 @@ pub fn print_to_stderr(line: &str) {
     drop(writeln!(errors, "{line}"));
 }
 
+/// Prints on standard error what the user could try.
+pub fn hint(text: &str) {
+    print_to_stderr(&format!("Hint: {text}"));
+}
+
 /// Prints a warning on standard error.
 pub fn warn(text: &str) {
     let mut lines = String::new();

@@ -4,14 +4,17 @@ use std::collections::BTreeMap;
 
 use clap::ArgAction;
 
-use super::error::LineError;
+use super::{error::LineError, help::suggest};
 
 /// The command whose arguments are Alertmanager's flags.
 const LITERAL: &str = "migrate";
 
 /// Goes along the arguments and down the tree of commands.
 pub struct Walk<'t> {
+    tree: &'t clap::Command,
     pub command: &'t clap::Command,
+    /// The last command that was typed, and not entered by default.
+    typed: &'t clap::Command,
     /// The line so far, with every default command written out.
     words: Vec<String>,
     /// Where defaults of flags can be inserted: behind the last command.
@@ -25,6 +28,10 @@ pub struct Walk<'t> {
     open_flag_text: String,
     /// The first mistake.
     mistake: Option<String>,
+    /// For that mistake, if it is an unknown flag.
+    flag_hint: Option<String>,
+    /// For a first argument that looks like a command.
+    pub command_hint: Option<String>,
     asks_for_help: bool,
     /// The other arguments are flags of Alertmanager.
     is_literal: bool,
@@ -42,7 +49,9 @@ pub struct Line<'t> {
 impl<'t> Walk<'t> {
     pub fn along(tree: &'t clap::Command, args: &[String]) -> Self {
         let mut walk = Walk {
+            tree,
             command: tree,
+            typed: tree,
             words: Vec::new(),
             end_of_commands: 0,
             given: Vec::new(),
@@ -50,6 +59,8 @@ impl<'t> Walk<'t> {
             open_flag: None,
             open_flag_text: String::new(),
             mistake: None,
+            flag_hint: None,
+            command_hint: None,
             asks_for_help: false,
             is_literal: false,
         };
@@ -63,6 +74,10 @@ impl<'t> Walk<'t> {
             }
 
             walk.step(arg);
+            if walk.command.get_name() == "help" {
+                walk.follow_topic(args.as_slice());
+            }
+
             // The other arguments are not checked here.
             if arg == "--" || walk.asks_for_help {
                 walk.words.extend(args.cloned());
@@ -71,6 +86,29 @@ impl<'t> Walk<'t> {
         }
 
         walk
+    }
+
+    /// Finds the command that `help` is asked about.
+    fn follow_topic(&mut self, words: &[String]) {
+        self.typed = self.tree;
+        for word in words.iter().filter(|word| *word != "help") {
+            let Some(command) = self.typed.find_subcommand(word) else {
+                self.command_hint = suggest::command(self.typed, word);
+                return;
+            };
+            self.typed = command;
+        }
+    }
+
+    /// What may help if the line turns out to be wrong. A mistyped command makes its flags unknown, so it goes first.
+    pub fn hint(&self) -> String {
+        let hint = self.command_hint.as_ref().or(self.flag_hint.as_ref());
+        hint.cloned().unwrap_or_else(|| suggest::help(self.typed))
+    }
+
+    /// The command whose help is asked for, if any is.
+    pub fn topic(&self) -> &'t clap::Command {
+        if self.command.get_name() == "help" { self.typed } else { self.command }
     }
 
     fn step(&mut self, arg: &str) {
@@ -122,7 +160,8 @@ impl<'t> Walk<'t> {
             own.or_else(negative)
         });
         let Some((flag, is_negated)) = found else {
-            return self.report(format!("unknown long flag '--{name}'"));
+            let hint = suggest::long_flag(self.tree, self.command, name);
+            return self.report_unknown(format!("unknown long flag '--{name}'"), hint);
         };
 
         self.mark_given(flag);
@@ -145,7 +184,8 @@ impl<'t> Walk<'t> {
 
             let flag = self.find_or_descend(|walk| walk.flag(|arg| arg.get_short() == Some(short)));
             let Some(flag) = flag else {
-                self.report(format!("unknown short flag '-{short}'"));
+                let hint = suggest::short_flag(self.tree, self.command, short, shorts);
+                self.report_unknown(format!("unknown short flag '-{short}'"), hint);
                 break;
             };
 
@@ -163,12 +203,17 @@ impl<'t> Walk<'t> {
 
     fn command_or_positional(&mut self, arg: &str) {
         let Some(command) = self.find_or_descend(|walk| walk.command.find_subcommand(arg)) else {
+            // After an unknown flag, this may be its value.
+            if self.positionals == 0 && self.mistake.is_none() {
+                self.command_hint = suggest::command(self.typed, arg);
+            }
             self.positionals += 1;
             self.words.push(arg.to_owned());
             return;
         };
 
         self.enter(command);
+        self.typed = command;
         self.is_literal = command.get_name() == LITERAL;
         // What follows `help` are names of commands, which get no default command.
         self.asks_for_help = arg == "help";
@@ -191,6 +236,13 @@ impl<'t> Walk<'t> {
 
     fn report(&mut self, mistake: String) {
         self.mistake.get_or_insert(mistake);
+    }
+
+    fn report_unknown(&mut self, mistake: String, hint: Option<String>) {
+        if self.mistake.is_none() {
+            self.flag_hint = hint;
+        }
+        self.report(mistake);
     }
 
     fn enter(&mut self, command: &'t clap::Command) {

@@ -4,7 +4,8 @@ use std::io::Write;
 
 use serde_json::json;
 
-use crate::carillonctl::{args::SilenceAddArgs, context::Context, error::CtlError, parse};
+use super::unmatched;
+use crate::carillonctl::{args::SilenceAddArgs, context::Context, error::CtlError, parse, terminal};
 
 pub async fn run(args: &SilenceAddArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let matchers = parse::matchers(context.mode, &parse::with_alertname(context.mode, &args.matchers))?;
@@ -26,7 +27,7 @@ pub async fn run(args: &SilenceAddArgs, context: &Context, out: &mut dyn Write) 
     }
 
     let annotations = parse::pairs(context.mode, &args.annotation)?;
-    let matchers: Vec<_> = matchers
+    let posted: Vec<_> = matchers
         .iter()
         .map(|matcher| {
             let op = matcher.op();
@@ -34,7 +35,7 @@ pub async fn run(args: &SilenceAddArgs, context: &Context, out: &mut dyn Write) 
         })
         .collect();
     let silence = json!({
-        "matchers": matchers,
+        "matchers": posted,
         "startsAt": parse::time_text(starts),
         "endsAt": parse::time_text(ends),
         "createdBy": args.author.clone().unwrap_or_else(user),
@@ -42,8 +43,15 @@ pub async fn run(args: &SilenceAddArgs, context: &Context, out: &mut dyn Write) 
         "annotations": annotations,
     });
 
-    let id = context.server().await?.post_silence(&silence).await?;
-    Ok(writeln!(out, "{id}")?)
+    let server = context.server().await?;
+    let id = server.post_silence(&silence).await?;
+    writeln!(out, "{id}")?;
+    out.flush()?;
+
+    if let Some(hint) = unmatched::hint(&server.for_hints(), &matchers).await {
+        terminal::hint(&hint);
+    }
+    Ok(())
 }
 
 /// The current user's name, from `/etc/passwd`, else from `$USER`.

@@ -3,6 +3,7 @@
 mod add;
 mod import;
 mod query;
+mod unmatched;
 mod update;
 
 use std::io::Write;

@@ -23,6 +23,10 @@ pub async fn run(args: &SilenceQueryArgs, context: &Context, out: &mut dyn Write
 
     let now = context.clock.now();
     let wanted: Vec<_> = silences.into_iter().filter(|silence| is_wanted(&silence.value, args, now)).collect();
+    if wanted.is_empty() {
+        context.hint_at_command(&args.matchers);
+    }
+
     if args.quiet { print_ids(&wanted, out) } else { print(wanted, context, out) }
 }
 
