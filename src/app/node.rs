@@ -234,6 +234,7 @@ fn build_api(
             metrics: Arc::clone(metrics),
             events: telemetry.events.clone(),
             last_refusal_minute: Arc::default(),
+            last_eviction_minute: Arc::default(),
         },
         dispatcher,
         shadow: shadow::log(opened),

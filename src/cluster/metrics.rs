@@ -107,13 +107,14 @@ impl TlsMetrics {
 /// Alertmanager's values of the `msg_type` label.
 pub(super) const FULL_STATE: &str = "full_state";
 pub(super) const UPDATE: &str = "update";
-const LIMITS: [&str; 8] = [
+const LIMITS: [&str; 9] = [
     "calls",
     "commands",
     "memberlist_queue",
     "memberlist_state",
     "memberlist_table",
     "questions",
+    "record",
     "stream_queue",
     "streams",
 ];

@@ -37,6 +37,7 @@ pub struct Intake {
     pub metrics: Arc<Metrics>,
     pub events: Events,
     pub last_refusal_minute: Arc<AtomicI64>,
+    pub last_eviction_minute: Arc<AtomicI64>,
 }
 
 /// At level `debug`, in Alertmanager's form: `alert=Hello[d2c6efc][active]`.
@@ -87,15 +88,17 @@ impl Intake {
     /// Why `count` alerts were refused.
     #[must_use]
     pub fn refusal(&self, count: usize) -> String {
+        format!("new alerts were refused ({count}), all others accepted: {}", self.shortage())
+    }
+
+    fn shortage(&self) -> String {
         let Usage { limit, largest, .. } = self.alerts.usage();
         let shown = |name: String| quote(&name.chars().take(200).collect::<String>());
         let cause =
             largest.map(|name| format!(", and alertname {} takes the most of it", shown(name))).unwrap_or_default();
 
         let mebibytes = limit >> 20;
-        format!(
-            "new alerts were refused ({count}), all others accepted: the memory for alerts is full (--alerts.max-memory={mebibytes}MB){cause}"
-        )
+        format!("the memory for alerts is full (--alerts.max-memory={mebibytes}MB){cause}")
     }
 
     fn record_events(&self, batch: &[Posted<'_>], changes: &[(Arc<Entry>, Change)]) {
@@ -154,6 +157,10 @@ impl Intake {
 
             self.metrics.alerts_evicted_total.inc_by(evicted.len() as u64);
             self.remove_evicted(&evicted);
+
+            if is_new_minute(&self.last_eviction_minute, now) {
+                tracing::warn!(component = "provider", "alerts were dropped to make room: {}", self.shortage());
+            }
         }
     }
 

@@ -21,6 +21,22 @@ use crate::base::clock::Clock;
 pub const FAILURE_REASONS: [&str; 7] =
     ["other", "clientError", "serverError", "authError", "rateLimited", "contextCanceled", "contextDeadlineExceeded"];
 
+/// Values of `limit` in `alertmanager_limit_reached_total`.
+const LIMITS: [&str; 12] = [
+    "claims",
+    "decision_runs",
+    "decision_size",
+    "decisions",
+    "live_pages",
+    "log",
+    "nflog",
+    "outbox",
+    "recent_firings",
+    "refusals",
+    "shadow",
+    "untold_resolution_age",
+];
+
 /// Which optional labels and metrics exist.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct MetricsOptions {
@@ -143,7 +159,7 @@ impl Metrics {
         for limit in ["connections", "rate"] {
             self.http_limit_reached_total.with_label_values(&[limit]);
         }
-        for limit in ["claims", "live_pages", "log", "outbox", "refusals", "untold_resolution_age"] {
+        for limit in LIMITS {
             self.limit_reached_total.with_label_values(&[limit]);
         }
         if !self.options.alert_name {

@@ -136,6 +136,7 @@ metrics! { |options|
     alerts_refused_total: IntCounter = counter("Posts of new firing alerts that were refused because --alerts.max-memory is full.");
     alerts_evicted_total: IntCounter = counter("Alerts of the largest alertname that were dropped to make room for others.");
     alerts_undelivered_total: IntCounter = counter("Firings that ended and were never delivered, once for each integration.");
+    config_ignored_parts: IntGauge = gauge("Parts of the running configuration files that have no effect.");
     /// 1 while writes to the durable store fail.
     store_degraded: IntGauge = gauge("1 while the durable store cannot be written, else 0.");
     store_write_errors_total: IntCounter = counter("Failed commits of the durable store.");
@@ -156,6 +157,7 @@ metrics! { |options|
         counters(failure_labels(options), "Notifications that were accepted, but not as configured.");
     notifications_forced_total: IntCounter =
         counter("Notifications sent by the floor: an Alertmanager would have sent by then, and something still said wait.");
+    alert_posts_failed_total: IntCounterVec = counters(&["code"], "Posts of alerts that did not succeed, by their status.");
     alert_posts_forbidden_total: IntCounter = counter("Posts of alerts that were turned away for lack of rights.");
     alert_posts_forbidden_timestamp_seconds: IntGauge = gauge("When a post of alerts was last turned away, Unix time.");
     foreign_alerts_total: IntCounter = counter("Alerts not taken from a peer because it has another configuration.");

@@ -23,7 +23,7 @@ pub(crate) use tls::Acceptor;
 use crate::net::settings::encoding;
 
 /// The web configuration file, or a file that it names, is unreadable or invalid.
-#[derive(Clone, Debug, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WebFileError {
     #[error("{path}: {why}")]
     Read { path: PathBuf, why: Arc<str> },
@@ -72,7 +72,8 @@ impl Stamp {
 #[derive(Debug)]
 pub(crate) struct WebFile {
     path: PathBuf,
-    last: Mutex<Option<(Stamp, ReadResult)>>,
+    /// Without a stamp if the file could not be read, which may pass although the file stays as it is.
+    last: Mutex<Option<(Option<Stamp>, ReadResult)>>,
 }
 
 type ReadResult = Result<Arc<Settings>, WebFileError>;
@@ -84,20 +85,35 @@ impl WebFile {
 
     /// The current settings. An unchanged file costs one `stat`.
     pub fn current(&self) -> ReadResult {
-        let stamp = Stamp::of(&self.path)?;
+        let stamp = Stamp::of(&self.path);
         let mut last = self.last.lock();
-        if let Some((known, settings)) = &*last
-            && *known == stamp
+        if let Some((Some(known), settings)) = &*last
+            && stamp.as_ref().is_ok_and(|stamp| stamp == known)
         {
             return settings.clone();
         }
 
-        let settings = self.read().map(Arc::new);
-        if let Err(error) = &settings {
-            tracing::error!(err = %error, "Loading web configuration file failed");
-        }
-        *last = Some((stamp, settings.clone()));
+        let settings = stamp.clone().and_then(|_| self.read()).map(Arc::new);
+        let error_before = last.as_ref().and_then(|(_, before)| before.as_ref().err());
+        self.log_change(error_before, settings.as_ref().err());
+
+        let is_unread = matches!(settings, Err(WebFileError::Read { .. }));
+        let known = if is_unread { None } else { stamp.ok() };
+        *last = Some((known, settings.clone()));
         settings
+    }
+
+    /// `/metrics` is refused with all other requests, so only the log can tell.
+    fn log_change(&self, before: Option<&WebFileError>, now: Option<&WebFileError>) {
+        if before == now {
+            return;
+        }
+
+        let file = self.path.display();
+        match now {
+            Some(error) => tracing::error!(%file, err = %error, "Loading web configuration file failed"),
+            None => tracing::info!(%file, "The web configuration file is valid again"),
+        }
     }
 
     fn read(&self) -> Result<Settings, WebFileError> {

@@ -9,6 +9,7 @@
 mod auth;
 mod client_stream;
 mod cors;
+mod failed_posts;
 mod framing;
 mod headers;
 mod limits;
@@ -142,9 +143,10 @@ impl Web {
         }
 
         let metrics = Arc::clone(&api.metrics);
+        let failed_posts = Arc::new(failed_posts::FailedPosts::new(&metrics, api.clock.clone()));
         let service = Arc::new(Service::new(&self.options, self.file, api, Arc::clone(&ui), reload));
         let permits = Arc::new(Semaphore::new(serve::connections_max(self.options.open_files_max)));
-        let server = Arc::new(Server { service, tls: self.tls, metrics, permits });
+        let server = Arc::new(Server { service, failed_posts, tls: self.tls, metrics, permits });
 
         let mut loops = JoinSet::new();
         for listener in self.listeners {

@@ -23,7 +23,12 @@ use tokio::{
     task::JoinSet,
 };
 
-use super::{client_stream::ClientStream, repoll::Repoll, service::Service};
+use super::{
+    client_stream::ClientStream,
+    failed_posts::{FailedPosts, is_post_of_alerts},
+    repoll::Repoll,
+    service::Service,
+};
 use crate::{base::metrics::Metrics, net::web_file::Acceptor};
 
 /// Limit of connections over all listeners. Further ones wait to be accepted.
@@ -56,6 +61,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Shared by all connections.
 pub(super) struct Server {
     pub service: Arc<Service>,
+    pub failed_posts: Arc<FailedPosts>,
     /// `None`: plain HTTP.
     pub tls: Option<Acceptor>,
     pub metrics: Arc<Metrics>,
@@ -164,6 +170,12 @@ impl Server {
                 connection.await
             }
         };
+
+        if let Err(error) = &ended
+            && error.is_parse()
+        {
+            self.failed_posts.note_unreadable(from.ip(), error);
+        }
         log_end(from, ended);
     }
 
@@ -208,6 +220,7 @@ impl Server {
     > + Send
     + 'static {
         let service = Arc::clone(&self.service);
+        let failed_posts = Arc::clone(&self.failed_posts);
         service_fn(move |mut request: Request<Incoming>| {
             if request.body().is_end_stream()
                 && let Some(answer) = service.at_once(&request)
@@ -217,12 +230,18 @@ impl Server {
 
             service.note_sender(&mut request, from.ip());
             let service = Arc::clone(&service);
+            let failed_posts = Arc::clone(&failed_posts);
             // Boxed, because the future is large and moved several times before it runs.
             Either::Right(Box::pin(async move {
                 let (head, mut body) = request.into_parts();
                 let is_http1 = head.version < Version::HTTP_2;
                 let waits = head.headers.contains_key(header::EXPECT);
+                let posted_to = is_post_of_alerts(&head.method, head.uri.path()).then(|| head.uri.clone());
+
                 let mut answer = service.answer(Request::from_parts(head, &mut body)).await;
+                if let Some(uri) = posted_to {
+                    failed_posts.note_answer(from.ip(), uri.path(), answer.status());
+                }
 
                 // hyper closes a connection with an unread body. Unless it is told, a proxy sends its next request into
                 // that.
