@@ -73,7 +73,7 @@ tests:
           - exp_labels: {severity: warning, job: am, instance: a, integration: email}
             exp_annotations:
               summary: email fails on a
-              description: Over a tenth of the attempts to deliver by email fail. Undelivered notifications are retried while their alerts fire; the log says why it fails.
+              description: Over a tenth of the attempts to deliver by email fail, or over 1% of the notifications. Undelivered notifications are retried while their alerts fire; the log says why it fails.
               manual: docs/troubleshooting.md#no-page-came
 
   - name: two configurations in one cluster are reported
@@ -201,3 +201,114 @@ tests:
               summary: The clocks of a and a peer differ
               description: By 45 s, and no majority says which is right. Notifications may be false or come twice; mend the time synchronisation.
               manual: docs/troubleshooting.md#a-page-came-twice
+
+  - name: half of a cluster down is critical, one node of three or another program is not
+    input_series:
+      - {series: 'up{job="most",instance="a"}', values: 1x30}
+      - {series: 'up{job="most",instance="b"}', values: 1x9 0x20}
+      - {series: 'up{job="most",instance="c"}', values: 1x9 0x20}
+      - {series: 'up{job="half",instance="a"}', values: 1x30}
+      - {series: 'up{job="half",instance="b"}', values: 1x9 0x20}
+      - {series: 'up{job="all",instance="a"}', values: 1x9 0x20}
+      - {series: 'up{job="one",instance="a"}', values: 1x30}
+      - {series: 'up{job="one",instance="b"}', values: 1x30}
+      - {series: 'up{job="one",instance="c"}', values: 1x9 0x20}
+      - {series: 'up{job="other",instance="a"}', values: 1x9 0x20}
+      - {series: 'alertmanager_build_info{job="most",instance="a"}', values: 1x30}
+      - {series: 'alertmanager_build_info{job="half",instance="a"}', values: 1x30}
+      - {series: 'alertmanager_build_info{job="all",instance="a"}', values: 1x9 stale}
+      - {series: 'alertmanager_build_info{job="one",instance="a"}', values: 1x30}
+    promql_expr_test:
+      - eval_time: 20m
+        expr: group by (job) (ALERTS{alertname="CarillonClusterDown", alertstate="firing"})
+        exp_samples: [{labels: '{job="most"}', value: 1}, {labels: '{job="half"}', value: 1}, {labels: '{job="all"}', value: 1}]
+    alert_rule_test:
+      - {eval_time: 14m, alertname: CarillonClusterDown}
+
+  - name: a start every five minutes is a crash loop, and critical on half of the nodes; three rollouts are none
+    input_series:
+      - {series: 'process_start_time_seconds{job="most",instance="a"}', values: 0x4 1x4 2x4 3x4 4x4 5x4 6}
+      - {series: 'process_start_time_seconds{job="most",instance="b"}', values: 0x4 1x4 2x4 3x4 4x4 5x4 6}
+      - {series: 'process_start_time_seconds{job="most",instance="c"}', values: 0x30}
+      - {series: 'process_start_time_seconds{job="one",instance="a"}', values: 0x4 1x4 2x4 3x4 4x4 5x4 6}
+      - {series: 'process_start_time_seconds{job="one",instance="b"}', values: 0x30}
+      - {series: 'process_start_time_seconds{job="one",instance="c"}', values: 0x30}
+      - {series: 'process_start_time_seconds{job="rollouts",instance="a"}', values: 0x14 1x4 2x4 3x5}
+      - {series: 'process_start_time_seconds{job="other",instance="a"}', values: 0x4 1x4 2x4 3x4 4x4 5x4 6}
+      - {series: 'up{job="most",instance="a"}', values: 1x30}
+      - {series: 'up{job="most",instance="b"}', values: 1x30}
+      - {series: 'up{job="most",instance="c"}', values: 1x30}
+      - {series: 'up{job="one",instance="a"}', values: 1x30}
+      - {series: 'up{job="one",instance="b"}', values: 1x30}
+      - {series: 'up{job="one",instance="c"}', values: 1x30}
+      - {series: 'up{job="rollouts",instance="a"}', values: 1x30}
+      - {series: 'up{job="other",instance="a"}', values: 1x30}
+      - {series: 'alertmanager_build_info{job="most",instance="a"}', values: 1x30}
+      - {series: 'alertmanager_build_info{job="one",instance="a"}', values: 1x30}
+      - {series: 'alertmanager_build_info{job="rollouts",instance="a"}', values: 1x30}
+    promql_expr_test:
+      - eval_time: 28m
+        expr: group by (job) (ALERTS{alertname="CarillonClusterCrashLoops", alertstate="firing"})
+        exp_samples: [{labels: '{job="most"}', value: 1}]
+      - eval_time: 28m
+        expr: group by (job) (ALERTS{alertname="CarillonNodeRestarts", alertstate="firing"})
+        exp_samples: [{labels: '{job="most"}', value: 1}, {labels: '{job="one"}', value: 1}]
+    alert_rule_test:
+      - {eval_time: 20m, alertname: CarillonClusterCrashLoops}
+
+  - name: one drop at the limit per alertname is reported, also in a new series, and not again after a failed scrape
+    input_series:
+      - {series: 'alertmanager_alerts_limited_total{job="plain",instance="a"}', values: 0x9 3x30}
+      - {series: 'alertmanager_alerts_limited_total{job="named",instance="a",alertname="A"}', values: _x10 3x9 stale 3x20}
+      - {series: 'alertmanager_alerts_limited_total{job="named",instance="a",alertname="B"}', values: _x10 1x30}
+      - {series: 'alertmanager_alerts_limited_total{job="new",instance="a"}', values: _x10 0x30}
+    promql_expr_test:
+      - eval_time: 11m
+        expr: group by (job) (ALERTS{alertname="CarillonAlertsLimited", alertstate="firing"})
+        exp_samples: [{labels: '{job="plain"}', value: 1}, {labels: '{job="named"}', value: 1}]
+    alert_rule_test:
+      - {eval_time: 25m, alertname: CarillonAlertsLimited}
+
+  - name: failed notifications count although few attempts fail
+    input_series:
+      - {series: 'alertmanager_notifications_total{job="some",instance="a"}', values: 0+1000x30}
+      - {series: 'alertmanager_notifications_failed_total{job="some",instance="a",reason="clientError"}', values: 0+20x30}
+      - {series: 'alertmanager_notifications_total{job="rare",instance="a"}', values: 0+1000x30}
+      - {series: 'alertmanager_notifications_failed_total{job="rare",instance="a",reason="clientError"}', values: 0+5x30}
+    promql_expr_test:
+      - eval_time: 20m
+        expr: group by (job) (ALERTS{alertname="CarillonNotificationsFail", alertstate="firing"})
+        exp_samples: [{labels: '{job="some"}', value: 1}]
+    alert_rule_test:
+      - {eval_time: 10m, alertname: CarillonNotificationsFail}
+
+  - name: a peer that was a member has a rule of its own
+    input_series:
+      - {series: 'alertmanager_cluster_failed_peers{job="never",instance="a"}', values: 1x30}
+      - {series: 'alertmanager_cluster_failed_peers{job="gone",instance="a"}', values: 1x30}
+      - {series: 'alertmanager_cluster_peer_up{job="gone",instance="a",peer="b"}', values: 0x30}
+    promql_expr_test:
+      - eval_time: 20m
+        expr: group by (job) (ALERTS{alertname="CarillonPeerNeverReached", alertstate="firing"})
+        exp_samples: [{labels: '{job="never"}', value: 1}]
+    alert_rule_test:
+      - {eval_time: 10m, alertname: CarillonPeerNeverReached}
+
+  - name: one failed post is reported with its status
+    input_series:
+      - {series: 'alertmanager_alert_posts_failed_total{instance="a",code="401"}', values: 0x4 1x5}
+      - {series: 'alertmanager_alert_posts_forbidden_total{instance="old"}', values: 0x4 1x5}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: CarillonAlertsTurnedAway
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, code: "401"}
+            exp_annotations:
+              summary: a turns alerts away
+              description: A sender gets status 401, so its alerts may not be notified. The manual says what to do for each status.
+              manual: docs/troubleshooting.md#alerts-are-refused
+          - exp_labels: {severity: warning, instance: old}
+            exp_annotations:
+              summary: old turns alerts away
+              description: A sender gets status 403, so its alerts may not be notified. The manual says what to do for each status.
+              manual: docs/troubleshooting.md#alerts-are-refused

@@ -254,3 +254,76 @@ tests:
       - {eval_time: 99m, expr: 'count_over_time(ALERTS{alertname="CarillonDescriptorsRunOut", alertstate="firing"}[99m])'}
       - {eval_time: 125m, expr: 'count(ALERTS{alertname="CarillonDescriptorsRunOut", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
       - {eval_time: 240m, expr: 'count_over_time(ALERTS{alertname="CarillonDescriptorsRunOut", alertstate="firing"}[75m])'}
+
+  - name: CarillonClusterDown
+    input_series:
+      - {series: 'up', values: 1x9 0x1 1x87 0x59 1x90}
+      - {series: 'alertmanager_build_info', values: 1x250}
+    promql_expr_test:
+      - {eval_time: 99m, expr: 'count_over_time(ALERTS{alertname="CarillonClusterDown", alertstate="firing"}[99m])'}
+      - {eval_time: 125m, expr: 'count(ALERTS{alertname="CarillonClusterDown", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 240m, expr: 'count_over_time(ALERTS{alertname="CarillonClusterDown", alertstate="firing"}[75m])'}
+
+  - name: CarillonNodeRestarts
+    input_series:
+      - {series: 'process_start_time_seconds', values: 0x9 10 20x88 30+10x59 620x90}
+      - {series: 'up', values: 1x250}
+      - {series: 'alertmanager_build_info', values: 1x250}
+    promql_expr_test:
+      - {eval_time: 99m, expr: 'count_over_time(ALERTS{alertname="CarillonNodeRestarts", alertstate="firing"}[99m])'}
+      - {eval_time: 125m, expr: 'count(ALERTS{alertname="CarillonNodeRestarts", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 240m, expr: 'count_over_time(ALERTS{alertname="CarillonNodeRestarts", alertstate="firing"}[68m])'}
+
+  - name: CarillonClusterCrashLoops
+    input_series:
+      - {series: 'process_start_time_seconds', values: 0x9 10 20x88 30+10x59 620x90}
+      - {series: 'up', values: 1x250}
+      - {series: 'alertmanager_build_info', values: 1x250}
+    promql_expr_test:
+      - {eval_time: 99m, expr: 'count_over_time(ALERTS{alertname="CarillonClusterCrashLoops", alertstate="firing"}[99m])'}
+      - {eval_time: 125m, expr: 'count(ALERTS{alertname="CarillonClusterCrashLoops", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 240m, expr: 'count_over_time(ALERTS{alertname="CarillonClusterCrashLoops", alertstate="firing"}[68m])'}
+
+  - name: CarillonResolutionsDropped
+    input_series:
+      - {series: 'alertmanager_limit_reached_total{limit="untold_resolution_age"}', values: 0x9 10 20x88 30+10x59 620x90}
+    promql_expr_test:
+      - {eval_time: 10m, expr: 'count(ALERTS{alertname="CarillonResolutionsDropped", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 99m, expr: 'count_over_time(ALERTS{alertname="CarillonResolutionsDropped", alertstate="firing"}[28m])'}
+      - {eval_time: 125m, expr: 'count(ALERTS{alertname="CarillonResolutionsDropped", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 240m, expr: 'count_over_time(ALERTS{alertname="CarillonResolutionsDropped", alertstate="firing"}[21m])'}
+
+  - name: CarillonAlertsLimited
+    input_series:
+      - {series: 'alertmanager_alerts_limited_total', values: 0x9 10 20x88 30+10x59 620x90}
+    promql_expr_test:
+      - {eval_time: 10m, expr: 'count(ALERTS{alertname="CarillonAlertsLimited", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 99m, expr: 'count_over_time(ALERTS{alertname="CarillonAlertsLimited", alertstate="firing"}[83m])'}
+      - {eval_time: 125m, expr: 'count(ALERTS{alertname="CarillonAlertsLimited", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 240m, expr: 'count_over_time(ALERTS{alertname="CarillonAlertsLimited", alertstate="firing"}[75m])'}
+
+  - name: CarillonAlertsTurnedAway with both counters
+    input_series:
+      - {series: 'alertmanager_alert_posts_failed_total{code="403"}', values: 0x9 10 20x88 30+10x59 620x90}
+      - {series: 'alertmanager_alert_posts_forbidden_total', values: 0x9 10 20x88 30+10x59 620x90}
+    promql_expr_test:
+      - {eval_time: 10m, expr: 'count(ALERTS{alertname="CarillonAlertsTurnedAway", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 99m, expr: 'count_over_time(ALERTS{alertname="CarillonAlertsTurnedAway", alertstate="firing"}[78m])'}
+      - {eval_time: 125m, expr: 'count(ALERTS{alertname="CarillonAlertsTurnedAway", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 240m, expr: 'count_over_time(ALERTS{alertname="CarillonAlertsTurnedAway", alertstate="firing"}[70m])'}
+
+  - name: CarillonPeerNeverReached
+    input_series:
+      - {series: 'alertmanager_cluster_failed_peers', values: 0x9 1x1 0x87 1x59 0x90}
+    promql_expr_test:
+      - {eval_time: 99m, expr: 'count_over_time(ALERTS{alertname="CarillonPeerNeverReached", alertstate="firing"}[99m])'}
+      - {eval_time: 125m, expr: 'count(ALERTS{alertname="CarillonPeerNeverReached", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 240m, expr: 'count_over_time(ALERTS{alertname="CarillonPeerNeverReached", alertstate="firing"}[75m])'}
+
+  - name: CarillonConfigurationPartlyIgnored
+    input_series:
+      - {series: 'alertmanager_config_ignored_parts', values: 0x9 1x1 0x87 1x59 0x90}
+    promql_expr_test:
+      - {eval_time: 99m, expr: 'count_over_time(ALERTS{alertname="CarillonConfigurationPartlyIgnored", alertstate="firing"}[99m])'}
+      - {eval_time: 125m, expr: 'count(ALERTS{alertname="CarillonConfigurationPartlyIgnored", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 240m, expr: 'count_over_time(ALERTS{alertname="CarillonConfigurationPartlyIgnored", alertstate="firing"}[75m])'}

@@ -1,6 +1,6 @@
 //! The rules and the dashboard ask for metrics that a node really has.
 
-use std::{collections::BTreeSet, path::PathBuf, time::Duration};
+use std::{collections::BTreeSet, path::PathBuf, process::Command, time::Duration};
 
 use serde_json::{Value, json};
 
@@ -130,17 +130,65 @@ fn the_dashboards_panels_do_not_overlap_and_each_says_what_it_shows() {
     }
 }
 
-#[test]
-fn promtool_takes_the_rules_and_they_fire_when_they_should() {
+fn promtool() -> Option<Command> {
     let beside_the_peer = std::env::var_os("CARILLON_PEER_DIR").map(|dir| PathBuf::from(dir).join("promtool"));
     let program = beside_the_peer.filter(|path| path.exists()).unwrap_or_else(|| "promtool".into());
+    super::tool(program.to_str().unwrap())
+}
+
+fn tiles() -> impl Iterator<Item = Value> {
+    panels().into_iter().filter(|panel| panel["type"] == "stat")
+}
+
+#[test]
+fn a_tile_is_green_only_for_a_current_zero() {
+    for tile in tiles() {
+        let title = &tile["title"];
+        let steps = tile["fieldConfig"]["defaults"]["thresholds"]["steps"].as_array().unwrap();
+        assert_eq!(tile["targets"][0]["instant"], true, "{title} would show an old value");
+        assert_ne!(steps[0]["color"], "green", "{title} would be green without data");
+
+        if let Some(green) = steps.iter().position(|step| step["color"] == "green") {
+            assert_eq!((&steps[green]["value"], &steps[green + 1]["value"]), (&json!(0), &json!(1)), "{title}");
+        }
+    }
+}
+
+#[test]
+fn a_tile_has_a_value_while_a_node_is_scraped_and_none_afterwards() {
+    let Some(mut promtool) = promtool() else { return };
+
+    let mut names = BTreeSet::from(["up".to_owned()]);
+    let mut checks = Vec::new();
+    for tile in tiles() {
+        let expr = tile["targets"][0]["expr"].as_str().unwrap().replace("$job", "am");
+        metrics_in(&expr, &mut names);
+        checks.push(
+            json!({"eval_time": "9m", "expr": format!("count({expr})"), "exp_samples": [{"labels": "{}", "value": 1}]}),
+        );
+        checks.push(json!({"eval_time": "12m", "expr": expr}));
+    }
+
+    let series =
+        |name: &String| json!({"series": format!("{name}{{job='am',state='active'}}"), "values": "1x10 stale"});
+    let test =
+        json!({"interval": "1m", "input_series": Vec::from_iter(names.iter().map(series)), "promql_expr_test": checks});
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, json!({"tests": [test]}).to_string()).unwrap();
+
+    promtool.args(["test", "rules"]).arg(file.path());
+    output(promtool);
+}
+
+#[test]
+fn promtool_takes_the_rules_and_they_fire_when_they_should() {
     for arguments in [
         ["check", "rules", "monitoring/alerts.yml"],
         ["test", "rules", "monitoring/alerts_test.yml"],
         ["test", "rules", "monitoring/episodes_test.yml"],
         ["check", "rules", "docker/rules.yml"],
     ] {
-        let Some(mut command) = super::tool(program.to_str().unwrap()) else { return };
+        let Some(mut command) = promtool() else { return };
         command.args(&arguments[..2]).arg(deploy(arguments[2])).current_dir(deploy("monitoring"));
         output(command);
     }

@@ -27,16 +27,52 @@ spec:
             description: No node answers scrapes. Whether they can notify anybody is not known; check whether the Watchdog arrives.
             manual: docs/troubleshooting.md#no-page-came
 
+        # Every target of Prometheus has `up`. A job counts if a node has answered in it within a day, and then until it recovers.
+        - alert: CarillonClusterDown
+          expr: |
+            avg by (job) (avg_over_time(up[5m]) < bool 0.5 and up) >= 0.5
+              and on (job) (last_over_time(alertmanager_build_info[1d]) or ALERTS{alertname="CarillonClusterDown"})
+          for: 5m
+          labels: {severity: critical}
+          annotations:
+            summary: "At least half of the nodes of {{ $labels.job }} do not answer"
+            description: "{{ $value | humanizePercentage }} of them fail most scrapes. One node is enough to notify. Start the others, or read in their logs why they refuse requests."
+            manual: docs/troubleshooting.md#a-node-is-in-trouble
+
+        # The window is long, because Kubernetes waits up to 5 minutes between two starts.
+        - alert: CarillonNodeRestarts
+          expr: |
+            changes(process_start_time_seconds[30m]) > 4 and changes(process_start_time_seconds[12m]) > 0
+              and on (job, instance) last_over_time(alertmanager_build_info[30m])
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }} starts again and again"
+            description: "It has restarted at least {{ $value }} times in half an hour. Read the end of its previous log, and check its memory limit and its probes."
+            manual: docs/troubleshooting.md#a-node-is-in-trouble
+
+        - alert: CarillonClusterCrashLoops
+          expr: |
+            count by (job) (changes(process_start_time_seconds[30m]) > 4 and changes(process_start_time_seconds[12m]) > 0)
+              >= count by (job) (up) / 2
+              and on (job) last_over_time(alertmanager_build_info[30m])
+          labels: {severity: critical}
+          annotations:
+            summary: "At least half of the nodes of {{ $labels.job }} start again and again"
+            description: Notifications may be late or missing. Look for what these nodes share, such as a new version, a memory limit or a storm of alerts.
+            manual: docs/troubleshooting.md#a-node-is-in-trouble
+
         # A refused notification is tried again only at the next flush, by default after 5 minutes.
         - alert: CarillonNotificationsFail
           expr: |
             sum by (job, instance, integration) (rate(alertmanager_notification_requests_failed_total[6m]))
               > 0.1 * sum by (job, instance, integration) (rate(alertmanager_notification_requests_total[6m]))
+            or sum by (job, instance, integration) (rate(alertmanager_notifications_failed_total[6m]))
+              > 0.01 * sum by (job, instance, integration) (rate(alertmanager_notifications_total[6m]))
           for: 15m
           labels: {severity: warning}
           annotations:
             summary: "{{ $labels.integration }} fails on {{ $labels.instance }}"
-            description: "Over a tenth of the attempts to deliver by {{ $labels.integration }} fail. Undelivered notifications are retried while their alerts fire; the log says why it fails."
+            description: "Over a tenth of the attempts to deliver by {{ $labels.integration }} fail, or over 1% of the notifications. Undelivered notifications are retried while their alerts fire; the log says why it fails."
             manual: docs/troubleshooting.md#no-page-came
 
         # The counters find many short alerts that all fail. The gauge finds one notification, however rarely it is tried.
@@ -61,6 +97,14 @@ spec:
             summary: Some alerts were never delivered
             description: Alerts fired and ended before a receiver accepted them, and they are not sent any more. The Report page and the log name them. Check whether they need attention, and mend the receiver.
             manual: docs/troubleshooting.md#no-page-came
+
+        - alert: CarillonResolutionsDropped
+          expr: max by (job) (increase(alertmanager_limit_reached_total{limit="untold_resolution_age"}[1h])) > 0
+          labels: {severity: warning}
+          annotations:
+            summary: The end of some alerts was never sent
+            description: They ended while they were muted or their receiver failed, and are no longer kept. Their incidents may still be open; close them by hand.
+            manual: docs/troubleshooting.md#an-incident-stays-open
 
         - alert: CarillonNotificationsDegraded
           expr: sum by (job, integration, reason) (increase(alertmanager_notifications_degraded_total[1h])) > 0
@@ -95,12 +139,26 @@ spec:
             description: The memory for alerts is full, so some alerts are not notified. The Alerts page and the log name the alertname that takes the most. Mend its rule, or raise the memory limit or --alerts.max-memory.
             manual: docs/troubleshooting.md#alerts-are-refused
 
+        # With the feature alert-names-in-metrics a series begins with its first drop, which `increase` cannot see.
+        - alert: CarillonAlertsLimited
+          expr: |
+            sum by (job, instance) (increase(alertmanager_alerts_limited_total[5m])) > 0
+              or sum by (job, instance) (alertmanager_alerts_limited_total unless last_over_time(alertmanager_alerts_limited_total[1h] offset 5m)) > 0
+          labels: {severity: critical}
+          annotations:
+            summary: "{{ $labels.instance }} drops alerts at its limit per alertname"
+            description: They are not notified, and their sender gets no error. The log names the alertname. Mend its rule, or raise --alerts.per-alertname-limit.
+            manual: docs/troubleshooting.md#alerts-are-refused
+
+        # Nodes of 0.4.0 have only the second counter.
         - alert: CarillonAlertsTurnedAway
-          expr: increase(alertmanager_alert_posts_forbidden_total[10m]) > 0
+          expr: |
+            increase(alertmanager_alert_posts_failed_total[10m]) > 0
+              or ignoring (code) increase(alertmanager_alert_posts_forbidden_total[10m]) > 0
           labels: {severity: warning}
           annotations:
             summary: "{{ $labels.instance }} turns alerts away"
-            description: A sender gets 403, so nobody is notified of its alerts. Let it post directly, or give it a login from send_only_users.
+            description: "A sender gets status {{ or $labels.code 403 }}, so its alerts may not be notified. The manual says what to do for each status."
             manual: docs/troubleshooting.md#alerts-are-refused
 
         - alert: CarillonAlertMemoryNearlyFull
@@ -159,6 +217,15 @@ spec:
             summary: "{{ $labels.instance }} misses {{ $labels.peer }}"
             description: Until it is back, an alert that ran out may be called resolved 15 minutes later than usual.
             manual: docs/troubleshooting.md#an-incident-stays-open
+
+        - alert: CarillonPeerNeverReached
+          expr: alertmanager_cluster_failed_peers > 0 unless on (job, instance) alertmanager_cluster_peer_up == 0
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }} cannot join a configured peer"
+            description: An address of --cluster.peer does not answer as a node of this cluster. Start that node, or remove the address.
+            manual: docs/troubleshooting.md#nodes-do-not-join
 
         - alert: CarillonUdpBlocked
           expr: |
@@ -240,6 +307,15 @@ spec:
             summary: "{{ $labels.instance }} did not take its new configuration"
             description: The old one is in effect. The log says what is wrong; amtool check-config finds it beforehand.
             manual: docs/troubleshooting.md#a-node-is-in-trouble
+
+        - alert: CarillonConfigurationPartlyIgnored
+          expr: max_over_time(alertmanager_config_ignored_parts[2m]) > 0
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "A part of the configuration of {{ $labels.instance }} has no effect"
+            description: Integrations of --config.extra-file have no receiver in the main file, or a file has a second YAML document, so notifications may be missing. The Status page names the part.
+            manual: docs/troubleshooting.md#no-page-came
 
         - alert: CarillonConfigurationsDiffer
           expr: count by (job) (count_values by (job) ("hash", alertmanager_config_hash)) > 1
