@@ -11,7 +11,7 @@ use carillon::{
     app::rehearsal::{Event, Firing, Script, rehearse, unmuted},
     base::clock::{Clock, Time},
     carillonctl::{self, Action, CtlError, read_command_line},
-    config::{self, LoadOptions, Loaded, Route},
+    config::{self, LoadOptions, Loaded, Receiver, Route},
 };
 use chrono::{Datelike as _, DurationRound as _, TimeDelta};
 use serde_json::{Value, json};
@@ -293,10 +293,23 @@ fn routes_of<'r>(route: &'r Route, alert: &Labels) -> Vec<&'r Route> {
     matching[..count].iter().flat_map(|child| routes_of(child, alert)).collect()
 }
 
-/// The longest wait of an alert for this receiver in a group that is open, under the quickest of its routes.
-fn group_interval(route: &Route, alert: &Labels, receiver: &str) -> Option<TimeDelta> {
-    let routes = routes_of(route, alert).into_iter().filter(|route| *route.receiver == *receiver);
-    routes.map(|route| TimeDelta::from_std(route.group_interval).unwrap()).min()
+/// Each route gets a copy of its receiver that is named by the route's id, so that a notification tells its route.
+fn by_route(loaded: &Loaded) -> Loaded {
+    fn renamed(route: &Route) -> Arc<Route> {
+        let routes = route.routes.iter().map(|child| renamed(child)).collect();
+        Arc::new(Route { receiver: route.id.clone(), routes, ..route.clone() })
+    }
+
+    let copy = |route: &Route| {
+        let receiver = loaded.config.receiver(&route.receiver).unwrap();
+        Arc::new(Receiver { name: route.id.clone(), ..(**receiver).clone() })
+    };
+
+    let mut changed = loaded.clone();
+    let config = Arc::make_mut(&mut changed.config);
+    config.receivers = loaded.config.route.all_routes().into_iter().map(copy).collect();
+    config.route = renamed(&loaded.config.route);
+    changed
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -307,23 +320,27 @@ enum Harm {
     LostOrLate,
 }
 
+/// The worst that happens to an alert, measured against each old route that has notified of it.
 fn harm(old: &Loaded, new: &Loaded, life: &Script) -> (Harm, String) {
-    let after = notified(new, life);
-    let route = &old.config.route;
-    let of_alert = |(key, before): ((Labels, String), Time)| {
-        let hour = before.duration_trunc(TimeDelta::hours(1)).unwrap();
-        let start = life.firings.iter().find(|firing| firing.labels == key.0).unwrap().from;
-        let opened_its_group = [10, 30, 60, 1200].contains(&(before - start).num_seconds());
-        let harm = match after.get(&key) {
+    let notified_now = notified(new, life);
+    let routes = old.config.route.all_routes();
+
+    let of_alert = |((alert, id), before): ((Labels, String), Time)| {
+        let route = routes.iter().find(|route| *route.id == *id).unwrap();
+        let after = notified_now.get(&(alert.clone(), route.receiver.to_string()));
+
+        let start = life.firings.iter().find(|firing| firing.labels == alert).unwrap().from;
+        let opened_its_group = (before - start).num_seconds() == route.group_wait.as_secs().cast_signed();
+        let latest_flush = before.duration_trunc(TimeDelta::hours(1)).unwrap() + route.group_interval;
+
+        let harm = match after {
             Some(at) if *at <= before + DELAY_MAX => Harm::None,
-            Some(at) if !opened_its_group && *at <= hour + group_interval(route, &key.0, &key.1).unwrap() => {
-                Harm::OtherFlush
-            }
+            Some(at) if !opened_its_group && *at <= latest_flush => Harm::OtherFlush,
             _ => Harm::LostOrLate,
         };
-        (harm, format!("{key:?} from {start}: {before}, then {:?}", after.get(&key)))
+        (harm, format!("{alert:?} from {start} to {}: {before}, then {after:?}", route.receiver))
     };
-    notified(old, life).into_iter().map(of_alert).max().unwrap_or((Harm::None, String::new()))
+    notified(&by_route(old), life).into_iter().map(of_alert).max().unwrap_or((Harm::None, String::new()))
 }
 
 /// The recipe leaves inhibition to `--fail-on=worse`.
