@@ -20,7 +20,7 @@ mod opened;
 mod receiver_test;
 pub mod rehearsal;
 mod reload;
-mod shadow;
+pub mod shadow;
 mod signals;
 mod state;
 mod supervisor;

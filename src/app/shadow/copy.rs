@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::TimeDelta;
 
-use super::source::{ListedMatcher, ListedSilence, State};
+use super::{
+    error::Trouble,
+    source::{ListedAlert, ListedMatcher, ListedSilence, State},
+};
 use crate::{
     alert::{Alert, Fingerprint, Labels, Posted, Zones, matcher::MatchOp},
     base::{clock::Time, durations::GRACE_MAX},
@@ -15,6 +18,9 @@ use crate::{
 
 /// A copy lasts for longer than the slowest reading, so it never expires by itself.
 const LIFE: TimeDelta = TimeDelta::minutes(6);
+/// For so long after its start, Alertmanager may yet be posted an alert that it has lost.
+const REPOST_MAX: TimeDelta = TimeDelta::minutes(5);
+const BATCH_MAX: usize = 2000;
 
 #[derive(Default)]
 pub struct Copier {
@@ -22,6 +28,8 @@ pub struct Copier {
     alerts: BTreeMap<Fingerprint, (Time, Time)>,
     /// The last update of each listed silence.
     silences: BTreeMap<String, Time>,
+    /// The latest start, since a load balancer may have several processes behind it.
+    restarted_at: Time,
 }
 
 fn posted<'a>(labels: &'a Labels, annotations: &'a Labels, url: &'a str, starts_at: Time, ends_at: Time) -> Posted<'a> {
@@ -45,36 +53,50 @@ fn post_again(api: &Api, alert: &Alert, ends_at: Time, now: Time) {
 }
 
 impl Copier {
-    pub async fn copy(&mut self, state: &State, api: &Api, now: Time) {
+    /// Fails if the node now has more or less than Alertmanager.
+    pub async fn copy(&mut self, state: &State, api: &Api, now: Time) -> Result<(), Trouble> {
         // A new process knows an alert only when it is posted again, and a silence perhaps only from its peers.
         let is_young = now - state.started_at < GRACE_MAX;
-        self.copy_silences(&state.silences, api, is_young).await;
+        self.restarted_at = self.restarted_at.max(state.started_at);
 
-        let listed = state.alerts.iter().filter(|alert| !alert.labels.is_empty());
-        let batch: Vec<_> = listed
-            .clone()
-            .map(|it| posted(&it.labels, &it.annotations, &it.generator_url, it.starts_at.min(now), now + LIFE))
-            .collect();
+        self.copy_silences(&state.silences, api);
+        let keeps_silences = self.end_vanished_silences(&state.silences, api, is_young, now).await;
+
+        // The ends come first, or they would inhibit a new alert that is flushed at once.
         api.alerts.note_post();
-        api.intake.accept(&batch, now);
+        let keeps_alerts = self.end_vanished_alerts(state, api, is_young, now);
+        post_listed(&state.alerts, api, now)?;
 
-        let now_listed = listed.map(|it| (it.labels.fingerprint(), (state.started_at, it.ends_at))).collect();
-        let before = std::mem::replace(&mut self.alerts, now_listed);
+        if keeps_alerts || keeps_silences { Err(Trouble::StaleCopy) } else { Ok(()) }
+    }
+
+    /// Returns whether it keeps some, because Alertmanager may only have lost them.
+    fn end_vanished_alerts(&mut self, state: &State, api: &Api, is_young: bool, now: Time) -> bool {
+        let listed = state.alerts.iter().map(|it| (it.labels.fingerprint(), (state.started_at, it.ends_at)));
+        let before = std::mem::replace(&mut self.alerts, listed.collect());
+        let is_recent = now - self.restarted_at < REPOST_MAX;
+        let may_return = |end: Time| is_young || (is_recent && now < end);
+
+        let mut keeps_some = false;
         for entry in api.alerts.snapshot() {
             if self.alerts.contains_key(&entry.fingerprint()) || entry.lock().explicit {
                 continue;
             }
 
             match before.get(&entry.fingerprint()) {
-                Some(&known @ (started_at, end)) if started_at != state.started_at && (is_young || now < end) => {
+                Some(&known @ (started_at, end)) if started_at != state.started_at && may_return(end) => {
                     self.alerts.insert(entry.fingerprint(), known);
                     post_again(api, &entry.alert(), now + LIFE, now);
+                    keeps_some = true;
                 }
-                // It is from the shadow's last run, or the shadow has raised it.
-                None if is_young || entry.name() == MISSING_ALERT => {}
+                // The shadow has raised it.
+                None if entry.name() == MISSING_ALERT => {}
+                // It is from the shadow's last run.
+                None if is_young => keeps_some = true,
                 _ => post_again(api, &entry.alert(), now, now),
             }
         }
+        keeps_some
     }
 
     /// No alert ends because Alertmanager does not answer.
@@ -84,27 +106,59 @@ impl Copier {
         }
     }
 
-    async fn copy_silences(&mut self, listed: &[ListedSilence], api: &Api, is_young: bool) {
+    fn copy_silences(&mut self, listed: &[ListedSilence], api: &Api) {
         for silence in listed {
-            let copied_update = self.silences.insert(silence.id.clone(), silence.updated_at);
-            if copied_update != Some(silence.updated_at)
-                && let Err(error) = api.silences.merge_listed(draft(silence), silence.updated_at)
-            {
+            if self.silences.insert(silence.id.clone(), silence.updated_at) == Some(silence.updated_at) {
+                continue;
+            }
+
+            // An Alertmanager that was killed goes back to an older version, which has to replace the copy.
+            let updated_at = match api.silences.find(&silence.id) {
+                Some(copy) if copy.updated_at > silence.updated_at => {
+                    copy.updated_at.checked_add_signed(TimeDelta::milliseconds(1)).unwrap_or(copy.updated_at)
+                }
+                _ => silence.updated_at,
+            };
+            if let Err(error) = api.silences.merge_listed(draft(silence), updated_at) {
                 tracing::warn!(component = "shadow", silence = silence.id, err = %error, "a silence cannot be copied");
             }
         }
+    }
+
+    /// Returns whether it keeps some.
+    async fn end_vanished_silences(&mut self, listed: &[ListedSilence], api: &Api, is_young: bool, now: Time) -> bool {
+        let ids: BTreeSet<&str> = listed.iter().map(|silence| silence.id.as_str()).collect();
+        self.silences.retain(|id, _| ids.contains(id.as_str()));
+
+        let mut gone = api.silences.all();
+        gone.retain(|silence| silence.ends_at > now && !ids.contains(silence.id.as_str()));
         if is_young {
-            return;
+            return !gone.is_empty();
         }
 
-        let ids: BTreeSet<&String> = listed.iter().map(|silence| &silence.id).collect();
-        let gone: Vec<String> = self.silences.keys().filter(|id| !ids.contains(id)).cloned().collect();
-        for id in gone {
-            self.silences.remove(&id);
-            // Most have run out long ago.
-            let _ = api.silences.expire(&id, &User::default()).await;
+        for silence in gone {
+            // The next reading tries again.
+            let _ = api.silences.expire(silence.id.as_str(), &User::default()).await;
         }
+        false
     }
+}
+
+fn post_listed(alerts: &[ListedAlert], api: &Api, now: Time) -> Result<(), Trouble> {
+    let evicted = api.metrics.alerts_evicted_total.get();
+    let mut refused = 0;
+
+    for part in alerts.chunks(BATCH_MAX) {
+        let batch: Vec<_> = part
+            .iter()
+            .filter(|alert| !alert.labels.is_empty())
+            .map(|it| posted(&it.labels, &it.annotations, &it.generator_url, it.starts_at.min(now), now + LIFE))
+            .collect();
+        refused += api.intake.accept(&batch, now);
+    }
+
+    let has_all = refused == 0 && api.metrics.alerts_evicted_total.get() == evicted;
+    if has_all { Ok(()) } else { Err(Trouble::Storm) }
 }
 
 fn draft(listed: &ListedSilence) -> Draft {

@@ -1,48 +1,54 @@
 //! `--shadow.of`: a node beside an Alertmanager that only reads (docs/migrate.md).
 //!
-//! It is an ordinary [`Node`] without a cluster, on a [`Machine`] whose integrations cannot send (`notifier`). `source`
-//! reads Alertmanager, `copy` feeds the node with its alerts and silences, and `tracker` notes who has notified which
-//! firing.
+//! It is an ordinary [`Node`] without a cluster, on a [`Machine`] whose integrations cannot send (`notifier`). The
+//! `reader` asks a [`Source`], which outside the simulation is `remote` with its `cluster_port`. `copy` feeds the node
+//! with the alerts and silences. The `tracker` notes who has notified each `firing`, when that was due by the `routing`,
+//! and the `cause` if Carillon has not. Without a notification log, `rough` counts notifications.
 
+mod cause;
+mod cluster_port;
 mod copy;
 mod error;
+mod firing;
 mod notifier;
-mod source;
+mod reader;
+mod remote;
+mod rough;
+mod routing;
+pub mod source;
 mod tracker;
 
-use std::{sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc};
 
-use chrono::TimeDelta;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
-pub use self::error::ShadowError;
-use self::{copy::Copier, source::Source, tracker::Tracker};
-use super::{Machine, Node, Opened, rehearsal};
+pub use self::error::{LogError, RequestError, ShadowError};
+use self::{notifier::Notes, reader::Reader, remote::Remote, source::Source};
+use super::{
+    Machine, Node, Opened,
+    memory::{self, Memory},
+    rehearsal,
+};
 use crate::{
-    base::{
-        blocking,
-        clock::{Time, delta},
-        tasks::lasting,
-    },
+    base::{storage::Untouched, tasks::lasting},
     config::{Loaded, server_flags::Options},
-    history::{
-        decision_log::DecisionsConfig,
-        shadow::{Line, Reading, ShadowLog},
-    },
-    web::api::Api,
+    history::{decision_log::DecisionsConfig, shadow::ShadowLog},
+    net::web_file::WebFile,
 };
 
 /// All data of a shadow is in this folder of `--storage.path`, where no real node looks for a notification log.
 const DIRECTORY: &str = "shadow";
-const PAUSE_MIN: Duration = Duration::from_secs(2);
-const PAUSE_MAX: Duration = Duration::from_secs(120);
-/// The pause is so many times as long as Alertmanager took to answer.
-const PAUSE_FACTOR: u32 = 40;
+/// An answer may take this part of the alerts' budget, since it is in memory in several forms beside the alerts.
+const ANSWER_SHARE: usize = 4;
+const ANSWER_BYTES_MIN: usize = 4 << 20;
+/// The part of the budget that stands for each pair of a firing and a receiver that is followed.
+const BUDGET_PER_WATCH: usize = 4 << 10;
 
-pub(super) struct Shadow {
-    source: Source,
-    tracker: Arc<Mutex<Tracker>>,
+pub struct Shadow {
+    source: Box<dyn Source>,
+    notes: Arc<Notes>,
+    lacks_login: bool,
 }
 
 /// `None` on a real node.
@@ -50,15 +56,27 @@ pub(super) fn log(opened: &Opened) -> Option<Arc<ShadowLog>> {
     let options = &opened.env.options;
     Some(Arc::new(ShadowLog {
         of: options.shadow.as_ref()?.shown_url.clone(),
-        unreachable: Mutex::default(),
+        standing: Mutex::default(),
         disk: Arc::clone(opened.store.disk()),
         limits: DecisionsConfig { bytes_max: options.decisions_bytes_max, age_max: options.decisions_age_max },
     }))
 }
 
 impl Shadow {
-    /// If the flags ask for a shadow, checks that its Alertmanager answers, and takes all outputs from the machine.
-    pub async fn prepare(options: &mut Options, machine: &mut Machine) -> Result<Option<Self>, ShadowError> {
+    /// Takes all outputs from the machine.
+    pub fn new(source: Box<dyn Source>, machine: &mut Machine) -> Self {
+        let load = Arc::clone(&machine.config);
+        machine.config = Arc::new(move |path, options| {
+            Ok(Loaded { absent_files: Vec::new(), ..rehearsal::isolated(&load(path, options)?) })
+        });
+
+        let notes = Arc::<Notes>::default();
+        machine.notifiers = notifier::dropping(Arc::clone(&notes));
+        Shadow { source, notes, lacks_login: false }
+    }
+
+    /// Makes a shadow if the flags ask for one, and if its Alertmanager answers or has done so before.
+    pub(super) async fn prepare(options: &mut Options, machine: &mut Machine) -> Result<Option<Self>, ShadowError> {
         let path = options.storage_path.join(DIRECTORY);
         let Some(flags) = &options.shadow else {
             if path.is_dir() {
@@ -67,81 +85,55 @@ impl Shadow {
             return Ok(None);
         };
 
-        let shadow = Shadow { source: Source::new(flags, machine)?, tracker: Arc::default() };
-        shadow.source.status().await?;
+        let memory = Memory::of(options, memory::available("/".as_ref()));
+        let bytes_max = (memory.alerts / ANSWER_SHARE).max(ANSWER_BYTES_MIN).min(memory.body);
+        let remote = Remote::new(flags, machine, bytes_max)?;
+        if let Err(error) = remote.check().await
+            && !may_be_outage(&error, &path, &flags.shown_url)
+        {
+            return Err(error);
+        }
         tracing::info!(of = flags.shown_url, "this is a shadow: it only reads, and sends no notification");
 
+        let lacks_login = remote.has_credentials && !asks_for_login(options);
+        if lacks_login {
+            tracing::warn!(
+                "the shadow shows a protected Alertmanager's alerts without a login; give it users in \
+                 --web.config.file, or let only yourself reach --web.listen-address"
+            );
+        }
+
         options.storage_path = path;
-        let load = Arc::clone(&machine.config);
-        machine.config = Arc::new(move |path, options| {
-            Ok(Loaded { absent_files: Vec::new(), ..rehearsal::isolated(&load(path, options)?) })
-        });
-        machine.notifiers = notifier::dropping(Arc::clone(&shadow.tracker));
-        Ok(Some(shadow))
+        Ok(Some(Shadow { lacks_login, ..Shadow::new(Box::new(remote), machine) }))
     }
 
     /// Reads until the result is dropped.
+    #[must_use]
     pub fn start(self, node: &Node) -> JoinSet<()> {
         let mut task = JoinSet::new();
-        if let Some(log) = node.api.shadow.clone() {
-            task.spawn(lasting("shadow", self.run(Arc::clone(&node.api), log)));
+        let Some(log) = node.api.shadow.clone() else { return task };
+
+        log.standing.lock().lacks_login = self.lacks_login;
+        if let Err(error) = log.note_source() {
+            tracing::error!(component = "shadow", err = %error, "Alertmanager's URL cannot be written");
         }
+
+        let watches_max = node.opened.env.memory.alerts / BUDGET_PER_WATCH;
+        let reader = Reader::new(node, log, self.notes, watches_max);
+        task.spawn(lasting("shadow", reader.run(self.source)));
         task
     }
+}
 
-    async fn run(mut self, api: Arc<Api>, log: Arc<ShadowLog>) {
-        let mut copier = Copier::default();
-        let mut pause = PAUSE_MIN;
-        let mut last = None::<Reading>;
+/// A proxy may answer anything for an Alertmanager that is down, but hardly that the password is wrong.
+fn may_be_outage(error: &ShadowError, path: &Path, url: &str) -> bool {
+    let is_denied = matches!(error.of_request(), Some(RequestError::Denied { .. }));
+    !is_denied && Untouched::new(path).is_ok_and(|disk| ShadowLog::has_read(&disk, url))
+}
 
-        loop {
-            let read = self.source.read(api.body_bytes_max).await;
-            let now = api.clock.now();
-            *log.unreachable.lock() = read.as_ref().err().map(ShadowError::to_string);
+fn asks_for_login(options: &Options) -> bool {
+    let Some(path) = &options.web.config_file else { return false };
+    let Ok(settings) = WebFile::new(path.clone()).current() else { return false };
 
-            let trouble = match read {
-                Ok(state) => {
-                    // An alert may have begun a whole pause before it is seen, and Alertmanager's log is read as late.
-                    self.tracker.lock().observe(&state, &api, delta(2 * pause), now);
-                    copier.copy(&state, &api, now).await;
-                    pause = (state.took * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX);
-                    state.log.err().map(|error| format!("Alertmanager's notification log could not be read: {error}"))
-                }
-                Err(error) => {
-                    copier.keep_alive(&api, now);
-                    pause = pause.max((2 * pause).min(5 * PAUSE_MIN));
-                    Some(format!("Alertmanager could not be read: {error}"))
-                }
-            };
-
-            self.record(&log, &mut last, trouble, now);
-            tokio::time::sleep(pause).await;
-        }
-    }
-
-    /// Logs a change of `trouble`, and writes the firings that have changed. `last` is the last reading that was
-    /// written.
-    fn record(&self, log: &ShadowLog, last: &mut Option<Reading>, trouble: Option<String>, now: Time) {
-        let has_changed = last.as_ref().is_none_or(|last| last.trouble != trouble);
-        match &trouble {
-            Some(trouble) if has_changed => tracing::warn!(component = "shadow", "{trouble}"),
-            None if has_changed => {
-                tracing::info!(component = "shadow", "reading Alertmanager's alerts, silences and notification log")
-            }
-            _ => {}
-        }
-
-        let mut lines = self.tracker.lock().take_changes(now);
-        let is_due = last.as_ref().is_some_and(|last| now - last.at >= TimeDelta::seconds(10));
-        if !has_changed && !is_due && lines.is_empty() {
-            return;
-        }
-
-        let reading = Reading { at: now, is_first: last.is_none(), trouble };
-        lines.insert(0, Line::Reading(last.insert(reading).clone()));
-        if let Err(error) = blocking::run(|| log.write(&lines, now)) {
-            tracing::error!(component = "shadow", err = %error, "the record of firings cannot be written");
-            *last = None;
-        }
-    }
+    !settings.users.is_empty() || settings.tls.as_ref().is_some_and(|tls| tls.client_ca.is_some())
 }

@@ -1,25 +1,41 @@
 //! A shadow's integrations. Each builds its message in a dry run, and drops it.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
 
-use super::tracker::Tracker;
+use super::{routing::integration_name, tracker::Tracker};
 use crate::{
     app::Notifiers,
-    integrations::{self, BuildContext, IntegrationConfig, Notification, Notifier, NotifyFuture, Receipt},
+    history::shadow::Fallback,
+    integrations::{
+        self, BuildContext, Degradation, IntegrationConfig, Notification, Notifier, NotifyFuture, Reason, Receipt,
+    },
     net::http_client::DryRun,
+    state::nflog::LogKey,
 };
+
+const FAULT_CHARS_MAX: usize = 500;
+
+/// What the integrations leave for the next reading.
+#[derive(Default)]
+pub struct Notes {
+    pub tracker: Mutex<Tracker>,
+    /// By receiver and integration.
+    pub fallbacks: Mutex<BTreeMap<(Arc<str>, String), Fallback>>,
+    /// The notifications of each kind of integration.
+    pub sent: Mutex<BTreeMap<&'static str, u64>>,
+}
 
 struct Dropping {
     config: IntegrationConfig,
     context: BuildContext,
-    tracker: Arc<Mutex<Tracker>>,
+    notes: Arc<Notes>,
 }
 
-pub fn dropping(tracker: Arc<Mutex<Tracker>>) -> Notifiers {
+pub fn dropping(notes: Arc<Notes>) -> Notifiers {
     Arc::new(move |receiver, config, context| {
-        let dropping = Dropping { config: config.clone(), context: context.clone(), tracker: Arc::clone(&tracker) };
+        let dropping = Dropping { config: config.clone(), context: context.clone(), notes: Arc::clone(&notes) };
         // Certificates may exist only on the real server.
         if let Err(error) = dropping.build(&DryRun::offline()) {
             tracing::warn!(component = "shadow", receiver, integration = config.kind, err = %error, "its notifications are counted, but their messages are not built");
@@ -34,6 +50,38 @@ impl Dropping {
         context.http.dry_run = Some(dry_run.clone());
         integrations::build(&self.config, &context)
     }
+
+    fn name(&self) -> String {
+        integration_name(self.config.kind, self.config.index)
+    }
+
+    fn note_sent(&self, sent: &Notification) {
+        let key = LogKey {
+            group_key: Arc::clone(&sent.group_key),
+            receiver: Arc::clone(&sent.receiver),
+            integration: self.config.kind.into(),
+            index: u32::try_from(self.config.index).unwrap_or(u32::MAX),
+        };
+        let mut tracker = self.notes.tracker.lock();
+        tracker.note_own(sent, &key);
+
+        let is_catching_up = sent.reason == Reason::FirstNotification && tracker.are_old(sent);
+        if !is_catching_up {
+            *self.notes.sent.lock().entry(self.config.kind).or_default() += 1;
+        }
+    }
+
+    fn note_fallback(&self, sent: &Notification) {
+        let mut fallbacks = self.notes.fallbacks.lock();
+        let noted = fallbacks.entry((Arc::clone(&sent.receiver), self.name())).or_default();
+        *noted = Fallback {
+            at: sent.now,
+            fault: sent.faults.text().unwrap_or_default().chars().take(FAULT_CHARS_MAX).collect(),
+            receiver: sent.receiver.to_string(),
+            integration: self.name(),
+            count: noted.count + 1,
+        };
+    }
 }
 
 impl Notifier for Dropping {
@@ -45,10 +93,14 @@ impl Notifier for Dropping {
                 && let Err(error) = notifier.notify(notification).await
                 && !dry_run.happened()
             {
+                self.notes.tracker.lock().note_unbuilt(notification, &self.name());
                 return Err(error);
             }
 
-            self.tracker.lock().note_own(notification, &format!("{}[{}]", self.config.kind, self.config.index));
+            self.note_sent(notification);
+            if notification.faults.has(Degradation::Template) {
+                self.note_fallback(notification);
+            }
             Ok(Receipt::default())
         })
     }

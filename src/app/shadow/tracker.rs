@@ -1,154 +1,334 @@
 //! Follows each firing, and notes when each program first notifies it.
 
-use std::collections::BTreeMap;
+use std::{
+    cell::LazyCell,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use chrono::TimeDelta;
 
-use super::source::{Log, State};
+use super::{
+    cause::Page,
+    firing::Firing,
+    routing::{GroupId, Routing, flush_time, integration_name, routes_of},
+    source::{ListedAlert, Log, Logged, State},
+};
 use crate::{
-    alert::{Fingerprint, Labels},
-    base::clock::{Time, delta},
-    config::Route,
-    history::shadow::{Line, Notices, SeenFiring},
+    base::clock::Time,
+    history::shadow::{Cause, Line, SeenFiring, Unseen},
     integrations::Notification,
-    state::nflog::{AlertHash, LogKey},
+    pipeline::on_call::MISSING_ALERT,
+    state::nflog::{AlertHash, LogKey, Nflog},
     web::api::Api,
 };
 
+/// How long after its flush a slow delivery may appear in Alertmanager's log.
+const DELIVERY_MAX: TimeDelta = TimeDelta::minutes(1);
+/// A flush that is nearer may come before the reading is copied.
+const COPY_TIME: TimeDelta = TimeDelta::seconds(1);
+
+/// The circumstances of one reading.
+pub struct Round<'a> {
+    pub api: &'a Api,
+    pub nflog: &'a Nflog,
+    pub routing: &'a Routing,
+    pub now: Time,
+    /// By how much the shadow may be behind.
+    pub lag: TimeDelta,
+    /// It follows a gap or a brief stall, so flushes may be overdue.
+    pub follows_gap: bool,
+    /// How many pairs of a firing and a receiver may be followed.
+    pub watches_max: usize,
+}
+
 #[derive(Default)]
 pub struct Tracker {
-    firings: BTreeMap<AlertHash, Tracked>,
-    /// The time of each entry of Alertmanager's log at the last reading.
-    logged: BTreeMap<LogKey, Time>,
-    has_begun: bool,
+    /// The last firing of each alert.
+    firings: BTreeMap<AlertHash, Firing>,
+    /// Earlier ones that may not be written yet.
+    replaced: Vec<Firing>,
+    /// Alertmanager's log at the last reading.
+    log: Option<Log>,
+    /// The first reading.
+    began_at: Option<Time>,
+    /// The alerts that the log had as firing at that time.
+    notified_before: BTreeSet<u64>,
+    reloaded_at: Option<Time>,
+    /// The last reading had firings for which there was no room.
+    pub is_full: bool,
 }
 
-struct Tracked {
-    firing: SeenFiring,
-    fingerprint: Fingerprint,
-    /// It fired before the shadow started, and is not compared.
-    is_old: bool,
-    has_changed: bool,
-    listed_at: Time,
-    /// The shortest flush of its routes. It also stands for a receiver that only Alertmanager's file gives it.
-    flush_seconds: i64,
-}
-
-impl Tracked {
-    fn new(labels: &Labels, routes: &[&Route], slack: TimeDelta, now: Time) -> Self {
-        let mut firing = SeenFiring {
-            labels: labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
-            from: now,
-            ..SeenFiring::default()
-        };
-
-        for route in routes {
-            let seconds = delta(route.group_wait.max(route.group_interval)).num_seconds() + slack.num_seconds();
-            let notices = firing
-                .receivers
-                .entry(route.receiver.to_string())
-                .or_insert(Notices { flush_seconds: seconds, ..Notices::default() });
-            notices.flush_seconds = notices.flush_seconds.min(seconds);
-        }
-
-        let flush_seconds = firing.receivers.values().map(|notices| notices.flush_seconds).min().unwrap_or_default();
-        Tracked {
-            firing,
-            fingerprint: labels.fingerprint(),
-            is_old: false,
-            has_changed: false,
-            listed_at: now,
-            flush_seconds,
-        }
+impl Round<'_> {
+    fn is_held(&self, firing: &Firing) -> bool {
+        self.api.alerts.get(firing.fingerprint).is_some_and(|entry| self.api.dispatcher.holds(&entry))
     }
 
-    fn set_state(&mut self, fires: bool, is_active: bool, now: Time) {
-        let firing = &mut self.firing;
-        self.has_changed |= fires != firing.until.is_none() || is_active != firing.active_since.is_some();
-        firing.until = if fires { None } else { firing.until.or(Some(now)) };
-
-        if is_active {
-            firing.active_since.get_or_insert(now);
-        } else if let Some(since) = firing.active_since.take() {
-            firing.active_seconds = firing.active_seconds.max((now - since).num_seconds());
-        }
+    /// Whether our log has had the alert as firing since before a restart or a reload, which may have taken its end.
+    fn is_left_open(&self, key: &LogKey, alert: AlertHash, reset_at: Option<Time>) -> bool {
+        self.nflog.peek(key).is_some_and(|ours| Some(ours.notified_at) < reset_at && ours.has_as_firing(alert))
     }
 
-    fn note(
-        &mut self,
-        receiver: &str,
-        side: fn(&mut Notices) -> &mut BTreeMap<String, Time>,
-        integration: &str,
-        at: Time,
-    ) {
-        let unrouted = Notices { flush_seconds: self.flush_seconds, ..Notices::default() };
-        let times = side(self.firing.receivers.entry(receiver.to_owned()).or_insert(unrouted));
-        self.has_changed |= !times.contains_key(integration);
-        times.entry(integration.to_owned()).or_insert(at);
+    /// Our groups in which a new alert misses the first flush.
+    fn running_groups(&self) -> BTreeSet<GroupId> {
+        let groups = self.api.dispatcher.group_snapshots(self.now).into_iter();
+        let running = groups.filter(|group| group.has_flushed || group.next_flush - self.now < COPY_TIME);
+        running.map(|group| self.routing.group_of(&group.route, &group.labels)).collect()
     }
 }
 
 impl Tracker {
-    /// `slack` is by how much the shadow may lag behind.
-    pub fn observe(&mut self, state: &State, api: &Api, slack: TimeDelta, now: Time) {
-        let loaded = api.config.load();
-        let routes = loaded.config.route.all_routes();
+    /// One of the configurations has changed.
+    pub fn reroute(&mut self, routing: &Routing, now: Time) {
+        self.reloaded_at = Some(now);
+        for firing in self.firings.values_mut() {
+            firing.route(routing);
+        }
+    }
+
+    /// Notes the listed alerts. This comes before they are copied, since the node may notify them at once.
+    pub fn note_listed(&mut self, state: &State, round: &Round<'_>) {
+        if self.began_at.is_none() {
+            self.begin(state, round);
+        }
+
+        let mut new = Vec::new();
         for alert in &state.alerts {
-            let tracked = self.firings.entry(AlertHash::of(&alert.labels)).or_insert_with(|| {
-                let own =
-                    api.dispatcher.routes_of(&alert.labels).into_iter().filter_map(|index| routes.get(index).copied());
-                Tracked { is_old: !self.has_begun, ..Tracked::new(&alert.labels, &own.collect::<Vec<_>>(), slack, now) }
-            });
-            tracked.listed_at = now;
-            tracked.set_state(true, alert.status.state != "suppressed", now);
-        }
-        self.has_begun = true;
-
-        // The node's copy outlasts a restart of Alertmanager.
-        for tracked in self.firings.values_mut().filter(|tracked| tracked.listed_at != now) {
-            let fires = api.alerts.get(tracked.fingerprint).is_some_and(|entry| !entry.resolved_at(now));
-            tracked.set_state(fires, false, now);
-        }
-
-        if let Ok(log) = &state.log {
-            self.note_logged(log);
-        }
-    }
-
-    /// Notes what Alertmanager has notified since the last reading.
-    fn note_logged(&mut self, log: &Log) {
-        for (key, at, alerts) in log.iter().filter(|(key, at, _)| self.logged.get(key) < Some(at)) {
-            let integration = format!("{}[{}]", key.integration, key.index);
-            for alert in alerts {
-                if let Some(tracked) = self.firings.get_mut(&AlertHash(*alert)) {
-                    tracked.note(&key.receiver, |notices| &mut notices.alertmanager, &integration, *at);
+            match self.firings.get_mut(&AlertHash::of(&alert.labels)) {
+                Some(firing) if goes_on(firing, alert) => {
+                    firing.listed_at = round.now;
+                    firing.set_active(alert.is_active(), round.routing, round.now);
                 }
+                _ => new.push(alert),
             }
         }
 
-        self.logged = log.iter().map(|(key, at, _)| (key.clone(), *at)).collect();
+        self.is_full = false;
+        if !new.is_empty() {
+            self.add_firings(&new, round);
+        }
     }
 
-    pub fn note_own(&mut self, sent: &Notification, integration: &str) {
-        for alert in sent.alerts.iter().filter(|alert| !alert.resolved_at(sent.now)) {
-            if let Some(tracked) = self.firings.get_mut(&AlertHash::of(&alert.labels)) {
-                tracked.note(&sent.receiver, |notices| &mut notices.carillon, integration, sent.now);
+    /// Takes stock of what has fired before the first reading.
+    fn begin(&mut self, state: &State, round: &Round<'_>) {
+        self.began_at = Some(round.now);
+        let entries = state.log.iter().flat_map(Log::values);
+        self.notified_before = entries.flat_map(|entry| entry.firing.iter().copied()).collect();
+
+        let stored = round.api.alerts.snapshot().into_iter().filter(|entry| entry.name() != MISSING_ALERT);
+        for entry in stored.take(round.watches_max) {
+            let alert = entry.alert();
+            let mut firing = Firing::new(&alert.labels, alert.starts_at, round.routing, round.lag, round.now);
+            firing.is_old = true;
+            firing.listed_at = alert.updated_at.min(round.now - round.lag);
+            firing.doubt_past(round.routing);
+            self.firings.insert(AlertHash::of(&alert.labels), firing);
+        }
+    }
+
+    fn add_firings(&mut self, alerts: &[&ListedAlert], round: &Round<'_>) {
+        let Round { routing, now, .. } = *round;
+        let occupied = self.occupied_groups(now);
+        let running = LazyCell::new(|| round.running_groups());
+        let mut watches: usize = self.firings.values().map(|firing| firing.watches.len()).sum();
+
+        for alert in alerts {
+            if watches >= round.watches_max {
+                self.is_full = true;
+                return;
+            }
+
+            let hash = AlertHash::of(&alert.labels);
+            let mut firing = Firing::new(&alert.labels, alert.starts_at, routing, round.lag, now);
+            firing.is_old = self.is_from_before(hash, alert, now);
+            watches += firing.watches.len();
+
+            if let Some(mut before) = self.firings.remove(&hash) {
+                before.end(routing, now);
+                firing.follow_on(&before, round.is_held(&before));
+                self.replaced.push(before);
+            }
+
+            if firing.is_old || round.follows_gap {
+                firing.doubt_past(routing);
+            } else {
+                let ours = routes_of(&routing.ours.route, &alert.labels);
+                let is_ours = |group: GroupId| ours.iter().any(|route| routing.group_of(route, &alert.labels) == group);
+                firing.open_groups(|group| !occupied.contains(&group) || (is_ours(group) && !running.contains(&group)));
+            }
+
+            firing.set_active(alert.is_active(), routing, now);
+            self.firings.insert(hash, firing);
+        }
+    }
+
+    /// The groups that may exist under Alertmanager's configuration, whatever the phase of their flushes.
+    fn occupied_groups(&self, now: Time) -> BTreeSet<GroupId> {
+        let mut groups = BTreeSet::new();
+        for firing in self.firings.values() {
+            let paths = firing.watches.iter().flat_map(|watch| &watch.paths);
+            let recent = paths.filter(|path| firing.may_be_in_group(flush_time(&path.route), now));
+            groups.extend(recent.map(|path| path.group));
+        }
+        groups
+    }
+
+    /// An Alertmanager that has restarted lists an old alert only after its next post.
+    fn is_from_before(&mut self, hash: AlertHash, alert: &ListedAlert, now: Time) -> bool {
+        let began_at = self.began_at.unwrap_or(now);
+        let was_notified = self.notified_before.remove(&hash.0);
+        began_at == now || (was_notified && alert.starts_at < began_at)
+    }
+
+    /// Ends the firings whose copies have ended. A copy outlasts a restart of Alertmanager.
+    pub fn note_vanished(&mut self, round: &Round<'_>) {
+        let Round { api, routing, now, .. } = *round;
+
+        for firing in self.firings.values_mut() {
+            if firing.listed_at == now || firing.until.is_some() {
+                continue;
+            }
+
+            if api.alerts.get(firing.fingerprint).is_some_and(|entry| !entry.lock().explicit) {
+                firing.set_active(false, routing, now);
+            } else {
+                firing.end(routing, now);
             }
         }
     }
 
-    /// The lines to write. A firing is forgotten when it has been over for a flush.
-    pub fn take_changes(&mut self, now: Time) -> Vec<Line> {
-        let mut lines = Vec::new();
-        self.firings.retain(|_, Tracked { firing, is_old, has_changed, flush_seconds, .. }| {
-            let is_notified =
-                firing.receivers.values().any(|it| !it.alertmanager.is_empty() || !it.carillon.is_empty());
-            if std::mem::take(has_changed) && is_notified && !*is_old {
-                lines.push(Line::Firing(firing.clone()));
+    /// Notes what Alertmanager has notified since the last reading. Returns the lines for firings that are not followed.
+    pub fn note_log(&mut self, log: Log, round: &Round<'_>) -> Vec<Line> {
+        let before = self.log.take();
+        let mut unseen = Vec::new();
+        // The integrations of a receiver notify the same firings.
+        let mut counted = BTreeSet::new();
+
+        for (key, entry) in &log {
+            let last = before.as_ref().and_then(|log| log.get(key));
+            let is_from_before = before.is_none() && self.began_at.is_some_and(|began| entry.at <= began);
+            if is_from_before || last.is_some_and(|last| entry.at <= last.at) {
+                continue;
             }
 
-            firing.until.is_none_or(|until| (now - until).num_seconds() <= *flush_seconds)
-        });
-        lines
+            let integration = integration_name(&key.integration, key.index);
+            let strangers = self.note_entry(key, &integration, entry, last, round);
+            let count = strangers.into_iter().filter(|alert| counted.insert((&key.receiver, *alert))).count();
+            if count > 0 {
+                let group = key.group_key.to_string();
+                let receiver = key.receiver.to_string();
+                unseen.push(Line::Unseen(Unseen { at: entry.at, group, receiver, integration, count }));
+            }
+        }
+
+        drop(counted);
+        self.log = Some(log);
+        unseen
     }
+
+    /// Returns the alerts whose notified firing is not followed.
+    fn note_entry(
+        &mut self,
+        key: &LogKey,
+        integration: &str,
+        entry: &Logged,
+        last: Option<&Logged>,
+        round: &Round<'_>,
+    ) -> Vec<u64> {
+        let is_near_reload = self.reloaded_at.is_some_and(|reload| entry.at - reload < DELIVERY_MAX);
+        let reset_at = self.reloaded_at.or(self.began_at);
+        let mut strangers = Vec::new();
+
+        for &alert in &entry.firing {
+            let is_repeated = last.is_some_and(|last| last.has(alert));
+            let Some(firing) = self.firings.get_mut(&AlertHash(alert)) else {
+                if !is_repeated || !self.is_full {
+                    strangers.push(alert);
+                }
+                continue;
+            };
+
+            let is_old = firing.is_old;
+            let is_over = firing.until.is_some_and(|until| until < entry.at);
+            let outlet = firing.watch(&key.receiver).outlet(integration);
+            if is_repeated && (is_old || outlet.theirs.continues) {
+                continue;
+            }
+            if !outlet.theirs.notify(entry.at) {
+                if is_over && !is_repeated {
+                    strangers.push(alert);
+                }
+                continue;
+            }
+
+            if outlet.ours.paged_at.is_none() && outlet.cause.is_none() {
+                outlet.ours.continues |= round.is_left_open(key, AlertHash(alert), reset_at);
+                let page = Page { firing, receiver: &key.receiver, integration, at: entry.at, is_near_reload };
+                let cause = page.cause(round.routing, round.api, round.now);
+                firing.watch(&key.receiver).outlet(integration).cause = cause;
+            }
+            firing.has_changed = true;
+        }
+        strangers
+    }
+
+    /// Carillon would have sent this.
+    pub fn note_own(&mut self, sent: &Notification, key: &LogKey) {
+        let integration = integration_name(&key.integration, key.index);
+        let their_entry = self.log.as_ref().and_then(|log| log.get(key));
+
+        for alert in &sent.alerts {
+            let hash = AlertHash::of(&alert.labels);
+            let Some(firing) = self.firings.get_mut(&hash) else { continue };
+            let watch = firing.watch(&sent.receiver);
+            let has_other_groups = watch.paths.len() > 1;
+            let outlet = watch.outlet(&integration);
+
+            if alert.resolved_at(sent.now) {
+                outlet.ours.is_open &= has_other_groups;
+            } else if outlet.ours.notify(sent.now) {
+                if outlet.theirs.paged_at.is_none() {
+                    let is_logged = their_entry.is_some_and(|entry| entry.has(hash.0));
+                    outlet.cause = is_logged.then_some(Cause::StillLogged);
+                }
+                firing.has_changed = true;
+            }
+        }
+    }
+
+    /// Carillon could not build this message.
+    pub fn note_unbuilt(&mut self, unsent: &Notification, integration: &str) {
+        for alert in unsent.alerts.iter().filter(|alert| !alert.resolved_at(unsent.now)) {
+            let Some(firing) = self.firings.get_mut(&AlertHash::of(&alert.labels)) else { continue };
+            let outlet = firing.watch(&unsent.receiver).outlet(integration);
+
+            if outlet.ours.paged_at.is_none() && outlet.cause != Some(Cause::NoMessage) {
+                outlet.cause = Some(Cause::NoMessage);
+                firing.has_changed = true;
+            }
+        }
+    }
+
+    /// Whether all these alerts fired before the shadow started.
+    pub fn are_old(&self, sent: &Notification) -> bool {
+        sent.alerts.iter().all(|alert| self.firings.get(&AlertHash::of(&alert.labels)).is_some_and(|it| it.is_old))
+    }
+
+    /// Up to `count` of the firings that have to be written.
+    pub fn take_changes(&mut self, count: usize) -> Vec<SeenFiring> {
+        let all = self.replaced.iter_mut().chain(self.firings.values_mut());
+        all.filter_map(Firing::take_change).take(count).collect()
+    }
+
+    /// Forgets the written firings that neither program can still notify, or take for the next one.
+    pub fn forget(&mut self, round: &Round<'_>) {
+        let long_ago = round.now - DELIVERY_MAX;
+        self.replaced.retain(|firing| firing.has_changed);
+        self.firings.retain(|_, firing| firing.has_changed || !firing.is_past(long_ago) || round.is_held(firing));
+    }
+}
+
+/// A start after the last reading shows that the alert has ended and fired again in between.
+fn goes_on(firing: &Firing, alert: &ListedAlert) -> bool {
+    let has_new_start = alert.starts_at > firing.starts_at && alert.starts_at > firing.listed_at;
+    firing.until.is_none() && !has_new_start
 }

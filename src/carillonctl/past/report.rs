@@ -11,7 +11,7 @@ use crate::{
     },
     history::{
         account::report::{Report, Terms},
-        shadow::{Comparison, Tally},
+        shadow::{Comparison, Difference, Tally},
     },
 };
 
@@ -100,8 +100,9 @@ pub(super) fn print_period(report: &Report, terms: &Terms, out: &mut dyn Write) 
 
 fn print_shadow(shadow: &Comparison, terms: &Terms, form: Output, out: &mut dyn Write) -> Result<(), CtlError> {
     writeln!(out, "\nThis is a shadow of {}. It has sent nothing.\n{}", shadow.of, shadow.headline())?;
-    for gap in &shadow.gaps {
-        write!(out, "{}", wrapped(gap, "    "))?;
+    let trouble = shadow.trouble.as_ref().map(|why| format!("Pages are not being compared now: {why}."));
+    for text in trouble.iter().chain(&shadow.remarks(terms)).chain(&shadow.gaps) {
+        write!(out, "{}", wrapped(text, "    "))?;
     }
 
     if shadow.compared && !shadow.receivers.is_empty() {
@@ -115,20 +116,26 @@ fn print_shadow(shadow: &Comparison, terms: &Terms, form: Output, out: &mut dyn 
     }
 
     let shown = if form == Output::Extended { usize::MAX } else { SUBJECTS_MAX };
-    for one in shadow.differences.iter().take(shown) {
-        writeln!(
-            out,
-            "{}\n    {}\n    carillonctl why {}",
-            label_set(&parse::labels(&one.labels)),
-            one.text(terms),
-            one.fingerprint
-        )?;
-    }
-    if shadow.differences.len() > shown {
-        writeln!(out, "-o extended has more differences.")?;
+    for (title, list) in shadow.lists() {
+        writeln!(out, "{title}:")?;
+        for one in list.iter().take(shown) {
+            print_difference(one, terms, out)?;
+        }
+        if list.len() > shown {
+            writeln!(out, "and {} more: -o extended has them", list.len() - shown)?;
+        }
     }
 
     Ok(writeln!(out, "\nWhat Carillon would have sent:")?)
+}
+
+fn print_difference(one: &Difference, terms: &Terms, out: &mut dyn Write) -> Result<(), CtlError> {
+    if let Some(unseen) = &one.unseen {
+        return Ok(writeln!(out, "{unseen}\n    {}", one.text(terms))?);
+    }
+
+    let labels = label_set(&parse::labels(&one.labels));
+    Ok(writeln!(out, "{labels}\n    {}\n    carillonctl why {}", one.text(terms), one.fingerprint)?)
 }
 
 pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mut dyn Write) -> Result<(), CtlError> {

@@ -63,6 +63,18 @@ impl<'a> Context<'a> {
         self.handles.shadow.as_deref()
     }
 
+    /// Chooses the words for something that a shadow only would do.
+    pub fn or_shadow(&self, real: &'static str, shadow: &'static str) -> &'static str {
+        if self.shadow().is_some() { shadow } else { real }
+    }
+
+    /// When [`Self::config`] was loaded. It says nothing of the time before.
+    #[allow(clippy::cast_possible_truncation, reason = "milliseconds since 1970 fit")]
+    pub fn loaded_at(&self) -> Time {
+        let seconds = self.handles.metrics.config_last_reload_success_timestamp_seconds.get();
+        Time::from_timestamp_millis((seconds * 1e3) as i64).unwrap_or(self.request.time.now)
+    }
+
     pub fn memory(&self) -> Usage {
         self.handles.alerts.usage()
     }
@@ -132,7 +144,7 @@ impl<'a> Context<'a> {
                 Health::of(&cluster, self.store_is_degraded())
             },
             is_cut_off: cluster.settled && reached(&cluster) == Answered::Few,
-            shadow: self.shadow().map(|log| (log.of.clone(), log.unreachable.lock().clone())),
+            shadow: self.shadow().map(|log| (log.of.clone(), log.standing.lock().clone())),
             login: request.user.name.clone(),
             read_only: !request.may_write(),
             token: request.token.clone(),

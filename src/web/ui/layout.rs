@@ -5,7 +5,7 @@ use super::{
     snapshot::failing::FailingReceiver,
     times::Moment,
 };
-use crate::{alert::Answered, cluster::Absent, web::api::ClusterStatus};
+use crate::{alert::Answered, cluster::Absent, history::shadow::Standing, web::api::ClusterStatus};
 
 /// The tabs; [`Tab::None`] is a page beside them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,8 +35,8 @@ pub struct Layout {
     pub health: Health,
     /// This node reaches at most half of its cluster.
     pub is_cut_off: bool,
-    /// On a shadow: its Alertmanager, and why that cannot be read now.
-    pub shadow: Option<(String, Option<String>)>,
+    /// On a shadow: its Alertmanager, and whether it compares now.
+    pub shadow: Option<(String, Standing)>,
     pub login: Option<String>,
     pub read_only: bool,
     pub token: String,

@@ -32,7 +32,10 @@ def refusal(*flags):
     return result.stderr if result.returncode == 1 else ""
 
 
-original = Server(config(real, ROUTE), "--cluster.label=ours", "--cluster.settle-timeout=1s", program=ALERTMANAGER, cluster_port=free_port())
+# As behind `docker run -p`, its cluster port answers only at the host of the URL.
+gossip = free_port()
+original = Server(config(real, ROUTE), "--cluster.label=ours", "--cluster.settle-timeout=1s", f"--cluster.advertise-address=127.0.0.2:{gossip}",
+                  program=ALERTMANAGER, cluster_port=gossip)
 of = f"--shadow.of={original.url}"
 guarded = Hook(lambda request: (401, "no"))
 check("404" in refusal(of + "/wrong"), "a wrong path is named")
@@ -55,9 +58,14 @@ check(result["receivers"][0]["both"] == 3, "the others are notified by both")
 page = shadow.get("/report").text
 check(all(f"why/{one['fingerprint']}" in page for one in result["differences"]), "each difference links to Why")
 print(ctl("report", url=shadow.url).stdout)
+text = ctl("why", "Slow", url=shadow.url).stdout
+check("would have notified at" in text and "Notified" not in text and "Delivered" not in text, f"why claims no page: {text}")
 check(all("This is a shadow" in shadow.get(path).text for path in ["/", "/silences", "/why", "/status"]), "every page says what it is")
 text = ctl("report", url=blind.url).stdout
 check("Nothing was compared" in text and "pager" in text and not compared(blind)["differences"], f"without the log, all else works: {text}")
+check("--cluster.label" in text and compared(blind)["rough"]["webhook"]["alertmanager"] >= 5, "it names the remedy, and counts from the metrics")
+check("routes" in result["configurations"] and not compared(blind)["configurations"], "only the other file is called different")
+check("without a login" not in shadow.log() + page, "an open Alertmanager causes no warning")
 
 check([one["id"] for one in shadow.silences()] == [muting], "a silence keeps its id")
 edits = [("POST", "/api/v2/silences", silence("a=b")), ("DELETE", f"/api/v2/silence/{muting}"), ("POST", "/api/v2/alerts", [alert("X")]),

@@ -1,0 +1,62 @@
+//! Finds what keeps Carillon from a page that Alertmanager has just sent.
+
+use super::{
+    firing::Firing,
+    routing::{Routing, is_muted, routes_of},
+};
+use crate::{base::clock::Time, config::Route, history::shadow::Cause, web::api::Api};
+
+pub struct Page<'a> {
+    pub firing: &'a Firing,
+    pub receiver: &'a str,
+    pub integration: &'a str,
+    pub at: Time,
+    /// It may have been sent under a configuration that both programs have left.
+    pub is_near_reload: bool,
+}
+
+impl Page<'_> {
+    pub fn cause(&self, routing: &Routing, api: &Api, now: Time) -> Option<Cause> {
+        let [ours, theirs] = [&routing.ours, &routing.theirs].map(|config| {
+            let all = routes_of(&config.route, &self.firing.labels).into_iter();
+            all.filter(|route| *route.receiver == *self.receiver).map(|route| &**route).collect::<Vec<&Route>>()
+        });
+
+        if ours.is_empty() {
+            let may_be_outdated = self.is_near_reload && theirs.is_empty();
+            return (!may_be_outdated).then_some(Cause::NoRoute);
+        }
+        if !routing.our_integrations(self.receiver).iter().any(|name| name == self.integration) {
+            let may_be_outdated = self.is_near_reload && !routing.they_have(self.receiver, self.integration);
+            return (!may_be_outdated).then_some(Cause::NoIntegration);
+        }
+
+        let are_ours_muted = ours.iter().all(|route| is_muted(&routing.ours, route, self.at));
+        let are_theirs_muted = theirs.iter().all(|route| is_muted(&routing.theirs, route, self.at));
+        if are_ours_muted && !are_theirs_muted {
+            return Some(Cause::TimeInterval);
+        }
+
+        let has_longer_timers = theirs.iter().any(|their| ours.iter().all(|our| is_slower(our, their)));
+        self.suppression(api, now).or(has_longer_timers.then_some(Cause::LongerTimers))
+    }
+
+    /// What mutes the alert here, while Alertmanager lists it as active.
+    fn suppression(&self, api: &Api, now: Time) -> Option<Cause> {
+        let Firing { labels, fingerprint, active_since, .. } = self.firing;
+
+        if active_since.is_none() {
+            None
+        } else if api.dispatcher.inhibitor().inhibited_by(labels, now).is_some() {
+            Some(Cause::Inhibition)
+        } else if api.silences.silenced_by(*fingerprint, labels, now).is_empty() {
+            None
+        } else {
+            Some(Cause::Silence)
+        }
+    }
+}
+
+fn is_slower(route: &Route, other: &Route) -> bool {
+    route.group_wait > other.group_wait || route.group_interval > other.group_interval
+}

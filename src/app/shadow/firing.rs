@@ -1,0 +1,281 @@
+//! One firing while it is followed: when each receiver is owed a page, and who has sent one.
+
+use std::sync::Arc;
+
+use chrono::TimeDelta;
+
+use super::routing::{GroupId, Routing, flush_time, is_muted, routes_of};
+use crate::{
+    alert::{Fingerprint, Labels},
+    base::clock::{Time, delta},
+    config::Route,
+    history::shadow::{Cause, Notices, SeenFiring, TIMER_MARGIN, Timing},
+};
+
+/// It has lists where [`SeenFiring`] has maps, which take several times the memory.
+pub struct Firing {
+    pub labels: Labels,
+    pub fingerprint: Fingerprint,
+    /// As Alertmanager lists it.
+    pub starts_at: Time,
+    pub listed_at: Time,
+    pub from: Time,
+    pub until: Option<Time>,
+    pub active_since: Option<Time>,
+    active_seconds: i64,
+    pub is_old: bool,
+    pub has_changed: bool,
+    lag: TimeDelta,
+    pub watches: Vec<Watch>,
+}
+
+/// A firing at one receiver.
+pub struct Watch {
+    pub receiver: Arc<str>,
+    pub paths: Vec<Path>,
+    /// The shortest and the longest [`flush_time`] of its routes.
+    quickest: TimeDelta,
+    slowest: TimeDelta,
+    timing: Timing,
+    pub outlets: Vec<Outlet>,
+}
+
+/// A route of Alertmanager's configuration that the alert takes.
+pub struct Path {
+    pub route: Arc<Route>,
+    pub group: GroupId,
+    /// When a flush must have seen the alert, if it stays unmuted. `None` while it is muted.
+    pub flushed_by: Option<Time>,
+}
+
+/// A firing at one integration.
+#[derive(Default)]
+pub struct Outlet {
+    pub name: String,
+    pub theirs: Side,
+    pub ours: Side,
+    pub cause: Option<Cause>,
+}
+
+#[derive(Clone, Copy, Default)]
+pub struct Side {
+    pub paged_at: Option<Time>,
+    /// The program may take this firing for one that it has notified.
+    pub continues: bool,
+    /// It may have told the receiver that the alert fires, and is not known to have taken that back.
+    pub is_open: bool,
+}
+
+impl Side {
+    fn continuing(continues: bool) -> Self {
+        Side { paged_at: None, continues, is_open: continues }
+    }
+
+    /// Returns whether this is the first notification.
+    pub fn notify(&mut self, at: Time) -> bool {
+        let is_first = self.paged_at.is_none();
+        self.paged_at.get_or_insert(at);
+        self.is_open = true;
+        is_first
+    }
+}
+
+fn find_or_add<T>(list: &mut Vec<T>, is_it: impl Fn(&T) -> bool, new: impl FnOnce() -> T) -> &mut T {
+    let place = list.iter().position(is_it).unwrap_or(list.len());
+    if place == list.len() {
+        list.reserve_exact(1);
+        list.push(new());
+    }
+    &mut list[place]
+}
+
+impl Firing {
+    /// `lag` is by how much the shadow may be behind.
+    pub fn new(labels: &Labels, starts_at: Time, routing: &Routing, lag: TimeDelta, now: Time) -> Self {
+        let mut firing = Firing {
+            labels: labels.clone(),
+            fingerprint: labels.fingerprint(),
+            starts_at,
+            listed_at: now,
+            from: now,
+            until: None,
+            active_since: None,
+            active_seconds: 0,
+            is_old: false,
+            has_changed: false,
+            lag,
+            watches: Vec::new(),
+        };
+        firing.route(routing);
+        firing
+    }
+
+    /// Follows the configurations. A reload may reset any group, so each wait begins again.
+    pub fn route(&mut self, routing: &Routing) {
+        for watch in &mut self.watches {
+            watch.paths.clear();
+        }
+
+        for route in routes_of(&routing.theirs.route, &self.labels) {
+            let group = routing.group_of(route, &self.labels);
+            let watch = self.watch(&route.receiver);
+            watch.add_flush_time(flush_time(route));
+            watch.paths.push(Path { route: Arc::clone(route), group, flushed_by: None });
+        }
+
+        for route in routes_of(&routing.ours.route, &self.labels) {
+            let watch = self.watch(&route.receiver);
+            if watch.paths.is_empty() {
+                watch.add_flush_time(flush_time(route));
+            }
+        }
+    }
+
+    pub fn watch(&mut self, receiver: &Arc<str>) -> &mut Watch {
+        let new = || Watch {
+            receiver: Arc::clone(receiver),
+            paths: Vec::new(),
+            quickest: TimeDelta::zero(),
+            slowest: TimeDelta::zero(),
+            timing: Timing::default(),
+            outlets: Vec::new(),
+        };
+        find_or_add(&mut self.watches, |watch| watch.receiver == *receiver, new)
+    }
+
+    /// Allows only `group_wait` on the paths whose group has its first flush to come.
+    pub fn open_groups(&mut self, is_new: impl Fn(GroupId) -> bool) {
+        for watch in &mut self.watches {
+            for path in watch.paths.iter_mut().filter(|path| is_new(path.group)) {
+                path.flushed_by = self.from.checked_add_signed(delta(path.route.group_wait));
+            }
+            watch.timing.first_flush = watch.paths.iter().filter_map(|path| path.flushed_by).min();
+        }
+    }
+
+    /// Notes where the end of the firing `before` may have gone unseen. With `is_held`, a group of ours still has it.
+    pub fn follow_on(&mut self, before: &Firing, is_held: bool) {
+        for old in &before.watches {
+            let is_short_pause = before.may_be_in_group(old.slowest, self.from);
+            for outlet in &old.outlets {
+                let new = self.watch(&old.receiver).outlet(&outlet.name);
+                new.theirs = Side::continuing(outlet.theirs.is_open && is_short_pause);
+                new.ours = Side::continuing(outlet.ours.is_open && (is_short_pause || is_held));
+            }
+        }
+    }
+
+    /// For a firing whose past is not known: Carillon may have notified it.
+    pub fn doubt_past(&mut self, routing: &Routing) {
+        for watch in &mut self.watches {
+            for name in routing.our_integrations(&watch.receiver) {
+                let outlet = watch.outlet(&name);
+                outlet.ours = Side::continuing(true);
+                outlet.theirs.is_open |= self.is_old;
+            }
+        }
+    }
+
+    pub fn may_be_in_group(&self, flush_time: TimeDelta, now: Time) -> bool {
+        self.until.is_none_or(|until| now - until - self.lag <= flush_time)
+    }
+
+    /// Whether all its groups have been flushed since its end.
+    pub fn is_past(&self, now: Time) -> bool {
+        !self.watches.iter().any(|watch| self.may_be_in_group(watch.slowest, now))
+    }
+
+    pub fn end(&mut self, routing: &Routing, now: Time) {
+        self.set_active(false, routing, now);
+        self.has_changed |= self.until.is_none();
+        self.until.get_or_insert(now);
+    }
+
+    /// An alert is active if Alertmanager lists it, and neither as silenced nor as inhibited.
+    pub fn set_active(&mut self, is_active: bool, routing: &Routing, now: Time) {
+        self.has_changed |= is_active != self.active_since.is_some();
+        if is_active {
+            self.active_since.get_or_insert(now);
+        } else if let Some(since) = self.active_since.take() {
+            self.active_seconds = self.active_seconds.max((now - since).num_seconds());
+        }
+
+        for watch in &mut self.watches {
+            let before = watch.timing;
+            watch.advance(is_active, routing, now);
+            self.has_changed |= watch.timing != before;
+        }
+    }
+
+    /// Its line, if it has changed and somebody has paged.
+    pub fn take_change(&mut self) -> Option<SeenFiring> {
+        if !std::mem::take(&mut self.has_changed) {
+            return None;
+        }
+
+        let is_paged = |it: &Outlet| it.theirs.paged_at.is_some() || (it.ours.paged_at.is_some() && !self.is_old);
+        let paged: Vec<&Watch> = self.watches.iter().filter(|watch| watch.outlets.iter().any(is_paged)).collect();
+        if paged.is_empty() {
+            return None;
+        }
+
+        Some(SeenFiring {
+            labels: self.labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+            from: self.from,
+            until: self.until,
+            active_since: self.active_since,
+            active_seconds: self.active_seconds,
+            is_old: self.is_old,
+            receivers: paged.iter().map(|watch| (watch.receiver.to_string(), watch.notices(self.lag))).collect(),
+        })
+    }
+}
+
+impl Watch {
+    pub fn outlet(&mut self, name: &str) -> &mut Outlet {
+        let new = || Outlet { name: name.to_owned(), ..Outlet::default() };
+        find_or_add(&mut self.outlets, |outlet| outlet.name == name, new)
+    }
+
+    fn add_flush_time(&mut self, time: TimeDelta) {
+        self.quickest = if self.quickest.is_zero() { time } else { self.quickest.min(time) };
+        self.slowest = self.slowest.max(time);
+    }
+
+    fn advance(&mut self, is_active: bool, routing: &Routing, now: Time) {
+        for path in &mut self.paths {
+            if !is_active || is_muted(&routing.theirs, &path.route, now) {
+                path.flushed_by = None;
+                continue;
+            }
+
+            self.timing.was_unmuted = true;
+            match path.flushed_by {
+                None => path.flushed_by = now.checked_add_signed(flush_time(&path.route)),
+                Some(by) if self.timing.due.is_none() && now - by >= TIMER_MARGIN => self.timing.due = Some(now),
+                Some(_) => {}
+            }
+        }
+    }
+
+    fn notices(&self, lag: TimeDelta) -> Notices {
+        let mut notices = Notices {
+            flush_seconds: self.quickest.num_seconds() + lag.num_seconds(),
+            timing: Some(Timing { lag_seconds: lag.num_seconds(), ..self.timing }),
+            ..Notices::default()
+        };
+
+        for Outlet { name, theirs, ours, cause } in &self.outlets {
+            notices.alertmanager.extend(theirs.paged_at.map(|at| (name.clone(), at)));
+            notices.carillon.extend(ours.paged_at.map(|at| (name.clone(), at)));
+            notices.causes.extend(cause.map(|cause| (name.clone(), cause)));
+            if theirs.continues {
+                notices.continued_by_alertmanager.insert(name.clone());
+            }
+            if ours.continues {
+                notices.continued_by_carillon.insert(name.clone());
+            }
+        }
+        notices
+    }
+}

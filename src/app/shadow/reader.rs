@@ -1,0 +1,235 @@
+//! The shadow's task: reads, copies, follows the firings, and writes the record.
+
+use std::{sync::Arc, time::Duration};
+
+use chrono::TimeDelta;
+
+use super::{
+    copy::Copier,
+    error::{RequestError, Trouble},
+    notifier::Notes,
+    rough::{self, Counters},
+    routing::Routing,
+    source::{Source, State},
+    tracker::Round,
+};
+use crate::{
+    app::Node,
+    base::{
+        blocking,
+        clock::{Time, delta},
+    },
+    history::shadow::{Likeness, Line, Reading, ShadowLog},
+    state::nflog::Nflog,
+    web::api::Api,
+};
+
+const PAUSE_MIN: Duration = Duration::from_secs(2);
+const PAUSE_AFTER_ERRORS: Duration = Duration::from_secs(10);
+const PAUSE_MAX: Duration = Duration::from_secs(120);
+/// The pause is so many times as long as Alertmanager took to answer.
+const PAUSE_FACTOR: u32 = 40;
+/// A reading that is late by this and a whole pause ends a stall.
+const STALL_MIN: Duration = Duration::from_secs(5);
+/// How often an unchanged reading is written. A gap of a killed shadow begins at the last one.
+const WRITE_INTERVAL: TimeDelta = TimeDelta::seconds(10);
+const FIRINGS_PER_WRITE: usize = 500;
+
+pub struct Reader {
+    api: Arc<Api>,
+    nflog: Arc<Nflog>,
+    log: Arc<ShadowLog>,
+    notes: Arc<Notes>,
+    watches_max: usize,
+    copier: Copier,
+    routing: Option<Arc<Routing>>,
+    counters: Option<Counters>,
+    pause: Duration,
+    /// The end of the last attempt, and how long Alertmanager took for the last reading.
+    read_at: Option<Time>,
+    took: Duration,
+    /// The last reading in the record.
+    written: Option<Reading>,
+    unwritten: Vec<Line>,
+}
+
+impl Reader {
+    pub fn new(node: &Node, log: Arc<ShadowLog>, notes: Arc<Notes>, watches_max: usize) -> Self {
+        Reader {
+            api: Arc::clone(&node.api),
+            nflog: Arc::clone(&node.opened.state.nflog),
+            log,
+            notes,
+            watches_max,
+            copier: Copier::default(),
+            routing: None,
+            counters: None,
+            pause: PAUSE_MIN,
+            read_at: None,
+            took: Duration::ZERO,
+            written: None,
+            unwritten: Vec::new(),
+        }
+    }
+
+    pub async fn run(mut self, mut source: Box<dyn Source>) {
+        loop {
+            let began = self.api.clock.monotonic();
+            let read = source.read().await;
+            let now = self.api.clock.now();
+
+            let trouble = match read {
+                Ok(state) => {
+                    self.note_stall(now);
+                    self.take(state, now).await.err()
+                }
+                Err(error) => {
+                    self.copier.keep_alive(&self.api, now);
+                    self.back_off(error.of_request(), self.api.clock.monotonic() - began);
+                    Some(Trouble::Unreachable(error))
+                }
+            };
+
+            self.show(trouble.as_ref());
+            self.record(trouble.as_ref(), now);
+            self.read_at = Some(now);
+            tokio::time::sleep(self.pause).await;
+        }
+    }
+
+    /// It goes by the wall clock, because the other one stands still while a machine is suspended.
+    fn note_stall(&mut self, now: Time) {
+        let is_late = self.read_at.is_some_and(|last| now - last > delta(2 * self.pause + STALL_MIN));
+        if is_late && !self.is_in_gap() {
+            self.record(Some(&Trouble::Stall), now);
+        }
+    }
+
+    fn is_in_gap(&self) -> bool {
+        self.written.as_ref().is_none_or(|reading| reading.trouble.is_some())
+    }
+
+    fn back_off(&mut self, error: Option<&RequestError>, took: Duration) {
+        self.pause = if matches!(error, Some(RequestError::TooLong { .. })) {
+            (took * PAUSE_FACTOR).clamp(PAUSE_AFTER_ERRORS, PAUSE_MAX)
+        } else {
+            self.pause.max((2 * self.pause).min(PAUSE_AFTER_ERRORS))
+        };
+    }
+
+    async fn take(&mut self, state: State, now: Time) -> Result<(), Trouble> {
+        let api = Arc::clone(&self.api);
+        let nflog = Arc::clone(&self.nflog);
+        let routing = self.routing(&state, now);
+        // An alert may have begun a whole pause before it is seen, and Alertmanager's log is read as late.
+        let lag = delta(2 * self.pause);
+        let follows_gap = self.is_in_gap() || self.read_at.is_some_and(|last| now - last > lag);
+        let round =
+            Round { api: &api, nflog: &nflog, routing: &routing, now, lag, follows_gap, watches_max: self.watches_max };
+
+        // One slow answer must not blind the shadow for minutes.
+        self.pause = (state.took.min(self.took) * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX);
+        self.took = state.took;
+
+        self.notes.tracker.lock().note_listed(&state, &round);
+        let copied = self.copier.copy(&state, &api, now).await;
+        self.count(state.counters, now);
+
+        let mut tracker = self.notes.tracker.lock();
+        tracker.note_vanished(&round);
+        let unseen = state.log.map(|log| tracker.note_log(log, &round));
+        tracker.forget(&round);
+
+        self.unwritten.extend(unseen.map_err(Trouble::NoLog)?);
+        if tracker.is_full { Err(Trouble::Storm) } else { copied }
+    }
+
+    /// The current configurations.
+    fn routing(&mut self, state: &State, now: Time) -> Arc<Routing> {
+        let ours = Arc::clone(&self.api.config.load().config);
+        if let Some(known) = &self.routing
+            && known.is_of(&ours, &state.config)
+        {
+            return Arc::clone(known);
+        }
+
+        let routing = Arc::new(blocking::run(|| Routing::new(ours, Arc::clone(&state.config), self.api.mode)));
+        if let Likeness::Different(parts) = &routing.likeness {
+            tracing::warn!(component = "shadow", "the two configurations differ in their {parts}");
+        }
+        if self.routing.replace(Arc::clone(&routing)).is_some() {
+            self.notes.tracker.lock().reroute(&routing, now);
+        }
+        routing
+    }
+
+    fn count(&mut self, counters: Option<Counters>, now: Time) {
+        let ours = std::mem::take(&mut *self.notes.sent.lock());
+        if let Some(counters) = &counters {
+            self.unwritten.extend(rough::counts(self.counters.as_ref(), counters, ours, now).map(Line::Counts));
+        }
+        self.counters = counters;
+    }
+
+    /// Tells the pages and the metrics.
+    fn show(&self, trouble: Option<&Trouble>) {
+        if trouble.is_some_and(Trouble::is_limit) {
+            self.api.metrics.limit_reached_total.with_label_values(&["shadow"]).inc();
+        }
+
+        let mut standing = self.log.standing.lock();
+        standing.trouble = trouble.map(Trouble::to_string);
+        standing.is_out_of_date = matches!(trouble, Some(Trouble::Unreachable(_)));
+    }
+
+    /// Writes the reading and all that has changed, unless there is no news.
+    fn record(&mut self, trouble: Option<&Trouble>, now: Time) {
+        let begins_gap = trouble.is_some() && !self.is_in_gap();
+        let reading = Reading {
+            at: if begins_gap { self.read_at.unwrap_or(now) } else { now },
+            is_first: self.written.is_none(),
+            trouble: trouble.map(Trouble::to_string),
+            configurations: self.routing.as_ref().map(|routing| routing.likeness.clone()).unwrap_or_default(),
+        };
+
+        let last = self.written.as_ref().filter(|last| last.trouble == reading.trouble);
+        if last.is_none() {
+            log_change(trouble);
+        }
+        let is_known =
+            last.is_some_and(|last| last.configurations == reading.configurations && now - last.at < WRITE_INTERVAL);
+
+        let mut lines = std::mem::take(&mut self.unwritten);
+        lines.extend(std::mem::take(&mut *self.notes.fallbacks.lock()).into_values().map(Line::Fallback));
+        lines.extend(self.changed_firings());
+        if is_known && lines.is_empty() {
+            return;
+        }
+
+        lines.insert(0, Line::Reading(reading.clone()));
+        self.written = Some(reading);
+        self.write(lines, now);
+    }
+
+    fn write(&mut self, mut lines: Vec<Line>, now: Time) {
+        while !lines.is_empty() {
+            if let Err(error) = blocking::run(|| self.log.write(&lines, now))
+                && self.written.take().is_some()
+            {
+                tracing::error!(component = "shadow", err = %error, "the record of firings cannot be written");
+            }
+            lines = self.changed_firings();
+        }
+    }
+
+    fn changed_firings(&self) -> Vec<Line> {
+        self.notes.tracker.lock().take_changes(FIRINGS_PER_WRITE).into_iter().map(Line::Firing).collect()
+    }
+}
+
+fn log_change(trouble: Option<&Trouble>) {
+    match trouble {
+        Some(trouble) => tracing::warn!(component = "shadow", "pages are not being compared: {trouble}"),
+        None => tracing::info!(component = "shadow", "reading Alertmanager's alerts, silences and notification log"),
+    }
+}

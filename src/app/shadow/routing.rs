@@ -1,0 +1,232 @@
+//! The configurations of both programs, as far as they decide who is paged, and when.
+
+use std::{collections::BTreeSet, path::Path, sync::Arc};
+
+use chrono::TimeDelta;
+use serde_json::{Map, Value, json};
+use xxhash_rust::xxh64::xxh64;
+
+use crate::{
+    alert::{Labels, fingerprint_of, matcher::ParseMode},
+    base::clock::{Time, delta},
+    config::{self, Config, InhibitRule, LoadOptions, Route},
+    go::yaml,
+    history::shadow::Likeness,
+};
+
+/// The keys of Alertmanager's file that are read as they are. The others have masked secrets, and vary with its release.
+const KEYS: [&str; 4] = ["route", "inhibit_rules", "time_intervals", "mute_time_intervals"];
+
+/// The receiver and the name of each integration.
+type Integrations = BTreeSet<(String, String)>;
+
+/// Names a group in both programs.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct GroupId(u64);
+
+pub struct Routing {
+    pub ours: Arc<Config>,
+    /// Ours, if Alertmanager's cannot be read.
+    pub theirs: Arc<Config>,
+    pub likeness: Likeness,
+    their_text: Arc<str>,
+    their_integrations: Integrations,
+    /// The keys of our routes below a `group_by: []`, which Alertmanager's status shows as if it were inherited.
+    ungrouped: BTreeSet<Arc<str>>,
+}
+
+impl Routing {
+    pub fn new(ours: Arc<Config>, their_text: Arc<str>, mode: ParseMode) -> Self {
+        let read = read(&their_text, mode);
+        let mut routing = Routing {
+            ungrouped: ungrouped(&ours.route),
+            theirs: Arc::clone(&ours),
+            ours,
+            likeness: Likeness::Unreadable,
+            their_text,
+            their_integrations: Integrations::new(),
+        };
+
+        if let Some((theirs, integrations)) = read {
+            routing.theirs = theirs;
+            routing.their_integrations = integrations;
+            routing.likeness = routing.compare();
+        }
+        routing
+    }
+
+    pub fn is_of(&self, ours: &Arc<Config>, their_text: &str) -> bool {
+        Arc::ptr_eq(&self.ours, ours) && *self.their_text == *their_text
+    }
+
+    pub fn group_of(&self, route: &Route, labels: &Labels) -> GroupId {
+        let is_grouped = !self.ungrouped.contains(&route.key);
+        let groups_by = |name: &str| is_grouped && (route.group_by_all || route.group_by.iter().any(|by| by == name));
+
+        let values = fingerprint_of(labels.iter().filter(|(name, _)| groups_by(name)));
+        GroupId(xxh64(route.key.as_bytes(), xxh64(route.receiver.as_bytes(), values.0)))
+    }
+
+    pub fn our_integrations(&self, receiver: &str) -> Vec<String> {
+        let all = self.ours.receiver(receiver).into_iter().flat_map(|receiver| &receiver.integrations);
+        all.map(|one| integration_name(one.kind, one.index)).collect()
+    }
+
+    pub fn they_have(&self, receiver: &str, integration: &str) -> bool {
+        self.their_integrations.contains(&(receiver.to_owned(), integration.to_owned()))
+    }
+
+    fn compare(&self) -> Likeness {
+        let Routing { ours, theirs, their_integrations, .. } = self;
+        let mut our_integrations = Integrations::new();
+        for receiver in &ours.receivers {
+            let names = receiver.integrations.iter().map(|one| integration_name(one.kind, one.index));
+            our_integrations.extend(names.map(|name| (receiver.name.to_string(), name)));
+        }
+
+        let terms = |rule: &InhibitRule| (rule.source.clone(), rule.target.clone(), rule.equal.clone());
+        let parts = [
+            ("routes", self.is_same_route(&ours.route, &theirs.route)),
+            ("integrations", our_integrations == *their_integrations),
+            ("inhibition rules", ours.inhibit_rules.iter().map(terms).eq(theirs.inhibit_rules.iter().map(terms))),
+            ("time intervals", ours.time_intervals == theirs.time_intervals),
+        ];
+
+        let different: Vec<&str> = parts.iter().filter(|(_, is_same)| !is_same).map(|(name, _)| *name).collect();
+        if different.is_empty() { Likeness::Same } else { Likeness::Different(different.join(" and ")) }
+    }
+
+    fn is_same_route(&self, ours: &Route, theirs: &Route) -> bool {
+        let timers = |route: &Route| [route.group_wait, route.group_interval, route.repeat_interval];
+        let grouping = |route: &Route| (route.group_by_all, BTreeSet::from_iter(route.group_by.clone()));
+
+        ours.receiver == theirs.receiver
+            && ours.matchers == theirs.matchers
+            && ours.continue_ == theirs.continue_
+            && timers(ours) == timers(theirs)
+            && (grouping(ours) == grouping(theirs) || self.ungrouped.contains(&ours.key))
+            && ours.mute_time_intervals == theirs.mute_time_intervals
+            && ours.active_time_intervals == theirs.active_time_intervals
+            && ours.routes.len() == theirs.routes.len()
+            && ours.routes.iter().zip(&theirs.routes).all(|(ours, theirs)| self.is_same_route(ours, theirs))
+    }
+}
+
+pub fn integration_name(kind: &str, index: impl std::fmt::Display) -> String {
+    format!("{kind}[{index}]")
+}
+
+/// The routes that an alert takes, from one that it matches.
+pub fn routes_of<'a>(route: &'a Arc<Route>, labels: &Labels) -> Vec<&'a Arc<Route>> {
+    let mut found = Vec::new();
+    for child in route.routes.iter().filter(|child| child.matchers.matches(labels)) {
+        found.extend(routes_of(child, labels));
+        if !child.continue_ {
+            break;
+        }
+    }
+
+    if found.is_empty() {
+        found.push(route);
+    }
+    found
+}
+
+/// The longest time in which a group is not flushed.
+pub fn flush_time(route: &Route) -> TimeDelta {
+    delta(route.group_wait.max(route.group_interval))
+}
+
+pub fn is_muted(config: &Config, route: &Route, at: Time) -> bool {
+    let is_now = |name: &String| config.time_intervals.get(name).is_some_and(|interval| interval.contains(at));
+    let is_active = route.active_time_intervals.is_empty() || route.active_time_intervals.iter().any(is_now);
+    !is_active || route.mute_time_intervals.iter().any(is_now)
+}
+
+fn ungrouped(route: &Route) -> BTreeSet<Arc<str>> {
+    let is_grouped = |route: &Route| route.group_by_all || !route.group_by.is_empty();
+    if !is_grouped(route) {
+        return route.routes.iter().flat_map(|child| ungrouped(child)).collect();
+    }
+
+    route.all_routes().into_iter().filter(|below| !is_grouped(below)).map(|below| Arc::clone(&below.key)).collect()
+}
+
+/// Reads the configuration in Alertmanager's status. Its receivers keep only their names.
+fn read(text: &str, mode: ParseMode) -> Option<(Arc<Config>, Integrations)> {
+    let mut file: Map<String, Value> = yaml::from_str(text).ok()?;
+
+    let mut integrations = Integrations::new();
+    let mut names = Vec::new();
+    for receiver in file.get("receivers")?.as_array()? {
+        let name = receiver.get("name")?.as_str()?;
+        names.push(json!({ "name": name }));
+
+        for (key, list) in receiver.as_object()? {
+            let Some(kind) = key.strip_suffix("_configs") else { continue };
+            let indices = 0..list.as_array().map_or(0, Vec::len);
+            integrations.extend(indices.map(|index| (name.to_owned(), integration_name(kind, index))));
+        }
+    }
+
+    file.retain(|key, _| KEYS.contains(&key.as_str()));
+    file.insert("receivers".to_owned(), Value::Array(names));
+    let options = LoadOptions { mode, ..LoadOptions::default() };
+    let loaded = config::parse(&Value::Object(file).to_string(), Path::new(""), &options).ok()?;
+    Some((loaded.config, integrations))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        base::random::{Random, width},
+        config::Loaded,
+    };
+
+    const FILE: &str = "
+route:
+  receiver: a
+  group_by: [alertname]
+  routes:
+  - {match: {code: '500'}, match_re: {job: 'a|b'}, group_by: [], group_wait: 1m, mute_time_intervals: [night]}
+receivers: [{name: a, webhook_configs: [{url: 'http://a.invalid/'}]}]
+inhibit_rules: [{source_matchers: [x=y], target_matchers: [x=z], equal: [site]}]
+time_intervals: [{name: night, time_intervals: [{years: ['2030'], times: [{start_time: '01:00', end_time: '05:00'}]}]}]
+";
+
+    fn load(text: &str) -> Loaded {
+        config::parse(text, Path::new(""), &LoadOptions::default()).unwrap()
+    }
+
+    fn likeness(status: &str) -> Likeness {
+        Routing::new(load(FILE).config, status.into(), ParseMode::default()).likeness
+    }
+
+    #[test]
+    fn the_part_in_which_the_configurations_differ_is_named() {
+        assert_eq!(likeness(&load(FILE).original), Likeness::Same);
+        assert_eq!(likeness(""), Likeness::Unreadable);
+
+        for (old, new, part) in [
+            ("1m", "2m", "routes"),
+            ("500", "501", "routes"),
+            ("[alertname]", "[job]", "routes"),
+            ("[{url", "[{url: 'http://b.invalid/'}, {url", "integrations"),
+            ("site", "zone", "inhibition rules"),
+            ("05:00", "06:00", "time intervals"),
+        ] {
+            let status = load(&FILE.replace(old, new)).original;
+            assert_eq!(likeness(&status), Likeness::Different(part.to_owned()), "{new}");
+        }
+    }
+
+    #[test]
+    fn a_status_that_is_cut_off_is_never_the_same() {
+        let random = Random::seeded(1);
+        for _ in 0..width(300) {
+            let length = random.next_u64() as usize % FILE.trim_end().len();
+            assert_ne!(likeness(&FILE[..length]), Likeness::Same, "{length}");
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! What the readings say of a period: its gaps, and whether the configurations were the same. Pure.
+
+use super::record::{Likeness, Reading};
+use crate::{base::clock::Time, history::account::report::Terms};
+
+const GAPS_MAX: usize = 10;
+
+/// A time in which the shadow's knowledge is in doubt.
+pub(super) struct Gap {
+    pub from: Time,
+    pub until: Time,
+    /// `None`: the shadow did not run.
+    pub trouble: Option<String>,
+}
+
+pub(super) struct Coverage {
+    pub since: Time,
+    pub until: Time,
+    /// Also those outside the period.
+    pub gaps: Vec<Gap>,
+    began: Time,
+    /// Some time of the period is no gap.
+    pub has_compared: bool,
+    /// The last that is known of the period.
+    configurations: Likeness,
+    /// The parts that differed last, and until when.
+    differed: Option<(String, Time)>,
+}
+
+impl Coverage {
+    pub fn new(readings: impl Iterator<Item = Reading>, since: Time, until: Time, now: Time) -> Self {
+        let mut readings = readings.peekable();
+        let mut coverage = Coverage {
+            since,
+            until,
+            gaps: Vec::new(),
+            began: readings.peek().map_or(now, |first| first.at),
+            has_compared: false,
+            configurations: Likeness::NotRead,
+            differed: None,
+        };
+
+        while let Some(reading) = readings.next() {
+            let end = readings.peek().map_or(now, |next| next.at);
+            let was_down = readings.peek().is_some_and(|next| next.is_first);
+            let is_gap = was_down || reading.trouble.is_some();
+
+            if since <= end && reading.at <= until {
+                coverage.has_compared |= !is_gap;
+                coverage.note_configurations(reading.configurations, end);
+            }
+            if is_gap {
+                let trouble = if was_down { None } else { reading.trouble };
+                coverage.add_gap(Gap { from: reading.at, until: end, trouble });
+            }
+        }
+        coverage
+    }
+
+    fn note_configurations(&mut self, likeness: Likeness, until: Time) {
+        if let Likeness::Different(parts) = &likeness {
+            self.differed = Some((parts.clone(), until));
+        }
+        if likeness != Likeness::NotRead {
+            self.configurations = likeness;
+        }
+    }
+
+    fn add_gap(&mut self, gap: Gap) {
+        match self.gaps.last_mut() {
+            Some(last) if last.until == gap.from && last.trouble == gap.trouble => last.until = gap.until,
+            _ => self.gaps.push(gap),
+        }
+    }
+
+    pub fn contains(&self, at: Time) -> bool {
+        (self.since..=self.until).contains(&at)
+    }
+
+    /// A sentence for the headline, unless they were the same.
+    pub fn configurations_text(&self, terms: &Terms) -> Option<String> {
+        match (&self.configurations, &self.differed) {
+            (Likeness::Different(parts), _) => Some(format!("The two configurations differ in their {parts}.")),
+            (_, Some((parts, until))) => {
+                Some(format!("The two configurations differed in their {parts} until {}.", terms.time(*until)))
+            }
+            (Likeness::Unreadable, None) => Some("Whether the two configurations differ is not known.".to_owned()),
+            (Likeness::Same | Likeness::NotRead, None) => None,
+        }
+    }
+
+    pub fn gap_texts(&self, terms: &Terms) -> Vec<String> {
+        let mut texts = Vec::new();
+        if self.began > self.since {
+            texts.push(format!("Firings that began before {} are not compared.", terms.time(self.began)));
+        }
+
+        let gaps: Vec<&Gap> = self.gaps.iter().filter(|gap| gap.touches(self.since, self.until)).collect();
+        let older = gaps.len().saturating_sub(GAPS_MAX);
+        if older > 0 {
+            texts.push(format!("Earlier gaps are not listed: {older}."));
+        }
+
+        for gap in gaps.iter().skip(older) {
+            let trouble = gap.trouble.as_deref().unwrap_or("the shadow did not run");
+            texts.push(format!("From {} to {}, {trouble}.", terms.time(gap.from), terms.time(gap.until)));
+        }
+        texts
+    }
+}
+
+impl Gap {
+    pub fn touches(&self, from: Time, until: Time) -> bool {
+        from <= self.until && self.from <= until
+    }
+}

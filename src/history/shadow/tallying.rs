@@ -1,0 +1,189 @@
+//! Makes a [`Comparison`] of the record's lines. It keeps no line, because a storm leaves very many. Pure.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
+
+use super::{
+    comparison::{Comparison, Difference, Tally},
+    coverage::Coverage,
+    record::{Cause, Counts, Fallback, Line, SeenFiring, Sent, Unseen},
+    verdict::{Case, Doubt, Verdict},
+};
+use crate::{
+    alert::{Fingerprint, Labels},
+    base::clock::Time,
+    history::{account::report::Terms, decision_log::Query},
+};
+
+/// The length of each list.
+const LISTED_MAX: usize = 1000;
+
+/// The worst comes first. All doubts are alike, and among them a page that only Alertmanager has sent is the worst.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    verdict: Verdict,
+    by_carillon: bool,
+    by_alertmanager: Reverse<bool>,
+}
+
+impl Rank {
+    fn new(verdict: Verdict, theirs: Option<Time>, ours: Option<Time>) -> Self {
+        let verdict = if matches!(verdict, Verdict::Uncompared(_)) { Verdict::Uncompared(Doubt::Gap) } else { verdict };
+        Rank { verdict, by_carillon: ours.is_some(), by_alertmanager: Reverse(theirs.is_some()) }
+    }
+}
+
+/// Keeps the worst and newest.
+#[derive(Default)]
+struct List {
+    kept: BTreeMap<(Rank, Reverse<Time>, usize), Difference>,
+    offered: usize,
+}
+
+impl List {
+    fn offer(&mut self, verdict: Verdict, at: Time, one: Difference) {
+        self.offered += 1;
+        self.kept.insert((Rank::new(verdict, one.alertmanager, one.carillon), Reverse(at), self.offered), one);
+        if self.kept.len() > LISTED_MAX {
+            self.kept.pop_last();
+        }
+    }
+
+    fn left_out(&self) -> usize {
+        self.offered - self.kept.len()
+    }
+}
+
+#[derive(Default)]
+struct Sums {
+    tallies: BTreeMap<String, Tally>,
+    differences: List,
+    uncompared: List,
+    fallbacks: BTreeMap<(String, String), Fallback>,
+    rough: Option<BTreeMap<String, Sent>>,
+}
+
+/// `lines` has the newest first.
+pub(super) fn compare(
+    lines: impl Iterator<Item = Line>,
+    coverage: &Coverage,
+    query: &Query,
+    terms: &Terms,
+    now: Time,
+) -> Comparison {
+    let is_wanted = |receiver: &str| query.receiver.as_ref().is_none_or(|wanted| wanted.is_match(receiver));
+    let mut sums = Sums::default();
+    let mut judged = BTreeSet::new();
+
+    for line in lines {
+        match line {
+            Line::Firing(mut firing) if coverage.contains(firing.from) => {
+                let labels = Labels::from_pairs(&firing.labels);
+                if query.matches(&labels) && judged.insert((firing.from, labels.fingerprint())) {
+                    firing.receivers.retain(|name, _| is_wanted(name));
+                    sums.add_firing(&firing, labels.fingerprint(), coverage, now);
+                }
+            }
+            Line::Unseen(one) if coverage.contains(one.at) && is_wanted(&one.receiver) => sums.add_unseen(one),
+            Line::Fallback(one) if coverage.contains(one.at) && is_wanted(&one.receiver) => sums.add_fallback(one),
+            Line::Counts(counts) if coverage.contains(counts.at) => sums.add_counts(counts),
+            _ => {}
+        }
+    }
+
+    let has_verdict = sums.tallies.values().any(|tally| tally.both + tally.different() > 0);
+    Comparison {
+        compared: coverage.has_compared || has_verdict,
+        configurations: coverage.configurations_text(terms),
+        receivers: sums.tallies.into_iter().map(|(receiver, tally)| Tally { receiver, ..tally }).collect(),
+        unlisted: sums.differences.left_out() + sums.uncompared.left_out(),
+        differences: sums.differences.kept.into_values().collect(),
+        uncompared: sums.uncompared.kept.into_values().collect(),
+        fallbacks: sums.fallbacks.into_values().collect(),
+        rough: sums.rough,
+        gaps: coverage.gap_texts(terms),
+        ..Comparison::default()
+    }
+}
+
+impl Sums {
+    /// For each receiver, the worst of its integrations counts.
+    fn add_firing(&mut self, firing: &SeenFiring, fingerprint: Fingerprint, coverage: &Coverage, now: Time) {
+        for (receiver, notices) in &firing.receivers {
+            let integrations = notices.alertmanager.keys().chain(notices.carillon.keys());
+            let worst = integrations
+                .map(|integration| Case { firing, notices, integration, gaps: &coverage.gaps, now })
+                .filter_map(|case| Some((case.verdict()?, case)))
+                .min_by_key(|(verdict, case)| Rank::new(*verdict, case.theirs(), case.ours()));
+            let Some((verdict, case)) = worst else { continue };
+            self.count(receiver, verdict, 1);
+
+            let (list, reason) = match verdict {
+                Verdict::Same => continue,
+                Verdict::Uncompared(_) if case.theirs().is_none() => continue,
+                Verdict::Uncompared(doubt) => (&mut self.uncompared, Some(doubt.text())),
+                _ => (&mut self.differences, case.cause().map(Cause::text)),
+            };
+            let one = Difference {
+                fingerprint: fingerprint.to_string(),
+                labels: firing.labels.clone(),
+                unseen: None,
+                receiver: receiver.clone(),
+                integration: case.integration.to_owned(),
+                alertmanager: case.theirs(),
+                carillon: case.ours(),
+                reason: reason.map(str::to_owned),
+            };
+            list.offer(verdict, firing.from, one);
+        }
+    }
+
+    fn add_unseen(&mut self, Unseen { at, group, receiver, integration, count }: Unseen) {
+        let verdict = Verdict::Uncompared(Doubt::Unseen);
+        self.count(&receiver, verdict, count);
+
+        let one = Difference {
+            unseen: Some(format!("{count} of the group {group}")),
+            receiver,
+            integration,
+            alertmanager: Some(at),
+            reason: Some(Doubt::Unseen.text().to_owned()),
+            ..Difference::default()
+        };
+        self.uncompared.offer(verdict, at, one);
+    }
+
+    fn add_fallback(&mut self, one: Fallback) {
+        let count = one.count;
+        let key = (one.receiver.clone(), one.integration.clone());
+        self.fallbacks.entry(key).and_modify(|newest| newest.count += count).or_insert(one);
+    }
+
+    fn add_counts(&mut self, counts: Counts) {
+        let rough = self.rough.get_or_insert_default();
+        for (kind, sent) in counts.by_kind {
+            let sum = rough.entry(kind).or_default();
+            sum.alertmanager = sum.alertmanager.saturating_add(sent.alertmanager);
+            sum.carillon = sum.carillon.saturating_add(sent.carillon);
+        }
+    }
+
+    fn count(&mut self, receiver: &str, verdict: Verdict, firings: usize) {
+        let tally = self.tallies.entry(receiver.to_owned()).or_default();
+        if verdict == Verdict::Late {
+            tally.late += firings;
+        }
+
+        let column = match verdict {
+            Verdict::Same => &mut tally.both,
+            Verdict::Missed => &mut tally.only_alertmanager,
+            Verdict::OnlyCarillon => &mut tally.only_carillon,
+            Verdict::Late | Verdict::Early => &mut tally.apart,
+            Verdict::Uncompared(Doubt::ShortFiring | Doubt::ShortPause) => &mut tally.short,
+            Verdict::Uncompared(_) => &mut tally.undecided,
+        };
+        *column += firings;
+    }
+}

@@ -1,0 +1,271 @@
+//! Judges one firing for one integration. Pure.
+//!
+//! Carillon is blamed only if a page was due by Alertmanager's own timers, or if the cause is known. Otherwise the
+//! phase of a flush has decided, as it would between two Alertmanagers.
+
+use chrono::TimeDelta;
+
+use super::{
+    coverage::Gap,
+    record::{Cause, Notices, SeenFiring, TIMER_MARGIN, Timing},
+};
+use crate::base::clock::Time;
+
+/// The worst comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Verdict {
+    Missed,
+    Late,
+    Early,
+    OnlyCarillon,
+    Uncompared(Doubt),
+    Same,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Doubt {
+    Gap,
+    Old,
+    Unseen,
+    Recent,
+    ShortFiring,
+    ShortPause,
+}
+
+impl Doubt {
+    pub fn text(self) -> &'static str {
+        match self {
+            Doubt::Gap => "it fell into a gap",
+            Doubt::Old => "it began before the shadow started",
+            Doubt::Unseen => "the shadow did not follow this firing",
+            Doubt::Recent => "the other program's flush is still to come",
+            Doubt::ShortFiring => "it ended or was muted before a flush had to come",
+            Doubt::ShortPause => "it fired again so soon that a flush need not have seen its end",
+        }
+    }
+}
+
+pub(super) struct Case<'a> {
+    pub firing: &'a SeenFiring,
+    pub notices: &'a Notices,
+    pub integration: &'a str,
+    pub gaps: &'a [Gap],
+    pub now: Time,
+}
+
+/// The numbers come from a file, and may be anything.
+fn after(at: Time, seconds: i64) -> Time {
+    TimeDelta::try_seconds(seconds).and_then(|span| at.checked_add_signed(span)).unwrap_or(Time::MAX_UTC)
+}
+
+fn with_margin(at: Time) -> Time {
+    after(at, TIMER_MARGIN.num_seconds())
+}
+
+impl Case<'_> {
+    pub fn theirs(&self) -> Option<Time> {
+        self.notices.alertmanager.get(self.integration).copied()
+    }
+
+    pub fn ours(&self) -> Option<Time> {
+        self.notices.carillon.get(self.integration).copied()
+    }
+
+    pub fn cause(&self) -> Option<Cause> {
+        self.notices.causes.get(self.integration).copied()
+    }
+
+    /// `None` if neither program has paged.
+    pub fn verdict(&self) -> Option<Verdict> {
+        let is_reminder = self.firing.is_old || (self.we_continue() && self.they_continue());
+
+        Some(match (self.theirs(), self.ours()) {
+            (None, None) => return None,
+            (None, Some(_)) if is_reminder => return None,
+            _ if self.firing.is_old => Verdict::Uncompared(Doubt::Old),
+            (Some(theirs), None) => self.carillon_behind(theirs, Verdict::Missed),
+            (None, Some(ours)) => self.alertmanager_behind(ours, Verdict::OnlyCarillon),
+            (Some(theirs), Some(ours)) if ours > self.in_time_until(theirs) => {
+                self.carillon_behind(theirs, Verdict::Late)
+            }
+            (Some(theirs), Some(ours)) if theirs > self.flush_after(ours) => {
+                self.alertmanager_behind(ours, Verdict::Early)
+            }
+            (Some(_), Some(_)) => Verdict::Same,
+        })
+    }
+
+    /// The last moment at which Carillon's page counts as the same.
+    fn in_time_until(&self, theirs: Time) -> Time {
+        let timing = self.timing();
+        let next_flush = self.flush_after(theirs);
+
+        // Carillon is held only to a time that Alertmanager has kept.
+        let mut deadlines = [timing.first_flush, timing.due].into_iter().flatten().map(with_margin);
+        let owed_at = deadlines.find(|deadline| theirs <= *deadline).unwrap_or(next_flush);
+        owed_at.min(next_flush).max(after(theirs, timing.lag_seconds))
+    }
+
+    /// `blame`, unless something excuses Carillon.
+    fn carillon_behind(&self, theirs: Time, blame: Verdict) -> Verdict {
+        let timing = self.timing();
+        let noticed = after(theirs, timing.lag_seconds);
+        if self.now <= noticed {
+            return Verdict::Uncompared(Doubt::Recent);
+        }
+        if self.cause().is_some_and(Cause::is_certain) {
+            return blame;
+        }
+
+        let due = timing.due.map(with_margin);
+        let decided = [due, self.firing.until, self.ours()].into_iter().flatten().min().unwrap_or(self.now);
+        let was_owed = due.is_some_and(|due| due < self.ours().unwrap_or(self.now));
+        let may_be_phase = self.cause().is_none_or(|cause| cause == Cause::LongerTimers);
+
+        if self.has_gap_until(decided.max(noticed)) {
+            Verdict::Uncompared(Doubt::Gap)
+        } else if self.now <= decided {
+            Verdict::Uncompared(Doubt::Recent)
+        } else if self.we_continue() && may_be_phase {
+            Verdict::Uncompared(Doubt::ShortPause)
+        } else if was_owed || self.cause().is_some() {
+            blame
+        } else {
+            Verdict::Uncompared(Doubt::ShortFiring)
+        }
+    }
+
+    /// `blame`, unless something excuses Alertmanager.
+    fn alertmanager_behind(&self, ours: Time, blame: Verdict) -> Verdict {
+        let timing = self.timing();
+        let decided = self.flush_after(ours);
+        let was_owed = timing.due.is_some() && self.has_outlasted_flush();
+
+        if self.has_gap_until(decided) {
+            Verdict::Uncompared(Doubt::Gap)
+        } else if self.now <= decided {
+            Verdict::Uncompared(Doubt::Recent)
+        } else if self.they_continue() {
+            Verdict::Uncompared(Doubt::ShortPause)
+        } else if was_owed || !timing.was_unmuted || self.cause() == Some(Cause::StillLogged) {
+            blame
+        } else {
+            Verdict::Uncompared(Doubt::ShortFiring)
+        }
+    }
+
+    /// 0.4.0 has recorded none, so its firings are allowed a whole flush.
+    fn timing(&self) -> Timing {
+        self.notices.timing.unwrap_or_else(|| Timing {
+            lag_seconds: self.notices.flush_seconds,
+            first_flush: None,
+            due: self.has_outlasted_flush().then(|| self.flush_after(self.firing.from)),
+            was_unmuted: self.firing.active_since.is_some() || self.firing.active_seconds > 0,
+        })
+    }
+
+    fn has_outlasted_flush(&self) -> bool {
+        // A shadow that starts again does not go on with the firings of its last run.
+        let stop = self.gaps.iter().find(|gap| gap.trouble.is_none() && gap.until > self.firing.from);
+        let watched_until = stop.map_or(self.now, |gap| gap.from);
+
+        let last = self.firing.active_since.map_or(0, |since| (watched_until - since).num_seconds());
+        last.max(self.firing.active_seconds) > self.notices.flush_seconds
+    }
+
+    fn flush_after(&self, at: Time) -> Time {
+        after(at, self.notices.flush_seconds)
+    }
+
+    fn has_gap_until(&self, until: Time) -> bool {
+        self.gaps.iter().any(|gap| gap.touches(self.firing.from, until.max(self.firing.from)))
+    }
+
+    fn we_continue(&self) -> bool {
+        self.notices.continued_by_carillon.contains(self.integration)
+    }
+
+    fn they_continue(&self) -> bool {
+        self.notices.continued_by_alertmanager.contains(self.integration)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Verdict::*, *};
+
+    fn at(second: i64) -> Time {
+        Time::from_timestamp(second, 0).unwrap()
+    }
+
+    /// It begins at 100, a flush takes 60 s, and now is 1000.
+    #[derive(Clone, Copy, Debug)]
+    struct Story {
+        until: i64,
+        theirs: Option<i64>,
+        ours: Option<i64>,
+        timing: Option<(Option<i64>, Option<i64>)>,
+        cause: Option<Cause>,
+        gap: Option<(i64, i64)>,
+    }
+
+    const OF_0_4_0: Story = Story { until: 900, theirs: Some(110), ours: None, timing: None, cause: None, gap: None };
+    const OPENS: Story = Story { timing: Some((Some(110), Some(114))), ..OF_0_4_0 };
+    const JOINS: Story = Story { timing: Some((None, Some(160))), ..OF_0_4_0 };
+    const BRIEF: Story = Story { until: 130, timing: Some((None, None)), ..OF_0_4_0 };
+
+    fn verdict(story: Story) -> Option<Verdict> {
+        let side = |second: Option<i64>| second.map(|second| (String::new(), at(second))).into_iter().collect();
+        let notices = Notices {
+            flush_seconds: 60,
+            alertmanager: side(story.theirs),
+            carillon: side(story.ours),
+            timing: story.timing.map(|(first_flush, due)| Timing {
+                lag_seconds: 4,
+                first_flush: first_flush.map(at),
+                due: due.map(at),
+                was_unmuted: true,
+            }),
+            causes: story.cause.map(|cause| (String::new(), cause)).into_iter().collect(),
+            ..Notices::default()
+        };
+        let firing = SeenFiring {
+            from: at(100),
+            until: Some(at(story.until)),
+            active_seconds: story.until - 100,
+            ..SeenFiring::default()
+        };
+
+        let gap = story.gap.map(|(from, until)| Gap { from: at(from), until: at(until), trouble: Some(String::new()) });
+        Case { firing: &firing, notices: &notices, integration: "", gaps: gap.as_slice(), now: at(1000) }.verdict()
+    }
+
+    #[test]
+    fn a_program_is_blamed_for_a_page_that_was_due_or_has_a_cause() {
+        for (story, wanted) in [
+            (Story { ours: Some(114), ..OPENS }, Same),
+            (Story { ours: Some(120), ..OPENS }, Late),
+            (Story { until: 130, ..OPENS }, Missed),
+            (Story { ours: Some(160), ..JOINS }, Same),
+            (Story { ours: Some(165), ..JOINS }, Late),
+            (Story { theirs: Some(300), ours: Some(110), ..JOINS }, Early),
+            (Story { theirs: None, ours: Some(110), ..JOINS }, OnlyCarillon),
+            (Story { theirs: Some(998), ..JOINS }, Uncompared(Doubt::Recent)),
+            (Story { gap: Some((500, 600)), ..JOINS }, Missed),
+            (Story { gap: Some((50, 100)), ..JOINS }, Uncompared(Doubt::Gap)),
+            (Story { gap: Some((50, 100)), ours: Some(111), ..JOINS }, Same),
+            (Story { gap: Some((50, 100)), cause: Some(Cause::Inhibition), ..JOINS }, Uncompared(Doubt::Gap)),
+            (Story { gap: Some((50, 100)), cause: Some(Cause::NoRoute), ..JOINS }, Missed),
+            (BRIEF, Uncompared(Doubt::ShortFiring)),
+            (Story { ours: Some(111), ..BRIEF }, Same),
+            (Story { theirs: None, ours: Some(110), ..BRIEF }, Uncompared(Doubt::ShortFiring)),
+            (Story { cause: Some(Cause::LongerTimers), ..BRIEF }, Missed),
+            (OF_0_4_0, Missed),
+            (Story { ours: Some(170), ..OF_0_4_0 }, Same),
+            (Story { ours: Some(171), ..OF_0_4_0 }, Late),
+            (Story { until: 160, ..OF_0_4_0 }, Uncompared(Doubt::ShortFiring)),
+        ] {
+            assert_eq!(verdict(story), Some(wanted), "{story:?}");
+        }
+    }
+}
