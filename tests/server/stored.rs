@@ -5,7 +5,8 @@
 //! In `format-4` the silence names who extended it. `format-1-88cf9f5` and those from `format-5` on also have their decision logs.
 //! In `format-6` the alerts are in the journal, and there are no notes.
 //!
-//! `shadow-1` is of another kind: the firings that a shadow recorded in `tests/ordinary`.
+//! `shadow-1` is of another kind: the firings that a shadow of 0.4.0 recorded in `tests/ordinary`. `shadow-2` has each
+//! kind of line, from a shadow whose file lacked a route and had a broken template.
 
 use std::{fs, path::Path, sync::Arc};
 
@@ -112,21 +113,46 @@ fn recorded_decisions_are_counted() {
     }
 }
 
-#[test]
-fn a_shadows_recorded_firings_are_compared() {
-    let [real, dir] = [(); 2].map(|()| crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}"));
-    copy("shadow-1", &dir.path().join("data"));
-    let watched = crate::support::Server::start(real.path(), &[]);
-    let flag = format!("--shadow.of=http://{}", watched.address);
+/// The report of a shadow on a recorded directory, while its Alertmanager is down, and the sums of its columns.
+fn shadows_report(recorded: &str, period: &str) -> (serde_json::Value, [u64; 5]) {
+    let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
+    copy(recorded, &dir.path().join("data"));
+
+    // The port is held, but nothing listens.
+    let down = tokio::net::TcpSocket::new_v4().unwrap();
+    down.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let url = format!("http://{}", down.local_addr().unwrap());
+    let source = dir.path().join("data/shadow/source");
+    if source.exists() {
+        fs::write(source, &url).unwrap();
+    }
+
+    let flag = format!("--shadow.of={url}");
     let shadow = crate::support::Server::start(dir.path(), &[&flag, "--decisions.max-age=876000h"]);
-    let report = &shadow.get("/api/v2/carillon/report?since=2026-12-29T19:00:00Z&until=2026-12-29T21:00:00Z")["shadow"];
+    let report = shadow.get(&format!("/api/v2/carillon/report?{period}"))["shadow"].clone();
+    assert!(!report["gaps"].to_string().contains("record cannot be read"), "{report}");
+
     let sum = |column: &str| -> u64 {
         report["receivers"].as_array().unwrap().iter().map(|row| row[column].as_u64().unwrap()).sum()
     };
-    assert_eq!(
-        ["both", "short", "undecided", "onlyAlertmanager", "onlyCarillon"].map(sum),
-        [51, 7, 2, 0, 0],
-        "{report}"
-    );
-    assert!(!report["gaps"].to_string().contains("record cannot be read"), "{report}");
+    let sums = ["both", "short", "undecided", "onlyAlertmanager", "onlyCarillon"].map(sum);
+    (report, sums)
+}
+
+#[test]
+fn a_shadows_recorded_firings_are_compared() {
+    let (report, sums) = shadows_report("shadow-1", "since=2026-12-29T19:00:00Z&until=2026-12-29T21:00:00Z");
+    assert_eq!(sums, [57, 1, 2, 0, 0], "{report}");
+}
+
+#[test]
+fn a_shadows_recorded_reasons_and_counts_are_reported() {
+    let (report, sums) = shadows_report("shadow-2", "since=2026-12-31T11:00:00Z&until=2026-12-31T13:00:00Z");
+    assert_eq!(sums, [1, 0, 2, 1, 0], "{report}");
+
+    assert_eq!(report["differences"][0]["reason"], "Carillon does not route it to this receiver");
+    assert_eq!(report["configurations"], "The two configurations differ in their routes.");
+    assert!(report["uncompared"][0]["unseen"].is_string(), "{report}");
+    assert_eq!(report["fallbacks"][0]["integration"], "slack[0]");
+    assert_eq!(report["rough"]["slack"]["alertmanager"], 1);
 }
