@@ -43,6 +43,7 @@ mod routing;
 mod run;
 mod scenario;
 mod senders;
+mod shadow;
 mod stories;
 mod table;
 mod twin;

@@ -3,6 +3,7 @@
 
 mod alerts;
 mod differences;
+mod listing;
 mod member;
 mod pipeline;
 mod recorded;

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use carillon::{
+    app::shadow::source::{ListedMatcher, ListedSilence},
     base::storage::{
         MemoryDisk, SmallFiles,
         timestamp::{from_time, to_time},
@@ -149,6 +150,10 @@ impl Records {
         self.log.get(&next.key()).map(|(entry, _)| entry)
     }
 
+    pub fn listed_silences(&self) -> Vec<ListedSilence> {
+        self.silences.values().map(|(silence, _)| silence.listed()).collect()
+    }
+
     pub fn has_silence(&self, id: &str) -> bool {
         self.silences.contains_key(id)
     }
@@ -171,6 +176,26 @@ impl Records {
 }
 
 impl Silence {
+    fn listed(&self) -> ListedSilence {
+        let listed = |routing::Matcher(name, operator, value)| ListedMatcher {
+            name,
+            value,
+            is_regex: operator == "=~",
+            is_equal: Some(operator != "!="),
+        };
+
+        ListedSilence {
+            id: self.id.clone(),
+            matchers: self.matchers().into_iter().map(listed).collect(),
+            starts_at: to_time(self.starts_at.as_ref()),
+            ends_at: to_time(self.ends_at.as_ref()),
+            updated_at: to_time(self.updated_at.as_ref()),
+            created_by: "somebody".to_owned(),
+            comment: "a reason".to_owned(),
+            annotations: None,
+        }
+    }
+
     fn matchers(&self) -> Vec<routing::Matcher> {
         let matcher = |matcher: &Matcher| {
             let operator = OPERATORS[matcher.operator as usize].to_owned();

@@ -1,0 +1,245 @@
+//! Plays a life on the model of Alertmanager. A shadow does not change it, so it is played first, and recorded.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use carillon::{
+    app::shadow::source::State,
+    base::{clock::Clock, storage::MemoryDisk},
+};
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::{runtime::Runtime, time::sleep};
+
+use super::life::{Incident, Kind, Life, MINUTE, TICK};
+use crate::{
+    alertmanager::{Alertmanager, Luck, Message, Post, Refusal, Setup, Timers},
+    chance::Rng,
+    process::{wall, wall_of},
+    receiver::duration,
+    routing::Config,
+    scenario::{Ms, SECOND},
+};
+
+const POST_INTERVAL: Ms = 20 * SECOND;
+
+/// One alert in one message.
+#[derive(Clone, Debug)]
+pub struct Mention {
+    pub at: Ms,
+    /// The place in [`Life::firings`].
+    pub firing: usize,
+    pub fires: bool,
+    pub group: Arc<str>,
+    pub receiver: String,
+    pub index: usize,
+}
+
+pub type Mentions = Arc<Mutex<Vec<Mention>>>;
+
+/// What a reader gets at one tick.
+pub enum Answer {
+    State(State),
+    Refused,
+    Hangs,
+}
+
+/// The virtual time of one process. Dropping it is `kill -9`.
+pub struct Host {
+    pub runtime: Runtime,
+    pub clock: Clock,
+}
+
+pub fn now(clock: &Clock) -> Ms {
+    wall_of(clock.now()).cast_unsigned()
+}
+
+impl Host {
+    pub fn new(at: Ms) -> Self {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+        let clock = runtime.block_on(async { Clock::simulated(wall(at)) });
+        Host { runtime, clock }
+    }
+
+    pub fn run_until(&self, at: Ms) {
+        self.runtime.block_on(async { sleep(duration(at.saturating_sub(now(&self.clock)))).await });
+    }
+
+    pub fn stall_until(&self, at: Ms) {
+        self.runtime.block_on(async { tokio::time::advance(duration(at.saturating_sub(now(&self.clock)))).await });
+    }
+}
+
+enum Step<'a> {
+    Return,
+    Post(Post),
+    Silence(usize),
+    EndSilence(usize),
+    Incident(&'a Incident),
+    Look,
+}
+
+/// The posts of a Prometheus, which repeats an end until the alert fires again.
+fn posts(life: &Life) -> Vec<(Ms, Step<'_>)> {
+    let mut steps = Vec::new();
+    for (note, firing) in life.firings.iter().enumerate() {
+        let post = |ends_at: Ms| {
+            let starts_at = Some(firing.span.start.cast_signed());
+            Step::Post(Post {
+                labels: Arc::clone(&firing.labels),
+                note,
+                starts_at,
+                ends_at: Some(ends_at.cast_signed()),
+            })
+        };
+        steps.extend(firing.span.clone().step_by(POST_INTERVAL as usize).map(|at| (at, post(at + 4 * POST_INTERVAL))));
+
+        let next = life.firings[note + 1..].iter().find(|next| next.labels == firing.labels);
+        let over = firing.span.end..next.map_or(life.length, |next| next.span.start);
+        steps.extend(over.step_by(POST_INTERVAL as usize).take(3).map(|at| (at, post(firing.span.end))));
+    }
+    steps
+}
+
+fn steps(life: &Life) -> Vec<(Ms, Step<'_>)> {
+    let mut steps = Vec::new();
+    for incident in &life.alertmanager {
+        steps.extend([(incident.span.start, Step::Incident(incident)), (incident.span.end, Step::Return)]);
+    }
+    for (place, silence) in life.silences.iter().enumerate() {
+        steps.push((silence.span.start.saturating_sub(SECOND), Step::Silence(place)));
+        if silence.is_ended {
+            steps.push((silence.span.end - SECOND, Step::EndSilence(place)));
+        }
+    }
+    steps.extend(posts(life));
+    steps.extend((0..=life.length).step_by(TICK as usize).map(|at| (at, Step::Look)));
+
+    steps.retain(|(at, _)| *at <= life.length);
+    steps.sort_by_key(|(at, _)| *at);
+    steps
+}
+
+struct Original<'a> {
+    life: &'a Life,
+    config: Arc<Config>,
+    text: Arc<str>,
+    disk: MemoryDisk,
+    mentions: Mentions,
+    silence_ids: BTreeMap<usize, String>,
+    started_at: Ms,
+    outage: Option<&'a Kind>,
+    answers: Vec<Answer>,
+}
+
+/// Returns the answer of each tick, and what the receivers got.
+pub fn play(life: &Life) -> (Vec<Answer>, Vec<Mention>) {
+    let mut original = Original {
+        life,
+        config: Arc::new(life.config.clone()),
+        text: life.config.text().into(),
+        disk: MemoryDisk::new(),
+        mentions: Mentions::default(),
+        silence_ids: BTreeMap::new(),
+        started_at: 0,
+        outage: None,
+        answers: Vec::new(),
+    };
+    let (mut host, mut model) = original.start(0);
+
+    for (at, step) in steps(life) {
+        match (step, original.outage) {
+            (step, None) => {
+                host.run_until(at);
+                host.runtime.block_on(original.take(step, &model));
+            }
+            (Step::Return, Some(kind)) => {
+                original.outage = None;
+                if *kind == Kind::Stall {
+                    host.stall_until(at);
+                } else {
+                    (host, model) = original.start(at);
+                }
+            }
+            (Step::Look, Some(Kind::Stall)) => original.answers.push(Answer::Hangs),
+            (Step::Look, Some(_)) => original.answers.push(Answer::Refused),
+            (_, Some(_)) => {}
+        }
+    }
+
+    let mentions = original.mentions.lock().clone();
+    (original.answers, mentions)
+}
+
+impl<'a> Original<'a> {
+    fn start(&mut self, at: Ms) -> (Host, Arc<Alertmanager>) {
+        self.started_at = at;
+        let host = Host::new(at);
+        let mut rng = Rng::new(self.life.seed, 100 + at);
+
+        let latency = rng.between(1, 300);
+        let clock = host.clock.clone();
+        let mentions = Arc::clone(&self.mentions);
+        let send = move |message: Message| -> BoxFuture<'static, Result<(), Refusal>> {
+            let clock = clock.clone();
+            let mentions = Arc::clone(&mentions);
+            Box::pin(async move {
+                sleep(duration(latency)).await;
+                mentions.lock().extend(message.alerts.iter().map(|(alert, fires)| Mention {
+                    at: now(&clock),
+                    firing: alert.note,
+                    fires: *fires,
+                    group: Arc::clone(&message.group_key),
+                    receiver: message.receiver.clone(),
+                    index: message.index,
+                }));
+                Ok(())
+            })
+        };
+
+        let setup = Setup {
+            config: Arc::clone(&self.config),
+            cluster: None,
+            timers: Timers { maintenance_interval: 2 * MINUTE, ..Timers::default() },
+            luck: Luck::Drifting(20),
+            rng,
+            clock: host.clock.clone(),
+            disk: self.disk.clone(),
+            send: Arc::new(send),
+        };
+        let model = host.runtime.block_on(async { Alertmanager::start(setup) });
+        (host, model)
+    }
+
+    async fn take(&mut self, step: Step<'a>, model: &Arc<Alertmanager>) {
+        match step {
+            Step::Return => {}
+            Step::Look => self.answers.push(Answer::State(model.listing(wall(self.started_at), &self.text))),
+            Step::Post(post) => model.post(&post),
+            Step::Silence(place) => {
+                let silence = &self.life.silences[place];
+                let until = silence.span.end + if silence.is_ended { 60 * MINUTE } else { 0 };
+                let id =
+                    model.silence(None, std::slice::from_ref(&silence.matcher), (model.now(), until.cast_signed()));
+                self.silence_ids.insert(place, id);
+            }
+            Step::EndSilence(place) => {
+                if let Some(id) = self.silence_ids.get(&place).filter(|id| model.has_silence(id)) {
+                    model.expire(id);
+                }
+            }
+            Step::Incident(Incident { kind: Kind::Reload(file), .. }) => {
+                if let Some(file) = file {
+                    self.config = Arc::clone(file);
+                    self.text = file.text().into();
+                }
+                model.reload(Arc::clone(&self.config));
+            }
+            Step::Incident(Incident { kind, .. }) => {
+                self.outage = Some(kind);
+                if *kind == Kind::Stop {
+                    Arc::clone(model).finish().await;
+                }
+            }
+        }
+    }
+}
