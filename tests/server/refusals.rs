@@ -46,11 +46,11 @@ fn each_failed_post_is_counted_from_zero_and_other_requests_are_not() {
     let mut stream = TcpStream::connect(&server.address).unwrap();
     write!(stream, "POST {ALERTS} HTTP/1.1\r\nContent-Type: application/json\r\nContent-Length: 9000000\r\n\r\n")
         .unwrap();
-    wait_for_line(&server, "status=\"413");
+    wait_for_line(&server, "413 Payload Too Large");
     assert_eq!(failed(&server, 413), Some(1.0));
 
     assert_eq!(server.metric("alertmanager_alert_posts_failed_total{code=\"other\"}"), Some(0.0));
-    wait_for_line(&server, "from=127.0.0.1 path=/prefix/api/v2/alerts status=\"404 Not Found\"");
+    wait_for_line(&server, r#""from":"127.0.0.1","path":"/prefix/api/v2/alerts","status":"404 Not Found""#);
 }
 
 #[test]
