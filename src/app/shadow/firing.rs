@@ -157,9 +157,12 @@ impl Firing {
     pub fn follow_on(&mut self, before: &Firing, is_held: bool) {
         for old in &before.watches {
             let is_short_pause = before.may_be_in_group(old.slowest, self.from);
+            // Our copy may have outlasted the alert in an Alertmanager that was down.
+            let was_just_listed = self.from - before.listed_at - before.lag <= old.slowest;
+
             for outlet in &old.outlets {
                 let new = self.watch(&old.receiver).outlet(&outlet.name);
-                new.theirs = Side::continuing(outlet.theirs.is_open && is_short_pause);
+                new.theirs = Side::continuing(outlet.theirs.is_open && was_just_listed);
                 new.ours = Side::continuing(outlet.ours.is_open && (is_short_pause || is_held));
             }
         }

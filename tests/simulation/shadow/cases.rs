@@ -102,6 +102,15 @@ fn a_reminder_is_no_page_after_both_have_restarted() {
 }
 
 #[test]
+fn a_page_after_an_end_that_fell_into_an_outage_is_no_reminder() {
+    let mut life = life(&[("Down", 5..41), ("Down", 161..201)]);
+    life.alertmanager = incident(Kind::Stop, 27..130);
+    life.config.route.routes[0].repeat_interval = 100 * SECOND;
+
+    assert_eq!(report(&life).receivers[1].counts(), [1, 0, 0, 0, 0, 1]);
+}
+
+#[test]
 fn a_stall_is_a_gap_whose_pages_are_listed() {
     let life = Life { shadow: incident(Kind::Stall, 11..150), ..life(&[("Lasting", 21..999), ("Over", 111..131)]) };
 
