@@ -31,7 +31,9 @@ mod form_body;
 mod help;
 mod html;
 mod layout;
+mod link_end;
 mod list;
+mod node_names;
 mod paths;
 mod report;
 mod request;
@@ -278,9 +280,8 @@ impl Ui {
             (Endpoint::Routes, None) => routes::page(cx, dispatcher),
             (Endpoint::Status, None) => {
                 let flags = &self.flags;
-                let config_text = &loaded.original;
                 let node =
-                    status::NodeInfo { build: *build, flags, config_text, metrics, alerts, silences, dispatcher };
+                    status::NodeInfo { build: *build, flags, loaded: &loaded, metrics, alerts, silences, dispatcher };
                 status::page(cx, decisions, node, tester.is_some()).await
             }
             (Endpoint::Help, None) => help::page(cx),
