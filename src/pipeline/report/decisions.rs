@@ -158,6 +158,9 @@ impl DecisionWriter {
         let Target { group, route, integration, .. } = &record.attempt.target;
         let place = place_of(route, integration);
         let mut state = group.lock();
+        let is_failure = decision.outcome == Outcome::Failed;
+        let signature = signature.map(|signature| if is_failure { with_starts(signature, &state) } else { signature });
+
         let mut run = mem::take(state.run(place));
         let mut entry = None;
         let mut is_witnessed = false;
@@ -477,6 +480,12 @@ fn repeatable(record: &Record<'_>, decision: &Decision, sent: &[AlertHash]) -> O
         }
         attempt::Outcome::NotDue(_) | attempt::Outcome::Wait(_) => Some(signature),
     }
+}
+
+/// An alert may fire again during a long outage. Its new firing needs an entry, though the message has the same alerts.
+fn with_starts(signature: Signature, state: &GroupState) -> Signature {
+    let starts = state.members.iter().map(|member| shown_start(&member.entry.lock()).timestamp());
+    signature.with(starts.fold(0, i64::wrapping_add).cast_unsigned())
 }
 
 /// A hash of everything that a flush's entry shows. Consecutive flushes with the same one are only counted.

@@ -156,18 +156,30 @@ impl Record<'_> {
             .map(|(receiver, integration)| Addressee { receiver: Arc::clone(receiver), integration })
             .collect();
 
-        // A receiver as a whole stays only where its integrations are not known.
-        let mut known: BTreeSet<Arc<str>> =
-            all.iter().filter(|to| to.integration.is_some()).map(|to| Arc::clone(&to.receiver)).collect();
         if self.had_this_config(firing) {
             for receiver in self.routes.iter().filter_map(|route| self.cx.config.receiver(&route.receiver)) {
-                known.insert(Arc::clone(&receiver.name));
+                all.remove(&Addressee { receiver: Arc::clone(&receiver.name), integration: None });
                 all.extend(receiver.integrations.iter().map(|one| Addressee::new(&receiver.name, one.kind, one.index)));
             }
+        } else {
+            all.retain(|to| self.needs_own_fate(firing, to, checks));
+        }
+        all
+    }
+
+    /// Which integrations a receiver had while all of it was muted is not recorded. It then stands for those that were
+    /// seen only after the end, which may be newer than the firing.
+    fn needs_own_fate(&self, firing: &Firing, to: &Addressee, checks: &[&Check]) -> bool {
+        let its_checks = || checks.iter().filter(|check| check.receiver == to.receiver);
+        let was_all_muted = its_checks().any(|check| check.integration.is_none() && !check.saw_end());
+
+        if to.integration.is_none() {
+            let is_paged = self.pages(firing).any(|sent| sent.target.receiver == to.receiver);
+            return !is_paged && (was_all_muted || its_checks().all(|check| check.integration.is_none()));
         }
 
-        all.retain(|to| to.integration.is_some() || !known.contains(&to.receiver));
-        all
+        let saw_firing = its_checks().any(|check| check.integration == to.integration && !check.saw_end());
+        !was_all_muted || saw_firing || self.pages(firing).any(|sent| to.got(sent))
     }
 
     /// `None` if no message was sent for the firing.
@@ -251,7 +263,9 @@ impl Record<'_> {
             return html!("the reason is not recorded");
         }
 
-        if let Some((wait, interval)) = self.timers(firing, end, to) {
+        let all = self.checks.of(self.past, firing);
+        let was_checked_for_others = all.iter().any(|check| check.receiver == to.receiver && !check.saw_end());
+        if !was_checked_for_others && let Some((wait, interval)) = self.timers(firing, end, to) {
             return html!(
                 "it ended before its group was checked, which takes group_wait ({}) in a new group, and up to \
                  group_interval ({}) in a running one",
