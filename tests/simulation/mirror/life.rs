@@ -72,6 +72,8 @@ pub enum Step {
     Reload,
     /// A reload that removes the inhibition rule, or puts it back.
     ReloadRule,
+    /// A reload that changes routes or receivers. Only the test of Why draws it.
+    Edit(Edition),
     /// From now on the integration answers with this status.
     Answer(usize, u16),
     /// From now on the integration takes so long.
@@ -88,6 +90,35 @@ pub enum Step {
     RestartSender(u64),
     /// This happens to one node, or to all for `None`.
     Node(Fault, Option<usize>),
+}
+
+/// How a file differs from the first one.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Edition {
+    First,
+    /// It also has a shorter `group_wait`.
+    OtherReceiver,
+    OtherGroups,
+    NullRoute,
+    NoChat,
+}
+
+impl Edition {
+    pub fn of(self, mut file: Config) -> Config {
+        let route = &mut file.route.routes[0];
+        match self {
+            Edition::First => {}
+            Edition::OtherReceiver => {
+                "other".clone_into(&mut route.receiver);
+                route.group_wait /= 2;
+                file.receivers.insert("other".to_owned(), file.receivers["team"].clone());
+            }
+            Edition::OtherGroups => route.group_by.push("severity".to_owned()),
+            Edition::NullRoute => "nobody".clone_into(&mut route.receiver),
+            Edition::NoChat => file.receivers.get_mut("team").expect("it is in each file").truncate(1),
+        }
+        file
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -209,7 +240,7 @@ impl Life {
                 let before = self.steps.iter().rfind(|step| matches!(step, Answer(other, _) if *other == index));
                 before.copied().unwrap_or(Answer(index, 200)) != step
             }
-            Reload | ReloadRule | Flush | Step::Approach | Step::Wait => {
+            Reload | ReloadRule | Step::Edit(_) | Flush | Step::Approach | Step::Wait => {
                 self.steps.iter().any(|step| matches!(step, Fire(_) | FireOld(_)))
             }
         }
@@ -309,6 +340,7 @@ impl Step {
             Step::EndSilence(alert) => format!("the silence of {} is ended", ALERTS[alert]),
             Step::Reload => "the same file is reloaded".to_owned(),
             Step::ReloadRule => "a reload removes or restores the inhibition rule".to_owned(),
+            Step::Edit(edition) => format!("a reload changes the file: {edition:?}"),
             Step::Answer(index, status) => format!("integration {index} answers {status} from now on"),
             Step::Takes(index, pace) => format!("integration {index} from now on: {pace:?}"),
             Step::Flush => "a flush is awaited".to_owned(),

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use carillon::{base::storage::MemoryDisk, cluster::sim::SimNet};
 
-use super::life::{ALERTS, Fault, GROUP_WAIT, Life, NodeState, Setting, Step};
+use super::life::{ALERTS, Edition, Fault, GROUP_WAIT, Life, NodeState, Setting, Step};
 use crate::{
     alertmanager::{Alertmanager, Differences},
     chance::Rng,
@@ -65,6 +65,7 @@ pub struct Stage<'a> {
     /// The step that goes on in the middle of the next beat.
     midway: Option<Step>,
     has_rule: bool,
+    edition: Edition,
     rng: Rng,
     pub now: Ms,
 }
@@ -142,6 +143,7 @@ impl<'a> Stage<'a> {
             chosen: 0,
             midway: None,
             has_rule: true,
+            edition: Edition::First,
             rng,
             now: 0,
         };
@@ -267,8 +269,14 @@ impl<'a> Stage<'a> {
             }
             Step::Reload | Step::ReloadRule => {
                 self.has_rule ^= step == Step::ReloadRule;
-                self.stations.iter().for_each(|station| station.write_file(&self.life.file(self.has_rule)));
+                self.stations
+                    .iter()
+                    .for_each(|station| station.write_file(&self.edition.of(self.life.file(self.has_rule))));
                 up.into_iter().for_each(|node| self.stations[node].reload());
+            }
+            Step::Edit(edition) => {
+                self.edition = edition;
+                self.take(Step::Reload);
             }
             Step::Answer(index, status) => self.around.destinations.set_status(index, status),
             Step::Takes(index, pace) => self.around.destinations.set_pace(index, pace),

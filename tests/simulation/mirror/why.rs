@@ -1,31 +1,90 @@
-//! What Why says about the lives of the mirror is what the receivers got.
+//! What Why says about the lives of the mirror is what the receivers got, and each reason is the one that the steps of
+//! the life and the model's flushes give.
 
-use carillon::alert::Labels;
+use std::{collections::BTreeMap, ops::Range};
+
+use carillon::{alert::Labels, pipeline::notify::FailureReason};
 use serde_json::Value;
 
 use super::{
-    life::{ALERTS, GROUP_INTERVAL, Life, Setting, Step},
-    play::{self, Course, TURNS},
+    life::{ALERTS, Edition, GROUP_INTERVAL, Life, Setting, Step},
+    play::{self, Course, RETRIES, TURNS, Timeline},
     stage::{BEAT, Player, Stage},
 };
-use crate::{alertmanager::Differences, child, process::wall_of, scenario::Ms, twin::destinations::Delivery};
+use crate::{
+    alertmanager::Differences,
+    chance::Rng,
+    child,
+    process::wall_of,
+    routing::{self, Config, Route},
+    scenario::{Ms, SECOND},
+    twin::destinations::Delivery,
+};
+
+/// The kind of a statement that is true, or what is wrong.
+type Finding = Result<&'static str, String>;
 
 #[test]
-fn why_gives_each_firing_its_real_time_or_a_true_reason() {
+fn why_gives_each_firing_its_real_time_or_the_true_reason() {
+    sweep(Life::calm);
+}
+
+#[test]
+fn why_stays_true_across_reloads_that_change_routes_and_receivers() {
+    sweep(edited);
+}
+
+/// In the first, an alert fires again while equal failures are only counted. In the second, an integration comes and
+/// goes while all of its group is muted.
+#[test]
+fn lives_that_once_got_a_wrong_reason_get_the_true_one() {
+    let findings = [20, 22].into_iter().flat_map(|seed| check(edited(seed)));
+    assert_eq!(findings.filter_map(Result::err).collect::<Vec<String>>(), [""; 0]);
+}
+
+fn sweep(draw: fn(u64) -> Life) {
     let seeds = crate::number("CARILLON_SEEDS").unwrap_or(crate::width(60));
-    let counts = child::on_all_processors((0..seeds).collect(), check);
-    let [times, reasons, forecasts] = [0, 1, 2].map(|kind| counts.iter().map(|one| one[kind]).sum::<usize>());
-    println!("{seeds} lives: {times} times, {reasons} reasons and {forecasts} forecasts");
-    assert!(times > 0 && reasons > 0 && forecasts > 0);
+    let lives = child::on_all_processors((0..seeds).collect(), |seed: u64| check(draw(seed)));
+
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut mistakes = Vec::new();
+    for (seed, findings) in lives.into_iter().enumerate() {
+        for finding in findings {
+            match finding {
+                Ok(kind) => *counts.entry(kind).or_default() += 1,
+                Err(mistake) => mistakes.push(format!("seed {seed}: {mistake}")),
+            }
+        }
+    }
+
+    println!("{seeds} lives: {counts:?}");
+    assert!(mistakes.is_empty(), "{}", mistakes.join("\n\n"));
+    assert!(counts.contains_key("time") && counts.contains_key("forecast") && counts.len() > 2);
+}
+
+/// The calm life of the seed, with edits from a stream of their own.
+fn edited(seed: u64) -> Life {
+    use Edition::{First, NoChat, NullRoute, OtherGroups, OtherReceiver};
+    let calm = Life::calm(seed);
+    let mut rng = Rng::new(seed, 45);
+
+    let mut life = Life { settings: calm.settings, steps: Vec::new() };
+    for step in calm.steps {
+        life = life.then([step]);
+        if rng.chance(15) {
+            // With an alert younger than `group_wait`, chance decides when an Alertmanager flushes the new group.
+            let edition = rng.pick(&[First, First, OtherReceiver, OtherReceiver, OtherGroups, NullRoute, NoChat]);
+            life = life.then([Step::Wait, Step::Edit(edition)]);
+        }
+    }
+    life
 }
 
 fn moment(text: &str) -> Ms {
     wall_of(text.parse().unwrap()).max(0).cast_unsigned()
 }
 
-/// Returns how many times, reasons and forecasts were compared.
-fn check(seed: u64) -> [usize; 3] {
-    let mut life = Life::calm(seed);
+fn check(mut life: Life) -> Vec<Finding> {
     life.settings.extend([Setting::Decisions]);
     let (timeline, models) = play::lead(&life, Differences::ALL);
     let mut stage = Stage::new(&life, Player::Carillon);
@@ -33,88 +92,218 @@ fn check(seed: u64) -> [usize; 3] {
         stage.wait(at - stage.now);
         stage.take(*step);
     }
-    // The last step has had all its effects then, so nothing else happens after the forecasts.
-    stage.wait(if matches!(timeline.steps.last(), Some((_, Step::Expire(_) | Step::Answer(..)))) {
-        play::RETRIES
-    } else {
-        BEAT
-    });
-    let paths: [String; ALERTS.len()] = std::array::from_fn(|alert| {
-        let labels = stage.around.life.problems[alert].labels(0);
-        format!("/why/{}", labels.iter().collect::<Labels>().fingerprint())
-    });
-    let (asked_at, pages) = (stage.now, stage.pages(paths.clone()));
-    stage.wait(3 * GROUP_INTERVAL);
-    let deliveries = stage.around.destinations.deliveries.lock().clone();
-    let (end, answers) = (stage.now, stage.pages(paths.map(|path| path + "?format=json")));
 
-    let mut counts = [0; 3];
-    for (alert, (page, answer)) in pages.iter().zip(answers).enumerate() {
-        let got: Vec<&Delivery> =
-            deliveries.iter().filter(|one| one.alerts.iter().any(|said| said.alert.0 == alert && said.fires)).collect();
-        let answer: Value = serde_json::from_str(&answer).unwrap_or_default();
-        let about = format!("seed {seed}, {}: {answer:#}\n{:?}\n{got:?}", ALERTS[alert], timeline.steps);
-        let fates = answer["firings"].as_array().cloned().unwrap_or_default();
+    // The last step has had all its effects then, so nothing else happens after the forecasts.
+    let is_slow = matches!(timeline.steps.last(), Some((_, Step::Expire(_) | Step::Answer(..))));
+    stage.wait(if is_slow { RETRIES } else { BEAT });
+
+    let labels: [routing::Labels; ALERTS.len()] =
+        std::array::from_fn(|alert| stage.around.life.problems[alert].labels(0));
+    let paths = labels.each_ref().map(|labels| format!("/why/{}", labels.iter().collect::<Labels>().fingerprint()));
+    let pages = stage.pages(paths.clone());
+    stage.wait(3 * GROUP_INTERVAL);
+
+    let end = stage.now;
+    let deliveries = stage.around.destinations.deliveries.lock().clone();
+    let answers = stage.pages(paths.map(|path| path + "?format=json"));
+
+    let mut findings = Vec::new();
+    for (alert, labels) in labels.iter().enumerate() {
+        let truth =
+            Truth { life: &life, timeline: &timeline, model: &models[0], deliveries: &deliveries, alert, labels, end };
+        let answer: Value = serde_json::from_str(&answers[alert]).unwrap_or_default();
+        let fates = answer["firings"].as_array().map(Vec::as_slice).unwrap_or_default();
+
+        let all = truth.judge_fates(fates).into_iter().chain(truth.judge_forecast(&pages[alert]));
+        findings.extend(all.map(|finding| finding.map_err(|mistake| truth.story(&mistake))));
+    }
+    findings
+}
+
+/// A receiver, and the index of its integration unless all are meant.
+#[derive(Clone, Copy)]
+struct To<'a>(&'a str, Option<usize>);
+
+impl<'a> To<'a> {
+    fn of(fate: &'a Value) -> Self {
+        To(fate["receiver"].as_str().unwrap(), (0..2).find(|index| fate["integration"] == format!("webhook[{index}]")))
+    }
+
+    fn covers(self, receiver: &str, index: usize) -> bool {
+        self.0 == receiver && self.1.is_none_or(|own| own == index)
+    }
+
+    fn got(self, delivery: &Delivery) -> bool {
+        self.covers(delivery.url.split('/').nth(1).unwrap(), delivery.integration())
+    }
+}
+
+/// What has really happened to one alert.
+struct Truth<'a> {
+    life: &'a Life,
+    timeline: &'a Timeline,
+    model: &'a Course,
+    deliveries: &'a [Delivery],
+    alert: usize,
+    labels: &'a routing::Labels,
+    end: Ms,
+}
+
+impl Truth<'_> {
+    fn story(&self, mistake: &str) -> String {
+        let pages: Vec<_> = self.pages().map(|page| (page.sent, &page.url)).collect();
+        let flushes = self.flushes(&(0..self.end));
+        let Truth { life, timeline, alert, .. } = self;
+        format!(
+            "{}: {mistake}\n{:?} {:?}\npages {pages:?}, flushes {flushes:?}",
+            ALERTS[*alert], life.settings, timeline.steps
+        )
+    }
+
+    /// Whether the message has the alert as firing; `None` if it lacks the alert.
+    fn fires_in(&self, delivery: &Delivery) -> Option<bool> {
+        delivery.alerts.iter().find(|said| said.alert.0 == self.alert).map(|said| said.fires)
+    }
+
+    fn pages(&self) -> impl Iterator<Item = &Delivery> {
+        self.deliveries.iter().filter(|delivery| self.fires_in(delivery) == Some(true))
+    }
+
+    /// The beats in which the model has flushed the alert as firing.
+    fn flushes(&self, span: &Range<Ms>) -> Vec<Ms> {
+        let views = self.model.views.iter().map(|(over, views)| (over - BEAT, views[self.alert]));
+        let flushed = views.filter(|(at, view)| span.contains(at) && view.is_flushed && view.fires == Some(true));
+        flushed.map(|(at, _)| at).collect()
+    }
+
+    /// What `pick` finds in the latest step up to this moment.
+    fn latest<T>(&self, at: Ms, pick: impl Fn(Step) -> Option<T>) -> Option<T> {
+        self.timeline.steps.iter().rev().filter(|(taken, _)| *taken <= at).find_map(|(_, step)| pick(*step))
+    }
+
+    /// The moments at which something may have changed.
+    fn moments(&self, span: Range<Ms>) -> impl Iterator<Item = Ms> {
+        let first = span.start;
+        self.timeline.steps.iter().map(|(at, _)| *at).filter(move |at| span.contains(at)).chain([first])
+    }
+
+    fn file(&self, at: Ms) -> Config {
+        let edition = self.latest(at, |step| if let Step::Edit(edition) = step { Some(edition) } else { None });
+        edition.unwrap_or(Edition::First).of(self.life.file(true))
+    }
+
+    fn route(&self, at: Ms) -> Route {
+        self.file(at).routes_of(self.labels)[0].route.clone()
+    }
+
+    fn is_routed(&self, To(receiver, index): To<'_>, at: Ms) -> bool {
+        self.route(at).receiver == receiver && index.is_none_or(|index| index < self.file(at).receivers[receiver].len())
+    }
+
+    fn is_silenced(&self, at: Ms) -> bool {
+        let steps = [Step::Silence(self.alert), Step::EndSilence(self.alert)];
+        self.latest(at, |step| steps.contains(&step).then_some(step)) == Some(steps[0])
+    }
+
+    fn is_inhibited(&self, flush: Ms) -> bool {
+        let toggles = self.timeline.steps.iter().filter(|(at, step)| *at <= flush && *step == Step::ReloadRule);
+        let [_, _, inhibitor, ..] = self.model.views[&(flush + BEAT)];
+        ALERTS[self.alert] == "A" && inhibitor.fires == Some(true) && toggles.count().is_multiple_of(2)
+    }
+
+    /// The errors with which the integration answered in this time.
+    fn errors(&self, to: To<'_>, span: Range<Ms>) -> Vec<&'static str> {
+        let status = |step: Step| match step {
+            Step::Answer(index, status) if Some(index) == to.1 => Some(status),
+            _ => None,
+        };
+        let statuses = self.moments(span).filter_map(|at| self.latest(at, status));
+        statuses.filter(|status| *status != 200).map(|status| FailureReason::from_status(status).as_str()).collect()
+    }
+
+    fn judge_fates(&self, fates: &[Value]) -> Vec<Finding> {
         let start = |fate: &Value| moment(fate["startsAt"].as_str().unwrap());
-        for index in ['0', '1'] {
-            let fates: Vec<&Value> =
-                fates.iter().filter(|fate| fate["integration"] == format!("webhook[{index}]")).collect();
-            let sent: Vec<Ms> = got.iter().filter(|one| one.url.ends_with(index)).map(|one| one.sent).collect();
-            assert!(
-                sent.first().is_none_or(|at| fates.first().is_some_and(|first| start(first) <= at + BEAT)),
-                "a firing is missing; {about}"
-            );
-            for (place, fate) in fates.iter().enumerate() {
-                let span = start(fate)..fates.get(place + 1).map_or(end, |next| start(next));
-                let real = sent.iter().find(|at| span.contains(at));
-                if let Some(said) = fate["notifiedAt"].as_str().map(moment) {
-                    assert!(
-                        said >= end || real.is_some_and(|real| real.abs_diff(said) < BEAT),
-                        "{fate} is the wrong time; {about}"
-                    );
-                    counts[0] += 1;
-                } else {
-                    let had_it = sent.first().is_some_and(|at| *at < span.start);
-                    assert!(
-                        real.is_none()
-                            && is_true(fate["reason"].as_str().unwrap(), &life, &models[0], alert, span, had_it),
-                        "{fate} is the wrong reason; {about}"
-                    );
-                    counts[1] += 1;
+        let span =
+            |fate: &Value| start(fate)..fates.iter().map(start).find(|next| *next > start(fate)).unwrap_or(self.end);
+        let mut findings: Vec<Finding> = fates.iter().map(|fate| self.judge_fate(fate, span(fate))).collect();
+
+        for page in self.pages() {
+            if !fates.iter().any(|fate| To::of(fate).got(page) && span(fate).contains(&page.sent)) {
+                findings.push(Err(format!("the page at {} is missing", page.sent)));
+            }
+        }
+
+        // Silence is no answer either: a firing that was flushed and is over has a fate for each integration.
+        let is_over =
+            |flush: &Ms| self.model.views.range(flush + BEAT..).any(|(_, all)| all[self.alert].fires != Some(true));
+        for flush in self.flushes(&(0..self.end)).into_iter().filter(is_over) {
+            let receiver = self.route(flush).receiver;
+            for index in 0..self.file(flush).receivers[&receiver].len() {
+                if !fates.iter().any(|fate| To::of(fate).covers(&receiver, index) && span(fate).contains(&flush)) {
+                    findings.push(Err(format!("the flush at {flush} has no fate for {receiver} {index}")));
                 }
             }
         }
-        let forecast = page.split_once("If nothing else changes").and_then(|(_, rest)| rest.split("</p>").next());
-        let forecast =
-            forecast.filter(|text| !text.contains("currently fails")).and_then(|text| text.split('"').nth(1));
-        if let Some(said) = forecast.map(moment).filter(|said| said + TURNS < end) {
-            assert!(
-                got.iter().any(|one| (said - BEAT..said + TURNS).contains(&one.sent)),
-                "at {asked_at}, the forecast was {said}; {about}"
-            );
-            counts[2] += 1;
+        findings
+    }
+
+    /// `span` lasts until the next firing that Why knows.
+    fn judge_fate(&self, fate: &Value, span: Range<Ms>) -> Finding {
+        let to = To::of(fate);
+        let real = self.pages().find(|page| to.got(page) && span.contains(&page.sent));
+        if let Some(said) = fate["notifiedAt"].as_str().map(moment) {
+            let is_right = said >= self.end || real.is_some_and(|real| real.sent.abs_diff(said) < BEAT);
+            return if is_right { Ok("time") } else { Err(format!("{fate} is the wrong time")) };
+        }
+
+        let firing = span.start..fate["endsAt"].as_str().map_or(span.end, moment);
+        match self.judge_reason(fate["reason"].as_str().unwrap(), to, &firing) {
+            Some((kind, true)) if real.is_none() => Ok(kind),
+            _ => Err(format!("{fate} is the wrong reason for {firing:?}")),
         }
     }
-    counts
-}
 
-/// Whether the model's flushes during the firing bear the reason out.
-fn is_true(reason: &str, life: &Life, model: &Course, alert: usize, span: std::ops::Range<Ms>, had_it: bool) -> bool {
-    let views = model.views.range(span.start + BEAT..span.end.max(span.start + BEAT)).map(|(_, views)| views[alert]);
-    let mut flushes = views
-        .skip_while(|view| view.fires != Some(true))
-        .take_while(|view| view.fires == Some(true))
-        .filter(|view| view.is_flushed);
-    let says = |words: &[&str]| words.iter().any(|word| reason.contains(word));
-    if says(&["silenced by", "inhibited by"]) {
-        flushes.any(|view| view.is_muted)
-    } else if says(&["muted by"]) {
-        life.has(Setting::QuietHours)
-    } else if says(&["delivery failed", "back-off"]) {
-        life.steps.iter().any(|step| matches!(step, Step::Answer(..)))
-    } else if says(&["checked"]) {
-        flushes.next().is_none()
-    } else {
-        says(&["still had it"]) && had_it
+    /// The kind of the reason, and whether it is true. No record is lost in these lives, so "not recorded" is no kind.
+    fn judge_reason(&self, reason: &str, to: To<'_>, firing: &Range<Ms>) -> Option<(&'static str, bool)> {
+        let mut flushes = self.flushes(firing);
+        flushes.retain(|at| self.is_routed(to, *at));
+        let at_a_flush = |holds: &dyn Fn(Ms) -> bool| flushes.iter().any(|at| holds(*at));
+
+        let errors = self.errors(to, firing.start..firing.end + BEAT);
+        let was_routed = self.moments(firing.clone()).any(|at| self.is_routed(to, at));
+        let was_retried = was_routed && !self.errors(to, firing.start.saturating_sub(RETRIES)..firing.end).is_empty();
+
+        let timers = format!("group_wait ({} s) in a new group", self.route(firing.end).group_wait / SECOND);
+        let only_timers = self.flushes(firing).is_empty() && self.is_routed(to, firing.end) && reason.contains(&timers);
+        let is_routed_later = self.moments(firing.end..self.end).any(|at| self.is_routed(to, at));
+
+        let earlier = self.deliveries.iter().rev().filter(|one| to.got(one) && one.sent < firing.start);
+        let still_had_it = earlier.filter_map(|one| self.fires_in(one)).take(1).eq([true]);
+
+        let kinds = [
+            ("silenced by", at_a_flush(&|at| self.is_silenced(at))),
+            ("inhibited by", at_a_flush(&|at| self.is_inhibited(at))),
+            ("muted by", at_a_flush(&|at| self.route(at).is_muted(at.cast_signed()))),
+            ("delivery failed", was_routed && errors.iter().any(|error| reason.ends_with(*error))),
+            ("before the receiver accepted", was_retried),
+            ("back-off", was_retried),
+            ("left to another node", was_retried && self.life.nodes() > 1),
+            ("had not got through", was_retried),
+            ("before its group was checked", only_timers),
+            ("first check on record", flushes.is_empty() && is_routed_later),
+            ("still had it", still_had_it && !flushes.is_empty()),
+        ];
+        kinds.into_iter().find(|(words, _)| reason.contains(*words))
+    }
+
+    fn judge_forecast(&self, page: &str) -> Option<Finding> {
+        let forecast = page.split_once("If nothing else changes")?.1.split("</p>").next()?;
+        let said = moment(forecast.split('"').nth(1)?);
+        if forecast.contains("currently fails") || said + TURNS >= self.end {
+            return None;
+        }
+
+        let came_true = self.pages().any(|page| (said - BEAT..said + TURNS).contains(&page.sent));
+        Some(if came_true { Ok("forecast") } else { Err(format!("the forecast was {said}")) })
     }
 }
