@@ -14,7 +14,7 @@ pub const EVIL: &str = "\"><script>alert(document.domain)</script><img src=x one
 
 pub const ENTER: &str = "\u{e007}";
 pub const DOWN: &str = "\u{e015}";
-const BACKSPACE: &str = "\u{e003}";
+pub const BACKSPACE: &str = "\u{e003}";
 
 /// A user with a browser window.
 pub struct User<'w> {
@@ -526,7 +526,7 @@ impl User<'_> {
     pub fn sees_one_missing(&self) {
         let w = self.window;
         self.go("/cluster");
-        w.see_text("h1", "2 of 3 nodes are alive, and go on notifying.");
+        w.see_text("h1", "2 of 3 nodes are alive.");
         w.see_text(".node.bad", "unreachable");
         // Two rows with a report, and one without.
         assert_eq!(self.number(".matrix tbody tr"), 3);
