@@ -2,6 +2,7 @@
 
 use super::note::Note;
 use crate::{
+    base::spelling::distance,
     config::{
         ConfigError,
         places::{Place, line_of},
@@ -76,26 +77,6 @@ fn of_keys(name: &str, keys: &[&str]) -> String {
         _ => String::new(),
     };
     format!("{guess}allowed: {}", keys.join(", "))
-}
-
-/// The Levenshtein distance.
-fn distance(a: &str, b: &str) -> usize {
-    let b: Vec<char> = b.chars().collect();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-
-    for (i, x) in a.chars().enumerate() {
-        let mut diagonal = i;
-        let mut left = i + 1;
-        let mut next = vec![left];
-        for (y, above) in b.iter().zip(row.iter().skip(1)) {
-            left = (diagonal + usize::from(x != *y)).min(above + 1).min(left + 1);
-            diagonal = *above;
-            next.push(left);
-        }
-        row = next;
-    }
-
-    row.last().copied().unwrap_or_default()
 }
 
 /// The names that the file defines in these lists. If there are none, the text names the first list.

@@ -5,7 +5,7 @@ use askama::Template;
 use super::{doubt, overview::scope};
 use crate::{
     alert::matcher::{MatchOp, MatcherError},
-    base::clock::Time,
+    base::{clock::Time, spelling::distance},
     web::{
         api::ClusterStatus,
         ui::{
@@ -235,29 +235,6 @@ fn nearest<'s>(alerts: &[&'s ShownAlert], name: &str, value: &str) -> Option<&'s
 
     let (edits, near) = values.into_iter().map(|candidate| (distance(candidate, value), candidate)).min()?;
     (edits > 0 && edits <= 1 + value.chars().count() / 3).then_some(near)
-}
-
-/// Edit distance; a transposition counts as one edit.
-fn distance(a: &str, b: &str) -> usize {
-    let a: Vec<char> = a.chars().take(64).collect();
-    let b: Vec<char> = b.chars().take(64).collect();
-    let mut before: Vec<usize> = Vec::new();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-
-    for (i, from) in a.iter().enumerate() {
-        let mut next = vec![i + 1];
-        for (j, to) in b.iter().enumerate() {
-            let at = |row: &[usize], j: usize| row.get(j).copied().unwrap_or(usize::MAX / 2);
-            let mut least = (at(&row, j) + usize::from(from != to)).min(at(&row, j + 1) + 1).min(at(&next, j) + 1);
-            let is_transposed = i > 0 && j > 0 && a.get(i - 1) == Some(to) && b.get(j - 1) == Some(from);
-            if is_transposed {
-                least = least.min(at(&before, j - 1) + 1);
-            }
-            next.push(least);
-        }
-        before = std::mem::replace(&mut row, next);
-    }
-    row.last().copied().unwrap_or(0)
 }
 
 #[cfg(test)]
