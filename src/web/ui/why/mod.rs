@@ -390,7 +390,8 @@ impl Explanation<'_> {
                 actions.push(editor);
             }
             (Some(silence), _) => {
-                actions.extend([post("Hand back", "silences/expire", "id", silence.id.as_str()), editor]);
+                let expire = format!("silences/expire?rows={}", self.fingerprint);
+                actions.extend([post("Hand back", &expire, "id", silence.id.as_str()), editor]);
             }
             (None, Some(silence)) => {
                 let id = silence.id.as_str();

@@ -144,7 +144,7 @@ fn line(cx: &Context<'_>, alert: Fingerprint, same: &[&Event<'_>], fates: &[Fate
         }
         What::Muted(mute) => {
             let (icon, by) = muted_by(cx, &mute.by, mute.from);
-            let receivers = same.iter().rev().filter_map(|event| receiver_of(event)).map(|name| bdi(name));
+            let receivers = same.iter().rev().filter_map(|event| receiver_of(event)).map(bdi);
             last = Some(mute.last);
             (Icon(icon, "suppressed"), html!("Not sent to {}{}", listing(receivers), by))
         }
