@@ -2,8 +2,8 @@
 //!
 //! It is an ordinary [`Node`] without a cluster, on a [`Machine`] whose integrations cannot send (`notifier`). The
 //! `reader` asks a [`Source`], which outside the simulation is `remote` with its `cluster_port`. `copy` feeds the node
-//! with the alerts and silences. The `tracker` notes who has notified each `firing`, when that was due by the `routing`,
-//! and the `cause` if Carillon has not. Without a notification log, `rough` counts notifications.
+//! with the alerts and silences. The `tracker` notes who has notified each `firing`, when that was due by the
+//! `routing`, and the `cause` if Carillon has not. Without a notification log, `rough` counts notifications.
 
 mod cause;
 mod cluster_port;

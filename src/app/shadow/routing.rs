@@ -14,7 +14,8 @@ use crate::{
     history::shadow::Likeness,
 };
 
-/// The keys of Alertmanager's file that are read as they are. The others have masked secrets, and vary with its release.
+/// The keys of Alertmanager's file that are read as they are. The others have masked secrets, and vary with its
+/// release.
 const KEYS: [&str; 4] = ["route", "inhibit_rules", "time_intervals", "mute_time_intervals"];
 
 /// The receiver and the name of each integration.

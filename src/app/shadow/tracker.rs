@@ -196,7 +196,8 @@ impl Tracker {
         }
     }
 
-    /// Notes what Alertmanager has notified since the last reading. Returns the lines for firings that are not followed.
+    /// Notes what Alertmanager has notified since the last reading. Returns the lines for firings that are not
+    /// followed.
     pub fn note_log(&mut self, log: Log, round: &Round<'_>) -> Vec<Line> {
         let before = self.log.take();
         let mut unseen = Vec::new();

@@ -1,5 +1,5 @@
-//! What keeps the doctor from saying that all is well, although it is no fault of the cluster. Scripts wait for the exit
-//! code between restarts, and a receiver's outage must not stop them, so none of this changes it.
+//! What keeps the doctor from saying that all is well, although it is no fault of the cluster. Scripts wait for the
+//! exit code between restarts, and a receiver's outage must not stop them, so none of this changes it.
 
 use super::{
     answers::{ALERTMANAGER, Asked},

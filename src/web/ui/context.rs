@@ -8,6 +8,7 @@ use http::StatusCode;
 use super::{
     html::{self, number},
     layout::{Done, Health, Layout, Tab, failing_badge, reached},
+    node_names::node_text,
     request::PageRequest,
     response::{assets_version, render},
     snapshot::Snapshot,
@@ -150,7 +151,7 @@ impl<'a> Context<'a> {
             token: request.token.clone(),
             hosts: request.hosts.clone(),
             adds_slash: request.is_start_page,
-            node: cluster.name,
+            node: cluster.name.as_deref().map(|name| node_text(&cluster, name)),
             made: request.time.clock(request.time.now),
             zone: request.time.zone_text(),
             zone_name: request.time.zone.name(),

@@ -2,6 +2,7 @@
 
 use super::{
     html::{Html, count},
+    node_names::node_text,
     snapshot::failing::FailingReceiver,
     times::Moment,
 };
@@ -99,7 +100,11 @@ impl Health {
         }
 
         let total = cluster.members.len() + cluster.absent.len();
-        let down = cluster.members.iter().filter(|member| member.state == "down").map(|member| member.name.clone());
+        let down = cluster
+            .members
+            .iter()
+            .filter(|member| member.state == "down")
+            .map(|member| node_text(cluster, &member.name));
         let name =
             |peer: &Absent| peer.left.as_ref().map_or_else(|| peer.address.to_string(), |(name, _)| name.clone());
         let gone: Vec<String> = down.chain(cluster.absent.iter().map(name)).collect();

@@ -32,7 +32,7 @@ use super::{
     },
     response::{plain, render},
     severities::Severity,
-    shared::{filter_field::FilterField, filter::Filter, held, receivers::Receivers},
+    shared::{filter::Filter, filter_field::FilterField, held, receivers::Receivers},
     snapshot::AlertState,
 };
 use crate::{alert::Fingerprint, base::clock::Time, pipeline::dispatch::Dispatcher, web::api::Answer};

@@ -13,6 +13,7 @@ use crate::{
         context::Context,
         html::{Html, Shown, bdi, count, cut, html, listing},
         layout::Done,
+        node_names::node_name,
         request::PageRequest,
         shared::{acknowledgements::AT_ONCE_MAX, forecast::Forecast, naming::alert_summary},
         snapshot::{AlertState, ShownAlert},
@@ -251,6 +252,6 @@ fn subject(cx: &Context<'_>, alerts: &[&ShownAlert]) -> Html {
 /// Names the nodes that are down and so have not received the change.
 fn unreachable_nodes(cx: &Context<'_>) -> Html {
     let down = cx.cluster().members.into_iter().filter(|member| member.state == "down");
-    let names = listing(down.map(|member| bdi(&member.name)));
+    let names = listing(down.map(|member| node_name(&cx.cluster(), &member.name)));
     if names.is_empty() { names } else { html!(" Not known yet on {}: unreachable.", names) }
 }

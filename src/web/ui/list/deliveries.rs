@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use super::{grouping::Member, list_query::View, writer::RowWriter};
 use crate::web::ui::{
     html::{Html, Icon, Shown, count, cut, html, number, push_html},
+    node_names::node_name,
     snapshot::{Delivery, DeliveryState, Group, ShownAlert},
     times::LocalTime,
 };
@@ -102,7 +103,7 @@ fn push(out: &mut Html, writer: &RowWriter<'_>, delivery: &Delivery, part: Optio
         View::Flat => html!("<span class=\"state\">{}</span>", state),
         View::Groups | View::Custom if class == " ok" => html!("<span>{}</span>{}", state, when(time, delivery)),
         View::Groups | View::Custom => html!("{}{}", state, when(time, delivery)),
-        View::Routes => html!("{}{}{}", state, when(time, delivery), details(time, delivery)),
+        View::Routes => html!("{}{}{}", state, when(time, delivery), details(writer, delivery)),
     };
 
     let part = part.map(|alerts| format!(" ({})", number(alerts))).unwrap_or_default();
@@ -128,10 +129,11 @@ fn when(time: &LocalTime, delivery: &Delivery) -> Html {
     }
 }
 
-fn details(time: &LocalTime, delivery: &Delivery) -> Html {
+fn details(writer: &RowWriter<'_>, delivery: &Delivery) -> Html {
+    let time = &writer.request.time;
     match &delivery.kind {
         DeliveryState::Notified { by, .. } => {
-            let by = by.as_ref().map(|node| html!(" by {}", Shown(node))).unwrap_or_default();
+            let by = by.as_ref().map(|node| html!(" by {}", node_name(&writer.cx.cluster(), node))).unwrap_or_default();
             html!("{} <span class=\"dim\">· next check {}</span>", by, time.clock(delivery.next_flush))
         }
         DeliveryState::Failing { error, tries, next, .. } => {

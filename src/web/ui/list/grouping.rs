@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 
 use super::list_query::{ListQuery, Sort, SortKey, View, page_of};
 use crate::{
-    alert::{Fingerprint, FingerprintMap, Labels, severity::Level, fingerprint_of},
+    alert::{Fingerprint, FingerprintMap, Labels, fingerprint_of, severity::Level},
     web::ui::{
         shared::filter::Filter,
         snapshot::{AlertState, Group, ShownAlert, Snapshot},

@@ -10,8 +10,9 @@ use prometheus::core::Collector as _;
 use self::receivers::Row;
 use super::{
     context::Context,
-    html::{self, Html, Shown, bdi, html, join, number, push_html, tag},
+    html::{self, Html, Shown, html, join, number, push_html, tag},
     layout::{Layout, Tab},
+    node_names::node_name,
     response::render,
     shared::search::gaps,
     times::{LocalTime, Moment},
@@ -161,7 +162,7 @@ fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)>
     let build = node.build;
 
     let held = node.dispatcher.held_ends(snapshot.now).map(|held| {
-        let peers = join(held.peers.iter().map(|peer| bdi(peer)), ", ");
+        let peers = join(held.peers.iter().map(|peer| node_name(&cx.cluster(), peer)), ", ");
         ("ends", Html::render(&HeldEnds { until: time.clock(held.until), peers }))
     });
 

@@ -256,7 +256,10 @@ impl<'a> Forecast<'a> {
 /// The words before and after the time.
 fn wording(cx: &Context<'_>, next: Option<Notification>, receiver_fails: bool) -> (&'static str, &'static str) {
     let Some(next) = next else {
-        return (cx.or_shadow("is not notified", "would not be notified"), " while its route is muted or silences last");
+        return (
+            cx.or_shadow("is not notified", "would not be notified"),
+            " while its route is muted or silences last",
+        );
     };
     let after = if next.follows_mute { " when its route is no longer muted" } else { "" };
     match next.is_repeat {
