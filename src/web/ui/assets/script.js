@@ -74,11 +74,15 @@ function suggests(field, list, source, choose, error, recent = () => []) {
     else field.setAttribute('aria-activedescendant', list.id + index);
   }
   function offer(items) {
+    // An equal answer must not replace the item under the pointer.
+    if (JSON.stringify(items) === JSON.stringify(offered)) return mark(-1);
     offered = items;
     list.replaceChildren(...items.map((item, index) => {
-      const onpointerdown = ev => { ev.preventDefault(); accept(item); };
+      // The press only keeps the focus in the field. If it chose, the end of a tap could hit the next page.
+      const onmousedown = ev => ev.preventDefault();
+      const onclick = () => accept(item);
       const texts = [make('span', {}, item.shown), make('span', { className: 'dim' }, item.note)];
-      return make('li', { id: list.id + index, role: 'option', className: 'm', onpointerdown }, ...texts);
+      return make('li', { id: list.id + index, role: 'option', className: 'm', onmousedown, onclick }, ...texts);
     }));
     list.hidden = !items.length;
     field.setAttribute('aria-expanded', String(!list.hidden));
