@@ -16,7 +16,7 @@ const PARTS: [(&str, &str); 6] = [
     (
         "base",
         "durations clock tasks pauses random host_port sockets blocking shrink spelling time_zones metrics logging \
-         storage",
+         files storage",
     ),
     ("go", "text json url re2 yaml"),
     ("net", "settings trace tls http_client otlp web_file"),
@@ -49,7 +49,7 @@ const ORDERS: &[(&str, &str)] = &[
     (
         "web/ui/shared",
         "naming distinct terms filter filter_field link_filter receivers search held annotation_text silence_text acknowledgements waits \
-         cause forecast strip",
+         cause forecast strip paging",
     ),
     ("web/ui/shared/forecast", "flushes"),
     ("web/ui/list", "list_query grouping folding texts title writer actions deliveries rows"),

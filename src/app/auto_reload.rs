@@ -13,6 +13,7 @@ use std::{
 use parking_lot::Mutex;
 
 use crate::{
+    base::files,
     config::{ConfigError, Loaded},
     template::Templates,
 };
@@ -88,7 +89,7 @@ impl Watch {
 fn checksum(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> u64 {
     let mut hasher = DefaultHasher::new();
     for path in paths {
-        (path.as_ref(), std::fs::read(&path).ok()).hash(&mut hasher);
+        (path.as_ref(), files::read_config(&path).ok()).hash(&mut hasher);
     }
     hasher.finish()
 }

@@ -4,7 +4,7 @@ use std::{io, path::PathBuf, sync::Arc};
 
 use super::Machine;
 use crate::{
-    base::storage::SmallFiles,
+    base::{files::read_config_text, storage::SmallFiles},
     cluster::{ClusterConfig, ClusterTls, KeyError, MemberState, SecretKey, TlsFileError, View},
     config::server_flags::ClusterOptions,
     pipeline::coordination::{Coordinator, recall_addresses},
@@ -110,8 +110,8 @@ pub(super) fn config(
 ) -> Result<ClusterConfig, SetupError> {
     let keys = match &options.secret_file {
         Some(path) => {
-            let text = std::fs::read_to_string(path)
-                .map_err(|source| SetupError::SecretFile { path: path.clone(), source })?;
+            let text =
+                read_config_text(path).map_err(|source| SetupError::SecretFile { path: path.clone(), source })?;
             SecretKey::parse(&text).map_err(|source| SetupError::Secret { path: path.clone(), source })?
         }
         None => Vec::new(),

@@ -9,6 +9,7 @@ pub mod allocator;
 pub(crate) mod blocking;
 pub mod clock;
 pub mod durations;
+pub(crate) mod files;
 pub mod host_port;
 pub mod logging;
 pub mod metrics;

@@ -7,6 +7,7 @@ use std::{
 };
 
 use crate::{
+    base::files,
     go::yaml::{
         Tree,
         decode::{Context, Decode as _, Decoder},
@@ -39,7 +40,7 @@ pub fn load(home: Option<&Path>) -> Result<BTreeMap<String, String>, SettingsErr
 
     let mut all = BTreeMap::new();
     for path in of_user.chain(of_system) {
-        let text = match std::fs::read(&path) {
+        let text = match files::read_config(&path) {
             Ok(bytes) => any_text(&bytes),
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => continue,
             Err(source) => return Err(SettingsError::Read { path, source }),

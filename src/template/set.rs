@@ -20,7 +20,7 @@ use super::{
     },
     functions,
 };
-use crate::alert::Labels;
+use crate::{alert::Labels, base::files};
 
 /// The shipped definitions, plain texts, the mail body and chat messages.
 const SHIPPED: [(&str, &str); 3] = [
@@ -75,8 +75,8 @@ impl Set {
     }
 
     fn add_file(&mut self, path: &Path) -> Result<(), TemplateError> {
-        let bytes =
-            std::fs::read(path).map_err(|error| TemplateError::new(format!("open {}: {error}", path.display())))?;
+        let bytes = files::read_config(path)
+            .map_err(|error| TemplateError::new(format!("open {}: {error}", path.display())))?;
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         self.add(&name, &String::from_utf8_lossy(&bytes))
     }

@@ -13,6 +13,7 @@ use std::{
 use serde::Deserialize;
 
 use crate::{
+    base::files,
     cluster::network::Stream,
     net::{
         tls::{self, Identity, Refusals, Roots, ServerName, Trust, Versions, alpn},
@@ -77,7 +78,7 @@ impl ClusterTls {
     /// # Errors
     /// What is wrong, and where.
     pub fn load(path: &Path) -> Result<Self, TlsFileError> {
-        let bytes = std::fs::read(path).map_err(|error| TlsFileError(format!("{}: {error}", path.display())))?;
+        let bytes = files::read_config(path).map_err(|error| TlsFileError(format!("{}: {error}", path.display())))?;
         let file: TlsFile = crate::go::yaml::from_str(&crate::net::settings::encoding::any_text(&bytes))
             .map_err(|error| TlsFileError(format!("{}: {error}", path.display())))?;
 
@@ -177,6 +178,6 @@ impl Setup {
 
         let path = self.directory.join(path);
         let failed = |error| TlsFileError(format!("tls_client_config: {key}_file: {}: {error}", path.display()));
-        std::fs::read(&path).map(Some).map_err(failed)
+        files::read_config(&path).map(Some).map_err(failed)
     }
 }

@@ -8,21 +8,24 @@
 mod access;
 mod flags;
 mod shadow;
+mod values;
 
 use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 pub use access::{AccessOptions, SilenceRule, TrustedProxy};
-use clap::{Arg, ArgAction, ArgMatches, error::ErrorKind};
-use flags::{FLAGS, Flag, Kind};
+use clap::{Arg, ArgAction, error::ErrorKind};
+use flags::{FLAGS, Kind};
 pub use shadow::ShadowOptions;
+use values::Values;
 
 use crate::{
     alert::matcher::ParseMode,
     base::{
+        files,
         host_port::HostPort,
         logging::{LogFormat, LogLevel},
     },
-    go::{re2::Anchored, text::parse_flag_duration, url::Url},
+    go::{re2::Anchored, text::parse_flag_duration},
 };
 
 /// What the arguments ask for.
@@ -231,7 +234,7 @@ pub(crate) fn expand_files(args: impl IntoIterator<Item = String>) -> Result<Vec
         literal |= arg == "--";
         match arg.strip_prefix('@') {
             Some(path) if !literal => {
-                let text = std::fs::read_to_string(path).map_err(|error| CliError(format!("open {path}: {error}")))?;
+                let text = files::read_config_text(path).map_err(|error| CliError(format!("open {path}: {error}")))?;
                 let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
                 expanded.extend(lines.map(str::to_owned));
             }
@@ -297,139 +300,6 @@ pub struct ShownFlag {
     pub name: &'static str,
     pub value: String,
     pub is_default: bool,
-}
-
-/// A smaller size is more likely a forgotten unit than a wish.
-const BYTES_MIN: u64 = 1 << 20;
-
-/// `64MB`, `64MiB`, `64Mi` (the same, since units are powers of 1024) or a plain number.
-fn parse_bytes(text: &str) -> Option<u64> {
-    let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let shift = match text.get(digits.len()..)? {
-        "" | "B" => 0,
-        "KB" | "KiB" | "Ki" => 10,
-        "MB" | "MiB" | "Mi" => 20,
-        "GB" | "GiB" | "Gi" => 30,
-        "TB" | "TiB" | "Ti" => 40,
-        _ => return None,
-    };
-    digits.parse::<u64>().ok()?.checked_mul(1 << shift)
-}
-
-/// Typed access to the arguments. A flag that was not given has its default.
-struct Values<'a>(&'a ArgMatches);
-
-impl Values<'_> {
-    fn flag(name: &str) -> &'static Flag {
-        // The fallback is never used: a test checks that all names read in this file are in the table.
-        FLAGS.iter().find(|flag| flag.name == name).unwrap_or(&FLAGS[0])
-    }
-
-    fn text(&self, name: &str) -> String {
-        self.0.get_one::<String>(name).cloned().unwrap_or_else(|| Self::flag(name).default.to_owned())
-    }
-
-    fn optional(&self, name: &str) -> Option<String> {
-        let text = self.text(name);
-        if text.is_empty() { None } else { Some(text) }
-    }
-
-    fn list(&self, name: &str) -> Vec<String> {
-        if let Some(given) = self.0.get_many::<String>(name) {
-            return given.cloned().collect();
-        }
-
-        let default = Self::flag(name).default;
-        if default.is_empty() { Vec::new() } else { vec![default.to_owned()] }
-    }
-
-    fn shown(&self) -> Vec<ShownFlag> {
-        FLAGS.iter().map(|flag| self.show(flag)).collect()
-    }
-
-    fn show(&self, flag: &Flag) -> ShownFlag {
-        let mut value = match flag.kind {
-            Kind::Bool(_) => self.bool(flag.name).to_string(),
-            Kind::Repeated => self.list(flag.name).join(", "),
-            _ => self.text(flag.name),
-        };
-        let default = if matches!(flag.kind, Kind::Bool(_)) { "false" } else { flag.default };
-        let is_default = value == default;
-
-        let may_have_password = matches!(flag.name, "web.external-url" | "shadow.of") && value.contains('@');
-        if may_have_password && let Ok(url) = Url::parse(&value) {
-            value = url.masked();
-        }
-
-        ShownFlag { name: flag.name, is_default, value }
-    }
-
-    fn cluster_label(&self) -> Result<String, CliError> {
-        let label = self.text("cluster.label");
-        if label.len() > 255 {
-            return Err(CliError("--cluster.label must not be longer than 255 bytes".to_owned()));
-        }
-        Ok(label)
-    }
-
-    fn bool(&self, name: &str) -> bool {
-        self.0.get_flag(name)
-    }
-
-    /// `None` if the value is empty.
-    fn regex(&self, name: &str) -> Result<Option<Anchored>, CliError> {
-        let regex = self.optional(name).map(|pattern| Anchored::new(&pattern)).transpose();
-        regex.map_err(|error| CliError(format!("invalid value for --{name}: {error}")))
-    }
-
-    fn duration(&self, name: &str) -> Result<Duration, CliError> {
-        let text = self.text(name);
-        let duration = parse_flag_duration(&text).map_err(|error| CliError(error.to_string()))?;
-        // A negative duration means "none" for every flag, like zero.
-        Ok(duration.to_std().unwrap_or_default())
-    }
-
-    /// A duration that must not be zero, as in Alertmanager since 0.34.
-    fn positive(&self, name: &str) -> Result<Duration, CliError> {
-        let duration = self.duration(name)?;
-        if duration.is_zero() {
-            return Err(CliError(format!("--{name} must be greater than 0")));
-        }
-        Ok(duration)
-    }
-
-    /// A number of bytes, with or without a unit: 0, or at least [`BYTES_MIN`].
-    fn bytes(&self, name: &str) -> Result<u64, CliError> {
-        let text = self.text(name);
-        let bytes = parse_bytes(&text)
-            .ok_or_else(|| CliError(format!("--{name}: {text:?} is no size like 64MB or 1000000")))?;
-
-        if bytes > 0 && bytes < BYTES_MIN {
-            return Err(CliError(format!("--{name} must be 0 or at least {}MB", BYTES_MIN >> 20)));
-        }
-        Ok(bytes)
-    }
-
-    /// `None` if the value is empty.
-    fn optional_bytes(&self, name: &str) -> Result<Option<u64>, CliError> {
-        if self.text(name).is_empty() {
-            return Ok(None);
-        }
-        self.bytes(name).map(Some)
-    }
-
-    /// A count where 0 means "no limit", as does a negative number. A fraction is cut off, as in Alertmanager.
-    #[allow(
-        clippy::cast_possible_truncation,
-        clippy::cast_sign_loss,
-        reason = "not negative, and a limit may saturate"
-    )]
-    fn limit(&self, name: &str) -> Result<usize, CliError> {
-        let text = self.text(name);
-        let number: f64 =
-            text.parse().map_err(|_| CliError(format!("strconv.ParseFloat: parsing \"{text}\": invalid syntax")))?;
-        Ok(number.max(0.0) as usize)
-    }
 }
 
 /// The flags for Go's memory limit have no effect, but values that Alertmanager rejects are rejected.

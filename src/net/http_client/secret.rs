@@ -1,12 +1,12 @@
 //! Reads secrets and certificates from files, at each use.
 
-use std::{
-    io::Read,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use super::error::io_text;
-use crate::net::settings::{SecretSource, TextSource, encoding};
+use crate::{
+    base::files,
+    net::settings::{SecretSource, TextSource, encoding},
+};
 
 /// No secret, key or certificate bundle is larger.
 const FILE_BYTES_MAX: u64 = 4 << 20;
@@ -74,15 +74,9 @@ fn read_bytes(path: &Path) -> Result<Vec<u8>, SecretError> {
     let opened = std::fs::File::open(path);
     let file = opened.map_err(|e| fail(format!("open {}: {}", path.display(), io_text(&e))))?;
 
-    let mut bytes = Vec::new();
-    file.take(FILE_BYTES_MAX + 1)
-        .read_to_end(&mut bytes)
-        .map_err(|e| fail(format!("read {}: {}", path.display(), io_text(&e))))?;
-    if bytes.len() as u64 > FILE_BYTES_MAX {
-        return Err(fail(format!("larger than {FILE_BYTES_MAX} bytes")));
-    }
-
-    Ok(bytes)
+    files::read_within(&file, FILE_BYTES_MAX)
+        .map_err(|e| fail(format!("read {}: {}", path.display(), io_text(&e))))?
+        .ok_or_else(|| fail(format!("larger than {FILE_BYTES_MAX} bytes")))
 }
 
 /// PEM text and where it came from, for error messages: `inline` or `file PATH`.

@@ -11,7 +11,7 @@ use openssl::x509::X509;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 
 use super::fields::Fields;
-use crate::net::settings::encoding;
+use crate::{base::files::read_config, net::settings::encoding};
 
 /// Where distributions keep their bundle.
 const SYSTEM_FILES: [&str; 6] = [
@@ -64,13 +64,13 @@ impl Roots {
     /// One bundle and all files of some folders. As in Go, to name the one does not turn off the other.
     pub(super) fn read(file: Option<&str>, folders: Option<&str>) -> Self {
         let files = file.map_or(SYSTEM_FILES.to_vec(), |file| vec![file]);
-        let bundle = files.iter().find_map(|file| fs::read(file).ok());
+        let bundle = files.iter().find_map(|file| read_config(file).ok());
 
         let entries = folders.unwrap_or(SYSTEM_FOLDERS).split(':').flat_map(fs::read_dir).flatten().flatten();
         let paths: BTreeSet<PathBuf> = entries.flat_map(|entry| entry.path().canonicalize()).collect();
 
         let mut certificates = BTreeSet::new();
-        for pem in bundle.into_iter().chain(paths.iter().filter(|path| path.is_file()).flat_map(fs::read)) {
+        for pem in bundle.into_iter().chain(paths.iter().filter(|path| path.is_file()).flat_map(read_config)) {
             certificates.extend(with_subjects(&pem));
         }
         Roots { certificates, is_system: true }

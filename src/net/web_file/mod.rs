@@ -20,7 +20,7 @@ pub(crate) use server_section::{ServerSection, ServerTls};
 pub(crate) use settings::{Settings, TlsSettings};
 pub(crate) use tls::Acceptor;
 
-use crate::net::settings::encoding;
+use crate::{base::files, net::settings::encoding};
 
 /// The web configuration file, or a file that it names, is unreadable or invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -117,7 +117,12 @@ impl WebFile {
     }
 
     fn read(&self) -> Result<Settings, WebFileError> {
-        let bytes = fs::read(&self.path).map_err(|error| WebFileError::read(&self.path, &error))?;
+        let bytes = files::read_config(&self.path).map_err(|error| match error.kind() {
+            // This lasts as long as the file stays, so it is not read again for each request.
+            io::ErrorKind::FileTooLarge => WebFileError::setting(format!("{}: {error}", self.path.display())),
+            _ => WebFileError::read(&self.path, &error),
+        })?;
+
         let no_text = |at| WebFileError::setting(format!("{}: not UTF-8 at byte {at}", self.path.display()));
         let text = encoding::text_of(bytes).map_err(no_text)?;
         Settings::parse(&text, &self.path)

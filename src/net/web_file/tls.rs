@@ -1,6 +1,6 @@
 //! The TLS settings of the web configuration file, rebuilt when it or a file that it names has changed.
 
-use std::{fs, path::Path, sync::Arc};
+use std::{path::Path, sync::Arc};
 
 use parking_lot::Mutex;
 
@@ -8,7 +8,10 @@ use super::{
     Settings, Stamp, TlsSettings, WebFile, WebFileError,
     settings::{ClientAuth, Pem},
 };
-use crate::net::tls::{ClientCheck, Identity, Refusals, Roots, Server, ServerOptions, alpn};
+use crate::{
+    base::files,
+    net::tls::{ClientCheck, Identity, Refusals, Roots, Server, ServerOptions, alpn},
+};
 
 /// Provides each new connection with the current TLS configuration.
 #[derive(Debug)]
@@ -60,7 +63,7 @@ impl Pem {
     fn read(&self, key: &str) -> Result<Vec<u8>, WebFileError> {
         match self {
             Pem::Inline(text) => Ok(text.clone().into_bytes()),
-            Pem::File(path) => fs::read(path)
+            Pem::File(path) => files::read_config(path)
                 .map_err(|error| WebFileError::setting(format!("failed to read {key} ({}): {error}", path.display()))),
         }
     }

@@ -1,0 +1,67 @@
+//! Reads the files that an operator names. A wrong path may lead to a disk image, or to a device without an end.
+
+use std::{
+    fs::File,
+    io::{self, Read},
+    path::Path,
+};
+
+/// 5,000 receivers with their routes take 1 MB, or 30 MB if each has its certificates inline.
+const CONFIG_MIB_MAX: u64 = 64;
+
+/// The content of a configuration file of any kind.
+///
+/// # Errors
+/// It cannot be read, or is [`io::ErrorKind::FileTooLarge`].
+pub fn read_config(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
+    read_within(&File::open(path)?, CONFIG_MIB_MAX << 20)?.ok_or_else(|| {
+        let text = format!("larger than {CONFIG_MIB_MAX} MiB, the limit for a configuration file");
+        io::Error::new(io::ErrorKind::FileTooLarge, text)
+    })
+}
+
+/// # Errors
+/// Those of [`read_config`], or the file is not UTF-8.
+pub fn read_config_text(path: impl AsRef<Path>) -> io::Result<String> {
+    io::read_to_string(read_config(path)?.as_slice())
+}
+
+/// `None` if the file has more than `bytes_max`.
+///
+/// # Errors
+/// It cannot be read.
+pub fn read_within(file: &File, bytes_max: u64) -> io::Result<Option<Vec<u8>>> {
+    let declared = file.metadata().map_or(0, |data| data.len());
+    if declared > bytes_max {
+        return Ok(None);
+    }
+
+    // Pipes and devices declare no length.
+    let mut bytes = Vec::with_capacity(usize::try_from(declared).unwrap_or(0));
+    file.take(bytes_max).read_to_end(&mut bytes)?;
+
+    let has_more = bytes.len() as u64 == bytes_max && io::copy(&mut file.take(1), &mut io::sink())? > 0;
+    Ok(if has_more { None } else { Some(bytes) })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{io::Write as _, os::fd::OwnedFd};
+
+    use super::*;
+
+    #[test]
+    fn a_file_or_a_pipe_may_have_exactly_the_limit() {
+        for (text, fits) in [("", true), ("1234", true), ("12345", false)] {
+            let regular = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(&regular, text).unwrap();
+            let (pipe, mut writer) = io::pipe().unwrap();
+            writer.write_all(text.as_bytes()).unwrap();
+            drop(writer);
+
+            for file in [regular.reopen().unwrap(), OwnedFd::from(pipe).into()] {
+                assert_eq!(read_within(&file, 4).unwrap().as_deref(), fits.then_some(text.as_bytes()));
+            }
+        }
+    }
+}
