@@ -17,6 +17,7 @@ mod connecting;
 mod dial;
 mod dry_run;
 mod error;
+mod hop;
 mod jwt;
 mod lenient_heads;
 mod oauth2;

@@ -1,0 +1,150 @@
+//! One request of a redirect chain: how it is written, and what the next one keeps of it.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::{
+    HeaderMap, HeaderName, HeaderValue, Method, Uri, Version,
+    header::{
+        CONTENT_ENCODING, CONTENT_LANGUAGE, CONTENT_LENGTH, CONTENT_LOCATION, CONTENT_TYPE, HOST, PROXY_AUTHORIZATION,
+    },
+};
+use http_body_util::Full;
+
+use super::{
+    auth::is_sensitive,
+    error::{ErrorKind, Failure},
+    proxy::{ProxyKind, ProxyServer},
+    target::Target,
+};
+
+/// One request of a redirect chain.
+pub(super) struct Hop {
+    pub target: Target,
+    pub method: Method,
+    pub headers: HeaderMap,
+    pub body: Bytes,
+    /// Every hop so far went to the original host or a subdomain, so credentials may be sent.
+    pub trusted: bool,
+}
+
+impl Hop {
+    /// The next hop, as Go's client makes it.
+    pub fn follow(self, target: Target, keeps_body: bool, origin: &str) -> Hop {
+        let trusted = self.trusted && is_host_or_below(&target.host, origin);
+        let mut headers = self.headers;
+        if !trusted {
+            let sensitive: Vec<HeaderName> = headers.keys().filter(|name| is_sensitive(name)).cloned().collect();
+            for name in sensitive {
+                headers.remove(name);
+            }
+        }
+
+        if keeps_body {
+            return Hop { target, headers, trusted, ..self };
+        }
+
+        for name in [CONTENT_TYPE, CONTENT_ENCODING, CONTENT_LANGUAGE, CONTENT_LOCATION] {
+            headers.remove(name);
+        }
+        let method = if self.method == Method::HEAD { Method::HEAD } else { Method::GET };
+        Hop { target, method, headers, body: Bytes::new(), trusted }
+    }
+
+    pub fn request(
+        &self,
+        mut headers: HeaderMap,
+        http2: bool,
+        via: Option<&Arc<ProxyServer>>,
+    ) -> Result<http::Request<Full<Bytes>>, Failure> {
+        let target = &self.target;
+        let unusable = |_| Failure::new(ErrorKind::Url, "invalid URL");
+        let proxied = via.filter(|proxy| !target.https && proxy.kind != ProxyKind::Socks5);
+        let uri = if http2 || proxied.is_some() {
+            let scheme = if target.https { "https" } else { "http" };
+            Uri::builder().scheme(scheme).authority(target.authority.as_str()).path_and_query(&*target.path_and_query)
+        } else {
+            Uri::builder().path_and_query(&*target.path_and_query)
+        };
+
+        if http2 {
+            headers.remove(HOST);
+        } else if !headers.contains_key(HOST) {
+            let host = HeaderValue::from_str(&target.authority);
+            headers.insert(HOST, host.map_err(|_| Failure::new(ErrorKind::Url, "invalid URL host"))?);
+        }
+        if let Some(value) = proxied.and_then(|proxy| proxy.authorization.as_ref()) {
+            headers.insert(PROXY_AUTHORIZATION, value.clone());
+        }
+        // hyper leaves out a length of 0, and some gateways then answer 411.
+        if self.body.is_empty() && matches!(self.method, Method::POST | Method::PUT | Method::PATCH) {
+            headers.insert(CONTENT_LENGTH, HeaderValue::from_static("0"));
+        }
+
+        let mut request = http::Request::new(Full::new(self.body.clone()));
+        *request.method_mut() = self.method.clone();
+        *request.uri_mut() = uri.build().map_err(unusable)?;
+        *request.version_mut() = if http2 { Version::HTTP_2 } else { Version::HTTP_11 };
+        *request.headers_mut() = headers;
+        Ok(request)
+    }
+}
+
+/// Whether the message is still undelivered after a redirect from the last of `visited` to `next`. That holds after a
+/// permanent one, or one that changes only the server. A script that has taken the message may lead back to itself.
+pub(super) fn keeps_body(status: u16, visited: &[Target], next: &Target) -> bool {
+    let has_same_path = |target: &Target| target.path_and_query == next.path_and_query;
+    let leads_back = visited.iter().any(|target| target.is_same_server(next) && has_same_path(target));
+
+    match status {
+        301 => !leads_back,
+        302 => !leads_back && visited.last().is_some_and(has_same_path),
+        303 => false,
+        _ => true,
+    }
+}
+
+/// Resolves `Location` against the current URL.
+pub(super) fn resolve(current_url: &str, location: &HeaderValue) -> Result<String, Failure> {
+    let text = std::str::from_utf8(location.as_bytes()).ok();
+    let joined = text.and_then(|text| url::Url::parse(current_url).and_then(|base| base.join(text)).ok());
+    joined.map(String::from).ok_or_else(|| Failure::new(ErrorKind::Redirect, "failed to parse Location header"))
+}
+
+/// Google Apps Script accepts the message, then redirects to this host for the script's output.
+pub(super) fn is_script_output(host: &str) -> bool {
+    is_host_or_below(host, "googleusercontent.com")
+}
+
+/// Whether the page has a password field, which marks it as a login page.
+pub(super) fn asks_for_login(page: &[u8]) -> bool {
+    let page = page.to_ascii_lowercase();
+    let fields: [&[u8]; 3] = [b"type=\"password\"", b"type='password'", b"type=password"];
+    fields.iter().any(|field| page.windows(field.len()).any(|part| part == *field))
+}
+
+fn is_host_or_below(host: &str, origin: &str) -> bool {
+    host == origin || host.strip_suffix(origin).is_some_and(|rest| rest.ends_with('.'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_subdomain_is_trusted_a_lookalike_is_not() {
+        assert!(is_host_or_below("a.example.org", "example.org"));
+        assert!(is_host_or_below("example.org", "example.org"));
+        assert!(!is_host_or_below("badexample.org", "example.org"));
+        assert!(!is_host_or_below("example.org", "a.example.org"));
+    }
+
+    #[test]
+    fn a_location_is_resolved_against_the_current_url() {
+        let resolve = |location: &'static str| resolve("http://h:8/a/b?x=1", &HeaderValue::from_static(location));
+        assert_eq!(resolve("/c").unwrap(), "http://h:8/c");
+        assert_eq!(resolve("c?y=2").unwrap(), "http://h:8/a/c?y=2");
+        assert_eq!(resolve("//other/c").unwrap(), "http://other/c");
+        assert_eq!(resolve("https://x:bad/").unwrap_err().text, "failed to parse Location header");
+    }
+}
