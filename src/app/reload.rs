@@ -2,17 +2,17 @@
 
 use std::{
     collections::HashMap,
+    hash::Hash as _,
     path::{Path, PathBuf},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    time::Duration,
 };
 
 use arc_swap::ArcSwap;
 use tokio::sync::Mutex;
-use xxhash_rust::xxh64::xxh64;
+use xxhash_rust::xxh64::Xxh64;
 
 use super::{BUILD, Env, Machine, Notifiers, State, Telemetry, auto_reload::Watch};
 use crate::{
@@ -21,10 +21,7 @@ use crate::{
         metrics::Metrics,
     },
     config::{self, ConfigError, LoadOptions, Loaded, Receiver, Route, environment::Expansion},
-    go::{
-        text::format_go_duration,
-        yaml::emit::{self, Doc},
-    },
+    go::{text::format_go_duration, yaml::emit::Doc},
     history::event_recorder::Events,
     integrations::{self, BuildContext, BuildError, Pacers},
     net::{
@@ -70,7 +67,6 @@ pub(super) struct Planner {
     path: PathBuf,
     options: LoadOptions,
     watch: Option<Watch>,
-    retention: Duration,
     events: Events,
     traces: Arc<TraceExport>,
     clock: Clock,
@@ -93,7 +89,6 @@ impl Planner {
             watch: options
                 .config_auto_reload
                 .map(|interval| Watch::new(options.config_file.clone(), options.config_extra_file.clone(), interval)),
-            retention: options.retention,
             events: events.clone(),
             traces: Arc::clone(traces),
             clock: clock.clone(),
@@ -136,8 +131,9 @@ impl Planner {
         );
         let context = BuildContext { pacers: self.pacers.clone(), ..context };
 
-        let mut integrations = HashMap::new();
-        for receiver in config.receivers.iter().filter(|receiver| is_used(&config.route, &receiver.name)) {
+        let used = config.route.used_receivers();
+        let mut integrations = HashMap::with_capacity(used.len());
+        for receiver in config.receivers.iter().filter(|receiver| used.contains(&*receiver.name)) {
             let built = build(receiver, &context, &self.machine.notifiers, &loaded.expansion)?;
             integrations.insert(Arc::clone(&receiver.name), built);
         }
@@ -173,7 +169,7 @@ impl Planner {
         for (place, advice) in config::ending_services(config) {
             tracing::warn!(component = "configuration", "{place}: {advice}");
         }
-        warn_of_routes(&config.route, self.retention);
+        warn_of_routes(&config.route);
 
         self.note_success(loaded);
         Ok(Plan::new(config, inhibitor, templates, integrations))
@@ -189,15 +185,11 @@ impl Planner {
     }
 }
 
-/// Logs the likely mistakes in a route and its children. `retention` is `--data.retention`.
-fn warn_of_routes(route: &Route, retention: Duration) {
+/// Logs the likely mistakes in a route and its children.
+fn warn_of_routes(route: &Route) {
     let repeat = route.repeat_interval;
     let text = |time| format_go_duration(delta(time));
 
-    if repeat > retention {
-        tracing::warn!(component = "configuration", route = %route.id, repeat_interval = text(repeat), retention = text(retention),
-            "repeat_interval is greater than the data retention period. It can lead to notifications being repeated more often than expected.");
-    }
     if repeat < route.group_interval {
         tracing::warn!(component = "configuration", route = %route.id, repeat_interval = text(repeat), group_interval = text(route.group_interval),
             "repeat_interval is less than group_interval. Notifications will not repeat until the next group_interval.");
@@ -208,12 +200,8 @@ fn warn_of_routes(route: &Route, retention: Duration) {
     }
 
     for child in &route.routes {
-        warn_of_routes(child, retention);
+        warn_of_routes(child);
     }
-}
-
-fn is_used(route: &Route, receiver: &str) -> bool {
-    &*route.receiver == receiver || route.routes.iter().any(|child| is_used(child, receiver))
 }
 
 fn build(
@@ -246,17 +234,43 @@ fn build(
 /// Covers secrets, what is inherited from `global`, and the address that a `*url_file` holds now.
 fn settings_hash(config: &integrations::IntegrationConfig) -> u64 {
     let settings = config.settings.unmasked();
-    let mut text = emit::to_text(&settings);
+    let mut hasher = Xxh64::new(0);
+    hash_doc(&settings, &mut hasher);
 
     for entry in settings.into_entries() {
         if let (Doc::Text(key), Doc::Text(path)) = entry
             && key.ends_with("url_file")
             && Path::new(&path).is_file()
         {
-            text.push_str(&read_secret_now(&SecretSource::File(path.into())).unwrap_or_default());
+            read_secret_now(&SecretSource::File(path.into())).unwrap_or_default().hash(&mut hasher);
         }
     }
-    xxh64(text.as_bytes(), 0)
+    hasher.digest()
+}
+
+fn hash_doc(doc: &Doc, hasher: &mut Xxh64) {
+    std::mem::discriminant(doc).hash(hasher);
+    match doc {
+        Doc::Null => {}
+        Doc::Bool(value) => value.hash(hasher),
+        Doc::Int(value) => value.hash(hasher),
+        Doc::UInt(value) => value.hash(hasher),
+        Doc::Float(value) => value.to_bits().hash(hasher),
+        Doc::Text(text) => text.hash(hasher),
+        Doc::List(items) | Doc::FlowList(items) => {
+            items.len().hash(hasher);
+            for item in items {
+                hash_doc(item, hasher);
+            }
+        }
+        Doc::Map(entries) => {
+            entries.len().hash(hasher);
+            for (key, value) in entries {
+                hash_doc(key, hasher);
+                hash_doc(value, hasher);
+            }
+        }
+    }
 }
 
 /// Replaces the running configuration.

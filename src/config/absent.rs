@@ -1,6 +1,6 @@
 //! Finds unreadable files of secrets and certificates at load time, rather than at the first notification.
 
-use std::{fs, io, path::Path};
+use std::{collections::HashSet, fs, io, path::Path};
 
 use super::places::Place;
 
@@ -9,8 +9,23 @@ const REPORTED_MAX: usize = 20;
 
 /// Each key that names such a file, and why it cannot be read. `dir` is the folder of the configuration.
 pub fn absent_files<'p>(places: &'p [Place], dir: &Path) -> Vec<(&'p Place, io::Error)> {
-    let named = places.iter().filter(|place| names_file(place));
-    named.filter_map(|place| Some((place, try_to_open(&place.value, dir).err()?))).take(REPORTED_MAX).collect()
+    let mut readable = HashSet::new();
+    let mut absent = Vec::new();
+    for place in places.iter().filter(|place| names_file(place)) {
+        if absent.len() == REPORTED_MAX {
+            break;
+        }
+        if readable.contains(&place.value) {
+            continue;
+        }
+
+        if let Err(error) = try_to_open(&place.value, dir) {
+            absent.push((place, error));
+        } else {
+            readable.insert(&place.value);
+        }
+    }
+    absent
 }
 
 fn names_file(place: &Place) -> bool {

@@ -9,14 +9,18 @@ use crate::go::yaml::{
     scalar::{self, Scalar},
 };
 
+/// Hashing such a text again costs no more than remembering its hash.
+const SHORT_BYTES_MAX: usize = 54;
+
 /// See [`super::Loaded::content_hash`].
 pub(super) fn hash(tree: &Tree) -> u64 {
     tree.root().map_or(0, |root| of_node(tree, root, &mut HashMap::new())).max(1)
 }
 
-/// An alias comes after its anchor and finds it in `known`, so each node is visited once.
+/// An alias comes after its anchor and finds it in `known`, so each list, map and long text is visited once.
 fn of_node(tree: &Tree, id: NodeId, known: &mut HashMap<NodeId, u64>) -> u64 {
-    if let Some(hash) = known.get(&id) {
+    let is_worth_keeping = !matches!(tree.kind(id), Kind::Scalar { text, .. } if text.len() <= SHORT_BYTES_MAX);
+    if is_worth_keeping && let Some(hash) = known.get(&id) {
         return *hash;
     }
 
@@ -36,7 +40,9 @@ fn of_node(tree: &Tree, id: NodeId, known: &mut HashMap<NodeId, u64>) -> u64 {
         }
     };
 
-    known.insert(id, hash);
+    if is_worth_keeping {
+        known.insert(id, hash);
+    }
     hash
 }
 

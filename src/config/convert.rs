@@ -36,6 +36,9 @@ pub fn config(file: &File) -> Result<Config, Stop> {
     let global = file.global.as_deref().cloned().unwrap_or_else(top::Global::initial);
     let root = file.route.as_deref().ok_or_else(|| Stop::because("no routes provided"))?;
 
+    let receivers: Vec<_> = file.receivers.iter().map(|receiver| Arc::new(receiver_of(receiver))).collect();
+    let by_name = receivers.iter().map(|receiver| (Arc::clone(&receiver.name), Arc::clone(receiver))).collect();
+
     Ok(Config {
         global: Global {
             resolve_timeout: global.resolve_timeout.0,
@@ -43,7 +46,8 @@ pub fn config(file: &File) -> Result<Config, Stop> {
         },
         route: Arc::new(route(root, &Inherited::default(), None)?),
         inhibit_rules: file.inhibit_rules.iter().map(inhibit_rule).collect::<Result<_, _>>()?,
-        receivers: file.receivers.iter().map(|receiver| Arc::new(receiver_of(receiver))).collect(),
+        receivers,
+        receivers_by_name: Arc::new(by_name),
         templates: file.templates.iter().map(PathBuf::from).collect(),
         time_intervals: time_intervals(file),
         tracing: file.tracing.as_deref().map(tracing),

@@ -12,9 +12,14 @@ pub fn first_unread(text: &str) -> Option<usize> {
     let (lines_before, first) = documents.first()?;
 
     // That list leaves out an empty document, which the parser takes for the first all the same.
-    let follows_empty_one = *lines_before > 0 && places(text).is_empty() && !places(first).is_empty();
+    let follows_marker = *lines_before > 0 && text.rsplit_once(*first).is_some_and(|(before, _)| has_marker(before));
+    let follows_empty_one = follows_marker && places(text).is_empty() && !places(first).is_empty();
     let unread = if follows_empty_one { documents.first() } else { documents.get(1) };
     unread.map(|(lines_before, _)| lines_before + 1)
+}
+
+fn has_marker(text: &str) -> bool {
+    text.split(['\n', '\r', '\u{feff}']).any(|line| line.starts_with("---") || line.starts_with("..."))
 }
 
 #[cfg(test)]

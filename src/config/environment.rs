@@ -1,6 +1,9 @@
 //! `--config.expand-env`: replaces `$(NAME)` in values, and takes what came from the environment out of what is shown.
 
-use std::sync::{Arc, LazyLock};
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::{Arc, LazyLock},
+};
 
 use futures_util::future::BoxFuture;
 use regex::{Captures, Regex};
@@ -64,10 +67,14 @@ fn has_name_between(value: &str, open: &str, close: char) -> bool {
 /// What was replaced in one file.
 #[derive(Clone, Default)]
 pub struct Expansion {
-    /// Whole values of the file: as expanded, and as written.
-    scalars: Vec<(String, String)>,
+    /// Whole values of the file, as expanded.
+    scalars: Vec<String>,
+    /// How each of them was first written.
+    written: HashMap<String, String>,
     /// Values of variables and their `$(NAME)`, the longest first.
     variables: Vec<(String, String)>,
+    /// Each text that would show a value, with its index in `variables`. Sorted.
+    forms: Vec<(String, usize)>,
 }
 
 impl std::fmt::Debug for Expansion {
@@ -96,7 +103,8 @@ impl Expansion {
                 value
             });
 
-            self.scalars.push((expanded.to_string(), text.to_owned()));
+            self.scalars.push(expanded.to_string());
+            self.written.entry(expanded.to_string()).or_insert_with(|| text.to_owned());
             Some(expanded.into_owned())
         });
 
@@ -106,6 +114,12 @@ impl Expansion {
 
         self.variables.sort_by(|a, b| b.0.len().cmp(&a.0.len()).then_with(|| a.cmp(b)));
         self.variables.dedup();
+
+        self.forms.clear();
+        for (index, (value, name)) in self.variables.iter().enumerate() {
+            self.forms.extend(replacements(value, name).into_iter().map(|(form, _)| (form, index)));
+        }
+        self.forms.sort_unstable();
         Ok(())
     }
 
@@ -117,25 +131,40 @@ impl Expansion {
 
     /// The values of the file that have a variable, expanded.
     pub fn values(&self) -> impl Iterator<Item = &str> {
-        self.scalars.iter().map(|(expanded, _)| expanded.as_str())
+        self.scalars.iter().map(String::as_str)
     }
 
     /// The text with `$(NAME)` in place of each value.
     #[must_use]
     pub fn hide(&self, text: &str) -> String {
-        let mut text = text.to_owned();
-        for (value, name) in self.variables.iter().filter(|(value, _)| !value.is_empty()) {
-            let quoted = quote(value);
-            text = text.replace(&quoted, &quote(name));
+        let shown = self.variables_in(text).into_iter().filter_map(|index| self.variables.get(index));
 
-            if value.len() >= PART_BYTES_MIN {
-                let json = serde_json::Value::from(value.as_str()).to_string();
-                for form in [value, &quoted[1..quoted.len() - 1], &json[1..json.len() - 1]] {
-                    text = text.replace(form, name);
-                }
-            }
+        let mut text = text.to_owned();
+        for (form, name) in shown.flat_map(|(value, name)| replacements(value, name)) {
+            text = text.replace(&form, &name);
         }
         text
+    }
+
+    /// The indices of the variables that `text` shows. Each of thousands of receivers may have its own, so they are not
+    /// tried one by one.
+    fn variables_in(&self, text: &str) -> BTreeSet<usize> {
+        let mut found = BTreeSet::new();
+        for start in 0..text.len() {
+            let mut candidates = self.forms.as_slice();
+            for (depth, byte) in text.as_bytes()[start..].iter().enumerate() {
+                let from = candidates.partition_point(|(form, _)| form.as_bytes().get(depth) < Some(byte));
+                let to = candidates.partition_point(|(form, _)| form.as_bytes().get(depth) <= Some(byte));
+                candidates = &candidates[from..to];
+                if candidates.is_empty() {
+                    break;
+                }
+
+                let whole = candidates.iter().take_while(|(form, _)| form.len() == depth + 1);
+                found.extend(whole.map(|(_, index)| *index));
+            }
+        }
+        found
     }
 
     /// Hides the values in the dump of a file. What decides about routing stays, because tools route by this dump, and
@@ -146,13 +175,19 @@ impl Expansion {
                 ("inhibit_rules" | "time_intervals" | "mute_time_intervals", _) => {}
                 ("route", route) => self.hide_in_route(route),
                 ("receivers", Doc::List(all)) => {
-                    for (key, value) in all.iter_mut().flat_map(entries) {
-                        if key != "name" {
-                            self.hide_in(value);
-                        }
+                    for receiver in all {
+                        self.hide_in_receiver(receiver);
                     }
                 }
                 (_, other) => self.hide_in(other),
+            }
+        }
+    }
+
+    pub(super) fn hide_in_receiver(&self, receiver: &mut Doc) {
+        for (key, value) in entries(receiver) {
+            if key != "name" {
+                self.hide_in(value);
             }
         }
     }
@@ -176,13 +211,13 @@ impl Expansion {
             return;
         }
 
-        let written = |text: &str| self.scalars.iter().find(|(expanded, _)| !text.is_empty() && expanded == text);
+        let written = |text: &str| if text.is_empty() { None } else { self.written.get(text) };
         match doc {
-            Doc::Text(text) => *text = written(text).map_or_else(|| self.hide(text), |(_, written)| written.clone()),
+            Doc::Text(text) => *text = written(text).map_or_else(|| self.hide(text), String::clone),
             Doc::Int(number) => {
                 let number = number.to_string();
                 if number.len() >= PART_BYTES_MIN
-                    && let Some((_, written)) = written(&number)
+                    && let Some(written) = written(&number)
                 {
                     *doc = Doc::Text(written.clone());
                 }
@@ -237,6 +272,25 @@ impl Expansion {
     pub fn around(self: &Arc<Self>, notifier: Arc<dyn Notifier>) -> Arc<dyn Notifier> {
         if self.variables.is_empty() { notifier } else { Arc::new(Hiding(notifier, Arc::clone(self))) }
     }
+}
+
+/// The forms in which a text may show a value, each with what takes its place.
+fn replacements(value: &str, name: &str) -> Vec<(String, String)> {
+    if value.is_empty() {
+        return Vec::new();
+    }
+
+    let quoted = quote(value);
+    let mut all = vec![(quoted.clone(), quote(name))];
+    if value.len() >= PART_BYTES_MIN {
+        let json = serde_json::Value::from(value).to_string();
+        for form in [value, &quoted[1..quoted.len() - 1], &json[1..json.len() - 1]] {
+            all.push((form.to_owned(), name.to_owned()));
+        }
+    }
+
+    all.dedup();
+    all
 }
 
 fn entries(doc: &mut Doc) -> impl Iterator<Item = (&str, &mut Doc)> {
@@ -318,6 +372,22 @@ mod tests {
             let text = format!("route:\n  receiver: r\n  {route}\nreceivers: [{{name: r}}]");
             let error = load(&text, |_| Some("1hush\"hush-hush".to_owned())).unwrap_err();
             assert!(!format!("{error:?}").contains("hush") && error.to_string().contains("$(A)"), "{error:?}");
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn the_search_finds_the_variables_that_trying_each_finds(
+            names in proptest::collection::vec("[ab]{1,6}", 0..12),
+            text in "[ab\"é]{0,6}[ab]{0,20}",
+        ) {
+            let lines: Vec<String> = names.iter().map(|name| format!("- $({name})\n")).collect();
+            let mut expansion = Expansion::default();
+            expansion.apply(&mut Tree::parse(&lines.concat()).unwrap(), |name| Some(name.to_owned())).unwrap();
+
+            let shown = expansion.forms.iter().filter(|(form, _)| text.contains(form.as_str()));
+            let expected: BTreeSet<usize> = shown.map(|(_, index)| *index).collect();
+            proptest::prop_assert_eq!(expansion.variables_in(&text), expected);
         }
     }
 }

@@ -1,11 +1,14 @@
 //! `--config.extra-file`: the keys that a tool which reads the main file would refuse (docs/configure.md).
 
-use std::path::Path;
+use std::{
+    collections::{HashMap, HashSet},
+    path::Path,
+};
 
 use super::{
     ConfigError, absent_file_lines, content,
     environment::{self, Environment, Expansion},
-    places::{Place, line_of, places},
+    places::{self, Place, line_of},
     read, refuse_faults,
     schema::top::{File, Global, Receiver},
     unread_document,
@@ -52,11 +55,12 @@ impl<'p> ExtraFile<'p> {
         let text = read(path)?;
         let mut tree = Tree::parse(&text).map_err(|error| named(path, &[], error.into()))?;
         let content_hash = content::hash(&tree);
+        let places = places::of_tree(&tree, places::ALL);
 
         if let Some(environment) = environment {
             expansion.apply(&mut tree, environment).map_err(|error| named(path, &[], error))?;
         }
-        Ok(ExtraFile { path, places: places(&text), text, tree, content_hash })
+        Ok(ExtraFile { path, places, text, tree, content_hash })
     }
 
     /// Fails if there are faults, whose paths are those of this file.
@@ -125,9 +129,10 @@ impl<'p> ExtraFile<'p> {
     /// The integrations whose receiver the main file lacks, and a second document. These are no errors, so that whoever
     /// writes the main file can still change it.
     pub fn ignored_parts(&self, main: &File, own: &[Receiver]) -> Vec<String> {
+        let known: HashSet<&String> = main.receivers.iter().map(|receiver| &receiver.name).collect();
         let mut parts = Vec::new();
         for receiver in own.iter().filter(|receiver| !receiver.integrations.is_zero()) {
-            if main.receivers.iter().all(|known| known.name != receiver.name) {
+            if !known.contains(&receiver.name) {
                 parts.push(format!("{}, so these integrations get nothing", self.lacking(receiver)));
             }
         }
@@ -147,9 +152,11 @@ impl<'p> ExtraFile<'p> {
         let mut warnings =
             Vec::from_iter(unexpanded.map(|(place, what)| format!("{path}:{}: {}: {what}", place.line, place.path)));
 
+        let mut lists: HashMap<&str, _> =
+            main.receivers.iter_mut().map(|known| (known.name.as_str(), &mut known.integrations)).collect();
         for receiver in own {
-            match main.receivers.iter_mut().find(|known| known.name == receiver.name) {
-                Some(known) => known.integrations.append(receiver.integrations),
+            match lists.get_mut(receiver.name.as_str()) {
+                Some(known) => known.append(receiver.integrations),
                 None if receiver.integrations.is_zero() => warnings.push(self.lacking(&receiver)),
                 None => {}
             }

@@ -5,7 +5,7 @@
 //! defaults and the error texts are Alertmanager's (tests/alertmanager/configuration.md).
 //!
 //! The steps: [`yaml`] (nodes) → `schema` and the integrations' settings (each block checked by itself) → `inherit` and
-//! `references` (across blocks) → dump and `convert` (the [`model`]).
+//! `references` (across blocks) → `dump` and `convert` (the [`model`]).
 //!
 //! No error and no dump repeats a secret. Files that the configuration names are read where they are used.
 
@@ -14,6 +14,7 @@ mod content;
 mod convert;
 mod deprecations;
 pub mod documents;
+mod dump;
 pub mod environment;
 mod extra;
 #[cfg(test)]
@@ -39,9 +40,10 @@ use md5::{Digest as _, Md5};
 
 use crate::{
     alert::matcher::ParseMode,
+    base::files,
     go::yaml::{
-        self, FAULTS_MAX, Fault, SyntaxError, Tree,
-        decode::{Context, Decode as _, Decoder, Dump as _, Stop, Structure as _},
+        FAULTS_MAX, Fault, SyntaxError, Tree,
+        decode::{Context, Decode as _, Decoder, Stop, Structure as _},
     },
     net::settings::{HttpConfig, client::http_config, encoding, http::Http},
 };
@@ -131,9 +133,10 @@ impl From<SyntaxError> for ConfigError {
 pub fn load(path: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {
     let text = read(path)?;
     let dir = path.parent().unwrap_or(Path::new(""));
-    let mut loaded = parse(&text, dir, options)?;
+    let may_name_file_or_variable: places::Choice = |key, value| key.ends_with("_file") || value.contains('$');
+    let (loaded, places) = parse_with_places(&text, dir, options, may_name_file_or_variable);
+    let mut loaded = loaded?;
 
-    let places = places::places(&text);
     loaded.absent_files.extend(absent_file_lines(&places, dir));
     let unexpanded = environment::unexpanded(&places, options.environment.is_some());
     loaded.warnings.extend(unexpanded.map(|(place, what)| format!("line {}: {}: {what}", place.line, place.path)));
@@ -160,7 +163,7 @@ fn absent_file_lines(places: &[places::Place], dir: &Path) -> Vec<String> {
 /// # Errors
 /// The file cannot be read, or holds no text.
 pub fn read(path: &Path) -> Result<String, ConfigError> {
-    let bytes = std::fs::read(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
+    let bytes = files::read_config(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
     encoding::text_of(bytes).map_err(|at| ConfigError::NoText { path: path.to_owned(), at })
 }
 
@@ -169,12 +172,28 @@ pub fn read(path: &Path) -> Result<String, ConfigError> {
 /// # Errors
 /// The text is refused.
 pub fn parse(text: &str, dir: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {
-    let no_thread = |error| Err(Stop::because(format!("no thread to read the configuration: {error}")).into());
-    with_deep_stack(|| expand_and_decode(text, dir, options)).unwrap_or_else(no_thread)
+    parse_with_places(text, dir, options, |_, _| false).0
 }
 
-fn expand_and_decode(text: &str, dir: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {
-    let mut tree = Tree::parse(text)?;
+/// As [`parse`], with the chosen places of the text as it is written. A refused text has places too, if it is YAML.
+pub fn parse_with_places(
+    text: &str,
+    dir: &Path,
+    options: &LoadOptions,
+    choice: places::Choice,
+) -> (Result<Loaded, ConfigError>, Vec<places::Place>) {
+    let mut found = Vec::new();
+    let loaded = with_deep_stack(|| {
+        let tree = Tree::parse(text)?;
+        found = places::of_tree(&tree, choice);
+        expand_and_decode(text, tree, dir, options)
+    });
+
+    let no_thread = |error| Err(Stop::because(format!("no thread to read the configuration: {error}")).into());
+    (loaded.unwrap_or_else(no_thread), found)
+}
+
+fn expand_and_decode(text: &str, mut tree: Tree, dir: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {
     let mut content_hash = content::hash(&tree);
 
     let mut expansion = Expansion::default();
@@ -191,7 +210,7 @@ fn expand_and_decode(text: &str, dir: &Path, options: &LoadOptions) -> Result<Lo
     }
 
     let expansion = Arc::new(expansion);
-    decode(text, &tree, extra.as_ref(), content_hash, dir, options, &expansion)
+    decode(text, tree, extra.as_ref(), content_hash, dir, options, &expansion)
         .map_err(|error| expansion.hide_from(error, text))
 }
 
@@ -246,7 +265,7 @@ fn refuse_faults(decoder: &mut Decoder<'_>, others: Vec<Fault>) -> Result<(), Co
 
 fn decode(
     text: &str,
-    tree: &Tree,
+    tree: Tree,
     extra: Option<&ExtraFile<'_>>,
     content_hash: u64,
     dir: &Path,
@@ -254,7 +273,7 @@ fn decode(
     expansion: &Arc<Expansion>,
 ) -> Result<Loaded, ConfigError> {
     let context = Context { dir, option: &options.mode };
-    let mut decoder = Decoder::new(tree, context);
+    let mut decoder = Decoder::new(&tree, context);
     let root = tree.root().filter(|root| !decoder.is_null(*root));
     let root = root.ok_or_else(|| Stop::because("no route provided in config"))?;
 
@@ -286,18 +305,21 @@ fn decode(
     }
     inherit::complete_routed_receivers(&mut file);
 
+    let warnings = decoder.warnings.iter().map(|warning| expansion.hide(warning)).collect();
+    // The model can take its memory.
+    drop(tree);
+
     let config = convert::config(&file)?;
-    let mut dump = file.dump();
-    expansion.hide_in_file(&mut dump);
+    let main_hash = hash(text, expansion);
 
     Ok(Loaded {
         config: Arc::new(config),
-        original: yaml::emit::to_text(&dump).into(),
-        hash: hash(&[text, extra.map_or("", |extra| &extra.text)].concat(), expansion),
-        main_hash: hash(text, expansion),
+        original: dump::masked_text(file, expansion).into(),
+        hash: extra.map_or(main_hash, |extra| hash(&[text, &extra.text].concat(), expansion)),
+        main_hash,
         refused_by_alertmanager,
         content_hash,
-        warnings: decoder.warnings.iter().map(|warning| expansion.hide(warning)).collect(),
+        warnings,
         ignored_parts: ignored_parts.iter().map(|part| expansion.hide(part)).collect(),
         absent_files: extra.map(|extra| extra.absent_files(dir)).unwrap_or_default(),
         expansion: Arc::clone(expansion),

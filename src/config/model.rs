@@ -1,7 +1,12 @@
 //! The checked model: what the rest of the program reads. Every default is filled in, every reference
 //! resolved, every matcher compiled. How it is read from YAML, and written back masked, is elsewhere.
 
-use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    path::PathBuf,
+    sync::Arc,
+    time::Duration,
+};
 
 use crate::{
     alert::{Labels, matcher::Matchers, timeinterval::TimeInterval},
@@ -19,6 +24,8 @@ pub struct Config {
     pub inhibit_rules: Vec<InhibitRule>,
     /// In file order, unused ones included.
     pub receivers: Vec<Arc<Receiver>>,
+    /// The same receivers.
+    pub receivers_by_name: Arc<HashMap<Arc<str>, Arc<Receiver>>>,
     /// Globs, relative ones already joined to the file's folder.
     pub templates: Vec<PathBuf>,
     /// `time_intervals` and `mute_time_intervals`: one namespace.
@@ -33,7 +40,7 @@ impl Config {
     /// The receiver of that name.
     #[must_use]
     pub fn receiver(&self, name: &str) -> Option<&Arc<Receiver>> {
-        self.receivers.iter().find(|receiver| &*receiver.name == name)
+        self.receivers_by_name.get(name)
     }
 }
 
@@ -75,6 +82,12 @@ impl Route {
     #[must_use]
     pub fn all_routes(&self) -> Vec<&Route> {
         std::iter::once(self).chain(self.routes.iter().flat_map(|child| child.all_routes())).collect()
+    }
+
+    /// The receivers of this route and of all below it.
+    #[must_use]
+    pub fn used_receivers(&self) -> HashSet<&str> {
+        self.all_routes().into_iter().map(|route| &*route.receiver).collect()
     }
 }
 

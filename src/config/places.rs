@@ -1,9 +1,11 @@
 //! The path, line and value of each key and list element of a YAML file.
 
+use std::{collections::HashMap, fmt::Write as _};
+
 use crate::go::yaml::{Kind, NodeId, Tree};
 
 /// Aliases can make a small file large.
-const PLACES_MAX: usize = 200_000;
+const ALIASED_PLACES_MAX: usize = 200_000;
 const DEPTH_MAX: usize = 128;
 
 /// One key of a map or one element of a list.
@@ -20,13 +22,25 @@ pub struct Place {
 
 /// All places of a text, from the top; none if it is no YAML.
 pub fn places(text: &str) -> Vec<Place> {
-    let mut found = Vec::new();
-    if let Ok(tree) = Tree::parse(text)
-        && let Some(root) = tree.root()
-    {
-        walk(&tree, root, "", 0, &mut found);
+    Tree::parse(text).map(|tree| of_tree(&tree, ALL)).unwrap_or_default()
+}
+
+/// Chooses places by their key and value.
+pub type Choice = fn(&str, &str) -> bool;
+
+pub const ALL: Choice = |_, _| true;
+
+pub(super) fn of_tree(tree: &Tree, is_chosen: Choice) -> Vec<Place> {
+    let mut walk = Walk { tree, is_chosen, path: String::new(), open_aliases: 0, aliased_places: 0, found: Vec::new() };
+    if let Some(root) = tree.root() {
+        walk.below(root, 0);
     }
-    found
+    walk.found
+}
+
+/// The line of each path. If a path occurs twice, the first line counts.
+pub fn lines_by_path(places: &[Place]) -> HashMap<&str, u32> {
+    places.iter().rev().map(|place| (&*place.path, place.line)).collect()
 }
 
 /// The line of the path, or of the nearest block around it.
@@ -40,40 +54,70 @@ pub fn line_of(places: &[Place], path: &str) -> Option<u32> {
     }
 }
 
-fn walk(tree: &Tree, id: NodeId, path: &str, depth: usize, found: &mut Vec<Place>) {
-    if depth > DEPTH_MAX {
-        return;
+struct Walk<'t> {
+    tree: &'t Tree,
+    is_chosen: Choice,
+    path: String,
+    open_aliases: usize,
+    aliased_places: usize,
+    found: Vec<Place>,
+}
+
+impl Walk<'_> {
+    fn is_exhausted(&self) -> bool {
+        self.open_aliases > 0 && self.aliased_places >= ALIASED_PLACES_MAX
     }
 
-    match tree.kind(id) {
-        Kind::Map(entries) => {
-            for (key, value) in entries {
-                let name = scalar(tree, *key);
-                let below = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
-                note(tree, *value, below, name, tree.line(*key), depth, found);
-            }
+    fn below(&mut self, id: NodeId, depth: usize) {
+        if depth > DEPTH_MAX || self.is_exhausted() {
+            return;
         }
-        Kind::List(items) => {
-            for (index, item) in items.iter().enumerate() {
-                note(tree, *item, format!("{path}[{index}]"), String::new(), tree.line(*item), depth, found);
+
+        let tree = self.tree;
+        let above = self.path.len();
+        match tree.kind(id) {
+            Kind::Map(entries) => {
+                for (key, value) in entries {
+                    let name = scalar(tree, *key);
+                    self.path.extend([if above == 0 { "" } else { "." }, name]);
+                    self.visit(*value, name, tree.line(*key), depth);
+                    self.path.truncate(above);
+                }
             }
+            Kind::List(items) => {
+                for (index, item) in items.iter().enumerate() {
+                    let _ = write!(self.path, "[{index}]");
+                    self.visit(*item, "", tree.line(*item), depth);
+                    self.path.truncate(above);
+                }
+            }
+            Kind::Alias(target) => {
+                self.open_aliases += 1;
+                self.below(*target, depth + 1);
+                self.open_aliases -= 1;
+            }
+            Kind::Scalar { .. } => {}
         }
-        Kind::Alias(target) => walk(tree, *target, path, depth + 1, found),
-        Kind::Scalar { .. } => {}
+    }
+
+    fn visit(&mut self, id: NodeId, key: &str, line: u32, depth: usize) {
+        if self.is_exhausted() {
+            return;
+        }
+        self.aliased_places += usize::from(self.open_aliases > 0);
+
+        let value = scalar(self.tree, id);
+        if (self.is_chosen)(key, value) {
+            self.found.push(Place { path: self.path.clone(), key: key.to_owned(), value: value.to_owned(), line });
+        }
+        self.below(id, depth + 1);
     }
 }
 
-fn note(tree: &Tree, id: NodeId, path: String, key: String, line: u32, depth: usize, found: &mut Vec<Place>) {
-    if found.len() < PLACES_MAX {
-        found.push(Place { path: path.clone(), key, value: scalar(tree, id), line });
-        walk(tree, id, &path, depth + 1, found);
-    }
-}
-
-fn scalar(tree: &Tree, id: NodeId) -> String {
+fn scalar(tree: &Tree, id: NodeId) -> &str {
     match tree.kind(id) {
-        Kind::Scalar { text, .. } => text.to_string(),
-        _ => String::new(),
+        Kind::Scalar { text, .. } => text,
+        _ => "",
     }
 }
 
@@ -101,5 +145,14 @@ mod tests {
     #[test]
     fn an_alias_within_itself_ends() {
         assert!(places("a: &a\n  b: *a\n").len() < 2 * DEPTH_MAX);
+    }
+
+    #[test]
+    fn only_what_aliases_add_is_limited() {
+        let lines: Vec<String> = (0..30).map(|level| format!("- &a{} [*a{level}, *a{level}]\n", level + 1)).collect();
+        let found = places(&format!("- &a0 x\n{}- last\n", lines.concat()));
+
+        assert!(found.len() < ALIASED_PLACES_MAX + 100);
+        assert_eq!(found.last().unwrap().value, "last");
     }
 }

@@ -3,6 +3,7 @@
 //! Standard output is the same as amtool's, for scripts. Places of errors and all warnings go to standard error.
 
 use std::{
+    cell::LazyCell,
     io::{self, IsTerminal as _, Write},
     path::{Path, PathBuf},
     sync::Arc,
@@ -27,7 +28,7 @@ use crate::{
     },
     config::{
         self, Config, Loaded,
-        places::{Place, places},
+        places::{self, Place, lines_by_path},
     },
     net::otlp,
     template::Templates,
@@ -141,12 +142,12 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
         Err(error) => return checked.refused(error.to_string()),
     };
 
-    let places = places(&text);
-    let ports = || unknown_ports(&places).filter(|note| options.environment.is_none() || !note.what.contains("$("));
     let dir = file.parent().unwrap_or(Path::new(""));
+    let (parsed, places) = config::parse_with_places(&text, dir, options, places::ALL);
+    let ports = || unknown_ports(&places).filter(|note| options.environment.is_none() || !note.what.contains("$("));
     let unread = loading::unread(&text, &places, context);
 
-    let mut loaded = match config::parse(&text, dir, options) {
+    let mut loaded = match parsed {
         Ok(loaded) => loaded,
         Err(error) => {
             let mut errors = explain(&error, &places);
@@ -225,9 +226,10 @@ fn absent(places: &[Place], dir: &Path) -> impl Iterator<Item = Note> {
 }
 
 fn endings(config: &Config, places: &[Place]) -> impl Iterator<Item = Note> {
-    config::ending_services(config).into_iter().map(|(path, advice)| Note {
+    let lines = LazyCell::new(|| lines_by_path(places));
+    config::ending_services(config).into_iter().map(move |(path, advice)| Note {
         kind: Some(Kind::RetiredService),
-        line: places.iter().find(|place| place.path == path).map(|place| place.line),
+        line: lines.get(&*path).copied(),
         path,
         what: advice.to_owned(),
         allowed: String::new(),

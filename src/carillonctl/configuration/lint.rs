@@ -1,9 +1,6 @@
 //! Warnings about valid configurations that probably do not do what was meant.
 
-use std::{
-    collections::{HashMap, HashSet},
-    time::Duration,
-};
+use std::{collections::HashMap, time::Duration};
 
 use super::{
     heartbeats::is_heartbeat_route,
@@ -11,11 +8,14 @@ use super::{
 };
 use crate::{
     alert::{
-        matcher::{Literals, MatchOp, Matcher},
+        matcher::{MatchOp, Matcher},
         timeinterval::Spec,
     },
     base::durations::POSITION_STEP_MAX,
-    config::{Config, Route, places::Place},
+    config::{
+        Config, Route,
+        places::{Place, lines_by_path},
+    },
     go::text::format_prometheus_duration,
     pipeline::on_call::RouteFault,
 };
@@ -29,9 +29,7 @@ pub struct Cluster {
 
 /// All warnings, in the order of the file's parts.
 pub fn lint(config: &Config, places: &[Place], cluster: Cluster) -> Vec<Note> {
-    // If a path occurs twice, the first line counts.
-    let lines = places.iter().rev().map(|place| (&*place.path, place.line)).collect();
-    let mut lint = Lint { config, lines, notes: Vec::new() };
+    let mut lint = Lint { config, lines: lines_by_path(places), notes: Vec::new() };
 
     lint.route(&config.route, None, "route", cluster);
     lint.receivers(config);
@@ -197,8 +195,7 @@ impl Lint<'_> {
     }
 
     fn receivers(&mut self, config: &Config) {
-        let mut used = HashSet::new();
-        note_receivers(&config.route, &mut used);
+        let used = config.route.used_receivers();
 
         for (index, receiver) in config.receivers.iter().enumerate() {
             if !used.contains(&*receiver.name) {
@@ -239,19 +236,31 @@ fn are(names: &[&str]) -> String {
     format!("{} {}", names.join(", "), if names.len() == 1 { "is" } else { "are" })
 }
 
-fn note_receivers<'c>(route: &'c Route, used: &mut HashSet<&'c str>) {
-    used.insert(&route.receiver);
-    for child in &route.routes {
-        note_receivers(child, used);
-    }
-}
-
 /// Routes without `continue`: alerts that match them do not reach later ones.
 #[derive(Default)]
 struct EarlierRoutes<'r> {
-    /// Those with an equality matcher, by its label and value.
-    by_value: HashMap<(&'r str, &'r str), Vec<EarlierRoute<'r>>>,
-    others: Vec<EarlierRoute<'r>>,
+    all: Vec<EarlierRoute<'r>>,
+    /// Indices into `all`, ascending. Each route is filed under the clues of its rarest condition.
+    by_clue: HashMap<Clue<'r>, Vec<usize>>,
+}
+
+/// What a later route must have to imply a condition.
+#[derive(PartialEq, Eq, Hash)]
+enum Clue<'r> {
+    Nothing,
+    /// A matcher of this label with this text, or with it among its literals.
+    Text(&'r str, &'r str),
+    /// Any literals for this label.
+    Literals(&'r str),
+}
+
+/// A matcher that implies `condition` has one of these.
+fn clues(condition: &Matcher) -> Vec<Clue<'_>> {
+    let name = condition.name();
+    match condition.literals() {
+        Some(values) => values.iter().map(|value| Clue::Text(name, value)).collect(),
+        None => vec![Clue::Text(name, condition.value()), Clue::Literals(name)],
+    }
 }
 
 struct EarlierRoute<'r> {
@@ -264,16 +273,19 @@ impl<'r> EarlierRoutes<'r> {
         let is_trivial = |matcher: &Matcher| matcher.op() != MatchOp::NotRegex && matches_everything(matcher);
         let conditions: Vec<&Matcher> = route.matchers.iter().filter(|matcher| !is_trivial(matcher)).collect();
 
-        let value = conditions.iter().find(|matcher| matcher.op() == MatchOp::Equal);
-        let place = match value {
-            Some(matcher) => self.by_value.entry((matcher.name(), matcher.value())).or_default(),
-            None => &mut self.others,
-        };
-        place.push(EarlierRoute { index, conditions });
+        let rarest = conditions
+            .iter()
+            .copied()
+            .map(clues)
+            .min_by_key(|clues| clues.first().and_then(|clue| self.by_clue.get(clue)).map_or(0, Vec::len));
+        for clue in rarest.unwrap_or_else(|| vec![Clue::Nothing]) {
+            self.by_clue.entry(clue).or_default().push(self.all.len());
+        }
+        self.all.push(EarlierRoute { index, conditions });
     }
 
     /// The first route that takes all alerts of `later`: each of its conditions is implied by a matcher of `later`.
-    fn first_for(&self, later: &Route) -> Option<usize> {
+    fn first_for(&self, later: &'r Route) -> Option<usize> {
         let covers = |candidate: &&EarlierRoute| {
             let is_implied = |condition: &&Matcher| {
                 later.matchers.iter().any(|given| given.name() == condition.name() && implies(given, condition))
@@ -281,11 +293,20 @@ impl<'r> EarlierRoutes<'r> {
             candidate.conditions.iter().all(is_implied)
         };
 
-        let values = later.matchers.iter().flat_map(|given| {
-            let values = given.literals().into_iter().flat_map(Literals::iter);
-            values.filter_map(|value| self.by_value.get(&(given.name(), value))).flatten()
-        });
-        values.chain(&self.others).filter(covers).map(|candidate| candidate.index).min()
+        let mut clues = vec![Clue::Nothing];
+        for given in later.matchers.iter() {
+            let name = given.name();
+            if let Some(values) = given.literals() {
+                clues.push(Clue::Literals(name));
+                clues.extend(values.iter().map(|value| Clue::Text(name, value)));
+            } else {
+                clues.push(Clue::Text(name, given.value()));
+            }
+        }
+
+        let filed = clues.iter().filter_map(|clue| self.by_clue.get(clue));
+        let firsts = filed.filter_map(|routes| routes.iter().filter_map(|at| self.all.get(*at)).find(covers));
+        firsts.map(|candidate| candidate.index).min()
     }
 }
 
@@ -438,5 +459,26 @@ mod tests {
         assert_eq!(with("}, {weekdays: ['monday:friday']").len(), 1);
         assert_eq!(with(", weekdays: ['monday:friday']").len(), 0);
         assert_eq!(with("}, {weekdays: [saturday, sunday]").len(), 0);
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn the_clues_lead_to_the_route_that_trying_each_finds(
+            lists in proptest::collection::vec(r"('[ab](=|!=|=~|!~)(1|2|1\|2|1\.\*)',){0,3}", 1..12),
+        ) {
+            let routes: Vec<String> = lists.iter().map(|list| format!("{{matchers: [{list}]}}")).collect();
+            let text = format!("route: {{receiver: r, routes: [{}]}}\n{END}", routes.join(", "));
+            let loaded = config::parse(&text, Path::new("/"), &LoadOptions::default()).unwrap();
+
+            let mut earlier = EarlierRoutes::default();
+            for (index, route) in loaded.config.route.routes.iter().enumerate() {
+                let is_implied = |condition: &&Matcher| {
+                    route.matchers.iter().any(|given| given.name() == condition.name() && implies(given, condition))
+                };
+                let expected = earlier.all.iter().position(|each| each.conditions.iter().all(is_implied));
+                proptest::prop_assert_eq!(earlier.first_for(route), expected);
+                earlier.add(index, route);
+            }
+        }
     }
 }

@@ -12,7 +12,7 @@ use crate::{
     carillonctl::{context::Context, error::CtlError, server::Server, terminal},
     config::{
         self, ConfigError, LoadOptions, Loaded, Route, documents, environment,
-        places::{Place, line_of, places},
+        places::{self, Place, line_of, places},
     },
     template::Templates,
 };
@@ -30,9 +30,9 @@ pub fn file(path: &Path, extra_file: Option<&Path>, context: &Context) -> Result
     let text = config::read(path)?;
     let name = path.display().to_string();
     let options = LoadOptions { extra_file: extra_file.map(Path::to_owned), ..context.load_options() };
-    let parsed = config::parse(&text, path.parent().unwrap_or(Path::new("")), &options);
+    let dir = path.parent().unwrap_or(Path::new(""));
+    let (parsed, places) = config::parse_with_places(&text, dir, &options, places::ALL);
 
-    let places = places(&text);
     for note in unread(&text, &places, context) {
         terminal::warn(&note.text(&name));
     }
@@ -70,12 +70,19 @@ pub fn unread(text: &str, places: &[Place], context: &Context) -> Vec<Note> {
     variables.chain(second).collect()
 }
 
+/// The items of `templates`, by their paths.
+pub fn template_places(places: &[Place]) -> HashMap<&str, &Place> {
+    places.iter().filter(|place| place.path.starts_with("templates[")).map(|place| (&*place.path, place)).collect()
+}
+
 /// Applies `--template.dir`, and returns a note for each pattern that matches no file.
 pub fn find_templates(loaded: &mut Loaded, places: &[Place], context: &Context) -> Vec<Note> {
+    let patterns = template_places(places);
     let mut notes = Vec::new();
     for (index, pattern) in Arc::make_mut(&mut loaded.config).templates.iter_mut().enumerate() {
         let path = format!("templates[{index}]");
-        let is_relative = places.iter().any(|place| place.path == path && !place.value.starts_with(['/', '$']));
+        let place = patterns.get(&*path);
+        let is_relative = place.is_some_and(|place| !place.value.starts_with(['/', '$']));
         let has_files = |pattern: &PathBuf| !Templates::files(slice::from_ref(pattern)).is_empty();
 
         if !is_relative || !has_files(pattern) {
@@ -86,7 +93,8 @@ pub fn find_templates(loaded: &mut Loaded, places: &[Place], context: &Context) 
         if !has_files(pattern) {
             let what = loaded.expansion.hide(&format!("{} matches no file", pattern.display()));
             let allowed = "--template.dir says where the files are in this checkout".to_owned();
-            notes.push(Note { kind: Some(Kind::AbsentFile), line: line_of(places, &path), path, what, allowed });
+            let line = place.map(|place| place.line).or_else(|| line_of(places, &path));
+            notes.push(Note { kind: Some(Kind::AbsentFile), line, path, what, allowed });
         }
     }
     notes

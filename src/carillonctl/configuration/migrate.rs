@@ -7,6 +7,7 @@ use std::{
     io::Write,
     net::SocketAddr,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use super::{own_functions, template_check};
@@ -18,10 +19,11 @@ use crate::{
     },
     carillonctl::{args::MigrateArgs, context::Context, error::CtlError, terminal::Paint},
     config::{
-        self, Loaded,
+        self, Loaded, Route,
         places::places,
         server_flags::{self, ClusterOptions, Features, Options, ShownFlag},
     },
+    go::text::format_prometheus_duration,
     history::decision_log,
     template::Templates,
 };
@@ -288,12 +290,34 @@ impl Report {
             self.add(Severity::Note, "warning", warning.clone());
         }
 
+        self.long_repeats(&config.route, options.retention);
         self.sections(loaded, options);
         let has_cluster_tls = options.cluster.as_ref().is_some_and(|cluster| cluster.tls_config.is_some());
         if loaded.original.contains("tls_config") || options.web.config_file.is_some() || has_cluster_tls {
             self.add(Severity::Note, "TLS", TLS_PEERS);
         }
         self.add(Severity::Note, "more", "carillonctl check-config looks for likely mistakes in this file");
+    }
+
+    /// Alertmanager forgets a notification at the end of the retention, and so repeats it early.
+    fn long_repeats(&mut self, root: &Route, retention: Duration) {
+        let mut routes = root.all_routes();
+        routes.retain(|route| route.repeat_interval > retention);
+        routes.sort_by_key(|route| route.repeat_interval);
+
+        for alike in routes.chunk_by(|one, other| one.repeat_interval == other.repeat_interval) {
+            let [first, others @ ..] = alike else { continue };
+            let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+            let repeat = format_prometheus_duration(first.repeat_interval);
+            let retention = format_prometheus_duration(retention);
+
+            let text = format!(
+                "{repeat} in the route {} to {:?}{more} is above --data.retention. Alertmanager reminds after about \
+                 {retention}, Carillon only after {repeat}. To keep those reminders, set it to {retention}",
+                first.key, first.receiver
+            );
+            self.add(Severity::Note, "repeat_interval", text);
+        }
     }
 
     fn sections(&mut self, loaded: &Loaded, options: &Options) {
@@ -573,5 +597,28 @@ mod tests {
         let rows = include_str!("../../../docs/flags.md").lines().filter_map(|row| row.strip_prefix("| `--"));
         let marked: Vec<&str> = rows.filter_map(|row| Some(row.split_once("` **+**")?.0)).collect();
         assert_eq!(marked, OWN_FLAGS);
+    }
+
+    #[test]
+    fn a_repeat_interval_is_named_only_if_it_is_above_the_retention() {
+        let dir = tempfile::tempdir().unwrap();
+        let config = dir.path().join("am.yml");
+        let child = "{matchers: [a=b], repeat_interval: 6d, routes: [{}]}";
+        fs::write(&config, format!("route: {{receiver: r, routes: [{child}]}}\nreceivers: [{{name: r}}]")).unwrap();
+
+        let with_retention = |retention: &str| {
+            let (text, good) = migrate(&[
+                "--cluster.listen-address=".to_owned(),
+                format!("--config.file={}", config.display()),
+                format!("--storage.path={}", dir.path().display()),
+                format!("--data.retention={retention}"),
+            ]);
+            assert!(good, "{text}");
+            text
+        };
+
+        let text = with_retention("120h");
+        assert!(text.contains(r#"repeat_interval: 6d in the route {}/{a="b"} to "r" and 1 more is above"#), "{text}");
+        assert!(!with_retention("144h").contains("repeat_interval"));
     }
 }

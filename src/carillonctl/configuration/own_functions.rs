@@ -1,20 +1,22 @@
 //! Finds the templates that would fail after going back to Alertmanager, because they call functions that it lacks.
 
-use std::{fs, path::PathBuf};
+use std::path::PathBuf;
 
-use super::note::Note;
+use super::{loading::template_places, note::Note};
 use crate::{
+    base::files,
     config::{Loaded, places::Place},
     template::{self, Templates},
 };
 
 /// One note for each such template file, and for each such value. `places` are those of the main file.
 pub fn notes(loaded: &Loaded, places: &[Place]) -> Vec<Note> {
+    let patterns = template_places(places);
     let mut notes = Vec::new();
     for (index, pattern) in loaded.config.templates.iter().enumerate() {
         // The patterns of `--config.extra-file` have no place, and Alertmanager never reads them.
         let path = format!("templates[{index}]");
-        if let Some(place) = places.iter().find(|place| place.path == path) {
+        if let Some(place) = patterns.get(&*path) {
             notes.extend(of_files(pattern.clone(), place));
         }
     }
@@ -35,7 +37,7 @@ fn of_files(pattern: PathBuf, place: &Place) -> Vec<Note> {
     let mut notes = Vec::new();
     for file in Templates::files(&[pattern]) {
         // Loading the templates reports a file that cannot be read.
-        let bytes = fs::read(&file).unwrap_or_default();
+        let bytes = files::read_config(&file).unwrap_or_default();
         let outcome = format!("will not load {}", file.display());
         notes.extend(note(place, &String::from_utf8_lossy(&bytes), &outcome));
     }
@@ -43,6 +45,10 @@ fn of_files(pattern: PathBuf, place: &Place) -> Vec<Note> {
 }
 
 fn note(place: &Place, source: &str, outcome: &str) -> Option<Note> {
+    if !source.contains("{{") {
+        return None;
+    }
+
     let names = template::own_functions(source);
     let functions = match names.as_slice() {
         [] => return None,

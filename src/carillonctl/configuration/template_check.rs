@@ -1,13 +1,19 @@
 //! Renders the notification of every integration for a sample alert, firing and resolved, so that `check-config` finds
 //! failing templates. Nothing is sent.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
 use super::note::{Kind, Note};
 use crate::{
     alert::Labels,
     base::{clock::Clock, random::Random},
-    config::{Config, places::Place},
+    config::{
+        Config,
+        places::{Place, lines_by_path},
+    },
     integrations::{
         IntegrationConfig, Pacers,
         trial::{self, Trial},
@@ -21,6 +27,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// One note for each integration with a template that fails.
 pub async fn faults(config: &Config, templates: &Arc<Templates>, clock: &Clock, places: &[Place]) -> Vec<Note> {
+    let lines = LazyLock::new(|| lines_by_path(places));
     let mut notes = Vec::new();
     for (at, receiver) in config.receivers.iter().enumerate() {
         for integration in &receiver.integrations {
@@ -34,7 +41,7 @@ pub async fn faults(config: &Config, templates: &Arc<Templates>, clock: &Clock, 
             let path = format!("receivers[{at}].{}_configs[{}]", integration.kind, integration.index);
             notes.push(Note {
                 kind: Some(Kind::Template),
-                line: places.iter().find(|place| place.path == path).map(|place| place.line),
+                line: lines.get(&*path).copied(),
                 path,
                 what: fault,
                 allowed: "tried with one alert, which has alertname, severity, instance, job and summary".to_owned(),

@@ -2,9 +2,11 @@
 //! (tests/alertmanager/http-client.md).
 //!
 //! A given CA replaces the system's. Without one, and without any other setting, all clients share one
-//! configuration, so that the system's roots are loaded once, and only when something speaks TLS.
+//! configuration, so that the system's roots are loaded once, and only when something speaks TLS. Other clients share
+//! one if their settings and the contents of their files are equal, because parsing a key takes a millisecond.
 
 use std::{
+    collections::VecDeque,
     fmt,
     sync::{Arc, OnceLock},
 };
@@ -17,9 +19,50 @@ use super::{
     secret::{read_key, read_pem},
 };
 use crate::net::{
-    settings::{SecretSource, TextSource, TlsConfig},
+    settings::{SecretSource, TextSource, TlsConfig, TlsVersion},
     tls::{self, Identity, Roots, ServerName, Trust, Versions},
 };
+
+/// Distinct configurations that are remembered.
+const RECENT_MAX: usize = 64;
+
+static RECENT: Recent = Recent(Mutex::new(VecDeque::new()));
+
+/// All that a configuration is built from.
+#[derive(PartialEq)]
+struct Recipe {
+    digest: [u8; 32],
+    skips_verification: bool,
+    versions: [Option<TlsVersion>; 2],
+    alpn: &'static [u8],
+}
+
+/// The configurations that were asked for last, the newest first.
+#[derive(Default)]
+struct Recent(Mutex<VecDeque<(Recipe, Arc<tls::Client>)>>);
+
+impl Recent {
+    /// `digest` is that of `material`.
+    fn configure(
+        &self,
+        material: &Material,
+        digest: [u8; 32],
+        settings: &TlsConfig,
+        alpn: &'static [u8],
+    ) -> Result<Arc<tls::Client>, HttpConfigError> {
+        let versions = [settings.min_version, settings.max_version];
+        let recipe = Recipe { digest, skips_verification: settings.insecure_skip_verify, versions, alpn };
+
+        let known = self.0.lock().iter().find(|(known, _)| *known == recipe).map(|(_, config)| Arc::clone(config));
+        let config = known.map_or_else(|| material.configure(settings, alpn), Ok)?;
+
+        let mut recent = self.0.lock();
+        recent.retain(|(known, _)| *known != recipe);
+        recent.push_front((recipe, Arc::clone(&config)));
+        recent.truncate(RECENT_MAX);
+        Ok(config)
+    }
+}
 
 /// A configuration and its generation. Connections of other generations are not reused.
 #[derive(Clone, Debug)]
@@ -105,7 +148,7 @@ impl TlsSetup {
             other => other.map_or(0, |(_, now)| now.generation),
         };
 
-        let config = material.configure(&self.settings, alpn(self.http2))?;
+        let config = RECENT.configure(&material, digest, &self.settings, alpn(self.http2))?;
         let now = CurrentTls { config, generation: previous + 1 };
         *self.lock() = Some((digest, now.clone()));
         Ok(now)
@@ -132,7 +175,8 @@ impl TlsSetup {
 /// # Errors
 /// Certificates, keys or versions that cannot be used.
 pub fn client_config(settings: &TlsConfig) -> Result<Arc<tls::Client>, HttpConfigError> {
-    Material::read(settings)?.configure(settings, tls::alpn::NONE)
+    let material = Material::read(settings)?;
+    RECENT.configure(&material, material.digest(), settings, tls::alpn::NONE)
 }
 
 fn shared(http2: bool) -> &'static OnceLock<CurrentTls> {
@@ -174,7 +218,9 @@ impl Material {
 
     fn digest(&self) -> [u8; 32] {
         let mut hash = Sha256::new();
-        for (text, _) in [&self.ca, &self.cert, &self.key].into_iter().flatten() {
+        for part in [&self.ca, &self.cert, &self.key] {
+            let text = part.as_ref().map_or("", |(text, _)| text.as_str());
+            hash.update([u8::from(part.is_some())]);
             hash.update((text.len() as u64).to_be_bytes());
             hash.update(text);
         }
@@ -222,7 +268,7 @@ fn versions(settings: &TlsConfig) -> Result<Versions, HttpConfigError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::net::settings::TlsVersion;
+    use crate::net::http_client::tests::support::{Authority, secret};
 
     #[test]
     fn bounds_that_leave_no_version_are_refused() {
@@ -248,5 +294,40 @@ mod tests {
             TlsSetup::new(&settings, true).unwrap_err().to_string(),
             "unable to read CA cert: unable to read file /no/ca: open /no/ca: no such file or directory"
         );
+    }
+
+    #[test]
+    fn only_equal_settings_and_contents_share_a_configuration() {
+        let authority = Authority::new();
+        let identity = authority.identity("client");
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, authority.pem()).unwrap();
+        let settings = || TlsConfig {
+            ca: Some(TextSource::File(file.path().to_owned())),
+            cert: Some(TextSource::Inline(identity.cert.clone())),
+            key: Some(SecretSource::Inline(secret(&identity.key))),
+            ..TlsConfig::default()
+        };
+
+        let recent = Recent::default();
+        let configure = |settings: TlsConfig, http2| {
+            let material = Material::read(&settings).unwrap();
+            recent.configure(&material, material.digest(), &settings, alpn(http2)).unwrap()
+        };
+        let first = configure(settings(), true);
+        let is_shared = |settings, http2| Arc::ptr_eq(&first, &configure(settings, http2));
+
+        assert!(!is_shared(settings(), false));
+        assert!(!is_shared(TlsConfig { insecure_skip_verify: true, ..settings() }, true));
+        assert!(!is_shared(TlsConfig { min_version: Some(TlsVersion::Tls13), ..settings() }, true));
+        assert!(!is_shared(TlsConfig { max_version: Some(TlsVersion::Tls12), ..settings() }, true));
+        assert!(!is_shared(TlsConfig { cert: None, key: None, ..settings() }, true));
+        assert!(is_shared(TlsConfig { server_name: "other".to_owned(), ..settings() }, true));
+
+        for _ in 0..RECENT_MAX {
+            std::fs::write(&file, Authority::new().pem()).unwrap();
+            assert!(!is_shared(settings(), true));
+        }
+        assert_eq!(recent.0.lock().len(), RECENT_MAX);
     }
 }

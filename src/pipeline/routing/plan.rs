@@ -60,6 +60,16 @@ pub(crate) struct Epoch {
     /// In the order of [`RouteIndex`].
     pub routes: Vec<Arc<RouteInfo>>,
     pub inhibitor: Arc<Inhibitor>,
+    /// Indices into `routes`, ascending.
+    by_route_name: HashMap<RouteName, Vec<usize>>,
+    by_receiver: HashMap<Arc<str>, Arc<[Arc<IntegrationInfo>]>>,
+}
+
+/// A route's key and receiver.
+type RouteName = (Arc<str>, Arc<str>);
+
+fn name_of(route: &Route) -> RouteName {
+    (route.key.clone(), route.receiver.clone())
 }
 
 /// One route with all that a flush of its groups needs.
@@ -83,7 +93,7 @@ pub(crate) struct IntegrationInfo {
     pub timeout: Duration,
     pub settings_hash: u64,
     pub pace: Mutex<Pace>,
-    pub counters: Counters,
+    pub counters: Arc<Counters>,
     pub lane: Lane,
     kind: Arc<str>,
 }
@@ -106,28 +116,22 @@ impl Epoch {
 
     /// Whether the integration of this key takes resolutions. One that is not known may.
     pub fn sends_resolved(&self, key: &LogKey) -> bool {
-        let found =
-            self.integrations().find(|each| each.lane.receiver == key.receiver && each.log_key(&key.group_key) == *key);
+        let Some(integrations) = self.by_receiver.get(&key.receiver) else { return true };
+        let found = integrations.iter().find(|each| each.log_key(&key.group_key) == *key);
         found.is_none_or(|integration| integration.send_resolved)
     }
 
     /// Also sets the gauges that count receivers and integrations in use.
     pub fn new(plan: &Plan, number: u64, metrics: &Metrics) -> Self {
         let router = Arc::new(Router::new(&plan.route));
-        let used = used_receivers(plan, &router);
+        let used = used_receivers(plan);
         count(plan, &used, metrics);
 
-        let mut by_receiver: HashMap<Arc<str>, Arc<[Arc<IntegrationInfo>]>> = HashMap::new();
-        for receiver in &used {
-            let integrations = plan.integrations.get(&receiver.name).map_or(&[][..], Vec::as_slice);
-            let made = integrations.iter().map(|i| Arc::new(IntegrationInfo::new(i, receiver, metrics)));
-            by_receiver.insert(receiver.name.clone(), made.collect());
-        }
-
+        let by_receiver = integrations_by_receiver(plan, &used, metrics);
         let by_name: HashMap<&str, &Arc<Receiver>> = used.iter().map(|r| (&*r.name, r)).collect();
-        let mut names: HashMap<(&str, &str), usize> = HashMap::new();
-        for route in router.routes() {
-            *names.entry((&route.key, &route.receiver)).or_default() += 1;
+        let mut by_route_name: HashMap<RouteName, Vec<usize>> = HashMap::with_capacity(router.routes().len());
+        for (index, route) in router.routes().iter().enumerate() {
+            by_route_name.entry(name_of(route)).or_default().push(index);
         }
 
         let info = |(index, route): (usize, &Arc<Route>)| {
@@ -139,7 +143,7 @@ impl Epoch {
                 route: route.clone(),
                 integrations: by_receiver.get(&route.receiver).cloned().unwrap_or_else(|| Arc::from([])),
                 receiver,
-                shares_name: names.get(&(&*route.key, &*route.receiver)).is_some_and(|count| *count > 1),
+                shares_name: by_route_name.get(&name_of(route)).is_some_and(|routes| routes.len() > 1),
                 intervals: Intervals::of(route, &plan.time_intervals),
                 inhibitor: plan.inhibitor.clone(),
                 templates: plan.templates.clone(),
@@ -147,7 +151,7 @@ impl Epoch {
         };
 
         let routes = router.routes().iter().enumerate().map(info).collect();
-        Epoch { number, router, routes, inhibitor: plan.inhibitor.clone() }
+        Epoch { number, router, routes, inhibitor: plan.inhibitor.clone(), by_route_name, by_receiver }
     }
 
     /// The route at `index`.
@@ -158,23 +162,43 @@ impl Epoch {
     /// The route that replaces `old`: same matchers, receiver and grouping. Only routes that share a name go by their
     /// place.
     pub fn successor(&self, old: &RouteInfo) -> Option<&Arc<RouteInfo>> {
-        self.routes.iter().find(|new| {
+        let namesakes = self.by_route_name.get(&name_of(&old.route))?;
+        namesakes.iter().filter_map(|index| self.routes.get(*index)).find(|new| {
             let goes_by_place = new.shares_name || old.shares_name;
             let new = &new.route;
             let old = &old.route;
 
-            let is_same_route = if goes_by_place { new.id == old.id } else { new.key == old.key };
-            is_same_route
-                && new.receiver == old.receiver
-                && new.group_by_all == old.group_by_all
-                && new.group_by == old.group_by
+            let is_same_route = !goes_by_place || new.id == old.id;
+            is_same_route && new.group_by_all == old.group_by_all && new.group_by == old.group_by
         })
     }
 }
 
-fn used_receivers(plan: &Plan, router: &Router) -> Vec<Arc<Receiver>> {
-    let is_used = |receiver: &&Arc<Receiver>| router.routes().iter().any(|route| route.receiver == receiver.name);
-    plan.receivers.iter().filter(is_used).cloned().collect()
+fn used_receivers(plan: &Plan) -> Vec<Arc<Receiver>> {
+    let used = plan.route.used_receivers();
+    plan.receivers.iter().filter(|receiver| used.contains(&*receiver.name)).cloned().collect()
+}
+
+fn integrations_by_receiver(
+    plan: &Plan,
+    used: &[Arc<Receiver>],
+    metrics: &Metrics,
+) -> HashMap<Arc<str>, Arc<[Arc<IntegrationInfo>]>> {
+    // Without names of receivers in the metrics, all integrations of a kind have the same series.
+    let mut series = HashMap::new();
+    let mut by_receiver = HashMap::with_capacity(used.len());
+
+    for receiver in used {
+        let integrations = plan.integrations.get(&receiver.name).map_or(&[][..], Vec::as_slice);
+        let made = integrations.iter().map(|integration| {
+            let counters = series
+                .entry(metrics.integration_labels(integration.kind, &receiver.name))
+                .or_insert_with(|| Arc::new(Counters::new(metrics, integration.kind, &receiver.name)));
+            Arc::new(IntegrationInfo::new(integration, receiver, Arc::clone(counters)))
+        });
+        by_receiver.insert(receiver.name.clone(), made.collect());
+    }
+    by_receiver
 }
 
 fn count(plan: &Plan, used: &[Arc<Receiver>], metrics: &Metrics) {
@@ -192,10 +216,10 @@ fn empty_receiver(name: &Arc<str>) -> Arc<Receiver> {
 }
 
 impl IntegrationInfo {
-    fn new(integration: &Integration, receiver: &Receiver, metrics: &Metrics) -> Self {
+    fn new(integration: &Integration, receiver: &Receiver, counters: Arc<Counters>) -> Self {
         let Integration { kind, index, .. } = *integration;
         IntegrationInfo {
-            counters: Counters::new(metrics, kind, &receiver.name),
+            counters,
             lane: Lane { receiver: receiver.name.clone(), kind, index },
             kind: Arc::from(kind),
             notifier: integration.notifier.clone(),
