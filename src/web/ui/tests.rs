@@ -76,6 +76,8 @@ async fn hostile_labels_are_text_on_every_page() {
         "/cluster".to_owned(),
         format!("/routes?labels={}", escaped(&format!("dc={}", crate::go::text::quote(evil)))),
         "/status".to_owned(),
+        format!("/status?find={}", escaped(evil)),
+        format!("/routes?find={}", escaped(evil)),
         "/help".to_owned(),
         format!("/ui/suggest?q={}", escaped("alert")),
         "/ui/live".to_owned(),

@@ -17,6 +17,8 @@ mod different_files;
 mod escalation;
 mod expected_alerts;
 mod karma;
+mod large_organisation;
+mod long_repeats;
 mod orphaned_requests;
 mod pages;
 mod prometheus_pairs;

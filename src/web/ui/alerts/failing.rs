@@ -29,7 +29,7 @@ pub fn headline(request: &PageRequest, failing: &[FailingReceiver]) -> Html {
     let title = format!("Not delivered to {receivers} since {}", request.time.short(first.since).text());
 
     let named = failing.iter().take(NAMED_MAX).map(|receiver| {
-        let href = format!("{}status#r-{}", request.root, escaped(&receiver.name));
+        let href = format!("{0}status?at={1}#r-{1}", request.root, escaped(&receiver.name));
         (receiver, href, count(receiver.alerts, "alert", "alerts"), html::cut(&receiver.error, 200))
     });
     let more = failing.len().saturating_sub(NAMED_MAX);

@@ -11,8 +11,12 @@ use super::{
     context::Context,
     html::{self, Html, Icon, Shown, bdi, count, html, join, matcher},
     layout::{Layout, Tab},
+    request::PageRequest,
     response::render,
-    shared::waits::next_change,
+    shared::{
+        paging::{Find, ITEMS_MAX, Paging},
+        waits::next_change,
+    },
     times::{LocalTime, length},
 };
 use crate::{
@@ -34,11 +38,47 @@ struct RoutesPage {
     labels: String,
     error: Option<String>,
     tree: Html,
+    listed: Listed,
     ends: Vec<End>,
     rules: Vec<(String, Html, Html, String, usize)>,
     weeks: Vec<Week>,
     zone: String,
     now: String,
+}
+
+/// The routes that are drawn, each with those above it.
+struct Listed {
+    /// Depth-first, ascending.
+    indices: Vec<usize>,
+    is_only_path: bool,
+    find: Html,
+    paging: Html,
+}
+
+impl Listed {
+    /// Of a large tree, only the way to `ends` if there are any.
+    fn of(all: &[&Route], ends: &BTreeSet<usize>, request: &PageRequest) -> Self {
+        let find = Find::of(request);
+        let is_found = |route: &Route| {
+            find.matches(&route.receiver) || route.matchers.iter().any(|matcher| find.matches(matcher.value()))
+        };
+
+        let is_only_path = all.len() > ITEMS_MAX && !ends.is_empty();
+        let mut indices: Vec<usize> = if is_only_path {
+            ends.iter().copied().collect()
+        } else {
+            all.iter().enumerate().filter(|(_, route)| is_found(route)).map(|(index, _)| index).collect()
+        };
+
+        let paging = Paging { request, path: "routes", id: "tree", items: "routes" };
+        let links = paging.cut(&mut indices);
+        Listed {
+            indices,
+            is_only_path,
+            find: find.form(&paging, "Receiver, or value of a matcher", all.len()),
+            paging: links,
+        }
+    }
 }
 
 /// A route that the labels match.
@@ -80,6 +120,7 @@ struct Branch<'r> {
 struct Tree<'t> {
     /// The depth-first indices of the matching routes.
     ends: BTreeSet<usize>,
+    listed: &'t [usize],
     counts: &'t [usize],
     time: &'t LocalTime,
     config: &'t Config,
@@ -108,11 +149,13 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
         }
     }
 
-    let mut tree = Tree { ends: ends.clone(), counts: &counts, time: &request.time, config, next: 0 };
+    let all = config.route.all_routes();
+    let listed = Listed::of(&all, &ends, request);
+    let mut tree =
+        Tree { ends: ends.clone(), listed: &listed.indices, counts: &counts, time: &request.time, config, next: 0 };
     let mut out = Html::default();
     tree.draw(&mut out, &config.route, None);
 
-    let all = config.route.all_routes();
     let matched = ends.iter().filter_map(|index| all.get(*index)).take(ENDS_MAX);
 
     let inhibited = |rule: usize| {
@@ -134,6 +177,7 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
         labels: text,
         error,
         tree: out,
+        listed,
         ends: matched.map(|route| end(route, labels.as_ref(), cx)).collect(),
         rules: rules.collect(),
         weeks: config.time_intervals.iter().map(|(name, interval)| week(name, interval, &all, &request.time)).collect(),
@@ -216,6 +260,10 @@ impl Tree<'_> {
         let mut is_on_path = is_end;
         for child in &route.routes {
             is_on_path |= self.draw(&mut below, child, Some(route));
+        }
+
+        if below.is_empty() && self.listed.binary_search(&index).is_err() {
+            return is_on_path;
         }
 
         out.push(Html::render(&Branch {

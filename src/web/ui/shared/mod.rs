@@ -10,6 +10,7 @@ pub(super) mod forecast;
 pub(super) mod held;
 pub(super) mod link_filter;
 pub(super) mod naming;
+pub(super) mod paging;
 pub(super) mod receivers;
 pub(super) mod search;
 pub(super) mod silence_text;

@@ -7,14 +7,14 @@ use askama::Template;
 use http::StatusCode;
 use prometheus::core::Collector as _;
 
-use self::receivers::Row;
+use self::receivers::Table;
 use super::{
     context::Context,
     html::{self, Html, Shown, html, join, number, push_html, tag},
     layout::{Layout, Tab},
     node_names::node_name,
-    response::render,
-    shared::search::gaps,
+    response::{plain, render},
+    shared::{paging::Paging, search::gaps},
     times::{LocalTime, Moment},
 };
 use crate::{
@@ -36,6 +36,9 @@ use crate::{
     web::api::Answer,
 };
 
+/// Lines of the configuration that the page shows. All of it is a link away, as plain text.
+const CONFIG_LINES_MAX: usize = 3_000;
+
 /// The sources of what the page shows about this node.
 #[derive(Clone, Copy)]
 pub struct NodeInfo<'a> {
@@ -53,16 +56,19 @@ pub struct NodeInfo<'a> {
 struct StatusPage {
     layout: Layout,
     ignored_parts: Vec<String>,
-    rows: Vec<Row>,
+    ignored_paging: Html,
+    table: Table,
     may_test: bool,
     /// Name, labels and state.
     expected: Vec<(String, Vec<Html>, Html)>,
+    expected_paging: Html,
     since: Html,
     note: Option<Html>,
     facts: Vec<(&'static str, Html)>,
     flags: Vec<ShownFlag>,
     defaults: Vec<ShownFlag>,
     config: Html,
+    config_lines_left_out: usize,
 }
 
 #[derive(Template)]
@@ -74,18 +80,30 @@ struct HeldEnds {
 
 pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_test: bool) -> Answer {
     let request = cx.request;
+    if request.query.has("config") {
+        return plain(StatusCode::OK, node.loaded.original.strip_suffix('\n').unwrap_or(&node.loaded.original));
+    }
+
     let now = request.time.now;
     let account = Account::read(decisions, &Query { since: Some(now - RECENT), ..Query::default() }, now).await;
     let gaps = gaps(&request.time, &account);
     let (defaults, flags): (Vec<ShownFlag>, Vec<ShownFlag>) =
         node.flags.iter().cloned().partition(|flag| flag.is_default);
 
+    let paging = |id, items| Paging { request, path: "status", id, items };
+    let mut ignored_parts = node.loaded.ignored_parts.clone();
+    let ignored_paging = paging("ignored", "ignored parts").cut(&mut ignored_parts);
+    let mut expected = expected(cx, node.alerts);
+    let expected_paging = paging("expected", "expected alerts").cut(&mut expected);
+
     let page = StatusPage {
         layout: cx.layout(Tab::Status, "Status"),
-        ignored_parts: node.loaded.ignored_parts.clone(),
-        rows: receivers::rows(cx, &account, node.dispatcher),
+        ignored_parts,
+        ignored_paging,
+        table: receivers::table(cx, &account, node.dispatcher),
         may_test,
-        expected: expected(cx, node.alerts),
+        expected,
+        expected_paging,
         since: if account.from <= now - RECENT {
             html!("last 24 h")
         } else {
@@ -95,6 +113,7 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_
         flags,
         defaults,
         config: config_lines(&node.loaded.original),
+        config_lines_left_out: node.loaded.original.lines().skip(CONFIG_LINES_MAX).count(),
         facts: node_facts(cx, node),
     };
     render(StatusCode::OK, &page)
@@ -266,7 +285,7 @@ fn config_lines(original: &str) -> Html {
     let marked = html!("<b class=\"sec\">{}</b>", MASK);
 
     let mut out = Html::default();
-    for line in original.lines() {
+    for line in original.lines().take(CONFIG_LINES_MAX) {
         push_html!(out, "<span>{}</span>", join(line.split(MASK).map(Shown), &marked));
     }
     out

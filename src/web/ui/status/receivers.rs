@@ -1,6 +1,7 @@
 //! The table of receivers on the Status page: what each integration did in the last day, as all nodes recorded it.
 
 use std::{
+    cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
@@ -14,6 +15,8 @@ use crate::{
     web::ui::{
         context::Context,
         html::{Html, Shown, cut, html, number, tag},
+        request::PageRequest,
+        shared::paging::{Find, Paging},
         snapshot::failing::plain_error,
         times::{LocalTime, took},
     },
@@ -21,6 +24,15 @@ use crate::{
 
 /// Half hours in a day.
 const SLOTS: usize = 48;
+
+/// The part of the table that the request asks for.
+pub struct Table {
+    pub rows: Vec<Row>,
+    pub find: Html,
+    pub paging: Html,
+    /// The failing integrations that are not among `rows`.
+    pub failing_elsewhere: usize,
+}
 
 pub struct Row {
     pub receiver: String,
@@ -32,8 +44,6 @@ pub struct Row {
     pub sent: String,
     pub slowest: String,
     pub last: Html,
-    /// Failing ones first, then those that have delivered only in part, then those that send most.
-    order: (bool, bool, std::cmp::Reverse<usize>, String),
 }
 
 #[derive(Template)]
@@ -86,6 +96,12 @@ impl Default for Attempts {
 impl Attempts {
     fn fails(&self) -> bool {
         self.is_stuck || self.last.as_ref().is_some_and(|(_, error)| error.is_some())
+    }
+
+    /// Failing ones first, then those that have delivered only in part or failed before, then those that send most.
+    fn rank(&self) -> (bool, bool, bool, Reverse<usize>) {
+        let is_whole = self.faults.is_empty() && self.given_up == 0;
+        (!self.fails(), is_whole, self.failed == [0; SLOTS], Reverse(self.sent.iter().sum()))
     }
 
     /// The worst that is known. It is green only if each attempt is on record, and went as configured.
@@ -177,8 +193,8 @@ fn attempts(account: &Account, now: Time) -> BTreeMap<Key, Attempts> {
     all
 }
 
-/// One for each integration of each receiver, also of those that sent nothing.
-pub fn rows(cx: &Context<'_>, account: &Account, dispatcher: &Dispatcher) -> Vec<Row> {
+/// The whole table has a row for each integration of each receiver, also of those that sent nothing.
+pub fn table(cx: &Context<'_>, account: &Account, dispatcher: &Dispatcher) -> Table {
     let time = &cx.request.time;
     let record = if cx.shadow().is_some() {
         Record::OfShadow
@@ -195,41 +211,64 @@ pub fn rows(cx: &Context<'_>, account: &Account, dispatcher: &Dispatcher) -> Vec
     }
 
     let nothing = Attempts::default();
-    let mut rows = Vec::new();
+    let mut listed = Vec::new();
     for receiver in &cx.config.receivers {
         for integration in &receiver.integrations {
             let name = format!("{}[{}]", integration.kind, integration.index);
             let attempts = attempts.get(&(receiver.name.clone(), name.clone())).unwrap_or(&nothing);
-            rows.push(row(&receiver.name, &name, attempts, record, time));
+            listed.push(Listed { receiver: &receiver.name, name, attempts });
         }
     }
 
-    rows.sort_by(|a, b| a.order.cmp(&b.order));
-    let mut seen = BTreeSet::new();
-    for row in &mut rows {
-        row.is_first = seen.insert(row.receiver.clone());
-    }
-    rows
+    part_of(listed, record, cx.request)
 }
 
-fn row(receiver: &str, name: &str, attempts: &Attempts, record: Record, time: &LocalTime) -> Row {
+/// An integration that may get a row.
+struct Listed<'a> {
+    receiver: &'a str,
+    name: String,
+    attempts: &'a Attempts,
+}
+
+fn part_of(mut listed: Vec<Listed<'_>>, record: Record, request: &PageRequest) -> Table {
+    let count_failing = |listed: &[Listed<'_>]| listed.iter().filter(|one| one.attempts.fails()).count();
+    let failing = count_failing(&listed);
+    let total = listed.len();
+
+    let find = Find::of(request);
+    listed.retain(|one| find.matches(one.receiver));
+    listed.sort_by_cached_key(|one| (one.receiver != find.text, one.attempts.rank(), one.receiver));
+
+    let paging = Paging { request, path: "status", id: "receivers", items: "integrations" };
+    let linked = request.query.text("at").and_then(|name| listed.iter().position(|one| one.receiver == name));
+    let links = paging.cut_around(&mut listed, linked.unwrap_or(0));
+
+    let mut seen = BTreeSet::new();
+    Table {
+        rows: listed.iter().map(|one| row(one, seen.insert(one.receiver), record, &request.time)).collect(),
+        find: find.form(&paging, "Name of a receiver", total),
+        paging: links,
+        failing_elsewhere: failing - count_failing(&listed),
+    }
+}
+
+fn row(listed: &Listed<'_>, is_first: bool, record: Record, time: &LocalTime) -> Row {
+    let attempts = listed.attempts;
     let sent: usize = attempts.sent.iter().sum();
-    let is_whole = attempts.faults.is_empty() && attempts.given_up == 0;
 
     let mut times = attempts.took.clone();
     times.sort_unstable();
     let slowest = times.get((times.len() * 95 / 100).min(times.len().saturating_sub(1))).map(|time| took(*time));
 
     Row {
-        receiver: receiver.to_owned(),
-        is_first: false,
-        integration: Html::of(Shown(name)),
+        receiver: listed.receiver.to_owned(),
+        is_first,
+        integration: Html::of(Shown(&listed.name)),
         outcome: attempts.outcome(record),
         spark: spark(attempts),
         sent: number(sent),
         slowest: slowest.unwrap_or_default(),
         last: attempts.last_answer(record, time),
-        order: (!attempts.fails(), is_whole, std::cmp::Reverse(sent), receiver.to_owned()),
     }
 }
 

@@ -1,6 +1,6 @@
 //! How far an alert got: one step for each stage of the pipeline.
 
-use std::sync::Arc;
+use std::{collections::HashSet, sync::Arc};
 
 use super::{
     decision_text,
@@ -273,16 +273,15 @@ fn capital(word: &str) -> String {
 /// The first routes beside an alert's `paths` that one matcher keeps it from, those with a wrong letter case first.
 fn missed_routes(labels: &Labels, paths: &[Vec<Arc<Route>>]) -> Vec<Html> {
     const SHOWN: usize = 3;
-    let mut named: Vec<&str> = paths.iter().filter_map(|path| Some(&*path.last()?.receiver)).collect();
+    let mut named: HashSet<&str> = paths.iter().filter_map(|path| Some(&*path.last()?.receiver)).collect();
     let mut missed = Vec::new();
     for route in paths.iter().flatten().flat_map(|route| &route.routes) {
         let mut failing = route.matchers.iter().filter(|matcher| !matcher.matches(labels));
         if let Some(needed) = failing.next()
             && failing.next().is_none()
             && needed.name() != "alertname"
-            && !named.contains(&&*route.receiver)
+            && named.insert(&route.receiver)
         {
-            named.push(&route.receiver);
             missed.push((route, needed));
         }
     }
