@@ -8,7 +8,7 @@ import time
 
 from harness import stamp
 
-from . import gen, host
+from . import gen, host, large
 from .host import Load, Sink
 from .mail import mail
 from .ordinary import ordinary
@@ -653,4 +653,8 @@ ALL = {
     "cluster": cluster_speed,
     "cluster-burst": cluster_burst,
     "scaling": scaling,
+    "large-tls": large.large_tls,
+    "large-config": large.large_config,
+    "large-silences": large.large_silences,
+    "large-traffic": large.large_traffic,
 }
