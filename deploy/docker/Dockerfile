@@ -3,7 +3,7 @@
 # Paths, entry point, arguments, user and port are those of the well-known Alertmanager image, so that it can take
 # its place: /bin/alertmanager, /bin/amtool, /etc/alertmanager/alertmanager.yml, /alertmanager, nobody, 9093.
 
-FROM rust:1.95-bookworm AS build
+FROM docker.io/library/rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
 # For --version, both optional. The context has no .git: without a commit, a hash of the sources is shown.
@@ -21,7 +21,7 @@ RUN cargo build --locked --release --bin carillon --bin carillonctl \
     && cp /etc/ssl/certs/ca-certificates.crt /out/etc/ssl/certs/
 
 # A C library, a shell and wget: what health checks and `docker exec` expect, and nothing else.
-FROM busybox:1.37-glibc
+FROM docker.io/library/busybox:1.37-glibc
 LABEL org.opencontainers.image.title="Carillon" \
       org.opencontainers.image.description="A highly available Prometheus Alertmanager" \
       org.opencontainers.image.licenses="Apache-2.0"

@@ -2,19 +2,11 @@
 #   docker compose -f deploy/docker/compose.yml up --build
 # Mails: http://localhost:8025 · nodes: http://localhost:9093, :9193, :9293 · Prometheus: http://localhost:9090, :9190
 # Then stop things: `docker compose -f deploy/docker/compose.yml stop prometheus-a`, `… kill alertmanager-1`.
+# Nothing here has a login, so the ports are published on loopback only.
 name: carillon
 
 x-node: &node
   image: carillon:v0.35.1-carillon.0.4.0
-  build:
-    context: ../..
-    dockerfile: deploy/docker/Dockerfile
-  command:
-    - --config.file=/etc/alertmanager/alertmanager.yml
-    - --storage.path=/alertmanager
-    - --cluster.peer=alertmanager-1:9094
-    - --cluster.peer=alertmanager-2:9094
-    - --cluster.peer=alertmanager-3:9094
   healthcheck:
     test: ["CMD", "wget", "-q", "--spider", "http://localhost:9093/-/healthy"]
     interval: 5s
@@ -28,17 +20,24 @@ x-node: &node
 
 x-prometheus: &prometheus
   image: docker.io/prom/prometheus:v3.5.0
-  command:
-    - --config.file=/etc/prometheus/prometheus.yml
-    - --storage.tsdb.path=/prometheus
-    - --web.enable-lifecycle
   restart: unless-stopped
 
 services:
   alertmanager-1:
     <<: *node
     hostname: alertmanager-1
-    ports: ["9093:9093"]
+    # Only one node builds the image: builds of one tag collide when they run side by side.
+    build:
+      context: ../..
+      dockerfile: deploy/docker/Dockerfile
+    command:
+      - --config.file=/etc/alertmanager/alertmanager.yml
+      - --storage.path=/alertmanager
+      - --web.external-url=http://localhost:9093
+      - --cluster.peer=alertmanager-1:9094
+      - --cluster.peer=alertmanager-2:9094
+      - --cluster.peer=alertmanager-3:9094
+    ports: ["127.0.0.1:9093:9093"]
     volumes:
       - ./alertmanager.yml:/etc/alertmanager/alertmanager.yml:ro
       - alertmanager-1:/alertmanager
@@ -46,7 +45,15 @@ services:
   alertmanager-2:
     <<: *node
     hostname: alertmanager-2
-    ports: ["9193:9093"]
+    pull_policy: never
+    command:
+      - --config.file=/etc/alertmanager/alertmanager.yml
+      - --storage.path=/alertmanager
+      - --web.external-url=http://localhost:9193
+      - --cluster.peer=alertmanager-1:9094
+      - --cluster.peer=alertmanager-2:9094
+      - --cluster.peer=alertmanager-3:9094
+    ports: ["127.0.0.1:9193:9093"]
     volumes:
       - ./alertmanager.yml:/etc/alertmanager/alertmanager.yml:ro
       - alertmanager-2:/alertmanager
@@ -54,14 +61,27 @@ services:
   alertmanager-3:
     <<: *node
     hostname: alertmanager-3
-    ports: ["9293:9093"]
+    pull_policy: never
+    command:
+      - --config.file=/etc/alertmanager/alertmanager.yml
+      - --storage.path=/alertmanager
+      - --web.external-url=http://localhost:9293
+      - --cluster.peer=alertmanager-1:9094
+      - --cluster.peer=alertmanager-2:9094
+      - --cluster.peer=alertmanager-3:9094
+    ports: ["127.0.0.1:9293:9093"]
     volumes:
       - ./alertmanager.yml:/etc/alertmanager/alertmanager.yml:ro
       - alertmanager-3:/alertmanager
 
   prometheus-a:
     <<: *prometheus
-    ports: ["9090:9090"]
+    command:
+      - --config.file=/etc/prometheus/prometheus.yml
+      - --storage.tsdb.path=/prometheus
+      - --web.enable-lifecycle
+      - --web.external-url=http://localhost:9090
+    ports: ["127.0.0.1:9090:9090"]
     volumes: &prometheus-files
       - ./prometheus.yml:/etc/prometheus/prometheus.yml:ro
       - ./rules.yml:/etc/prometheus/rules.yml:ro
@@ -69,12 +89,17 @@ services:
 
   prometheus-b:
     <<: *prometheus
-    ports: ["9190:9090"]
+    command:
+      - --config.file=/etc/prometheus/prometheus.yml
+      - --storage.tsdb.path=/prometheus
+      - --web.enable-lifecycle
+      - --web.external-url=http://localhost:9190
+    ports: ["127.0.0.1:9190:9090"]
     volumes: *prometheus-files
 
   mail:
     image: docker.io/axllent/mailpit:v1.27
-    ports: ["8025:8025"]
+    ports: ["127.0.0.1:8025:8025"]
     restart: unless-stopped
 
 volumes:

@@ -2,7 +2,7 @@
 # Makes images without a registry.
 
 # archive OUT.tar NAME:TAG ENTRYPOINT_JSON FILE...: programs go to /bin, directories keep their path. /tmp and /prometheus
-# are writable.
+# are writable. The user is `image_user`, or nobody.
 archive() {
     local out=$1 tag=$2 entry=$3 work file
     shift 3
@@ -19,7 +19,7 @@ archive() {
     for file in $(busybox --list | grep -vx busybox); do
         ln -s busybox "$work/root/bin/$file"
     done
-    printf 'FROM scratch\nCOPY root/ /\nUSER 65534:65534\nENTRYPOINT %s\n' "$entry" > "$work/Dockerfile"
+    printf 'FROM scratch\nCOPY root/ /\nUSER %s\nENTRYPOINT %s\n' "${image_user:-65534:65534}" "$entry" > "$work/Dockerfile"
     "${buildah[@]}" build --quiet --isolation chroot --tag "$tag" "$work" > /dev/null
     rm -f "$out"
     "${buildah[@]}" push --quiet "$tag" "docker-archive:$out:$tag"

@@ -8,7 +8,6 @@ use super::{deploy, loads, options, read, root, texts, yaml};
 
 pub const FILES: &[&str] = &[
     "docker/Dockerfile",
-    "docker/Dockerfile.dockerignore",
     "docker/compose.yml",
     "docker/alertmanager.yml",
     "docker/prometheus.yml",
@@ -72,7 +71,7 @@ fn what_the_image_copies_exists_and_is_not_ignored() {
         "ENTRYPOINT",
         "CMD",
     ];
-    let ignored: Vec<String> = read("docker/Dockerfile.dockerignore").lines().map(str::to_owned).collect();
+    let ignored: Vec<String> = read("../.dockerignore").lines().map(str::to_owned).collect();
     let mut stages = BTreeSet::new();
     for (name, args) in instructions() {
         assert!(known.contains(&name.as_str()), "{name}");
@@ -93,6 +92,9 @@ fn what_the_image_copies_exists_and_is_not_ignored() {
     for needed in ["Cargo.toml", "Cargo.lock", "build.rs", "src"] {
         assert!(!ignored.iter().any(|line| line == needed), "{needed} is needed to build");
     }
+    for large in [".git", "target"] {
+        assert!(ignored.iter().any(|line| line == large), "{large} is copied into the build");
+    }
 }
 
 fn services(compose: &Value) -> BTreeSet<String> {
@@ -111,7 +113,6 @@ fn the_compose_files_services_find_each_other() {
         let options = options(&texts(&service["command"]));
         let peers = options.cluster.unwrap().peers;
         assert!(peers.len() == 3 && peers.iter().all(|peer| names.contains(peer.strip_suffix(":9094").unwrap())));
-        assert_eq!(service["build"]["dockerfile"], "deploy/docker/Dockerfile");
     }
     for service in compose["services"].as_object().unwrap().values() {
         for mount in service["volumes"].as_array().map(Vec::as_slice).unwrap_or_default() {
@@ -122,6 +123,50 @@ fn the_compose_files_services_find_each_other() {
                 volumes.iter().any(|volume| *volume == source)
             };
             assert!(is_there, "{source}");
+        }
+    }
+}
+
+#[test]
+fn one_service_builds_the_image_and_all_other_images_name_their_registry() {
+    let compose = yaml("docker/compose.yml");
+    let builder = &compose["services"]["alertmanager-1"];
+    let context = deploy("docker").join(builder["build"]["context"].as_str().unwrap());
+    assert!(context.join(".dockerignore").is_file());
+    assert_eq!(builder["build"]["dockerfile"], "deploy/docker/Dockerfile");
+
+    for name in services(&compose).iter().filter(|name| *name != "alertmanager-1") {
+        let service = &compose["services"][name];
+        assert!(service["build"].is_null(), "{name}");
+        if service["image"] == builder["image"] {
+            assert_eq!(service["pull_policy"], "never", "{name}");
+        } else {
+            assert!(service["image"].as_str().unwrap().starts_with("docker.io/"), "{name}");
+        }
+    }
+
+    // Podman has no default registry.
+    for (_, base) in instructions().iter().filter(|(name, _)| name == "FROM") {
+        assert!(base.starts_with("docker.io/"), "{base}");
+    }
+}
+
+#[test]
+fn each_service_is_published_on_loopback_and_links_to_its_own_port() {
+    let compose = yaml("docker/compose.yml");
+    let mut taken = BTreeSet::new();
+
+    for (name, service) in compose["services"].as_object().unwrap() {
+        let ports = texts(&service["ports"]);
+        assert_eq!(ports.len(), 1, "{name}");
+
+        let mapping = ports[0].strip_prefix("127.0.0.1:").unwrap_or_else(|| panic!("{name}: {ports:?}"));
+        let (published, _) = mapping.split_once(':').unwrap();
+        assert!(taken.insert(published.to_owned()), "{published} is published twice");
+
+        if name != "mail" {
+            let flag = format!("--web.external-url=http://localhost:{published}");
+            assert!(texts(&service["command"]).contains(&flag), "{name} lacks {flag}");
         }
     }
 }
