@@ -278,11 +278,18 @@ def static(system):
     system.run("chroot /srv/root /carillonctl --alertmanager.url=http://localhost:9093 alert", "Alert0")
 
 
+def documented_image():
+    return re.search(r"image: (carillon:\S+)", (DOCS.parent / "deploy/docker/compose.yml").read_text())[1]
+
+
 @scenario
 def image(system):
+    """Reads the released file by its manifest.json, as Docker's classic store does."""
     with tarfile.open(next(system.packages.glob("*.tar"))) as archive:
         manifest, = json.load(archive.extractfile("manifest.json"))
         config = json.load(archive.extractfile(manifest["Config"]))["config"]
+    assert f"docker.io/library/{documented_image()}" in manifest["RepoTags"], manifest
+
     for layer in manifest["Layers"]:
         system.run(f"mkdir -p /srv/root; tar -xOf ./*.tar {layer} | tar -xC /srv/root --numeric-owner")
     user, group = config["User"].split(":")
@@ -294,14 +301,15 @@ def image(system):
 
 @scenario
 def container(system):
-    """Podman runs the image with its defaults, and replaces the container while keeping the volume."""
+    """Podman runs the released image with its defaults, and replaces the container while keeping the volume."""
     system.write("/srv/alertmanager.yml", CONFIG)
     system.run("apt install podman crun")
     # The system's root is an overlay already, and has no cgroups or network to hand out.
     system.write("/etc/containers/storage.conf",
                  '[storage]\ndriver = "vfs"\ngraphroot = "/srv/containers"\nrunroot = "/run/containers"\n')
     system.write("/etc/containers/containers.conf", '[containers]\nnetns = "host"\ncgroups = "disabled"\nkeyring = false\n')
-    image = re.search("Loaded image: (.*)", system.run("podman load -i ./*.tar"))[1]
+    image = documented_image()
+    system.run("podman load -i ./*.tar", image)
 
     def start(options=""):
         system.run(f"podman run -d --pull=never --replace --name=server {options} -v state:/alertmanager "
@@ -309,7 +317,7 @@ def container(system):
         system.check_state()
 
     start()
-    system.run("podman exec server wget -qO- http://127.0.0.1:9093/-/healthy", "OK")
+    system.run("podman exec server wget -qT 2 -O- http://127.0.0.1:9093/-/healthy", "OK")
     system.run("podman exec server amtool --alertmanager.url=http://localhost:9093 alert", "Alert0")
     system.run("podman stop server; podman inspect -f 'exit {{.State.ExitCode}}' server", "exit 0")
     start("--read-only --cap-drop=all --security-opt=no-new-privileges")
