@@ -12,6 +12,16 @@ JUDGED_SHARE_MIN = 0.9
 HARMLESS = "between flushes"
 
 
+def class_bound(name: str, judged: int, baseline: Mapping[str, Any]) -> int:
+    return math.ceil(baseline["classes"].get(name, 0) * judged / LIVES)
+
+
+def allowance(kind: str, judged: int, baseline: Mapping[str, Any]) -> tuple[list[int], int]:
+    """The known seeds of a finding without a class, and the bound for other lives."""
+    entry = baseline["unexplained"].get(kind, {"seeds": [], "others": 0})
+    return entry["seeds"], round(entry["others"] * judged / LIVES)
+
+
 def verdict(classes: Found, unexplained: Found, judged: int, wanted: int, baseline: Mapping[str, Any]) -> tuple[list[str], list[str]]:
     """The lines that say what is known, and the reasons to fail. Findings are seeds by class, or by kind if they have no class."""
     known, failures = [], []
@@ -20,11 +30,13 @@ def verdict(classes: Found, unexplained: Found, judged: int, wanted: int, baseli
     if HARMLESS in classes:
         known.append(f"class {HARMLESS}: {len(classes[HARMLESS])} lives, no harm")
     for name in sorted({*classes, *baseline["classes"]} - {HARMLESS}):
-        count, bound = len(classes.get(name, ())), math.ceil(baseline["classes"].get(name, 0) * judged / LIVES)
+        count = len(classes.get(name, ()))
+        bound = class_bound(name, judged, baseline)
         (failures if count > bound else known).append(f"class {name}: {count} lives, bound {bound}")
     for kind in sorted({*unexplained, *baseline["unexplained"]}):
-        entry, seeds = baseline["unexplained"].get(kind, {"seeds": [], "others": 0}), unexplained.get(kind, set())
-        others, bound = sorted(seeds - set(entry["seeds"])), round(entry["others"] * judged / LIVES)
-        line = f"{kind}: {len(seeds) - len(others)} of the known lives {entry['seeds']}; others {others}, bound {bound}"
+        seeds = unexplained.get(kind, set())
+        known_seeds, bound = allowance(kind, judged, baseline)
+        others = sorted(seeds - set(known_seeds))
+        line = f"{kind}: {len(seeds) - len(others)} of the known lives {known_seeds}; others {others}, bound {bound}"
         (failures if len(others) > bound else known).append(line)
     return known, failures
