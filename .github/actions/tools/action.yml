@@ -9,6 +9,6 @@ runs:
         apt-get update -qq
         apt-get install -y -qq --no-install-recommends python3-pip npm iproute2
         rustup component add clippy rustfmt
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none
