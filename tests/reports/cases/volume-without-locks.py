@@ -1,4 +1,5 @@
 """The volume has no locks, as NFSv3 without statd. Silences are accepted and kept, and only one process writes.
+Each process is on a machine of its own, whose kernel grants it the lock on the directory.
 
 prometheus/prometheus #13390, NetApp/trident #175."""
 
@@ -11,6 +12,7 @@ from lib import Hook, Server, check, done, silence, wait_for, webhook
 server = Server(webhook(Hook()), wrap=[compiled(Path(__file__).parents[1] / "no-locks.c", "cc")])
 server.add_silence(silence("job=db"))
 check(server.log().count("no file locks") == 1, "the log warns once")
+check(Path(server.storage, "carillon.lease").exists(), "the first start takes the lease")
 server.kill()
 server.spawn()
 server.ready()
