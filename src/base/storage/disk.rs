@@ -14,8 +14,9 @@ use redb::{Builder, Database, DatabaseError, StorageBackend, backends::FileBacke
 
 use super::{
     OpenError,
+    file_times::FileTimes,
     journal::{JOURNAL_BYTES, PAGE},
-    lease::Lease,
+    lease::{self, Lease},
     overlay::Overlay,
     write_buffer::WriteBuffer,
 };
@@ -27,6 +28,8 @@ pub const DATABASE: &str = "carillon.redb";
 pub const JOURNAL: &str = "carillon.journal";
 
 const LEASE: &str = "carillon.lease";
+/// Exists for a moment at the first start, when there is no other file to try a lock on.
+const LOCK_TRIAL: &str = "carillon.lock.tmp";
 /// A new database is created under this name and renamed, so that a crash leaves no incomplete [`DATABASE`].
 const NEW_DATABASE: &str = "carillon.redb.new";
 
@@ -111,6 +114,11 @@ pub trait Disk: SmallFiles {
     /// When it cannot be read.
     fn list(&self, directory: &str) -> io::Result<Vec<(String, u64)>>;
 
+    /// `None` if there is no such file, or the file system does not record when it was created.
+    fn times(&self, _name: &str) -> Option<FileTimes> {
+        None
+    }
+
     /// Unlocks the storage path for other processes. Nothing may be written afterwards.
     fn release(&self) {}
 }
@@ -141,7 +149,7 @@ pub struct Directory {
     lock: Arc<Mutex<Option<Exclusion>>>,
 }
 
-/// The locked directory, and a lease where it cannot be locked.
+/// The locked directory, and a lease where locks do not keep everybody out.
 type Exclusion = (File, Option<Lease>);
 
 impl Directory {
@@ -181,16 +189,33 @@ impl Directory {
 
         fs::create_dir_all(&self.path)?;
         let directory = File::open(&self.path)?;
-        let lease = match directory.try_lock() {
-            Ok(()) => None,
+        let needs_lease = match directory.try_lock() {
+            // Another machine may lack the locks that this one has, and hold the lease.
+            Ok(()) => self.file(LEASE).exists() || !self.has_file_locks()?,
             Err(TryLockError::WouldBlock) => return Err(DatabaseError::DatabaseAlreadyOpen),
-            Err(TryLockError::Error(_)) => {
-                Some(Lease::take(self.file(LEASE))?.ok_or(DatabaseError::DatabaseAlreadyOpen)?)
-            }
+            Err(TryLockError::Error(_)) => true,
+        };
+        let lease = if needs_lease {
+            Some(Lease::take(self.file(LEASE))?.ok_or(DatabaseError::DatabaseAlreadyOpen)?)
+        } else {
+            None
         };
 
         *lock = Some((directory, lease));
         Ok(())
+    }
+
+    /// The lock on the directory does not tell: on NFS and FUSE the kernel grants it by itself, for this machine only.
+    fn has_file_locks(&self) -> io::Result<bool> {
+        // An existing file needs no room on the disk.
+        if let Ok(journal) = File::open(self.file(JOURNAL)) {
+            return Ok(lease::can_lock(journal));
+        }
+
+        let trial = self.as_owner(LOCK_TRIAL, open_or_create)?;
+        let has_locks = lease::can_lock(trial);
+        self.remove(LOCK_TRIAL)?;
+        Ok(has_locks)
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Exclusion>> {
@@ -358,8 +383,7 @@ impl Disk for Directory {
     }
 
     fn open_journal(&self) -> io::Result<Box<dyn StorageBackend>> {
-        let mut file = self
-            .as_owner(JOURNAL, |path| File::options().read(true).write(true).create(true).truncate(false).open(path))?;
+        let mut file = self.as_owner(JOURNAL, open_or_create)?;
 
         let length = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX);
         if length < JOURNAL_BYTES {
@@ -412,9 +436,17 @@ impl Disk for Directory {
         Ok(found)
     }
 
+    fn times(&self, name: &str) -> Option<FileTimes> {
+        FileTimes::of(&self.file(name))
+    }
+
     fn release(&self) {
         *self.lock() = None;
     }
+}
+
+fn open_or_create(path: &Path) -> io::Result<File> {
+    File::options().read(true).write(true).create(true).truncate(false).open(path)
 }
 
 fn is_empty(path: &Path) -> bool {

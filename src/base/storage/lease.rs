@@ -4,13 +4,16 @@
 //! are compared, since the two may run on different machines.
 
 use std::{
-    fs::{self, File},
+    fs::{self, File, TryLockError},
     io::{self, ErrorKind, Write as _},
+    ops::Bound,
     path::{Path, PathBuf},
     sync::mpsc::{self, RecvTimeoutError, Sender},
     thread::{self, JoinHandle},
     time::Duration,
 };
+
+use redb::{StorageBackend as _, backends::FileBackend};
 
 use crate::base::random::Random;
 
@@ -40,9 +43,14 @@ impl Lease {
         }
 
         let owner = format!("{:016x}", Random::system().next_u64());
-        match File::create_new(&path) {
+        let written = match File::create_new(&path) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => return Ok(None),
-            file => file?.write_all(owner.as_bytes())?,
+            file => file?.write_all(owner.as_bytes()),
+        };
+        if let Err(error) = written {
+            // On a full disk, each further attempt would wait for this file as after a crash.
+            let _ = fs::remove_file(&path);
+            return Err(error);
         }
 
         let (stop, stopped) = mpsc::channel();
@@ -69,6 +77,16 @@ impl Drop for Lease {
             let _ = thread.join();
         }
     }
+}
+
+/// Whether the volume of this regular file has both kinds of locks that the database takes. A lock that another process
+/// holds shows that too.
+pub(super) fn can_lock(file: File) -> bool {
+    if matches!(file.try_lock_shared(), Err(TryLockError::Error(_))) {
+        return false;
+    }
+
+    FileBackend::new(file).is_ok_and(|file| file.try_lock_shared_range(Bound::Included(0), Bound::Excluded(1)).is_ok())
 }
 
 fn is_taken(path: &Path, owner: &str) -> bool {

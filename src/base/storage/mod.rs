@@ -18,6 +18,7 @@ mod background;
 mod damage;
 mod disk;
 mod engine;
+mod file_times;
 mod journal;
 mod lease;
 mod memory;
@@ -44,6 +45,7 @@ use std::{
 
 pub use background::Background;
 pub use disk::{DATABASE, Directory, Disk, JOURNAL, SmallFiles};
+pub use file_times::FileTimes;
 pub use memory::MemoryDisk;
 pub use overlay::Overlay;
 use snapshot::{Salvaged, SnapshotError, Stored};
@@ -187,6 +189,7 @@ pub struct Store(Arc<Handle>);
 
 struct Handle {
     shared: Arc<Shared>,
+    times_at_start: Option<FileTimes>,
 }
 
 impl Drop for Handle {
@@ -235,7 +238,16 @@ impl Store {
     /// # Errors
     /// As [`Store::open`].
     pub fn on(disk: Arc<dyn Disk>, metrics: Arc<Metrics>, mode: WriterMode) -> Result<Store, OpenError> {
-        Ok(Store(Arc::new(Handle { shared: Shared::start(disk, metrics, mode)? })))
+        let times_at_start =
+            [DATABASE, JOURNAL].into_iter().filter_map(|name| disk.times(name)).reduce(FileTimes::span);
+        let shared = Shared::start(disk, metrics, mode)?;
+        Ok(Store(Arc::new(Handle { shared, times_at_start })))
+    }
+
+    /// When the store's files were created, and when an earlier process last wrote to them. See [`Disk::times`].
+    #[must_use]
+    pub fn times_at_start(&self) -> Option<FileTimes> {
+        self.0.times_at_start
     }
 
     /// A store on a disk in memory, for tests.

@@ -474,6 +474,33 @@ async fn a_directory_stays_locked_while_its_database_is_closed() {
 }
 
 #[tokio::test]
+async fn a_volume_with_locks_gets_no_lease_but_the_lock_that_earlier_releases_look_for() {
+    let place = tempfile::tempdir().unwrap();
+    let earlier = std::fs::File::open(place.path()).unwrap();
+    earlier.try_lock().unwrap();
+    assert!(matches!(Store::open_within(place.path(), &metrics(), Duration::ZERO), Err(OpenError::Locked { .. })));
+    earlier.unlock().unwrap();
+
+    let store = Store::open(place.path(), metrics()).unwrap();
+    store.put(Table::Silences, key(1), vec![1]).await.unwrap();
+    assert!(earlier.try_lock().is_err());
+
+    let mut files: Vec<_> = store.disk().list("").unwrap().into_iter().map(|(name, _)| name).collect();
+    files.sort();
+    assert_eq!(files, [JOURNAL, DATABASE]);
+}
+
+#[tokio::test]
+async fn the_lease_of_a_machine_without_locks_keeps_out_one_that_has_them() {
+    let place = tempfile::tempdir().unwrap();
+    let lease = lease::Lease::take(place.path().join("carillon.lease")).unwrap();
+    assert!(matches!(Store::open_within(place.path(), &metrics(), Duration::ZERO), Err(OpenError::Locked { .. })));
+
+    drop(lease);
+    assert!(Store::open_within(place.path(), &metrics(), Duration::ZERO).is_ok());
+}
+
+#[tokio::test]
 async fn a_start_waits_for_a_process_that_is_ending() {
     let place = tempfile::tempdir().unwrap();
     let directory = Directory::create(place.path()).unwrap();

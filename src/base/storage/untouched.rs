@@ -4,7 +4,7 @@ use std::{io, path::Path};
 
 use redb::{Builder, Database, DatabaseError, StorageBackend};
 
-use super::{Directory, Disk, OpenError, Overlay, SmallFiles, disk::Fill, journal::JOURNAL_BYTES};
+use super::{Directory, Disk, FileTimes, OpenError, Overlay, SmallFiles, disk::Fill, journal::JOURNAL_BYTES};
 
 pub struct Untouched(Directory);
 
@@ -73,5 +73,9 @@ impl Disk for Untouched {
 
     fn list(&self, directory: &str) -> io::Result<Vec<(String, u64)>> {
         self.0.list(directory)
+    }
+
+    fn times(&self, name: &str) -> Option<FileTimes> {
+        self.0.times(name)
     }
 }
