@@ -46,13 +46,46 @@ fn damage(bytes: &mut Vec<u8>, seed: u64) {
     }
 }
 
+fn config(hook: &Hook) -> String {
+    format!(
+        "route: {{receiver: r, group_wait: 0s}}\nreceivers: [{{name: r, webhook_configs: [{{url: '{}'}}]}}]",
+        hook.url()
+    )
+}
+
+#[test]
+fn snapshots_that_are_empty_or_cut_between_records_delete_nothing() {
+    let hook = Hook::start();
+    let dir = dir_with(&config(&hook));
+    filled(dir.path(), &hook, "stopped").stop();
+
+    for records_left in [0, 1] {
+        for names in [&["nflog"][..], &["silences"], &["nflog", "silences"]] {
+            for name in names {
+                let path = dir.path().join("data").join(name);
+                let bytes = fs::read(&path).unwrap();
+                let record = prost::decode_length_delimiter(&bytes[..]).unwrap();
+                let first = prost::length_delimiter_len(record) + record;
+                fs::write(path, &bytes[..records_left * first]).unwrap();
+            }
+
+            let server = Server::start(dir.path(), FLAGS);
+            for path in ["/api/v2/silences", "/api/v2/alerts"] {
+                assert_eq!(
+                    server.get(path).as_array().unwrap().len(),
+                    EACH,
+                    "{path}, {records_left} left in {names:?}"
+                );
+            }
+            server.stop();
+        }
+    }
+}
+
 #[test]
 fn a_node_starts_on_any_damaged_file_and_names_what_is_missing() {
     let hook = Hook::start();
-    let config = format!(
-        "route: {{receiver: r, group_wait: 0s}}\nreceivers: [{{name: r, webhook_configs: [{{url: '{}'}}]}}]",
-        hook.url()
-    );
+    let config = config(&hook);
     // The first run's records are in the database and the snapshots, and the second's only in the journal.
     let whole = dir_with(&config);
     filled(whole.path(), &hook, "stopped").stop();
@@ -76,9 +109,8 @@ fn a_node_starts_on_any_damaged_file_and_names_what_is_missing() {
         let missing = |path| (2 * EACH).saturating_sub(server.get(path).as_array().unwrap().len());
         let (silences, alerts, log) = (missing("/api/v2/silences"), missing("/api/v2/alerts"), server.log());
         let story = format!("{name}, seed {seed}: {silences} silences and {alerts} alerts are missing\n{log}");
-        // A snapshot that is cut off between two records looks like one of Alertmanager.
-        let is_named = log.contains("damaged") || (name == "nflog" && log.contains("stored alerts are dropped"));
-        assert!(silences + alerts == 0 || is_named, "{story}");
+        let may_lose = log.contains("damaged") && !["nflog", "silences"].contains(&name);
+        assert!(silences + alerts == 0 || may_lose, "{story}");
         let at_risk = match name {
             "carillon.journal" if seed % 3 == 1 => EACH,
             "carillon.journal" => 1,
