@@ -102,6 +102,8 @@ impl Handover {
         let mut turn = 0;
 
         while let Some(view) = self.coordinator.view().filter(|view| view.live_alertmanagers().next().is_some()) {
+            self.same_file.retain(|name, _| view.alertmanagers.iter().any(|one| one.name == *name));
+
             // Another may be of a different installation that has only got a peer's address.
             let peers: Vec<_> =
                 view.live_alertmanagers().filter(|one| view.configured.contains(&one.address)).collect();

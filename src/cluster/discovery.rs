@@ -1,18 +1,23 @@
 //! The configured peers and their addresses. Every DNS record of a name is a peer. No I/O.
 
-use std::{collections::BTreeSet, io, net::SocketAddr};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    io,
+    net::SocketAddr,
+};
 
 use super::{ClusterError, Found, LookedUp};
 use crate::base::host_port::{HostPort, is_no_such_host};
 
 /// The most addresses used per name.
 const ADDRESSES_MAX: usize = 256;
+const VANISHED_MAX: usize = 4 * ADDRESSES_MAX;
 
 #[derive(Debug, Default)]
 pub(super) struct Discovery {
     peers: Vec<Configured>,
-    /// Addresses that DNS no longer returns.
-    vanished: BTreeSet<SocketAddr>,
+    /// Addresses that DNS no longer returns, the oldest first.
+    vanished: VecDeque<SocketAddr>,
 }
 
 #[derive(Debug)]
@@ -123,8 +128,8 @@ impl Discovery {
         let listed = self.addresses();
         self.vanished.retain(|address| !listed.contains(address));
 
-        while self.vanished.len() > 4 * ADDRESSES_MAX {
-            self.vanished.pop_first();
+        while self.vanished.len() > VANISHED_MAX {
+            self.vanished.pop_front();
         }
     }
 
@@ -190,6 +195,18 @@ mod tests {
         discovery.found(1, &Ok(addresses(&["10.0.0.2:9094", "10.0.0.3:9094"])));
         assert!(discovery.has_vanished(addresses(&["10.0.0.1:9094"])[0]));
         assert!(!discovery.has_vanished(addresses(&["10.0.0.9:1"])[0]));
+    }
+
+    #[test]
+    fn the_address_that_vanished_first_is_forgotten_first() {
+        let mut discovery = Discovery::new(&["am:9094".to_owned()]).unwrap();
+        let address = |number: u32| SocketAddr::from((number.to_be_bytes(), 9094));
+        for number in (0..=1100).rev() {
+            discovery.found(0, &Ok(vec![address(number)]));
+        }
+
+        assert!(discovery.has_vanished(address(1)));
+        assert!(!discovery.has_vanished(address(1100)));
     }
 
     #[test]

@@ -48,7 +48,8 @@ pub(super) struct Env {
 /// Written by the node's task, read by handshakes and exchanges.
 pub(super) struct Shared {
     pub identity: Identity,
-    pub members: Vec<WireMember>,
+    /// The member table, and since when each member has been gone.
+    pub members: Vec<(WireMember, Option<Instant>)>,
     /// Sequence number of this node's newest delta.
     pub newest: u64,
     pub phase: Phase,

@@ -6,14 +6,14 @@ use chrono::TimeDelta;
 use tokio::time::Instant;
 
 use super::{
-    ClusterMetrics, Member, MemberState, clocks,
+    ClusterConfig, ClusterMetrics, Member, MemberState, clocks,
     delivery::Acked,
     discovery::Discovery,
     env::{Handshake, Process},
     identity::Identity,
     route::Route,
     streams::frames::StreamError,
-    wire::{FEATURE_HEARTBEATS, FEATURE_MEMBERLIST, Phase, Refused, WireMember, WireState},
+    wire::{FEATURE_HEARTBEATS, FEATURE_MEMBERLIST, Hello, Phase, Refused, WireMember, WireState},
 };
 
 /// Bounds memory; far above the size of any real cluster.
@@ -35,6 +35,15 @@ pub(super) enum Status {
     Left(Instant),
 }
 
+impl Status {
+    fn gone_since(self) -> Option<Instant> {
+        match self {
+            Status::Live => None,
+            Status::Down(since) | Status::Left(since) => Some(since),
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Peer {
     pub identity: Identity,
@@ -47,7 +56,7 @@ pub(super) struct Peer {
     instance: Option<u64>,
     version: String,
     phase: Option<Phase>,
-    features: u64,
+    pub features: u64,
     clock_offset: Option<TimeDelta>,
     exchanged_at: Option<Instant>,
     needs_exchange: bool,
@@ -390,6 +399,12 @@ impl Peers {
     /// The peer has a new generation or address.
     pub fn on_renamed(&mut self, identity: &Identity) {
         self.metrics.peers_update_total.inc();
+
+        // foca also renames members that are down. One that this table has forgotten would stay in it as live for ever.
+        if self.get(&identity.name).is_none() {
+            return;
+        }
+
         if let Some(peer) = self.entry(identity, Status::Live) {
             peer.needs_exchange = true;
             peer.phase = None;
@@ -452,26 +467,38 @@ impl Peers {
     }
 
     /// Learns from a peer's table which members are down or have left. foca reports no event for members that this
-    /// node never saw alive.
-    pub fn import_table(&mut self, members: &[WireMember], own_name: &str, now: Instant) {
-        for member in members.iter().filter(|member| &*member.identity.name != own_name) {
+    /// node never saw alive. A departure keeps its date, or nodes would hand it to each other without end.
+    pub fn import_table(&mut self, hello: &Hello, config: &ClusterConfig, discovery: &Discovery, now: Instant) {
+        for (index, member) in hello.members.iter().enumerate() {
+            let identity = &member.identity;
+            let gone = Duration::from_millis(hello.gone_ms.get(index).copied().unwrap_or(0));
+            let since = now.checked_sub(gone).unwrap_or(now);
             let status = match member.state {
-                WireState::Down => Status::Down(now),
-                WireState::Left => Status::Left(now),
+                WireState::Down => Status::Down(since),
+                WireState::Left => Status::Left(since),
                 WireState::Alive | WireState::Suspect => continue,
             };
 
-            if let Some(peer) = self.entry(&member.identity, status)
+            let is_news = match self.get(&identity.name) {
+                Some(peer) => peer.identity != *identity || !matches!(peer.status, Status::Left(_)),
+                None => gone < kept_for(identity, discovery, config.reconnect_timeout),
+            };
+            if !is_news || *identity.name == *config.name {
+                continue;
+            }
+
+            if let Some(peer) = self.entry(identity, status)
                 && member.state == WireState::Left
-                && peer.identity == member.identity
+                && peer.identity == *identity
             {
                 peer.status = status;
             }
         }
     }
 
-    /// Turns foca's table into the one sent to peers: marks members that left and omits those that are long gone.
-    pub fn export_table(&self, mut members: Vec<WireMember>, now: Instant) -> Vec<WireMember> {
+    /// Turns foca's table into the one sent to peers: marks members that left, omits those that are long gone, and adds
+    /// since when the others have been.
+    pub fn export_table(&self, mut members: Vec<WireMember>, now: Instant) -> Vec<(WireMember, Option<Instant>)> {
         let is_recent = |since| now.saturating_duration_since(since) < DOWN_ADVERTISED;
         members.retain_mut(|member| match self.get(&member.identity.name).map(Peer::status) {
             Some(Status::Left(since)) if member.state == WireState::Down => {
@@ -483,29 +510,104 @@ impl Peers {
             None => member.state != WireState::Down,
         });
 
-        members
+        let dated = |member: WireMember| {
+            let since = self.get(&member.identity.name).and_then(|peer| peer.status.gone_since());
+            (member, since)
+        };
+        members.into_iter().map(dated).collect()
     }
 
-    /// Removes peers that have been gone for `timeout`, or sooner if DNS no longer lists them. Returns whether any
-    /// were.
-    pub fn expire(&mut self, discovery: &Discovery, timeout: Duration, now: Instant) -> bool {
-        let before = self.by_name.len();
+    /// Removes the peers that have been gone for long enough, and returns their names.
+    pub fn expire(&mut self, discovery: &Discovery, timeout: Duration, now: Instant) -> Vec<Arc<str>> {
+        let mut expired = Vec::new();
         self.by_name.retain(|name, peer| {
-            let (Status::Down(since) | Status::Left(since)) = peer.status else { return true };
-            let gone = now.saturating_duration_since(since);
-            let unlisted = discovery.has_vanished(peer.identity.address) && gone >= UNLISTED_KEPT;
-            let keep = gone < timeout && !unlisted;
+            let Some(since) = peer.status.gone_since() else { return true };
+            let keep = now.saturating_duration_since(since) < kept_for(&peer.identity, discovery, timeout);
 
             if !keep {
                 tracing::info!(peer = &**name, address = %peer.identity.address, "failed peer has timed out");
+                expired.push(Arc::clone(name));
             }
             keep
         });
 
-        before != self.by_name.len()
+        expired
     }
 
     pub fn clear(&mut self) {
         self.by_name.clear();
+    }
+}
+
+/// A peer that is gone is kept for `timeout`, or less if DNS no longer lists it.
+fn kept_for(peer: &Identity, discovery: &Discovery, timeout: Duration) -> Duration {
+    if discovery.has_vanished(peer.address) { timeout.min(UNLISTED_KEPT) } else { timeout }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        base::clock::Clock,
+        cluster::wire::{Addressee, Purpose},
+    };
+
+    fn identity(name: &str, port: u16) -> Identity {
+        Identity::new(name, SocketAddr::from(([127, 0, 0, 1], port)), 1)
+    }
+
+    fn peers() -> Peers {
+        Peers::new(ClusterMetrics::new(&prometheus::Registry::new()), identity("me", 1).address)
+    }
+
+    /// Hears that "gone" is in this state, and returns its status then.
+    fn hear(peers: &mut Peers, state: WireState, gone_ms: &[u64], now: Instant) -> Option<Status> {
+        let hello = Hello {
+            purpose: Purpose::Exchange,
+            identity: identity("teller", 2),
+            instance: 1,
+            age_ms: 0,
+            wall: 0,
+            version: String::new(),
+            kinds: Vec::new(),
+            newest: 0,
+            members: vec![WireMember { identity: identity("gone", 3), incarnation: 0, state }],
+            phase: Phase::FIRST,
+            features: 0,
+            addressee: Addressee::Anyone,
+            gone_ms: gone_ms.to_vec(),
+        };
+
+        let config = ClusterConfig::new("me", "127.0.0.1:1".parse().unwrap());
+        peers.import_table(&hello, &config, &Discovery::default(), now);
+        peers.get("gone").map(Peer::status)
+    }
+
+    #[test]
+    fn a_departure_without_a_date_counts_from_when_it_was_first_heard() {
+        let first = Clock::system().monotonic();
+        for (state, status) in [(WireState::Down, Status::Down(first)), (WireState::Left, Status::Left(first))] {
+            let mut peers = peers();
+            assert_eq!(hear(&mut peers, state, &[], first), Some(status));
+            assert_eq!(hear(&mut peers, state, &[], first + Duration::from_secs(60)), Some(status));
+        }
+    }
+
+    #[test]
+    fn a_departure_keeps_its_date_and_is_not_taken_after_the_timeout() {
+        let left = Clock::system().monotonic();
+        let now = left + Duration::from_secs(5);
+        assert_eq!(hear(&mut peers(), WireState::Left, &[5000], now), Some(Status::Left(left)));
+
+        for gone_ms in [6 * 3_600_000, u64::MAX] {
+            assert_eq!(hear(&mut peers(), WireState::Down, &[gone_ms], now), None);
+        }
+    }
+
+    #[test]
+    fn a_later_generation_of_a_forgotten_peer_does_not_make_it_live() {
+        let mut peers = peers();
+        peers.on_renamed(&identity("gone", 3));
+        assert!(peers.get("gone").is_none());
     }
 }

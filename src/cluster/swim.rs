@@ -465,6 +465,12 @@ impl Swim {
             return;
         }
 
+        if let Timer::RemoveDown(gone) = &timer {
+            let is_gone = |known: &Identity| known.name == gone.name && known.generation <= gone.generation;
+            self.last_datagram.retain(|_, (known, ..)| !is_gone(known));
+            self.alive_over_tcp.retain(|_, (known, _)| !is_gone(known));
+        }
+
         // foca rejects outdated timers, and recovers from its other errors by itself.
         let _ = self.foca.handle_timer(timer, &mut self.runtime);
     }
@@ -585,6 +591,25 @@ impl Swim {
 #[cfg(test)]
 mod tests {
     use super::{super::codec::Blob, *};
+
+    #[test]
+    fn nothing_is_kept_of_a_member_that_has_timed_out() {
+        let now = crate::base::clock::Clock::system().monotonic();
+        let config = SwimConfig::of(&ClusterConfig::new("a", "127.0.0.1:1".parse().unwrap()));
+        let own = Identity::new("a", ([127, 0, 0, 1], 1).into(), 0);
+        let other = Identity::new("b", ([127, 0, 0, 1], 2).into(), 0);
+        let sizes = |swim: &Swim| [swim.members().count(), swim.last_datagram.len(), swim.alive_over_tcp.len()];
+
+        let mut swim = Swim::new(own.clone(), 1, &config, 1, now);
+        let ping = Header { src: other.clone(), src_incarnation: 0, dst: own, message: Message::Ping(1) };
+        swim.packet(&SwimCodec::bare(&ping).unwrap(), true, now);
+        swim.alive_over_tcp.insert(Arc::clone(&other.name), (other.clone(), 0));
+        swim.remove(other, now);
+        assert_eq!(sizes(&swim), [1; 3]);
+
+        swim.advance(now + config.forget_after);
+        assert_eq!(sizes(&swim), [0; 3]);
+    }
 
     #[test]
     fn a_delta_that_came_another_way_before_is_passed_on_once_and_is_not_merged_again() {

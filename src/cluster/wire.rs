@@ -243,6 +243,8 @@ pub(super) struct Hello {
     /// Optional features that the sender supports, one bit each.
     pub features: u64,
     pub addressee: Addressee,
+    /// For each of `members`, how long it has been gone; 0 if it is live. Empty up to release 0.4.0.
+    pub gone_ms: Vec<u64>,
 }
 
 /// Whom the dialer means. An address may have passed to a node of another cluster, which must not take it for a member.
@@ -256,7 +258,7 @@ pub(super) enum Addressee {
 
 /// It understands [`Heartbeat`]s.
 pub(super) const FEATURE_HEARTBEATS: u64 = 1;
-/// The node understands memberlist's packets.
+/// The node understands memberlist's packets. The next bit is `digest::FEATURE_SCOPES`.
 pub(super) const FEATURE_MEMBERLIST: u64 = 2;
 
 /// A compressed SWIM ping or ack without updates, between processes that have completed a handshake.

@@ -193,6 +193,10 @@ impl Dialer {
     /// Two nodes with one name can join through different peers at the same time. A handshake between them decides.
     fn find_conflicts(&mut self, swim: &Swim) {
         let own = swim.identity();
+        let is_listed =
+            |address| swim.members().any(|other| other.id().name == own.name && other.id().address == address);
+        self.conflicts.retain(|address, attempts| *attempts < CONFLICT_ATTEMPTS_MAX || is_listed(*address));
+
         let conflicts = swim.members().map(foca::Member::id).filter(|other| {
             other.name == own.name && other.address != own.address && other.generation > self.first_generation
         });
@@ -239,6 +243,7 @@ impl Dialer {
     }
 
     pub fn on_exchanged(&mut self, to: SocketAddr) {
+        self.end_conflict(to);
         if self.targets.remove(&to).is_some_and(|target| target.reason == Reason::Configured) {
             self.env.metrics.refresh_join_total.inc();
         }
@@ -266,7 +271,15 @@ impl Dialer {
     }
 
     pub fn remove(&mut self, to: SocketAddr) {
+        self.end_conflict(to);
         self.targets.remove(&to);
+    }
+
+    /// Whoever has answered at this address is no second node of this name.
+    fn end_conflict(&mut self, at: SocketAddr) {
+        if let Some(attempts) = self.conflicts.get_mut(&at) {
+            *attempts = CONFLICT_ATTEMPTS_MAX;
+        }
     }
 
     /// Repeats an exchange whose result is out of date.

@@ -7,6 +7,7 @@ mod alertmanagers;
 mod comparisons;
 mod deltas;
 mod dialer;
+mod events;
 mod heartbeat;
 mod probe;
 mod questions;
@@ -39,13 +40,12 @@ use self::{
 use super::{
     ClusterError, Notice, ReadReason, View,
     discovery::Discovery,
-    env::{Env, Event, Handshake, Process, ReplyTo},
-    memberlist::{self, streams::StreamEvent},
+    env::{Env, Event, Process, ReplyTo},
+    memberlist,
     network::Datagrams,
-    peers::{Peer, Peers, Status},
-    streams::frames::StreamError,
-    swim::{Output, Swim, SwimConfig, Verdict},
-    wire::{Hello, Leaving, Message, Phase, Purpose, Reconnect, Refused, WireMember, WireState},
+    peers::Peers,
+    swim::{Output, Swim, SwimConfig},
+    wire::{Leaving, Message, Phase, Reconnect},
 };
 use crate::base::durations::PAUSE_MIN;
 
@@ -307,7 +307,11 @@ impl Node {
     }
 
     fn housekeeping(&mut self, now: Instant) {
-        self.dirty |= self.peers.expire(self.addresses.discovery(), self.env.config.reconnect_timeout, now);
+        for name in self.peers.expire(self.addresses.discovery(), self.env.config.reconnect_timeout, now) {
+            // A late handshake makes a series for a peer that has left the view already.
+            self.view.remove_series(&name);
+            self.dirty = true;
+        }
         self.addresses.expire();
         self.comparisons.expire(now);
 
@@ -330,6 +334,7 @@ impl Node {
             members: self.view.members(&self.peers, &self.swim, &self.deltas_out, settled, now),
             absent: self.dialer.absent(&self.addresses, &self.peers, &alertmanagers, now),
             alertmanagers,
+            peers_held: self.peers.iter().count(),
             replaced: self.alertmanagers.replaced(&self.peers, now),
             settled,
             gaps: self.readiness.gaps(),
@@ -423,7 +428,7 @@ impl Node {
             }
             Message::Compare(compare) => {
                 self.on_phase(stream, compare.phase);
-                self.comparisons.on_compare(compare, reply_to, self.readiness.phase());
+                self.comparisons.on_compare(compare, reply_to, self.readiness.phase(), &self.peers);
             }
             Message::Compared(compared) => {
                 self.on_phase(stream, compared.phase);
@@ -549,160 +554,5 @@ impl Node {
         }
 
         self.dirty = true;
-    }
-
-    // Events from other tasks.
-
-    fn on_event(&mut self, event: Event, now: Instant) {
-        match event {
-            Event::Connected(handshake) => self.on_handshake(*handshake, now),
-            Event::Exchanged { to, peer, newest, changed, started } => {
-                tracing::debug!(peer = &*peer.identity.name, records = changed, "exchanged state");
-                let mut addresses = self.addresses.of(&peer.identity);
-                addresses.extend(self.peers.get(&peer.identity.name).and_then(|peer| peer.route.address()));
-                if self.readiness.on_exchanged(addresses, started) {
-                    self.on_exchanged(to, &peer, newest, now);
-                } else if let Some(to) = to {
-                    self.dialer.repeat(to, now);
-                }
-            }
-            Event::ExchangeFailed { to, error } => self.on_exchange_failed(to, &error, now),
-            Event::Message { from, message, reply } => {
-                if let Some(peer) = self.peers.get_mut(&from.name) {
-                    peer.set_tcp_works(true);
-                    peer.route.on_message(&reply);
-                }
-                self.on_message(message, Some(&from), ReplyTo::Stream(reply), now);
-            }
-            Event::LinkClosed { name, to, error } => self.on_link_closed(&name, to, error),
-            Event::IncomingBroken(from) => {
-                if let Some(peer) = self.peers.process_mut(&from) {
-                    probe::after_broken_stream(&self.env, peer);
-                }
-            }
-            Event::Probed { identity, at, verdict, was_suspect } => {
-                if let Some(peer) = self.peers.get_mut(&identity.name) {
-                    peer.on_probed(at, verdict == Verdict::Alive, was_suspect, now);
-                }
-                self.swim.on_probed(&identity, verdict, now);
-            }
-            Event::Resolved { index, result } => {
-                self.addresses.on_resolved(index, &result);
-                self.dirty = true;
-            }
-            Event::Memberlist(event) => self.on_memberlist(event, now),
-            Event::Handled(handled) => self.questions.answer(handled, &self.peers, &mut self.transport),
-        }
-    }
-
-    /// A push-pull with an Alertmanager counts for settling like an exchange with a peer.
-    fn on_memberlist(&mut self, event: StreamEvent, now: Instant) {
-        match event {
-            StreamEvent::Joined { to, started } => {
-                self.readiness.on_exchanged([to].into(), started);
-                self.dialer.on_exchanged(to);
-                self.dirty = true;
-            }
-            StreamEvent::Exchanged { to, started, succeeded: true } => {
-                _ = self.readiness.on_exchanged([to].into(), started)
-            }
-            StreamEvent::Exchanged { to, succeeded: false, .. } => self.readiness.on_exchange_failed(to),
-            _ => {}
-        }
-
-        self.alertmanagers.on_event(event, &mut self.transport, now);
-    }
-
-    fn on_handshake(&mut self, mut handshake: Handshake, now: Instant) {
-        let members = std::mem::take(&mut handshake.hello.members);
-        let identity = &handshake.hello.identity;
-        self.env.metrics.alive_messages_total.with_label_values(&[&*identity.name]).inc();
-
-        let is_own_probe = handshake.dialed.is_some() && handshake.hello.purpose == Purpose::Probe;
-        if !is_own_probe {
-            self.dirty |= self.readiness.on_accepted(now);
-            let member = WireMember { identity: identity.clone(), incarnation: 0, state: WireState::Alive };
-            self.swim.apply(vec![member], now);
-        }
-
-        self.peers.import_table(&members, &self.env.config.name, now);
-        self.swim.apply(members, now);
-        self.drain_swim(now);
-
-        if let Some(dialed) = handshake.dialed {
-            self.dialer.on_connected(dialed);
-            self.addresses.reached(dialed, identity);
-        }
-
-        let status = match self.swim.state_of(&identity.name) {
-            Some(foca::State::Alive | foca::State::Suspect) => Status::Live,
-            _ => Status::Down(now),
-        };
-        self.peers.on_handshake(handshake, status, now);
-        self.dirty = true;
-    }
-
-    fn on_exchanged(&mut self, dialed: Option<SocketAddr>, hello: &Hello, newest: u64, now: Instant) {
-        self.swim.received(|received| received.raise(hello.instance, hello.newest));
-        if let Some(peer) = self.peers.process_mut(&Process::of(hello)) {
-            peer.on_exchanged(newest, now);
-        }
-        if let Some(dialed) = dialed {
-            self.dialer.on_exchanged(dialed);
-        }
-
-        self.deltas_out.prune(&self.peers);
-        self.dirty = true;
-    }
-
-    fn on_exchange_failed(&mut self, to: SocketAddr, error: &StreamError, now: Instant) {
-        if let Some(peer) = self.peers.at_mut(to) {
-            peer.on_dial_failed(to, error);
-        }
-
-        match error {
-            StreamError::Refused(Refused::Yourself) => {
-                self.addresses.reached_self(to);
-                self.dialer.remove(to);
-                self.dirty = true;
-                return;
-            }
-            StreamError::Refused(Refused::NameTaken { address }) => self.on_name_taken(*address, now),
-            _ => {}
-        }
-
-        self.readiness.on_exchange_failed(to);
-        let peer = self.addresses.peer_at(to, &self.peers);
-        let udp_works = self.transport.has_udp() && peer.is_none_or(Peer::has_sent_udp);
-        let has_left = peer.is_some_and(|peer| matches!(peer.status(), Status::Left(_)));
-
-        let is_first_failure = self.dialer.on_failed(to, self.readiness.is_settled(), udp_works, now);
-        if is_first_failure && !has_left {
-            tracing::warn!(address = %to, error = %error, "cannot reach peer, retrying");
-        }
-    }
-
-    /// Withdraws without sending `Leaving`, which peers would apply to the other node of this name.
-    fn on_name_taken(&mut self, address: SocketAddr, now: Instant) {
-        if self.readiness.on_name_taken(address) {
-            let own = self.swim.identity().clone();
-            self.swim = Swim::new(own, self.env.instance, self.swim.config(), self.env.random.next_u64(), now);
-            self.peers.clear();
-            self.transport.drop_all_links();
-            self.dirty = true;
-        }
-    }
-
-    fn on_link_closed(&mut self, name: &str, to: SocketAddr, error: Option<StreamError>) {
-        self.transport.on_link_closed(name);
-        let Some(peer) = self.peers.get_mut(name) else { return };
-        peer.acked.forget_sent();
-
-        if let Some(error) = error {
-            tracing::debug!(address = %to, error = %error, "stream to peer failed");
-            self.env.metrics.oversized_failure_total.with_label_values(&["stream"]).inc();
-            peer.on_dial_failed(to, &error);
-            probe::after_broken_stream(&self.env, peer);
-        }
     }
 }

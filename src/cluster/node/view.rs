@@ -103,21 +103,26 @@ impl ViewPublisher {
 
     /// Must run before `view` replaces the published one.
     fn remove_series_of_former_members(&self, view: &View) {
-        let m = &self.env.metrics;
         let known: Vec<&str> = everyone(view).map(|member| member.name.as_str()).collect();
 
         for member in everyone(&self.view.load()).filter(|member| !known.contains(&member.name.as_str())) {
-            let labels = [member.name.as_str()];
-            // Fails only if the series does not exist.
-            let _ = m.peer_up.remove_label_values(&labels);
-            let _ = m.peer_lag.remove_label_values(&labels);
-            let _ = m.pings_seconds.remove_label_values(&labels);
-            let _ = m.alive_messages_total.remove_label_values(&labels);
-            let _ = m.peer_clock_offset_seconds.remove_label_values(&labels);
-            let _ = m.peer_clock_offset_milliseconds.remove_label_values(&labels);
-            for protocol in ["udp", "tcp"] {
-                let _ = m.peer_reachable.remove_label_values(&[&member.name, protocol]);
-            }
+            self.remove_series(&member.name);
+        }
+    }
+
+    pub fn remove_series(&self, peer: &str) {
+        let m = &self.env.metrics;
+        let labels = [peer];
+
+        // Fails only if the series does not exist.
+        let _ = m.peer_up.remove_label_values(&labels);
+        let _ = m.peer_lag.remove_label_values(&labels);
+        let _ = m.pings_seconds.remove_label_values(&labels);
+        let _ = m.alive_messages_total.remove_label_values(&labels);
+        let _ = m.peer_clock_offset_seconds.remove_label_values(&labels);
+        let _ = m.peer_clock_offset_milliseconds.remove_label_values(&labels);
+        for protocol in ["udp", "tcp"] {
+            let _ = m.peer_reachable.remove_label_values(&[peer, protocol]);
         }
     }
 

@@ -6,6 +6,7 @@ use tokio::{io::AsyncReadExt, time::timeout};
 
 use super::frames::{self, Frames, StreamError};
 use crate::cluster::{
+    digest::FEATURE_SCOPES,
     env::{Env, Event, Handshake},
     memberlist,
     network::Stream,
@@ -211,22 +212,24 @@ async fn check_name(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
 }
 
 fn own_hello(env: &Env, addressee: Addressee, purpose: Purpose) -> Hello {
-    let age = env.clock.monotonic().saturating_duration_since(env.started);
+    let now = env.clock.monotonic();
+    let ms_since = |at| u64::try_from(now.saturating_duration_since(at).as_millis()).unwrap_or(u64::MAX);
     let shared = env.shared();
 
     Hello {
         purpose,
         identity: shared.identity.clone(),
         instance: env.instance,
-        age_ms: u64::try_from(age.as_millis()).unwrap_or(u64::MAX),
+        age_ms: ms_since(env.started),
         wall: env.wall(),
         version: env.config.version.clone(),
         kinds: env.state.kinds(),
         newest: shared.newest,
-        members: shared.members.clone(),
+        members: shared.members.iter().map(|(member, _)| member.clone()).collect(),
         phase: shared.phase,
-        features: FEATURE_HEARTBEATS | FEATURE_MEMBERLIST,
+        features: FEATURE_HEARTBEATS | FEATURE_MEMBERLIST | FEATURE_SCOPES,
         addressee,
+        gone_ms: shared.members.iter().map(|(_, since)| since.map_or(0, ms_since)).collect(),
     }
 }
 

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use super::super::{
     Cluster, ClusterConfig, ClusterError, ClusterMetrics, ClusterParts, Digest, Handler, Kind, Member, MemberState,
-    Merge, Network, State, Urgency, sim::SimNet,
+    Merge, Network, Scope, State, Urgency, sim::SimNet,
 };
 use crate::base::{clock::Clock, random::Random};
 
@@ -76,14 +76,14 @@ impl State for Records {
         if kind == KIND { "sil" } else { "test" }
     }
 
-    fn digest(&self, kind: Kind) -> Digest {
+    fn digest(&self, kind: Kind, _: Scope) -> Digest {
         let held = self.held();
         let records = held.iter().filter(|((of, _), _)| *of == kind);
         Digest::of(records.map(|((_, key), (_, record))| (key.as_bytes(), &record[..])))
     }
 
-    fn missing(&self, kind: Kind, theirs: &Digest) -> crate::cluster::Missing<'_> {
-        let differs = self.digest(kind).differs_from(theirs);
+    fn missing(&self, kind: Kind, scope: Scope, theirs: &Digest) -> crate::cluster::Missing<'_> {
+        let differs = self.digest(kind, scope).differs_from(theirs);
         let held = self.held();
         let lacking = held.iter().filter(|((of, key), _)| *of == kind && differs(Digest::hash(key.as_bytes())));
         Box::new(lacking.map(|(_, (_, record))| record.clone()).collect::<Vec<_>>().into_iter())
@@ -225,6 +225,11 @@ impl Lab {
         }
 
         nodes
+    }
+
+    /// The nodes started next have empty disks.
+    pub fn forget_generations(&self) {
+        self.generations.lock().unwrap().clear();
     }
 
     /// Like SIGKILL.

@@ -3,6 +3,7 @@
 
 mod alertmanagers;
 mod delivery;
+mod departures;
 mod discovery;
 mod figures;
 mod heal;

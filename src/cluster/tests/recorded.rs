@@ -103,10 +103,12 @@ fn read_and_write(recording: &Recording) {
     let mut kinds = BTreeSet::new();
     let mut identities = BTreeSet::new();
     for (bytes, message) in recording.messages() {
-        // Hellos have had an addressee since f27c0ab.
-        let lacks_addressee =
-            matches!(message, Message::Hello(_)) && [FIRST.plain, SECOND.plain].contains(&recording.plain);
-        let appended: &[u8] = if lacks_addressee { &[0] } else { &[] };
+        // Hellos have had an addressee since f27c0ab, and the ages of departures since after 0.4.0.
+        let appended: &[u8] = match message {
+            Message::Hello(_) if [FIRST.plain, SECOND.plain].contains(&recording.plain) => &[0, 0],
+            Message::Hello(_) => &[0],
+            _ => &[],
+        };
         assert_eq!(message.encode(), [&bytes, appended].concat(), "{message:?}");
 
         kinds.insert(bytes[0]);

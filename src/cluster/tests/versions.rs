@@ -49,9 +49,11 @@ impl Release {
             (Release::Older, 15..=17) => Vec::new(),
             (Release::Older, 11) => {
                 let Ok(Message::Hello(hello)) = Message::decode(&message.to_vec().into()) else { panic!("a Hello") };
-                let message = Message::Hello(Box::new(Hello { addressee: Addressee::Anyone, ..*hello })).encode();
-                // Phase, features and addressee, a byte each.
-                vec![message[..message.len() - 3].to_vec()]
+                let message =
+                    Message::Hello(Box::new(Hello { addressee: Addressee::Anyone, gone_ms: Vec::new(), ..*hello }))
+                        .encode();
+                // Phase, features, addressee and ages, a byte each.
+                vec![message[..message.len() - 4].to_vec()]
             }
             (Release::Older, 8 | 9) => vec![message[..message.len() - 1].to_vec()],
             (Release::Older, _) => vec![message.to_vec()],
