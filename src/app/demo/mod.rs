@@ -1,0 +1,175 @@
+//! `carillon demo`: three local nodes and a receiver that prints its notifications. After three steps, in which a node
+//! is killed and restarted, sample alerts fire until Ctrl-C.
+
+mod client;
+mod error;
+mod nodes;
+mod receiver;
+mod samples;
+
+use std::time::Duration;
+
+pub use error::DemoError;
+pub use nodes::{NODE, end_with_parent, remove};
+use nodes::{NODES, Nodes};
+use receiver::Received;
+use samples::{INHIBITED, NOTIFIED, SILENCED};
+use serde_json::{Value, json};
+use tokio::{
+    runtime::Runtime,
+    sync::mpsc,
+    time::{MissedTickBehavior, interval, sleep, timeout},
+};
+
+use crate::base::clock::Clock;
+
+const NOTIFICATION_TIMEOUT: Duration = Duration::from_secs(30);
+/// An alert ends unless it is posted again.
+const RESEND_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Runs on `runtime` until Ctrl-C. It is not `async` for the same reason as [`super::run`].
+///
+/// # Errors
+/// When this machine cannot do it.
+pub fn run(runtime: &Runtime) -> Result<(), DemoError> {
+    runtime.block_on(demonstrate())
+}
+
+async fn demonstrate() -> Result<(), DemoError> {
+    let (received, port) = receiver::start().await?;
+    let nodes = Nodes::prepare(&samples::configuration(port)).await?;
+    let mut demo = Demo { nodes, received };
+
+    let outcome = tokio::select! {
+        outcome = demo.show() => outcome,
+        _ = tokio::signal::ctrl_c() => Ok(()),
+    };
+
+    println!("\nThe nodes end …");
+    demo.nodes.stop(outcome.is_ok()).await;
+    outcome
+}
+
+struct Demo {
+    nodes: Nodes,
+    received: mpsc::Receiver<Received>,
+}
+
+impl Demo {
+    async fn show(&mut self) -> Result<(), DemoError> {
+        self.form_cluster().await?;
+        self.show_steps().await?;
+        self.show_samples().await?;
+
+        print_invitation(&self.nodes.urls()[0]);
+        self.keep_firing().await;
+        Ok(())
+    }
+
+    async fn form_cluster(&mut self) -> Result<(), DemoError> {
+        for index in 0..NODES {
+            self.nodes.start(index)?;
+        }
+        self.nodes.formed().await?;
+
+        println!("Three nodes are one cluster:");
+        for (index, url) in self.nodes.urls().iter().enumerate() {
+            println!("  node-{index}  {url}");
+        }
+        Ok(())
+    }
+
+    async fn show_steps(&mut self) -> Result<(), DemoError> {
+        println!("\n1. An alert is posted to all three. It is notified once:");
+        self.post(&firing("Hello")).await;
+        self.listen().await?;
+
+        println!("\n2. Another one, and before it is due node-0, whose turn it would be, is killed (kill -9):");
+        self.post(&firing("NodeZeroIsGone")).await;
+        sleep(Duration::from_secs(2)).await;
+        self.nodes.kill(0);
+        self.listen().await?;
+
+        println!("\n3. node-0 comes back. Nothing is repeated; both alerts are notified as resolved once:");
+        self.nodes.start(0)?;
+        self.nodes.formed().await?;
+        self.post(&firing("Hello")).await;
+        sleep(Duration::from_secs(2)).await;
+        self.post(&resolved("Hello")).await;
+        self.post(&resolved("NodeZeroIsGone")).await;
+        self.listen().await?;
+        self.listen().await
+    }
+
+    async fn show_samples(&mut self) -> Result<(), DemoError> {
+        println!(
+            "\nNow sample alerts fire. {} is silenced and {} is inhibited; the others are notified:",
+            SILENCED.name, INHIBITED.name
+        );
+        self.nodes.post_silence(&samples::silence(Clock::system().now())).await?;
+        self.post(&samples::alerts()).await;
+
+        for _ in &NOTIFIED {
+            self.listen().await?;
+        }
+        Ok(())
+    }
+
+    async fn keep_firing(&mut self) {
+        let alerts = samples::alerts();
+        let mut resend = interval(RESEND_INTERVAL);
+        resend.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
+        loop {
+            tokio::select! {
+                Some(received) = self.received.recv() => println!("   {received}"),
+                _ = resend.tick() => {
+                    // A node that the user has killed is not worth a line each time.
+                    self.nodes.post_alerts(&alerts).await;
+                }
+            }
+        }
+    }
+
+    async fn post(&self, alerts: &Value) {
+        for error in self.nodes.post_alerts(alerts).await {
+            println!("   (a node did not take the alert: {error})");
+        }
+    }
+
+    /// Prints the next notification.
+    async fn listen(&mut self) -> Result<(), DemoError> {
+        let Ok(Some(received)) = timeout(NOTIFICATION_TIMEOUT, self.received.recv()).await else {
+            return Err(DemoError::NoNotification(self.nodes.directory.display().to_string()));
+        };
+
+        println!("   {received}");
+        Ok(())
+    }
+}
+
+fn firing(name: &str) -> Value {
+    json!([{"labels": {"alertname": name}}])
+}
+
+fn resolved(name: &str) -> Value {
+    json!([{"labels": {"alertname": name}, "endsAt": Clock::system().now().to_rfc3339()}])
+}
+
+fn print_invitation(url: &str) {
+    let pages = [
+        ("what fires, and who was notified".to_owned(), "/alerts".to_owned()),
+        (format!("why {} was not notified", INHIBITED.name), INHIBITED.why_path()),
+        (format!("the silence of {}", SILENCED.name), "/silences".to_owned()),
+        ("the three nodes".to_owned(), "/cluster".to_owned()),
+    ];
+
+    println!("\nOpen these pages:");
+    for (what, path) in pages {
+        println!("  {what:34}{url}{path}");
+    }
+
+    println!("\nThe nodes and the alerts go on until Ctrl-C. Post an alert of your own, to any node:");
+    println!("  curl -H 'Content-Type: application/json' {url}/api/v2/alerts \\");
+    println!("    -d '{}'\n", firing("Mine"));
+}
