@@ -1,4 +1,4 @@
-//! The questions that people ask of a week's history. The screenshots are the README's pictures.
+//! The questions that people ask of a week's history.
 
 use super::{week::Week, *};
 

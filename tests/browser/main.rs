@@ -12,6 +12,7 @@ mod history;
 mod list;
 mod live;
 mod night;
+mod pictures;
 mod receivers;
 mod sight;
 mod silencing;
