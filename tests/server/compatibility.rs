@@ -131,12 +131,14 @@ fn nothing_that_was_released_is_gone() {
     assert!(checked > 300, "only {checked} items are recorded");
 }
 
-/// `CARILLON_RELEASED` names another build of this version to record.
+/// `CARILLON_RELEASED` names another build of this version to record, and `CARILLON_RELEASED_COMMIT` its commit.
 #[test]
 #[ignore = "a step of docs/developing/releasing.md"]
 fn record_the_interface_of_this_version() {
-    let path = Path::new(RECORDINGS).join(concat!(env!("CARGO_PKG_VERSION"), ".txt"));
+    let commit = std::env::var("CARILLON_RELEASED_COMMIT").map(|commit| format!("+{commit}")).unwrap_or_default();
+    let path = Path::new(RECORDINGS).join(format!("{}{commit}.txt", env!("CARGO_PKG_VERSION")));
     assert!(!path.exists(), "this version is recorded already: set the new one in Cargo.toml");
+
     let server = std::env::var("CARILLON_RELEASED").unwrap_or_else(|_| env!("CARGO_BIN_EXE_carillon").to_owned());
     fs::write(path, Vec::from_iter(interface_of(&server)).join("\n") + "\n").unwrap();
 }

@@ -5,6 +5,9 @@
 //! In `format-4` the silence names who extended it. `format-1-88cf9f5` and those from `format-5` on also have their decision logs.
 //! In `format-6` the alerts are in the journal, and there are no notes.
 //!
+//! `tests/stored/record-directory` made `format-6-36bad68` and `format-7`. They also have their snapshot files, and an
+//! alert that `max_alerts` cut. In `format-7` the decision log says so, and the marker is the first record of `nflog`.
+//!
 //! `shadow-1` is of another kind: the firings that a shadow of 0.4.0 recorded in `tests/ordinary`. `shadow-2` has each
 //! kind of line, from a shadow whose file lacked a route and had a broken template.
 
@@ -22,6 +25,10 @@ use carillon::{
     },
 };
 use tempfile::TempDir;
+
+/// The directories of `record-directory`, and when both were left.
+const SCRIPTED: [&str; 2] = ["format-6-36bad68", "format-7"];
+const SCRIPTED_AT: i64 = 1_798_728_554;
 
 /// The recorded directory, opened at a moment shortly after it was left.
 struct Opened {
@@ -48,6 +55,10 @@ fn copy(recorded: &str, to: &Path) {
 fn open(recorded: &str, at: i64) -> Opened {
     let home = TempDir::new().unwrap();
     copy(recorded, home.path());
+    open_copy(home, at)
+}
+
+fn open_copy(home: TempDir, at: i64) -> Opened {
     let clock = Clock::simulated(Time::from_timestamp(at, 0).unwrap());
     let options = Options { storage_path: home.path().into(), ..Options::of_line("").unwrap() };
     let opened = app::Opened::new(options, Machine { clock, ..Machine::system() }).unwrap();
@@ -80,9 +91,16 @@ async fn what_earlier_releases_stored_opens_whole() {
         ("format-5", 1_798_305_240, 330),
         ("format-5-f27c0ab", 1_798_424_200, 330),
         ("format-6", 1_798_424_200, 330),
+        ("format-6-36bad68", SCRIPTED_AT, 330),
+        ("format-7", SCRIPTED_AT, 330),
     ] {
+        let mut alerts = vec!["Firing", "Over", "Refused"];
+        if SCRIPTED.contains(&recorded) {
+            alerts.push("Surplus");
+        }
+
         let opened = open(recorded, at);
-        assert_eq!(opened.zones, [Zones { start: Zone(zone), end: Zone(zone) }; 3], "{recorded}");
+        assert_eq!(opened.zones, vec![Zones { start: Zone(zone), end: Zone(zone) }; alerts.len()], "{recorded}");
         let peer = (recorded == "format-3").then_some("peer localhost 127.0.0.1:29094");
         assert_eq!(opened.peers, Vec::from_iter(peer), "{recorded}");
         let silences = opened.silences.query(&carillon::state::silence::Query::default());
@@ -90,22 +108,61 @@ async fn what_earlier_releases_stored_opens_whole() {
         assert_eq!((&*silence.comment, &*silence.created_by), ("planned work: Überprüfung", "ops"), "{recorded}");
         let user = silence.last_update().map(|update| (update.act.as_str(), &*update.by));
         assert_eq!(user, matches!(recorded, "format-4" | "format-5").then_some(("extended", "on-call")), "{recorded}");
-        assert_eq!(opened.alerts, ["Firing", "Over", "Refused"], "{recorded}");
+        assert_eq!(opened.alerts, alerts, "{recorded}");
         let status = |name| opened.history(name).unwrap_or_default();
         assert!(matches!(status("Firing").last_status(), LastStatus::Fired(_)), "{recorded}");
         assert!(matches!(status("Over").last_status(), LastStatus::Resolved(_)), "{recorded}");
         let missed = opened.history("Refused").and_then(|history| history.missed);
-        assert_eq!(missed.is_some(), !matches!(recorded, "format-1" | "format-6"), "{recorded}");
+        assert_eq!(
+            missed.is_some(),
+            !matches!(recorded, "format-1" | "format-6" | "format-6-36bad68" | "format-7"),
+            "{recorded}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn recorded_snapshot_files_are_read_without_the_store() {
+    for recorded in SCRIPTED {
+        let home = TempDir::new().unwrap();
+        copy(recorded, home.path());
+        for file in ["carillon.redb", "carillon.journal"] {
+            fs::remove_file(home.path().join(file)).unwrap();
+        }
+
+        let opened = open_copy(home, SCRIPTED_AT);
+        assert_eq!(opened.silences.query(&carillon::state::silence::Query::default()).len(), 1, "{recorded}");
+        assert!(matches!(opened.history("Firing").unwrap().last_status(), LastStatus::Fired(_)), "{recorded}");
+        assert!(
+            opened.nflog.all().iter().all(|(key, _)| &*key.receiver == "team"),
+            "{recorded}: the marker is no entry"
+        );
+    }
+}
+
+#[test]
+fn an_alert_is_shown_as_cut_only_where_that_was_recorded() {
+    for (recorded, cut) in [("format-6-36bad68", None), ("format-7", Some("Surplus"))] {
+        let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
+        copy(&format!("{recorded}/decisions"), &dir.path().join("data/decisions"));
+        let server = crate::support::Server::start(dir.path(), &["--decisions.max-age=876000h"]);
+
+        for name in ["Firing", "Surplus"] {
+            let page = server.text(&format!("/why/{}", Labels::from_pairs([("alertname", name)]).fingerprint()));
+            let is_cut = cut == Some(name);
+            assert_eq!(page.contains("Cut from the message to"), is_cut, "{recorded}: {page}");
+            assert_eq!(page.contains("Delivered to"), !is_cut, "{recorded}: {page}");
+        }
     }
 }
 
 #[test]
 fn recorded_decisions_are_counted() {
-    for recorded in ["format-1-88cf9f5", "format-5", "format-5-f27c0ab", "format-6"] {
+    for recorded in ["format-1-88cf9f5", "format-5", "format-5-f27c0ab", "format-6", "format-6-36bad68", "format-7"] {
         let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
         copy(recorded, &dir.path().join("data"));
         let server = crate::support::Server::start(dir.path(), &["--decisions.max-age=876000h"]);
-        let period = "since=2026-12-26T00:00:00Z&until=2026-12-29T00:00:00Z";
+        let period = "since=2026-12-26T00:00:00Z&until=2027-01-01T00:00:00Z";
         let total = &server.get(&format!("/api/v2/carillon/report?{period}"))["total"];
         assert_eq!([&total["firing"], &total["resolved"], &total["undelivered"]], [2, 1, 1], "{recorded}: {total}");
         let decisions = server.get(&format!("/api/v2/carillon/decisions?{period}&outcome=told"));
