@@ -39,6 +39,11 @@ pub const FOURTH: Recording = Recording {
     plain: include_str!("../../../tests/stored/traffic-8547c87/plain.txt"),
     sealed: include_str!("../../../tests/stored/traffic-8547c87/sealed.txt"),
 };
+/// Of 36bad68.
+pub const FIFTH: Recording = Recording {
+    plain: include_str!("../../../tests/stored/traffic-36bad68/plain.txt"),
+    sealed: include_str!("../../../tests/stored/traffic-36bad68/sealed.txt"),
+};
 
 /// A datagram, a preface or a frame.
 pub struct Sent {
@@ -87,14 +92,14 @@ impl Recording {
 
 #[test]
 fn released_messages_are_read_and_written_unchanged() {
-    for recording in [FIRST, SECOND, THIRD, FOURTH] {
+    for recording in [FIRST, SECOND, THIRD, FOURTH, FIFTH] {
         read_and_write(&recording);
     }
 }
 
 #[test]
 fn released_sealed_datagrams_and_frames_are_opened() {
-    for recording in [FIRST, SECOND, THIRD, FOURTH] {
+    for recording in [FIRST, SECOND, THIRD, FOURTH, FIFTH] {
         open_sealed(&recording);
     }
 }
