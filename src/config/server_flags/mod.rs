@@ -8,6 +8,7 @@
 mod access;
 mod flags;
 mod shadow;
+mod switches;
 mod values;
 
 use std::{net::IpAddr, path::PathBuf, time::Duration};
@@ -193,7 +194,7 @@ impl Features {
 /// # Errors
 /// What Alertmanager rejects, with its error text.
 pub fn parse(args: impl IntoIterator<Item = String>, version: &str) -> Result<Command, CliError> {
-    let args = expand_files(args)?;
+    let args = switches::without_values(expand_files(args)?);
     for arg in &args {
         match arg.as_str() {
             "--" => break,

@@ -1,0 +1,67 @@
+//! Carillon's own switches also take `=true` and `=false`, since Ansible's role writes each flag with a value.
+//! Alertmanager's switches refuse a value, as they do there.
+
+const OWN_SWITCHES: [&str; 4] =
+    ["config.auto-reload", "config.expand-env", "silences.disable-acknowledgements", "web.enable-receiver-test"];
+
+/// Replaces `--switch=true` by `--switch`, and `--switch=false` by `--no-switch`.
+pub(super) fn without_values(mut args: Vec<String>) -> Vec<String> {
+    for arg in args.iter_mut().take_while(|arg| arg.as_str() != "--") {
+        if let Some(plain) = plain_form(arg) {
+            *arg = plain;
+        }
+    }
+    args
+}
+
+fn plain_form(arg: &str) -> Option<String> {
+    let (name, value) = arg.strip_prefix("--")?.split_once('=')?;
+    if !OWN_SWITCHES.contains(&name) {
+        return None;
+    }
+
+    match value.to_ascii_lowercase().as_str() {
+        "true" => Some(format!("--{name}")),
+        "false" => Some(format!("--no-{name}")),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{
+        super::{FLAGS, Kind, Options},
+        OWN_SWITCHES,
+    };
+
+    fn is_on(name: &str, line: &str) -> Result<bool, String> {
+        let options = Options::of_line(line).map_err(|error| error.0)?;
+        Ok(options.flags.iter().any(|flag| flag.name == name && flag.value == "true"))
+    }
+
+    #[test]
+    fn own_switches_take_true_and_false_and_nothing_else() {
+        for name in OWN_SWITCHES {
+            for (value, expected) in [("true", true), ("True", true), ("false", false), ("False", false)] {
+                assert_eq!(is_on(name, &format!("--{name}={value}")), Ok(expected), "{name}={value}");
+            }
+            assert_eq!(is_on(name, &format!("--{name} --{name}=false")), Ok(false));
+
+            assert_eq!(is_on(name, &format!("--{name}=maybe")), Err("unexpected maybe".to_owned()));
+            for line in [format!("--no-{name}=true"), format!("--{name} true")] {
+                assert_eq!(is_on(name, &line), Err("unexpected true".to_owned()), "{line}");
+            }
+        }
+    }
+
+    #[test]
+    fn only_the_switches_that_the_manual_marks_as_own_take_a_value() {
+        let manual = include_str!("../../../docs/flags.md");
+
+        for name in FLAGS.iter().filter(|flag| matches!(flag.kind, Kind::Bool(_))).map(|flag| flag.name) {
+            let is_own = manual.contains(&format!("`--{name}` **+**"));
+            let expected = if is_own { Ok(true) } else { Err("unexpected true".to_owned()) };
+            assert_eq!(is_on(name, &format!("--{name}=true")), expected, "{name}");
+        }
+    }
+}
