@@ -101,7 +101,7 @@ def takeover(system):
     system.run("! carillon-takeover", "running already")
     system.run("echo '# edited' >> /etc/prometheus/carillon.yml")
     system.run(manual("debian.md", "reload"), "Checking '/etc/prometheus/carillon.yml'")
-    system.run(manual("debian.md", "disable --now carillon"))
+    system.run(manual("migrate.md", "disable --now carillon"))
     system.check_service("prometheus-alertmanager")
     system.check_state()
     system.run("carillon-takeover; dpkg-reconfigure prometheus-alertmanager", "is now /etc/prometheus/carillon.yml.~1~")

@@ -1,4 +1,4 @@
-"""Counts duplicate, stale and missing notifications. Those with a cause that docs/migrate.md lists are counted apart."""
+"""Counts duplicate, stale and missing notifications. Those with a cause that README.md links to are counted apart."""
 import collections
 
 from .cluster import GROUP_INTERVAL, stamp
