@@ -229,6 +229,9 @@ impl Janitor {
         let worker = Arc::clone(&self);
         let write = move || {
             let now = worker.clock.now();
+            worker.intake.keeper.outbox().expire(now);
+            worker.nflog.remove_unused(now, |keys| worker.intake.dispatcher.unused_keys(keys));
+
             let alive = worker.alive();
             let silences = worker.silences.maintain(now);
             if silences.is_ok() {

@@ -13,6 +13,9 @@ use xxhash_rust::xxh64::xxh64;
 
 use crate::base::shrink::shrink;
 
+/// The feature bit of a node that knows every [`Scope`].
+pub(super) const FEATURE_SCOPES: u64 = 4;
+
 const BUCKETS_MAX: usize = 4096;
 /// Outdated entries tolerated in the recheck queue, beyond one per record.
 const STALE_RECHECKS_MAX: usize = 1024;
@@ -23,6 +26,24 @@ pub struct Digest {
     count: u64,
     /// The length is a power of two, or zero.
     sums: Vec<u64>,
+}
+
+/// How much of each record a digest covers. Only digests of the same scope are comparable.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// What no node forgets by itself. It is for comparisons, so it is cheap, and equal on all nodes at rest.
+    Core,
+    /// What a peer would keep. It is for exchanges, and may take a pass over the records.
+    Kept,
+    /// Everything. Releases up to 0.4.0 know no other scope.
+    Whole,
+}
+
+impl Scope {
+    /// The scope to use instead with a peer that has these feature bits.
+    pub(super) fn with_peer(self, features: u64) -> Scope {
+        if features & FEATURE_SCOPES == 0 { Scope::Whole } else { self }
+    }
 }
 
 /// The record count and the sum of all buckets.

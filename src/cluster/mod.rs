@@ -44,7 +44,7 @@ use chrono::TimeDelta;
 use futures_util::future::BoxFuture;
 
 pub use self::{
-    digest::{Digest, Tally},
+    digest::{Digest, Scope, Tally},
     handle::{Answers, Cluster},
     metrics::ClusterMetrics,
     network::{Datagrams, Network, Stream},
@@ -74,9 +74,9 @@ pub trait State: Send + Sync + 'static {
     /// What a kind is called in metrics. The kinds `sil` and `nfl` are shared with Alertmanagers.
     fn name(&self, kind: Kind) -> &'static str;
     /// The digest of all records of `kind`.
-    fn digest(&self, kind: Kind) -> Digest;
+    fn digest(&self, kind: Kind, scope: Scope) -> Digest;
     /// The encoded records that a peer with the digest `theirs` may lack.
-    fn missing(&self, kind: Kind, theirs: &Digest) -> Missing<'_>;
+    fn missing(&self, kind: Kind, scope: Scope, theirs: &Digest) -> Missing<'_>;
     /// Merges a record from the peer `from` (empty if unknown).
     fn merge(&self, kind: Kind, record: &[u8], from: &str) -> Merge;
     /// The form of a record that Alertmanagers get. Merging it into the whole record must change nothing.
@@ -312,6 +312,8 @@ pub struct View {
     /// The addresses that `--cluster.peer` leads to.
     pub configured: BTreeSet<SocketAddr>,
     pub absent: Vec<Absent>,
+    /// The size of the table of peers, which also has those that have left.
+    pub peers_held: usize,
     pub settled: bool,
     /// How often this process was paused for a second or more.
     pub gaps: u64,

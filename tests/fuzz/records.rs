@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use carillon::{
-    cluster::Digest,
+    cluster::{Digest, Scope},
     state::{
         outbox::Kind,
         replication::{Merged, Replica, decode_alert, encode_alert},
@@ -85,12 +85,15 @@ impl Target for Records {
             let again = replica.merge(kind, &case.bytes, now, |_| false).expect("it was read before");
             assert!(matches!(again, Merged::Known), "{kind:?}: what was merged is known");
             if self.merged.is_multiple_of(50) {
-                for record in replica.missing(kind, &Digest::default(), now) {
+                for record in replica.missing(kind, Scope::Kept, &Digest::default(), now) {
                     let known = replica.merge(kind, &record, now, |_| false).expect("our own records are read");
                     assert!(matches!(known, Merged::Known), "{kind:?}: our own record is known");
                 }
-                let own = replica.digest(kind, now);
-                assert!(replica.missing(kind, &own, now).next().is_none(), "{kind:?}: nothing is missing to us");
+                let own = replica.digest(kind, Scope::Kept, now);
+                assert!(
+                    replica.missing(kind, Scope::Kept, &own, now).next().is_none(),
+                    "{kind:?}: nothing is missing to us"
+                );
                 replica.silences.maintain(now).expect("memory does not fail");
                 replica.nflog.maintain(now, &|_| false).expect("memory does not fail");
                 replica.alerts.gc(now, &|_| false);

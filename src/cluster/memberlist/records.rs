@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::wire::{FullState, Part, STREAM_BYTES_MAX};
-use crate::cluster::{Digest, Kind, Merge, env::Env};
+use crate::cluster::{Digest, Kind, Merge, Scope, env::Env};
 
 /// The kinds that Alertmanager knows, by their names. It logs a warning for any other.
 const KEYS: [&str; 2] = ["sil", "nfl"];
@@ -27,7 +27,7 @@ pub(super) fn full_state(env: &Env) -> FullState {
     let mut parts = Vec::new();
     let mut bytes = 0;
     for (kind, key) in KEYS.into_iter().filter_map(|key| kind_of(env, key)) {
-        let mut records: Vec<_> = env.state.missing(kind, &Digest::default()).collect();
+        let mut records: Vec<_> = env.state.missing(kind, Scope::Whole, &Digest::default()).collect();
         // The state has no order of its own, and a simulation must be repeatable.
         records.sort_unstable();
 

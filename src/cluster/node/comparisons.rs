@@ -6,6 +6,7 @@ use tokio::time::Instant;
 
 use super::transport::Transport;
 use crate::cluster::{
+    Scope,
     env::{Env, ReplyTo},
     peers::{Peer, Peers},
     wire::{Compare, Compared, Message, Phase, Wall, clock_offset},
@@ -90,25 +91,29 @@ impl Comparisons {
             Pending { peer: Arc::clone(&peer.identity.name), sent_at: env.clock.monotonic(), wall: env.wall() };
         self.pending.insert(nonce, pending);
 
+        let scope = Scope::Core.with_peer(peer.features);
         // The digest of a large state must not hold up the node's task.
         tokio::spawn(async move {
-            let roots = env.state.kinds().into_iter().map(|kind| (kind, env.state.digest(kind).root())).collect();
+            let roots =
+                env.state.kinds().into_iter().map(|kind| (kind, env.state.digest(kind, scope).root())).collect();
             let compare = Compare { from: env.config.name.clone(), nonce, roots, phase };
             // If the queue is full, the next comparison is soon enough.
             let _ = link.try_send(Message::Compare(compare).encode().into());
         });
     }
 
-    pub fn on_compare(&self, compare: Compare, reply_to: ReplyTo, phase: Phase) {
+    pub fn on_compare(&self, compare: Compare, reply_to: ReplyTo, phase: Phase, peers: &Peers) {
         let ReplyTo::Stream(stream) = reply_to else { return };
         let Ok(permit) = Arc::clone(&self.env.handlers).try_acquire_owned() else { return };
 
+        let scope = Scope::Core.with_peer(peers.get(&compare.from).map_or(0, |peer| peer.features));
         let env = Arc::clone(&self.env);
         tokio::spawn(async move {
             let _permit = permit;
             let kinds = env.state.kinds();
             // Kinds that only one side knows are not compared.
-            let agrees = |(kind, root): &(_, _)| !kinds.contains(kind) || env.state.digest(*kind).root() == *root;
+            let agrees =
+                |(kind, root): &(_, _)| !kinds.contains(kind) || env.state.digest(*kind, scope).root() == *root;
             let same = compare.roots.iter().all(agrees);
 
             let compared =

@@ -17,7 +17,7 @@ use super::{
 use crate::cluster::{
     Kind, Merge, RECORD_BYTES_MAX,
     codec::Blob,
-    digest::Digest,
+    digest::{Digest, Scope},
     env::{Env, Event},
     memberlist::streams::{self, StreamEvent},
     metrics::FULL_STATE,
@@ -91,12 +91,12 @@ async fn call(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee, expect: Exp
 
     // Read before the digests, so that they cover every delta up to this number.
     let newest = env.shared().newest;
-    let digests = own_digests(env, &peer.kinds);
+    let digests = own_digests(env, &peer);
     frames.writer.write(&Message::Digests(Digests { digests })).await?;
     let theirs = read_digests(&mut frames).await?;
 
     let changed = receive(env, &mut frames, &peer).await?;
-    send(env, &mut frames, &theirs).await?;
+    send(env, &mut frames, &peer, &theirs).await?;
 
     match frames.reader.read().await? {
         Message::Done => Ok(Answered::Carillon { peer: Box::new(peer), newest, changed }),
@@ -110,10 +110,10 @@ pub async fn answer(env: &Arc<Env>, mut frames: Frames, peer: Hello) {
     let exchange = async {
         let newest = env.shared().newest;
         let theirs = read_digests(&mut frames).await?;
-        let digests = own_digests(env, &peer.kinds);
+        let digests = own_digests(env, &peer);
         frames.writer.write(&Message::Digests(Digests { digests })).await?;
 
-        send(env, &mut frames, &theirs).await?;
+        send(env, &mut frames, &peer, &theirs).await?;
         let changed = receive(env, &mut frames, &peer).await?;
         frames.writer.write(&Message::Done).await?;
         Ok::<_, StreamError>((newest, changed))
@@ -125,9 +125,10 @@ pub async fn answer(env: &Arc<Env>, mut frames: Frames, peer: Hello) {
     }
 }
 
-fn own_digests(env: &Env, theirs: &[Kind]) -> Vec<(Kind, Digest)> {
-    let common = env.state.kinds().into_iter().filter(|kind| theirs.contains(kind));
-    common.map(|kind| (kind, env.state.digest(kind))).collect()
+fn own_digests(env: &Env, peer: &Hello) -> Vec<(Kind, Digest)> {
+    let scope = Scope::Kept.with_peer(peer.features);
+    let common = env.state.kinds().into_iter().filter(|kind| peer.kinds.contains(kind));
+    common.map(|kind| (kind, env.state.digest(kind, scope))).collect()
 }
 
 async fn read_digests(frames: &mut Frames) -> Result<Vec<(Kind, Digest)>, StreamError> {
@@ -138,12 +139,13 @@ async fn read_digests(frames: &mut Frames) -> Result<Vec<(Kind, Digest)>, Stream
 }
 
 /// Sends the records that the peer lacks, then `Done`.
-async fn send(env: &Env, frames: &mut Frames, theirs: &[(Kind, Digest)]) -> Result<(), StreamError> {
+async fn send(env: &Env, frames: &mut Frames, peer: &Hello, theirs: &[(Kind, Digest)]) -> Result<(), StreamError> {
+    let scope = Scope::Kept.with_peer(peer.features);
     let kinds = env.state.kinds();
     for (kind, digest) in theirs.iter().filter(|(kind, _)| kinds.contains(kind)) {
         let mut records = Vec::new();
         let mut bytes = 0;
-        for record in env.state.missing(*kind, digest) {
+        for record in env.state.missing(*kind, scope, digest) {
             if record.len() > RECORD_BYTES_MAX {
                 env.limit_reached("record");
                 continue;

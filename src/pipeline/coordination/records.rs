@@ -16,7 +16,7 @@ use crate::{
         clock::{Clock, Time, delta},
         durations::RECENT_SILENCE,
     },
-    cluster::{self, Digest, Merge, Missing, codec::Blob},
+    cluster::{self, Digest, Merge, Missing, Scope, codec::Blob},
     pipeline::{
         intake::{Intake, Origin},
         notify::peer::{Life, Mark},
@@ -71,13 +71,13 @@ impl cluster::State for Records {
         }
     }
 
-    fn digest(&self, number: cluster::Kind) -> Digest {
-        kind(number).map_or_else(Digest::default, |kind| self.digest_of(kind))
+    fn digest(&self, number: cluster::Kind, scope: Scope) -> Digest {
+        kind(number).map_or_else(Digest::default, |kind| self.digest_of(kind, scope))
     }
 
-    fn missing(&self, number: cluster::Kind, theirs: &Digest) -> Missing<'_> {
+    fn missing(&self, number: cluster::Kind, scope: Scope, theirs: &Digest) -> Missing<'_> {
         let Some(kind) = kind(number) else { return Box::new(std::iter::empty()) };
-        self.replica.missing(kind, theirs, self.clock.now())
+        self.replica.missing(kind, scope, theirs, self.clock.now())
     }
 
     fn merge(&self, number: cluster::Kind, record: &[u8], from: &str) -> Merge {
@@ -165,13 +165,13 @@ impl Records {
         self.wake_group(key);
     }
 
-    fn digest_of(&self, kind: Kind) -> Digest {
-        self.replica.digest(kind, self.clock.now())
+    fn digest_of(&self, kind: Kind, scope: Scope) -> Digest {
+        self.replica.digest(kind, scope, self.clock.now())
     }
 
     /// A hash of all silences.
     pub fn silences_sum(&self) -> u64 {
-        self.digest_of(Kind::Silence).number()
+        self.digest_of(Kind::Silence, Scope::Core).number()
     }
 
     /// The silences to send to a peer whose hash differs.

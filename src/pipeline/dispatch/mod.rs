@@ -17,6 +17,7 @@ mod runner;
 
 use std::{
     cell::LazyCell,
+    collections::HashSet,
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicU64, Ordering},
@@ -218,6 +219,22 @@ impl Dispatcher {
     #[must_use]
     pub fn holds(&self, entry: &Entry) -> bool {
         !self.0.placer.groups_of(&blocking::read(&self.0.epoch), entry).is_empty()
+    }
+
+    /// Those of the log's keys that belong to no group. Before the start that is not known of any.
+    #[must_use]
+    pub fn unused_keys(&self, mut keys: HashSet<LogKey>) -> HashSet<LogKey> {
+        if !self.0.started.load(Ordering::Relaxed) {
+            return HashSet::new();
+        }
+
+        let _no_reload = blocking::read(&self.0.epoch);
+        for group in self.0.groups.all() {
+            for integration in group.lock().route.integrations.iter() {
+                keys.remove(&integration.log_key(&group.key));
+            }
+        }
+        keys
     }
 
     /// Records an event for each group that has this posted alert already. To be called before [`Self::observe`].

@@ -4,6 +4,7 @@ use std::{cell::LazyCell, collections::HashSet, sync::Arc};
 
 use super::group::{Group, GroupState};
 use crate::{
+    alert::Phase,
     base::clock::{Time, delta},
     pipeline::{
         notify::due::{Dedup, Fact, Muting},
@@ -25,7 +26,8 @@ impl Candidate {
     }
 }
 
-/// Reads the entries for a flush, and keeps them in step with the group: they forget past alerts, and outlive a mute.
+/// Reads the entries for a flush, and keeps them in step with the group: they forget past alerts, and last as long
+/// as an incident is open.
 pub(crate) fn candidates(
     nflog: &Nflog,
     group: &Group,
@@ -47,14 +49,21 @@ pub(crate) fn candidates(
             entry = nflog.forget_past(&key, now, |alert| members.contains(&alert));
         }
 
-        // No repeat renews the entry of muted alerts. A new node does not get an expired entry, and could not resolve
-        // them.
-        let expires = |entry: &Arc<LogEntry>| entry.expires_at - now < delta(state.route.route.group_interval);
-        if facts.iter().all(Fact::is_muted) && entry.as_ref().is_some_and(|entry| expires(entry) && entry.is_open()) {
+        // Under a mute or a long `repeat_interval` no message renews the entry. A new node does not get an expired one,
+        // and could not resolve its alerts.
+        let expires = |entry: &LogEntry| entry.expires_at - now < delta(state.route.route.group_interval);
+        if entry.as_ref().is_some_and(|entry| expires(entry) && is_needed(entry, facts)) {
             nflog.renew(&key);
         }
 
         Candidate { integration: integration.clone(), entry, key }
     };
     state.route.integrations.iter().map(candidate).collect()
+}
+
+/// Whether the receiver has one of these alerts as firing. An alert that only a disk knows does not count: peers may
+/// have resolved and forgotten it.
+fn is_needed(entry: &LogEntry, facts: &[Fact]) -> bool {
+    let is_certain = |fact: &Fact| fact.phase == Phase::Firing || fact.phase.is_resolved();
+    facts.iter().any(|fact| is_certain(fact) && entry.has_as_firing(fact.hash))
 }

@@ -30,7 +30,7 @@ pub struct LogEntry {
     /// The flush time of the newest notification. Later flushes and `repeat_interval` count from it on all nodes, so a
     /// slow receiver does not shift them.
     pub due_at: Time,
-    /// When the entry may be removed, unless a resolution is outstanding (see `Nflog::maintain`).
+    /// Until when the entry is shared. After that it stays only while its group has yet to renew it.
     pub expires_at: Time,
     /// What the integration keeps about the group (thread ids and the like).
     pub receiver_data: ReceiverData,
@@ -77,7 +77,7 @@ impl LogEntry {
     /// Whether the receiver may believe that this alert fires.
     #[must_use]
     pub fn has_as_firing(&self, hash: AlertHash) -> bool {
-        matches!(self.status(hash), LastStatus::Fired(_) | LastStatus::Unsure)
+        self.history(hash).is_some_and(History::may_be_firing)
     }
 
     /// The note that this end was seen, for an alert that fires as far as the receiver knows; `None`: a later end
@@ -118,9 +118,7 @@ impl LogEntry {
     /// Whether the receiver may believe that some alert fires.
     #[must_use]
     pub fn is_open(&self) -> bool {
-        self.history
-            .iter()
-            .any(|(_, history)| matches!(history.last_status(), LastStatus::Fired(_) | LastStatus::Unsure))
+        self.history.iter().any(|(_, history)| history.may_be_firing())
     }
 
     /// Merges another copy into this one.
@@ -213,9 +211,14 @@ impl LogEntry {
         })
     }
 
-    /// A hash of the content, for comparing with peers.
+    /// A hash of the whole content. All releases have to compute the same.
     #[must_use]
     pub fn content_hash(&self) -> u64 {
+        self.hash_with(self.histories())
+    }
+
+    /// A hash of the count, the times and these histories.
+    pub(super) fn hash_with<'a>(&self, histories: impl Iterator<Item = (AlertHash, &'a History)>) -> u64 {
         let mut hash = Xxh64::new(0);
         let mut add = |numbers: &[u64]| {
             for number in numbers {
@@ -227,7 +230,7 @@ impl LogEntry {
         add(&[self.log_count, nanos(self.notified_at), nanos(self.expires_at)]);
         add(&[nanos(self.receiver_data_at), nanos(self.due_at)]);
 
-        for (alert, history) in self.history.iter() {
+        for (alert, history) in histories {
             add(&[alert.0]);
             if let Some(status) = history.fired {
                 let saw = status.saw.map_or(0, nanos);

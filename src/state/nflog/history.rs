@@ -104,6 +104,17 @@ impl History {
         }
     }
 
+    /// Whether the receiver may believe that the alert fires.
+    pub(super) fn may_be_firing(&self) -> bool {
+        matches!(self.last_status(), LastStatus::Fired(_) | LastStatus::Unsure)
+    }
+
+    /// The last notification, if it said "firing" and no node has noted an end since.
+    pub(super) fn open_firing(&self) -> Option<&Fired> {
+        let LastStatus::Fired(fired) = self.last_status() else { return None };
+        self.known.is_none_or(|end| end.ends_at <= fired.sent).then_some(fired)
+    }
+
     /// The highest period in this history. An alert record below it is stale.
     #[must_use]
     pub fn highest_period(&self) -> u64 {
@@ -122,6 +133,11 @@ impl History {
     /// When the alert was last notified or missed.
     pub(super) fn last_noted(&self) -> Option<Time> {
         self.last_notified().max(self.missed)
+    }
+
+    /// When the alert was last notified or missed, or has ended.
+    pub(super) fn last_changed(&self) -> Option<Time> {
+        self.last_noted().max(self.known.map(|end| end.ends_at))
     }
 
     /// When the last request with this alert began.

@@ -1,7 +1,7 @@
 //! The notification log: what each receiver was notified of. Kept in memory, on disk and on every node.
 //!
 //! `entry` and `history` define entries and their merge, `retention` and `past` what they forget, and `wire` their
-//! protobuf form. This file holds the entries, passes each change to storage and peers, and removes expired ones.
+//! protobuf form. This file holds the entries, and passes each change to storage and peers.
 
 mod alertmanager;
 mod clock_repair;
@@ -11,10 +11,11 @@ mod key;
 mod marker;
 mod notified;
 mod past;
+mod removal;
 mod retention;
 mod wire;
 
-use std::{cmp::Reverse, collections::HashMap, io, sync::Arc, time::Duration};
+use std::{collections::HashMap, io, sync::Arc, time::Duration};
 
 use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
@@ -91,8 +92,7 @@ pub struct Logged {
 pub struct Nflog {
     entries: Shards,
     marker: Mutex<marker::Marker>,
-    /// The last change of the newest entry that [`Nflog::shed`] has dropped. Peers do not bring such entries back.
-    shed_until: Mutex<Option<Time>>,
+    shed_until: Mutex<removal::ShedUntil>,
     config: NflogConfig,
     store: Store,
     outbox: Outbox,
@@ -162,14 +162,12 @@ impl Nflog {
         let Some(bytes) = file.map_err(|source| LoadError::Read { path, source })? else { return Ok(()) };
 
         let file = self.store.salvage(SNAPSHOT, &bytes, stored, wire::read);
-        // A damaged file may have lost its marker, which says nothing about who wrote it.
-        self.marker.lock().is_missing = file.is_whole;
+        self.look_for_marker(&bytes, &file)?;
 
         let mut names = SharedNames::default();
         let mut changes = Vec::new();
         for (key, read) in file.records {
             if marker::resembles_marker(&key) {
-                self.marker.lock().is_missing = false;
                 continue;
             }
 
@@ -196,7 +194,7 @@ impl Nflog {
 
     /// Updates the digest. Called under the lock, so that updates keep their order.
     fn hold(&self, key: &LogKey, entry: &LogEntry) {
-        self.outbox.hold(Kind::Log, || (wire::store_key(key), entry.content_hash()), entry.expires_at);
+        self.outbox.hold(Kind::Log, || (wire::store_key(key), entry.core_hash()), entry.compared_until());
     }
 
     /// The entry of this key. Counted as a query, and a miss as a query error, as in Alertmanager.
@@ -309,14 +307,14 @@ impl Nflog {
 
         // Peers trim at other times, and must not bring back what this node has trimmed.
         let now = self.clock.now();
-        joined.trim_to(now, self.config.retention, before.map(Arc::as_ref));
+        joined.decline_old(now, self.config.retention, before.map(Arc::as_ref));
 
         // An entry from a clock that is far ahead would outrank all that follows. Without it there is a duplicate at
         // worst.
         if joined.is_from_the_future(now) {
             return Ok(None);
         }
-        let is_shed = || self.shed_until.lock().is_some_and(|until| joined.last_noted() <= until);
+        let is_shed = || self.shed_until.lock().covers(&joined);
         if before.is_none() && (joined.expires_at <= now || is_shed()) {
             return Ok(None);
         }
@@ -374,6 +372,20 @@ impl Nflog {
         wire::store_key(key)
     }
 
+    /// The entries that peers get.
+    #[must_use]
+    pub fn shared(&self, now: Time) -> Vec<(LogKey, Arc<LogEntry>)> {
+        let mut entries = self.all();
+        entries.retain(|(_, entry)| entry.expires_at > now);
+        entries
+    }
+
+    /// A hash of what a peer would keep of the entry.
+    #[must_use]
+    pub fn exchange_hash(&self, entry: &LogEntry, now: Time) -> u64 {
+        entry.exchange_hash(now, self.config.retention)
+    }
+
     /// Every entry, in no particular order.
     #[must_use]
     pub fn all(&self) -> Vec<(LogKey, Arc<LogEntry>)> {
@@ -421,57 +433,7 @@ impl Nflog {
         self.entries.parts().map(|part| part.iter().map(|(key, entry)| bytes_of(key, entry)).sum::<usize>()).sum()
     }
 
-    /// Drops the oldest entries none of whose alerts is `alive`, until those that are left take at most `bytes_max`.
-    pub fn shed(&self, bytes_max: usize, alive: &dyn Fn(AlertHash) -> bool) {
-        let mut past = self.all();
-        past.retain(|(_, entry)| !entry.histories().any(|(alert, _)| alive(alert)));
-        past.sort_by_cached_key(|(key, entry)| (Reverse(entry.last_noted()), key.clone()));
-
-        let mut bytes = 0;
-        let mut fitting = 0;
-        for (key, entry) in &past {
-            bytes += bytes_of(key, entry);
-            if bytes > bytes_max {
-                break;
-            }
-            fitting += 1;
-        }
-
-        let dropped = past.split_off(fitting);
-        let leaves_holes = dropped.len() > past.len() / 8;
-        for (key, entry) in dropped {
-            self.shed_entry(&key, &entry);
-        }
-
-        if leaves_holes {
-            let mut names = SharedNames::default();
-            for (key, _) in &past {
-                self.entries.reallocate(key, &mut names);
-            }
-        }
-        self.entries.shrink();
-    }
-
-    /// Drops an entry from memory, digest and disk, unless it has changed meanwhile.
-    fn shed_entry(&self, key: &LogKey, entry: &Arc<LogEntry>) {
-        let mut entries = self.entries.near(key);
-        if !entries.get(key).is_some_and(|current| Arc::ptr_eq(current, entry)) {
-            return;
-        }
-
-        entries.remove(key);
-        self.outbox.hold(Kind::Log, || (wire::store_key(key), 0), Time::UNIX_EPOCH);
-        self.store.write_unwatched(Table::Log, vec![(wire::store_key(key), Value::Deleted)]);
-
-        let mut until = self.shed_until.lock();
-        *until = until.max(Some(entry.last_noted()));
-        self.metrics.limit_reached_total.with_label_values(&["nflog"]).inc();
-    }
-
     /// Removes expired entries and writes the snapshot file. Blocks on the disk.
-    ///
-    /// An expired entry stays while an `alive` alert in it was notified as firing, because its resolution is
-    /// outstanding.
     ///
     /// # Errors
     /// When the snapshot cannot be written; the old one stays.
@@ -489,45 +451,13 @@ impl Nflog {
         written
     }
 
-    fn collect_garbage(&self, now: Time, alive: &dyn Fn(AlertHash) -> bool) {
-        let mut changes = Vec::new();
-        for (key, before) in self.all() {
-            let after = kept(&before, now, self.config.retention, alive);
-            if after.as_ref().is_some_and(|after| *after == *before) {
-                continue;
-            }
-
-            let mut entries = self.entries.near(&key);
-            // An entry that has changed meanwhile is left for the next run.
-            if !entries.get(&key).is_some_and(|current| Arc::ptr_eq(current, &before)) {
-                continue;
-            }
-
-            match after {
-                Some(after) => {
-                    changes.push(change(&key, &after));
-                    self.hold(&key, &after);
-                    entries.insert(key, Arc::new(after));
-                }
-                None => {
-                    changes.push((wire::store_key(&key), Value::Deleted));
-                    entries.remove(&key);
-                }
-            }
-
-            // Queued under the lock, so that a later notification is written later.
-            self.store.write_unwatched(Table::Log, std::mem::take(&mut changes));
-        }
-
-        self.entries.shrink();
-    }
-
     fn write_snapshot(&self) -> io::Result<()> {
         let began = self.clock.monotonic();
         let mut entries = self.all();
         let marker = self.marker.lock().at.map(marker::record);
         if let Some((key, entry)) = marker.clone() {
-            entries.push((key, Arc::new(entry)));
+            // First, so that a file that is cut between two records still has it.
+            entries.insert(0, (key, Arc::new(entry)));
         }
 
         let mut buffer = Vec::new();
@@ -589,17 +519,6 @@ impl Shards {
     fn lock(part: &Mutex<Part>) -> MutexGuard<'_, Part> {
         part.lock()
     }
-}
-
-/// The entry without expired histories; `None` if the whole entry has expired.
-fn kept(entry: &LogEntry, now: Time, retention: Duration, alive: &dyn Fn(AlertHash) -> bool) -> Option<LogEntry> {
-    if entry.expires_at <= now && !entry.awaits_resolution(alive) {
-        return None;
-    }
-
-    let mut kept = entry.clone();
-    kept.trim(now, retention, alive);
-    Some(kept.without_past(now, alive).unwrap_or(kept))
 }
 
 fn bytes_of(key: &LogKey, entry: &LogEntry) -> usize {

@@ -4,7 +4,7 @@
 
 use std::{cmp::Reverse, collections::HashSet};
 
-use super::{AlertHash, History, LastStatus, LogEntry};
+use super::{AlertHash, History, LogEntry};
 use crate::base::{
     clock::Time,
     durations::{CLOCK_ERROR, RECENT_END},
@@ -20,12 +20,7 @@ impl LogEntry {
     /// and was not firing in the last notification: after a start it may only not have been posted yet.
     #[must_use]
     pub fn without_past(&self, now: Time, is_current: impl Fn(AlertHash) -> bool) -> Option<LogEntry> {
-        let is_open = |history: &History| {
-            let LastStatus::Fired(fired) = history.last_status() else { return false };
-            self.is_in_last(fired.done) && history.known.is_none_or(|end| end.ends_at <= fired.sent)
-        };
-
-        let past = self.surplus(now, |alert, history| is_current(alert) || is_open(history));
+        let past = self.surplus(now, |alert, history| is_current(alert) || self.is_core(history));
         (!past.is_empty()).then(|| self.without(&past))
     }
 
@@ -34,7 +29,8 @@ impl LogEntry {
     pub fn decline_past(&mut self, mine: &LogEntry, theirs: &LogEntry, now: Time) {
         if self.histories().len() > mine.histories().len().max(PAST_KEPT) {
             let mut past = self.surplus(now, |_, history| history.last_noted().is_some_and(|at| theirs.is_in_last(at)));
-            past.retain(|alert| mine.history(*alert).is_none());
+            let is_open = |alert| self.history(alert).and_then(History::open_firing).is_some();
+            past.retain(|alert| mine.history(*alert).is_none() && !is_open(*alert));
             *self = self.without(&past);
         }
     }
@@ -51,9 +47,8 @@ impl LogEntry {
     }
 
     fn surplus(&self, now: Time, stays: impl Fn(AlertHash, &History) -> bool) -> HashSet<AlertHash> {
-        let at = |history: &History| history.last_noted().max(history.known.map(|end| end.ends_at));
         let past = self.histories().filter(|(alert, history)| !stays(*alert, history));
-        let mut past: Vec<_> = past.map(|(alert, history)| (Reverse(at(history)), alert)).collect();
+        let mut past: Vec<_> = past.map(|(alert, history)| (Reverse(history.last_changed()), alert)).collect();
         past.sort_unstable();
 
         let recent = past.partition_point(|(Reverse(at), _)| at.is_some_and(|at| now - at < RECENT_END));

@@ -1,9 +1,16 @@
-//! How long an entry and its histories are kept. Pure.
+//! The rule for what the log keeps, shares and hashes (docs/developing/notifying.md). Pure.
+//!
+//! An entry lasts until it expires, and its group renews it while the receiver has one of the group's alerts as firing.
+//! Its *core* is its count, its times and the open firings of its last message, and no node forgets a part of that.
+//! Each node forgets the other histories at its own time, so nodes compare only cores.
 
-use std::time::Duration;
+use std::{cmp::Reverse, time::Duration};
 
-use super::{entry::LogEntry, history::LastStatus, key::AlertHash};
-use crate::base::clock::{Time, delta};
+use super::{AlertHash, History, LogEntry, PAST_KEPT};
+use crate::base::{
+    clock::{Time, delta},
+    durations::RECENT_END,
+};
 
 impl LogEntry {
     /// Resolutions are kept for the retention. Without any, twice the repeat interval is enough.
@@ -13,29 +20,67 @@ impl LogEntry {
         done.checked_add_signed(delta(life)).unwrap_or(Time::MAX_UTC)
     }
 
-    /// Drops histories older than `retention` whose alert is resolved or not `alive`. Returns whether any was dropped.
-    pub fn trim(&mut self, now: Time, retention: Duration, alive: &dyn Fn(AlertHash) -> bool) -> bool {
-        let Some(horizon) = now.checked_sub_signed(delta(retention)) else { return false };
-
-        self.history.retain(|hash, history| {
-            let is_recent = history.last_noted().is_some_and(|noted| noted > horizon);
-            let is_open = || matches!(history.last_status(), LastStatus::Fired(_) | LastStatus::Unsure);
-            is_recent || (is_open() && alive(hash))
-        })
+    pub(super) fn is_core(&self, history: &History) -> bool {
+        history.open_firing().is_some_and(|fired| self.is_in_last(fired.done))
     }
 
-    /// Drops histories from a peer's entry that are older than `retention` and not in `mine`.
-    pub fn trim_to(&mut self, now: Time, retention: Duration, mine: Option<&LogEntry>) {
-        let Some(horizon) = now.checked_sub_signed(delta(retention)) else { return };
-        let is_mine = |hash| mine.is_some_and(|mine| mine.history(hash).is_some());
-        self.history.retain(|hash, history| history.last_noted().is_none_or(|noted| noted > horizon) || is_mine(hash));
+    /// What maintenance leaves of the entry. An expired one stays while an `alive` alert awaits its resolution,
+    /// because a node that was down has yet to renew it.
+    pub(super) fn kept(&self, now: Time, retention: Duration, alive: &dyn Fn(AlertHash) -> bool) -> Option<LogEntry> {
+        let is_awaited = |alert: AlertHash, history: &History| history.may_be_firing() && alive(alert);
+        if self.expires_at <= now && !self.histories().any(|(alert, history)| is_awaited(alert, history)) {
+            return None;
+        }
+
+        let mut kept = self.clone();
+        kept.history.retain(|alert, history| {
+            is_recent(history, now, retention) || self.is_core(history) || is_awaited(alert, history)
+        });
+        Some(kept.without_past(now, alive).unwrap_or(kept))
     }
 
-    /// Whether an existing alert was notified as firing, so that its resolution is outstanding.
-    #[must_use]
-    pub fn awaits_resolution(&self, alive: &dyn Fn(AlertHash) -> bool) -> bool {
-        self.history.iter().any(|(hash, history)| {
-            matches!(history.last_status(), LastStatus::Fired(_) | LastStatus::Unsure) && alive(hash)
-        })
+    /// Drops the histories from a peer's entry that this node has forgotten for their age. Open firings stay at any
+    /// age, unless the entry has expired: then it comes from a node that was away, and they may have ended long ago.
+    pub(super) fn decline_old(&mut self, now: Time, retention: Duration, mine: Option<&LogEntry>) {
+        let is_current = self.expires_at > now;
+
+        self.history.retain(|alert, history| {
+            let is_old = history.last_noted().is_some() && !is_recent(history, now, retention);
+            let is_mine = || mine.is_some_and(|mine| mine.history(alert).is_some());
+            // A node without the entry has forgotten nothing, so it also takes firings whose end was only noted.
+            let is_open = || if mine.is_some() { history.open_firing().is_some() } else { history.may_be_firing() };
+            !is_old || is_mine() || (is_current && is_open())
+        });
     }
+
+    /// The hash by which nodes notice that they differ.
+    pub(super) fn core_hash(&self) -> u64 {
+        self.hash_with(self.histories().filter(|(_, history)| self.is_core(history)))
+    }
+
+    /// Until when nodes compare the entry. They soon stop for a closed one, which a node may shed for room. A node that
+    /// has missed the closing message still counts its open copy, so that difference is noticed at any time.
+    pub(super) fn compared_until(&self) -> Time {
+        if self.histories().any(|(_, history)| self.is_core(history)) {
+            return self.expires_at;
+        }
+        self.expires_at.min(self.notified_at.checked_add_signed(RECENT_END).unwrap_or(Time::MAX_UTC))
+    }
+
+    /// The hash that selects the entries of an exchange. It covers what a peer would keep, so that both sides of a
+    /// partition also learn the other's earlier messages.
+    pub(super) fn exchange_hash(&self, now: Time, retention: Duration) -> u64 {
+        let (mut kept, mut past): (Vec<_>, Vec<_>) =
+            self.histories().partition(|(_, history)| history.open_firing().is_some());
+
+        past.retain(|(_, history)| is_recent(history, now, retention));
+        past.sort_unstable_by_key(|(alert, history)| (Reverse(history.last_changed()), *alert));
+        kept.extend(past.into_iter().take(PAST_KEPT));
+
+        self.hash_with(kept.into_iter())
+    }
+}
+
+fn is_recent(history: &History, now: Time, retention: Duration) -> bool {
+    history.last_noted().is_some_and(|noted| now - noted < delta(retention))
 }

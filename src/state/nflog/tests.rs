@@ -253,16 +253,65 @@ fn an_entry_lives_twice_the_repeat_interval_and_with_a_notified_end_as_long_as_t
 fn an_entry_of_an_alert_that_still_exists_outlives_its_time() {
     let firing = LogEntry::after(None, &delivered(at(0), 1, true), Writer(1), RETENTION);
     let late = at(400 * 3600);
-    assert_eq!(kept(&firing, late, RETENTION, &|_| true), Some(firing.clone()));
-    assert_eq!(kept(&firing, late, RETENTION, &|_| false), None);
+    assert_eq!(firing.kept(late, RETENTION, &|_| true), Some(firing.clone()));
+    assert_eq!(firing.kept(late, RETENTION, &|_| false), None);
 }
 
 #[test]
 fn resolutions_are_dropped_after_the_retention_and_firings_are_not() {
     let firing = LogEntry::after(None, &delivered(at(0), 1, true), Writer(1), RETENTION);
     let both = LogEntry::after(Some(&firing), &delivered(at(0), 2, false), Writer(1), RETENTION);
-    let kept = kept(&both, at(121 * 3600), RETENTION, &|_| true).unwrap();
+    let kept = both.kept(at(121 * 3600), RETENTION, &|_| true).unwrap();
     assert_eq!(kept.histories().map(|(hash, _)| hash.0).collect::<Vec<_>>(), [1]);
+}
+
+/// Alert 1 is notified and muted, 100 others come and go, and alert 2 is in the last message. The entry was renewed.
+fn aged() -> LogEntry {
+    let mut entry = LogEntry::after(None, &delivered(at(0), 1, true), Writer(1), RETENTION);
+    for hour in 1..=100 {
+        let end = delivered(at(hour * 3600), 100 + hour.cast_unsigned(), false);
+        entry = LogEntry::after(Some(&entry), &end, Writer(1), RETENTION);
+    }
+
+    let entry = LogEntry::after(Some(&entry), &delivered(at(101 * 3600), 2, true), Writer(1), RETENTION);
+    LogEntry::noted(Some(&entry), &[], at(200 * 3600), RETENTION)
+}
+
+#[test]
+fn what_a_node_forgets_by_itself_changes_no_hash() {
+    let whole = aged();
+    for now in (102..320).map(|hour| at(hour * 3600)) {
+        let kept = whole.kept(now, RETENTION, &|alert| alert.0 <= 2).unwrap();
+        assert_ne!(kept, whole);
+        assert_eq!(kept.exchange_hash(now, RETENTION), whole.exchange_hash(now, RETENTION), "{now}");
+
+        let without_alerts = whole.kept(now, RETENTION, &|_| false).unwrap();
+        assert_eq!(without_alerts.core_hash(), whole.core_hash(), "{now}");
+        assert_eq!(without_alerts.compared_until(), whole.expires_at);
+    }
+}
+
+#[test]
+fn an_exchange_carries_the_earlier_message_of_the_other_side_of_a_partition() {
+    let later = LogEntry::after(None, &delivered(at(60), 2, false), Writer(2), RETENTION);
+    for fires in [true, false] {
+        let both = joined(&later, &LogEntry::after(None, &delivered(at(0), 1, fires), Writer(1), RETENTION));
+        assert_ne!(both.exchange_hash(at(9000), RETENTION), later.exchange_hash(at(9000), RETENTION));
+    }
+}
+
+#[test]
+fn old_firings_are_taken_from_a_peer_only_while_a_group_renews_them() {
+    let own = LogEntry::after(None, &delivered(at(0), 3, true), Writer(2), RETENTION);
+    let taken = |hour: i64, mine| {
+        let mut theirs = aged();
+        theirs.decline_old(at(hour * 3600), RETENTION, mine);
+        theirs.histories().map(|(alert, _)| alert.0).collect::<Vec<_>>()
+    };
+
+    assert_eq!(taken(300, None), [1, 2]);
+    assert_eq!(taken(300, Some(&own)), [1, 2]);
+    assert!(taken(400, Some(&own)).is_empty());
 }
 
 fn batch(timestamp: i64, firing: &[u64], resolved: &[u64]) -> ListedBatch {
@@ -401,6 +450,27 @@ mod on_a_store {
         log.shed(log.bytes() * 3 / 10, &|alert| alert == AlertHash(0));
         assert_eq!(log.merge(&Nflog::encode(&key_of(5), &entries[5])).unwrap(), None);
         assert_eq!((0..10).filter(|index| log.peek(&key_of(*index)).is_some()).collect::<Vec<_>>(), [0, 7, 8, 9]);
+
+        let older_incident = LogEntry::after(None, &delivered(at(1), 20, true), Writer(2), RETENTION);
+        let record = Nflog::encode(&key_of(20), &older_incident);
+        assert!(log.merge(&record).unwrap().is_some());
+        log.shed(log.bytes() / 5, &|_| false);
+        assert_eq!(log.all(), [(key_of(20), Arc::new(older_incident))], "an open entry goes last");
+
+        log.shed(0, &|_| false);
+        assert_eq!(log.merge(&record).unwrap(), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn any_number_of_muted_firings_reach_a_node_that_has_the_entry_already() {
+        let log = open(&MemoryDisk::new()).unwrap();
+        drop(log.record(&key(), &of_many(0, 0..100, true)));
+        let (whole, _) = log.record(&key(), &of_many(60, 100..101, true));
+
+        let peer = open(&MemoryDisk::new()).unwrap();
+        drop(peer.record(&key(), &of_many(60, 100..101, true)));
+        peer.merge(&Nflog::encode(&key(), &whole)).unwrap();
+        assert_eq!(peer.peek(&key()).unwrap().histories().len(), 101);
     }
 
     #[tokio::test(start_paused = true)]

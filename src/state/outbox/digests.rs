@@ -45,13 +45,24 @@ impl Digests {
     /// Sets the content hash and expiry of a silence or log entry.
     pub fn set(&self, kind: Kind, key: &[u8], content: u64, until: Time) {
         let mut tallies = self.tallies();
-        let tally = match kind {
-            Kind::Silence => &mut tallies.silences,
-            Kind::Log => &mut tallies.log,
-            Kind::Alert => return,
-        };
-
+        let Some(tally) = tallies.of(kind) else { return };
         tally.put(Digest::hash(key), Some(content), until.timestamp_millis());
+    }
+
+    pub fn remove(&self, kind: Kind, key: &[u8]) {
+        if let Some(tally) = self.tallies().of(kind) {
+            tally.remove(Digest::hash(key));
+        }
+    }
+
+    /// Drops the silences and log entries whose time is up.
+    pub fn expire(&self, now: Time) {
+        let tallies = &mut *self.tallies();
+        for tally in [&mut tallies.silences, &mut tallies.log] {
+            for over in tally.take_due(now.timestamp_millis()) {
+                tally.remove(over);
+            }
+        }
     }
 
     /// An alert has changed, or is gone.
@@ -68,17 +79,14 @@ impl Digests {
 
     /// The digest of silences or of the log.
     pub fn digest(&self, kind: Kind, now: Time) -> Digest {
-        let mut tallies = self.tallies();
-        let tally = match kind {
-            Kind::Silence => &mut tallies.silences,
-            Kind::Log => &mut tallies.log,
-            Kind::Alert => return Digest::default(),
-        };
+        self.expire(now);
+        self.tallies().of(kind).map(|tally| tally.digest()).unwrap_or_default()
+    }
 
-        for over in tally.take_due(now.timestamp_millis()) {
-            tally.remove(over);
-        }
-        tally.digest()
+    /// How many keys are held, expired ones included.
+    pub fn keys(&self) -> usize {
+        let Tallies { silences, log, alerts, noted } = &*self.tallies();
+        silences.len() + log.len() + alerts.as_ref().map_or(0, Tally::len) + noted.len()
     }
 
     /// The digest of the replicated alerts.
@@ -96,6 +104,15 @@ impl Digests {
 }
 
 impl Tallies {
+    /// The tally of a kind that reports every change.
+    fn of(&mut self, kind: Kind) -> Option<&mut Tally> {
+        match kind {
+            Kind::Silence => Some(&mut self.silences),
+            Kind::Log => Some(&mut self.log),
+            Kind::Alert => None,
+        }
+    }
+
     fn alerts_at(&mut self, alerts: &Alerts, now: Time) -> &Tally {
         let mut tally = self.alerts.take().unwrap_or_else(|| {
             self.noted.clear();

@@ -95,6 +95,20 @@ impl Outbox {
         }
     }
 
+    /// Takes a silence or log entry out of the digest.
+    pub fn release(&self, kind: Kind, key: &[u8]) {
+        if let Some(held) = self.held() {
+            held.remove(kind, key);
+        }
+    }
+
+    /// Frees the digests' expired keys. A comparison does that too, but a node without peers makes none.
+    pub fn expire(&self, now: Time) {
+        if let Some(held) = self.held() {
+            held.expire(now);
+        }
+    }
+
     /// Updates the digest for an alert that was changed, merged or removed.
     pub fn note(&self, alert: Fingerprint) {
         if let Some(queue) = &self.0 {

@@ -95,7 +95,7 @@ impl AlertKeeper {
         Ok(keeper)
     }
 
-    pub(super) fn outbox(&self) -> &Outbox {
+    pub(crate) fn outbox(&self) -> &Outbox {
         &self.outbox
     }
 

@@ -17,14 +17,14 @@ use wire::{Origin, decode_shared, encode_shared};
 
 use super::{
     alert_store::Alerts,
-    nflog::{LogKey, Nflog},
+    nflog::{LogEntry, LogKey, Nflog},
     outbox::{Kind, shared_until},
     silence::Silences,
 };
 use crate::{
     alert::{Alert, Change, Entry, Fingerprint, Source},
     base::{clock::Time, durations::CLOCK_WRONG, storage::snapshot::SnapshotError},
-    cluster::{Digest, Missing},
+    cluster::{Digest, Missing, Scope},
 };
 
 pub use keeper::{AlertKeeper, STORED_END_AGE_MAX};
@@ -155,20 +155,32 @@ impl Replica {
 
     /// The digest of unexpired silences, of unexpired log entries, or of firing and recently resolved alerts.
     #[must_use]
-    pub fn digest(&self, kind: Kind, now: Time) -> Digest {
+    pub fn digest(&self, kind: Kind, scope: Scope, now: Time) -> Digest {
         let Some(held) = self.keeper.outbox().held() else { return Digest::default() };
-        match kind {
-            Kind::Silence | Kind::Log => held.digest(kind, now),
-            Kind::Alert => held.alerts_digest(&self.alerts, now),
+        match (kind, scope) {
+            (Kind::Silence, _) | (Kind::Log, Scope::Core) => held.digest(kind, now),
+            (Kind::Log, Scope::Kept) => self.log_digest(now, |entry| self.nflog.exchange_hash(entry, now)),
+            (Kind::Log, Scope::Whole) => self.log_digest(now, LogEntry::content_hash),
+            (Kind::Alert, _) => held.alerts_digest(&self.alerts, now),
         }
+    }
+
+    fn log_digest(&self, now: Time, hash: impl Fn(&LogEntry) -> u64) -> Digest {
+        Digest::of_hashes(self.nflog.shared(now).iter().map(|(key, entry)| (key_hash(key), hash(entry))))
+    }
+
+    /// How many keys the digests hold, expired ones included.
+    #[must_use]
+    pub fn digest_keys(&self) -> usize {
+        self.keeper.outbox().held().map_or(0, |held| held.keys())
     }
 
     /// The records of a kind that the holder of `theirs` lacks, or may lack. Each is encoded when it is taken.
     #[must_use]
-    pub fn missing(&self, kind: Kind, theirs: &Digest, now: Time) -> Missing<'_> {
+    pub fn missing(&self, kind: Kind, scope: Scope, theirs: &Digest, now: Time) -> Missing<'_> {
         match kind {
             Kind::Silence => {
-                let differs = self.digest(kind, now).differs_from(theirs);
+                let differs = self.digest(kind, scope, now).differs_from(theirs);
                 let mut silences = self.silences.all();
                 silences.retain(|silence| {
                     silence.expires_at > now && differs(Digest::hash(silence.id.as_str().as_bytes()))
@@ -176,9 +188,12 @@ impl Replica {
                 Box::new(silences.into_iter().map(|silence| Silences::encode(&silence).into()))
             }
             Kind::Log => {
-                let differs = self.digest(kind, now).differs_from(theirs);
-                let mut entries = self.nflog.all();
-                entries.retain(|(key, entry)| entry.expires_at > now && differs(Digest::hash(&Nflog::record_key(key))));
+                let mut entries = self.nflog.shared(now);
+                if !theirs.is_empty() {
+                    let differs = self.digest(kind, scope, now).differs_from(theirs);
+                    entries.retain(|(key, _)| differs(key_hash(key)));
+                }
+
                 let records = entries.into_iter().flat_map(|(key, entry)| Nflog::encode_in_parts(&key, &entry));
                 Box::new(records.map(Bytes::from))
             }
@@ -190,4 +205,8 @@ impl Replica {
             }
         }
     }
+}
+
+fn key_hash(key: &LogKey) -> u64 {
+    Digest::hash(&Nflog::record_key(key))
 }

@@ -13,8 +13,8 @@ use std::{
 use carillon::{
     base::{clock::Clock, random::Random},
     cluster::{
-        Cluster, ClusterConfig, ClusterMetrics, ClusterParts, Digest, Handler, Kind, Merge, Network, SecretKey, State,
-        Urgency,
+        Cluster, ClusterConfig, ClusterMetrics, ClusterParts, Digest, Handler, Kind, Merge, Network, Scope, SecretKey,
+        State, Urgency,
         network::{Datagrams, Listener, Stream},
         sim::SimNet,
     },
@@ -62,12 +62,12 @@ impl State for Records {
         "fuzz"
     }
 
-    fn digest(&self, _: Kind) -> Digest {
+    fn digest(&self, _: Kind, _: Scope) -> Digest {
         Digest::of(self.all().iter().map(|(key, record)| (std::slice::from_ref(key), &record[..])))
     }
 
-    fn missing(&self, kind: Kind, theirs: &Digest) -> carillon::cluster::Missing<'_> {
-        let differs = self.digest(kind).differs_from(theirs);
+    fn missing(&self, kind: Kind, scope: Scope, theirs: &Digest) -> carillon::cluster::Missing<'_> {
+        let differs = self.digest(kind, scope).differs_from(theirs);
         let all = self.all();
         let lacking = all.iter().filter(|(key, _)| differs(Digest::hash(&[**key])));
         Box::new(lacking.map(|(_, record)| record.clone().into()).collect::<Vec<_>>().into_iter())

@@ -1,5 +1,6 @@
 //! Three whole nodes and one receiver, on a simulated network in virtual time.
 
+mod ageing;
 mod alertmanagers;
 mod faults;
 mod queries;
@@ -139,6 +140,8 @@ struct World {
     skews: Vec<i64>,
     names: [&'static str; 3],
     config: &'static str,
+    /// Further flags of the nodes that start from now on.
+    flags: &'static str,
 }
 
 fn ip(node: usize) -> IpAddr {
@@ -172,6 +175,7 @@ impl World {
             skews: skews.to_vec(),
             names,
             config,
+            flags: "",
         };
 
         world.nodes = futures_util::future::join_all((0..3).map(|node| world.boot(node))).await;
@@ -194,8 +198,12 @@ impl World {
 
         let peers = (0..3).filter(|other| *other != index).map(|other| format!(" --cluster.peer={}:{PORT}", ip(other)));
         let peers: String = peers.collect();
-        let flags =
-            format!("--cluster.peer-name={} --cluster.listen-address={}:{PORT}{peers}", self.names[index], ip(index));
+        let flags = format!(
+            "--cluster.peer-name={} --cluster.listen-address={}:{PORT}{peers}{}",
+            self.names[index],
+            ip(index),
+            self.flags
+        );
         let whole = app::Node::open(Options::of_line(&flags).unwrap(), machine, "http://am").unwrap();
         let whole = whole.start().await.unwrap();
 

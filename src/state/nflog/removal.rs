@@ -1,0 +1,124 @@
+//! Removes entries from the log: those that have expired, and the oldest when room is short.
+
+use std::{cmp::Reverse, collections::HashSet, sync::Arc};
+
+use super::{AlertHash, LogEntry, LogKey, Nflog, SharedNames, bytes_of, change, wire};
+use crate::{
+    base::{
+        clock::Time,
+        storage::{Table, Value},
+    },
+    state::outbox::Kind,
+};
+
+/// The last change of the newest entries that were shed. Peers do not bring such entries back. Open entries have a time
+/// of their own, so that a node which sheds only closed ones still takes an old incident.
+#[derive(Debug, Default)]
+pub(super) struct ShedUntil {
+    closed: Option<Time>,
+    open: Option<Time>,
+}
+
+impl ShedUntil {
+    pub fn covers(&self, entry: &LogEntry) -> bool {
+        let until = if has_open_firing(entry) { self.open } else { self.closed };
+        until.is_some_and(|until| entry.last_noted() <= until)
+    }
+
+    fn add(&mut self, entry: &LogEntry) {
+        let until = if has_open_firing(entry) { &mut self.open } else { &mut self.closed };
+        *until = (*until).max(Some(entry.last_noted()));
+    }
+}
+
+fn has_open_firing(entry: &LogEntry) -> bool {
+    entry.histories().any(|(_, history)| history.open_firing().is_some())
+}
+
+impl Nflog {
+    /// Drops entries none of whose alerts is `alive`, until those that are left take at most `bytes_max`. Closed
+    /// entries go before open ones, and older before newer.
+    pub fn shed(&self, bytes_max: usize, alive: &dyn Fn(AlertHash) -> bool) {
+        let mut past = self.all();
+        past.retain(|(_, entry)| !entry.histories().any(|(alert, _)| alive(alert)));
+        past.sort_by_cached_key(|(key, entry)| (Reverse((has_open_firing(entry), entry.last_noted())), key.clone()));
+
+        let mut bytes = 0;
+        let mut fitting = 0;
+        for (key, entry) in &past {
+            bytes += bytes_of(key, entry);
+            if bytes > bytes_max {
+                break;
+            }
+            fitting += 1;
+        }
+
+        let dropped = past.split_off(fitting);
+        let leaves_holes = dropped.len() > past.len() / 8;
+        for (key, entry) in dropped {
+            if self.replace(&key, &entry, None) {
+                self.shed_until.lock().add(&entry);
+                self.metrics.limit_reached_total.with_label_values(&["nflog"]).inc();
+            }
+        }
+
+        if leaves_holes {
+            let mut names = SharedNames::default();
+            for (key, _) in &past {
+                self.entries.reallocate(key, &mut names);
+            }
+        }
+        self.entries.shrink();
+    }
+
+    /// Removes the expired entries that no group would renew, such as those of a removed route whose alerts still fire.
+    /// `unused` selects the keys that belong to no group.
+    pub fn remove_unused(&self, now: Time, unused: impl FnOnce(HashSet<LogKey>) -> HashSet<LogKey>) {
+        let mut expired = self.all();
+        expired.retain(|(_, entry)| entry.expires_at <= now && entry.is_open());
+        if expired.is_empty() {
+            return;
+        }
+
+        let unused = unused(expired.iter().map(|(key, _)| key.clone()).collect());
+        for (key, entry) in expired.iter().filter(|(key, _)| unused.contains(key)) {
+            self.replace(key, entry, None);
+        }
+    }
+
+    pub(super) fn collect_garbage(&self, now: Time, alive: &dyn Fn(AlertHash) -> bool) {
+        for (key, before) in self.all() {
+            let after = before.kept(now, self.config.retention, alive);
+            if after.as_ref() != Some(&*before) {
+                self.replace(&key, &before, after);
+            }
+        }
+
+        self.entries.shrink();
+    }
+
+    /// Replaces or removes an entry in memory, digest and disk. Returns `false`, and leaves the entry for the next run,
+    /// if it has changed meanwhile.
+    fn replace(&self, key: &LogKey, before: &Arc<LogEntry>, after: Option<LogEntry>) -> bool {
+        let mut entries = self.entries.near(key);
+        if !entries.get(key).is_some_and(|current| Arc::ptr_eq(current, before)) {
+            return false;
+        }
+
+        let stored = if let Some(after) = after {
+            let stored = change(key, &after);
+            self.hold(key, &after);
+            entries.insert(key.clone(), Arc::new(after));
+            stored
+        } else {
+            let name = wire::store_key(key);
+            self.outbox.release(Kind::Log, &name);
+            entries.remove(key);
+            (name, Value::Deleted)
+        };
+
+        // Queued under the lock, so that a later notification is written later.
+        self.store.write_unwatched(Table::Log, vec![stored]);
+        true
+    }
+}
