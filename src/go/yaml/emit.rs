@@ -183,10 +183,12 @@ fn write_text(out: &mut String, text: &str, indent: usize, place: Place) {
 /// `1:30`, `-190:20:30.15`: numbers to other parsers of YAML 1.1.
 fn is_sexagesimal(text: &str) -> bool {
     let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
+    if !unsigned.starts_with(|c: char| c.is_ascii_digit()) {
+        return false;
+    }
+
     let mut parts = unsigned.split(':');
-    let first_fits = parts.next().is_some_and(|first| {
-        first.starts_with(|c: char| c.is_ascii_digit()) && first.bytes().all(|b| b.is_ascii_digit() || b == b'_')
-    });
+    let first_fits = parts.next().is_some_and(|first| first.bytes().all(|b| b.is_ascii_digit() || b == b'_'));
 
     let rest: Vec<&str> = parts.collect();
     let Some((last, middle)) = rest.split_last() else { return false };
@@ -215,7 +217,15 @@ impl Shape {
     const ONLY_DOUBLE_QUOTED: Shape =
         Shape { block_plain: false, flow_plain: false, single_quoted: false, block: false };
 
+    const ANY: Shape = Shape { block_plain: true, flow_plain: true, single_quoted: true, block: true };
+
     fn of(text: &str) -> Self {
+        // Most texts of a configuration are its keys.
+        let is_word = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+        if is_word {
+            return Shape::ANY;
+        }
+
         if text.is_empty() || text.contains(" \n") || !text.chars().all(is_printable) {
             return Shape::ONLY_DOUBLE_QUOTED;
         }
