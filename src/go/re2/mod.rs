@@ -3,24 +3,26 @@
 //! [`parse`] follows RE2's rules, so invalid patterns get Alertmanager's errors. [`ast`] prints the result for the
 //! crate with Go's semantics: ASCII classes and word boundaries, `\Q…\E`, octal escapes, literal braces, plain brackets
 //! in classes. In matchers a dot also matches line breaks, so that an expression means the same as in Prometheus 3.
-//! Common simple patterns are matched without compiling them ([`shape`]).
+//! Common simple patterns are matched without compiling them ([`shape`]), and most others by a small automaton
+//! ([`program`]).
 
 mod ast;
+mod automaton;
+mod clues;
 mod distinct;
 mod example;
 mod parse;
+mod program;
+mod set;
 mod shape;
+mod shared;
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, LazyLock, Weak},
-};
+use std::sync::Arc;
 
-use parking_lot::Mutex;
 use regex::{Regex, RegexBuilder};
 
-use self::shape::Shape;
 pub use self::{distinct::distinguishing, example::examples};
+use self::{program::Program, shape::Shape};
 use crate::base::blocking;
 
 /// A pattern that Go's RE2 refuses too, or that is too large to run.
@@ -98,16 +100,14 @@ fn build(
 
 /// A pattern that is matched against whole values, without captures. Cheap to clone.
 ///
-/// Simple forms need no program, and equal patterns share one, so that ten thousand silences with
-/// regexes cost neither the time nor the memory of ten thousand programs.
+/// Simple forms need no program, and equal patterns share one.
 #[derive(Clone, Debug)]
 pub struct Anchored(Test);
 
 #[derive(Clone, Debug)]
 enum Test {
     Shape(Arc<Shape>),
-    /// With the number of its instructions.
-    Program(Arc<Regex>, u32),
+    Program(Arc<Program>),
 }
 
 impl Anchored {
@@ -118,19 +118,14 @@ impl Anchored {
             return Ok(Anchored(Test::Shape(Arc::new(shape))));
         }
 
-        let program = program(&source, &node)?;
-        let steps = node.steps().try_into().unwrap_or(u32::MAX);
-        Ok(Anchored(Test::Program(program, steps)))
+        Ok(Anchored(Test::Program(Program::shared(&source, &node)?)))
     }
 
     #[must_use]
     pub fn is_match(&self, text: &str) -> bool {
         match &self.0 {
             Test::Shape(shape) => shape.is_match(text),
-            // At worst every instruction runs for every byte.
-            Test::Program(program, steps) => {
-                blocking::run_metered(u64::from(*steps) * text.len() as u64, || program.is_match(text))
-            }
+            Test::Program(program) => program.is_match(text),
         }
     }
 
@@ -143,43 +138,14 @@ impl Anchored {
         }
     }
 
-    /// The prefix of all matching texts, for simple patterns like `web-.*`; empty if unknown.
+    /// The prefix of all matching texts, as in `web-[0-9]+`; empty if unknown.
     #[must_use]
     pub fn start(&self) -> &str {
         match &self.0 {
             Test::Shape(shape) => shape.start(),
-            Test::Program(..) => "",
+            Test::Program(program) => program.start(),
         }
     }
-}
-
-/// Weak references to the programs in use, by source.
-static PROGRAMS: LazyLock<Mutex<Programs>> = LazyLock::new(Mutex::default);
-
-#[derive(Default)]
-struct Programs {
-    by_source: HashMap<Box<str>, Weak<Regex>>,
-    /// The size at which unused entries are removed.
-    sweep_at: usize,
-}
-
-const SWEEP_AT_LEAST: usize = 64;
-
-fn program(source: &str, node: &ast::Node) -> Result<Arc<Regex>, RegexError> {
-    if let Some(program) = PROGRAMS.lock().by_source.get(source).and_then(Weak::upgrade) {
-        return Ok(program);
-    }
-
-    let program = Arc::new(build(source, node, ast::print_without_captures, true)?);
-
-    let mut programs = PROGRAMS.lock();
-    if programs.by_source.len() >= programs.sweep_at {
-        programs.by_source.retain(|_, program| program.strong_count() > 0);
-        programs.sweep_at = SWEEP_AT_LEAST.max(2 * programs.by_source.len());
-    }
-
-    programs.by_source.insert(source.into(), Arc::downgrade(&program));
-    Ok(program)
 }
 
 #[cfg(test)]

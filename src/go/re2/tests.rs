@@ -335,8 +335,8 @@ fn equal_patterns_share_one_program() {
     let a = Anchored::new("shared-[0-9]+").unwrap();
     let b = Anchored::new("shared-[0-9]+").unwrap();
 
-    let Test::Program(a, _) = a.0 else { panic!("the first needs a program") };
-    let Test::Program(b, _) = b.0 else { panic!("the second needs a program") };
+    let Test::Program(a) = a.0 else { panic!("the first needs a program") };
+    let Test::Program(b) = b.0 else { panic!("the second needs a program") };
     assert!(Arc::ptr_eq(&a, &b));
 }
 
@@ -395,4 +395,105 @@ fn a_pattern_that_would_take_many_seconds_to_build_is_refused_at_once() {
         assert_eq!(error.unwrap_err().problem, "expression too large");
     }
     assert!(Anchored::new(&"\\pL".repeat(20)).is_ok());
+}
+
+fn is_compiled(pattern: &Anchored) -> bool {
+    matches!(&pattern.0, Test::Program(program) if program.is_compiled())
+}
+
+#[test]
+fn patterns_of_usual_kinds_are_matched_without_being_compiled() {
+    for (pattern, text, start) in [
+        (r"^app1-[a-z0-9]+-[a-z0-9]{5}$", "app1-7d9f-abcde", "app1-"),
+        (r"[a-z]+-\d+\.zone1", "db-7.zone1", ""),
+        (r".*\b(svc1|job1)\b.*", "é job1", ""),
+        (r"(?i)küche1-.*", "KÜCHE1-a", ""),
+        (r"(web1-)+\pL{1,63}", "web1-web1-αβ", "web1-"),
+        (r"webs?\d", "web1", "web"),
+        (r"(web)?\d{1,3}", "17", ""),
+        (r"|web\d", "", ""),
+    ] {
+        let quick = Anchored::new(pattern).unwrap();
+        assert!(quick.is_match(text) && !quick.is_match("other") && !is_compiled(&quick), "{pattern}");
+        assert_eq!(quick.start(), start, "{pattern}");
+    }
+}
+
+#[test]
+fn patterns_around_the_width_of_the_parallel_form_count_exactly() {
+    for count in 126..=130 {
+        let pattern = Anchored::new(&format!("[a-z]{{{count}}}")).unwrap();
+        assert!((120..135).all(|length| pattern.is_match(&"a".repeat(length)) == (length == count)), "{count}");
+    }
+}
+
+#[test]
+fn only_a_few_busy_patterns_stay_compiled() {
+    let text = "a".repeat(20_000);
+    let all: Vec<_> = (0..2 * program::BUSY_MAX).map(|n| Anchored::new(&format!("a+(busy{n})?")).unwrap()).collect();
+    for pattern in &all {
+        assert!(pattern.is_match(&text) && pattern.is_match("aa") && !pattern.is_match("ab"));
+    }
+
+    let compiled = all.iter().filter(|pattern| is_compiled(pattern)).count();
+    assert!((1..=program::BUSY_MAX).contains(&compiled), "{compiled}");
+}
+
+#[test]
+fn the_crate_accepts_the_largest_patterns_that_it_is_not_asked_about() {
+    let deep = format!("{}[^\\W]{}", "(".repeat(120), ")*".repeat(120));
+    for pattern in [r"(?i)\pL{99}", r"\pC{99}", r"[^a]{1000}\W{1000}", &deep] {
+        assert!(!is_compiled(&Anchored::new(pattern).unwrap()) && matcher_program(pattern).is_ok(), "{pattern}");
+    }
+}
+
+#[test]
+fn cases_are_folded_as_the_crate_does() {
+    let others: String = ('\u{80}'..'\u{20000}').collect();
+    let letters: String = compile("(?i)[[:ascii:]]").unwrap().find_iter(&others).map(|found| found.as_str()).collect();
+    assert_eq!(letters, others.replace(|c| !set::folded(c).is_ascii(), ""));
+}
+
+fn any_pattern() -> impl Strategy<Value = String> {
+    const ATOMS: &str = r"a a k K ak ka - é É ſ \n . ^ $ \A \z \b \B \w \W \d \S [a-k] [^k] [^\W1] [\Da] [é-ü] [^É]
+        [[:^upper:]] \p{Ogham} \P{Cs} (?i) (?-i) (?m) (?-s) (?U) ()";
+
+    let atom = prop::sample::select(ATOMS.split_whitespace().collect::<Vec<_>>()).prop_map(str::to_owned);
+    atom.prop_recursive(4, 12, 3, |inner| {
+        let flags = prop::sample::select(vec!["", "", "?i:", "?m-si:"]);
+        let count = prop::sample::select(vec!["", "*", "+", "?", "*?", "{0}", "{2}", "{0,2}", "{2,}"]);
+        prop_oneof![
+            prop::collection::vec(inner.clone(), 2..4).prop_map(|parts| parts.concat()),
+            prop::collection::vec(inner.clone(), 2..4).prop_map(|parts| parts.join("|")),
+            (flags, inner, count).prop_map(|(flags, inner, count)| format!("({flags}{inner}){count}")),
+        ]
+    })
+}
+
+/// All texts of up to so many of these characters.
+fn all_texts(characters: &str, length: usize) -> Vec<String> {
+    let mut texts = vec![String::new()];
+    if length > 0 {
+        for rest in all_texts(characters, length - 1) {
+            texts.extend(characters.chars().map(|c| format!("{c}{rest}")));
+        }
+    }
+    texts
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn clues_and_automaton_agree_with_the_crate(pattern in any_pattern()) {
+        let quick = Anchored::new(&pattern).unwrap();
+        let program = matcher_program(&pattern).unwrap();
+        let stepwise = automaton::Automaton::of(&parse::parse(&pattern).unwrap()).unwrap();
+
+        for text in [all_texts("akKsS1-éÉſ\u{212a}\n", 2), all_texts("akK\n", 4), all_texts("ak", 6)].concat() {
+            let is_match = program.is_match(&text);
+            prop_assert_eq!([quick.is_match(&text), stepwise.is_match(&text)], [is_match; 2], "{:?}", text);
+            prop_assert!(!is_match || text.starts_with(quick.start()));
+        }
+    }
 }

@@ -143,7 +143,7 @@ fn property_item(name: &str, negated: bool) -> Option<ClassItem> {
 
     let known = |kind: &str| {
         let property = format!("{kind}={loose}");
-        regex::Regex::new(&format!("\\p{{{property}}}")).is_ok().then_some(property)
+        regex_automata::util::syntax::parse(&format!("\\p{{{property}}}")).is_ok().then_some(property)
     };
     let is_code = loose.len() == 4 && !SHORT_SCRIPTS.contains(&loose.as_str());
     let property = match known("gc") {
