@@ -22,7 +22,7 @@ use crate::{
     },
     cluster::ClusterError,
     config::server_flags::Options,
-    history::decision_log::Reader,
+    history::decision_log::{Reader, Room},
     pipeline::{
         coordination::Coordinator,
         dispatch::{Dispatcher, DispatcherParts},
@@ -239,7 +239,8 @@ fn build_api(
         dispatcher,
         shadow: shadow::log(opened),
         body_bytes_max: opened.env.memory.body,
-        decisions: Reader::new(opened.decisions.clone(), &opened.name, coordinator.map(Coordinator::ask_peers)),
+        decisions: Reader::new(opened.decisions.clone(), &opened.name, coordinator.map(Coordinator::ask_peers))
+            .with_room(room_for_history(opened)),
         events: telemetry.events.clone(),
         tracer: machine.tracer.clone(),
         cluster: cluster_setup::status(coordinator, options.cluster.as_ref()),
@@ -284,6 +285,11 @@ fn refresh_before_scrapes(metrics: &Metrics, state: &State, dispatcher: &Dispatc
         let tasks = runtime.num_alive_tasks();
         metrics.runtime_tasks.set(i64::try_from(tasks).unwrap_or(i64::MAX));
     })
+}
+
+fn room_for_history(opened: &Opened) -> Room {
+    let alerts = Arc::clone(&opened.state.alerts);
+    Room::within(move || alerts.memory_max())
 }
 
 #[cfg(test)]

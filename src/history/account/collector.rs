@@ -1,21 +1,20 @@
 //! Folds decisions into an [`Account`].
 
 use std::{
+    cmp::Reverse,
     collections::{HashMap, HashSet},
     sync::Arc,
 };
 
 use chrono::TimeDelta;
 
-use super::{Account, Failure, Firing, Gap, Mute, NeverDelivered, Notified, Past, Target};
+use super::{Account, Failure, Firing, Gap, Mute, NeverDelivered, Notified, Past, Target, footprint};
 use crate::{
     alert::Fingerprint,
     base::clock::Time,
-    history::decision_log::{Alert, Decision, NodeAnswer, Outcome, Query, Status, Why},
+    history::decision_log::{ACCOUNT_BYTES_MAX, Alert, Decision, NodeAnswer, Outcome, Query, Status, Why},
 };
 
-/// Estimated bytes of an account. Beyond them its period is cut.
-const BYTES_MAX: usize = 48 << 20;
 /// A node that has not heard of an end yet lists the alert as firing for a while.
 const STALE: TimeDelta = TimeDelta::minutes(1);
 /// Failures or mutes that are further apart are told apart.
@@ -25,10 +24,9 @@ pub struct Collector {
     query: Query,
     account: Account,
     targets: HashSet<Arc<Target>>,
-    /// Notifications that a node has only seen in the notification log, each once.
-    witnessed: HashMap<(Arc<Target>, Time), Notified>,
     /// Grows with each decision, and is counted anew at the limit.
     bytes: usize,
+    bytes_max: usize,
 }
 
 impl Collector {
@@ -36,7 +34,17 @@ impl Collector {
     pub fn new(query: &Query, now: Time) -> Self {
         let until = query.until.map_or(now, |until| until.min(now));
         let account = Account { from: query.since.unwrap_or(Time::UNIX_EPOCH).min(until), until, ..Account::default() };
-        Collector { query: query.clone(), account, targets: HashSet::new(), witnessed: HashMap::new(), bytes: 0 }
+        Collector { query: query.clone(), account, targets: HashSet::new(), bytes: 0, bytes_max: ACCOUNT_BYTES_MAX }
+    }
+
+    /// Beyond so many bytes the period is cut.
+    pub(super) fn within(self, bytes_max: usize) -> Self {
+        Collector { bytes_max, ..self }
+    }
+
+    /// Older decisions are ignored.
+    pub(super) fn begins(&self) -> Time {
+        self.account.from
     }
 
     pub(super) fn is_large(&self) -> bool {
@@ -70,21 +78,24 @@ impl Collector {
             self.add_attempt(decision, at, &alerts);
         }
 
-        if self.bytes > BYTES_MAX {
-            self.cut();
+        if self.bytes > self.bytes_max {
+            self.make_room();
         }
     }
 
     fn add_alert(&mut self, decision: &Decision, alert: &Alert) {
         let past = self.account.alerts.entry(alert.fingerprint).or_insert_with(|| {
             let labels = alert.labels.as_ref().unwrap_or(&decision.group.labels).clone();
-            self.bytes += 2 * size_of::<Past>() + labels.size();
+            self.bytes += footprint::alert(&labels);
             Past { labels, firings: Vec::with_capacity(1), mutes: Vec::new(), receivers: Vec::with_capacity(1) }
         });
 
         match past.receivers.iter_mut().find(|(receiver, _)| *receiver == decision.receiver) {
             Some((_, last)) => *last = decision.last.max(*last),
-            None => past.receivers.push((Arc::clone(&decision.receiver), decision.last)),
+            None => {
+                self.bytes += footprint::RECEIVER;
+                past.receivers.push((Arc::clone(&decision.receiver), decision.last));
+            }
         }
 
         let is_exact = alert.starts_at.is_some();
@@ -93,7 +104,7 @@ impl Collector {
         match past.firings.binary_search_by_key(&firing.start, |known| known.start) {
             Ok(index) => past.firings[index].absorb(firing),
             Err(index) => {
-                self.bytes += size_of::<Firing>();
+                self.bytes += footprint::FIRING;
                 past.firings.insert(index, firing);
             }
         }
@@ -113,7 +124,10 @@ impl Collector {
             mute.from = mute.from.min(decision.at);
             mute.last = mute.last.max(decision.last);
         } else {
-            self.bytes += 2 * size_of::<Mute>();
+            self.bytes += footprint::mute(by);
+            if past.mutes.is_empty() {
+                past.mutes.reserve_exact(1);
+            }
             past.mutes.push(Mute {
                 from: decision.at,
                 last: decision.last,
@@ -135,7 +149,7 @@ impl Collector {
             return Some(Arc::clone(known));
         }
 
-        self.bytes += 2 * size_of::<Target>() + target.group_key.len();
+        self.bytes += footprint::target(&target);
         let target = Arc::new(target);
         self.targets.insert(Arc::clone(&target));
         Some(target)
@@ -144,7 +158,7 @@ impl Collector {
     fn add_never_delivered(&mut self, decision: &Decision, at: Time, alerts: &[&Alert]) {
         let Some(target) = self.target(decision) else { return };
 
-        self.bytes += alerts.len() * size_of::<NeverDelivered>();
+        self.bytes += alerts.len() * footprint::NEVER_DELIVERED;
         self.account.never_delivered.extend(alerts.iter().map(|alert| NeverDelivered {
             at,
             target: Arc::clone(&target),
@@ -167,11 +181,9 @@ impl Collector {
 
         let Some(target) = self.target(decision) else { return };
         let error = decision.attempt.as_ref().and_then(|attempt| attempt.error.as_deref()).map(Box::<str>::from);
-        self.bytes +=
-            size_of::<Notified>() + 8 * (firing.len() + resolved.len()) + error.as_ref().map_or(0, |text| text.len());
 
         if decision.outcome == Outcome::Failed {
-            self.account.failures.push(Failure {
+            let failure = Failure {
                 from: at,
                 last: decision.last,
                 target,
@@ -179,7 +191,9 @@ impl Collector {
                 error: error.unwrap_or_else(|| "no answer".into()),
                 alerts: [firing, resolved].concat(),
                 delivered_at: None,
-            });
+            };
+            self.bytes += footprint::failure(&failure);
+            self.account.failures.push(failure);
             return;
         }
 
@@ -199,50 +213,65 @@ impl Collector {
             took: decision.attempt.as_ref().map(|attempt| attempt.took),
             fault: error,
             silence_ended: decision.silence_ended.clone(),
+            is_witnessed: sender.is_some(),
         };
 
-        match sender {
-            Some(_) => self.add_witnessed(notified),
-            None => self.account.notifications.push(notified),
+        self.bytes += footprint::notification(&notified);
+        self.account.notifications.push(notified);
+    }
+
+    /// Sorts the notifications, and keeps of each its sender's record, or else the fullest: witnesses differ in the
+    /// alerts that they still had.
+    fn settle_notifications(&mut self) {
+        let all = &mut self.account.notifications;
+        all.sort_unstable_by(|a, b| a.at.cmp(&b.at).then_with(|| a.order().cmp(&b.order())));
+        all.dedup_by(|other, kept| other.is_witnessed && other.at == kept.at && other.target == kept.target);
+    }
+
+    /// Frees at least an eighth of the limit.
+    fn make_room(&mut self) {
+        self.settle_notifications();
+        self.count_bytes();
+
+        while self.bytes > self.bytes_max / 8 * 7
+            && let Some(last) = self.end_of_oldest_events()
+        {
+            self.cut(last + TimeDelta::microseconds(1));
+            self.count_bytes();
         }
     }
 
-    /// Keeps the fullest record: witnesses differ in the alerts that they still had, and come in any order.
-    fn add_witnessed(&mut self, notified: Notified) {
-        let key = (Arc::clone(&notified.target), notified.at);
-        let size = |seen: &Notified| (seen.firing.len(), seen.resolved.len());
-        if self.witnessed.get(&key).is_none_or(|known| size(known) < size(&notified)) {
-            self.witnessed.insert(key, notified);
-        }
+    fn count_bytes(&mut self) {
+        let targets: usize = self.targets.iter().map(|target| footprint::target(target)).sum();
+        self.bytes = footprint::account(&self.account) + targets;
     }
 
-    /// Drops the older half of what was collected, as often as it takes.
-    fn cut(&mut self) {
+    /// The time by which a sixteenth of the events were over.
+    fn end_of_oldest_events(&self) -> Option<Time> {
+        let Account { alerts, notifications, failures, .. } = &self.account;
+        let mut times: Vec<Time> = alerts.values().flat_map(|past| &past.firings).map(|firing| firing.seen).collect();
+        times.extend(notifications.iter().map(|notified| notified.at));
+        times.extend(failures.iter().map(|failure| failure.last));
+
+        times.sort_unstable();
+        times.get(times.len() / 16).copied()
+    }
+
+    /// Drops what was over before `from`.
+    fn cut(&mut self, from: Time) {
         let account = &mut self.account;
-        while self.bytes > BYTES_MAX * 3 / 4 {
-            let mut times: Vec<Time> =
-                account.alerts.values().flat_map(|past| &past.firings).map(|firing| firing.seen).collect();
-            times.extend(account.notifications.iter().chain(self.witnessed.values()).map(|notified| notified.at));
-            times.extend(account.failures.iter().map(|failure| failure.last));
-            times.sort_unstable();
-            let Some(middle) = times.get(times.len() / 2) else { break };
-            let from = *middle + TimeDelta::microseconds(1);
+        account.notifications.retain(|notified| notified.at >= from);
+        account.failures.retain(|failure| failure.last >= from);
+        account.never_delivered.retain(|lost| lost.at >= from);
+        account.alerts.retain(|_, past| {
+            past.firings.retain(|firing| firing.seen >= from);
+            past.mutes.retain(|mute| mute.last >= from);
+            past.receivers.retain(|(_, last)| *last >= from);
+            !past.firings.is_empty()
+        });
+        self.targets.retain(|target| Arc::strong_count(target) > 1);
 
-            account.notifications.retain(|notified| notified.at >= from);
-            account.failures.retain(|failure| failure.last >= from);
-            account.never_delivered.retain(|lost| lost.at >= from);
-            self.witnessed.retain(|(_, at), _| *at >= from);
-            account.alerts.retain(|_, past| {
-                past.firings.retain(|firing| firing.seen >= from);
-                past.mutes.retain(|mute| mute.last >= from);
-                !past.firings.is_empty()
-            });
-            self.targets.retain(|target| Arc::strong_count(target) > 1);
-
-            account.from = from.max(account.from);
-            self.bytes /= 2;
-        }
-
+        account.from = from.max(account.from);
         if !account.gaps.contains(&Gap::TooLarge) {
             account.gaps.push(Gap::TooLarge);
         }
@@ -250,20 +279,15 @@ impl Collector {
 
     /// `nodes`: whose decisions were added. With none, nothing is missing.
     #[must_use]
-    pub fn finish(self, nodes: &[NodeAnswer]) -> Account {
-        let Collector { mut account, mut witnessed, .. } = self;
-        for notified in &account.notifications {
-            witnessed.remove(&(Arc::clone(&notified.target), notified.at));
-        }
-        account.note_gaps(nodes, witnessed.keys().map(|(_, at)| *at));
+    pub fn finish(mut self, nodes: &[NodeAnswer]) -> Account {
+        self.settle_notifications();
+        let mut account = self.account;
+        account.note_gaps(nodes);
+        account.notifications.retain(|notified| notified.at >= account.from);
 
         for past in account.alerts.values_mut() {
             past.firings = joined(&past.firings);
         }
-
-        account.notifications.extend(witnessed.into_values());
-        account.notifications.retain(|notified| notified.at >= account.from);
-        account.notifications.sort_by(|a, b| a.order().cmp(&b.order()));
 
         let mut by_target: HashMap<*const Target, Vec<usize>> = HashMap::new();
         for index in 0..account.notifications.len() {
@@ -283,9 +307,17 @@ impl Collector {
     }
 }
 
-impl Notified {
+impl Target {
     fn order(&self) -> impl Ord {
-        (self.at, &self.target.receiver, &self.target.integration, &self.target.group_key)
+        (&self.receiver, &self.integration, &self.group_key)
+    }
+}
+
+impl Notified {
+    /// Among those of one moment. The best record of a notification comes first.
+    fn order(&self) -> impl Ord {
+        let size = (self.firing.len(), self.resolved.len());
+        (self.target.order(), self.is_witnessed, Reverse(size), &self.node, &self.firing, &self.resolved)
     }
 
     /// For a notification whose sender's record is missing.
@@ -331,7 +363,7 @@ fn each_once(
     account: &Account,
     by_target: &HashMap<*const Target, Vec<usize>>,
 ) -> Vec<NeverDelivered> {
-    all.sort_by_key(|lost| lost.at);
+    all.sort_by(|a, b| (a.at, a.target.order()).cmp(&(b.at, b.target.order())));
 
     let mut seen = HashSet::new();
     all.retain_mut(|lost| {
@@ -356,7 +388,7 @@ fn runs(
     notifications: &[Notified],
     by_target: &HashMap<*const Target, Vec<usize>>,
 ) -> Vec<Failure> {
-    failures.sort_by_key(|failure| failure.from);
+    failures.sort_by(|a, b| (a.from, a.target.order()).cmp(&(b.from, b.target.order())));
     let next = |failure: &Failure| {
         let indices = by_target.get(&Arc::as_ptr(&failure.target))?;
         let first = indices.partition_point(|index| notifications[*index].at < failure.from);

@@ -6,6 +6,7 @@
 
 mod collector;
 mod events;
+mod footprint;
 pub mod report;
 #[cfg(test)]
 mod tests;
@@ -18,10 +19,10 @@ pub use self::{
     collector::Collector,
     events::{Event, What},
 };
-use super::decision_log::{Answered, Decision, Muted, NodeAnswer, Query, Reader, Slot, Why};
+use super::decision_log::{Answered, Decision, Muted, NodeAnswer, Query, Reader, Slot, Turn, Why};
 use crate::{
     alert::{Fingerprint, FingerprintMap, Labels, has_heartbeat_name},
-    base::{blocking, clock::Time},
+    base::{allocator, blocking, clock::Time},
 };
 
 /// From this many firings of one alert in a day on, it flaps.
@@ -39,6 +40,8 @@ pub struct Account {
     pub never_delivered: Vec<NeverDelivered>,
     pub alerts: FingerprintMap<Past>,
     pub gaps: Vec<Gap>,
+    /// If it was read from the logs: no other is read until this one is dropped.
+    pub turn: Option<Turn>,
 }
 
 /// What the account lacks.
@@ -81,6 +84,8 @@ pub struct Notified {
     /// Why it was not sent as configured.
     pub fault: Option<Box<str>>,
     pub silence_ended: Option<Arc<str>>,
+    /// A node has only seen it in the notification log.
+    is_witnessed: bool,
 }
 
 /// Attempts in a row that failed, on any nodes.
@@ -141,23 +146,48 @@ pub struct Mute {
 impl Account {
     /// The account of the alerts, receivers and period of `query`, from all nodes that answer.
     pub async fn read(reader: &Reader, query: &Query, now: Time) -> Self {
-        Self::read_with(reader, query, now, |_| {}).await
+        Self::read_with(reader, reader.room().turn().await, query, now, |_| {}).await
+    }
+
+    /// Drops this account, and reads another in the same turn.
+    pub async fn replace(mut self, reader: &Reader, query: &Query, now: Time) -> Self {
+        let turn = self.turn.take();
+        drop(self);
+
+        match turn {
+            Some(turn) => Self::read_with(reader, turn, query, now, |_| {}).await,
+            None => Self::read(reader, query, now).await,
+        }
     }
 
     /// As [`Self::read`], and shows each decision to `also`.
-    pub async fn read_with(reader: &Reader, query: &Query, now: Time, mut also: impl FnMut(&Decision)) -> Self {
-        let mut collector = Collector::new(query, now);
+    pub async fn read_with(
+        reader: &Reader,
+        turn: Turn,
+        query: &Query,
+        now: Time,
+        mut also: impl FnMut(&Decision),
+    ) -> Self {
+        let mut collector = Collector::new(query, now).within(turn.bytes_max);
         // A node may record a peer's notification only at its own next flush.
         let wider = Query { until: query.until.map(|until| until + TimeDelta::minutes(15)), ..query.clone() };
         let add = |decision: Decision| {
             also(&decision);
             collector.add(&decision);
+            collector.begins()
         };
         let nodes = reader.all(&wider, add).await;
 
-        let is_large = collector.is_large();
-        let finish = move || collector.finish(&nodes);
-        if is_large { blocking::run(finish) } else { finish() }
+        let account = if collector.is_large() {
+            blocking::run(|| {
+                // The files' memory, which the allocator would not use for what follows.
+                allocator::purge();
+                collector.finish(&nodes)
+            })
+        } else {
+            collector.finish(&nodes)
+        };
+        Account { turn: Some(turn), ..account }
     }
 
     /// Removes the notifications of heartbeats, and returns how many had a firing alert. Their failures stay.
@@ -172,18 +202,19 @@ impl Account {
         self.notifications.extract_if(.., is_heartbeat).filter(|sent| sent.is_firing).count()
     }
 
-    /// `witnessed` has the times of the notifications that their senders have no record of.
-    fn note_gaps(&mut self, nodes: &[NodeAnswer], witnessed: impl Iterator<Item = Time>) {
+    fn note_gaps(&mut self, nodes: &[NodeAnswer]) {
         let answered = nodes.iter().filter(|node| node.state == Answered::Yes);
         let oldest = answered.filter_map(|node| node.oldest).min().unwrap_or(self.until).min(self.until);
         // An older release dates its first file a moment after its first decision.
-        let oldest = self.notifications.iter().map(|sent| sent.at).fold(oldest, Time::min);
+        let oldest =
+            self.notifications.iter().filter(|sent| !sent.is_witnessed).map(|sent| sent.at).fold(oldest, Time::min);
         if oldest > self.from && !nodes.is_empty() {
             self.from = oldest;
             self.gaps.retain(|gap| *gap != Gap::TooLarge);
             self.gaps.push(Gap::Short);
         }
 
+        let witnessed = self.notifications.iter().filter(|sent| sent.is_witnessed).map(|sent| sent.at);
         if let Some(first) = witnessed.filter(|at| *at >= self.from).min() {
             let younger =
                 nodes.iter().filter(|node| node.state == Answered::Yes && node.oldest.is_none_or(|at| at > first));
@@ -202,7 +233,9 @@ impl Gap {
         match self {
             Gap::Short => format!("The record begins only at {from}."),
             Gap::TooLarge => {
-                format!("There is too much for one answer, so it begins at {from}. Narrow it with a filter.")
+                format!(
+                    "There is too much for one answer, so it begins at {from}. Narrow it with a filter, or choose an earlier end."
+                )
             }
             Gap::Node(node, state) => {
                 let state = match state {

@@ -1,29 +1,20 @@
 //! Sums up an [`Account`]: who was notified of what, how often, and at night.
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
-    fmt,
-    str::FromStr,
-    sync::Arc,
-};
+mod counting;
 
-use chrono::{NaiveTime, TimeDelta};
+use std::{fmt, str::FromStr, sync::Arc};
+
+use chrono::NaiveTime;
 use serde::{Deserialize, Serialize};
 
-use super::{Account, FLAPPING_FROM, Failure, Gap, NeverDelivered, Notified, Past};
+use self::counting::Counter;
+use super::{Account, Gap};
 use crate::{
-    alert::{Fingerprint, Labels},
+    alert::Labels,
     base::{clock::Time, time_zones::Tz},
-    history::{
-        decision_log::{Slot, Why},
-        shadow::Comparison,
-    },
+    history::shadow::Comparison,
     state::silence::Silence,
 };
-
-/// A firing that is over within this time was hardly worth a page.
-const SHORT: TimeDelta = TimeDelta::minutes(10);
 
 /// How to count.
 #[derive(Clone, Debug)]
@@ -59,6 +50,9 @@ pub struct Report {
     /// For each value of the label `by` and each receiver, the most firing first. A notification with two values counts
     /// for both, and one that went to several integrations once.
     pub subjects: Vec<Row>,
+    /// The last subjects, for which there was no room. `gaps` says so.
+    #[serde(skip)]
+    pub subjects_left_out: usize,
     /// Only on a shadow.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shadow: Option<Comparison>,
@@ -160,198 +154,38 @@ impl fmt::Display for Night {
     }
 }
 
-/// A row while it is counted.
-#[derive(Default)]
-struct Tally {
-    row: Row,
-    /// The first notification of each firing, by alert and start.
-    firings: HashMap<(Fingerprint, Time), Time>,
-    never_delivered: HashSet<(Fingerprint, Time)>,
-}
-
-impl Tally {
-    fn count<'a>(
-        &mut self,
-        notified: &Notified,
-        is_firing: bool,
-        is_night: bool,
-        alerts: impl Iterator<Item = (Fingerprint, &'a Past)>,
-    ) {
-        let row = &mut self.row;
-        if is_firing {
-            row.firing += 1;
-            row.at_night += usize::from(is_night);
-            row.repeats += usize::from(notified.why == Why::RepeatIntervalElapsed);
-        } else {
-            row.resolved += 1;
-        }
-
-        for (alert, firing) in alerts.filter_map(|(alert, past)| Some((alert, past.firing_at(notified.at)?))) {
-            self.firings.entry((alert, firing.start)).or_insert(notified.at);
-        }
-    }
-
-    /// `acknowledgements` are sorted by start.
-    fn row(self, account: &Account, acknowledgements: &[&Silence]) -> Row {
-        let mut row = self.row;
-        let mut by_alert = HashMap::<Fingerprint, Vec<Time>>::new();
-        let mut waits = Vec::new();
-
-        for (&(alert, start), &notified_at) in &self.firings {
-            by_alert.entry(alert).or_default().push(start);
-            let Some(past) = account.alerts.get(&alert) else { continue };
-            let Some(firing) = past.firing_at(start) else { continue };
-            row.short_firings += usize::from(firing.end.is_some_and(|end| end - start <= SHORT));
-
-            let later = &acknowledgements[acknowledgements.partition_point(|each| each.starts_at < notified_at)..];
-            let end =
-                firing.end.unwrap_or(if past.firings.last() == Some(firing) { account.until } else { firing.seen });
-            let first = later.iter().take_while(|each| each.starts_at <= end).find(|each| each.matches(&past.labels));
-            if let Some(first) = first {
-                waits.push((first.starts_at - notified_at).num_seconds());
-            }
-        }
-
-        waits.sort_unstable();
-        for starts in by_alert.values_mut() {
-            starts.sort_unstable();
-        }
-        let flaps = |starts: &&Vec<Time>| {
-            starts.windows(FLAPPING_FROM).any(|some| some[FLAPPING_FROM - 1] - some[0] < TimeDelta::days(1))
-        };
-
-        Row {
-            firings: self.firings.len(),
-            never_delivered: self.never_delivered.len(),
-            flapping: by_alert.values().filter(flaps).count(),
-            most_firings: by_alert.values().map(Vec::len).max().unwrap_or_default(),
-            acknowledged: waits.len(),
-            seconds_to_acknowledge: waits.get(waits.len() / 2).copied(),
-            ..row
-        }
-    }
-}
-
-/// The subject that each alert counts for.
-struct Values(HashMap<Fingerprint, String>);
-
-impl Values {
-    fn of(&self, alert: Fingerprint) -> &str {
-        self.0.get(&alert).map_or("", String::as_str)
-    }
-
-    fn distinct<'a>(&self, alerts: impl Iterator<Item = &'a Fingerprint>) -> BTreeSet<&str> {
-        alerts.map(|alert| self.of(*alert)).collect()
-    }
-}
-
-/// All rows of a report while they are counted.
-#[derive(Default)]
-struct Tallies<'a> {
-    total: Tally,
-    receivers: BTreeMap<(&'a str, &'a Slot), Tally>,
-    /// By value, receiver and integration.
-    subjects: HashMap<(&'a str, &'a str, &'a Slot), Tally>,
-}
-
-impl<'a> Tallies<'a> {
-    fn count_notification(&mut self, notified: &'a Notified, is_night: bool, account: &Account, values: &'a Values) {
-        let receiver = &*notified.target.receiver;
-        let slot = &notified.target.integration;
-        let firing: Vec<(Fingerprint, &Past)> =
-            notified.firing.iter().filter_map(|alert| Some((*alert, account.alerts.get(alert)?))).collect();
-
-        for tally in [&mut self.total, self.receivers.entry((receiver, slot)).or_default()] {
-            tally.count(notified, notified.is_firing, is_night, firing.iter().copied());
-        }
-
-        for subject in values.distinct(notified.firing.iter().chain(&notified.resolved)) {
-            let own = || firing.iter().copied().filter(|(alert, _)| values.of(*alert) == subject);
-            let tally = self.subjects.entry((subject, receiver, slot)).or_default();
-            tally.count(notified, own().next().is_some(), is_night, own());
-        }
-    }
-
-    fn count_failure(&mut self, failure: &'a Failure, values: &'a Values) {
-        let receiver = &*failure.target.receiver;
-        let slot = &failure.target.integration;
-        let count = |tally: &mut Tally| {
-            tally.row.failed_attempts = tally.row.failed_attempts.saturating_add(failure.attempts);
-            tally.row.undelivered += usize::from(failure.delivered_at.is_none());
-        };
-
-        count(&mut self.total);
-        count(self.receivers.entry((receiver, slot)).or_default());
-        for subject in values.distinct(failure.alerts.iter()) {
-            count(self.subjects.entry((subject, receiver, slot)).or_default());
-        }
-    }
-
-    /// The subject only gets a row here, because its figure spans all integrations of the receiver.
-    fn count_never_delivered(&mut self, lost: &'a NeverDelivered, subject: &'a str) {
-        let receiver = &*lost.target.receiver;
-        let slot = &lost.target.integration;
-        let firing = (lost.alert, lost.start);
-
-        self.total.never_delivered.insert(firing);
-        self.receivers.entry((receiver, slot)).or_default().never_delivered.insert(firing);
-        self.subjects.entry((subject, receiver, slot)).or_default();
-    }
-}
-
 impl Report {
     /// Of the account's period from `from` on. `silences` are all that are kept, which they are since `kept_from`.
     #[must_use]
     pub fn of(account: &Account, from: Time, terms: &Terms, silences: &[Arc<Silence>], kept_from: Time) -> Self {
-        let mut tallies = Tallies::default();
-        let values = Values(account.alerts.iter().map(|(alert, past)| (*alert, terms.value(&past.labels))).collect());
-        for notified in account.notifications.iter().filter(|notified| notified.at >= from) {
-            tallies.count_notification(notified, terms.is_night(notified.at), account, &values);
-        }
-        for failure in account.failures.iter().filter(|failure| failure.last >= from) {
-            tallies.count_failure(failure, &values);
-        }
-
-        let mut lost_by_subject: HashMap<(&str, &str), HashSet<_>> = HashMap::new();
-        for lost in account.never_delivered.iter().filter(|lost| lost.at >= from) {
-            let subject = values.of(lost.alert);
-            tallies.count_never_delivered(lost, subject);
-            lost_by_subject.entry((subject, &lost.target.receiver)).or_default().insert((lost.alert, lost.start));
-        }
-
-        let mut acknowledgements: Vec<&Silence> =
-            silences.iter().map(Arc::as_ref).filter(|each| each.acknowledgement().is_some()).collect();
-        acknowledgements.sort_by_key(|each| each.starts_at);
-
-        let Tallies { total, receivers, subjects } = tallies;
-        let row = |tally: Tally, receiver: &str| Row {
-            receiver: receiver.to_owned(),
-            ..tally.row(account, &acknowledgements)
-        };
-        let receivers = receivers
-            .into_iter()
-            .map(|((receiver, slot), tally)| Row { integration: slot.to_string(), ..row(tally, receiver) });
-        let subjects = subjects.into_iter().map(|((value, receiver, _), tally)| Row {
-            value: Some(value.to_owned()),
-            never_delivered: lost_by_subject.get(&(value, receiver)).map_or(0, HashSet::len),
-            ..row(tally, receiver)
-        });
+        let counter = Counter::new(account, from, terms, silences);
+        let (subjects, subjects_left_out) = counter.subjects();
 
         let is_cut = |gap: &&Gap| matches!(gap, Gap::Short | Gap::TooLarge);
         let gaps = account.gaps.iter().filter(|gap| !is_cut(gap) || account.from > from);
+        let mut gaps: Vec<String> = gaps.map(|gap| gap.text(&terms.time(account.from))).collect();
+        if subjects_left_out > 0 {
+            let all = subjects.len() + subjects_left_out;
+            gaps.push(format!(
+                "Only the {} busiest of {all} rows fit into one answer. The totals count all.",
+                subjects.len()
+            ));
+        }
+
         Report {
             from: from.max(account.from),
             until: account.until,
             time_zone: terms.zone.name().to_owned(),
             night: terms.night.to_string(),
-            gaps: gaps.map(|gap| gap.text(&terms.time(account.from))).collect(),
+            gaps,
             acknowledgements_from: (kept_from > from.max(account.from)).then_some(kept_from),
             heartbeats_left_out: 0,
             shadow: None,
-            total: row(total, ""),
-            receivers: receivers.collect(),
+            total: counter.total(),
+            receivers: counter.receivers(),
             by: terms.by.clone(),
-            subjects: busiest(subjects.collect()),
+            subjects,
+            subjects_left_out,
         }
     }
 
@@ -398,25 +232,6 @@ impl Report {
 
         out
     }
-}
-
-/// For each value and receiver, the row of the integration that got most, with the failures of all.
-fn busiest(mut rows: Vec<Row>) -> Vec<Row> {
-    rows.sort_by_cached_key(|row| {
-        (row.value.clone(), row.receiver.clone(), Reverse((row.firing, row.resolved, row.at_night)))
-    });
-
-    rows.dedup_by(|other, kept| {
-        let is_same = other.value == kept.value && other.receiver == kept.receiver;
-        if is_same {
-            kept.failed_attempts = kept.failed_attempts.saturating_add(other.failed_attempts);
-            kept.undelivered += other.undelivered;
-        }
-        is_same
-    });
-
-    rows.sort_by_key(|row| Reverse((row.firing, row.at_night)));
-    rows
 }
 
 /// A spreadsheet runs a cell that begins like a formula, even a quoted one, but not after an apostrophe.

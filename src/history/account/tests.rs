@@ -6,8 +6,13 @@ use super::{
     report::{Report, Terms},
     *,
 };
-use crate::history::decision_log::{Alert, Attempt, Claim, Decision, Group, Logged, Muted, Outcome, Phase, Status};
+use crate::history::decision_log::{
+    Alert, Attempt, Claim, Decision, Group, Logged, Muted, Outcome, Phase, Room, Status,
+};
 use crate::state::silence::Silence;
+
+/// What an account gets in a container of 256 MiB.
+const BYTES_MAX: usize = 24 << 20;
 
 /// So many minutes after midnight.
 fn at(minute: i64) -> Time {
@@ -57,7 +62,7 @@ fn failed(node: &str, minute: i64, name: &str) -> Decision {
 }
 
 fn account(decisions: &[Decision], nodes: &[NodeAnswer]) -> Account {
-    let mut collector = Collector::new(&Query { since: Some(at(0)), ..Query::default() }, at(1440));
+    let mut collector = Collector::new(&Query { since: Some(at(0)), ..Query::default() }, at(1440)).within(BYTES_MAX);
     for decision in decisions {
         collector.add(decision);
     }
@@ -231,4 +236,47 @@ fn a_silence_from_an_alerts_last_second_is_shown_only_if_it_muted_a_flush() {
 
     assert_eq!(silenced_at(&[muted]), Some(at(5)));
     assert_eq!(silenced_at(&[]), None);
+}
+
+#[test]
+fn a_busy_week_of_a_small_cluster_is_not_cut() {
+    let mut collector = Collector::new(&Query::default(), at(10_080)).within(BYTES_MAX);
+    for n in 0..25_000 {
+        let name = format!("{:0200}", n % 2000);
+        let start = n * 2 / 5;
+        for decision in [sent("a", start, &name, start, None), sent("a", start + 5, &name, start, Some(start + 4))] {
+            collector.add(&seen_by("b", &decision));
+            collector.add(&decision);
+        }
+    }
+
+    let account = collector.finish(&[]);
+    assert_eq!((account.notifications.len(), account.gaps), (50_000, Vec::new()));
+}
+
+#[test]
+fn of_equally_busy_integrations_the_first_stands_for_the_receiver() {
+    let repeat = |index| Decision {
+        integration: Some(Slot { kind: "webhook".into(), index }),
+        why: Why::RepeatIntervalElapsed,
+        ..sent("a", 1, "A", 0, None)
+    };
+    let mut decisions: Vec<_> = (1..50).map(repeat).chain([sent("a", 2, "A", 0, None)]).collect();
+    assert_eq!(report(&account(&decisions, &[])).subjects[0].repeats, 0);
+
+    decisions.push(repeat(7));
+    assert_eq!(report(&account(&decisions, &[])).subjects[0].repeats, 2);
+}
+
+#[tokio::test]
+async fn too_many_rows_leave_the_busiest_and_whole_totals() {
+    let decisions: Vec<_> = (0..5000).chain([4321]).map(|n| sent("a", 1, &format!("{n:04}"), 0, None)).collect();
+    let mut account = account(&decisions, &[]);
+    let whole = report(&account);
+    assert_eq!((whole.subjects.len(), whole.subjects[0].value.as_deref(), whole.gaps.len()), (5000, Some("4321"), 0));
+
+    account.turn = Some(Room::within(|| 0).turn().await);
+    let cut = report(&account);
+    assert_eq!(cut.gaps, ["Only the 3460 busiest of 5000 rows fit into one answer. The totals count all."]);
+    assert!(cut.subjects == whole.subjects[..3460] && cut.total == whole.total);
 }

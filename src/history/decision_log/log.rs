@@ -5,6 +5,8 @@
 
 use std::{collections::HashMap, sync::Arc};
 
+use bytes::Bytes;
+
 use super::{
     files::{Bounds, DIRECTORY, File, Files},
     frame,
@@ -61,7 +63,7 @@ impl Log {
     pub fn newest(&mut self) -> Option<(u64, Time)> {
         let files: Vec<File> = self.files.newest_first().cloned().collect();
         files.iter().find_map(|file| {
-            let (_, last) = self.read(file)?.decisions.pop()?;
+            let last = self.read(file)?.messages().next_back()?;
             Some((last.id, last.at()))
         })
     }
@@ -76,13 +78,13 @@ impl Log {
 
     /// The content of a file; `None` if it was removed or cannot be read.
     pub fn read(&mut self, file: &File) -> Option<Records> {
-        let bytes = self.disk.read(&file.name()).ok().flatten()?;
+        let bytes = Bytes::from(self.disk.read(&file.name()).ok().flatten()?);
         let found = frame::find(&bytes);
 
         let mut records = Records::default();
         let mut is_damaged = found.damaged > 0;
         for content in found.contents {
-            is_damaged |= records.read(content).is_err();
+            is_damaged |= records.read(bytes.slice_ref(content)).is_err();
         }
 
         if is_damaged && !self.said_damage {
@@ -107,7 +109,7 @@ impl Log {
         }
 
         let records = self.read(file)?;
-        let first = records.decisions.iter().map(|(_, message)| message.id).min().unwrap_or(u64::MAX);
+        let first = records.first();
         let repeats: Vec<Repeat> = records.repeats.iter().filter(|repeat| repeat.id < first).copied().collect();
 
         let is_finished = self.files.newest_first().skip(1).any(|other| other.name() == file.name());

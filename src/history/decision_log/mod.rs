@@ -21,6 +21,8 @@ mod query;
 mod reader;
 mod recent;
 mod repeats;
+mod room;
+mod scan;
 mod silence_activity;
 mod wire;
 
@@ -41,9 +43,9 @@ use tokio::sync::{Notify, Semaphore};
 use self::{
     files::Bounds,
     log::Log,
-    query::Search,
     recent::RecentFirings,
-    repeats::{RUN_MAX, Repeat, Runs},
+    repeats::{Repeat, Runs},
+    scan::Scan,
     silence_activity::{ActivityIndex, Silenced},
     wire::Dictionary,
 };
@@ -58,6 +60,7 @@ pub use self::{
     reader::{Answered, AskPeers, NodeAnswer, Page, PeerAnswer, Questions, Reader, Subject},
     recent::{FIRINGS_MAX, RECENT},
     repeats::{Run, Signature},
+    room::{ACCOUNT_BYTES_MAX, Download, Room, Turn},
     silence_activity::{Activity, NodeActivity, SilenceActivity},
 };
 use crate::{
@@ -119,7 +122,7 @@ struct Inner {
     recent: Mutex<RecentFirings>,
     log: Mutex<Log>,
     wake: Arc<Wake>,
-    searches: Semaphore,
+    searches: Arc<Semaphore>,
     outlet: OnceLock<Outlet>,
 }
 
@@ -228,7 +231,7 @@ impl Decisions {
             recent: Mutex::default(),
             log: Mutex::new(log),
             wake: Arc::default(),
-            searches: Semaphore::new(SEARCHES_MAX),
+            searches: Arc::new(Semaphore::new(SEARCHES_MAX)),
             outlet: OnceLock::new(),
         });
 
@@ -307,11 +310,10 @@ impl Decisions {
     }
 
     /// Searches this node's log; `None` if it is off.
-    async fn search(&self, query: Query, below: Option<u64>, bytes_max: usize) -> Option<Findings> {
-        let inner = self.0.clone()?;
-        // The semaphore is never closed.
-        let _permit = inner.searches.acquire().await.ok()?;
-        Some(inner.clone().run_blocking(move |inner| inner.find(&query, below, bytes_max)).await)
+    async fn search(&self, query: Query, below: Option<u64>) -> Option<Findings> {
+        let scan = Scan::begin(self, query, below).await?;
+        let (found, _) = scan.next_page(ANSWER_BYTES_MAX).await?;
+        Some(found)
     }
 }
 
@@ -322,6 +324,21 @@ struct Findings {
     more: bool,
     oldest: Option<Time>,
     newest: Option<Time>,
+}
+
+impl Findings {
+    /// Leaves for the next page what is beyond so many bytes.
+    fn shorten(&mut self, bytes_max: usize) {
+        let mut bytes = 0;
+        let fitting = self.decisions.iter().take_while(|decision| {
+            bytes += decision.size();
+            bytes <= bytes_max
+        });
+        let kept = fitting.count().max(1);
+
+        self.more |= kept < self.decisions.len();
+        self.decisions.truncate(kept);
+    }
 }
 
 impl Inner {
@@ -389,7 +406,10 @@ impl Inner {
             // Locked for one file at a time, as in a search.
             let Some(records) = self.log.lock().read(&file) else { continue };
             self.activity.lock().read(&records, &mut repeats);
-            self.note_ended(records.decisions.iter().flat_map(|(_, message)| message.ended()), self.clock.now());
+            let now = self.clock.now();
+            for message in records.messages() {
+                self.note_ended(message.ended(), now);
+            }
             since = Some(file.began());
         }
 
@@ -507,42 +527,6 @@ impl Inner {
             queue.cleaned_up = Some(now);
         }
         is_due
-    }
-
-    fn find(&self, query: &Query, below: Option<u64>, bytes_max: usize) -> Findings {
-        self.write();
-
-        let shown_from = self.clock.now() - self.age_max;
-        let since = query.since.map_or(shown_from, |since| since.max(shown_from));
-        let query = Query { since: Some(since), ..query.clone() };
-
-        let open: Vec<Repeat> = self.runs.lock().all().collect();
-        let below = below.unwrap_or(u64::MAX);
-        let mut search = Search::new(&query, below, bytes_max, open.into_iter());
-
-        let log = self.log.lock();
-        let files = log.files();
-        let oldest = log.oldest().map(|oldest| oldest.max(shown_from));
-        drop(log);
-
-        // A file ends when the next newer one begins. Its decisions may have been repeated for RUN_MAX after that.
-        let mut ended: Option<Time> = None;
-        for file in files {
-            let is_too_old = || ended.is_some_and(|ended| ended + RUN_MAX < since);
-            if search.is_over() || below == 0 || is_too_old() {
-                break;
-            }
-
-            ended = Some(file.began());
-            // Locked for one file at a time, so that a long search does not block the writer.
-            let records = self.log.lock().read_below(&file, below);
-            if let Some(mut records) = records {
-                search.search_file(&mut records);
-            }
-        }
-
-        let Search { found, more, .. } = search;
-        Findings { decisions: found, more, oldest, newest: self.queue.lock().newest }
     }
 
     /// Runs `work`, which may block, on a thread for it.

@@ -85,6 +85,17 @@ impl Decision {
         self.why == Why::NotifiedElsewhere && self.log.is_some()
     }
 
+    /// Approximate bytes in memory. It takes fewer when it is encoded.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        let of_alert = |alert: &Alert| size_of::<Alert>() + alert.labels.as_ref().map_or(0, Labels::size);
+        let alerts: usize = self.alerts.iter().map(of_alert).sum();
+        let group = self.group.key.len() + self.group.route.len() + self.group.labels.size();
+        let error = self.attempt.as_ref().and_then(|attempt| attempt.error.as_ref()).map_or(0, String::len);
+
+        2 * size_of::<Decision>() + group + alerts + error
+    }
+
     /// Number of alerts that are counted but not listed.
     #[must_use]
     pub fn omitted(&self) -> usize {

@@ -164,13 +164,17 @@ pub(super) fn read_answer(bytes: &[u8]) -> Result<Option<Findings>, prost::Decod
     }
 
     let mut records = Records::default();
-    for block in &message.blocks {
-        records.read(block)?;
+    for block in message.blocks {
+        records.read(block.into())?;
     }
 
-    let decisions = records.decisions.iter().filter_map(|(node, message)| records.decision(node, message));
+    let mut decisions = Vec::new();
+    for batch in &records.batches {
+        decisions.extend(batch.messages()?.into_iter().filter_map(|message| records.decision(&batch.node, &message)));
+    }
+
     Ok(Some(Findings {
-        decisions: decisions.collect(),
+        decisions,
         more: message.more,
         oldest: message.oldest.and_then(Time::from_timestamp_micros),
         newest: message.newest.and_then(Time::from_timestamp_micros),

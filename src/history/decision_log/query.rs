@@ -1,6 +1,6 @@
-//! Queries for decisions, and the search in the decoded files of one node. Does no I/O.
+//! Queries for decisions, and the search in the files of one node. Does no I/O.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, sync::Arc};
 
 use super::{
     model::{Decision, Outcome},
@@ -137,68 +137,68 @@ fn has(text: &str, word: &str) -> bool {
     word.is_empty() || text.as_bytes().windows(word.len()).any(|part| part.eq_ignore_ascii_case(word.as_bytes()))
 }
 
-/// A search through the files of one node, newest first.
-#[derive(Debug)]
-pub struct Search<'q> {
-    query: &'q Query,
+/// A search through the files of one node, newest first. It yields the matches of the file that is open.
+#[derive(Debug, Default)]
+pub struct Search {
+    pub query: Query,
     /// Only decisions with smaller numbers match.
-    below: u64,
-    limit: usize,
-    bytes_left: usize,
+    pub below: u64,
     repeats: HashMap<u64, Repeat>,
-    pub found: Vec<Decision>,
-    /// More decisions match than the limits allow.
-    pub more: bool,
+    file: Records,
+    /// The rest of the block that is being searched, and its node.
+    messages: Vec<DecisionMessage>,
+    node: Arc<str>,
 }
 
-impl<'q> Search<'q> {
+impl Search {
     /// `open` are the counts that may not be in the files yet.
-    pub fn new(query: &'q Query, below: u64, bytes_max: usize, open: impl Iterator<Item = Repeat>) -> Self {
-        let repeats = open.map(|repeat| (repeat.id, repeat)).collect();
-        let limit = query.page_size();
-        Search { query, below, limit, bytes_left: bytes_max, repeats, found: Vec::new(), more: false }
+    pub fn new(query: Query, below: u64, open: Vec<Repeat>) -> Self {
+        let repeats = open.into_iter().filter(|repeat| repeat.id < below).map(|repeat| (repeat.id, repeat)).collect();
+        Search { query, below, repeats, ..Search::default() }
     }
 
-    /// Searches the next older file.
-    pub fn search_file(&mut self, records: &mut Records) {
-        for repeat in &records.repeats {
-            let known = self.repeats.entry(repeat.id).or_insert(*repeat);
+    /// Goes on with the next older file.
+    pub fn open(&mut self, mut file: Records) {
+        for repeat in std::mem::take(&mut file.repeats).into_iter().filter(|repeat| repeat.id < self.below) {
+            let known = self.repeats.entry(repeat.id).or_insert(repeat);
             if repeat.count > known.count {
-                *known = *repeat;
+                *known = repeat;
             }
         }
 
-        let mut decisions = std::mem::take(&mut records.decisions);
-        for (node, message) in decisions.iter_mut().rev().filter(|(_, message)| message.id < self.below) {
-            if let Some(repeat) = self.repeats.get(&message.id) {
-                message.repeat(*repeat);
-            }
-            if !self.query.wants(message, records) {
-                continue;
-            }
-
-            let Some(decision) = records.decision(node, message) else { continue };
-            let bytes = weight(&decision);
-            let is_full = self.found.len() >= self.limit || (bytes > self.bytes_left && !self.found.is_empty());
-            if is_full {
-                self.more = true;
-                return;
-            }
-
-            self.bytes_left = self.bytes_left.saturating_sub(bytes);
-            self.found.push(decision);
-        }
+        file.batches.retain(|batch| batch.first < self.below);
+        self.file = file;
     }
 
-    #[must_use]
-    pub fn is_over(&self) -> bool {
-        self.more
+    fn next_message(&mut self) -> Option<DecisionMessage> {
+        while self.messages.is_empty() {
+            let batch = self.file.batches.pop()?;
+            self.messages = batch.messages().unwrap_or_default();
+            self.node = batch.node;
+        }
+        self.messages.pop()
     }
 }
 
-/// Approximate size of an encoded decision in bytes.
-fn weight(decision: &Decision) -> usize {
-    let labels = |labels: &Labels| labels.iter().map(|(name, value)| name.len() + value.len() + 2).sum::<usize>();
-    let alerts: usize = decision.alerts.iter().map(|alert| 24 + alert.labels.as_ref().map_or(0, labels)).sum();
-    200 + decision.group.key.len() + labels(&decision.group.labels) + alerts
+impl Iterator for Search {
+    type Item = Decision;
+
+    fn next(&mut self) -> Option<Decision> {
+        while let Some(mut message) = self.next_message() {
+            if let Some(repeat) = self.repeats.remove(&message.id) {
+                message.repeat(repeat);
+            }
+
+            if message.id < self.below
+                && self.query.wants(&message, &self.file)
+                && let Some(decision) = self.file.decision(&self.node, &message)
+            {
+                return Some(decision);
+            }
+        }
+
+        // Freed before the next file is read.
+        self.file = Records::default();
+        None
+    }
 }

@@ -7,7 +7,6 @@ use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
 
 use super::{
     ANSWER_BYTES_MAX, Decisions, Findings,
@@ -15,9 +14,14 @@ use super::{
     model::{Decision, Outcome},
     peer_query,
     query::{LIMIT_BULK, Query},
+    room::Room,
+    scan::Scan,
     silence_activity::{self, SilenceActivity},
 };
-use crate::{alert::Fingerprint, base::clock::Time};
+use crate::{
+    alert::Fingerprint,
+    base::{allocator, clock::Time},
+};
 
 /// Peers that answer later are ignored.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -25,7 +29,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 const ACTIVITY_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// For a page of [`Reader::all`] from this node, which needs no message.
-const OWN_PAGE_BYTES: usize = 8 << 20;
+const OWN_PAGE_BYTES: usize = 512 << 10;
 
 /// Sends each known peer the question that is made for its name. A peer that cannot be reached, does not know the
 /// question or does not answer in time is returned without an answer.
@@ -53,8 +57,7 @@ pub struct Reader {
     /// This node's name, also if its log is off.
     node: Arc<str>,
     peers: Option<AskPeers>,
-    /// For [`Reader::all`], whose callers hold a lot in memory.
-    turns: Arc<Semaphore>,
+    room: Room,
 }
 
 /// A page of decisions, newest first.
@@ -107,7 +110,17 @@ impl Reader {
     /// `peers` is `None` without a cluster.
     #[must_use]
     pub fn new(local: Decisions, node: &str, peers: Option<AskPeers>) -> Self {
-        Reader { local, node: node.into(), peers, turns: Arc::new(Semaphore::new(1)) }
+        Reader { local, node: node.into(), peers, room: Room::within(|| usize::MAX) }
+    }
+
+    #[must_use]
+    pub fn with_room(self, room: Room) -> Self {
+        Reader { room, ..self }
+    }
+
+    #[must_use]
+    pub fn room(&self) -> &Room {
+        &self.room
     }
 
     /// Whether this node keeps a decision log.
@@ -129,9 +142,11 @@ impl Reader {
         let question = Arc::new(move |name: &str| Bytes::from(peer_query::write_query(&asked, name)));
         let (own, others) = tokio::join!(self.own(query), peers(Subject::Decisions, question, ANSWER_TIMEOUT));
 
+        let share = 2 * ANSWER_BYTES_MAX / others.len().max(1);
         let mut answers = vec![own];
         for (node, bytes) in others {
-            let (state, found) = read(bytes);
+            let (state, mut found) = read(bytes);
+            found.shorten(share);
             answers.push((node, state, found));
         }
         page(query, answers)
@@ -139,11 +154,10 @@ impl Reader {
 
     /// Passes on, in no order, what an account of the past needs: all decisions of this node, and what the others sent
     /// or failed to send. They add their other decisions if some node lacks a part of the period. `query` has no
-    /// outcomes.
-    pub async fn all(&self, query: &Query, each: impl FnMut(Decision)) -> Vec<NodeAnswer> {
+    /// outcomes. `each` returns the time before which it wants no more.
+    pub async fn all(&self, query: &Query, each: impl FnMut(Decision) -> Time) -> Vec<NodeAnswer> {
         const ATTEMPTS: [Outcome; 2] = [Outcome::Notified, Outcome::Failed];
 
-        let _turn = self.turns.acquire().await;
         let query = Query { limit: LIMIT_BULK, ..query.clone() };
         let each = Mutex::new(each);
         let each = |decision| each.lock()(decision);
@@ -166,25 +180,26 @@ impl Reader {
         std::iter::once(own).chain(others).collect()
     }
 
-    async fn all_own(&self, query: &Query, each: &impl Fn(Decision)) -> NodeAnswer {
+    async fn all_own(&self, query: &Query, each: &impl Fn(Decision) -> Time) -> NodeAnswer {
         let node = Arc::clone(&self.node);
-        let mut below = None;
-        loop {
-            let Some(found) = self.local.search(query.clone(), below, OWN_PAGE_BYTES).await else {
-                return NodeAnswer { node, state: Answered::Off, oldest: None, newest: None };
-            };
+        let Some(mut scan) = Scan::begin(&self.local, query.clone(), None).await else {
+            return NodeAnswer { node, state: Answered::Off, oldest: None, newest: None };
+        };
 
-            below = if found.more { found.decisions.last().map(|last| last.id) } else { None };
+        while let Some((found, rest)) = scan.next_page(OWN_PAGE_BYTES).await {
+            scan = rest;
             for decision in found.decisions {
-                each(decision);
+                scan.narrow(each(decision));
             }
-            if below.is_none() {
+            if !found.more {
                 return NodeAnswer { node, state: Answered::Yes, oldest: found.oldest, newest: found.newest };
             }
         }
+
+        NodeAnswer { node, state: Answered::No, oldest: None, newest: None }
     }
 
-    async fn all_of_peers(&self, mut query: Query, each: &impl Fn(Decision)) -> Vec<NodeAnswer> {
+    async fn all_of_peers(&self, mut query: Query, each: &impl Fn(Decision) -> Time) -> Vec<NodeAnswer> {
         let Some(peers) = &self.peers else { return Vec::new() };
         let mut nodes = BTreeMap::new();
         let mut unfinished = BTreeMap::<Arc<str>, u64>::new();
@@ -214,7 +229,10 @@ impl Reader {
                     unfinished.insert(Arc::clone(&node), last.id);
                 }
                 for decision in decisions {
-                    each(decision);
+                    query.since = query.since.max(Some(each(decision)));
+                }
+                if more {
+                    allocator::purge();
                 }
                 nodes.insert(Arc::clone(&node), NodeAnswer { node, state, oldest, newest });
             }
@@ -238,7 +256,7 @@ impl Reader {
         let (below, until) = query.cursor.as_ref().map_or((None, None), |cursor| cursor.of(&node));
         let until = [until, query.until].into_iter().flatten().min();
 
-        match self.local.search(Query { until, ..query.clone() }, below, ANSWER_BYTES_MAX).await {
+        match self.local.search(Query { until, ..query.clone() }, below).await {
             Some(found) => (node, Answered::Yes, found),
             None => (node, Answered::Off, Findings::default()),
         }
@@ -249,7 +267,7 @@ impl Reader {
         match subject {
             Subject::Decisions => {
                 let (query, below) = peer_query::read_query(&question)?;
-                let found = self.local.search(query, below, ANSWER_BYTES_MAX).await;
+                let found = self.local.search(query, below).await;
                 Some(peer_query::write_answer(found.as_ref()).into())
             }
             Subject::SilenceActivity => {

@@ -126,7 +126,7 @@ impl ActivityIndex {
             }
         }
 
-        for (_, message) in &records.decisions {
+        for message in records.messages() {
             let mut silenced: Vec<(&str, u32)> = Vec::new();
             for (id, alerts) in message.silenced() {
                 match silenced.iter_mut().find(|(known, _)| *known == id) {

@@ -12,6 +12,7 @@ use crate::{
         clock::Clock,
         storage::{Directory, MemoryDisk, SmallFiles as _, testing::metrics},
     },
+    history::account::{Account, Gap},
 };
 
 const CONFIG: DecisionsConfig = DecisionsConfig { bytes_max: 4 << 20, age_max: Duration::from_secs(120 * 3600) };
@@ -688,7 +689,63 @@ fn a_block_of_the_first_release_is_read_and_written_unchanged() {
     assert_eq!(hex::encode(written), hex::encode(&recorded));
 
     let mut records = wire::Records::default();
-    records.read(&recorded).unwrap();
-    let (node, message) = &records.decisions[0];
-    assert_eq!(records.decision(node, message), Some(decision));
+    records.read(recorded.to_vec().into()).unwrap();
+    let message = records.messages().next().unwrap();
+    assert_eq!(records.decision(&records.batches[0].node, &message), Some(decision));
+}
+
+/// So many notifications about alerts of 4 kB, one a second.
+async fn after_storm(notifications: usize) -> TestNode {
+    let node = TestNode::new(DecisionsConfig { bytes_max: 64 << 20, ..CONFIG });
+    for n in 0..notifications {
+        node.decisions.record(&mut Run::default(), || Box::new(Decision { log: None, ..sent(&format!("{n:04000}")) }));
+        node.pass(1).await;
+    }
+    node
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_account_of_a_storm_keeps_the_newest_that_fit_the_budget_from_any_node() {
+    let node = after_storm(1200).await;
+    let now = node.clock.now();
+    let query = Query { since: Some(now - TimeDelta::seconds(1200)), ..Query::default() };
+    let empty = TestNode::on(MemoryDisk::new(), node.clock.clone(), CONFIG);
+
+    for reader in [node.reader.clone(), reader_among(&empty, vec![("n2", Some(node.reader.clone()))])] {
+        let whole = Account::read(&reader, &query, now).await;
+        assert_eq!((whole.alerts.len(), whole.gaps.len()), (1200, 0));
+
+        let cut = Account::read(&reader.with_room(Room::within(|| 16 << 20)), &query, now).await;
+        assert_eq!(cut.gaps, [Gap::TooLarge]);
+        assert!((600..1000).contains(&cut.alerts.len()), "{}", cut.alerts.len());
+        assert_eq!(i64::try_from(cut.notifications.len()), Ok((now - cut.from).num_seconds()));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_account_waits_until_the_one_before_is_dropped() {
+    let node = after_storm(1).await;
+    let query = Query::default();
+    let read = || tokio::time::timeout(Duration::from_secs(60), Account::read(&node.reader, &query, node.clock.now()));
+
+    let first = read().await.unwrap();
+    assert!(read().await.is_err());
+
+    let second = first.replace(&node.reader, &query, node.clock.now()).await;
+    assert!(read().await.is_err());
+
+    drop(second);
+    assert_eq!(read().await.unwrap().notifications.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn pages_of_many_nodes_are_shorter_and_lose_nothing() {
+    let node = after_storm(120).await;
+    let reader = reader_among(&node, ["a", "b", "c", "d", "e"].map(|name| (name, Some(node.reader.clone()))).into());
+
+    let first = reader.everywhere(&Query { limit: LIMIT_MAX, ..Query::default() }).await;
+    assert!(first.decisions.iter().map(Decision::size).sum::<usize>() < 5 << 20);
+
+    let second = reader.everywhere(&Query { limit: LIMIT_MAX, cursor: first.next, ..Query::default() }).await;
+    assert_eq!((first.decisions.len() + second.decisions.len(), second.next), (6 * 120, None));
 }

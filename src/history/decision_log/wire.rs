@@ -4,8 +4,9 @@
 //! block. Decisions refer to them by number, so that a reader needs the whole file. Unknown fields are ignored, so that
 //! older and newer nodes can read each other's decisions.
 
-use std::{collections::HashMap, mem, sync::Arc, time::Duration};
+use std::{cell::RefCell, collections::HashMap, mem, sync::Arc, time::Duration};
 
+use bytes::Bytes;
 use prost::{Message as _, encoding};
 
 use super::{
@@ -15,7 +16,7 @@ use super::{
     repeats::Repeat,
 };
 use crate::{
-    alert::{Fingerprint, FingerprintMap, Labels, value_in},
+    alert::{Fingerprint, FingerprintMap, Interner, Labels, sort_pairs, value_in},
     base::clock::Time,
 };
 
@@ -36,6 +37,8 @@ const REPEATS: u32 = 5;
 const NAMES: u32 = 6;
 
 /// A block of a file, or of an answer. [`Dictionary`] writes it piece by piece.
+///
+/// Groups and decisions are decoded only when they are needed: all of a file would take six times its size.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Block {
     /// The node that decided.
@@ -43,14 +46,28 @@ struct Block {
     node: String,
     #[prost(message, repeated, tag = "2")]
     labels: Vec<LabelsMessage>,
-    #[prost(message, repeated, tag = "3")]
-    groups: Vec<GroupMessage>,
-    #[prost(message, repeated, tag = "4")]
-    decisions: Vec<DecisionMessage>,
+    #[prost(bytes = "bytes", repeated, tag = "3")]
+    groups: Vec<Bytes>,
+    #[prost(bytes = "bytes", repeated, tag = "4")]
+    decisions: Vec<Bytes>,
     #[prost(message, repeated, tag = "5")]
     repeats: Vec<RepeatMessage>,
     #[prost(message, repeated, tag = "6")]
     names: Vec<NamesMessage>,
+}
+
+/// The decisions of a [`Block`].
+#[derive(Clone, PartialEq, prost::Message)]
+struct BlockDecisions {
+    #[prost(message, repeated, tag = "4")]
+    decisions: Vec<DecisionMessage>,
+}
+
+/// The number of a [`GroupMessage`].
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+struct GroupNumber {
+    #[prost(fixed64, tag = "1")]
+    number: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -61,8 +78,8 @@ struct LabelsMessage {
     #[prost(fixed64, tag = "3")]
     names: u64,
     /// [`Labels::values_text`].
-    #[prost(string, tag = "4")]
-    values: String,
+    #[prost(bytes = "bytes", tag = "4")]
+    values: Bytes,
 }
 
 /// The label names of sets that have the same ones.
@@ -288,7 +305,7 @@ impl Dictionary {
         }
 
         let names = self.write_names(out, labels);
-        let values = labels.values_text().to_owned();
+        let values = Bytes::copy_from_slice(labels.values_text().as_bytes());
         self.sets_bytes += values.len();
         encoding::message::encode(LABELS, &LabelsMessage { fingerprint: fingerprint.0, names, values }, out);
     }
@@ -432,16 +449,35 @@ fn time(micros: i64) -> Time {
     Time::from_timestamp_micros(micros).unwrap_or(Time::UNIX_EPOCH)
 }
 
-/// The decoded blocks of a file or an answer, in order.
+/// The blocks of a file or an answer. They keep its bytes.
 #[derive(Debug, Default)]
 pub struct Records {
     /// The number of the names, and the values.
-    labels: FingerprintMap<(u64, String)>,
+    labels: FingerprintMap<(u64, Bytes)>,
     names: HashMap<u64, Vec<String>>,
-    groups: HashMap<u64, (Arc<str>, Arc<Group>)>,
-    /// Each with the node that decided.
-    pub decisions: Vec<(Arc<str>, DecisionMessage)>,
+    groups: HashMap<u64, Bytes>,
+    texts: RefCell<Interner>,
+    /// In order.
+    pub batches: Vec<Batch>,
     pub repeats: Vec<Repeat>,
+}
+
+/// The decisions of one block, still encoded.
+#[derive(Debug)]
+pub struct Batch {
+    /// The node that decided.
+    pub node: Arc<str>,
+    /// The number of the first, which in a file is the lowest.
+    pub first: u64,
+    block: Bytes,
+}
+
+impl Batch {
+    /// # Errors
+    /// One of them is no decision.
+    pub fn messages(&self) -> Result<Vec<DecisionMessage>, prost::DecodeError> {
+        Ok(BlockDecisions::decode(&*self.block)?.decisions)
+    }
 }
 
 /// A label set that is decoded lazily, since a search needs only few labels of many sets.
@@ -470,9 +506,11 @@ impl<'a> Set<'a> {
     }
 
     /// `None` if a value is missing.
-    fn labels(self) -> Option<Labels> {
+    fn labels(self, texts: &mut Interner) -> Option<Labels> {
         let value = |(index, name): (usize, &'a String)| Some((name.as_str(), self.value(index)?));
-        Some(Labels::from_pairs(self.names.iter().enumerate().map(value).collect::<Option<Vec<_>>>()?))
+        let mut pairs = self.names.iter().enumerate().map(value).collect::<Option<Vec<_>>>()?;
+        sort_pairs(&mut pairs);
+        Some(texts.labels(&pairs))
     }
 }
 
@@ -481,42 +519,58 @@ impl Records {
     ///
     /// # Errors
     /// The bytes are no block.
-    pub fn read(&mut self, bytes: &[u8]) -> Result<(), prost::DecodeError> {
-        let block = Block::decode(bytes)?;
+    pub fn read(&mut self, bytes: Bytes) -> Result<(), prost::DecodeError> {
+        let block = Block::decode(bytes.clone())?;
         self.names.extend(block.names.into_iter().map(|names| (names.number, names.names)));
         let sets = block.labels.into_iter().map(|set| (Fingerprint(set.fingerprint), (set.names, set.values)));
         self.labels.extend(sets);
 
-        for GroupMessage { number, key, receiver, route, labels } in block.groups {
-            let labels = Pairs(&labels).labels().unwrap_or_default();
-            let group = Group { key: key.into(), labels, route: route.into() };
-            self.groups.insert(number, (receiver.into(), Arc::new(group)));
+        for group in block.groups {
+            self.groups.insert(GroupNumber::decode(&*group)?.number, group);
         }
 
-        let node: Arc<str> = block.node.into();
-        self.decisions.extend(block.decisions.into_iter().map(|message| (Arc::clone(&node), message)));
+        if let Some(first) = block.decisions.first() {
+            let first = DecisionMessage::decode(&**first)?.id;
+            self.batches.push(Batch { node: block.node.into(), first, block: bytes });
+        }
         self.repeats.extend(block.repeats.iter().map(|r| Repeat { id: r.id, count: r.count, last: time(r.last) }));
         Ok(())
+    }
+
+    /// The decisions of all blocks that can be decoded, in order.
+    pub fn messages(&self) -> impl DoubleEndedIterator<Item = DecisionMessage> {
+        self.batches.iter().flat_map(|batch| batch.messages().unwrap_or_default())
+    }
+
+    /// The lowest number of a file's decisions.
+    #[must_use]
+    pub fn first(&self) -> u64 {
+        self.batches.iter().map(|batch| batch.first).min().unwrap_or(u64::MAX)
+    }
+
+    fn shared(&self, text: &str) -> Arc<str> {
+        self.texts.borrow_mut().share(text)
     }
 
     /// The labels of an alert.
     #[must_use]
     pub fn set(&self, fingerprint: Fingerprint) -> Option<Set<'_>> {
         let (names, values) = self.labels.get(&fingerprint)?;
-        Some(Set { names: self.names.get(names)?, values })
+        Some(Set { names: self.names.get(names)?, values: std::str::from_utf8(values).ok()? })
     }
 
     fn labels(&self, fingerprint: Fingerprint) -> Option<Labels> {
-        self.set(fingerprint)?.labels()
+        self.set(fingerprint)?.labels(&mut self.texts.borrow_mut())
     }
 
     /// Receiver and group; empty if they were lost with a damaged block.
     #[must_use]
     pub fn group(&self, message: &DecisionMessage) -> (Arc<str>, Arc<Group>) {
-        match self.groups.get(&message.group) {
-            Some(known) => (Arc::clone(&known.0), Arc::clone(&known.1)),
-            None => ("".into(), Arc::new(Group { key: "".into(), labels: Labels::default(), route: "".into() })),
-        }
+        let known = self.groups.get(&message.group).and_then(|bytes| GroupMessage::decode(&**bytes).ok());
+        let GroupMessage { key, receiver, route, labels, .. } = known.unwrap_or_default();
+
+        let labels = Pairs(&labels).labels().unwrap_or_default();
+        (self.shared(&receiver), Arc::new(Group { key: key.into(), labels, route: self.shared(&route) }))
     }
 
     /// Decodes a decision; `None` if this version does not know its outcome or reason.
@@ -539,7 +593,7 @@ impl Records {
 
         let (receiver, group) = self.group(message);
         let phase = Phase::ALL.get(message.phase as usize).copied();
-        let slot = || Slot { kind: message.kind.as_str().into(), index: message.index };
+        let slot = || Slot { kind: self.shared(&message.kind), index: message.index };
 
         Some(Decision {
             node: Arc::clone(node),
@@ -558,15 +612,19 @@ impl Records {
             cut: message.cut().collect(),
             totals: message.totals(),
             silence_ended: message.silence_ended.as_deref().map(Arc::from),
-            claim: message.holder.as_deref().zip(phase).map(|(holder, phase)| Claim { holder: holder.into(), phase }),
-            order: message.order.iter().map(|name| name.as_str().into()).collect(),
+            claim: message
+                .holder
+                .as_deref()
+                .zip(phase)
+                .map(|(holder, phase)| Claim { holder: self.shared(holder), phase }),
+            order: message.order.iter().map(|name| self.shared(name)).collect(),
             attempt: message.attempt.as_ref().map(|attempt| attempt.read(at)),
             log: message.notifications.map(|notifications| Logged { notifications, at: since(message.logged) }),
         })
     }
 
     fn muted(&self, message: &MutedMessage) -> Option<Muted> {
-        let names = || message.names.iter().map(|name| name.as_str().into()).collect();
+        let names = || message.names.iter().map(|name| self.shared(name)).collect();
         let source = Fingerprint(message.source);
 
         Some(match message.stage {

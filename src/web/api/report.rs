@@ -1,21 +1,26 @@
 //! `GET /carillon/report`: who was notified of what, as JSON or CSV.
 
+use std::collections::BTreeMap;
+
 use chrono::TimeDelta;
-use http::{HeaderValue, StatusCode, header};
+use http::{HeaderValue, header};
+use serde::{Serialize, Serializer};
+use serde_json::{Value, json};
 
 use super::{
     Handles,
-    answer::{Answer, Body, json_body},
+    answer::{Answer, Body},
     decisions::parse_query,
     filter::BadParameter,
     query::Query as Parameters,
+    serialized,
 };
 use crate::history::{
     account::{
         Account,
-        report::{Report, Terms},
+        report::{Report, Row, Terms},
     },
-    decision_log::Query,
+    decision_log::{Download, Query},
 };
 
 pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Result<Answer, BadParameter> {
@@ -40,22 +45,51 @@ pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Resul
         .map_or(Ok(true), str::parse)
         .map_err(|_| BadParameter("bad parameter heartbeats: neither true nor false".to_owned()))?;
 
+    let download = handles.decisions.room().download().await;
     let mut account = Account::read(&handles.decisions, &query, now).await;
     let heartbeats_left_out = if has_heartbeats { 0 } else { account.leave_out_heartbeats() };
     let report = Report::of(&account, since, &terms, &handles.silences.all(), handles.silences.kept_from(now));
+    drop(account);
+
     let shadow = handles.shadow.as_ref().map(|log| log.compare(&query, &terms, now));
     let report = Report { heartbeats_left_out, shadow, ..report };
 
     if format == "csv" {
-        return Ok(csv_file(&report));
+        return Ok(csv_file(&report, download));
     }
-    Ok(json_body(StatusCode::OK, Body::whole(format!("{}\n", serde_json::json!(report)))))
+    Ok(serialized::answer_in(&fields(report), |text| download.of(text)))
 }
 
-fn csv_file(report: &Report) -> Answer {
-    // Spreadsheets take the encoding from the byte order mark.
-    let mut answer = Answer::new(Body::whole(format!("\u{feff}{}", report.csv())));
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Field {
+    Plain(Value),
+    Rows(#[serde(serialize_with = "one_by_one")] Vec<Row>),
+}
 
+/// The report with sorted keys. As one [`Value`], its rows would take ten times their size.
+fn fields(mut report: Report) -> BTreeMap<String, Field> {
+    let tables = [("receivers", &mut report.receivers), ("subjects", &mut report.subjects)];
+    let mut fields = BTreeMap::from(tables.map(|(name, rows)| (name.to_owned(), Field::Rows(std::mem::take(rows)))));
+
+    if let Value::Object(others) = json!(report) {
+        for (name, value) in others {
+            fields.entry(name).or_insert(Field::Plain(value));
+        }
+    }
+    fields
+}
+
+fn one_by_one<S: Serializer>(rows: &[Row], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(rows.iter().map(|row| json!(row)))
+}
+
+fn csv_file(report: &Report, download: Download) -> Answer {
+    let mut text = report.csv();
+    // Spreadsheets take the encoding from the byte order mark.
+    text.insert(0, '\u{feff}');
+
+    let mut answer = Answer::new(Body::whole(download.of(text.into_bytes())));
     let headers = answer.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/csv; charset=utf-8"));
     headers.insert(header::CONTENT_DISPOSITION, HeaderValue::from_static("attachment; filename=report.csv"));

@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 
+use bytes::Bytes;
 use http::StatusCode;
 use serde::{Serialize, Serializer, ser::Error as _};
 use serde_json::ser::Formatter;
@@ -24,13 +25,18 @@ impl Serialize for ApiTime {
 
 /// 200 with `value` as JSON, and a newline.
 pub(super) fn answer(value: &impl Serialize) -> Answer {
+    answer_in(value, Bytes::from)
+}
+
+/// As [`answer`], in the body that `keep` makes of the text.
+pub(super) fn answer_in(value: &impl Serialize, keep: impl FnOnce(Vec<u8>) -> Bytes) -> Answer {
     let mut out = Vec::new();
     if let Err(error) = value.serialize(&mut serde_json::Serializer::with_formatter(&mut out, ApiFormat)) {
         return Fault::new(500, error.to_string()).answer();
     }
 
     out.push(b'\n');
-    json_body(StatusCode::OK, Body::whole(out))
+    json_body(StatusCode::OK, Body::whole(keep(out)))
 }
 
 struct ApiFormat;

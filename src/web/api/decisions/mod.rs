@@ -25,9 +25,11 @@ pub(super) async fn get(
     parameters: &Parameters<'_>,
 ) -> Result<Answer, BadParameter> {
     let query = parse_query(alerts, mode, now, parameters)?;
+
+    let download = reader.room().download().await;
     let page =
         if parameters.flag("local", false) { reader.local(&query).await } else { reader.everywhere(&query).await };
-    Ok(serialized::answer(&PageView::of(&page)))
+    Ok(serialized::answer_in(&PageView::of(&page), |text| download.of(text)))
 }
 
 pub(super) fn parse_query(

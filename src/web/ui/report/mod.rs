@@ -19,6 +19,7 @@ use super::{
     shared::{
         distinct,
         naming::alert_summary,
+        paging::{ITEMS_MAX, Paging},
         search::{Choice, Search},
     },
     times::{Moment, span},
@@ -58,9 +59,11 @@ struct ReportPage<'r> {
     /// URL and text of the link that counts heartbeats, or leaves them out.
     heartbeats: Option<(String, String)>,
     chart: Chart,
-    shadow: Option<Comparison>,
+    shadow: Option<&'r Comparison>,
     terms: &'r Terms,
     subjects: Vec<Subject<'r>>,
+    receivers: Part<&'r Row>,
+    tallies: Part<&'r Tally>,
     pages_title: &'static str,
     pages: Vec<Page>,
     has_more_pages: bool,
@@ -68,6 +71,25 @@ struct ReportPage<'r> {
     shift: Option<String>,
     /// The URL of the API, without `format`.
     export: String,
+}
+
+/// The shown rows of a table of receivers.
+struct Part<T> {
+    rows: Vec<T>,
+    paging: Html,
+}
+
+impl<'r, T> Part<&'r T> {
+    /// A table of several parts begins with the rows that have a fault.
+    fn of(all: &'r [T], paging: &Paging<'_>, has_fault: fn(&T) -> bool) -> Self {
+        let mut rows = Vec::from_iter(all);
+        if rows.len() > ITEMS_MAX {
+            rows.sort_by_key(|row| !has_fault(row));
+        }
+
+        let paging = paging.cut(&mut rows);
+        Part { rows, paging }
+    }
 }
 
 struct Subject<'r> {
@@ -127,10 +149,8 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
     }
 
     let report = report_from(search.since, &terms);
-    let before = previous_period(cx, &search, &account).await.map(|mut before| {
-        leave_out(&mut before);
-        Report::of(&before, before.from, &terms, &all, silences.kept_from(now))
-    });
+    let shift = search.query.until.is_none().then(|| shift(search.since.max(now - SHIFT)));
+    let chart = Chart::of(&account, &search, &request.time, &terms);
 
     let toggled = search.without("report", &["heartbeats"]);
     let heartbeats = if has_heartbeats {
@@ -151,26 +171,40 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
     };
     let custom = (!BY.contains(&terms.by.as_str())).then_some(terms.by.as_str());
     let names = BY.into_iter().chain(custom).filter(has);
+    let options = names.map(|name| (name.to_owned(), format!("By {name}"), name == terms.by)).collect();
+
+    let before = previous_period(cx, &search, account).await.map(|mut before| {
+        leave_out(&mut before);
+        // Only its totals are shown, so it needs no subjects.
+        let terms = Terms { by: String::new(), ..terms.clone() };
+        Report::of(&before, before.from, &terms, &all, silences.kept_from(now))
+    });
+
+    let shadow = cx.shadow().map(|log| log.compare(&search.query, &terms, now));
+    let tallies = shadow.as_ref().map_or(&[][..], |shadow| shadow.receivers.as_slice());
+    let paging = |id, items| Paging { request: cx.request, path: "report", id, items };
 
     let page = ReportPage {
         layout: cx.layout(Tab::Report, "Report"),
-        choice: Choice {
-            name: "by",
-            title: "Count by",
-            options: names.map(|name| (name.to_owned(), format!("By {name}"), name == terms.by)).collect(),
-        },
+        choice: Choice { name: "by", title: "Count by", options },
         gaps: report.gaps.clone(),
         period: format!("{} to {}", terms.time(report.from), terms.time(report.until)),
         figures: figures(&report, before.as_ref(), &terms),
         heartbeats,
-        shadow: cx.shadow().map(|log| log.compare(&search.query, &terms, now)),
+        shadow: shadow.as_ref(),
+        receivers: Part::of(&report.receivers, &paging("who", "integrations"), |row| {
+            row.undelivered > 0 || row.never_delivered > 0 || row.failed_attempts > 0
+        }),
+        tallies: Part::of(tallies, &paging("compared", "receivers"), |tally| {
+            tally.only_alertmanager + tally.only_carillon + tally.apart > 0
+        }),
         terms: &terms,
-        chart: Chart::of(&account, &search, &request.time, &terms),
+        chart,
         subjects: subjects(&search, &report),
         pages_title: if is_short { "Notifications" } else { "At night" },
         pages,
         has_more_pages,
-        shift: search.query.until.is_none().then(|| shift(search.since.max(now - SHIFT))),
+        shift,
         export: export(cx, &search, &report) + if has_heartbeats { "" } else { "&heartbeats=false" },
         report: &report,
         search,
@@ -187,14 +221,15 @@ fn wait(row: &Row) -> String {
 }
 
 /// The account of the same length of time before `account`, if the record has all of it.
-async fn previous_period(cx: &Context<'_>, search: &Search<'_>, account: &Account) -> Option<Account> {
+async fn previous_period(cx: &Context<'_>, search: &Search<'_>, account: Account) -> Option<Account> {
     if account.from != search.since {
         return None;
     }
 
     let since = search.since.checked_sub_signed(account.until - search.since)?;
     let query = Query { since: Some(since), until: Some(search.since), ..search.query.clone() };
-    let before = Account::read(cx.decisions(), &query, account.until).await;
+    let now = account.until;
+    let before = account.replace(cx.decisions(), &query, now).await;
     (before.from == since).then_some(before)
 }
 

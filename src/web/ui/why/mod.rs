@@ -52,7 +52,7 @@ use crate::{
     go::text::{format_api_time, parse_time},
     history::{
         account::Account,
-        decision_log::{Cursor, Query, Reader},
+        decision_log::{Cursor, Query, Reader, Turn},
     },
     pipeline::dispatch::{Dispatcher, IntegrationStatus},
     state::alert_store::Alerts,
@@ -131,8 +131,9 @@ pub async fn page(
     let since = request.query.text("since").and_then(|text| parse_time(text).ok());
 
     let whole = Query { cursor: None, ..log_query.clone() };
+    let turn = decisions.room().turn().await;
     let (found, (mut account, checks)) =
-        tokio::join!(decisions.everywhere(&log_query), read_past(decisions, &whole, time.now));
+        tokio::join!(decisions.everywhere(&log_query), read_past(decisions, turn, &whole, time.now));
 
     let is_held = cx.held().iter().any(|entry| entry.fingerprint() == fingerprint);
     if let Some(alert) = &alert {
@@ -240,9 +241,9 @@ pub async fn page(
 }
 
 /// Both in one pass through the logs. `query` asks for one alert.
-async fn read_past(decisions: &Reader, query: &Query, now: Time) -> (Account, Checks) {
+async fn read_past(decisions: &Reader, turn: Turn, query: &Query, now: Time) -> (Account, Checks) {
     let mut checks = Checks::default();
-    let account = Account::read_with(decisions, query, now, |decision| {
+    let account = Account::read_with(decisions, turn, query, now, |decision| {
         if let Some(alert) = decision.alerts.iter().find(|alert| Some(alert.fingerprint) == query.fingerprint) {
             checks.add(decision, alert);
         }
@@ -369,7 +370,7 @@ impl Explanation<'_> {
             && shown.state() == AlertState::Active
         {
             let receiver = &*group.info.receiver.name;
-            actions.push(link("Show the receiver", &format!("status#r-{}", escaped(receiver))));
+            actions.push(link("Show the receiver", &format!("status?at={0}#r-{0}", escaped(receiver))));
             if may_test {
                 actions.push(post("Send a test", "status/test", "receiver", receiver));
             }

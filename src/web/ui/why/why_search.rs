@@ -2,7 +2,7 @@
 
 use std::{
     cmp::Reverse,
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::{BTreeMap, HashSet},
     sync::Arc,
 };
 
@@ -173,7 +173,7 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
 }
 
 fn findings(account: &Account) -> Vec<Finding<'_>> {
-    let mut all = HashMap::new();
+    let mut all = Vec::with_capacity(account.alerts.values().map(|past| past.receivers.len()).sum());
     for (&fingerprint, past) in &account.alerts {
         for (receiver, checked) in &past.receivers {
             let mutes = past.mutes.iter().filter(|mute| mute.receiver == *receiver);
@@ -187,14 +187,15 @@ fn findings(account: &Account) -> Vec<Finding<'_>> {
                 muted: mutes.map(|mute| (mute.last.min(account.until), &*mute.by)).max_by_key(|(last, _)| *last),
                 failed: None,
             };
-            all.insert((fingerprint, &**receiver), finding);
+            all.push(finding);
         }
     }
+    all.sort_unstable_by_key(|finding| (finding.fingerprint, finding.receiver));
 
     for notified in &account.notifications {
         for (alerts, status) in [(&notified.firing, Status::Firing), (&notified.resolved, Status::Resolved)] {
             for alert in alerts {
-                let Some(finding) = all.get_mut(&(*alert, &*notified.target.receiver)) else { continue };
+                let Some(finding) = find(&mut all, *alert, &notified.target.receiver) else { continue };
                 if notified.cut.contains(alert) {
                     finding.failed = Some((notified.at, "cut from the message"));
                 } else {
@@ -206,20 +207,24 @@ fn findings(account: &Account) -> Vec<Finding<'_>> {
 
     for failure in account.failures.iter().filter(|failure| failure.delivered_at.is_none()) {
         for alert in &failure.alerts {
-            all.entry((*alert, &*failure.target.receiver))
-                .and_modify(|finding| finding.failed = finding.failed.max(Some((failure.last, "not delivered"))));
+            let Some(finding) = find(&mut all, *alert, &failure.target.receiver) else { continue };
+            finding.failed = finding.failed.max(Some((failure.last, "not delivered")));
         }
     }
 
     for lost in &account.never_delivered {
-        all.entry((lost.alert, &*lost.target.receiver)).and_modify(|finding| {
-            if finding.failed.is_none_or(|(at, _)| at <= lost.at) {
-                finding.failed = Some((lost.at, "never delivered"));
-            }
-        });
+        let Some(finding) = find(&mut all, lost.alert, &lost.target.receiver) else { continue };
+        if finding.failed.is_none_or(|(at, _)| at <= lost.at) {
+            finding.failed = Some((lost.at, "never delivered"));
+        }
     }
 
-    all.into_values().collect()
+    all
+}
+
+fn find<'f, 'a>(sorted: &'f mut [Finding<'a>], alert: Fingerprint, receiver: &str) -> Option<&'f mut Finding<'a>> {
+    let index = sorted.binary_search_by(|finding| (finding.fingerprint, finding.receiver).cmp(&(alert, receiver)));
+    sorted.get_mut(index.ok()?)
 }
 
 fn totals(cx: &Context<'_>, search: &Search<'_>, all: &[Finding<'_>], only: Option<Outcome>) -> Vec<(String, String)> {

@@ -1,0 +1,51 @@
+//! The bytes that the parts of an account take. They include spare capacity, and what a page or a report builds from
+//! each part.
+
+use super::{Account, Failure, Firing, Mute, NeverDelivered, Notified, Past, Target};
+use crate::{alert::Labels, history::decision_log::Muted};
+
+/// A report has each firing in a table and in a list.
+pub const FIRING: usize = 3 * size_of::<Firing>();
+/// Why sorts a finding for each receiver of an alert.
+pub const RECEIVER: usize = 200;
+pub const NEVER_DELIVERED: usize = 3 * size_of::<NeverDelivered>();
+
+pub fn alert(labels: &Labels) -> usize {
+    2 * size_of::<Past>() + labels.size()
+}
+
+pub fn mute(by: &Muted) -> usize {
+    let reason = match by {
+        Muted::Inhibited { labels, .. } => labels.as_ref().map_or(0, Labels::size),
+        Muted::Silences(names) | Muted::MuteIntervals(names) | Muted::OutsideActiveIntervals(names) => {
+            size_of_val(names.as_slice())
+        }
+    };
+    2 * size_of::<Mute>() + size_of::<Muted>() + reason
+}
+
+pub fn target(target: &Target) -> usize {
+    3 * size_of::<Target>() + target.group_key.len()
+}
+
+pub fn notification(sent: &Notified) -> usize {
+    let alerts = size_of_val(&*sent.firing) + size_of_val(&*sent.resolved) + size_of_val(&*sent.cut);
+    size_of::<Notified>() * 3 / 2 + alerts + sent.fault.as_deref().map_or(0, str::len)
+}
+
+pub fn failure(failure: &Failure) -> usize {
+    2 * size_of::<Failure>() + size_of_val(failure.alerts.as_slice()) + failure.error.len()
+}
+
+/// Without its targets, which the events share.
+pub fn account(account: &Account) -> usize {
+    let past = |past: &Past| {
+        let mutes: usize = past.mutes.iter().map(|each| mute(&each.by)).sum();
+        alert(&past.labels) + past.firings.len() * FIRING + past.receivers.len() * RECEIVER + mutes
+    };
+
+    account.alerts.values().map(past).sum::<usize>()
+        + account.notifications.iter().map(notification).sum::<usize>()
+        + account.failures.iter().map(failure).sum::<usize>()
+        + account.never_delivered.len() * NEVER_DELIVERED
+}

@@ -1,0 +1,285 @@
+//! Counts the rows of a report, a few at a time: a row takes much more memory while it is counted than afterwards.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    sync::Arc,
+};
+
+use chrono::TimeDelta;
+use xxhash_rust::xxh64::xxh64;
+
+use super::{Row, Terms};
+use crate::{
+    alert::{Fingerprint, FingerprintMap},
+    base::clock::Time,
+    history::{
+        account::{Account, FLAPPING_FROM, Failure, NeverDelivered, Notified},
+        decision_log::{Slot, Why},
+    },
+    state::silence::Silence,
+};
+
+/// A firing that is over within this time was hardly worth a page.
+const SHORT: TimeDelta = TimeDelta::minutes(10);
+const SUBJECTS_AT_ONCE: usize = 2048;
+/// The rows of subjects may take this part of what their account may, and as much again as JSON or CSV.
+const ROWS_SHARE: usize = 8;
+/// Without its value.
+const ROW_BYTES: usize = 300;
+
+pub(super) struct Counter<'a> {
+    account: &'a Account,
+    terms: &'a Terms,
+    /// By receiver and integration.
+    events: BTreeMap<&'a str, BTreeMap<&'a Slot, Vec<Event<'a>>>>,
+    /// Sorted by start.
+    acknowledgements: Vec<&'a Silence>,
+}
+
+#[derive(Clone, Copy)]
+enum Event<'a> {
+    Sent { notified: &'a Notified, is_night: bool },
+    Failed(&'a Failure),
+    Lost(&'a NeverDelivered),
+}
+
+/// A row while it is counted.
+#[derive(Default)]
+struct Tally {
+    row: Row,
+    /// The first notification of each firing, by alert and start.
+    firings: HashMap<(Fingerprint, Time), Time>,
+    never_delivered: HashSet<(Fingerprint, Time)>,
+}
+
+/// The values that the alerts count for, numbered. The empty one is 0.
+struct Subjects {
+    by_alert: FingerprintMap<usize>,
+    /// An alert of each.
+    examples: Vec<Option<Fingerprint>>,
+    /// Of all values.
+    bytes: usize,
+}
+
+impl Subjects {
+    fn new(account: &Account, terms: &Terms) -> Self {
+        let mut subjects = Subjects { by_alert: FingerprintMap::default(), examples: vec![None], bytes: 0 };
+        subjects.by_alert.reserve(account.alerts.len());
+
+        let mut by_hash = HashMap::from([(xxh64(b"", 0), 0)]);
+        for (alert, past) in &account.alerts {
+            let value = terms.value(&past.labels);
+            let number = by_hash.entry(xxh64(value.as_bytes(), 0)).or_insert_with(|| {
+                subjects.bytes += value.len();
+                subjects.examples.push(Some(*alert));
+                subjects.examples.len() - 1
+            });
+            subjects.by_alert.insert(*alert, *number);
+        }
+        subjects
+    }
+
+    fn of(&self, alert: Fingerprint) -> usize {
+        self.by_alert.get(&alert).copied().unwrap_or(0)
+    }
+}
+
+impl<'a> Event<'a> {
+    fn alerts(self) -> impl Iterator<Item = Fingerprint> {
+        let lists: [&'a [Fingerprint]; 2] = match self {
+            Event::Sent { notified, .. } => [&notified.firing, &notified.resolved],
+            Event::Failed(failure) => [&failure.alerts, &[]],
+            Event::Lost(lost) => [std::slice::from_ref(&lost.alert), &[]],
+        };
+        lists.into_iter().flatten().copied()
+    }
+}
+
+impl<'a> Counter<'a> {
+    pub fn new(account: &'a Account, from: Time, terms: &'a Terms, silences: &'a [Arc<Silence>]) -> Self {
+        let sent = account.notifications.iter().filter(|notified| notified.at >= from);
+        let sent =
+            sent.map(|notified| (&notified.target, Event::Sent { notified, is_night: terms.is_night(notified.at) }));
+        let failed = account.failures.iter().filter(|failure| failure.last >= from);
+        let failed = failed.map(|failure| (&failure.target, Event::Failed(failure)));
+        let lost = account.never_delivered.iter().filter(|lost| lost.at >= from);
+        let lost = lost.map(|lost| (&lost.target, Event::Lost(lost)));
+
+        let mut events: BTreeMap<_, BTreeMap<_, Vec<_>>> = BTreeMap::new();
+        for (target, event) in sent.chain(failed).chain(lost) {
+            events.entry(&*target.receiver).or_default().entry(&target.integration).or_default().push(event);
+        }
+
+        let mut acknowledgements: Vec<&Silence> =
+            silences.iter().map(Arc::as_ref).filter(|each| each.acknowledgement().is_some()).collect();
+        acknowledgements.sort_by_key(|each| each.starts_at);
+
+        Counter { account, terms, events, acknowledgements }
+    }
+
+    pub fn total(&self) -> Row {
+        self.row_of(self.events.values().flat_map(BTreeMap::values).flatten().copied())
+    }
+
+    /// A row for each integration.
+    pub fn receivers(&self) -> Vec<Row> {
+        let mut rows = Vec::new();
+        for (&receiver, integrations) in &self.events {
+            for (slot, events) in integrations {
+                let row = self.row_of(events.iter().copied());
+                rows.push(Row { receiver: receiver.to_owned(), integration: slot.to_string(), ..row });
+            }
+        }
+        rows
+    }
+
+    /// A row for each value and receiver, the most firing first, and how many more had no room.
+    pub fn subjects(&self) -> (Vec<Row>, usize) {
+        let subjects = Subjects::new(self.account, self.terms);
+        let row_bytes = ROW_BYTES + subjects.bytes / subjects.examples.len();
+        let rows_max = self.account.turn.as_ref().map_or(usize::MAX, |turn| turn.bytes_max / ROWS_SHARE / row_bytes);
+
+        let mut rows = Vec::new();
+        let mut count = 0;
+        for (&receiver, integrations) in &self.events {
+            for part in 0..subjects.examples.len().div_ceil(SUBJECTS_AT_ONCE) {
+                for (subject, tally) in self.busiest(integrations, &subjects, part) {
+                    let example = subjects.examples[subject].and_then(|alert| self.account.alerts.get(&alert));
+                    let value = example.map(|past| self.terms.value(&past.labels)).unwrap_or_default();
+                    rows.push(Row { value: Some(value), receiver: receiver.to_owned(), ..self.finish(tally) });
+                    count += 1;
+
+                    if rows.len() > rows_max.saturating_add(rows_max / 4) {
+                        keep_first(&mut rows, rows_max);
+                    }
+                }
+            }
+        }
+
+        keep_first(&mut rows, rows_max);
+        let left_out = count - rows.len();
+        (rows, left_out)
+    }
+
+    /// For each subject of one part, the tally of the first integration that got most, with the failures of all.
+    fn busiest(
+        &self,
+        integrations: &BTreeMap<&Slot, Vec<Event<'a>>>,
+        subjects: &Subjects,
+        part: usize,
+    ) -> BTreeMap<usize, Tally> {
+        let mut busiest = BTreeMap::<usize, Tally>::new();
+        for events in integrations.values() {
+            let mut tallies = BTreeMap::<usize, Tally>::new();
+            for event in events {
+                let all = event.alerts().map(|alert| subjects.of(alert));
+                let counted: BTreeSet<usize> = all.filter(|subject| subject / SUBJECTS_AT_ONCE == part).collect();
+                for subject in counted {
+                    self.count(tallies.entry(subject).or_default(), *event, Some((subjects, subject)));
+                }
+            }
+
+            for (subject, tally) in tallies {
+                busiest.entry(subject).or_default().keep_busier(tally);
+            }
+        }
+        busiest
+    }
+
+    fn row_of(&self, events: impl Iterator<Item = Event<'a>>) -> Row {
+        let mut tally = Tally::default();
+        for event in events {
+            self.count(&mut tally, event, None);
+        }
+        self.finish(tally)
+    }
+
+    /// With `only`, just the alerts of that subject count.
+    fn count(&self, tally: &mut Tally, event: Event<'_>, only: Option<(&Subjects, usize)>) {
+        match event {
+            Event::Sent { notified, is_night } => {
+                let is_own = |alert: &&Fingerprint| only.is_none_or(|(all, subject)| all.of(**alert) == subject);
+                let mut is_firing = only.is_none() && notified.is_firing;
+                for alert in notified.firing.iter().filter(is_own) {
+                    let firing = self.account.alerts.get(alert).and_then(|past| past.firing_at(notified.at));
+                    let Some(firing) = firing else { continue };
+
+                    let first = tally.firings.entry((*alert, firing.start)).or_insert(notified.at);
+                    *first = notified.at.min(*first);
+                    is_firing = true;
+                }
+
+                if is_firing {
+                    tally.row.firing += 1;
+                    tally.row.at_night += usize::from(is_night);
+                    tally.row.repeats += usize::from(notified.why == Why::RepeatIntervalElapsed);
+                } else {
+                    tally.row.resolved += 1;
+                }
+            }
+            Event::Failed(failure) => tally.add_failures(failure.attempts, usize::from(failure.delivered_at.is_none())),
+            Event::Lost(lost) => {
+                tally.never_delivered.insert((lost.alert, lost.start));
+            }
+        }
+    }
+
+    fn finish(&self, tally: Tally) -> Row {
+        let mut row = Row { firings: tally.firings.len(), never_delivered: tally.never_delivered.len(), ..tally.row };
+
+        let mut waits = Vec::new();
+        for (&(alert, start), &notified_at) in &tally.firings {
+            let Some(past) = self.account.alerts.get(&alert) else { continue };
+            let Some(firing) = past.firing_at(start) else { continue };
+            row.short_firings += usize::from(firing.end.is_some_and(|end| end - start <= SHORT));
+
+            let earlier = self.acknowledgements.partition_point(|each| each.starts_at < notified_at);
+            let is_last = past.firings.last() == Some(firing);
+            let end = firing.end.unwrap_or(if is_last { self.account.until } else { firing.seen });
+            let mut during = self.acknowledgements[earlier..].iter().take_while(|each| each.starts_at <= end);
+            if let Some(first) = during.find(|each| each.matches(&past.labels)) {
+                waits.push((first.starts_at - notified_at).num_seconds());
+            }
+        }
+        waits.sort_unstable();
+
+        let mut starts: Vec<(Fingerprint, Time)> = tally.firings.into_keys().collect();
+        starts.sort_unstable();
+        for of_alert in starts.chunk_by(|a, b| a.0 == b.0) {
+            let mut spans = of_alert.windows(FLAPPING_FROM).map(|some| some[FLAPPING_FROM - 1].1 - some[0].1);
+            row.flapping += usize::from(spans.any(|span| span < TimeDelta::days(1)));
+            row.most_firings = row.most_firings.max(of_alert.len());
+        }
+
+        Row { acknowledged: waits.len(), seconds_to_acknowledge: waits.get(waits.len() / 2).copied(), ..row }
+    }
+}
+
+impl Tally {
+    fn add_failures(&mut self, attempts: u64, undelivered: usize) {
+        self.row.failed_attempts = self.row.failed_attempts.saturating_add(attempts);
+        self.row.undelivered += undelivered;
+    }
+
+    /// Keeps the failures of both.
+    fn keep_busier(&mut self, mut other: Tally) {
+        let load = |row: &Row| (row.firing, row.resolved, row.at_night);
+        if load(&other.row) > load(&self.row) {
+            std::mem::swap(self, &mut other);
+        }
+
+        self.add_failures(other.row.failed_attempts, other.row.undelivered);
+        self.never_delivered.extend(other.never_delivered);
+    }
+}
+
+/// Sorts the rows of subjects, and keeps so many.
+fn keep_first(rows: &mut Vec<Row>, count: usize) {
+    fn order(row: &Row) -> impl Ord {
+        (Reverse((row.firing, row.at_night)), &row.value, &row.receiver)
+    }
+
+    rows.sort_unstable_by(|a, b| order(a).cmp(&order(b)));
+    rows.truncate(count);
+}

@@ -1,0 +1,108 @@
+//! Runs a search over this node's files, page by page, with one file in memory at a time.
+
+use std::sync::Arc;
+
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::{
+    Decisions, Findings, Inner,
+    files::File,
+    model::Decision,
+    query::{Query, Search},
+    repeats::RUN_MAX,
+};
+use crate::base::{allocator, clock::Time};
+
+const LARGE_FILE_BYTES: u64 = 1 << 20;
+
+pub(super) struct Scan {
+    inner: Arc<Inner>,
+    search: Search,
+    /// Those not yet read, newest first.
+    files: std::vec::IntoIter<File>,
+    /// When the next of them ended, which is when the last one read began.
+    ended: Option<Time>,
+    /// A match for which the last page had no room.
+    left_over: Option<Decision>,
+    oldest: Option<Time>,
+    /// Stays with the work, which goes on if the client has left.
+    _permit: OwnedSemaphorePermit,
+}
+
+impl Scan {
+    /// `None` if the log is off, or the program ends.
+    pub async fn begin(log: &Decisions, query: Query, below: Option<u64>) -> Option<Self> {
+        let inner = log.0.clone()?;
+        let permit = Arc::clone(&inner.searches).acquire_owned().await.ok()?;
+        Arc::clone(&inner).run_blocking(move |_| Some(Self::new(inner, query, below, permit))).await
+    }
+
+    fn new(inner: Arc<Inner>, mut query: Query, below: Option<u64>, permit: OwnedSemaphorePermit) -> Self {
+        inner.write();
+
+        let shown_from = inner.clock.now() - inner.age_max;
+        query.since = query.since.max(Some(shown_from));
+        let open = inner.runs.lock().all().collect();
+        let search = Search::new(query, below.unwrap_or(u64::MAX), open);
+
+        let log = inner.log.lock();
+        let files = log.files().into_iter();
+        let oldest = log.oldest().map(|oldest| oldest.max(shown_from));
+        drop(log);
+
+        Scan { inner, search, files, ended: None, left_over: None, oldest, _permit: permit }
+    }
+
+    /// Leaves out from now on what is older.
+    pub fn narrow(&mut self, since: Time) {
+        self.search.query.since = self.search.query.since.max(Some(since));
+    }
+
+    /// `None` if the program ends.
+    pub async fn next_page(mut self, bytes_max: usize) -> Option<(Findings, Self)> {
+        Arc::clone(&self.inner).run_blocking(move |_| Some((self.fill_page(bytes_max), self))).await
+    }
+
+    fn fill_page(&mut self, bytes_max: usize) -> Findings {
+        let mut decisions = Vec::new();
+        let mut bytes = 0;
+        while let Some(decision) = self.left_over.take().or_else(|| self.next_match()) {
+            bytes += decision.size();
+            let is_full = decisions.len() >= self.search.query.page_size() || bytes > bytes_max;
+            if is_full && !decisions.is_empty() {
+                self.left_over = Some(decision);
+                break;
+            }
+            decisions.push(decision);
+        }
+
+        let newest = self.inner.queue.lock().newest;
+        Findings { decisions, more: self.left_over.is_some(), oldest: self.oldest, newest }
+    }
+
+    fn next_match(&mut self) -> Option<Decision> {
+        loop {
+            if let Some(decision) = self.search.next() {
+                return Some(decision);
+            }
+
+            // A file's decisions may have been repeated for RUN_MAX after its end.
+            let is_too_old = self.ended.is_some_and(|ended| Some(ended + RUN_MAX) < self.search.query.since);
+            if is_too_old || self.search.below == 0 {
+                return None;
+            }
+
+            let file = self.files.next()?;
+            self.ended = Some(file.began());
+            // Locked for one file at a time, so that a long search does not block the writer.
+            let records = self.inner.log.lock().read_below(&file, self.search.below);
+            let records = records.unwrap_or_default();
+
+            if file.bytes > LARGE_FILE_BYTES && !records.batches.is_empty() {
+                // The allocator would keep the memory of several files before this one.
+                allocator::purge();
+            }
+            self.search.open(records);
+        }
+    }
+}
