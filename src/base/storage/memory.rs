@@ -8,7 +8,7 @@ use redb::{Builder, Database, DatabaseError, StorageBackend};
 
 use super::{
     Overlay,
-    disk::{DATABASE, Disk, FailedSync, Fill, SmallFiles},
+    disk::{DATABASE, Disk, FailedSync, Fill, JOURNAL, SmallFiles},
     journal::JOURNAL_BYTES,
 };
 
@@ -131,6 +131,18 @@ impl MemoryDisk {
     #[must_use]
     pub fn database_bytes(&self) -> Option<Vec<u8>> {
         self.image().database().bytes.clone()
+    }
+
+    /// The bytes of each file, by its path.
+    #[must_use]
+    pub fn sizes(&self) -> BTreeMap<String, usize> {
+        let image = self.image();
+        let size = |file: &FileImage| file.bytes.as_ref().map_or(0, Vec::len);
+
+        let mut sizes: BTreeMap<_, _> = image.files.iter().map(|(path, bytes)| (path.clone(), bytes.len())).collect();
+        sizes.insert(DATABASE.to_owned(), size(&image.databases[image.current]));
+        sizes.insert(JOURNAL.to_owned(), size(&image.journal));
+        sizes
     }
 
     fn handle(&self, which: Which) -> Handle {

@@ -320,6 +320,12 @@ impl Alerts {
         self.len() == 0
     }
 
+    /// How many collected alerts are remembered.
+    #[must_use]
+    pub fn tombstones(&self) -> usize {
+        self.read().tombstones.len()
+    }
+
     /// Removes alerts that are resolved at `now`, unless `is_needed` keeps them.
     ///
     /// `is_needed` runs without any lock held. An alert that is posted again later gets a new entry, reported as

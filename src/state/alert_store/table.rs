@@ -32,7 +32,7 @@ pub(super) struct Table {
     pub entries: FingerprintMap<Arc<Entry>>,
     limiter: Limiter,
     spare: Spare,
-    tombstones: Tombstones,
+    pub tombstones: Tombstones,
     /// How long a tombstone lasts.
     retention: TimeDelta,
     texts: Interner,

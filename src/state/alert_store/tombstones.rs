@@ -55,6 +55,10 @@ impl Tombstones {
         Tombstones { count_max, periods: FingerprintMap::default(), order: VecDeque::new() }
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.periods.len().max(self.order.len())
+    }
+
     pub(super) fn insert(&mut self, fingerprint: Fingerprint, alert: &Alert, until: Time) {
         // A script may date its end back to before its firing came.
         let ended = if alert.explicit { alert.ends_at.max(Some(alert.accepted_at)) } else { None };
