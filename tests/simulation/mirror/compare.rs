@@ -26,20 +26,33 @@ pub struct Mismatch {
 
 /// A message that an integration has accepted. Its status is "firing" if it has a firing alert.
 #[derive(Clone)]
-struct Message {
-    at: Ms,
+pub struct Message {
+    pub at: Ms,
     /// The integration and the group.
-    to: String,
-    firing: BTreeSet<&'static str>,
-    resolved: BTreeSet<&'static str>,
+    pub to: String,
+    pub firing: BTreeSet<String>,
+    pub resolved: BTreeSet<String>,
+}
+
+/// The messages that only the model has, those that only the program has, and the kind of the first.
+pub struct Unequal {
+    pub kind: &'static str,
+    pub missing: Vec<Message>,
+    pub extra: Vec<Message>,
 }
 
 impl Message {
     fn of(delivery: &Delivery) -> Self {
-        let names =
-            |fires| delivery.alerts.iter().filter(move |said| said.fires == fires).map(|said| ALERTS[said.alert.0]);
+        Message::named(delivery, |problem| ALERTS[problem])
+    }
+
+    pub fn named<'a>(delivery: &Delivery, name_of: impl Fn(usize) -> &'a str) -> Self {
+        let names = |fires: bool| {
+            let alerts = delivery.alerts.iter().filter(|said| said.fires == fires);
+            alerts.map(|said| name_of(said.alert.0).to_owned()).collect()
+        };
         let to = format!("{} {}", delivery.url, delivery.group_key);
-        Message { at: delivery.sent, to, firing: names(true).collect(), resolved: names(false).collect() }
+        Message { at: delivery.sent, to, firing: names(true), resolved: names(false) }
     }
 
     fn says_the_same(&self, other: &Message) -> bool {
@@ -88,12 +101,21 @@ pub fn compare(life: &Life, player: Player, switches: Differences) -> Option<Mis
 /// The first difference between the messages of the steady model and those of the program.
 fn difference(life: &Life, timeline: &Timeline, all: [Vec<Message>; 2]) -> Option<Mismatch> {
     let has_takeover = life.steps.iter().any(|step| matches!(step, Step::Node(_, Some(_))));
+    let Unequal { kind, missing, extra } = unequal(&all, has_takeover, &timeline.returns)?;
+
+    let equal = all[0].iter().filter(|one| !missing.iter().any(|other| other.at == one.at && other.to == one.to));
+    let lists = [("both", equal.cloned().collect()), ("ONLY THE MODEL", missing), ("ONLY CARILLON", extra)];
+    Some(Mismatch { kind: kind.to_owned(), story: story(life, timeline, lists) })
+}
+
+/// Pairs the model's messages with the program's. `returns` are those of [`Timeline`].
+pub fn unequal(all: &[Vec<Message>; 2], has_takeover: bool, returns: &[Ms]) -> Option<Unequal> {
     let lateness = if has_takeover { TAKEOVER } else { TURNS / 2 };
     // A message follows its flush within the nodes' turns, and a retry follows the receiver's return within a back-off.
     let is_same_flush = |theirs: &Message, ours: &Message| {
         let has_both = |from: Ms| [theirs.at, ours.at].iter().all(|at| (from..from + RETRIES).contains(at));
         let is_in_turn = (theirs.at - SECOND..theirs.at + lateness).contains(&ours.at);
-        theirs.to == ours.to && (is_in_turn || timeline.returns.iter().copied().any(has_both))
+        theirs.to == ours.to && (is_in_turn || returns.iter().copied().any(has_both))
     };
     let [mut missing, mut extra] = all.clone();
     missing.retain(|theirs| {
@@ -124,9 +146,7 @@ fn difference(life: &Life, timeline: &Timeline, all: [Vec<Message>; 2]) -> Optio
         _ if extra[0].firing.is_empty() => "a \"resolved\" message is added",
         _ => "a \"firing\" message is added",
     };
-    let equal = all[0].iter().filter(|one| !missing.iter().any(|other| other.at == one.at && other.to == one.to));
-    let lists = [("both", equal.cloned().collect()), ("ONLY THE MODEL", missing), ("ONLY CARILLON", extra)];
-    Some(Mismatch { kind: kind.to_owned(), story: story(life, timeline, lists) })
+    Some(Unequal { kind, missing, extra })
 }
 
 fn story(life: &Life, timeline: &Timeline, lists: impl IntoIterator<Item = (&'static str, Vec<Message>)>) -> String {

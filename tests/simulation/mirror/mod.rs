@@ -3,7 +3,7 @@
 //! messages lie between those of that model and those of one that restarts.
 
 mod between;
-mod compare;
+pub mod compare;
 mod draw;
 mod life;
 mod play;
