@@ -18,6 +18,11 @@ const REAL_TIME_MAX: Duration = Duration::from_secs(240);
 
 /// Runs an ignored test of this program. Returns its result, if it got that far, and all that it printed.
 pub fn run(test: &str, variables: &[(&str, String)]) -> (Option<String>, String) {
+    run_within(REAL_TIME_MAX, test, variables)
+}
+
+/// The same for a test that may take up to `limit`.
+pub fn run_within(limit: Duration, test: &str, variables: &[(&str, String)]) -> (Option<String>, String) {
     let (mut pipe, writer) = std::io::pipe().expect("a pipe");
     let program =
         std::env::var_os("CARILLON_BUILD").map_or_else(|| std::env::current_exe().expect("it runs"), Into::into);
@@ -36,7 +41,7 @@ pub fn run(test: &str, variables: &[(&str, String)]) -> (Option<String>, String)
         let _ = pipe.read_to_end(&mut bytes);
         sender.send(String::from_utf8_lossy(&bytes).into_owned())
     });
-    let output = printed.recv_timeout(REAL_TIME_MAX).unwrap_or_else(|_| {
+    let output = printed.recv_timeout(limit).unwrap_or_else(|_| {
         child.kill().expect("our child");
         printed.recv().unwrap_or_default() + "\nit hangs"
     });

@@ -13,6 +13,7 @@
 //! | `CARILLON_CLASS` | only this class of faults; otherwise the seed decides |
 //! | `CARILLON_SHRINK` | in the twin and the mirror: how many failing seeds of each harm are shrunk, 1 |
 //! | `CARILLON_DEPTH` | in the class `mirror-short`: the number of steps, 4 |
+//! | `CARILLON_RETENTIONS` | in the class `long`: the length of a life, 20 |
 //! | `CARILLON_ACCEPT` | `1`: the findings of this run become the known ones |
 //! | `CARILLON_RECORD` | a directory that gets all messages, to compare two builds |
 //! | `CARILLON_NODES` | `alertmanagers`: all nodes are models of Alertmanager |
@@ -31,6 +32,7 @@ mod flushes;
 mod idle;
 mod judge;
 mod knowledge;
+mod long;
 mod losses;
 mod mirror;
 mod node;
@@ -194,6 +196,11 @@ fn no_fault_makes_three_nodes_break_a_promise() {
         Some("twin") => return twin::run(first..first + count, shrinks),
         Some("mirror") => return mirror::run(first..first + count, shrinks),
         Some("mirror-down") => return mirror::run_down(first..first + count, shrinks),
+        Some(suite @ "long") => {
+            let scale = long::Scale::Shortened(number("CARILLON_RETENTIONS").unwrap_or(20));
+            return long::run(suite, first..first + count, scale);
+        }
+        Some(suite @ "long-days") => return long::run(suite, first..first + count, long::Scale::Defaults),
         Some("mirror-short") => return mirror::run_short(number("CARILLON_DEPTH").unwrap_or(4), shrinks),
         _ => {}
     }

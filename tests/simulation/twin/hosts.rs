@@ -58,6 +58,9 @@ pub struct Station {
     pub clock_error: Correction,
     pub peer_timeout: Ms,
     pub keeps_decisions: bool,
+    /// If set, Carillon gets exactly these flags.
+    pub command_line: Option<String>,
+    pub model_timers: Timers,
     file: Arc<Mutex<Arc<Config>>>,
     pub process: Option<Process>,
 }
@@ -73,6 +76,8 @@ impl Station {
             clock_error: Correction::default(),
             peer_timeout: 15 * SECOND,
             keeps_decisions: false,
+            command_line: None,
+            model_timers: Timers { gc_interval: life.gc_interval, ..Timers::default() },
             file,
             process: None,
         }
@@ -109,6 +114,10 @@ impl Station {
     }
 
     fn flags(&self, life: &Life) -> String {
+        if let Some(flags) = &self.command_line {
+            return flags.clone();
+        }
+
         let mut flags = format!(
             "--alerts.gc-interval={}ms --decisions.max-age={}h --cluster.listen-address=",
             life.gc_interval,
@@ -156,7 +165,7 @@ impl Station {
         alertmanager::Setup {
             config: Arc::clone(&self.file.lock()),
             cluster,
-            timers: Timers { gc_interval: around.life.gc_interval, ..Timers::default() },
+            timers: self.model_timers,
             luck,
             rng,
             clock,
