@@ -24,6 +24,7 @@ use crate::{
     state::{
         alert_store::{Alerts, copies_fire_until},
         nflog::{AlertHash, Nflog},
+        outbox::shared_until,
         replication::STORED_END_AGE_MAX,
         silence::Silences,
     },
@@ -53,6 +54,7 @@ struct Janitor {
     memory: Memory,
     sweeper: Arc<Sweeper>,
     writer: WriterMode,
+    peer: Peer,
     has_copies: bool,
     /// Snapshots are written one at a time.
     snapshots: Mutex<()>,
@@ -66,7 +68,7 @@ impl Maintenance {
             started_at: api.started_at,
             config: Arc::clone(&api.config),
             intake: api.intake.clone(),
-            peer,
+            peer: peer.clone(),
             retention: opened.env.options.retention,
         });
 
@@ -78,6 +80,7 @@ impl Maintenance {
             intake: api.intake.clone(),
             memory: opened.env.memory,
             sweeper,
+            peer,
             has_copies: opened.has_copies,
             writer: opened.env.machine.writer,
             snapshots: Mutex::default(),
@@ -196,9 +199,14 @@ impl Janitor {
         // While room is short, firing alerts come before the ends that a returning node may lack.
         let keeps_ends = self.has_copies && !self.alerts.is_crowded(now);
         let ends_a_copy = |entry: &Entry| keeps_ends && copies_fire_until(&entry.lock()) > Some(now);
+        // Peers would send back an alert that the digest still counts.
+        let has_peers = self.peer.position().others > 0;
+        let is_shared = |entry: &Entry| keeps_ends && has_peers && shared_until(&entry.lock()) >= now;
+
         let is_needed = |entry: &Entry| {
             entry.may_fire(now)
                 || ends_a_copy(entry)
+                || is_shared(entry)
                 || self.intake.dispatcher.holds(entry)
                 || self.sweeper.holds(entry)
         };

@@ -1,7 +1,7 @@
 //! Asks the peers for a later end when half of an alert's life is over. Behind a load balancer, where each refresh
 //! reaches only one node, this keeps the alert firing on the others, also if that node dies.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use super::{
     membership::Membership,
@@ -15,7 +15,7 @@ use crate::{
         durations::{FETCH_BEFORE_END, ONE_POST, SHORT_LIFE},
     },
     cluster::codec::Blob,
-    pipeline::notify::peer::Life,
+    pipeline::notify::peer::{Life, PeerGroup},
     state::outbox::Kind,
 };
 
@@ -81,6 +81,24 @@ async fn ask(membership: &Membership, records: &Records, ending: Vec<(u64, u64, 
             for alert in alerts {
                 records.apply(Kind::Alert, &alert.0);
             }
+        }
+    }
+}
+
+/// Gets the ended alerts that this node lacks and the peer's groups still have, such as one whose "resolved" waits
+/// under a silence. Exchanges carry only recent ends.
+pub(super) async fn fetch_owed_ends(membership: &Membership, records: &Records, peer: &str, groups: &[PeerGroup]) {
+    let ends: BTreeSet<u64> = groups.iter().flat_map(|group| &group.ends).map(|end| end.alert).collect();
+    let lacking = ends.into_iter().filter(|alert| records.alerts().get(Fingerprint(*alert)).is_none());
+    // Every copy is newer than period 0.
+    let lacking: Vec<_> = lacking.map(|alert| (alert, 0, 0)).collect();
+
+    let requests: Vec<_> = lacking.chunks(ASKED_MAX).map(|part| PeerRequest::Expiring(part.to_vec())).collect();
+    let answers = requests.iter().map(|request| membership.ask(peer, request, ASK_LIMIT));
+    for answer in futures_util::future::join_all(answers).await {
+        let Some(PeerResponse::Expiring(alerts)) = answer else { continue };
+        for alert in alerts {
+            records.apply_owed_end(&alert.0);
         }
     }
 }

@@ -54,7 +54,7 @@ use self::{
     monitor::Monitor,
     peer::ClusterPeer,
     publish::Publisher,
-    records::Records,
+    records::{JoinedRecords, Records},
     restart_state::SavedPeers,
 };
 use crate::{
@@ -100,6 +100,7 @@ pub struct Coordinator {
     claims: Arc<ClaimDriver>,
     alertmanagers: Arc<Alertmanagers>,
     questions: Arc<Questions>,
+    records: JoinedRecords,
     replica: Arc<Replica>,
     foreign: Arc<Foreign>,
     correction: Correction,
@@ -128,6 +129,7 @@ impl Coordinator {
             claims: Arc::new(ClaimDriver::new(clock.clone(), membership.clone(), &replica, &parts.metrics)),
             alertmanagers: Arc::new(Alertmanagers::new(membership.clone(), replica.nflog.clone())),
             questions: Arc::default(),
+            records: JoinedRecords::default(),
             correction: parts.correction,
             decisions: parts.decisions,
             tasks: Arc::default(),
@@ -148,9 +150,18 @@ impl Coordinator {
     /// The handle for the notification pipeline.
     #[must_use]
     pub fn peer(&self) -> Peer {
-        let Coordinator { clock, membership, claims, gate, alertmanagers, questions, .. } = self.clone();
+        let Coordinator { clock, membership, claims, gate, alertmanagers, questions, records, .. } = self.clone();
         let config_hash = self.replica.config_hash.clone();
-        Peer::among(Arc::new(ClusterPeer { clock, membership, claims, gate, alertmanagers, questions, config_hash }))
+        Peer::among(Arc::new(ClusterPeer {
+            clock,
+            membership,
+            claims,
+            gate,
+            alertmanagers,
+            questions,
+            config_hash,
+            records,
+        }))
     }
 
     /// Joins the cluster. Peers' alerts reach the dispatcher from now on; it may be started afterwards.
@@ -160,6 +171,7 @@ impl Coordinator {
     pub async fn join(&self, config: ClusterConfig, parts: ClusterParts, intake: &Intake) -> Result<(), ClusterError> {
         let Coordinator { clock, publisher, claims, replica, foreign, .. } = self.clone();
         let records = Arc::new(Records { clock, replica, foreign, claims, publisher, intake: intake.clone() });
+        self.records.get_or_init(|| Arc::downgrade(&records));
 
         let Coordinator { clock, decisions, membership, claims, alertmanagers, .. } = self.clone();
         let answerer = Answerer { clock, decisions, membership, claims, alertmanagers, records: records.clone() };

@@ -1,6 +1,10 @@
 //! The cluster as the notification pipeline sees it.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{
+    fmt,
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use futures_util::{FutureExt as _, future::BoxFuture};
 use tokio::time::Instant;
@@ -9,9 +13,11 @@ use super::{
     alertmanagers::Alertmanagers,
     asking::Questions,
     claims::ClaimDriver,
+    expiring,
     gate::Gate,
     membership::Membership,
     message::{self, PeerRequest, PeerResponse},
+    records::JoinedRecords,
 };
 use crate::{
     alert::Answered,
@@ -28,6 +34,7 @@ pub(super) struct ClusterPeer {
     pub alertmanagers: Arc<Alertmanagers>,
     pub questions: Arc<Questions>,
     pub config_hash: Arc<ConfigHashes>,
+    pub records: JoinedRecords,
 }
 
 impl fmt::Debug for ClusterPeer {
@@ -78,12 +85,17 @@ impl Neighbours for ClusterPeer {
             let request = message::encode(&PeerRequest::Groups(self.config_hash.content()));
             let mut answers = cluster.call(self.membership.live_peers(), request, GROUPS_LIMIT);
 
-            while let Some((_, bytes)) = answers.next().await {
+            while let Some((peer, bytes)) = answers.next().await {
                 let Some(PeerResponse::Groups(at, groups)) = message::decode(&bytes) else { continue };
                 let age = Duration::from_millis(at.abs_diff(self.clock.now().timestamp_millis()));
-                if age <= GROUPS_LIMIT {
-                    return groups;
+                if age > GROUPS_LIMIT {
+                    continue;
                 }
+
+                if let Some(records) = self.records.get().and_then(Weak::upgrade) {
+                    expiring::fetch_owed_ends(&self.membership, &records, &peer, &groups).await;
+                }
+                return groups;
             }
             Vec::new()
         })

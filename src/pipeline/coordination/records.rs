@@ -1,6 +1,6 @@
 //! The replicated state as peers see it: digests, the records that they lack, and the effects of merging theirs.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 
 use bytes::Bytes;
 
@@ -47,6 +47,9 @@ impl Room {
         Some(record)
     }
 }
+
+/// Set when the node joins its cluster. It is weak because the records own the pipeline, which owns its holder.
+pub(super) type JoinedRecords = Arc<OnceLock<Weak<Records>>>;
 
 pub(super) struct Records {
     pub clock: Clock,
@@ -145,8 +148,19 @@ impl Records {
     pub fn apply(&self, kind: Kind, record: &[u8]) -> Option<Merged> {
         let merged =
             self.replica.merge(kind, record, self.clock.now(), |entry| self.intake.dispatcher.holds(entry)).ok()?;
+        self.on_merged(&merged);
+        Some(merged)
+    }
 
-        match &merged {
+    /// Merges the record of an ended alert that a peer's group still has.
+    pub fn apply_owed_end(&self, record: &[u8]) {
+        if let Ok(merged) = self.replica.merge_owed_end(record, self.clock.now()) {
+            self.on_merged(&merged);
+        }
+    }
+
+    fn on_merged(&self, merged: &Merged) {
+        match merged {
             Merged::Known | Merged::Silence | Merged::Foreign => {}
             Merged::Log(key) => self.on_log_entry(key),
             Merged::Alert(entry, change, record) => {
@@ -154,7 +168,6 @@ impl Records {
                 self.intake.changed(&[(Arc::clone(entry), *change)], Origin::Peer, self.clock.now());
             }
         }
-        Some(merged)
     }
 
     fn on_log_entry(&self, key: &LogKey) {

@@ -117,10 +117,6 @@ impl Replica {
         if own.is_none() && shared_until(&alert) < now {
             return Ok(Merged::Known);
         }
-        // A node whose clock is far ahead takes every post for an end.
-        if alert.updated_at - now > CLOCK_WRONG {
-            return Ok(Merged::Known);
-        }
 
         // Older releases do not say which configuration they have.
         let has_same_config = [0, self.config_hash.text()].contains(&origin.text_hash)
@@ -131,9 +127,26 @@ impl Replica {
             return Ok(Merged::Foreign);
         }
 
-        let merged =
-            if origin.is_stored { self.alerts.insert_stored(&alert, now) } else { self.alerts.insert(&alert, now) };
-        Ok(merged.map_or(Merged::Known, |(entry, change)| Merged::Alert(entry, change, alert)))
+        Ok(self.insert(alert, origin.is_stored, now))
+    }
+
+    /// Merges an ended alert of any age. The caller knows that a peer with the same configuration has yet to notify it.
+    ///
+    /// # Errors
+    /// The bytes are not the record of an alert.
+    pub fn merge_owed_end(&self, bytes: &[u8], now: Time) -> Result<Merged, SnapshotError> {
+        let (alert, origin) = decode_shared(bytes)?;
+        Ok(self.insert(alert, origin.is_stored, now))
+    }
+
+    fn insert(&self, alert: Alert, is_stored: bool, now: Time) -> Merged {
+        // A node whose clock is far ahead takes every post for an end.
+        if alert.updated_at - now > CLOCK_WRONG {
+            return Merged::Known;
+        }
+
+        let merged = if is_stored { self.alerts.insert_stored(&alert, now) } else { self.alerts.insert(&alert, now) };
+        merged.map_or(Merged::Known, |(entry, change)| Merged::Alert(entry, change, alert))
     }
 
     /// The record of an alert, for peers. They get one that is too large without its long annotations.

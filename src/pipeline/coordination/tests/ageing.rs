@@ -13,7 +13,7 @@ impl World {
     /// The retention is 100 s, and each node has its maintenance at another time.
     async fn short_lived() -> Self {
         let mut world = World::named(["n0", "n1", "n2"], ONE_GROUP, [0; 3]).await;
-        world.flags = " --data.retention=100s --data.maintenance-interval=45s";
+        world.flags = " --data.retention=100s --data.maintenance-interval=45s --alerts.gc-interval=45s";
         world.replace_all().await;
         world
     }
@@ -71,11 +71,31 @@ async fn new_nodes_resolve_an_alert_that_was_silenced_for_longer_than_the_retent
 }
 
 #[tokio::test(start_paused = true)]
+async fn new_nodes_resolve_an_alert_that_has_ended_under_a_silence_long_before_they_came() {
+    for is_explicit in [true, false] {
+        let mut world = World::short_lived().await;
+        world.fire(&ALL, "A");
+        world.pass(30.0).await;
+        world.silence(0, "A").await;
+        if is_explicit {
+            world.resolve(&ALL, "A");
+        }
+        world.pass(2000.0).await;
+
+        world.replace_all().await;
+        assert_eq!(world.messages(), ["A/"]);
+        world.pass(1700.0).await;
+        assert_eq!(world.messages(), ["A/", "/A"], "explicit: {is_explicit}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn nodes_that_forget_at_different_times_make_no_exchange() {
     let world = World::short_lived().await;
     world.open("Standing").await;
     for pod in ["P1", "P2", "P3", "P4", "P5"] {
-        world.open(pod).await;
+        world.fire(&ALL, pod);
+        world.pass(12.0).await;
         world.resolve(&ALL, pod);
     }
     world.pass(20.0).await;
@@ -84,6 +104,9 @@ async fn nodes_that_forget_at_different_times_make_no_exchange() {
     world.pass(300.0).await;
     assert_eq!(world.exchanges(), before);
     assert!(world.alive().all(|node| node.whole.opened.state.nflog.all()[0].1.histories().len() == 1));
+
+    world.pass(700.0).await;
+    assert!(world.alive().all(|node| node.alerts.snapshot().len() == 1), "ends go once they are no longer shared");
 }
 
 #[tokio::test(start_paused = true)]
