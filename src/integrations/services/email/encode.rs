@@ -46,7 +46,9 @@ pub(super) fn address_value(text: &str) -> Cow<'_, str> {
     }
 
     let mut out = String::with_capacity(text.len() * 2);
-    let mut rest = text;
+    // Addresses are not encoded, so a line break in one would begin a new header.
+    let one_line = text.replace(char::is_control, " ");
+    let mut rest = one_line.as_str();
     while !rest.is_empty() {
         let end = mailbox_end(rest);
         let (mailbox, after) = rest.split_at(end);
@@ -334,6 +336,11 @@ mod tests {
                 prop_assert!(words.split(' ').all(|word| word.len() <= WORD_MAX));
                 prop_assert_eq!(decoded(words), text);
             }
+        }
+
+        #[test]
+        fn any_list_of_addresses_is_one_line(text in "[aä@<>\",: \r\n\0]{0,40}") {
+            prop_assert!(!address_value(&text).contains(char::is_control));
         }
 
         #[test]
