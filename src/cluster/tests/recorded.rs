@@ -44,6 +44,12 @@ pub const FIFTH: Recording = Recording {
     plain: include_str!("../../../tests/stored/traffic-36bad68/plain.txt"),
     sealed: include_str!("../../../tests/stored/traffic-36bad68/sealed.txt"),
 };
+/// Of 0.5.0.
+pub const SIXTH: Recording = Recording {
+    plain: include_str!("../../../tests/stored/traffic-0.5.0/plain.txt"),
+    sealed: include_str!("../../../tests/stored/traffic-0.5.0/sealed.txt"),
+};
+pub const ALL: [Recording; 6] = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH];
 
 /// A datagram, a preface or a frame.
 pub struct Sent {
@@ -92,14 +98,14 @@ impl Recording {
 
 #[test]
 fn released_messages_are_read_and_written_unchanged() {
-    for recording in [FIRST, SECOND, THIRD, FOURTH, FIFTH] {
+    for recording in ALL {
         read_and_write(&recording);
     }
 }
 
 #[test]
 fn released_sealed_datagrams_and_frames_are_opened() {
-    for recording in [FIRST, SECOND, THIRD, FOURTH, FIFTH] {
+    for recording in ALL {
         open_sealed(&recording);
     }
 }
@@ -108,10 +114,10 @@ fn read_and_write(recording: &Recording) {
     let mut kinds = BTreeSet::new();
     let mut identities = BTreeSet::new();
     for (bytes, message) in recording.messages() {
-        // Hellos have had an addressee since f27c0ab, and the ages of departures since after 0.4.0.
+        // Hellos have had an addressee since f27c0ab, and the ages of departures since 0.5.0.
         let appended: &[u8] = match message {
             Message::Hello(_) if [FIRST.plain, SECOND.plain].contains(&recording.plain) => &[0, 0],
-            Message::Hello(_) => &[0],
+            Message::Hello(_) if recording.plain != SIXTH.plain => &[0],
             _ => &[],
         };
         assert_eq!(message.encode(), [&bytes, appended].concat(), "{message:?}");

@@ -25,7 +25,7 @@ fn payload<T: DeserializeOwned>(message: &[u8]) -> T {
 
 #[test]
 fn released_questions_answers_and_claims_are_read_and_written_unchanged() {
-    for recording in [recorded::FIRST, recorded::SECOND, recorded::THIRD, recorded::FOURTH, recorded::FIFTH] {
+    for recording in recorded::ALL {
         read_and_write(&recording);
     }
 }
@@ -76,6 +76,11 @@ async fn a_node_of_8547c87_joins_shares_its_state_and_is_not_repeated() {
 #[tokio::test(start_paused = true)]
 async fn a_node_of_36bad68_joins_shares_its_state_and_is_not_repeated() {
     replay(&recorded::FIFTH, include_str!("../../../../tests/stored/traffic-36bad68/config.json")).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_of_0_5_0_joins_shares_its_state_and_is_not_repeated() {
+    replay(&recorded::SIXTH, include_str!("../../../../tests/stored/traffic-0.5.0/config.json")).await;
 }
 
 async fn replay(recording: &recorded::Recording, config: &'static str) {
