@@ -57,4 +57,3 @@ async fn exchange(port: u16, method: &str, path: &str, body: &str) -> io::Result
     stream.read_to_string(&mut answer).await?;
     Ok(answer)
 }
-

@@ -17,4 +17,3 @@ pub(super) fn failed(what: impl Into<String>) -> impl FnOnce(io::Error) -> DemoE
     let what = what.into();
     move |source| DemoError::Io { what, source }
 }
-

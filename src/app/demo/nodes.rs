@@ -180,4 +180,3 @@ async fn free_ports(count: usize) -> Result<Vec<u16>, DemoError> {
     let ports = held.iter().filter_map(|listener| listener.local_addr().ok());
     Ok(ports.map(|address| address.port()).collect())
 }
-
