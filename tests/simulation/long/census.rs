@@ -14,10 +14,12 @@ use carillon::{
 
 use super::{
     growth::{Figure, Measure},
+    life::Scale,
     site::Site,
 };
 use crate::twin::hosts::Station;
 
+const REPAIRED: &str = "cluster_exchanged_records_total";
 /// What is read from `/metrics`.
 const METRICS: [(&str, Measure, &str); 8] = [
     ("groups", Measure::Rows, "dispatcher_aggregation_groups"),
@@ -26,7 +28,7 @@ const METRICS: [(&str, Measure, &str); 8] = [
     ("queued writes", Measure::Rows, "store_queue_length"),
     ("memory of alerts", Measure::Bytes, "alerts_memory_bytes"),
     ("exchanges", Measure::Events, "cluster_exchanges_total"),
-    ("records repaired", Measure::Events, "cluster_exchanged_records_total"),
+    ("records repaired", Measure::Events, REPAIRED),
     ("state sent", Measure::Traffic, "cluster_messages_sent_size_total{msg_type=\"full_state\"}"),
 ];
 
@@ -40,12 +42,12 @@ pub struct Census {
 
 impl Census {
     /// What each node holds now, and what has been counted since the last call.
-    pub fn take(&mut self, site: &Site<'_>) -> Vec<(Figure, u64)> {
+    pub fn take(&mut self, site: &Site<'_>, scale: Scale, has_start: bool) -> Vec<(Figure, u64)> {
         let mut figures = Vec::new();
         for station in &site.stations {
             figures.extend(inside(station, tables));
-            figures.extend(files(station));
-            figures.extend(inside(station, |node| self.metrics(node)));
+            figures.extend(files(station, scale));
+            figures.extend(inside(station, |node| self.metrics(node, has_start)));
         }
 
         let now = site.around.net.traffic();
@@ -55,7 +57,7 @@ impl Census {
         figures
     }
 
-    fn metrics(&mut self, node: &Node) -> Vec<(Figure, u64)> {
+    fn metrics(&mut self, node: &Node, has_start: bool) -> Vec<(Figure, u64)> {
         let series = Series::of(node);
         let mut figures = vec![(Measure::Rows.of("series"), series.0.len() as u64)];
 
@@ -64,7 +66,11 @@ impl Census {
             if measure.is_summed() {
                 value -= self.counters.insert((node.api.started_at, metric), value).unwrap_or(0);
             }
-            figures.push((measure.of(name), value));
+
+            // A starting node counts an alert once or twice, depending on whose copy comes first. That is no repair.
+            if metric != REPAIRED || !has_start {
+                figures.push((measure.of(name), value));
+            }
         }
         figures
     }
@@ -112,11 +118,16 @@ fn tables(node: &Node) -> Vec<(Figure, u64)> {
 }
 
 /// A directory counts as one file.
-fn files(station: &Station) -> BTreeMap<Figure, u64> {
+fn files(station: &Station, scale: Scale) -> BTreeMap<Figure, u64> {
     let mut sizes = BTreeMap::new();
     for (path, bytes) in station.disk.sizes() {
         let name = path.split('/').next().unwrap_or_default();
-        let measure = if name == DATABASE { Measure::Database } else { Measure::Bytes };
+        let measure = match name {
+            DATABASE => Measure::Database,
+            // By default the log keeps 15 days, and up to two more in its oldest and newest file.
+            "decisions" if scale == Scale::Defaults => Measure::LateBytes,
+            _ => Measure::Bytes,
+        };
         *sizes.entry(measure.of(&format!("file {name}"))).or_default() += bytes as u64;
     }
     sizes

@@ -8,6 +8,8 @@ use super::{Harm, life::QUARTERS};
 pub enum Measure {
     Rows,
     Bytes,
+    /// Bytes of a file that is full only in the third quarter, so the last is compared with that one.
+    LateBytes,
     /// Its bytes come in steps, whenever the journal of 1 MiB is full. So its records are counted too.
     Database,
     Events,
@@ -35,7 +37,7 @@ impl Measure {
     fn allowance(self, before: u64) -> u64 {
         match self {
             Measure::Rows => before / 10 + 2,
-            Measure::Bytes => before / 10 + 256,
+            Measure::Bytes | Measure::LateBytes => before / 10 + 256,
             Measure::Database => 1 << 20,
             Measure::Events => before / 4 + 20,
             Measure::Traffic => before / 4 + 20_000,
@@ -55,11 +57,12 @@ impl Growth {
 
     pub fn harms(&self) -> Vec<Harm> {
         let mut harms = Vec::new();
-        for (figure, [_, second, _, last]) in &self.0 {
-            if *last > second + figure.measure.allowance(*second) {
+        for (figure, [_, second, third, last]) in &self.0 {
+            let before = if figure.measure == Measure::LateBytes { third } else { second };
+            if *last > before + figure.measure.allowance(*before) {
                 harms.push(Harm {
                     kind: format!("growth of {}", figure.name),
-                    story: format!("  from {second} to {last}"),
+                    story: format!("  from {before} to {last}"),
                 });
             }
         }
@@ -92,10 +95,12 @@ mod tests {
         assert!(!grows(Measure::Rows, |round| round.min(60)));
         assert!(!grows(Measure::Rows, |round| 100 + round % 37));
         assert!(!grows(Measure::Bytes, |round| 9000 - round));
+        assert!(!grows(Measure::LateBytes, |round| 100 * round.min(120)));
 
         assert!(grows(Measure::Rows, |round| 2 + round / 25));
         assert!(grows(Measure::Rows, |round| 100 + round % 37 + round / 4));
         assert!(grows(Measure::Bytes, |round| if round < 190 { 0 } else { 1000 }));
+        assert!(grows(Measure::LateBytes, |round| 100 * round));
     }
 
     #[test]

@@ -47,7 +47,7 @@ pub fn play(life: &Life, cast: Cast) -> Course {
 
         let quarter = round / life.scale.quarter();
         if cast != Cast::Specification && quarter < QUARTERS {
-            for (figure, value) in census.take(&site) {
+            for (figure, value) in census.take(&site, life.scale, life.restarts.contains_key(&round)) {
                 course.growth.note(quarter as usize, figure, value);
             }
         }
