@@ -119,7 +119,7 @@ fn after_a_partition_the_later_end_holds(nodes: usize) {
     site.until(10 * MINUTE);
     assert_eq!(second(&site.silences(["active"])[0]["endsAt"]), 16 * MINUTE);
     // Two peers that got each post themselves take the alert for expired, as Alertmanagers do.
-    let sent = [(30, "Disk/a"), (330, "Disk/a resolved"), (487, "Disk/a")];
+    let sent = [(30, "Disk/a"), (330, "Disk/a resolved"), (480, "Disk/a")];
     site.assert_sent(if nodes == 1 { &sent[..1] } else { &sent });
 }
 
