@@ -1,5 +1,7 @@
 //! Asks the peers for a later end when half of an alert's life is over. Behind a load balancer, where each refresh
 //! reaches only one node, this keeps the alert firing on the others, also if that node dies.
+//!
+//! With the same request, a node that catches up fetches the old ends that a peer has yet to notify.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 

@@ -1,7 +1,7 @@
 //! The notification log: what each receiver was notified of. Kept in memory, on disk and on every node.
 //!
 //! `entry` and `history` define entries and their merge, `retention` and `past` what they forget, and `wire` their
-//! protobuf form. This file holds the entries, and passes each change to storage and peers.
+//! protobuf form. `removal` drops whole entries. This file holds them, and passes each change to storage and peers.
 
 mod alertmanager;
 mod clock_repair;
