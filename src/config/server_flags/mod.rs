@@ -194,7 +194,7 @@ impl Features {
 /// # Errors
 /// What Alertmanager rejects, with its error text.
 pub fn parse(args: impl IntoIterator<Item = String>, version: &str) -> Result<Command, CliError> {
-    let args = switches::without_values(expand_files(args)?);
+    let args = expand_files(args)?;
     for arg in &args {
         match arg.as_str() {
             "--" => break,
@@ -209,6 +209,7 @@ pub fn parse(args: impl IntoIterator<Item = String>, version: &str) -> Result<Co
         }
     }
 
+    let args = switches::without_values(args)?;
     let matches = command().try_get_matches_from(args).map_err(|error| alertmanager_error(&error))?;
     Ok(Command::Run(Box::new(Options::from_matches(&Values(&matches))?)))
 }

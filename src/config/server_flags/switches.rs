@@ -1,29 +1,31 @@
 //! Carillon's own switches also take `=true` and `=false`, since Ansible's role writes each flag with a value.
 //! Alertmanager's switches refuse a value, as they do there.
 
+use super::CliError;
+
 const OWN_SWITCHES: [&str; 4] =
     ["config.auto-reload", "config.expand-env", "silences.disable-acknowledgements", "web.enable-receiver-test"];
 
 /// Replaces `--switch=true` by `--switch`, and `--switch=false` by `--no-switch`.
-pub(super) fn without_values(mut args: Vec<String>) -> Vec<String> {
+pub(super) fn without_values(mut args: Vec<String>) -> Result<Vec<String>, CliError> {
     for arg in args.iter_mut().take_while(|arg| arg.as_str() != "--") {
-        if let Some(plain) = plain_form(arg) {
-            *arg = plain;
+        if let Some((name, value)) = own_switch_with_value(arg) {
+            *arg = plain_form(name, value)?;
         }
     }
-    args
+    Ok(args)
 }
 
-fn plain_form(arg: &str) -> Option<String> {
+fn own_switch_with_value(arg: &str) -> Option<(&str, &str)> {
     let (name, value) = arg.strip_prefix("--")?.split_once('=')?;
-    if !OWN_SWITCHES.contains(&name) {
-        return None;
-    }
+    OWN_SWITCHES.contains(&name).then_some((name, value))
+}
 
+fn plain_form(name: &str, value: &str) -> Result<String, CliError> {
     match value.to_ascii_lowercase().as_str() {
-        "true" => Some(format!("--{name}")),
-        "false" => Some(format!("--no-{name}")),
-        _ => None,
+        "true" => Ok(format!("--{name}")),
+        "false" => Ok(format!("--no-{name}")),
+        _ => Err(CliError(format!("--{name} takes true or false, not {value:?}"))),
     }
 }
 
@@ -47,7 +49,10 @@ mod tests {
             }
             assert_eq!(is_on(name, &format!("--{name} --{name}=false")), Ok(false));
 
-            assert_eq!(is_on(name, &format!("--{name}=maybe")), Err("unexpected maybe".to_owned()));
+            for value in ["maybe", "1", ""] {
+                let expected = format!("--{name} takes true or false, not \"{value}\"");
+                assert_eq!(is_on(name, &format!("--{name}={value}")), Err(expected));
+            }
             for line in [format!("--no-{name}=true"), format!("--{name} true")] {
                 assert_eq!(is_on(name, &line), Err("unexpected true".to_owned()), "{line}");
             }
