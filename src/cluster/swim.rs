@@ -497,25 +497,19 @@ impl Swim {
                     self.fire(timer);
                 }
             }
-            (Verdict::Gone, None) => self.declare_down(identity),
+            (Verdict::Gone, None) => self.suspect(identity),
             _ => {}
         }
 
         self.send_planned_probe();
     }
 
-    /// Suspects a member whose process is gone, and skips the wait.
-    fn declare_down(&mut self, identity: &Identity) {
+    /// Marks a member as a suspect. foca starts the timer that declares it down only when a ping goes unanswered.
+    fn suspect(&mut self, identity: &Identity) {
         let member = self.foca.iter_members().find(|member| member.id() == identity);
         let Some(incarnation) = member.map(foca::Member::incarnation) else { return };
         let suspect = foca::Member::new(identity.clone(), incarnation, State::Suspect);
         let _ = self.foca.apply_many(std::iter::once(suspect), true, &mut self.runtime);
-
-        if let Some(at) = self.runtime.suspicion_of(identity)
-            && let Some(timer) = self.runtime.timers.remove(&at)
-        {
-            self.fire(timer);
-        }
     }
 
     /// Delays all timers.
