@@ -9,6 +9,8 @@ from .cluster import stamp
 
 # The longest time from the first start to the last end of an incident.
 INCIDENT_SECONDS = 45
+# A post times out after 10 s, so a longer gap is not the fault of a node.
+STALL_SECONDS = 12
 
 
 def incident(random, group, number, at):
@@ -28,10 +30,14 @@ class Sender(threading.Thread):
         self.alerts = {}            # start and end by (group, alert)
 
     def run(self):
-        began = refreshed = time.time()
+        began = refreshed = last_turn = time.time()
         with concurrent.futures.ThreadPoolExecutor(len(self.nodes)) as pool:
             while any(node.process.stopped is None for node in self.nodes):
                 due, now = [], time.time()
+                if now - last_turn > STALL_SECONDS:
+                    print(f"the sender stood still from {stamp(last_turn)} to {stamp(now)}, and may have skipped firings: repeat this run")
+                last_turn = now
+
                 while self.changes and began + self.changes[0][0] <= now:
                     _, key, fires = self.changes.popleft()
                     self.alerts[key] = (now, None) if fires else (self.alerts[key][0], now)
