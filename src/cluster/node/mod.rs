@@ -161,10 +161,12 @@ impl Node {
     /// Runs until the node leaves.
     pub async fn run(mut self) {
         let mut buffer = vec![0; 65_536];
-        self.advance(self.env.clock.monotonic());
+        let mut woke_at = self.env.clock.monotonic();
+        self.advance(woke_at);
 
         loop {
-            let deadline = self.deadline();
+            // An interval that has just become shorter can put a deadline in the past. That is no pause.
+            let deadline = self.deadline().max(woke_at);
             let input = tokio::select! {
                 biased;
                 packet = self.transport.receive(&mut buffer) => Input::Packet(packet),
@@ -175,6 +177,8 @@ impl Node {
 
             let now = self.env.clock.monotonic();
             self.on_wake_up(now.saturating_duration_since(deadline), now);
+            woke_at = now;
+
             match input {
                 Input::Packet(Ok((length, from))) => {
                     self.on_packet(buffer.get(..length).unwrap_or_default(), from, now)

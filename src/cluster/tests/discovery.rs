@@ -172,3 +172,29 @@ fn a_peer_that_left_is_absent_for_as_long_as_it_is_configured() {
         until("b is no longer expected", 20 * SECOND, || a.cluster.view().absent.is_empty()).await;
     });
 }
+
+#[test]
+fn a_lookup_that_is_brought_forward_is_no_pause() {
+    // Names are resolved every 15 s, and every second after a peer has gone.
+    for quiet_seconds in [20, 25, 30] {
+        with_seeds(0..2, move |mut lab| async move {
+            lab.net.set_name("am", &[ip(1), ip(2), ip(3)]);
+            let a = lab.start("a", 1, &["am:9094"]).await;
+            let b = lab.start("b", 2, &["am:9094"]).await;
+            let c = lab.start("c", 3, &["am:9094"]).await;
+            until("all see all", 5 * SECOND, || all_see(&[&a, &b, &c])).await;
+            sleep(quiet_seconds * SECOND).await;
+
+            lab.kill(c);
+            until("c is down", 5 * SECOND, || a.downs.lock().unwrap().contains_key("c")).await;
+
+            // A pause would postpone the probes that find the next failure.
+            lab.kill(b);
+            until("b is down", 5 * SECOND, || a.downs.lock().unwrap().contains_key("b")).await;
+            assert_eq!(a.cluster.view().gaps, 0);
+
+            a.cluster.stall(3 * SECOND);
+            until("a real pause is noticed", 5 * SECOND, || a.cluster.view().gaps == 1).await;
+        });
+    }
+}
