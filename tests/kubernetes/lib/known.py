@@ -3,6 +3,8 @@ from collections.abc import Mapping
 
 # Runs do not repeat exactly. Each bound is a measured count and a quarter more, rounded up.
 BOUNDS = {
+    # A reload cuts off the requests to the old URL, as in Alertmanager, and they are sent again.
+    "reload": {"duplicate": 3},
     "rotate": {"late expiry": 13},
     "delete-all-cached": {"duplicate": 7},
     "machine": {"false": 3},
