@@ -127,7 +127,7 @@ class ExitStatus(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             pathlib.Path(folder, "1.gz").write_bytes(gzip.compress(json.dumps(made).encode()))
             command = [sys.executable, pathlib.Path(__file__).with_name("run"), "--vs", "unused", "--judge", "--records", folder]
-            done = subprocess.run(command, capture_output=True, text=True, check=False)
+            done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
         self.assertEqual(done.stderr, "")
         return done.returncode
 
