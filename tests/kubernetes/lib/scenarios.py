@@ -225,17 +225,17 @@ def force(run: Run) -> None:
         run.wait(30)
 
 
-def delete_all_of(run: Run, install: Install) -> None:
-    run.start(install)
-    install.delete(range(3))
-    install.rolled()
+def delete_all_pods(run: Run) -> None:
+    run.install.delete(range(3))
+    run.install.rolled()
     run.wait(30)
 
 
 @scenario(NO_POD)
 def delete_all(run: Run) -> None:
     """all pods are deleted at once"""
-    delete_all_of(run, run.kustomize())
+    run.start(run.kustomize())
+    delete_all_pods(run)
 
 
 class Dns:
@@ -253,7 +253,22 @@ class Dns:
 
     def stop(self) -> None:
         self.process.kill()
+        self.process.wait()
         self.run.namespace.note("DNS is down")
+
+    def renew_cache(self) -> None:
+        """Empties the cache and looks up the pods, so that their addresses stay in it for the whole lifetime."""
+        self.stop()
+        self.start()
+
+        name = f"carillon-headless.{self.run.namespace.name}.svc.cluster.local"
+        address = self.run.install.pods()[0]["status"]["podIP"]
+
+        def is_answered() -> bool:
+            lookup = subprocess.run(["busybox", "nslookup", name, self.address], capture_output=True, text=True, check=False)
+            return address in lookup.stdout
+
+        until("DNS answers", is_answered, 30)
 
     def use(self, spec: Object) -> None:
         spec["template"]["spec"].update(dnsPolicy="None", dnsConfig={
@@ -263,8 +278,13 @@ class Dns:
 
 @scenario(NO_POD)
 def delete_all_cached(run: Run) -> None:
-    """all pods are deleted at once, and CoreDNS has `cache 30`"""
-    delete_all_of(run, run.kustomize(Dns(run, "30").use))
+    """all pods are deleted at once, just after CoreDNS has cached their addresses for 30 s"""
+    server = Dns(run, "30")
+    run.start(run.kustomize(server.use))
+
+    # The pods are apart until the cache expires. With a cache of any age, two runs could not be compared.
+    server.renew_cache()
+    delete_all_pods(run)
 
 
 def dns_outage(run: Run, meanwhile: Callable[[], object]) -> None:
