@@ -237,7 +237,7 @@ pub(crate) fn expand_files(args: impl IntoIterator<Item = String>) -> Result<Vec
         match arg.strip_prefix('@') {
             Some(path) if !literal => {
                 let text = files::read_config_text(path).map_err(|error| CliError(format!("open {path}: {error}")))?;
-                let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+                let lines = text.lines().filter(|line| !line.trim().is_empty() && !line.starts_with('#'));
                 expanded.extend(lines.map(str::to_owned));
             }
             _ => expanded.push(arg),
@@ -585,9 +585,9 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_arguments_is_read() {
+    fn a_file_of_arguments_is_read_without_blank_lines_and_comments() {
         let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(file.path(), "--config.file=b.yml\n\n--log.silences\n").unwrap();
+        std::fs::write(file.path(), "--config.file=b.yml\n\n  \n\t\r\n# Why.\n--log.silences\n ").unwrap();
         let o = run(&[&format!("@{}", file.path().display())]).unwrap();
         assert_eq!((o.config_file, o.log_silences), ("b.yml".into(), true));
     }
