@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::{
     flushes::{Flushes, TURNS},
     knowledge::Knowledge,
-    losses, on_call,
+    losses, on_call, pager,
     paths::MARGIN,
     receiver::{End, Request, Status},
     scenario::{Ms, SECOND, Scenario},
@@ -71,6 +71,8 @@ struct Judge<'a> {
     beliefs: BTreeMap<(usize, usize), Belief<'a>>,
     /// Send times of the accepted messages, by integration and group.
     notified: BTreeMap<(usize, usize), Vec<Ms>>,
+    /// The integrations and groups whose incident the last accepted message has closed.
+    closed: BTreeSet<(usize, usize)>,
     /// Pairs of concurrent requests after which the status was already sent once more.
     settled: BTreeSet<(usize, usize)>,
     verdict: Verdict,
@@ -89,6 +91,7 @@ pub fn judge(scenario: &Scenario, facts: &Facts, all: &[Request]) -> Verdict {
         flushes: Flushes { scenario, facts, requests },
         beliefs: BTreeMap::new(),
         notified: BTreeMap::new(),
+        closed: BTreeSet::new(),
         settled: BTreeSet::new(),
         verdict: Verdict { attempts: requests.len() as u64, ..Verdict::default() },
     };
@@ -96,6 +99,7 @@ pub fn judge(scenario: &Scenario, facts: &Facts, all: &[Request]) -> Verdict {
         judge.message(id);
     }
     losses::find(scenario, facts, requests, &mut judge.verdict);
+    pager::check(judge.knowledge, &mut judge.verdict);
     if scenario.class.on_call {
         on_call::check_reminders(scenario, facts, requests, &mut judge.verdict);
         on_call::check_alarms(Knowledge { facts, requests: all, scenario }, &mut judge.verdict);
@@ -141,6 +145,11 @@ impl Judge<'_> {
             self.beliefs.insert((message.integration, status.alert), Belief { status, by: id });
         }
         self.notified.entry(group).or_default().push(message.sent);
+        if message.closes_incident() {
+            self.closed.insert(group);
+        } else {
+            self.closed.remove(&group);
+        }
     }
 
     /// Carillon is blamed for what an Alertmanager sends if it could have prevented it: by delivering its log entry or
@@ -215,6 +224,7 @@ impl Judge<'_> {
         let is_news = match (known.firing, status.firing) {
             (true, true) => {
                 !was_in_last
+                    || self.closed.contains(&(message.integration, group(status.alert)))
                     || self.was_seen_to_end(status.alert, known.period, status.period)
                     || self.was_silenced(status.alert, self.requests[belief.by].sent, message.sent)
             }
@@ -414,13 +424,18 @@ impl Judge<'_> {
             let (one, two) = (&self.requests[by], &self.requests[other]);
             let differ =
                 |a: &Status, b: &Status| a.alert == b.alert && a.rank() != b.rank() && alerts.contains(&a.alert);
+            let conflict_on_alert = one.statuses.iter().any(|a| two.statuses.iter().any(|b| differ(a, b)));
+            let conflict_on_incident = self.knowledge.share_entry(one, two)
+                && !one.closes_incident()
+                && two.closes_incident()
+                && two.end() == Some(End::Ok);
             let margin = MARGIN + self.knowledge.disagreement(one, two);
             other != id
                 && one.integration == two.integration
                 && two.end().is_none_or(|end| end.may_be_taken())
                 && one.sent <= self.knowledge.learned(two).saturating_add(margin)
                 && two.sent <= self.knowledge.learned(one).saturating_add(margin)
-                && one.statuses.iter().any(|a| two.statuses.iter().any(|b| differ(a, b)))
+                && (conflict_on_alert || conflict_on_incident)
                 && (!self.knowledge.of_each_other(by, other)
                     || self.knowledge.is_alertmanager(&self.requests[by.max(other)])
                     || self.overtakes(by.max(other), by.min(other)))

@@ -37,6 +37,7 @@ mod losses;
 mod mirror;
 mod node;
 mod on_call;
+mod pager;
 mod paths;
 mod process;
 mod receiver;

@@ -88,6 +88,11 @@ impl Request {
         (self.node, self.life)
     }
 
+    /// Whether its status as a whole is "resolved", so that a pager closes the group's incident.
+    pub fn closes_incident(&self) -> bool {
+        !self.statuses.is_empty() && self.statuses.iter().all(|status| !status.firing)
+    }
+
     pub fn end(&self) -> Option<End> {
         self.ended.map(|(_, end)| end)
     }

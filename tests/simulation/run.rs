@@ -159,6 +159,15 @@ impl Run {
         for id in begun {
             self.aim_at_sender(id);
         }
+
+        if !self.is_well() {
+            self.truth.facts().note_fault(self.now..self.now + STEP);
+        }
+    }
+
+    fn is_well(&self) -> bool {
+        let is_network_well = self.cuts.is_empty() && !self.is_lossy && !self.is_udp_blocked && self.latency == LATENCY;
+        is_network_well && self.nodes.iter().all(Node::is_running) && self.receiver.state().conditions.is_empty()
     }
 
     fn aim_at_sender(&mut self, id: usize) {

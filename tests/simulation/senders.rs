@@ -1,6 +1,9 @@
 //! The ground truth: when each alert fires, which nodes received its posts, and which silences exist.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::{
+    ops::Range,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
 
 use crate::{
     chance::Rng,
@@ -67,6 +70,8 @@ pub struct Facts {
     pub silences: Vec<Silenced>,
     /// Spans in which an alert may have been silenced, acknowledged or not.
     pub quiet: Vec<(usize, Ms, Ms)>,
+    /// Spans in which something was wrong with a node, the network or the receiver.
+    pub faulty: Vec<Range<Ms>>,
     pub paths: Paths,
     pub on_call: OnCall,
 }
@@ -108,6 +113,13 @@ fn periods(scenario: &Scenario, rng: &mut Rng) -> Vec<Period> {
 }
 
 impl Facts {
+    pub fn note_fault(&mut self, span: Range<Ms>) {
+        match self.faulty.last_mut() {
+            Some(last) if last.end == span.start => last.end = span.end,
+            _ => self.faulty.push(span),
+        }
+    }
+
     /// The period that is firing at `at`.
     pub fn firing_at(&self, alert: usize, at: Ms) -> Option<(usize, &Period)> {
         self.alerts[alert].periods.iter().enumerate().find(|(_, p)| p.starts <= at && at < p.ends)
