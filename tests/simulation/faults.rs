@@ -21,6 +21,8 @@ pub enum Act {
     /// Nothing passes from the first to the second of each pair.
     Cut(usize, Vec<(usize, usize)>),
     Mend(usize),
+    /// The node is off the network for this long.
+    Unplug(usize, Ms),
     Loss(bool),
     BlockUdp(bool),
     Lag(bool),
@@ -109,7 +111,7 @@ impl Plan<'_> {
         let (acts, lasts) = match fault {
             Fault::Kill => pair(Act::Kill(node), Act::Start(node), short),
             // Done when something is sent.
-            Fault::KillSender => (vec![], long),
+            Fault::KillSender | Fault::OfflineSender => (vec![], long),
             Fault::KillAll => {
                 let kill = (0..nodes).map(|i| (0, Act::Kill(i)));
                 let start = (0..nodes).map(|i| (short / 2 + rng.between(0, 3 * SECOND), Act::Start(i)));
@@ -135,6 +137,7 @@ impl Plan<'_> {
                 self.cuts += 1;
                 pair(Act::Cut(self.cuts, vec![(node, other)]), Act::Mend(self.cuts), long)
             }
+            Fault::Offline => (vec![(0, Act::Unplug(node, short))], short),
             Fault::Loss => pair(Act::Loss(true), Act::Loss(false), long),
             Fault::UdpBlocked => pair(Act::BlockUdp(true), Act::BlockUdp(false), long),
             Fault::Lag => pair(Act::Lag(true), Act::Lag(false), long),

@@ -115,6 +115,8 @@ pub enum Condition {
     Denied(usize),
     BadGateway(usize),
     Swallowed(usize),
+    /// Requests and answers wait in their connections.
+    Offline(usize),
 }
 
 /// A node gives up connecting after this.
@@ -134,6 +136,8 @@ pub struct ReceiverState {
     pub requests: Vec<Request>,
     events: BTreeMap<(Ms, usize), Event>,
     events_made: usize,
+    /// What waits until its node is on the network again.
+    delayed: Vec<Event>,
     waiting: BTreeMap<usize, oneshot::Sender<Answer>>,
     /// Requests that the receiver finishes to read although their sender is gone.
     sturdy: BTreeSet<usize>,
@@ -156,6 +160,7 @@ impl Receiver {
             requests: Vec::new(),
             events: BTreeMap::new(),
             events_made: 0,
+            delayed: Vec::new(),
             waiting: BTreeMap::new(),
             sturdy: BTreeSet::new(),
             killing: false,
@@ -188,17 +193,27 @@ impl ReceiverState {
             if at > now {
                 break;
             }
-            match entry.remove() {
-                Event::Take(id) => {
-                    let is_cut = self.requests[id].ended.is_some();
-                    if !is_cut || self.sturdy.contains(&id) {
-                        self.requests[id].taken = Some(at);
-                    }
-                }
-                Event::End(id, end) => self.answer(id, at, end),
-            }
+            let event = entry.remove();
+            self.happen(at, event);
         }
         self.now = now;
+    }
+
+    fn happen(&mut self, at: Ms, event: Event) {
+        let (Event::Take(id) | Event::End(id, _)) = event;
+        if self.conditions.contains(&Condition::Offline(self.requests[id].node)) {
+            return self.delayed.push(event);
+        }
+
+        match event {
+            Event::Take(_) => {
+                let is_cut = self.requests[id].ended.is_some();
+                if !is_cut || self.sturdy.contains(&id) {
+                    self.requests[id].taken = Some(at);
+                }
+            }
+            Event::End(_, end) => self.answer(id, at, end),
+        }
     }
 
     fn answer(&mut self, id: usize, at: Ms, end: End) {
@@ -212,9 +227,13 @@ impl ReceiverState {
         }
     }
 
-    /// The receiver is well again: what hangs breaks.
+    /// The receiver is well again: what was delayed arrives, and what hangs breaks.
     pub fn recover(&mut self, condition: Condition) {
         self.conditions.remove(&condition);
+        for event in std::mem::take(&mut self.delayed) {
+            self.happen(self.now, event);
+        }
+
         let hanging: Vec<usize> = self.waiting.keys().copied().collect();
         if matches!(condition, Condition::Hang | Condition::NodeHang(_)) {
             for id in hanging {

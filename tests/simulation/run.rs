@@ -41,6 +41,8 @@ const LOSSES_MAX: Ms = 5;
 const SENDER_TIMEOUT: Ms = 10 * SECOND;
 /// Kills of a node that is sending, in one run.
 const SENDER_KILLS_MAX: usize = 3;
+/// The cuts of unplugged nodes are numbered from here, above those of the plan.
+const UNPLUGGED: usize = 1_000_000;
 
 pub struct Run {
     around: Arc<Surrounding>,
@@ -158,6 +160,7 @@ impl Run {
         let begun = std::mem::take(&mut self.receiver.state().begun);
         for id in begun {
             self.aim_at_sender(id);
+            self.unplug_sender(id);
         }
 
         if !self.is_well() {
@@ -183,6 +186,17 @@ impl Run {
         let (kill, back) = (self.rng.between(0, 90), self.rng.between(SECOND, 40 * SECOND));
         self.at(sent + kill, Act::Kill(node));
         self.at(sent + kill + back, Act::Start(node));
+    }
+
+    fn unplug_sender(&mut self, id: usize) {
+        let aims = self.scenario().class.faults.contains(&Fault::OfflineSender) && !self.calm;
+        if !aims || !self.is_well() || !self.rng.chance(30) {
+            return;
+        }
+
+        let node = self.receiver.state().requests[id].node;
+        let lasts = self.rng.between(5 * SECOND, 70 * SECOND);
+        self.act(Act::Unplug(node, lasts));
     }
 
     fn act(&mut self, act: Act) {
@@ -213,6 +227,7 @@ impl Run {
                 self.cuts.remove(&id);
                 self.network_changed();
             }
+            Act::Unplug(node, lasts) => self.unplug(node, lasts),
             Act::Loss(on) => {
                 self.is_lossy = on;
                 self.network_changed();
@@ -303,6 +318,18 @@ impl Run {
 
     // The network.
 
+    fn unplug(&mut self, node: usize, lasts: Ms) {
+        let cut = UNPLUGGED + node;
+        let peers = (0..self.nodes.len()).filter(|peer| *peer != node);
+        self.act(Act::Cut(cut, peers.flat_map(|peer| [(node, peer), (peer, node)]).collect()));
+        self.act(Act::Fall(Condition::Offline(node)));
+
+        // A connection goes on with its next retransmission, so the peers may be heard first.
+        let retransmission = self.rng.between(0, 2 * SECOND);
+        self.at(self.now + lasts, Act::Mend(cut));
+        self.at(self.now + lasts + retransmission, Act::Recover(Condition::Offline(node)));
+    }
+
     fn network_changed(&mut self) {
         self.net.heal();
         for (from, to) in self.cuts.values().flatten() {
@@ -387,6 +414,9 @@ impl Run {
     }
 
     fn deliver(&mut self, node: usize, posted: Vec<PostedAlert>, again: bool) {
+        if self.receiver.state().conditions.contains(&Condition::Offline(node)) {
+            return;
+        }
         if self.nodes[node].program().is_some() || self.nodes[node].alertmanager().is_some() {
             return self.ingest(node, &posted);
         }

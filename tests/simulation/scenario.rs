@@ -28,6 +28,10 @@ pub enum Fault {
     Bridge,
     /// Nothing passes from one node to another; the way back is open.
     OneWay,
+    /// A node is cut off from its peers, the senders and the receiver. Its requests arrive when it is back.
+    Offline,
+    /// The same, just as it begins to send.
+    OfflineSender,
     /// A fifth of all packets is lost.
     Loss,
     UdpBlocked,
@@ -86,7 +90,8 @@ pub struct Class {
 impl Class {
     /// Requests never fail, nor take long, for the receiver's sake.
     pub fn is_receiver_well(&self) -> bool {
-        let ill = [T::Slow, T::Refuse, T::Hang, T::Ambiguous, T::NoConnection, T::NodeHang];
+        let ill =
+            [T::Slow, T::Refuse, T::Hang, T::Ambiguous, T::NoConnection, T::NodeHang, T::Offline, T::OfflineSender];
         !self.faults.iter().any(|fault| ill.contains(fault) || fault.is_one_bad_way())
     }
 
@@ -190,6 +195,8 @@ pub const NAMED_CLASSES: &[Class] = &[
     Class { migration: true, ..class("migration-steady", &[]) },
     Class { migration: true, ..class("migration", &[T::Kill, T::Loss, T::Pause, T::Silence]) },
     Class { on_call: true, ..class("on-call", &[T::Silence, T::Acknowledge, T::Kill]) },
+    class("offline", &[T::Offline]),
+    class("offline-sender", &[T::OfflineSender]),
 ];
 
 /// How nodes coordinate.
