@@ -276,11 +276,20 @@ impl Printer {
         }
     }
 
-    /// By code point, so that no character can mean anything else.
     fn range(&mut self, low: char, high: char) {
-        self.out.push_str(&format!("\\x{{{:X}}}", u32::from(low)));
+        self.class_char(low);
         if high != low {
-            self.out.push_str(&format!("-\\x{{{:X}}}", u32::from(high)));
+            self.out.push('-');
+            self.class_char(high);
+        }
+    }
+
+    /// By code point, unless the character cannot mean anything else.
+    fn class_char(&mut self, c: char) {
+        if c.is_ascii_alphanumeric() {
+            self.out.push(c);
+        } else {
+            self.out.push_str(&format!("\\x{{{:X}}}", u32::from(c)));
         }
     }
 }

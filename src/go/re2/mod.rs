@@ -3,17 +3,14 @@
 //! [`parse`] follows RE2's rules, so invalid patterns get Alertmanager's errors. [`ast`] prints the result for the
 //! crate with Go's semantics: ASCII classes and word boundaries, `\Q…\E`, octal escapes, literal braces, plain brackets
 //! in classes. In matchers a dot also matches line breaks, so that an expression means the same as in Prometheus 3.
-//! Common simple patterns are matched without compiling them ([`shape`]), and most others by a small automaton
+//! Common simple patterns are matched without compiling them ([`shape`]), and all others by the crate's engines
 //! ([`program`]).
 
 mod ast;
-mod automaton;
-mod clues;
 mod distinct;
 mod example;
 mod parse;
 mod program;
-mod set;
 mod shape;
 mod shared;
 

@@ -1,43 +1,58 @@
-//! Chooses how a pattern without a simple shape is matched. The result is the same either way.
+//! Compiles and runs a pattern that has no simple shape, with the engines of `regex-automata`.
 //!
-//! A pattern starts with its clues and a small automaton, which gets a faster form once it has run a few times. The few
-//! that run often, such as those of routes, are then compiled by the `regex` crate. So is from the start a pattern that
-//! is too large for an automaton.
+//! A [`Regex`] takes about 8 kB, and as much again for each thread that has used it, which is too much for thousands of
+//! silences. So a pattern of usual size keeps only its NFA. The engine depends on the sizes of the pattern and the text
+//! alone, and all engines take linear time.
 
-use std::sync::{
-    Arc, LazyLock, OnceLock,
-    atomic::{AtomicUsize, Ordering::Relaxed},
+use std::{
+    cell::RefCell,
+    sync::{Arc, LazyLock},
 };
 
+use parking_lot::Mutex;
 use regex::Regex;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use regex_automata::{
+    nfa::thompson::{
+        Compiler, NFA, WhichCaptures,
+        backtrack::{BoundedBacktracker, Cache},
+        pikevm::PikeVM,
+    },
+    util::syntax,
+};
 
 use super::{
-    RegexError,
-    ast::{self, Look, Node},
-    automaton::{Automaton, Parallel},
-    build,
-    clues::Clues,
-    parse,
+    COMPILE_COST, NEST_MAX, RegexError, TOO_LARGE,
+    ast::{self, Node},
+    build, shape,
     shared::Shared,
 };
 use crate::base::blocking;
 
-/// The crate accepts every pattern of up to so many instructions, so it need not be asked.
-const SURE_STEPS_MAX: u64 = 200_000;
-/// After so many bytes, the parallel form is worth its memory.
-const USED_BYTES: usize = 128;
-/// The automaton takes longer for so many bytes than compiling does.
-const BUSY_BYTES: usize = 16 << 10;
-/// Limit of the patterns that are compiled because they are busy.
-pub(super) const BUSY_MAX: usize = 64;
+/// A pattern beyond either limit, such as a long list of hosts, would be slow without the lazy DFA of a [`Regex`].
+const SMALL_SOURCE_BYTES_MAX: usize = 1_000;
+const SMALL_STEPS_MAX: u64 = 10_000;
+
+/// The backtracker needs a bit for each state at each byte of the text. This limit also bounds a thread's cache.
+const VISITED_BYTES_MAX: usize = 32 << 10;
 
 static PROGRAMS: LazyLock<Shared<Program>> = LazyLock::new(Shared::new);
-static BUSY: Semaphore = Semaphore::const_new(BUSY_MAX);
+
+/// Kept because setting up its tables for Unicode takes longer than compiling a small pattern.
+static COMPILER: LazyLock<Mutex<Compiler>> = LazyLock::new(|| {
+    let mut compiler = Compiler::new();
+    compiler.configure(NFA::config().which_captures(WhichCaptures::None));
+    Mutex::new(compiler)
+});
+
+thread_local! {
+    /// Scratch space for all patterns, which is reset before each match.
+    static CACHE: RefCell<Option<Cache>> = const { RefCell::new(None) };
+}
 
 #[derive(Debug)]
 pub(super) struct Program {
-    clues: Clues,
+    /// See [`shape::leading_text`].
+    start: Box<str>,
     /// See [`Node::steps`].
     steps: u64,
     engine: Engine,
@@ -49,99 +64,74 @@ enum Engine {
     Large(Regex),
 }
 
+/// Two engines that share one NFA. The backtracker is faster, but refuses long texts.
 #[derive(Debug)]
 struct Small {
-    source: Arc<str>,
-    automaton: Automaton,
-    bytes_matched: AtomicUsize,
-    parallel: OnceLock<Option<Box<Parallel>>>,
-    compiled: OnceLock<Box<(Regex, SemaphorePermit<'static>)>>,
+    backtracker: BoundedBacktracker,
+    pike_vm: PikeVM,
 }
 
 impl Program {
     /// `node` is `source`, parsed.
     pub fn shared(source: &str, node: &Node) -> Result<Arc<Self>, RegexError> {
-        PROGRAMS.get_or_make(source, |source| Self::new(source, node))
+        PROGRAMS.get_or_make(source, || Self::new(source, node))
     }
 
-    fn new(source: &Arc<str>, node: &Node) -> Result<Self, RegexError> {
+    fn new(source: &str, node: &Node) -> Result<Self, RegexError> {
         let steps = node.steps();
-        if steps <= SURE_STEPS_MAX
-            && let Some(inner) = between_anchors(node)
-            && let Some(automaton) = Automaton::of(inner)
-        {
-            let source = Arc::clone(source);
-            let small = Small {
-                source,
-                automaton,
-                bytes_matched: AtomicUsize::new(0),
-                parallel: OnceLock::new(),
-                compiled: OnceLock::new(),
-            };
-            return Ok(Program { clues: Clues::of(inner), steps, engine: Engine::Small(small) });
-        }
+        let is_small = source.len() <= SMALL_SOURCE_BYTES_MAX && steps <= SMALL_STEPS_MAX;
 
-        Ok(Program { clues: Clues::default(), steps, engine: Engine::Large(compile(source, node)?) })
+        let engine = if is_small {
+            let small = blocking::run_metered(steps * COMPILE_COST, || Small::new(node));
+            Engine::Small(small.ok_or_else(|| RegexError::new(TOO_LARGE, source))?)
+        } else {
+            Engine::Large(build(source, node, ast::print_without_captures, true)?)
+        };
+
+        Ok(Program { start: shape::leading_text(node).into(), steps, engine })
     }
 
     pub fn is_match(&self, text: &str) -> bool {
         // At worst every instruction runs for every byte.
         blocking::run_metered(self.steps * text.len() as u64, || match &self.engine {
+            Engine::Small(small) => small.is_match(text),
             Engine::Large(regex) => regex.is_match(text),
-            Engine::Small(small) => match small.compiled.get() {
-                Some(compiled) => compiled.0.is_match(text),
-                None => self.clues.may_match(text) && small.is_match(text),
-            },
         })
     }
 
     pub fn start(&self) -> &str {
-        self.clues.start()
+        &self.start
     }
 
+    /// `None` for a large pattern.
     #[cfg(test)]
-    pub fn is_compiled(&self) -> bool {
-        !matches!(&self.engine, Engine::Small(small) if small.compiled.get().is_none())
+    pub fn backtracker(&self) -> Option<&BoundedBacktracker> {
+        match &self.engine {
+            Engine::Small(small) => Some(&small.backtracker),
+            Engine::Large(_) => None,
+        }
     }
 }
 
 impl Small {
-    fn is_match(&self, text: &str) -> bool {
-        let bytes_matched = self.bytes_matched.fetch_add(text.len(), Relaxed);
-        let room = if bytes_matched >= BUSY_BYTES { BUSY.try_acquire().ok() } else { None };
+    fn new(node: &Node) -> Option<Self> {
+        let dialect = syntax::Config::new().dot_matches_new_line(true).nest_limit(NEST_MAX);
+        let parsed = syntax::parse_with(&ast::print_without_captures(node), &dialect).ok()?;
+        let nfa = blocking::lock(&COMPILER).build_from_hir(&parsed).ok()?;
 
-        let is_worth_compiling = room.is_some() || text.len() >= BUSY_BYTES;
-        if is_worth_compiling
-            && let Ok(regex) = parse::parse(&self.source).and_then(|node| compile(&self.source, &node))
-        {
-            let is_match = regex.is_match(text);
-            if let Some(room) = room {
-                // Another thread may have been faster.
-                let _ = self.compiled.set(Box::new((regex, room)));
-            }
-            return is_match;
-        }
-
-        if bytes_matched >= USED_BYTES
-            && let Some(parallel) = self.parallel.get_or_init(|| Parallel::of(&self.automaton).map(Box::new))
-            && let Some(is_match) = parallel.is_match(text)
-        {
-            return is_match;
-        }
-
-        self.automaton.is_match(text)
+        let limit = BoundedBacktracker::config().visited_capacity(VISITED_BYTES_MAX);
+        let backtracker = BoundedBacktracker::builder().configure(limit).build_from_nfa(nfa.clone()).ok()?;
+        let pike_vm = PikeVM::new_from_nfa(nfa).ok()?;
+        Some(Small { backtracker, pike_vm })
     }
-}
 
-fn compile(source: &str, node: &Node) -> Result<Regex, RegexError> {
-    build(source, node, ast::print_without_captures, true)
-}
+    fn is_match(&self, text: &str) -> bool {
+        let answer = CACHE.with_borrow_mut(|cache| {
+            let cache = cache.get_or_insert_with(|| self.backtracker.create_cache());
+            cache.reset(&self.backtracker);
+            self.backtracker.try_is_match(cache, text)
+        });
 
-/// `None` for a pattern like `a)|(b`, which breaks out of its anchors.
-fn between_anchors(node: &Node) -> Option<&Node> {
-    let Node::Concat(nodes) = node else { return None };
-    let [Node::Look(Look::Begin), inner @ Node::Group { .. }, Node::Look(Look::End)] = nodes.as_slice() else {
-        return None;
-    };
-    Some(inner)
+        answer.unwrap_or_else(|_too_long| self.pike_vm.is_match(&mut self.pike_vm.create_cache(), text))
+    }
 }

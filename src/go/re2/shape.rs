@@ -79,6 +79,21 @@ pub(super) fn of(node: &Node) -> Option<Shape> {
     Some(Shape::Texts(texts.into_iter().map(String::into_boxed_str).collect()))
 }
 
+/// The plain characters that an anchored pattern begins with, under which a silence can be indexed.
+pub(super) fn leading_text(node: &Node) -> String {
+    let Some(Node::Concat(nodes)) = without_anchors(node) else { return String::new() };
+
+    let mut text = String::new();
+    for node in nodes {
+        match node {
+            Node::Literal(c) => text.push(*c),
+            Node::Look(_) => {}
+            _ => break,
+        }
+    }
+    text
+}
+
 /// The pattern between `^` and `$`, without redundant groups and anchors. `None` unless it is anchored at both ends.
 fn without_anchors(node: &Node) -> Option<&Node> {
     let Node::Concat(nodes) = node else { return None };

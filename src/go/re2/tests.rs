@@ -1,6 +1,7 @@
 //! Compares the dialect with what Alertmanager accepts, rejects and matches.
 
 use proptest::prelude::*;
+use regex_automata::nfa::thompson::backtrack::BoundedBacktracker;
 
 use super::*;
 
@@ -397,61 +398,106 @@ fn a_pattern_that_would_take_many_seconds_to_build_is_refused_at_once() {
     assert!(Anchored::new(&"\\pL".repeat(20)).is_ok());
 }
 
-fn is_compiled(pattern: &Anchored) -> bool {
-    matches!(&pattern.0, Test::Program(program) if program.is_compiled())
+fn backtracker(pattern: &Anchored) -> Option<&BoundedBacktracker> {
+    match &pattern.0 {
+        Test::Program(program) => program.backtracker(),
+        Test::Shape(_) => None,
+    }
 }
 
 #[test]
-fn patterns_of_usual_kinds_are_matched_without_being_compiled() {
+fn patterns_of_usual_kinds_take_little_memory_and_know_their_start() {
     for (pattern, text, start) in [
         (r"^app1-[a-z0-9]+-[a-z0-9]{5}$", "app1-7d9f-abcde", "app1-"),
         (r"[a-z]+-\d+\.zone1", "db-7.zone1", ""),
         (r".*\b(svc1|job1)\b.*", "é job1", ""),
         (r"(?i)küche1-.*", "KÜCHE1-a", ""),
-        (r"(web1-)+\pL{1,63}", "web1-web1-αβ", "web1-"),
+        (r"web(?i)x\d", "webX1", "web"),
+        (r"web\d|db\d", "db1", ""),
+        (r"web\d)|(db", "a-db", ""),
         (r"webs?\d", "web1", "web"),
         (r"(web)?\d{1,3}", "17", ""),
         (r"|web\d", "", ""),
     ] {
         let quick = Anchored::new(pattern).unwrap();
-        assert!(quick.is_match(text) && !quick.is_match("other") && !is_compiled(&quick), "{pattern}");
+        assert!(quick.is_match(text) && !quick.is_match("other"), "{pattern}");
+        assert!(backtracker(&quick).unwrap().get_nfa().memory_usage() < 2_500, "{pattern}");
         assert_eq!(quick.start(), start, "{pattern}");
     }
 }
 
 #[test]
-fn patterns_around_the_width_of_the_parallel_form_count_exactly() {
-    for count in 126..=130 {
-        let pattern = Anchored::new(&format!("[a-z]{{{count}}}")).unwrap();
-        assert!((120..135).all(|length| pattern.is_match(&"a".repeat(length)) == (length == count)), "{count}");
+fn a_repeated_group_takes_different_alternatives_whatever_was_matched_before() {
+    let hosts = Anchored::new("([a-z]+-|db[0-9]+)+").unwrap();
+    let other = Anchored::new(r".*-\pL+\d{1,4}").unwrap();
+
+    for round in 0..4_000 {
+        assert!(hosts.is_match("eu-db1"), "round {round}");
+        assert!(!hosts.is_match("eu-db"), "round {round}");
+        assert!(other.is_match(&format!("eu-küche{round}")), "round {round}");
     }
 }
 
 #[test]
-fn only_a_few_busy_patterns_stay_compiled() {
-    let text = "a".repeat(20_000);
-    let all: Vec<_> = (0..2 * program::BUSY_MAX).map(|n| Anchored::new(&format!("a+(busy{n})?")).unwrap()).collect();
-    for pattern in &all {
-        assert!(pattern.is_match(&text) && pattern.is_match("aa") && !pattern.is_match("ab"));
-    }
+fn texts_that_are_too_long_for_the_backtracker_get_the_same_answers() {
+    for pattern in ["([a-z]+-|db[0-9]+)+", r"(.*\bdb\d)?", r"x)|(db\d"] {
+        let quick = Anchored::new(pattern).unwrap();
+        let limit = backtracker(&quick).unwrap().max_haystack_len();
 
-    let compiled = all.iter().filter(|pattern| is_compiled(pattern)).count();
-    assert!((1..=program::BUSY_MAX).contains(&compiled), "{compiled}");
+        for length in [limit, limit + 1, 3 * limit] {
+            let region = "a".repeat(length - "-db1".len());
+            assert!(quick.is_match(&format!("{region}-db1")), "{pattern} on {length} bytes");
+            assert!(!quick.is_match(&format!("{region}-dbx")), "{pattern} on {length} bytes");
+        }
+    }
 }
 
 #[test]
-fn the_crate_accepts_the_largest_patterns_that_it_is_not_asked_about() {
+fn large_patterns_are_matched_without_the_backtracker() {
+    let hosts: Vec<_> = (0..300).map(|number| format!("host{number}.example")).collect();
+
+    for (pattern, text) in [(&*hosts.join("|"), "host299\nexample"), (r"(web1-)+\pL{1,63}", "web1-web1-αβ")] {
+        let quick = Anchored::new(pattern).unwrap();
+        assert!(backtracker(&quick).is_none());
+        assert!(quick.is_match(text));
+        assert!(!quick.is_match(&format!("{text}1")));
+    }
+}
+
+#[test]
+fn deep_and_wide_patterns_are_accepted() {
     let deep = format!("{}[^\\W]{}", "(".repeat(120), ")*".repeat(120));
-    for pattern in [r"(?i)\pL{99}", r"\pC{99}", r"[^a]{1000}\W{1000}", &deep] {
-        assert!(!is_compiled(&Anchored::new(pattern).unwrap()) && matcher_program(pattern).is_ok(), "{pattern}");
+    for (pattern, length) in [(r"(?i)\pL{99}", 99), (r"\PC{99}", 99), (r"[^b]{1000}\D{1000}", 2_000), (&deep, 3)] {
+        assert!(Anchored::new(pattern).unwrap().is_match(&"a".repeat(length)), "{pattern}");
     }
 }
 
-#[test]
-fn cases_are_folded_as_the_crate_does() {
-    let others: String = ('\u{80}'..'\u{20000}').collect();
-    let letters: String = compile("(?i)[[:ascii:]]").unwrap().find_iter(&others).map(|found| found.as_str()).collect();
-    assert_eq!(letters, others.replace(|c| !set::folded(c).is_ascii(), ""));
+/// A pattern and a text that are built from the same parts, so that the text is known to match without any engine.
+fn pattern_and_match() -> impl Strategy<Value = (String, String)> {
+    const PARTS: &[(&str, &str)] = &[
+        ("db", "db"),
+        ("[a-z]+-", "eu-"),
+        ("db[0-9]+", "db1"),
+        (r"\d+\.x", "17.x"),
+        ("é.*", "é\nü"),
+        (".+_", "a_"),
+        ("webs?", "web"),
+        ("(?i:k)", "K"),
+    ];
+
+    let part = prop::sample::select(PARTS).prop_map(|(pattern, text)| (pattern.to_owned(), text.to_owned()));
+    part.prop_recursive(3, 12, 3, |inner| {
+        let parts =
+            prop::collection::vec(inner, 2..4).prop_map(|parts| parts.into_iter().unzip::<_, _, Vec<_>, Vec<_>>());
+        let count = prop::sample::select(vec!["+", "*", "+?", "{2,}", "{1,3}"]);
+        prop_oneof![
+            parts.clone().prop_map(|(patterns, texts)| (patterns.concat(), texts.concat())),
+            parts.clone().prop_map(|(patterns, texts)| (format!("({})", patterns.join("|")), texts[1].clone())),
+            // Each repetition takes another alternative.
+            (parts, count)
+                .prop_map(|((patterns, texts), count)| (format!("({}){count}", patterns.join("|")), texts.concat())),
+        ]
+    })
 }
 
 fn any_pattern() -> impl Strategy<Value = String> {
@@ -485,14 +531,20 @@ proptest! {
     #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
-    fn clues_and_automaton_agree_with_the_crate(pattern in any_pattern()) {
+    fn a_text_that_is_built_from_a_pattern_matches_it((pattern, text) in pattern_and_match()) {
+        let quick = Anchored::new(&pattern).unwrap();
+        prop_assert!(quick.is_match(&text));
+        prop_assert!(text.starts_with(quick.start()));
+    }
+
+    #[test]
+    fn a_matcher_agrees_with_the_crate(pattern in any_pattern()) {
         let quick = Anchored::new(&pattern).unwrap();
         let program = matcher_program(&pattern).unwrap();
-        let stepwise = automaton::Automaton::of(&parse::parse(&pattern).unwrap()).unwrap();
 
         for text in [all_texts("akKsS1-éÉſ\u{212a}\n", 2), all_texts("akK\n", 4), all_texts("ak", 6)].concat() {
             let is_match = program.is_match(&text);
-            prop_assert_eq!([quick.is_match(&text), stepwise.is_match(&text)], [is_match; 2], "{:?}", text);
+            prop_assert_eq!(quick.is_match(&text), is_match, "{:?}", text);
             prop_assert!(!is_match || text.starts_with(quick.start()));
         }
     }
