@@ -1,5 +1,5 @@
-//! RE2 expressions, generated from a grammar or mutated from examples. Accepted ones are run, and a pattern with a
-//! simple shape must match the same texts as its compiled program.
+//! RE2 expressions, generated from a grammar or mutated from examples. Accepted ones are run, and a matcher must
+//! match the same texts as the `regex` crate.
 
 use carillon::go::re2::{Anchored, compile};
 
@@ -13,6 +13,9 @@ use crate::{
 pub struct Regexes {
     texts: Vec<String>,
 }
+
+/// A longer pattern without a simple shape is not compiled twice, which could take seconds.
+const COMPARED_BYTES_MAX: usize = 200;
 
 const TOKENS: [&str; 66] = [
     "(",
@@ -229,8 +232,8 @@ impl Target for Regexes {
         let anchored = Anchored::new(&pattern);
         if let Ok(anchored) = &anchored {
             let answers: Vec<bool> = self.texts.iter().map(|text| anchored.is_match(text)).collect();
-            if format!("{anchored:?}").starts_with("Anchored(Shape") {
-                self.check_shape(&pattern, anchored, &answers);
+            if pattern.len() <= COMPARED_BYTES_MAX || format!("{anchored:?}").starts_with("Anchored(Shape") {
+                self.compare(&pattern, anchored, &answers);
             }
         }
         anchored.is_ok()
@@ -238,14 +241,15 @@ impl Target for Regexes {
 }
 
 impl Regexes {
-    fn check_shape(&self, pattern: &str, anchored: &Anchored, answers: &[bool]) {
-        let program = match compile(&format!("^(?:{pattern})$")) {
+    fn compare(&self, pattern: &str, anchored: &Anchored, answers: &[bool]) {
+        let program = match compile(&format!("(?s)^(?:{pattern})$")) {
             Ok(program) => program,
-            // A shape needs no program, and so may be larger than one can be.
+            // A matcher keeps no groups, and so may be larger than a program that does.
             Err(error) => return assert!(error.to_string().contains("too large"), "{error}"),
         };
         for (text, answer) in self.texts.iter().zip(answers) {
-            assert_eq!(*answer, program.is_match(text), "a shape answers as the program does, for {text:?}");
+            assert_eq!(*answer, program.is_match(text), "a matcher answers as the program does, for {text:?}");
+            assert!(!answer || text.starts_with(anchored.start()), "a match has the known start, for {text:?}");
         }
         if let Some(literals) = anchored.literals() {
             assert!(literals.iter().all(|literal| program.is_match(literal)), "a listed literal matches");
