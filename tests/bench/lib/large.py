@@ -21,6 +21,8 @@ Row = dict[str, str | float]
 REPEATS = 3
 # Seconds in which traffic is counted: the first flush, and the gossip after it.
 WINDOW = 15
+# Alerts that are matched against the silences.
+MATCHED = 20
 
 
 def sized(usual: int, full: bool) -> int:
@@ -104,25 +106,28 @@ def post(server: Server, requests: list[bytes], connections: int = 1) -> None:
         load.go()
 
 
-def pod_silence(number: int) -> bytes:
+def pod_silence(start: str, number: int) -> bytes:
     """Its expression needs a program, and matches the alert of the same number."""
-    body = silence(f"pod=~app-{number:07d}-[a-z0-9]+-[a-z0-9]{{5}}", ends=6 * 3600)
+    body = silence(f"pod=~{start}-{number:07d}-[a-z0-9]+-[a-z0-9]{{5}}", ends=6 * 3600)
     return gen.http("POST", "/api/v2/silences", json.dumps(body).encode())
 
 
 def use_silences(server: Server) -> None:
     """Has some alerts matched, so that a program cannot postpone its work beyond the measurement."""
-    post(server, gen.stamped(gen.alert_batches(20), 3600))
-    assert [len(alert["status"]["silencedBy"]) for alert in server.alerts()] == [1] * 20, "each alert has its silence"
+    post(server, gen.stamped(gen.alert_batches(MATCHED), 3600))
+    assert [len(alert["status"]["silencedBy"]) for alert in server.alerts()] == [1] * MATCHED, "each alert has its silence"
 
 
-def large_silences(binary: str, full: bool) -> Iterator[Row]:
+def many_silences(binary: str, full: bool, start: str, kind: str) -> Iterator[Row]:
     count = sized(20_000, full)
-    case = f"{count} silences with expressions"
+    case = f"{count} silences {kind}"
     with Sink() as sink, started(binary, gen.config(sink.port)) as (first, _):
-        post(first, [pod_silence(number) for number in range(count)], connections=16)
+        post(first, [pod_silence(start, number) for number in range(count)], connections=16)
+        first.settle()
+        before = first.cpu()
         use_silences(first)
         first.settle()
+        yield {"case": f"matching, {case}", "unit": "alert", "n": MATCHED, "cpu_us": (first.cpu() - before) * 1e6 / MATCHED}
         yield {"case": f"memory, {case}", "unit": "silence", "n": count, "rss_mib": first.rss(), "peak_mib": first.peak()}
 
         first.hang_up()
@@ -136,6 +141,44 @@ def large_silences(binary: str, full: bool) -> Iterator[Row]:
                 again.hang_up()
                 again.stop(timeout=120)
         yield median_row(f"restart, {case}", "start", restarts)
+
+
+def large_silences(binary: str, full: bool) -> Iterator[Row]:
+    yield from many_silences(binary, full, "app", "with expressions")
+
+
+def large_unindexed(binary: str, full: bool) -> Iterator[Row]:
+    """Without a plain prefix, every expression has to run for every alert."""
+    yield from many_silences(binary, full, "[a-z]+", "without a prefix")
+
+
+def pod_routes(count: int) -> str:
+    """Each route's expression needs a program, and matches the alert of the same number."""
+    kinds = ["app-N-[a-z0-9]+-[a-z0-9]{5}", "[a-z]+-N-.+", ".*-(N|canary)-.*", "(?i)APP-N-.*"]
+    lines = ["route:", "  receiver: default", "  group_by: [alertname, cluster, namespace]", "  group_wait: 1h", "  routes:"]
+    for number in range(count):
+        pattern = kinds[number % len(kinds)].replace("N", f"{number:07d}")
+        lines += ["  - receiver: team", f"    matchers: ['pod=~\"{pattern}\"']"]
+
+    lines += ["receivers:", "- name: default", "- name: team"]
+    return "\n".join(lines) + "\n"
+
+
+def large_routes(binary: str, full: bool) -> Iterator[Row]:
+    count = sized(200, full)
+    alerts = 10_000
+    case = f"{count} routes with expressions"
+    with started(binary, pod_routes(count)) as (server, cost):
+        yield {"case": f"start, {case}", "unit": "start", "n": 1, **cost}
+
+        requests = gen.stamped(gen.alert_batches(alerts), 3600)
+        _, cpu = server.measure(lambda: post(server, requests))
+        cost = {"cpu_us": cpu * 1e6 / alerts, "rss_mib": server.rss(), "peak_mib": server.peak()}
+
+        receivers = [alert["receivers"][0]["name"] for alert in server.alerts()]
+        assert len(receivers) == alerts, "all alerts were taken"
+        assert receivers.count("team") == count, "each route has its alert"
+        yield {"case": f"new alerts, {case}", "unit": "alert", "n": alerts, **cost}
 
 
 def traffic(binary: str, size: int, alerts: int) -> Row:

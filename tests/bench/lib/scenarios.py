@@ -656,5 +656,7 @@ ALL = {
     "large-tls": large.large_tls,
     "large-config": large.large_config,
     "large-silences": large.large_silences,
+    "large-unindexed": large.large_unindexed,
+    "large-routes": large.large_routes,
     "large-traffic": large.large_traffic,
 }
