@@ -58,7 +58,7 @@ impl Running {
         }
     }
 
-    /// The first request fails. The attempt succeeds only if the service then takes a plainer form.
+    /// The first request fails. The attempt succeeds only if the service then takes another.
     async fn notices_the_failure(&self) {
         let is_delivered = self.notifier.notify(&firing()).await.is_ok();
         let taken = std::mem::take(&mut *self.taken.lock().unwrap());

@@ -1,11 +1,19 @@
 //! Content that a service refuses, for each kind of integration.
 
-use carillon::{alert::Labels, integrations::Notification};
+use std::time::Duration;
+
+use carillon::{
+    alert::Labels,
+    base::clock::Clock,
+    integrations::{Degradation, Notification},
+};
 use serde_json::json;
 
 use crate::{
     chats::mock::{CHATS, Chat, Mock},
+    edge_cases::Running,
     fixture::{build, firing},
+    services::named,
     vendor::{Answer, Vendor},
 };
 
@@ -101,5 +109,38 @@ async fn what_is_not_the_text_s_fault_fails_with_the_first_answer() {
             assert!(notifier.notify(&firing()).await.unwrap_err().message.ends_with("why"));
         }
         assert_eq!(vendor.seen().len(), requests, "{list} {status}");
+    }
+}
+
+/// The mail that is accepted after so many refusals.
+async fn mail_after(refusals: usize, notification: &Notification) -> String {
+    let settings = "headers: {Subject: 'OPEN {{ .CommonLabels.job }}'}, html: runbook";
+    let running = Running::new(named("email"), settings, vec![Answer::status(400); refusals]).await;
+    running.notified(notification, settings).await;
+    running.vendor.last().body
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_mail_is_sent_again_as_configured_after_a_wait() {
+    let clock = Clock::system();
+    for (refusals, seconds) in [(1, 1), (2, 3)] {
+        let notification = firing();
+        let began = clock.monotonic();
+        let mail = mail_after(refusals, &notification).await;
+
+        assert!(mail.contains("Subject: OPEN api") && mail.contains("runbook"), "{mail}");
+        assert!(clock.monotonic() - began >= Duration::from_secs(seconds));
+        assert_eq!(notification.faults.text(), None);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_last_form_of_a_mail_replaces_its_subject() {
+    for (refusals, subject) in [(3, "Subject: OPEN api"), (4, "Subject: [FIRING:1] High")] {
+        let notification = firing();
+        let mail = mail_after(refusals, &notification).await;
+
+        assert!(mail.contains(subject) && !mail.contains("runbook"), "{mail}");
+        assert!(notification.faults.has(Degradation::Plainer));
     }
 }

@@ -115,7 +115,9 @@ impl Writer<'_> {
 
     /// The text, or the fallback if its template fails.
     fn text_or(&self, fallback: Fallback, field: &str, template: &str) -> Rendered {
-        if let Some(plain) = fallback.in_form(self.inputs.notification) {
+        // Mail rules and ticket systems read the subject, so only the last form replaces it.
+        let is_kept = fallback == Fallback::Subject && self.inputs.notification.form == Form::Plain;
+        if !is_kept && let Some(plain) = fallback.in_form(self.inputs.notification) {
             return Rendered::whole(plain);
         }
 

@@ -14,7 +14,7 @@ mod wire;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use crate::{
     base::{clock::Clock, random::Random},
@@ -27,7 +27,7 @@ use crate::{
         },
     },
     integrations::{
-        BuildContext, BuildError, FailureReason, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture,
+        BuildContext, BuildError, FailureReason, Form, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture,
         Progress, Receipt, Settings, Shared,
         common::{
             inherit::{inherit_secret, inherit_text},
@@ -283,6 +283,9 @@ struct Email {
 
 /// How often a mail that the server finds too large is written anew, with fewer alerts.
 const SHORTENED_MAX: usize = 4;
+/// The waits before a refused mail is offered again. They outlast a limit of mails per second, and are short because
+/// they delay each mail that a filter does refuse.
+const WAITS_AFTER_REFUSAL: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 
 impl Email {
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
@@ -348,8 +351,24 @@ impl Email {
         smtp::Mailer { config: &self.config, dialer: &self.dialer, tokens: self.tokens.as_ref() }
     }
 
+    /// A passing refusal looks like a filter's verdict, so the configured mail is repeated before a plainer form
+    /// replaces it.
     async fn deliver(&self, message: &message::Message, notification: &Notification) -> Result<(), smtp::Failure> {
-        self.mailer().deliver(message, &notification.handed_over).await
+        let mailer = self.mailer();
+        if notification.form == Form::Configured {
+            for wait in WAITS_AFTER_REFUSAL {
+                match mailer.deliver(message, &notification.handed_over).await {
+                    Err(failure) if failure.may_be_filter() => {
+                        tracing::warn!(receiver = &*notification.receiver, integration = "email", err = %failure,
+                            "Mail refused, sending it again");
+                        tokio::time::sleep(wait).await;
+                    }
+                    outcome => return outcome,
+                }
+            }
+        }
+
+        mailer.deliver(message, &notification.handed_over).await
     }
 
     /// The result of a dry run: envelope and mail as an error, as the HTTP client reports its request.

@@ -97,14 +97,25 @@ impl Failure {
     pub(super) fn bytes_max(&self, bytes: usize) -> Option<usize> {
         match &self.cause {
             Cause::TooLarge(bytes_max) => Some(*bytes_max),
+            _ => self.is_of_size().then_some(bytes / 2),
+        }
+    }
+
+    fn is_of_size(&self) -> bool {
+        match &self.cause {
             // Servers that name no limit say so only after the message. 552 also stands for a full mailbox and for
             // a filter's verdict, which the status code of RFC 3463 tells apart.
             Cause::Reply { code, text } if self.sent => {
                 let is_size = text.starts_with("5.3.4") || text.starts_with("5.2.3");
-                (is_size || (*code == 552 && !text.starts_with("5."))).then_some(bytes / 2)
+                is_size || (*code == 552 && !text.starts_with("5."))
             }
-            _ => None,
+            cause => matches!(cause, Cause::TooLarge(_)),
         }
+    }
+
+    /// Whether the server has read the mail and refused it, for a reason other than its size or the mailbox.
+    pub(super) fn may_be_filter(&self) -> bool {
+        self.may_be_content() && !self.is_of_size()
     }
 
     /// Filters refuse a mail after they have read it. Status codes 5.1 and 5.2.2 are about the mailbox.
