@@ -1,5 +1,7 @@
 //! The commands of successful sessions.
 
+use std::time::Duration;
+
 use base64::{Engine, prelude::BASE64_STANDARD};
 use rustls::version::{TLS12, TLS13};
 
@@ -9,6 +11,7 @@ use super::{
     settings,
 };
 use crate::{
+    base::clock::Clock,
     integrations::services::email::EmailConfig,
     net::settings::http::{Tls, TlsVersion},
 };
@@ -237,5 +240,13 @@ async fn a_positive_reply_may_hold_unusual_bytes() {
 #[tokio::test]
 async fn a_slow_quit_does_not_delay_the_outcome() {
     let server = Server::start(Script { acts: vec![("QUIT", super::server::Act::Hush)], ..Script::default() }).await;
+    let clock = Clock::system();
+
+    // The server switches to virtual time at QUIT, so a wait for its reply would show here with its whole 10 s.
+    let began = clock.monotonic();
     send(&server, settings()).await.unwrap();
+    let took = clock.monotonic() - began;
+
+    assert!(took < Duration::from_secs(5), "{took:?}");
+    assert_eq!(server.heard_all().await.last().unwrap(), "QUIT");
 }
