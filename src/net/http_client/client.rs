@@ -319,7 +319,8 @@ impl Inner {
             let sent_before = sent.swap(true, Ordering::Relaxed);
             let mut waiting = InFlight { pool: &self.pool, key: &lease.key, answered: false };
             let outcome = lease.sender.try_send(request).await;
-            waiting.answered = true;
+            // An HTTP/2 server may fail one stream of a sound connection. The pool sees for itself if that has closed.
+            waiting.answered = outcome.is_ok() || lease.sender.is_http2();
             drop(waiting);
 
             let mut error = match outcome {

@@ -137,7 +137,7 @@ pub(super) struct Lease {
     pub reused: bool,
 }
 
-/// Guards a request in flight. If the request is cancelled, its connection is not reused.
+/// Guards a request in flight. If the request gets no answer or is cancelled, the next one gets a new connection.
 pub(super) struct InFlight<'a> {
     pub pool: &'a Pool,
     pub key: &'a Key,
@@ -147,7 +147,7 @@ pub(super) struct InFlight<'a> {
 impl Drop for InFlight<'_> {
     fn drop(&mut self) {
         if !self.answered {
-            self.pool.forget_shared(self.key);
+            self.pool.forget(self.key);
         }
     }
 }
@@ -229,9 +229,10 @@ impl Pool {
         }
     }
 
-    /// The next request gets a new HTTP/2 connection: this one may have died unnoticed.
-    fn forget_shared(&self, key: &Key) {
-        self.lock().idle.retain(|idle| !idle.sender.is_http2() || idle.key != *key);
+    /// What has killed one connection unnoticed, such as a firewall's failover, has probably killed the others too, and
+    /// each of them would cost an attempt. Requests in flight keep their connections.
+    fn forget(&self, key: &Key) {
+        self.lock().idle.retain(|idle| idle.key != *key);
     }
 
     /// Closes idle connections that were made under an older TLS configuration.

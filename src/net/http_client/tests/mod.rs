@@ -2,6 +2,7 @@
 
 mod auth;
 mod http2;
+mod pool;
 mod proxies;
 mod redirects;
 mod requests;

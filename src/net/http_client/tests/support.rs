@@ -60,6 +60,8 @@ pub(crate) struct Answer {
     pub delay: Duration,
     /// After `body`, the connection stays open and nothing more comes.
     pub endless: bool,
+    /// The connection is closed in place of an answer.
+    pub hangs_up: bool,
 }
 
 impl Answer {
@@ -68,7 +70,14 @@ impl Answer {
     }
 
     pub(crate) fn status(status: u16) -> Self {
-        Answer { status, headers: Vec::new(), body: String::new(), delay: Duration::ZERO, endless: false }
+        Answer {
+            status,
+            headers: Vec::new(),
+            body: String::new(),
+            delay: Duration::ZERO,
+            endless: false,
+            hangs_up: false,
+        }
     }
 
     pub(crate) fn body(self, body: impl Into<String>) -> Self {
@@ -203,7 +212,10 @@ where
             let answer = handler(&one);
             seen.lock().unwrap().push(one);
             tokio::time::sleep(answer.delay).await;
-            Ok::<_, Infallible>(answer.into_response())
+            if answer.hangs_up {
+                return Err("no answer");
+            }
+            Ok(answer.into_response())
         }
     });
 
