@@ -2,7 +2,7 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::json;
 
 use crate::{
-    conduct::{Conduct, OTHER_SECRET, SECRET, STANDARD, shows_no_secret},
+    conduct::{Conduct, OTHER_SECRET, SECRET, STANDARD, is_unsendable, shows_no_secret},
     fixture::{build, firing, resolved, update},
     vendor::{Answer, Seen, Vendor},
 };
@@ -31,11 +31,27 @@ async fn each_notification_is_the_generic_message() {
 }
 
 #[tokio::test]
-async fn a_url_whose_template_fails_is_not_shown() {
-    let list = format!("webhook_configs: [{{url: 'http://127.0.0.1:1/{SECRET}{{{{ .Nope }}}}'}}]");
-    let error = build(&list).notify(&firing()).await.unwrap_err();
-    assert_eq!((error.message.as_str(), error.retry), ("failed to template webhook URL", false));
-    shows_no_secret(&error.message);
+async fn a_url_whose_template_fails_gives_the_reason_and_no_secret() {
+    let vendor = Vendor::start(|_| Answer::status(200)).await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let notifier = build(&format!("webhook_configs: [{{url_file: '{}'}}]", file.path().display()));
+
+    for (path, reason) in [
+        ("TOKEN?pod={{ .Labels.pod }}", "can't evaluate field Labels"),
+        ("TOKEN/{{ index .Alerts 7 }}", "error calling index: out of range"),
+        (r#"{{ (print "TOKEN").Nope }}"#, "can't evaluate field Nope"),
+        (r#"{{ len "TOKEN" 1 }}"#, "wrong number of args for len"),
+        (r#"{{ match "(TOKEN" "a" }}"#, "error calling match"),
+        (r#"{{ range "TOKEN" }}{{ end }}"#, "range can't iterate"),
+        (r#"{{ template "TOKEN" }}"#, "not defined"),
+        (r#"{{ "TOKEN }}"#, "unterminated quoted string"),
+        ("{{ nope }}TOKEN", "function <secret> not defined"),
+    ] {
+        std::fs::write(file.path(), format!("http://{}/{}", vendor.address, path.replace("TOKEN", SECRET))).unwrap();
+        let error = is_unsendable(&*notifier, &firing(), "failed to template webhook URL: template: :1").await;
+        assert!(error.message.ends_with(reason), "{path}: {error}");
+        shows_no_secret(&error.message);
+    }
 }
 
 #[tokio::test(start_paused = true)]

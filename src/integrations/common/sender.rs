@@ -42,7 +42,7 @@ use crate::{
         http_client::{Client, DryRun, ErrorKind, Request, Response, read_secret, read_secret_now},
         settings::{HttpConfig, SecretSource, client::http_config, http::Http},
     },
-    template::{Data, Rendered, TemplateError, Templates, html_escaped},
+    template::{Data, Rendered, TemplateError, Templates, check_builtin_syntax, html_escaped},
 };
 
 /// For integrations in which Alertmanager sends its HTTP library's `User-Agent`.
@@ -456,6 +456,16 @@ impl Render<'_> {
         }
     }
 
+    /// Counts the delivery as degraded: the incident is open or closed as it should be, but may have an older text.
+    pub fn note_failed_update(&self, error: NotifyError) {
+        let integration = self.integration;
+        let error = self.hide(error);
+        let fault = format!("{integration} did not take an update: {error}");
+        if self.notification.faults.note(Degradation::Plainer, fault) {
+            tracing::warn!(receiver = self.receiver(), integration, err = %error, "Delivered without an update");
+        }
+    }
+
     /// Whether the service has refused two forms, so that this one should have nothing that it does not need.
     #[must_use]
     pub fn is_last_form(&self) -> bool {
@@ -531,7 +541,7 @@ impl Render<'_> {
         self.secret_text(field, template)
     }
 
-    /// A secret that was read already, and is a template. Its error is not shown: it may quote a part of the secret.
+    /// A secret that was read already, and is a template.
     ///
     /// # Errors
     /// The template fails: final.
@@ -541,7 +551,7 @@ impl Render<'_> {
             return Ok(template);
         }
 
-        let failed = |_| template_failure(format!("failed to template {} {field}", self.integration));
+        let failed = |error| self.failed(field, &without_secret(&error, &template));
         let secret = self.templates.text(&template, self.data()).map_err(failed)?;
         self.add_secrets([secret.clone()]);
         Ok(secret)
@@ -598,7 +608,7 @@ impl Render<'_> {
 
     fn instead(&self, field: &str, error: &TemplateError) -> Result<String, NotifyError> {
         if self.rules.required.contains(&field) {
-            return Err(self.failed(field, error));
+            return Err(self.failed(field, error.message()));
         }
 
         let fallback = self.fallback(field);
@@ -645,11 +655,48 @@ impl Render<'_> {
         read_secret(source).await.map_err(|error| http_status::unsendable(format!("read {field}: {error}")))
     }
 
-    fn failed(&self, field: &str, error: &TemplateError) -> NotifyError {
-        template_failure(format!("failed to template {} {field}: {error}", self.integration))
+    fn failed(&self, field: &str, reason: &str) -> NotifyError {
+        let message = format!("failed to template {} {field}: {reason}", self.integration);
+        NotifyError { is_of_template: true, ..http_status::unsendable(message) }
     }
 }
 
-fn template_failure(message: String) -> NotifyError {
-    NotifyError { is_of_template: true, ..http_status::unsendable(message) }
+/// Where and why the template of a secret fails. The whole error may quote the template or a value made from it, so
+/// only known words are passed on.
+fn without_secret(error: &TemplateError, template: &str) -> String {
+    /// The name of a field or of a function follows these.
+    const NAMING: [&str; 4] = [
+        "can't evaluate field ",
+        "nil pointer evaluating interface {}.",
+        "error calling ",
+        "wrong number of args for ",
+    ];
+    const PLAIN: [&str; 12] = [
+        "out of range",
+        "wrong type for value",
+        "incompatible types for comparison",
+        "invalid type for comparison",
+        "invalid value",
+        "expected string",
+        "expected integer",
+        "range can't iterate",
+        "can't give argument to non-function",
+        "has arguments",
+        "not defined",
+        "exceeded maximum template depth",
+    ];
+
+    let Some((place, rest)) = error.message().split_once(": executing ") else {
+        return check_builtin_syntax(template).map_or_else(|error| error.to_string(), |()| HIDDEN.to_owned());
+    };
+
+    let named = NAMING.iter().find_map(|words| {
+        let (_, after) = rest.split_once(&format!(">: {words}"))?;
+        let name = after.split([' ', ':']).next()?;
+        Some(format!("{words}{name}"))
+    });
+    let plain = PLAIN.into_iter().find(|words| rest.contains(words));
+
+    let parts: Vec<&str> = [Some(place), named.as_deref(), plain].into_iter().flatten().collect();
+    parts.join(": ")
 }
