@@ -69,12 +69,39 @@ async fn an_update_rewrites_message_and_description_until_a_call_fails() {
 
     vendor.forget();
     vendor.answer_with(|seen| Answer::status(if seen.method == "PUT" { 503 } else { 202 }));
-    let error = notifier.notify(&firing()).await.unwrap_err();
+    let error = notifier.notify(&update()).await.unwrap_err();
     assert_eq!((error.retry, vendor.seen().len()), (true, 2));
 
     // Without an answer to the second call it is not as if nothing had been sent.
     vendor.answer_with(|seen| if seen.method == "PUT" { Answer::none() } else { Answer::status(202) });
-    assert_eq!(notifier.notify(&firing()).await.unwrap_err().progress, Progress::Ambiguous);
+    assert_eq!(notifier.notify(&update()).await.unwrap_err().progress, Progress::Ambiguous);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_update_only_degrades_the_delivery() {
+    for (status, notification) in [(404, firing()), (501, firing()), (403, update()), (422, update())] {
+        let vendor = Vendor::start(move |seen| match seen.uri.contains("/message") {
+            true => Answer::status(status).body(SECRET),
+            false => Answer::status(202),
+        })
+        .await;
+        build(&config_with(&vendor.address.to_string(), ", update_alerts: true")).notify(&notification).await.unwrap();
+
+        let fault = format!("opsgenie did not take an update: unexpected status code {status}: <redacted>");
+        assert_eq!(notification.faults.text(), Some(fault));
+        assert_eq!(vendor.seen().len(), 3);
+        assert!(vendor.last().uri.contains("/description"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_creation_or_closing_fails_the_delivery() {
+    let vendor = Vendor::start(|_| Answer::status(404)).await;
+    let notifier = build(&config_with(&vendor.address.to_string(), ", update_alerts: true"));
+    for notification in [firing(), resolved()] {
+        assert_eq!(notifier.notify(&notification).await.unwrap_err().progress, Progress::Refused);
+    }
+    assert_eq!(vendor.seen().len(), 2);
 }
 
 #[tokio::test(start_paused = true)]

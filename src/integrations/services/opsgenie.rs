@@ -12,8 +12,8 @@ use crate::{
         structure::structure,
     },
     integrations::{
-        BuildContext, BuildError, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt,
-        Settings, Shared,
+        BuildContext, BuildError, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Progress, Reason,
+        Receipt, Settings, Shared,
         common::{
             address, choice, http_status,
             inherit::{inherit_base, inherit_secret},
@@ -176,13 +176,19 @@ impl OpsGenie {
         let calls = self.calls(render, notification)?;
         let key = render.secret("api_key", &self.config.api_key.source(&self.config.api_key_file)).await?;
 
-        let mut progress = Progress::NotSent;
+        // A new alert has its texts from the creation, and is closed later only if this notification succeeds.
+        let is_new = notification.reason == Reason::FirstNotification && self.config.send_resolved;
+
         for call in calls {
             let is_creation = !call.by_alias;
-            let delivered = self.sender.deliver(self.request(call, &key)?, &[429]).await;
-            let delivered = if is_creation { delivered } else { delivered.map_err(NotifyError::not_of_text) };
-            delivered.map_err(|error| after(progress, error))?;
-            progress = Progress::Ambiguous;
+            let is_update = call.method == Method::PUT;
+            match self.sender.deliver(self.request(call, &key)?, &[429]).await {
+                Ok(_) => {}
+                Err(error) if is_creation => return Err(error),
+                Err(error) if !is_update => return Err(error.not_of_text()),
+                Err(error) if error.retry && !is_new => return Err(after_creation(error)),
+                Err(error) => render.note_failed_update(error),
+            }
         }
         Ok(())
     }
@@ -296,10 +302,10 @@ impl Notifier for OpsGenie {
     }
 }
 
-/// If an earlier call succeeded, part of the notification has arrived even though this call was not sent.
-fn after(before: Progress, error: NotifyError) -> NotifyError {
+/// Part of the notification has arrived, even if this call was not sent.
+fn after_creation(error: NotifyError) -> NotifyError {
     match error.progress {
-        Progress::NotSent => NotifyError { progress: before, ..error },
+        Progress::NotSent => NotifyError { progress: Progress::Ambiguous, ..error },
         _ => error,
     }
 }
