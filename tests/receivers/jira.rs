@@ -4,7 +4,7 @@ use carillon::integrations::{FailureReason, Notification, Progress};
 use serde_json::{Value, json};
 
 use crate::{
-    conduct::{Conduct, SECRET, STANDARD},
+    conduct::{Conduct, SECRET, STANDARD, is_unsendable},
     fixture::{build, firing, resolved, update},
     vendor::{Answer, Seen, Vendor},
 };
@@ -25,6 +25,10 @@ fn config(address: &str) -> String {
 
 /// A Jira with at most one issue, whose status category is kept.
 async fn jira(category: Option<&'static str>) -> Vendor {
+    jira_answering_edits(204, category).await
+}
+
+async fn jira_answering_edits(status: u16, category: Option<&'static str>) -> Vendor {
     let state = Arc::new(Mutex::new(category));
     Vendor::start(move |seen: &Seen| {
         let mut state = state.lock().unwrap();
@@ -39,7 +43,7 @@ async fn jira(category: Option<&'static str>) -> Vendor {
                 *state = Some("new");
                 Answer::status(201).json(json!({"key": "OPS-1"}))
             }
-            ("PUT", "/issue/OPS-1") => Answer::status(204),
+            ("PUT", "/issue/OPS-1") => Answer::status(status),
             ("GET", "/issue/OPS-1/transitions") => Answer::status(200)
                 .json(json!({"transitions": [{"id": "31", "name": "Close"}, {"id": "41", "name": "Open again"}]})),
             ("POST", "/issue/OPS-1/transitions") => {
@@ -48,6 +52,15 @@ async fn jira(category: Option<&'static str>) -> Vendor {
             }
             _ => Answer::status(404),
         }
+    })
+    .await
+}
+
+/// A Jira without issues that refuses each one with this field.
+async fn jira_refusing(field: &'static str) -> Vendor {
+    Vendor::start(move |seen| match seen.json()["fields"].get(field) {
+        Some(_) => Answer::status(400).json(json!({"errors": {field: "cannot be set"}})),
+        None => Answer::status(200).json(json!({"issues": []})),
     })
     .await
 }
@@ -115,6 +128,54 @@ async fn a_search_that_lags_makes_no_second_issue() {
     notifier.notify(&next).await.unwrap();
     let made = vendor.lines().iter().filter(|line| *line == "POST /rest/api/2/issue").count();
     assert_eq!((made, vendor.last().line().as_str()), (1, "PUT /rest/api/2/issue/OPS-7"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_issue_that_cannot_be_edited_is_still_closed_and_opened_again() {
+    for status in [400, 403] {
+        let vendor = jira_answering_edits(status, Some("new")).await;
+        let transitions = ", resolve_transition: Close, reopen_transition: Open again, reopen_duration: 2h";
+        let notifier = build(&config_with(&vendor.address.to_string(), transitions));
+
+        for (notification, id) in [(resolved(), "31"), (firing(), "41")] {
+            notifier.notify(&notification).await.unwrap();
+            assert_eq!(vendor.last().json(), json!({"transition": {"id": id}}));
+            assert!(notification.faults.text().unwrap().contains("jira did not take an update"));
+        }
+        assert!(notifier.notify(&update()).await.is_err(), "without a transition nothing has arrived");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_edit_that_may_succeed_later_is_retried_before_the_transition() {
+    let vendor = jira_answering_edits(503, Some("new")).await;
+    let notifier = build(&config_with(&vendor.address.to_string(), ", resolve_transition: Close"));
+    assert!(notifier.notify(&resolved()).await.unwrap_err().retry);
+    assert_eq!(vendor.last().method, "PUT");
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_issue_is_written_without_its_security_level() {
+    let vendor = jira_refusing("security").await;
+    let address = vendor.address.to_string();
+
+    let refused = build(&config_with(&address, ", fields: {security: {name: Staff}}"));
+    let error = refused.notify(&firing()).await.unwrap_err();
+    assert!(error.message.contains("security"), "{error}");
+
+    let broken = build(&config_with(&address, ", fields: {security: {name: '{{ .Nope }}'}}"));
+    is_unsendable(&*broken, &firing(), "failed to template jira fields").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_project_without_labels_gets_no_issue_and_no_field_is_called_left_out() {
+    let vendor = jira_refusing("labels").await;
+    for labels in ["", ", labels: [a]"] {
+        let notification = firing();
+        let error = build(&config_with(&vendor.address.to_string(), labels)).notify(&notification).await.unwrap_err();
+        assert!(error.message.contains("labels"), "{error}");
+        assert_eq!(notification.faults.text(), None);
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -60,8 +60,10 @@ use crate::{
 const SUMMARY_RUNES_MAX: usize = 255;
 const DESCRIPTION_RUNES_MAX: usize = 32767;
 const RETRY_CODES: &[u16] = &[429];
+/// Restricts who sees an issue, so no issue is written without it.
+const SECURITY: &str = "security";
 /// The first three make an issue. A refused description is a matter for the plainer forms.
-const KEPT_FIELDS: [&str; 4] = ["project", "issuetype", "summary", "description"];
+const KEPT_FIELDS: [&str; 5] = ["project", "issuetype", "summary", "description", SECURITY];
 const DONE: &str = "done";
 /// What is kept of a group: the key of its issue.
 const ISSUE: &str = "issueKey";
@@ -276,8 +278,21 @@ impl Jira {
         };
 
         // The issue has a text that was accepted, and a plainer form would overwrite it.
-        self.update(render, &group, &issue, notification.form == Form::Configured).await?;
-        self.transition(&group, &issue).await.map_err(NotifyError::not_of_text)?;
+        let updated = self.update(render, &group, &issue, notification.form == Form::Configured).await;
+        let Some(transition) = self.due_transition(&group, &issue) else {
+            return updated.map(|()| Receipt::default());
+        };
+
+        // An issue that cannot be edited must still be closed or opened again.
+        let refusal = match updated {
+            Ok(()) => None,
+            Err(error) if is_final_refusal(&error) => Some(error),
+            Err(error) => return Err(error),
+        };
+        self.transition(transition, &issue).await.map_err(NotifyError::not_of_text)?;
+        if let Some(refusal) = refusal {
+            render.note_failed_update(refusal);
+        }
         Ok(Receipt::default())
     }
 
@@ -386,38 +401,39 @@ impl Jira {
 
         let reply: ErrorReply = serde_json::from_slice(&response.body).unwrap_or_default();
         let optional = reply.errors.keys().map(String::as_str).filter(|name| !KEPT_FIELDS.contains(name));
-        let refused: Vec<_> = optional.filter_map(|name| fields.remove_entry(name)).collect();
+        let mut refused: Fields<'_> = optional.filter_map(|name| fields.remove_entry(name)).collect();
+
+        // Without its label the issue would not be found again.
+        fields.entry("labels").or_insert_with(|| format!("[{}]", text(&group.label)));
+        refused.retain(|name, value| fields.get(name) != Some(&*value));
         if refused.is_empty() {
             return self.checked(what, response);
         }
 
+        let response = self.call(what, method, url, Some(issue_body(&fields))).await?;
         for (name, value) in refused {
             render.note_invalid(name, &value);
         }
-        // Without its label the issue would not be found again.
-        fields.entry("labels").or_insert_with(|| format!("[{}]", text(&group.label)));
-        self.call(what, method, url, Some(issue_body(&fields))).await
+        Ok(response)
     }
 
-    async fn transition(&self, group: &Group, issue: &Issue) -> Result<(), NotifyError> {
-        let done = match issue.status_category() {
-            Some(category) => category == DONE,
-            None => return Ok(()),
-        };
-        let name = match (group.firing, done) {
+    /// The name of the configured transition, if the issue's state does not fit the group's.
+    fn due_transition(&self, group: &Group, issue: &Issue) -> Option<&str> {
+        let is_done = issue.status_category()? == DONE;
+        let name = match (group.firing, is_done) {
             (true, true) => &self.config.reopen_transition,
             (false, false) => &self.config.resolve_transition,
-            _ => return Ok(()),
+            _ => return None,
         };
-        if name.is_empty() {
-            return Ok(());
-        }
+        (!name.is_empty()).then_some(name.as_str())
+    }
 
+    async fn transition(&self, name: &str, issue: &Issue) -> Result<(), NotifyError> {
         let what = format!("failed to move issue {}", issue.key);
         let url = self.issue_url(issue, "/transitions");
         let reply: TransitionsReply = read(&what, &self.call(&what, Method::GET, url.clone(), None).await?)?;
         let transitions = reply.transitions.unwrap_or_default();
-        let Some(transition) = transitions.iter().find(|transition| transition.name == *name) else {
+        let Some(transition) = transitions.iter().find(|transition| transition.name == name) else {
             let message = format!("can't find transition {name} for issue {}", issue.key);
             return Err(NotifyError { reason: FailureReason::Other, ..http_status::refused(&message) });
         };
@@ -457,7 +473,10 @@ impl Jira {
         }
 
         for (name, value) in &config.fields {
-            let Some(value) = render.optional(render.payload("fields", value)) else { continue };
+            let value = render.payload("fields", value);
+            let value = if name == SECURITY { Some(value?) } else { render.optional(value) };
+            let Some(value) = value else { continue };
+
             let mut out = String::new();
             push_payload(&mut out, &value).map_err(http_status::unsendable)?;
             fields.insert(name, out);
@@ -574,6 +593,11 @@ fn search_url(api_url: &str, api_type: &str) -> String {
     } else {
         address::join(api_url, "search")
     }
+}
+
+/// Whether neither a retry nor a plainer form would change Jira's answer.
+fn is_final_refusal(error: &NotifyError) -> bool {
+    error.progress == Progress::Refused && !error.retry && !error.may_be_content
 }
 
 fn prefixed(what: &str, error: NotifyError) -> NotifyError {
