@@ -111,7 +111,7 @@ impl Plan<'_> {
         let (acts, lasts) = match fault {
             Fault::Kill => pair(Act::Kill(node), Act::Start(node), short),
             // Done when something is sent.
-            Fault::KillSender | Fault::OfflineSender => (vec![], long),
+            Fault::KillSender => (vec![], long),
             Fault::KillAll => {
                 let kill = (0..nodes).map(|i| (0, Act::Kill(i)));
                 let start = (0..nodes).map(|i| (short / 2 + rng.between(0, 3 * SECOND), Act::Start(i)));

@@ -22,7 +22,7 @@ use crate::{
     on_call::{self, WATCHDOG},
     paths::{MARGIN, Network, Nodes},
     process::{AHEAD_MAX, wall},
-    receiver::{Condition, Receiver},
+    receiver::{Condition, Receiver, Request},
     routing::Matcher,
     scenario::{Fault, Ms, SECOND, Scenario, Together},
     senders::{self, Accepted, Facts, PostedAlert, Silenced, Truth},
@@ -71,13 +71,19 @@ pub struct Run {
 pub struct Outcome {
     pub verdict: Verdict,
     pub trace: Vec<(Ms, String)>,
+    /// The messages that the receiver took, in their order.
+    pub taken: Vec<Request>,
     /// A hash of the run's events.
     pub mark: u64,
 }
 
 pub fn run(scenario: &Scenario) -> Outcome {
+    play(scenario, Truth::drawn(scenario), faults::plan(scenario))
+}
+
+/// A run with these alerts and these faults.
+pub fn play(scenario: &Scenario, truth: Truth, plan: Vec<(Ms, Act)>) -> Outcome {
     let receiver = Receiver::new(scenario.seed);
-    let truth = Truth::drawn(scenario);
     let net = SimNet::new(scenario.seed);
     let nodes = (0..scenario.nodes).map(|i| Node::new(i, scenario.skew[i])).collect();
     let mut run = Run {
@@ -100,7 +106,7 @@ pub fn run(scenario: &Scenario) -> Outcome {
         calm: false,
         trace: Vec::new(),
     };
-    run.prepare();
+    run.prepare(plan);
     while run.now < scenario.end {
         run.step();
     }
@@ -122,7 +128,7 @@ impl Run {
         self.acts.insert((at, self.acts_made), act);
     }
 
-    fn prepare(&mut self) {
+    fn prepare(&mut self, plan: Vec<(Ms, Act)>) {
         let scenario = self.scenario().clone();
         for i in 0..scenario.nodes {
             let at = self.rng.between(0, 2 * SECOND);
@@ -130,7 +136,7 @@ impl Run {
             self.nodes[i].starts_alertmanager =
                 scenario.together == Together::Alertmanagers || scenario.class.migration && !scenario.is_rollback();
         }
-        for (at, act) in faults::plan(&scenario) {
+        for (at, act) in plan {
             self.at(at, act);
         }
         let changes = senders::changes(&self.truth.facts());
@@ -160,7 +166,6 @@ impl Run {
         let begun = std::mem::take(&mut self.receiver.state().begun);
         for id in begun {
             self.aim_at_sender(id);
-            self.unplug_sender(id);
         }
 
         if !self.is_well() {
@@ -186,17 +191,6 @@ impl Run {
         let (kill, back) = (self.rng.between(0, 90), self.rng.between(SECOND, 40 * SECOND));
         self.at(sent + kill, Act::Kill(node));
         self.at(sent + kill + back, Act::Start(node));
-    }
-
-    fn unplug_sender(&mut self, id: usize) {
-        let aims = self.scenario().class.faults.contains(&Fault::OfflineSender) && !self.calm;
-        if !aims || !self.is_well() || !self.rng.chance(30) {
-            return;
-        }
-
-        let node = self.receiver.state().requests[id].node;
-        let lasts = self.rng.between(5 * SECOND, 70 * SECOND);
-        self.act(Act::Unplug(node, lasts));
     }
 
     fn act(&mut self, act: Act) {
@@ -597,7 +591,8 @@ impl Run {
         let mark = trace.iter().fold(0u64, |mark, (at, line)| {
             line.bytes().fold(mark ^ at, |mark, byte| (mark ^ u64::from(byte)).wrapping_mul(0x0100_0000_01B3))
         });
-        Outcome { verdict, trace, mark }
+        let taken = judge::taken(&state.requests).into_iter().map(|id| state.requests[id].clone()).collect();
+        Outcome { verdict, trace, taken, mark }
     }
 }
 

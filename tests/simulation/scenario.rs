@@ -30,8 +30,6 @@ pub enum Fault {
     OneWay,
     /// A node is cut off from its peers, the senders and the receiver. Its requests arrive when it is back.
     Offline,
-    /// The same, just as it begins to send.
-    OfflineSender,
     /// A fifth of all packets is lost.
     Loss,
     UdpBlocked,
@@ -85,13 +83,14 @@ pub struct Class {
     pub migration: bool,
     /// An alert is expected, and silences are checked to their end.
     pub on_call: bool,
+    /// There are many groups, and the alerts of each follow one another, like those of a pod that is replaced.
+    pub successive: bool,
 }
 
 impl Class {
     /// Requests never fail, nor take long, for the receiver's sake.
     pub fn is_receiver_well(&self) -> bool {
-        let ill =
-            [T::Slow, T::Refuse, T::Hang, T::Ambiguous, T::NoConnection, T::NodeHang, T::Offline, T::OfflineSender];
+        let ill = [T::Slow, T::Refuse, T::Hang, T::Ambiguous, T::NoConnection, T::NodeHang, T::Offline];
         !self.faults.iter().any(|fault| ill.contains(fault) || fault.is_one_bad_way())
     }
 
@@ -104,7 +103,16 @@ impl Class {
 use Fault as T;
 
 const fn class(name: &'static str, faults: &'static [Fault]) -> Class {
-    Class { name, faults, load_balanced: false, quick: false, skew: false, migration: false, on_call: false }
+    Class {
+        name,
+        faults,
+        load_balanced: false,
+        quick: false,
+        skew: false,
+        migration: false,
+        on_call: false,
+        successive: false,
+    }
 }
 
 const fn balanced(class: Class) -> Class {
@@ -195,8 +203,7 @@ pub const NAMED_CLASSES: &[Class] = &[
     Class { migration: true, ..class("migration-steady", &[]) },
     Class { migration: true, ..class("migration", &[T::Kill, T::Loss, T::Pause, T::Silence]) },
     Class { on_call: true, ..class("on-call", &[T::Silence, T::Acknowledge, T::Kill]) },
-    class("offline", &[T::Offline]),
-    class("offline-sender", &[T::OfflineSender]),
+    Class { successive: true, ..class("offline", &[T::Offline]) },
 ];
 
 /// How nodes coordinate.
@@ -286,7 +293,7 @@ impl Scenario {
             group_interval,
             repeat_interval: if rng.chance(70) { 3600 * SECOND } else { 4 * group_interval },
             post_interval: rng.between(5, 15) * SECOND,
-            groups: rng.pick(&[1, 2, 3]),
+            groups: if class.successive { 8 } else { rng.pick(&[1, 2, 3]) },
             alerts_per_group: rng.pick(&[1, 2, 3, 4]),
             integrations: rng.pick(&[1, 1, 2]),
             gc_interval: rng.pick(&[30 * SECOND, 1800 * SECOND]),

@@ -87,9 +87,29 @@ impl Truth {
     pub fn drawn(scenario: &Scenario) -> Self {
         let rng = &mut Rng::new(scenario.seed, 3);
         let count = scenario.groups * scenario.alerts_per_group;
-        let alerts =
-            (0..count).map(|i| AlertLife { group: i % scenario.groups, periods: periods(scenario, rng) }).collect();
+        let mut alerts: Vec<_> =
+            (0..count).map(|i| AlertLife { group: i % scenario.groups, periods: vec![] }).collect();
+
+        if scenario.class.successive {
+            (0..scenario.groups).for_each(|group| draw_succession(scenario, group, &mut alerts, rng));
+        } else {
+            alerts.iter_mut().for_each(|alert| alert.periods = periods(scenario, rng));
+        }
         Truth(Arc::new(Mutex::new(Facts { alerts, on_call: OnCall::drawn(scenario), ..Facts::default() })))
+    }
+}
+
+/// The group's alerts fire in turn, each within a `group_interval` after the end of the one before.
+fn draw_succession(scenario: &Scenario, group: usize, alerts: &mut [AlertLife], rng: &mut Rng) {
+    let mut starts = rng.between(500, 60 * SECOND);
+    for alert in (group..alerts.len()).step_by(scenario.groups).cycle() {
+        if starts >= scenario.calm_from {
+            return;
+        }
+
+        let ends = starts + rng.between(15 * SECOND, 180 * SECOND);
+        alerts[alert].periods.push(Period { starts, ends, is_explicit: true, accepted: vec![], ended: vec![] });
+        starts = ends + rng.between(5 * SECOND, scenario.group_interval);
     }
 }
 
