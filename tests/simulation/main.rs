@@ -32,6 +32,7 @@ mod flushes;
 mod idle;
 mod judge;
 mod knowledge;
+mod late_requests;
 mod long;
 mod losses;
 mod mirror;

@@ -110,7 +110,21 @@ impl<'a> Dedup<'a> {
 
     #[must_use]
     pub fn told(&self, fact: &Fact) -> Told {
-        self.history(fact.hash).map_or(Told::Nothing, |history| fact.told(history, |done| self.is_in_last(done)))
+        self.history(fact.hash).map_or(Told::Nothing, |history| self.told_by(history, fact))
+    }
+
+    #[inline]
+    fn told_by(&self, history: &History, fact: &Fact) -> Told {
+        match fact.told(history, |done| self.is_in_last(done)) {
+            // Example: a peer pages this alert at 30. A node that is cut off lacks it, and its "all resolved" of the
+            // same flush arrives at 36.
+            Told::Firing if self.may_be_closed() => Told::Open,
+            told => told,
+        }
+    }
+
+    fn may_be_closed(&self) -> bool {
+        self.entry.is_some_and(LogEntry::may_be_closed)
     }
 
     /// The alert's role, and the alert with the end that this copy has missed, if there is one.
@@ -122,7 +136,7 @@ impl<'a> Dedup<'a> {
         let history = self.history(fact.hash);
         let missed_end = history.and_then(|history| fact.with_missed_end(history, self.now));
         let fact = missed_end.unwrap_or(*fact);
-        let told = history.map_or(Told::Nothing, |history| fact.told(history, |done| self.is_in_last(done)));
+        let told = history.map_or(Told::Nothing, |history| self.told_by(history, &fact));
 
         // Example: quiet hours begin at 50, and the page from 30 is still owed at the flush at 60. If the receiver has
         // failed, its retries end there, as in Alertmanager. If it has only waited for a peer, it is still sent.
@@ -210,6 +224,7 @@ impl<'a> Dedup<'a> {
         let is_still_told = |fact: &Fact| {
             let is_current = |done| flush.tick < plus(done, terms.repeat_interval) && Some(done) >= *own_sent;
             fact.phase == Phase::Firing
+                && !self.may_be_closed()
                 && self.told(fact) == Told::Open
                 && self.history(fact.hash).is_some_and(|history| fact.told(history, is_current) == Told::Firing)
         };
@@ -319,7 +334,7 @@ fn plus(at: Time, interval: Duration) -> Time {
 pub fn says_firing(entry: &LogEntry) -> bool {
     let sent = last_sent(entry);
     entry.histories().any(|(_, history)| match history.last_status() {
-        LastStatus::Fired(fired) => Some(fired.done) >= sent,
+        LastStatus::Fired(fired) => Some(fired.done) >= sent && !entry.may_be_closed(),
         LastStatus::Unsure => true,
         LastStatus::Resolved(_) | LastStatus::None => false,
     })

@@ -73,7 +73,7 @@ impl LogEntry {
                 }
                 LastStatus::Resolved(status) => {
                     resolved.push(hash.0);
-                    last_resolved = last_resolved.max(Some(status.sent));
+                    last_resolved = last_resolved.max(Some(status.done));
                 }
                 LastStatus::None => {}
             }

@@ -121,6 +121,13 @@ impl LogEntry {
         self.history.iter().any(|(_, history)| history.may_be_firing())
     }
 
+    /// Whether a message without a firing alert began last, or was answered last. A pager may then have closed the
+    /// group's incident, whatever it was told of each alert.
+    #[must_use]
+    pub fn may_be_closed(&self) -> bool {
+        self.history.may_be_closed()
+    }
+
     /// Merges another copy into this one.
     pub fn join(&mut self, other: &LogEntry) {
         self.log_count = self.log_count.max(other.log_count);

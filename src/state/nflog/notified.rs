@@ -7,52 +7,77 @@ use super::{history::History, key::AlertHash};
 /// How many recent histories are searched for an equal one.
 const RECENT: usize = 4;
 
-/// Sorted by hash, without duplicates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Histories(Vec<(AlertHash, Arc<History>)>);
+pub(super) struct Histories {
+    /// Sorted by hash, without duplicates.
+    list: Vec<(AlertHash, Arc<History>)>,
+    /// It follows from the list, and is kept because it is needed for each alert of a group.
+    may_be_closed: bool,
+}
 
 impl Histories {
+    fn of(list: Vec<(AlertHash, Arc<History>)>) -> Self {
+        Histories { may_be_closed: may_be_closed(&list), list }
+    }
+
+    pub fn may_be_closed(&self) -> bool {
+        self.may_be_closed
+    }
+
     pub fn get(&self, hash: AlertHash) -> Option<&History> {
-        let at = self.0.binary_search_by_key(&hash, |(hash, _)| *hash).ok()?;
-        self.0.get(at).map(|(_, history)| &**history)
+        let at = self.list.binary_search_by_key(&hash, |(hash, _)| *hash).ok()?;
+        self.list.get(at).map(|(_, history)| &**history)
     }
 
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (AlertHash, &History)> + Clone {
-        self.0.iter().map(|(hash, history)| (*hash, &**history))
+        self.list.iter().map(|(hash, history)| (*hash, &**history))
     }
 
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.list.len()
     }
 
     pub fn chunks(&self, count: usize) -> impl Iterator<Item = Histories> {
-        self.0.chunks(count).map(|part| Histories(part.to_vec()))
+        self.list.chunks(count).map(|part| Histories::of(part.to_vec()))
     }
 
     /// Keeps what `keep` accepts; returns whether anything went.
     pub fn retain(&mut self, keep: impl Fn(AlertHash, &History) -> bool) -> bool {
-        let before = self.0.len();
-        self.0.retain(|(hash, history)| keep(*hash, history));
-        self.0.shrink_to_fit();
-        self.0.len() < before
+        let before = self.list.len();
+        self.list.retain(|(hash, history)| keep(*hash, history));
+        self.list.shrink_to_fit();
+        self.may_be_closed = may_be_closed(&self.list);
+        self.list.len() < before
     }
 
     /// Merges another list into this one.
     pub fn join(&mut self, other: &Histories) {
         let mut joiner = Joiner::default();
-        let same_alerts = self.0.len() == other.0.len() && self.0.iter().zip(&other.0).all(|(m, t)| m.0 == t.0);
+        let same_alerts =
+            self.list.len() == other.list.len() && self.list.iter().zip(&other.list).all(|(m, t)| m.0 == t.0);
         if same_alerts {
-            for ((_, mine), (_, theirs)) in self.0.iter_mut().zip(&other.0) {
+            for ((_, mine), (_, theirs)) in self.list.iter_mut().zip(&other.list) {
                 joiner.join(mine, theirs);
             }
+            self.may_be_closed = may_be_closed(&self.list);
             return;
         }
 
-        let mut all = Vec::with_capacity(self.0.len() + other.0.len());
-        all.append(&mut self.0);
-        all.extend(other.0.iter().cloned());
-        self.0 = joiner.unique(all);
+        let mut all = Vec::with_capacity(self.list.len() + other.list.len());
+        all.append(&mut self.list);
+        all.extend(other.list.iter().cloned());
+        *self = Histories::of(joiner.unique(all));
     }
+}
+
+/// All alerts of a message have the same times, so a "resolved" that is later than every "firing" came without one.
+fn may_be_closed(list: &[(AlertHash, Arc<History>)]) -> bool {
+    let firings = || list.iter().filter_map(|(_, history)| history.fired.as_ref());
+    let ends = || list.iter().filter_map(|(_, history)| history.resolved.as_ref());
+
+    let began_last = ends().map(|end| end.sent).max() > firings().map(|fired| fired.sent).max();
+    let was_answered_last = ends().map(|end| end.done).max() > firings().map(|fired| fired.done).max();
+    began_last || was_answered_last
 }
 
 /// Takes any order, and merges histories of the same alert.
@@ -60,7 +85,7 @@ impl FromIterator<(AlertHash, History)> for Histories {
     fn from_iter<I: IntoIterator<Item = (AlertHash, History)>>(all: I) -> Self {
         let mut joiner = Joiner::default();
         let all = all.into_iter().map(|(hash, history)| (hash, joiner.share(history))).collect();
-        Histories(joiner.unique(all))
+        Histories::of(joiner.unique(all))
     }
 }
 

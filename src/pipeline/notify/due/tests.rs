@@ -37,20 +37,24 @@ fn history(log_count: &[(i64, &[Fact])]) -> LogEntry {
 
 fn written_by(node: &str, mut entry: Option<LogEntry>, log_count: &[(i64, &[Fact])]) -> LogEntry {
     for (seconds, facts) in log_count {
-        let resolved = facts.iter().filter(|fact| fact.phase.is_over()).map(Fact::end);
-        let delivered = Delivered {
-            seen: entry.clone().map(std::sync::Arc::new),
-            due: at(*seconds),
-            sent: at(*seconds),
-            done: at(*seconds),
-            firing: facts.iter().filter(|fact| !fact.phase.is_over()).map(|fact| (fact.hash, fact.period)).collect(),
-            resolved: resolved.collect(),
-            receiver_data: None,
-            repeat_interval: WAIT,
-        };
-        entry = Some(LogEntry::after(entry.as_ref(), &delivered, Writer::named(node), WAIT));
+        entry = Some(after_request(node, entry.as_ref(), (*seconds, *seconds), facts));
     }
     entry.unwrap()
+}
+
+fn after_request(node: &str, entry: Option<&LogEntry>, (sent, done): (i64, i64), facts: &[Fact]) -> LogEntry {
+    let resolved = facts.iter().filter(|fact| fact.phase.is_over()).map(Fact::end);
+    let delivered = Delivered {
+        seen: entry.cloned().map(std::sync::Arc::new),
+        due: at(sent),
+        sent: at(sent),
+        done: at(done),
+        firing: facts.iter().filter(|fact| !fact.phase.is_over()).map(|fact| (fact.hash, fact.period)).collect(),
+        resolved: resolved.collect(),
+        receiver_data: None,
+        repeat_interval: WAIT,
+    };
+    LogEntry::after(entry, &delivered, Writer::named(node), WAIT)
 }
 
 fn terms(send_resolved: bool) -> Terms {
@@ -448,6 +452,47 @@ fn a_firing_that_the_last_message_lacked_is_due() {
     let b = fact(2, None);
     let closed = history(&[(30, &[a, b]), (60, &[fact(2, Some(50))])]);
     assert_eq!(reason(Some(&closed), &[a], true, 90), Some(Reason::FirstNotification));
+}
+
+/// Alert 1 was paged at 30. One node sends `page` from 60 to 63, and another, unaware of that, sends `message`.
+fn overlapping(page: &[Fact], message: &[Fact], span: (i64, i64)) -> LogEntry {
+    let open = history(&[(30, &[fact(1, None)])]);
+    let mut entry = after_request("n", Some(&open), (60, 63), page);
+    entry.join(&after_request("other", Some(&open), span, message));
+    entry
+}
+
+#[test]
+fn a_firing_is_due_once_more_if_a_message_without_any_began_or_was_answered_after_its_page() {
+    let over = fact(1, Some(50));
+    let live = fact(2, None);
+
+    for page in [&[over, live][..], &[live]] {
+        for span in [(55, 70), (60, 70), (61, 62), (61, 70)] {
+            let closed = overlapping(page, &[over], span);
+            assert_eq!(reason(Some(&closed), &[live], true, 90), Some(Reason::FirstNotification), "{span:?}");
+
+            let reopened = written_by("n", Some(closed), &[(90, &[live])]);
+            assert_eq!(reason(Some(&reopened), &[live], true, 120), None, "{span:?}");
+        }
+    }
+}
+
+#[test]
+fn an_alertmanager_reads_no_firing_after_a_late_resolved() {
+    let closed = overlapping(&[fact(2, None)], &[fact(1, Some(50))], (60, 70));
+    assert_eq!(closed.listed(), (vec![], vec![1]));
+}
+
+#[test]
+fn overlapping_messages_that_leave_the_incident_open_make_nothing_due() {
+    let over = fact(1, Some(50));
+    let live = fact(2, None);
+
+    for (message, span) in [(&[over, live][..], (61, 70)), (&[over, fact(3, None)], (61, 70)), (&[over], (55, 59))] {
+        let entry = overlapping(&[over, live], message, span);
+        assert_eq!(reason(Some(&entry), &[live], true, 90), None, "{message:?}");
+    }
 }
 
 #[test]
