@@ -25,6 +25,7 @@ pub enum Difference {
     HeldEnds,
     OwnTimes,
     LostLog,
+    EndsPassSilences,
 }
 
 /// Each switch with the subject of its row in docs/differences.md.
@@ -42,7 +43,8 @@ pub const ROWS: [(Difference, &str); 10] = [
 ];
 
 /// The same for the switches that calm random lives hardly meet. The last four are allowances of `mirror::between`.
-pub const RARE_ROWS: [(Difference, &str); 7] = [
+pub const RARE_ROWS: [(Difference, &str); 8] = [
+    (Difference::EndsPassSilences, "notified alert resolves while silenced, with `--silences.send-resolved`"),
     (Difference::NewAlertWhileMuted, "an alert joins a group during its retries, after a time interval has begun"),
     (Difference::EventsLast, "event after a restart"),
     (Difference::GraceInhibits, "inhibition after a restart"),
@@ -58,13 +60,18 @@ pub struct Differences(u32);
 
 impl Differences {
     pub const NONE: Self = Differences(0);
-    pub const ALL: Self = Differences(u32::MAX);
+    /// Carillon with its default flags.
+    pub const ALL: Self = Differences(u32::MAX).without(Difference::EndsPassSilences);
 
     pub fn has(self, difference: Difference) -> bool {
         self.0 & (1 << difference as u32) != 0
     }
 
-    pub fn without(self, difference: Difference) -> Self {
+    pub fn with(self, difference: Difference) -> Self {
+        Differences(self.0 | (1 << difference as u32))
+    }
+
+    pub const fn without(self, difference: Difference) -> Self {
         Differences(self.0 & !(1 << difference as u32))
     }
 }

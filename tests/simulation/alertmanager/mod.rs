@@ -210,9 +210,11 @@ impl Alertmanager {
     pub fn view_of(&self, labels: &Labels) -> (Option<bool>, bool, Option<Wall>) {
         let (state, now) = (self.state.lock(), self.now());
         let fires = state.alerts.all().iter().find(|alert| *alert.labels == *labels).map(|alert| alert.ends_at > now);
+        let passes_silences = self.differences.has(Difference::EndsPassSilences) && fires != Some(true);
+        let is_silenced = !passes_silences && state.records.is_silenced(labels, now);
         (
             fires,
-            state.records.is_silenced(labels, now) || state.alerts.inhibit(labels, &state.config.inhibit, now),
+            is_silenced || state.alerts.inhibit(labels, &state.config.inhibit, now),
             state.last_flushes.get(labels).copied(),
         )
     }

@@ -3,6 +3,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    pin::pin,
     sync::Arc,
 };
 
@@ -15,10 +16,10 @@ use tokio::{
 use super::{
     Alert, Alertmanager,
     Difference::{
-        CurrentContent, EndOnce, NewAlertWhileMuted, NewFiring, ReminderAfterSilence, RepeatOnTime, ResolvedAfterMute,
-        Retry429, ShortBackOff, StartsOver,
+        CurrentContent, EndOnce, EndsPassSilences, NewAlertWhileMuted, NewFiring, ReminderAfterSilence, RepeatOnTime,
+        ResolvedAfterMute, Retry429, ShortBackOff, StartsOver,
     },
-    Luck, Message, State,
+    Luck, Message, Refusal, State,
     records::Entry,
 };
 use crate::{
@@ -35,6 +36,9 @@ const BACK_OFF_MAX: Ms = 60 * SECOND;
 const ON_TIME: Wall = 5000;
 /// For [`ReminderAfterSilence`].
 const REMINDS_WITHIN: Wall = 3_600_000;
+/// For [`CurrentContent`]: how soon suspended retries notice that the mute has ended.
+const MUTE_CHECK: Ms = 500;
+const REPEAT: &str = "Alertmanager: repeat";
 
 /// The route's place and the group key.
 pub type GroupId = (Vec<usize>, Arc<str>);
@@ -52,6 +56,8 @@ pub struct Group {
     flushed_at: Option<Wall>,
     next_flush: Wall,
     task: AbortHandle,
+    /// For [`StartsOver`]: the group before this one, whose retries go on until this one's first flush.
+    predecessor: Option<Box<Group>>,
 }
 
 impl Drop for Group {
@@ -67,6 +73,12 @@ struct Flush<'a> {
     at: Wall,
     /// When the group's timer last fired: `at`, but for the extra flush of a reload that keeps the timer.
     tick: Wall,
+}
+
+impl Flush<'_> {
+    fn sends_resolved(&self, index: usize) -> bool {
+        self.config.receivers[&self.route.receiver][index].send_resolved
+    }
 }
 
 /// Alerts, with whether each fires.
@@ -87,6 +99,7 @@ impl Alertmanager {
                 let (task, next_flush) = (tokio::spawn(run).abort_handle(), self.now() + wait.cast_signed());
                 let (alerts, kept) =
                     state.groups.get(&id).map(|old| (old.alerts.clone(), old.kept.clone())).unwrap_or_default();
+                let predecessor = state.groups.remove(&id).map(Box::new);
                 state.groups.insert(
                     id.clone(),
                     Group {
@@ -98,6 +111,7 @@ impl Alertmanager {
                         flushed_at: None,
                         next_flush,
                         task,
+                        predecessor: if self.differences.has(StartsOver) { predecessor } else { None },
                     },
                 );
             }
@@ -175,11 +189,32 @@ impl Alertmanager {
             let next = sleep(duration(interval.saturating_sub(spent) + std::mem::take(&mut shift) + drift()));
             let batch = self.begin(&flush);
             let limit = route.group_interval.max(FLUSH_TIME_MIN).saturating_sub(spent) + self.wait();
-            if timeout(duration(limit), self.flush(&flush, &batch)).await == Ok(true) && !self.sweep(&flush, &batch) {
+            if self.flush_within(limit, &flush, &batch).await && !self.sweep(&flush, &batch) {
                 return;
             }
             next.await;
+            if self.has_started_over(&flush) {
+                return;
+            }
         }
+    }
+
+    /// Returns whether all integrations have succeeded in time, and the group is still the same.
+    async fn flush_within(&self, limit: Ms, flush: &Flush<'_>, batch: &Batch) -> bool {
+        let mut flushing = pin!(self.flush(flush, batch));
+        let outcome = timeout(duration(limit), &mut flushing).await;
+        if !self.has_started_over(flush) {
+            return outcome == Ok(true);
+        }
+
+        if outcome.is_err() {
+            flushing.await;
+        }
+        false
+    }
+
+    fn has_started_over(&self, flush: &Flush<'_>) -> bool {
+        self.state.lock().groups[flush.id].flushed_at.is_none()
     }
 
     fn batch(&self, id: &GroupId) -> Batch {
@@ -192,6 +227,7 @@ impl Alertmanager {
         (group.flushed_at, group.next_flush) = (Some(flush.at), flush.tick + flush.route.group_interval.cast_signed());
         group.is_over = batch.iter().all(|(_, fires)| !fires);
         group.is_done_for_some = false;
+        group.predecessor = None;
         state.last_flushes.extend(batch.iter().map(|(alert, _)| (Arc::clone(&alert.labels), flush.at)));
         for index in 0..flush.config.receivers[&flush.route.receiver].len() {
             state.flushed_at = Some(flush.at);
@@ -228,13 +264,14 @@ impl Alertmanager {
 
     fn unmuted(&self, flush: &Flush<'_>, mut batch: Batch) -> Batch {
         let (state, now) = (self.state.lock(), self.now());
-        batch.retain(|(alert, _)| {
+        batch.retain(|(alert, fires)| {
+            let passes_silences = self.differences.has(EndsPassSilences) && !fires;
             let is_late =
                 self.differences.has(NewAlertWhileMuted) && alert.came_at > flush.at && flush.route.is_muted(now);
             !flush.route.is_muted(flush.at)
                 && !is_late
                 && !state.alerts.inhibit(&alert.labels, &flush.config.inhibit, now)
-                && !state.records.is_silenced(&alert.labels, now)
+                && (passes_silences || !state.records.is_silenced(&alert.labels, now))
         });
         batch
     }
@@ -247,6 +284,9 @@ impl Alertmanager {
         batch.iter().for_each(|(alert, _)| _ = muted.remove(&alert.hash));
         let integrations = 0..flush.config.receivers[&flush.route.receiver].len();
         if batch.is_empty() || integrations.is_empty() {
+            for index in integrations {
+                self.state.lock().told.entry((flush.id.clone(), index)).or_default().owed.clear();
+            }
             return true;
         }
         sleep(duration(self.wait())).await;
@@ -260,41 +300,119 @@ impl Alertmanager {
         !join_all(integrations.map(notify)).await.contains(&false)
     }
 
-    /// Sends until the receiver accepts or refuses for good. The back-off counts from the start of an attempt.
+    /// Sends until the receiver has accepted all that the flush found due, or refuses for good.
     async fn notify(&self, flush: &Flush<'_>, index: usize, batch: Batch, muted: &BTreeSet<u64>) -> bool {
-        let send_resolved = flush.config.receivers[&flush.route.receiver][index].send_resolved;
-        let longest = if self.differences.has(ShortBackOff) { BACK_OFF_MAX / 2 } else { Ms::MAX };
-        let (mut due, mut back_off) = (self.dedup(flush, index, batch, true), BACK_OFF_FIRST);
-        while let Some((reason, batch)) = &due {
-            let message = Message {
-                config: Arc::clone(flush.config),
-                receiver: flush.route.receiver.clone(),
-                index,
-                group_key: Arc::clone(&flush.id.1),
-                reason,
-                alerts: batch.iter().filter(|(_, fires)| *fires || send_resolved).cloned().collect(),
-                flushed_at: flush.at,
-                retries_429: self.differences.has(Retry429),
-            };
-            if message.alerts.is_empty() {
-                break;
+        let mut due = self.dedup(flush, index, batch, true);
+        let Some((reason, found)) = due.clone() else { return true };
+        let mut owes_repeat = reason == REPEAT;
+        let mut has_sent_firing = false;
+        let mut back_off = BACK_OFF_FIRST;
+
+        loop {
+            if let Some((reason, batch)) = &due {
+                match self.attempt(flush, index, reason, batch, back_off).await {
+                    Ok(()) => {
+                        self.log(flush, index, batch);
+                        owes_repeat = false;
+                        has_sent_firing = batch.iter().any(|(_, fires)| *fires);
+                        due = None;
+                    }
+                    Err(refusal) if !refusal.retry => return false,
+                    Err(_) => back_off = (back_off * 3 / 2).min(BACK_OFF_MAX),
+                }
             }
-            let next = sleep(duration(self.state.lock().rng.between(back_off / 2, back_off * 3 / 2).min(longest)));
-            match (self.setup.send)(message).await {
-                Ok(()) => break,
-                Err(refusal) if !refusal.retry => return false,
-                Err(_) => next.await,
+
+            if due.is_none() {
+                if !self.differences.has(CurrentContent) || !self.is_suspended(flush, index, &found, owes_repeat) {
+                    return true;
+                }
+                sleep(duration(MUTE_CHECK)).await;
             }
-            back_off = (back_off * 3 / 2).min(BACK_OFF_MAX);
+
             if self.differences.has(CurrentContent) {
-                let mut current = self.unmuted(flush, self.batch(flush.id));
-                current
-                    .retain(|(alert, _)| !muted.contains(&alert.hash) || self.is_in_last_message(flush, index, alert));
-                due = self.dedup(flush, index, current, false);
+                due = self.dedup(flush, index, self.current_batch(flush, index, muted), false);
+                // Once the flush has its message, later changes wait for the next one.
+                due.take_if(|(_, batch)| has_sent_firing && !self.has_change_before(flush, index, batch));
             }
         }
-        due.inspect(|(_, batch)| self.log(flush, index, batch));
-        true
+    }
+
+    /// Makes one request. If it may be repeated, the back-off is waited too, which counts from the request's start.
+    async fn attempt(
+        &self,
+        flush: &Flush<'_>,
+        index: usize,
+        reason: &'static str,
+        batch: &Batch,
+        back_off: Ms,
+    ) -> Result<(), Refusal> {
+        let message = Message {
+            config: Arc::clone(flush.config),
+            receiver: flush.route.receiver.clone(),
+            index,
+            group_key: Arc::clone(&flush.id.1),
+            reason,
+            alerts: batch.iter().filter(|(_, fires)| *fires || flush.sends_resolved(index)).cloned().collect(),
+            flushed_at: flush.at,
+            retries_429: self.differences.has(Retry429),
+        };
+        if message.alerts.is_empty() {
+            return Ok(());
+        }
+
+        let longest = if self.differences.has(ShortBackOff) { BACK_OFF_MAX / 2 } else { Ms::MAX };
+        let wait = self.state.lock().rng.between(back_off / 2, back_off * 3 / 2).min(longest);
+        let next = sleep(duration(wait));
+
+        let answer = (self.setup.send)(message).await;
+        if answer.as_ref().is_err_and(|refusal| refusal.retry) {
+            next.await;
+        }
+        answer
+    }
+
+    /// The alerts of a retry. Those that the flush found muted, or with which the group has started over, wait for
+    /// the next flush.
+    fn current_batch(&self, flush: &Flush<'_>, index: usize, muted: &BTreeSet<u64>) -> Batch {
+        let has_started_over = self.has_started_over(flush);
+        if has_started_over && flush.route.is_muted(self.now()) {
+            return Batch::new();
+        }
+
+        let mut current = self.unmuted(flush, self.batch(flush.id));
+        current.retain(|(alert, fires)| {
+            let is_in_group_wait = has_started_over && (*fires || alert.came_at > flush.at);
+            let waits = is_in_group_wait || muted.contains(&alert.hash);
+            !waits || self.is_in_last_message(flush, index, alert)
+        });
+        current
+    }
+
+    /// Whether a firing, an end or a repeat that the flush has `found` is undelivered, and was muted since.
+    fn is_suspended(&self, flush: &Flush<'_>, index: usize, found: &Batch, owes_repeat: bool) -> bool {
+        let state = self.state.lock();
+        let now = self.now();
+        let told = &state.told[&(flush.id.clone(), index)];
+
+        found.iter().any(|(alert, fired)| {
+            let fires = state.groups[flush.id].alerts[&alert.hash].ends_at > now;
+            let is_owed_firing = told.owed.contains(&(flush.tick, alert.hash));
+            let is_owed_end = !fired && !fires && flush.sends_resolved(index) && told.open.contains_key(&alert.hash);
+            let is_muted = state.alerts.inhibit(&alert.labels, &flush.config.inhibit, now)
+                || state.records.is_silenced(&alert.labels, now);
+            is_muted && (is_owed_firing || is_owed_end || (owes_repeat && fires))
+        })
+    }
+
+    /// Whether the receiver lacks a firing or an end of the batch that is older than the flush.
+    fn has_change_before(&self, flush: &Flush<'_>, index: usize, batch: &Batch) -> bool {
+        batch.iter().any(|(alert, fires)| {
+            if *fires {
+                alert.came_at <= flush.at && !self.is_in_last_message(flush, index, alert)
+            } else {
+                alert.ends_at <= flush.at && flush.sends_resolved(index)
+            }
+        })
     }
 
     fn is_in_last_message(&self, flush: &Flush<'_>, index: usize, firing: &Alert) -> bool {
@@ -314,15 +432,17 @@ impl Alertmanager {
     ) -> Option<(&'static str, Batch)> {
         let (State { records, told, .. }, now) = (&mut *self.state.lock(), self.now());
         let (told, has) = (told.entry((flush.id.clone(), index)).or_default(), |switch| self.differences.has(switch));
-        let send_resolved = flush.config.receivers[&flush.route.receiver][index].send_resolved;
+        let send_resolved = flush.sends_resolved(index);
         let logged = records.entry(&entry_of(flush, index, &batch));
+        let passes_silence = |alert: &Alert| has(EndsPassSilences) && records.is_silenced(&alert.labels, now);
+        batch.retain(|(alert, _)| !passes_silence(alert) || told.open.contains_key(&alert.hash));
         if has(CurrentContent) {
             // A new firing stays one through the retries of its flush, as it does in Alertmanager's fixed content.
             for (alert, fires) in &mut batch {
                 let hash = &alert.hash;
                 let is_new = logged.is_none_or(|logged| !logged.firing.contains(hash)) || told.is_after_end(alert);
                 told.owed.extend((is_first && *fires && is_new).then_some((flush.tick, *hash)));
-                *fires |= told.owed.contains(&(flush.tick, *hash));
+                *fires |= told.owed.contains(&(flush.tick, *hash)) && !passes_silence(alert);
             }
         }
         if has(EndOnce) {
@@ -352,6 +472,7 @@ impl Alertmanager {
                 told.open.insert(alert.hash, now);
                 told.ended.remove(&alert.hash);
                 told.ends.remove(&alert.hash);
+                told.owed.remove(&(flush.tick, alert.hash));
             } else {
                 told.open.remove(&alert.hash);
                 told.ends.insert(alert.hash, alert.came_at);
@@ -382,6 +503,6 @@ fn reason(logged: Option<&Entry>, batch: &Entry, send_resolved: bool, repeat_bef
     } else if send_resolved && batch.resolved.iter().any(|hash| !logged.resolved.contains(hash)) {
         Some("Alertmanager: some resolved")
     } else {
-        logged.is_older_than(repeat_before).then_some("Alertmanager: repeat")
+        logged.is_older_than(repeat_before).then_some(REPEAT)
     }
 }

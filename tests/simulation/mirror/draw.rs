@@ -35,14 +35,24 @@ impl Life {
 
     /// Nodes fail in it, but one always stays up. Where no receiver answers with errors, one may be slow or hang.
     pub fn drawn(seed: u64) -> Self {
-        let life = Life::with_failing_nodes(seed);
+        let mut life = Life::with_failing_nodes(seed).perhaps_with_passing_ends(seed);
         let mut rng = Rng::new(seed, 44);
 
         let has_errors = life.steps.iter().any(|step| matches!(step, Step::Answer(..)));
+        if has_errors && rng.chance(25) {
+            life.settings.insert(Setting::LongWait);
+        }
         if has_errors || rng.chance(50) {
             return life;
         }
         life.with_slow_receiver(&mut rng)
+    }
+
+    fn perhaps_with_passing_ends(mut self, seed: u64) -> Self {
+        if Rng::new(seed, 45).chance(25) {
+            self.settings.insert(Setting::EndsPassSilences);
+        }
+        self
     }
 
     fn with_slow_receiver(self, rng: &mut Rng) -> Self {
@@ -104,7 +114,7 @@ impl Life {
             }
             life = life.then([step]);
         }
-        life
+        life.perhaps_with_passing_ends(seed)
     }
 
     /// A life without steps, which has these settings and perhaps more.

@@ -15,7 +15,6 @@ use crate::{
 
 /// A, B and C share a group, and D has another. While I fires, it inhibits A.
 pub const ALERTS: [&str; 5] = ["A", "B", "I", "C", "D"];
-pub const GROUP_WAIT: Ms = 20 * SECOND;
 pub const GROUP_INTERVAL: Ms = 2 * MINUTE;
 pub const QUIET_FROM: Ms = 4 * MINUTE;
 
@@ -55,6 +54,10 @@ pub enum Setting {
     PlantedFault,
     /// The nodes keep their decision logs.
     Decisions,
+    /// The nodes run with `--silences.send-resolved`.
+    EndsPassSilences,
+    /// `group_wait` is long enough for a failing receiver to come back in it.
+    LongWait,
 }
 
 /// Alerts are indices into [`ALERTS`]. Integration 0 is the pager, and 1 the chat.
@@ -155,6 +158,10 @@ impl Fault {
 }
 
 impl Life {
+    pub fn group_wait(&self) -> Ms {
+        if self.has(Setting::LongWait) { 90 * SECOND } else { 20 * SECOND }
+    }
+
     pub fn repeat_interval(&self) -> Ms {
         if self.has(Setting::Repeats) { 2 * GROUP_INTERVAL } else { 4 * HOUR }
     }
@@ -293,7 +300,7 @@ impl Life {
             matchers,
             continues: false,
             group_by: vec!["team".to_owned()],
-            group_wait: GROUP_WAIT,
+            group_wait: self.group_wait(),
             group_interval: GROUP_INTERVAL,
             repeat_interval: self.repeat_interval(),
             mute: Vec::new(),

@@ -4,9 +4,9 @@ use std::{sync::Arc, time::Duration};
 
 use carillon::{base::storage::MemoryDisk, cluster::sim::SimNet};
 
-use super::life::{ALERTS, Edition, Fault, GROUP_WAIT, Life, NodeState, Setting, Step};
+use super::life::{ALERTS, Edition, Fault, Life, NodeState, Setting, Step};
 use crate::{
-    alertmanager::{Alertmanager, Differences},
+    alertmanager::{Alertmanager, Difference, Differences},
     chance::Rng,
     process::Wall,
     routing::Matcher,
@@ -115,6 +115,9 @@ impl<'a> Stage<'a> {
     pub fn new(life: &'a Life, player: Player) -> Self {
         let (nodes, program) = match player {
             Player::Carillon => (life.nodes(), Program::Carillon),
+            Player::Steady(switches) | Player::Restarted(switches) if life.has(Setting::EndsPassSilences) => {
+                (1, Program::Specified(switches.with(Difference::EndsPassSilences)))
+            }
             Player::Steady(switches) | Player::Restarted(switches) => (1, Program::Specified(switches)),
         };
         let (site, mut rng) = (Arc::new(site(life, nodes)), Rng::new(life.steps.len() as u64, 41));
@@ -126,6 +129,7 @@ impl<'a> Stage<'a> {
             // A flush of a cluster lasts longer than that of one node, by the waits for the positions.
             station.peer_timeout = 2 * SECOND;
             station.keeps_decisions = life.has(Setting::Decisions);
+            station.silences_send_resolved = life.has(Setting::EndsPassSilences);
             station.start(&around, 0, &mut rng);
             station
         };
@@ -224,7 +228,7 @@ impl<'a> Stage<'a> {
         let (now, up) = (self.now.cast_signed(), self.stations_in(NodeState::Up));
         match step {
             Step::Fire(alert) | Step::FireOld(alert) => {
-                let (old, source) = (now - (GROUP_WAIT + BEAT).cast_signed(), &mut self.sources[alert]);
+                let (old, source) = (now - (self.life.group_wait() + BEAT).cast_signed(), &mut self.sources[alert]);
                 let is_old = step == Step::FireOld(alert) && old > source.over_at;
                 let start = if self.life.has(Setting::FixedStart) {
                     0

@@ -58,6 +58,7 @@ pub struct Station {
     pub clock_error: Correction,
     pub peer_timeout: Ms,
     pub keeps_decisions: bool,
+    pub silences_send_resolved: bool,
     /// If set, Carillon gets exactly these flags.
     pub command_line: Option<String>,
     pub model_timers: Timers,
@@ -76,6 +77,7 @@ impl Station {
             clock_error: Correction::default(),
             peer_timeout: 15 * SECOND,
             keeps_decisions: false,
+            silences_send_resolved: false,
             command_line: None,
             model_timers: Timers { gc_interval: life.gc_interval, ..Timers::default() },
             file,
@@ -128,6 +130,9 @@ impl Station {
             flags += &format!(" --cluster.peer-timeout={}ms", self.peer_timeout);
             flags.extend(peers.iter().map(|peer| format!(" --cluster.peer={}", address_of(*peer))));
             flags.extend(self.host.is_named.then(|| format!(" --cluster.peer-name=n{}", self.index)));
+        }
+        if self.silences_send_resolved {
+            flags += " --silences.send-resolved";
         }
         flags
     }
