@@ -106,7 +106,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.integration }} does not deliver as configured ({{ $labels.reason }})"
-          description: "recipient: a mail server rejects an address. template: a fallback text was sent. plainer: the service refuses the text. shortened: a mail was too large. The log has the details."
+          description: "recipient: a mail server rejects an address. template: a fallback text was sent. plainer: the service refuses the text. shortened: a mail was too large. update: the text of an incident was not updated. The log has the details."
           manual: docs/troubleshooting.md#no-page-came
 
       - alert: CarillonNotificationsWait

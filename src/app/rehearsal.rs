@@ -48,6 +48,8 @@ pub struct Script {
     pub end: Time,
     pub firings: Vec<Firing>,
     pub silences: Vec<ScriptedSilence>,
+    /// The server runs with `--silences.send-resolved`.
+    pub silences_send_resolved: bool,
     /// How long the rehearsal may take in real time.
     pub time_limit: Option<Duration>,
 }
@@ -281,7 +283,7 @@ fn renews(silence: &ScriptedSilence) -> bool {
 
 async fn play(loaded: &Loaded, mode: ParseMode, script: &Script, outlet: &Outlet) -> Result<(), RehearsalError> {
     let clock = Clock::simulated(script.start - AHEAD);
-    let node = open(&clock, mode, isolated(loaded), outlet)?.start().await?;
+    let node = open(&clock, mode, script, isolated(loaded), outlet)?.start().await?;
     let firings = joined(&script.firings);
     let mut ids: HashMap<usize, SilenceId> = HashMap::new();
 
@@ -314,14 +316,21 @@ pub(super) fn isolated(loaded: &Loaded) -> Loaded {
     Loaded { config: Arc::new(config), ..loaded.clone() }
 }
 
-fn open(clock: &Clock, mode: ParseMode, file: Loaded, outlet: &Outlet) -> Result<Node, RehearsalError> {
+fn open(
+    clock: &Clock,
+    mode: ParseMode,
+    script: &Script,
+    file: Loaded,
+    outlet: &Outlet,
+) -> Result<Node, RehearsalError> {
     let feature = match mode {
         ParseMode::Classic => "classic-mode",
         ParseMode::Utf8 => "utf8-strict-mode",
         ParseMode::Fallback => "",
     };
     let flags = format!("--cluster.listen-address= --data.maintenance-interval=12h --enable-feature={feature}");
-    let options = Options::of_line(&flags).map_err(|error| RehearsalError::Other(error.0))?;
+    let mut options = Options::of_line(&flags).map_err(|error| RehearsalError::Other(error.0))?;
+    options.silences_send_resolved = script.silences_send_resolved;
 
     let sent = outlet.clone();
     let decided = outlet.clone();

@@ -33,6 +33,7 @@ impl State {
                 count_max: options.max_silences,
                 size_bytes_max: options.max_silence_size_bytes,
                 acknowledgements: options.acknowledgements,
+                send_resolved: options.silences_send_resolved,
                 log_changes: options.log_silences,
                 mode: options.features.parse_mode(),
             },

@@ -157,6 +157,10 @@ pub const LONGEST_WAIT: std::ops::Range<Duration> = Duration::from_secs(8)..Dura
 /// A rate limit's `Retry-After` is honoured up to here, and any other up to the shortest of [`LONGEST_WAIT`]:
 /// maintenance is often over sooner than announced.
 pub const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
+/// A refused mail login is tried again after this time, as it is by the next node of a cluster.
+pub const LOGIN_PAUSE: Duration = Duration::from_secs(15);
+/// A delivery whose alerts were muted since their flush looks so often whether the mute has ended.
+pub const MUTE_CHECK: Duration = Duration::from_secs(1);
 /// The time between the retries of jobs that share probes.
 pub const PROBE_GAP: Duration = Duration::from_millis(500);
 /// As in Alertmanager, the retries of one flush last at least this long, however short `group_interval` is.

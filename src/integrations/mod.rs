@@ -62,6 +62,12 @@ registry::integrations! {
     googlechat::GoogleChatConfig,
 }
 
+/// Whether the service of this integration merges the copies of a message by a key, so that people are called once.
+#[must_use]
+pub fn merges_copies(kind: &str) -> bool {
+    matches!(kind, "pagerduty" | "opsgenie" | "victorops" | "incidentio")
+}
+
 /// What integrations are built with: the same for all of one configuration.
 #[derive(Clone)]
 pub struct BuildContext {

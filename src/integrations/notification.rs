@@ -44,6 +44,12 @@ pub enum Reason {
 }
 
 impl Reason {
+    /// Whether the message has a firing that the receiver lacks.
+    #[must_use]
+    pub fn is_page(self) -> bool {
+        matches!(self, Reason::FirstNotification | Reason::NewAlertsAdded)
+    }
+
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -113,10 +119,12 @@ pub enum Degradation {
     Plainer,
     /// A mail was too large, and names fewer alerts.
     Shortened,
+    /// The service has the incident in the right state, but did not take a change of its text.
+    Update,
 }
 
 impl Degradation {
-    pub const ALL: [Self; 4] = [Self::Recipient, Self::Template, Self::Plainer, Self::Shortened];
+    pub const ALL: [Self; 5] = [Self::Recipient, Self::Template, Self::Plainer, Self::Shortened, Self::Update];
 
     #[must_use]
     pub fn as_str(self) -> &'static str {
@@ -125,6 +133,7 @@ impl Degradation {
             Self::Template => "template",
             Self::Plainer => "plainer",
             Self::Shortened => "shortened",
+            Self::Update => "update",
         }
     }
 }
@@ -315,6 +324,8 @@ impl FailureReason {
 pub enum Progress {
     /// Nothing of the message left this node: template error, connect, DNS or TLS failure.
     NotSent,
+    /// A mail server rejected the password. Many further attempts could lock the account.
+    LoginRefused,
     /// The receiver rejected the message.
     Refused,
     /// The message may have been taken: time-out or broken connection after it was written.

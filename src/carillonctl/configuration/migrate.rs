@@ -61,12 +61,13 @@ const FLAG_NOTES: [(&str, &str); 18] = [
 ];
 
 /// Flags that Alertmanager refuses.
-const OWN_FLAGS: [&str; 17] = [
+const OWN_FLAGS: [&str; 18] = [
     "config.auto-reload",
     "config.auto-reload-interval",
     "config.expand-env",
     "config.extra-file",
     "silences.disable-acknowledgements",
+    "silences.send-resolved",
     "alerts.max-memory",
     "decisions.max-size",
     "decisions.max-age",

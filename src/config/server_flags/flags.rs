@@ -66,6 +66,12 @@ pub(super) const FLAGS: &[Flag] = &[
         "",
         "Treat a silence whose comment begins with ACK! as an ordinary silence.",
     ),
+    flag(
+        "silences.send-resolved",
+        Bool("no-silences.send-resolved"),
+        "",
+        "Send the resolution of a silenced alert to the receivers that were notified of it.",
+    ),
     flag("log.silences", Bool("no-log.silences"), "", "Log each change of a silence."),
     flag("alerts.gc-interval", Duration, "30m", "Time between removals of resolved alerts."),
     flag("alerts.per-alertname-limit", Number, "0", "Limit of alerts of one alertname; 0 or less: none."),

@@ -59,6 +59,7 @@ pub struct Options {
     /// 0: no limit.
     pub max_silence_size_bytes: usize,
     pub acknowledgements: bool,
+    pub silences_send_resolved: bool,
     pub log_silences: bool,
     pub alerts_gc_interval: Duration,
     /// 0: no limit.
@@ -341,6 +342,7 @@ impl Options {
             max_silences: values.limit("silences.max-silences")?,
             max_silence_size_bytes: values.limit("silences.max-silence-size-bytes")?,
             acknowledgements: !values.bool("silences.disable-acknowledgements"),
+            silences_send_resolved: values.bool("silences.send-resolved"),
             log_silences: values.bool("log.silences"),
             alerts_gc_interval: values.positive("alerts.gc-interval")?,
             per_alertname_limit: values.limit("alerts.per-alertname-limit")?,

@@ -3,8 +3,13 @@
 
 use super::CliError;
 
-const OWN_SWITCHES: [&str; 4] =
-    ["config.auto-reload", "config.expand-env", "silences.disable-acknowledgements", "web.enable-receiver-test"];
+const OWN_SWITCHES: [&str; 5] = [
+    "config.auto-reload",
+    "config.expand-env",
+    "silences.disable-acknowledgements",
+    "silences.send-resolved",
+    "web.enable-receiver-test",
+];
 
 /// Replaces `--switch=true` by `--switch`, and `--switch=false` by `--no-switch`.
 pub(super) fn without_values(mut args: Vec<String>) -> Result<Vec<String>, CliError> {

@@ -461,7 +461,7 @@ impl Render<'_> {
         let integration = self.integration;
         let error = self.hide(error);
         let fault = format!("{integration} did not take an update: {error}");
-        if self.notification.faults.note(Degradation::Plainer, fault) {
+        if self.notification.faults.note(Degradation::Update, fault) {
             tracing::warn!(receiver = self.receiver(), integration, err = %error, "Delivered without an update");
         }
     }

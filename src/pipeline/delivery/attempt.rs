@@ -63,6 +63,8 @@ pub(crate) struct Request {
     pub log_only: bool,
     /// See [`Content::is_takeover`].
     pub is_takeover: bool,
+    /// See [`Content::has_suspended`].
+    pub has_suspended: bool,
     pub sent: Time,
     pub began: Instant,
     pub episode: EpisodeChange,
@@ -124,16 +126,18 @@ pub(crate) struct Failure {
     pub cut_off: Option<CutOff>,
     /// The receiver has refused the page for good, and gets a shorter one next.
     pub is_shortened: bool,
+    /// The mail server has refused the login, and this node tries it again before the next flush.
+    pub repeats_login: bool,
 }
 
 impl Failure {
     pub fn new(error: NotifyError, cut_off: Option<CutOff>) -> Self {
-        Failure { error, cut_off, is_shortened: false }
+        Failure { error, cut_off, is_shortened: false, repeats_login: false }
     }
 
     /// Whether another attempt follows before the next flush.
     pub fn is_retried(&self) -> bool {
-        self.error.retry || self.is_shortened
+        self.error.retry || self.is_shortened || self.repeats_login
     }
 }
 
@@ -177,6 +181,7 @@ impl Request {
             alerts,
             log_only: content.log_only,
             is_takeover: content.is_takeover,
+            has_suspended: content.has_suspended,
             sent,
             began,
             episode,

@@ -82,6 +82,7 @@ impl Bookkeeper {
         let last_call = pending.owed.first_deadline(entry.as_deref()).filter(|first| *first + interval / 2 < until);
         let awaits_end = integration.send_resolved && entry.as_deref().is_some_and(LogEntry::is_open);
         pending.outlives_group = !has_live && !awaits_end;
+        pending.refused_logins = 0;
 
         let given_up = pending.owed.take_given_up(entry.as_deref(), self.clock.monotonic());
         self.observer.never_delivered(group, state, integration, &given_up);
@@ -173,9 +174,12 @@ impl Bookkeeper {
         }
 
         let has_flushed_since = !state.removed && attempt.flush.is_some_and(|flush| flush != state.flushes);
-        let goes_on = has_ends_left || (has_flushed_since && pending.owed.first_deadline(entry.as_deref()).is_some());
+        let has_firings_left = has_flushed_since && pending.owed.first_deadline(entry.as_deref()).is_some();
+        let has_muted_left = matches!(outcome, Outcome::Notified { .. })
+            && attempt.request.as_ref().is_some_and(|request| request.has_suspended);
+        let goes_on = has_ends_left || has_firings_left || has_muted_left;
 
-        // In a group that has started over, what is owed waits for the first flush.
+        // In a group that has started over, the first flush settles what is left.
         let has_started_over = !state.removed && state.schedule.flushed_at().is_none();
         let may_owe_more = goes_on || has_flushed_since || has_started_over;
         if matches!(outcome, Outcome::Notified { .. } | Outcome::NotDue(_)) && !may_owe_more {

@@ -24,7 +24,7 @@ use super::{
 use crate::{
     base::{
         clock::{Clock, Time},
-        durations::{ALERTMANAGER_SETTLES, LANE_WAIT_MAX},
+        durations::{ALERTMANAGER_SETTLES, LANE_WAIT_MAX, LOGIN_PAUSE},
         metrics::Metrics,
         random::Random,
     },
@@ -37,11 +37,11 @@ use crate::{
             timers::{Timer, Timers},
         },
         notify::{
-            Peer, Progress,
+            Peer, Progress, Reason,
             floor::Floor,
             lanes::{Lane, Lanes},
             peer::{AttemptEnd, Failing, HandOver},
-            retry::{self, Failures},
+            retry::{self, BackOff, Failures},
         },
         parts::DispatcherParts,
         routing::plan::{Epoch, IntegrationInfo},
@@ -51,6 +51,9 @@ use crate::{
 
 /// After so many failures, a group in which nothing fires any more shares probes with others of its kind.
 const FAILURES_UNTIL_SHARED: u32 = 3;
+
+/// A larger cluster retries as one of three nodes does.
+const PEERS_COUNTED_MAX: u32 = 2;
 
 pub(crate) struct Deliveries {
     clock: Clock,
@@ -267,10 +270,10 @@ impl Deliveries {
         Some((job.cancel.clone(), episode))
     }
 
-    /// Ends the delivery or schedules its next attempt, and ends this node's claim. With `goes_on`, a flush during the
-    /// attempt has found more to send.
+    /// Ends the delivery or schedules its next attempt, and ends this node's claim. With `goes_on`, there is more to
+    /// send than the attempt had.
     pub fn finish(&self, attempt: &Attempt, outcome: &Outcome, goes_on: bool) -> FollowUp {
-        let target @ Target { key, integration, .. } = &attempt.target;
+        let Target { key, integration, .. } = &attempt.target;
         let now = self.clock.monotonic();
 
         // The claim ends under the lock. Otherwise the key's next attempt could start first, and lose its claim.
@@ -294,8 +297,7 @@ impl Deliveries {
                 AttemptEnd::SteppedBack
             }
             Outcome::Failed(failure) => {
-                let is_takeover = attempt.request.as_ref().is_some_and(|request| request.is_takeover);
-                follow_up.failing = self.fail(jobs, target, failure, is_takeover);
+                follow_up.failing = self.fail(jobs, attempt, failure);
                 follow_up.failing.map_or(AttemptEnd::NotDue, AttemptEnd::Failed)
             }
             Outcome::Abandoned => AttemptEnd::Failed(self.abandoned(key)),
@@ -446,7 +448,11 @@ impl Deliveries {
     }
 
     /// Schedules the retry, if there is one. Returns what the peers need to know.
-    fn fail(&self, jobs: &mut Jobs, target: &Target, failure: &Failure, is_takeover: bool) -> Option<Failing> {
+    fn fail(&self, jobs: &mut Jobs, attempt: &Attempt, failure: &Failure) -> Option<Failing> {
+        let Attempt { target, request, .. } = attempt;
+        let is_takeover = request.as_ref().is_some_and(|request| request.is_takeover);
+        let is_page = request.as_ref().and_then(|request| request.reason).is_some_and(Reason::is_page);
+
         let key = &target.key;
         let lane = &target.integration.lane;
         let interval = target.route.route.group_interval;
@@ -473,27 +479,30 @@ impl Deliveries {
             });
         }
 
+        // Nodes that all fail share one back-off, and take turns. Alertmanagers each retry by themselves, so a page
+        // gets as many attempts as they would make.
+        let position = self.peer.position();
+        let peers = position.others.min(PEERS_COUNTED_MAX);
+        let senders = if is_page && retry::allows_haste(&failure.error) { 1 + peers } else { 1 };
+        let back_off = BackOff { longest: retry::longest_wait(interval), senders };
+
         let elsewhere = self.peer.outlook(key, log_count).failures;
-        let longest = retry::longest_wait(interval);
-        delivery.on(Event::Failed { failure, elsewhere, longest, random: self.random.unit_f64() }, now);
+        delivery.on(Event::Failed { failure, elsewhere, back_off, random: self.random.unit_f64() }, now);
 
         let failures = delivery.failures();
-        let mut retry_at = failures.retry_at.unwrap_or(now);
+        let mut retry_at = if failure.repeats_login { now + LOGIN_PAUSE } else { failures.retry_at.unwrap_or(now) };
         if *is_over && failures.count() >= FAILURES_UNTIL_SHARED {
             retry_at = jobs.lanes.share_probe(lane, key, retry_at);
         }
 
-        // Nodes that all fail share one back-off, and take turns.
-        let position = self.peer.position();
-        let turns = position.wait + longest * position.others.min(2);
+        let turns = position.wait + back_off.longest * peers;
         let floor = Floor::new(retry_at + turns, target.integration.timeout);
         jobs.lanes.failed(lane, key);
         self.handle(jobs, key, Event::Retries { failure, retry_at, floor });
 
-        let may_be_own_path = failure.cut_off.is_some() || failure.error.progress == Progress::NotSent;
         Some(Failing {
             retry_at,
-            hand_over: if may_be_own_path { HandOver::AtOnce } else { HandOver::AfterRetries },
+            hand_over: hand_over_after(failure),
             permanent: false,
             is_takeover,
             given_up: failure.cut_off == Some(CutOff::Outdated),
@@ -523,6 +532,18 @@ impl Deliveries {
 
     fn notifications_logged(&self, key: &LogKey) -> u64 {
         self.nflog.peek(key).map_or(0, |entry| entry.log_count)
+    }
+}
+
+/// When the next node may try after a failure that this node retries.
+fn hand_over_after(failure: &Failure) -> HandOver {
+    let may_be_own_path = failure.cut_off.is_some() || failure.error.progress == Progress::NotSent;
+    if may_be_own_path {
+        HandOver::AtOnce
+    } else if failure.repeats_login {
+        HandOver::InTurn
+    } else {
+        HandOver::AfterRetries
     }
 }
 

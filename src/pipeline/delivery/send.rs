@@ -16,11 +16,11 @@ use crate::{
     base::{
         allocator,
         clock::{Clock, Time},
-        durations::SLOW_REQUEST,
+        durations::{LOGIN_PAUSE, SLOW_REQUEST},
     },
     pipeline::{
         grouping::target::Target,
-        notify::{FailureReason, NotifyError, Progress, Receipt, retry},
+        notify::{FailureReason, NotifyError, Peer, Progress, Receipt, retry},
         parts::DispatcherParts,
         stages::content::Content,
     },
@@ -32,6 +32,9 @@ const LARGE_BYTES: usize = 1 << 20;
 
 /// The room for messages has so many parts, whatever the budget is at the moment.
 const ROOM_PARTS: u32 = 1024;
+
+/// A refused mail login gets so many attempts in one flush. Each node makes one, and the first node the rest.
+const LOGINS_PER_FLUSH: u32 = 3;
 
 /// A large message's share of the room. The next message gets it only after the system has this one's memory back.
 pub(crate) struct RoomPermit<'a> {
@@ -50,6 +53,7 @@ pub(crate) struct Sender {
     /// Together, large messages in flight have no more alerts than the memory budget holds.
     room: Semaphore,
     nflog: Arc<Nflog>,
+    peer: Peer,
     deliveries: Arc<Deliveries>,
     abandon: watch::Sender<bool>,
 }
@@ -61,6 +65,7 @@ impl Sender {
             alerts: parts.alerts.clone(),
             room: Semaphore::new(ROOM_PARTS as usize),
             nflog: parts.nflog.clone(),
+            peer: parts.peer.clone(),
             deliveries,
             abandon: watch::channel(false).0,
         }
@@ -165,7 +170,21 @@ impl Sender {
             target.group.lock().pending_mut(&target.key).is_shortened = true;
         }
 
+        if failure.error.progress == Progress::LoginRefused {
+            failure.repeats_login = self.count_refused_login(target);
+        }
         Err(Outcome::Failed(failure))
+    }
+
+    /// Returns whether this node has another attempt before the next flush.
+    fn count_refused_login(&self, target: &Target) -> bool {
+        let position = self.peer.position();
+        let state = &mut *target.group.lock();
+        let is_before_flush = self.clock.monotonic() + LOGIN_PAUSE * (position.others + 1) < state.wake;
+
+        let pending = state.pending_mut(&target.key);
+        pending.refused_logins += 1;
+        is_before_flush && position.wait.is_zero() && pending.refused_logins + position.others < LOGINS_PER_FLUSH
     }
 }
 

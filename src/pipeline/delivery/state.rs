@@ -10,7 +10,11 @@ use crate::{
         clock::{Time, delta},
         durations::{CLOCK_DRIFT, CUT_OFF_AFTER_MIN, RETRY_PAUSE},
     },
-    pipeline::notify::{Progress, floor::Floor, retry::Failures},
+    pipeline::notify::{
+        Progress,
+        floor::Floor,
+        retry::{BackOff, Failures},
+    },
 };
 
 pub(crate) struct Delivery {
@@ -72,7 +76,7 @@ pub(crate) enum Event<'a> {
     Failed {
         failure: &'a Failure,
         elsewhere: u32,
-        longest: Duration,
+        back_off: BackOff,
         random: f64,
     },
     /// The lane allows the failed request to be repeated at `retry_at`. The next attempt has this floor.
@@ -164,8 +168,8 @@ impl Delivery {
                 self.floor = floor;
                 self.delay = delay;
             }
-            Event::Failed { failure, elsewhere, longest, random } => {
-                self.failures.add(&failure.error, now, elsewhere, longest, random);
+            Event::Failed { failure, elsewhere, back_off, random } => {
+                self.failures.add(&failure.error, now, elsewhere, back_off, random);
                 self.is_unanswered = failure.error.progress == Progress::Ambiguous;
                 if failure.cut_off == Some(CutOff::Outdated) {
                     self.failures.skip_back_off(now);

@@ -13,15 +13,15 @@ use crate::{
     alert::{Absence, Answered},
     base::{
         clock::{Clock, Time, delta},
-        durations::{ATTEMPT_LIMIT, CLAIM_OVERDUE, QUESTION_LIMIT, SAME_FLUSH, TIMEOUT_MARGIN},
+        durations::{ATTEMPT_LIMIT, CLAIM_OVERDUE, MUTE_CHECK, QUESTION_LIMIT, SAME_FLUSH, TIMEOUT_MARGIN},
     },
+    integrations,
     net::trace,
     pipeline::{
         grouping::target::Target,
         notify::{
             Peer,
             decide::{self, Decision, Situation, Task, Wait, WaitReason},
-            due::Dedup,
             migration::{self, Precedence},
             peer::{AttemptEnd, Outlook, Step},
         },
@@ -29,6 +29,7 @@ use crate::{
         stages::{
             content::{Composer, Content},
             mute,
+            retried::Retried,
         },
     },
     state::{
@@ -258,6 +259,16 @@ impl Arbiter {
             return Verdict::Wait(Wait { until, reason: WaitReason::Claimed });
         }
 
+        let now = self.clock.monotonic();
+        if content.has_suspended {
+            let until = now + MUTE_CHECK;
+            attempt.floor.not_before(until);
+            return Verdict::Wait(Wait { until, reason: WaitReason::Muted });
+        }
+        if let Some(wait) = wait_for_first_flush(attempt, now) {
+            return Verdict::Wait(wait);
+        }
+
         let held = content.held_until.map(|until| HeldEnds { until, peers: self.peer.members().unreachable });
         Verdict::NotDue(NotDue { entry: content.seen, held_ends: held.filter(|held| !held.peers.is_empty()) })
     }
@@ -293,9 +304,14 @@ impl Arbiter {
     fn believed(&self, attempt: &Attempt, content: &Content) -> Duration {
         let integration = &attempt.target.integration;
         let limit = self.limit(attempt);
-        let plausible = integration.pace.lock().plausible();
         let least = self.peer.position().peer_timeout.max(integration.timeout);
 
+        // A second request costs nothing where the service merges it with the first.
+        let plausible = if integrations::merges_copies(integration.kind()) {
+            Some(integration.pace.lock().estimate())
+        } else {
+            integration.pace.lock().plausible()
+        };
         match plausible {
             Some(time) if content.is_page() && !integration.notifier.is_paced() => {
                 time.max(least).saturating_sub(CLAIM_OVERDUE).min(limit)
@@ -304,7 +320,7 @@ impl Arbiter {
         }
     }
 
-    /// The content of this moment; `None` if the group was removed, or has started over.
+    /// The content of this moment; `None` if the group was removed, or a reload has made it anew.
     fn content_now(&self, attempt: &mut Attempt, answered: Answered) -> Option<Content> {
         let target = &attempt.target;
         let absence = Absence { answered, ..self.alerts.absence() };
@@ -312,27 +328,36 @@ impl Arbiter {
 
         let state = &mut *target.group.lock();
         attempt.flush = Some(state.flushes);
-        // A group that has started over sends nothing before its first flush.
-        if state.removed || state.schedule.flushed_at().is_none() {
+        let is_new = state.schedule.flushed_at().is_none() && state.pending(&target.key).is_none();
+        if state.removed || is_new {
             return None;
         }
 
         let mut found = mute::evaluate(state, &self.composer.silences, &absence, self.clock.now());
         let seen = self.nflog.peek(&target.key);
-        found.keep_muted(state, &Dedup::new(seen.as_deref(), None, found.now));
-        Some(self.composer.content(target, state, &found, seen, outlook.ends_wait_until))
+        let retried = Retried { target, state, entry: seen.as_deref() };
+        let has_suspended = retried.has_suspended(&found, self.clock.monotonic());
+        retried.keep_back(&mut found);
+
+        let mut content = self.composer.content(target, state, &found, seen, outlook.ends_wait_until);
+        content.has_suspended = has_suspended;
+        Some(content)
     }
 }
 
-/// The group is gone, or has started over. After a request without an answer, the delivery lasts until the first flush.
-/// A new one would forget the failure, and this node would go first again on a path that may hang.
 fn without_content(attempt: &mut Attempt, now: Instant) -> Verdict {
+    wait_for_first_flush(attempt, now).map_or(Verdict::NotDue(NotDue::default()), Verdict::Wait)
+}
+
+/// After a request without an answer, the delivery of a group that has started over lasts until the first flush. A new
+/// one would forget the failure, and this node would go first again on a path that may hang.
+fn wait_for_first_flush(attempt: &mut Attempt, now: Instant) -> Option<Wait> {
     let state = attempt.target.group.lock();
-    if state.removed || !attempt.follows_unanswered {
-        return Verdict::NotDue(NotDue::default());
+    if state.removed || state.schedule.flushed_at().is_some() || !attempt.follows_unanswered {
+        return None;
     }
 
     let until = state.wake.max(now) + SAME_FLUSH.to_std().unwrap_or_default();
     attempt.floor.not_before(until);
-    Verdict::Wait(Wait { until, reason: WaitReason::BackOff })
+    Some(Wait { until, reason: WaitReason::BackOff })
 }

@@ -62,6 +62,8 @@ pub(crate) struct Pending {
     pub owed: Owed,
     /// The receiver has refused a page with resolved or stored alerts, and the next attempt leaves those out.
     pub is_shortened: bool,
+    /// How often the mail server has refused this node's login since the last flush.
+    pub refused_logins: u32,
     /// The last flush, by [`GroupState::flushes`], whose ends got an attempt of their own after a delivered message.
     pub followed_up: u64,
     /// At the last flush, only firings that are over or stored were left. One Alertmanager has closed the group by
@@ -137,6 +139,7 @@ impl GroupState {
                 key: key.clone(),
                 owed: Owed::default(),
                 is_shortened: false,
+                refused_logins: 0,
                 followed_up: 0,
                 outlives_group: false,
             });

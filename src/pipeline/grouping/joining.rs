@@ -116,9 +116,7 @@ impl Joining<'_> {
 
         if self.starts_group_over(joined) {
             let keeps_wait = state.members.iter().any(|member| member.is_stored && !member.may_leave());
-            let had_stored = keeps_wait || joined.kind == JoinedAs::Confirmed;
-            let is_paging = had_stored && state.pending.iter().any(|pending| pending.owed.is_under_way());
-            return Arrival::StartsOver { keeps_wait, is_paging };
+            return Arrival::StartsOver { keeps_wait };
         }
 
         if self.is_among_first(state, joined) { Arrival::AmongFirst } else { Arrival::Follows }

@@ -49,8 +49,6 @@ pub enum Arrival {
     StartsOver {
         /// Stored alerts still fire, so a first flush that they wait for takes place all the same.
         keeps_wait: bool,
-        /// A page for stored alerts is under way. It does not wait for the new `group_wait`.
-        is_paging: bool,
     },
     /// Some node had it when the group began here. Example: a peer got alert a at 0, and this node gets b at 1 and a
     /// at 2. On both, `group_wait` counts from 0.
@@ -129,13 +127,12 @@ impl Schedule {
             Arrival::Opens => *self = Schedule::new(tick, now),
             Arrival::OpensAtReload => *self = Schedule::anew(tick, now),
             Arrival::Reopens { last_tick } => *self = Schedule::continuing(last_tick, interval, now),
-            Arrival::StartsOver { keeps_wait, is_paging } => {
+            Arrival::StartsOver { keeps_wait } => {
                 let before = std::mem::replace(self, Schedule::anew(tick, now));
+                // What is still retried belongs to the earlier flush, and must not pass for the new group's message.
+                self.last_tick = before.last_tick;
                 if keeps_wait && before.flushed_at.is_none() {
                     self.add_flush(before.next);
-                }
-                if is_paging {
-                    self.add_flush(now + SAME_FLUSH);
                 }
             }
             Arrival::AmongFirst if self.waits_beyond(tick) => self.move_to(tick),
@@ -257,7 +254,7 @@ mod tests {
     fn each_kind_of_arrival_gets_its_timer() {
         let waiting = Schedule::new(at(110.0), at(80.0));
         let running = flushed(30.0, 30.0);
-        let starts_over = |keeps_wait, is_paging| Arrival::StartsOver { keeps_wait, is_paging };
+        let starts_over = |keeps_wait| Arrival::StartsOver { keeps_wait };
 
         // The alert comes at 100. Each row has the tick that it asks for, the next two flushes, and whether the group
         // disowns earlier messages.
@@ -265,11 +262,10 @@ mod tests {
             (waiting, Arrival::Opens, 130.0, [130.0, 430.0], false),
             (waiting, Arrival::OpensAtReload, 130.0, [130.0, 430.0], true),
             (waiting, Arrival::Reopens { last_tick: at(20.0) }, 130.0, [320.0, 620.0], false),
-            (running, starts_over(false, false), 130.0, [130.0, 430.0], true),
-            (waiting, starts_over(false, false), 130.0, [130.0, 430.0], true),
-            (waiting, starts_over(true, false), 130.0, [110.0, 130.0], true),
-            (running, starts_over(true, false), 400.0, [400.0, 700.0], true),
-            (running, starts_over(true, true), 130.0, [101.0, 130.0], true),
+            (running, starts_over(false), 130.0, [130.0, 430.0], true),
+            (waiting, starts_over(false), 130.0, [130.0, 430.0], true),
+            (waiting, starts_over(true), 130.0, [110.0, 130.0], true),
+            (running, starts_over(true), 400.0, [400.0, 700.0], true),
             (waiting, Arrival::AmongFirst, 105.0, [105.0, 405.0], false),
             (waiting, Arrival::AmongFirst, 130.0, [110.0, 410.0], false),
             (running, Arrival::AmongFirst, 105.0, [330.0, 630.0], false),

@@ -68,6 +68,8 @@ pub enum WaitReason {
     Position,
     /// A peer that got the post has failed, and retries.
     PeerRetries,
+    /// What the flush has found due was muted since.
+    Muted,
 }
 
 impl Task {
@@ -91,7 +93,7 @@ pub fn turns_begin(
         return (until, floor);
     }
 
-    let is_page = matches!(task.reason, Some(Reason::FirstNotification | Reason::NewAlertsAdded));
+    let is_page = task.reason.is_some_and(Reason::is_page);
     let peer_has_failed = outlook.failures > 0;
     let usual = if task.is_takeover {
         // The nodes that got the post go first. Their configuration may send this receiver's messages elsewhere.

@@ -154,9 +154,9 @@ impl<'a> Dedup<'a> {
 
         let standing = match (fact.muting, fact.phase, told) {
             (Muting::None | Muting::Interval, ..) if is_owed() && !is_closed() => Standing::NewFiring,
-            (Muting::Suppressed | Muting::Interval, ..) | (_, Awaited | Held | Expired | Ended, Told::Over) => {
-                Standing::LeftOut
-            }
+            (Muting::UntilResolved, Expired | Ended, Told::Firing | Told::Open) => Standing::End,
+            (Muting::Suppressed | Muting::Interval | Muting::UntilResolved, ..)
+            | (_, Awaited | Held | Expired | Ended, Told::Over) => Standing::LeftOut,
 
             (Muting::None, Firing, Told::Firing) => Standing::Firing,
             (Muting::None, Firing, _) => Standing::NewFiring,

@@ -18,6 +18,8 @@ pub enum Muting {
     None,
     /// Only acknowledgements match it, since this time. They mute it only while it fires.
     Acknowledged(Time),
+    /// Only silences match it, and `--silences.send-resolved` lets its end pass.
+    UntilResolved,
     /// Only a time interval mutes it.
     Interval,
     /// It is inhibited or silenced.
@@ -88,6 +90,7 @@ impl Fact {
         match self.muting {
             Muting::None => false,
             Muting::Acknowledged(_) => !self.phase.is_over(),
+            Muting::UntilResolved => !self.phase.is_resolved(),
             Muting::Interval | Muting::Suppressed => true,
         }
     }

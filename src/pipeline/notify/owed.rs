@@ -83,10 +83,16 @@ impl Owed {
 
     #[must_use]
     pub fn has(&self, alert: AlertHash, entry: Option<&LogEntry>) -> bool {
-        let Ok(place) = self.firings.binary_search_by_key(&alert, |firing| firing.alert) else { return false };
+        self.deadline(alert, entry).is_some()
+    }
+
+    /// When the retries of this firing end; `None` if it is not owed.
+    #[must_use]
+    pub fn deadline(&self, alert: AlertHash, entry: Option<&LogEntry>) -> Option<Instant> {
+        let place = self.firings.binary_search_by_key(&alert, |firing| firing.alert).ok()?;
 
         let firing = &self.firings[place];
-        firing.retried_until().is_some() && firing.is_undelivered(entry)
+        if firing.is_undelivered(entry) { firing.retried_until() } else { None }
     }
 
     /// When the retries of the oldest undelivered firing end.
@@ -100,12 +106,6 @@ impl Owed {
     #[must_use]
     pub fn got_error(&self) -> bool {
         self.last_answer != FailureKind::None
-    }
-
-    /// Whether a firing is owed, and no request has got an error.
-    #[must_use]
-    pub fn is_under_way(&self) -> bool {
-        !self.firings.is_empty() && !self.got_error()
     }
 
     /// A request with these alerts, which are sorted, has failed. Returns whether that ended the retries of any firing.

@@ -11,7 +11,8 @@ use crate::base::durations::{
     RETRY_PAUSE,
 };
 
-const GROWTH: f64 = 1.5;
+/// One Alertmanager waits longer by this share after each failure.
+const GROWTH: f64 = 0.5;
 /// Jitter: ± 50 %.
 const SPREAD: f64 = 0.5;
 
@@ -35,17 +36,42 @@ impl Pace {
         if self.0.len() < ANSWERS_MIN {
             return None;
         }
-        self.0.iter().max().map(|longest| *longest * 4)
+        Some(self.estimate())
+    }
+
+    /// The same from however few answers; zero without any.
+    #[must_use]
+    pub fn estimate(&self) -> Duration {
+        self.0.iter().max().map_or(Duration::ZERO, |longest| *longest * 4)
     }
 }
 
-/// The wait after the attempt number `failures` (from 1) has failed; `random` is uniform in [0, 1).
+/// The waits between the attempts of all nodes for one key.
+#[derive(Clone, Copy, Debug)]
+pub struct BackOff {
+    /// The longest wait of one sender.
+    pub longest: Duration,
+    /// The attempts are as frequent as those of so many senders that each retry by themselves. It is at least 1.
+    pub senders: u32,
+}
+
+impl BackOff {
+    /// The wait after the attempt number `failures` (from 1) has failed; `random` is uniform in [0, 1).
+    fn after(self, failures: u32, random: f64) -> Duration {
+        let steps = i32::try_from(failures.saturating_sub(1).min(64)).unwrap_or(64);
+        let factor = 1.0 + GROWTH / f64::from(self.senders);
+        let plain = (FIRST_BACK_OFF.as_secs_f64() * factor.powi(steps)).min(BACK_OFF_MAX.as_secs_f64());
+
+        let spread = Duration::from_secs_f64(plain * (1.0 - SPREAD + 2.0 * SPREAD * random));
+        spread.min(self.longest / self.senders)
+    }
+}
+
+/// Whether more frequent attempts do no harm. Each request without an answer may be a copy, and a rate limit asks for
+/// fewer.
 #[must_use]
-pub fn back_off(failures: u32, random: f64) -> Duration {
-    let steps = failures.saturating_sub(1).min(64);
-    let plain = FIRST_BACK_OFF.as_secs_f64() * GROWTH.powi(i32::try_from(steps).unwrap_or(64));
-    let capped = plain.min(BACK_OFF_MAX.as_secs_f64());
-    Duration::from_secs_f64(capped * (1.0 - SPREAD + 2.0 * SPREAD * random))
+pub fn allows_haste(error: &NotifyError) -> bool {
+    error.progress != Progress::Ambiguous && error.reason != FailureReason::RateLimited
 }
 
 /// The longest wait between two attempts for groups with this `group_interval`.
@@ -74,14 +100,14 @@ impl Default for Failures {
 
 impl Failures {
     /// Records an attempt that failed at `now` and may be repeated, and sets `retry_at`. The back-off counts from the
-    /// failure, however long the attempt took. It grows with the failures `elsewhere` too, and is at most `longest`.
-    pub fn add(&mut self, error: &NotifyError, now: Instant, elsewhere: u32, longest: Duration, random: f64) {
+    /// failure, however long the attempt took. It grows with the failures `elsewhere` too.
+    pub fn add(&mut self, error: &NotifyError, now: Instant, elsewhere: u32, back_off: BackOff, random: f64) {
         self.count = self.count.saturating_add(1);
 
-        let back_off = back_off(self.count.saturating_add(elsewhere), random).min(longest);
+        let wait = back_off.after(self.count.saturating_add(elsewhere), random);
         let believed = if error.reason == FailureReason::RateLimited { RETRY_AFTER_MAX } else { LONGEST_WAIT.start };
         let asked_for = error.retry_after.unwrap_or_default().min(believed);
-        self.retry_at = Some(now + back_off.max(asked_for));
+        self.retry_at = Some(now + wait.max(asked_for));
 
         if self.last_text.as_deref() != Some(error.message.as_str()) {
             self.last_text = Some(error.message.clone());
@@ -184,6 +210,14 @@ mod tests {
         }
     }
 
+    fn alone(longest: Duration) -> BackOff {
+        BackOff { longest, senders: 1 }
+    }
+
+    fn back_off(failures: u32, random: f64) -> Duration {
+        alone(BACK_OFF_MAX * 2).after(failures, random)
+    }
+
     fn now() -> Instant {
         crate::base::clock::Clock::system().monotonic()
     }
@@ -204,10 +238,18 @@ mod tests {
     }
 
     #[test]
+    fn haste_is_only_for_failures_that_cost_no_copy_and_ask_for_no_patience() {
+        assert!(allows_haste(&error("503", None)));
+        assert!(allows_haste(&NotifyError { progress: Progress::NotSent, ..error("no connection", None) }));
+        assert!(!allows_haste(&cut_off(ATTEMPT_LIMIT)));
+        assert!(!allows_haste(&NotifyError { reason: FailureReason::RateLimited, ..error("429", None) }));
+    }
+
+    #[test]
     fn skipping_the_back_off_leaves_a_pause_and_keeps_the_count() {
         let mut failures = Failures::default();
         let now = now();
-        failures.add(&error("x", None), now, 0, LONGEST_WAIT.end, 0.5);
+        failures.add(&error("x", None), now, 0, alone(LONGEST_WAIT.end), 0.5);
         assert_eq!(failures.retry_at, Some(now + FIRST_BACK_OFF));
 
         failures.skip_back_off(now);
@@ -219,7 +261,8 @@ mod tests {
         let mut failures = Failures::default();
         let failed_at = now();
         let mut after = |asked, reason| {
-            failures.add(&NotifyError { reason, ..error("x", Some(asked)) }, failed_at, 0, LONGEST_WAIT.start, 0.5);
+            let error = NotifyError { reason, ..error("x", Some(asked)) };
+            failures.add(&error, failed_at, 0, alone(LONGEST_WAIT.start), 0.5);
             failures.retry_at.map(|at| (at - failed_at).as_secs())
         };
 
@@ -232,7 +275,8 @@ mod tests {
         let failed_at = now();
         let wait = |elsewhere, interval| {
             let mut failures = Failures::default();
-            failures.add(&error("x", None), failed_at, elsewhere, longest_wait(Duration::from_secs(interval)), 0.5);
+            let back_off = alone(longest_wait(Duration::from_secs(interval)));
+            failures.add(&error("x", None), failed_at, elsewhere, back_off, 0.5);
             failures.retry_at.map(|at| (at - failed_at).as_millis())
         };
 

@@ -272,6 +272,7 @@ impl DecisionWriter {
             attempt::Outcome::Wait(wait) => {
                 until = Some(moment.time_of(wait.until));
                 match wait.reason {
+                    WaitReason::Muted => (Outcome::Deferred, Why::Muted),
                     WaitReason::BackOff | WaitReason::PeerRetries => (Outcome::Deferred, Why::BackOff),
                     WaitReason::Claimed => {
                         claim = self.holder(key);

@@ -43,6 +43,8 @@ pub(crate) struct Content {
     pub is_takeover: bool,
     /// It lists a firing that only a disk knows, and that the receiver has already.
     pub has_stored: bool,
+    /// It lacks something that the flush has found due, because that was muted since.
+    pub has_suspended: bool,
     pub seen: Option<Arc<LogEntry>>,
     /// Resolved alerts were left out because of an orphaned request, and may be sent from this instant.
     pub ends_wait_until: Option<Instant>,
@@ -128,6 +130,7 @@ impl Composer {
             notification: self.notification(target, reason, seen.as_deref(), found.now),
             log_only: false,
             has_stored: false,
+            has_suspended: false,
             is_takeover: reason.is_some(),
             ends_wait_until: if due.is_some() { ends_wait_until } else { None },
             held_until: held_until(found, &dedup),
@@ -257,7 +260,7 @@ impl Content {
 
     /// Whether it has a firing that the receiver lacks.
     pub fn is_page(&self) -> bool {
-        matches!(self.reason, Some(Reason::FirstNotification | Reason::NewAlertsAdded))
+        self.reason.is_some_and(Reason::is_page)
     }
 
     pub fn firing(&self) -> impl Iterator<Item = AlertHash> {

@@ -12,3 +12,4 @@
 
 pub(super) mod content;
 pub(super) mod mute;
+pub(crate) mod retried;

@@ -8,7 +8,7 @@ use crate::{
     pipeline::{
         grouping::group::GroupState,
         notify::{
-            due::{Dedup, Fact, Muting, Told},
+            due::{Fact, Muting},
             mute::{self, Mute, Suppressed},
         },
     },
@@ -25,18 +25,6 @@ pub(crate) struct Evaluation {
     pub muted_by: Vec<Arc<str>>,
     /// When the first grace period ends that keeps an alert back: its own, or that of a source that inhibits it.
     pub grace_until: Option<Time>,
-}
-
-impl Evaluation {
-    /// Between flushes, what was found muted waits for the next flush. An alert that the receiver has as firing is
-    /// exempt: it pages nobody, and a message without it might close its incident.
-    pub fn keep_muted(&mut self, state: &GroupState, log: &Dedup<'_>) {
-        for (member, fact) in state.members.iter().zip(&mut self.facts) {
-            if member.muted && !fact.is_muted() && log.told(fact) != Told::Firing {
-                fact.muting = Muting::Suppressed;
-            }
-        }
-    }
 }
 
 /// Inhibit, mute, silence. As in Alertmanager, time intervals count as they were at the flush. One that has begun since
@@ -82,7 +70,9 @@ pub(crate) fn evaluate(state: &mut GroupState, silences: &Silences, absence: &Ab
             }
             Some(Mute::Interval(_)) if is_owed_and_silenced() => Muting::Suppressed,
             Some(Mute::Interval(_)) => Muting::Interval,
-            Some(Mute::Silenced(_, acknowledged)) => acknowledged.map_or(Muting::Suppressed, Muting::Acknowledged),
+            Some(Mute::Silenced(_, Some(acknowledged_at))) => Muting::Acknowledged(*acknowledged_at),
+            Some(Mute::Silenced(..)) if silences.lets_ends_pass() => Muting::UntilResolved,
+            Some(Mute::Silenced(..)) => Muting::Suppressed,
         };
 
         if let Some(mute) = mute

@@ -72,6 +72,8 @@ pub struct SilencesConfig {
     pub size_bytes_max: usize,
     /// False with `--silences.disable-acknowledgements`.
     pub acknowledgements: bool,
+    /// `--silences.send-resolved`.
+    pub send_resolved: bool,
     /// `--log.silences`: an INFO line for each change, also for those of users without a name.
     pub log_changes: bool,
     /// Which label names are valid.
@@ -402,6 +404,12 @@ impl Silences {
         // `None` sorts first, so one ordinary silence makes the minimum `None`.
         let start = |silence: &Arc<Silence>| silence.acknowledgement().map(|_| silence.starts_at);
         (ids, found.iter().map(start).min().flatten())
+    }
+
+    /// Whether a receiver that was notified of an alert gets its end in spite of a silence.
+    #[must_use]
+    pub fn lets_ends_pass(&self) -> bool {
+        self.config.send_resolved
     }
 
     /// The silences that match these labels and are pending, active, or ended within [`END_KEPT_FOR`].

@@ -72,6 +72,7 @@ fn config() -> SilencesConfig {
         count_max: 0,
         size_bytes_max: 0,
         acknowledgements: true,
+        send_resolved: false,
         log_changes: false,
         mode: ParseMode::Fallback,
     }

@@ -82,8 +82,13 @@ pub async fn run(args: &ReplayArgs, context: &Context, out: &mut dyn Write) -> R
     } else {
         (Vec::new(), "none (give --alertmanager.url)".to_owned())
     };
-    let script =
-        Script { start: start.trunc_subsecs(0), end, firings: rehearsal::joined(&firings), silences, time_limit: None };
+    let script = Script {
+        start: start.trunc_subsecs(0),
+        end,
+        firings: rehearsal::joined(&firings),
+        silences,
+        ..Script::default()
+    };
     drop(firings);
 
     let mut played = Vec::new();

@@ -46,6 +46,7 @@ structure! {
         duration: Option<PromDuration>;
         alerts: Vec<Alert>;
         silences: Vec<Silence>;
+        silences_send_resolved: bool;
         expected_notifications: Option<Vec<Expected>>;
     }
 }

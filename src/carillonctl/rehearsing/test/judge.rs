@@ -101,7 +101,7 @@ fn script(test: &Test) -> Script {
 
     let firings = test.alerts.iter().map(firing).collect();
     let silences = test.silences.iter().map(silence).collect();
-    Script { start, end, firings, silences, time_limit: None }
+    Script { start, end, firings, silences, silences_send_resolved: test.silences_send_resolved, time_limit: None }
 }
 
 /// A line for each `expected_receivers` and `expected_inhibited` that does not hold.

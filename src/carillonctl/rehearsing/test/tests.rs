@@ -53,6 +53,26 @@ fn a_changed_matcher_interval_or_continue_fails_the_tests_of_an_example() {
 }
 
 #[test]
+fn a_test_can_let_resolutions_pass_silences() {
+    let test = |is_on: bool| {
+        format!(
+            "
+- silences_send_resolved: {is_on}
+  alerts: [{{labels: {{alertname: A, severity: critical}}, until: 2m}}]
+  silences: [{{matchers: [alertname=A], from: 1m}}]
+  expected_notifications:
+  - {{at: 10s, receiver: on-call, firing: 1}}
+  - {{at: 5m10s, receiver: on-call, resolved: 1}}"
+        )
+    };
+
+    for is_on in [true, false] {
+        let (text, passes) = run("", &test(is_on));
+        assert_eq!(passes, is_on, "{text}");
+    }
+}
+
+#[test]
 fn a_failure_shows_the_timeline_with_reasons() {
     let tests = "
 - name: both

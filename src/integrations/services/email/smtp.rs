@@ -55,6 +55,7 @@ pub(super) struct Failure {
     retry: bool,
     /// The message had been written, or part of it.
     sent: bool,
+    is_refused_password: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -77,16 +78,17 @@ enum Cause {
 
 impl Failure {
     fn new(step: impl Into<String>, cause: Cause) -> Self {
-        Failure { step: step.into(), cause, retry: true, sent: false }
+        Failure { step: step.into(), cause, retry: true, sent: false, is_refused_password: false }
     }
 
     /// A failure that a retry would repeat.
     fn permanent(step: impl Into<String>, cause: Cause) -> Self {
-        Failure { step: step.into(), cause, retry: false, sent: false }
+        Failure { retry: false, ..Failure::new(step, cause) }
     }
 
     fn progress(&self) -> Progress {
         match self.cause {
+            _ if self.is_refused_password => Progress::LoginRefused,
             Cause::Reply { .. } | Cause::TooLarge(_) => Progress::Refused,
             _ if self.sent => Progress::Ambiguous,
             _ => Progress::NotSent,
@@ -371,8 +373,8 @@ impl<'a> Session<'a> {
         }
 
         let Some(tokens) = self.tokens else {
-            // Retrying a rejected password can lock the account, so wait for the next flush.
-            return Err(Failure { retry: false, ..failure });
+            // Retrying a rejected password can lock the account, so the pipeline allows only a few attempts.
+            return Err(Failure { retry: false, is_refused_password: true, ..failure });
         };
         tokens.forget().await;
         Err(failure)

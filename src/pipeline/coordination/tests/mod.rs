@@ -51,6 +51,7 @@ enum Behaviour {
     TakeAfter(f64),
     Refuse,
     RefuseForGood,
+    RefuseLogin,
     /// The node with this index gets no connection, and learns that at once.
     ClosedFor(usize),
     /// Each node needs so many seconds before it can write.
@@ -97,13 +98,19 @@ impl Notifier for PagerClient {
                 return Ok(Receipt::default());
             }
 
-            let is_closed = matches!(behaviour, Behaviour::ClosedFor(node) if node == self.node);
-            if is_closed || matches!(behaviour, Behaviour::Refuse | Behaviour::RefuseForGood) {
+            let failure = match behaviour {
+                Behaviour::ClosedFor(node) if node == self.node => Some((Progress::NotSent, true)),
+                Behaviour::Refuse => Some((Progress::Refused, true)),
+                Behaviour::RefuseForGood => Some((Progress::Refused, false)),
+                Behaviour::RefuseLogin => Some((Progress::LoginRefused, false)),
+                _ => None,
+            };
+            if let Some((progress, retry)) = failure {
                 return Err(NotifyError {
                     message: "503".to_owned(),
-                    retry: !matches!(behaviour, Behaviour::RefuseForGood),
+                    retry,
                     reason: FailureReason::ServerError,
-                    progress: if is_closed { Progress::NotSent } else { Progress::Refused },
+                    progress,
                     retry_after: None,
                     counts_at_once: false,
                     may_be_content: false,

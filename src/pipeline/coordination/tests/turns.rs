@@ -104,3 +104,54 @@ async fn when_all_nodes_connect_slowly_the_first_that_has_a_connection_sends() {
         assert_one_page_within(&world, first + 0.5, &format!("{seconds:?}")).await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn three_nodes_page_soon_after_an_outage_with_no_more_requests_than_three_alertmanagers() {
+    for (seconds, paged_within, requests_max) in [(15.0, 5.0, 15), (100.0, 10.5, 33), (280.0, 10.5, 45)] {
+        let world = at_flush(RARE_FLUSHES, &ALL, Behaviour::Refuse).await;
+        world.pass(seconds).await;
+        let requests = *world.pager.attempts.lock().unwrap();
+        assert!(requests <= requests_max, "{requests} requests in {seconds} s");
+
+        world.set(Behaviour::Take);
+        world.pass(paged_within).await;
+        assert_eq!(world.messages(), ["a/"], "{seconds} s");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_login_gets_three_spaced_attempts_in_a_flush_from_one_node_two_or_three() {
+    for nodes in 1..=3 {
+        let mut world = World::named(["n0", "n1", "n2"], RARE_FLUSHES, [0; 3]).await;
+        for absent in nodes..3 {
+            world.end(absent, Duration::ZERO).await;
+        }
+        world.set(Behaviour::RefuseLogin);
+        let now = world.clock.now();
+        world.post(&ALL, "a", now, now + delta(secs(3600.0)));
+
+        // The flushes are 10 s and 310 s after the post.
+        for (seconds, attempts) in [(20.0, 1), (15.0, 2), (15.0, 3), (250.0, 3), (60.0, 6)] {
+            world.pass(seconds).await;
+            assert_eq!(*world.pager.attempts.lock().unwrap(), attempts, "{nodes} nodes at {}", world.elapsed());
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_first_request_that_hangs_is_taken_over_early_only_where_the_service_merges_copies() {
+    const PAGERDUTY: &str = "
+route: {receiver: team, group_wait: 10s}
+receivers: [{name: team, pagerduty_configs: [{routing_key: k, url: 'http://127.0.0.1/'}]}]
+";
+
+    for (config, taken_over_at) in [(PAGERDUTY, 15.0), (RARE_FLUSHES, 60.0)] {
+        let world = at_flush(config, &ALL, Behaviour::TakeAfter(NEVER)).await;
+        world.pass(1.0).await;
+        world.set(Behaviour::Take);
+        world.pass(taken_over_at - 2.0).await;
+
+        assert!(world.messages().is_empty(), "{config}");
+        assert_one_page_within(&world, 3.0, config).await;
+    }
+}

@@ -442,5 +442,5 @@ async fn retries_of_a_firing_that_is_over_do_not_delay_the_next_alert_at_another
     w.at(30.0).await;
 
     assert_eq!(w.hook(0).accepted()[1..], ["6.0 all alerts resolved:  / a", "8.5 first notification: b"]);
-    assert_eq!(w.hook(1).accepted(), ["8.5 first notification: b a"]);
+    assert_eq!(w.hook(1).accepted(), ["8.0 first notification: a", "8.5 new alerts added: b"]);
 }

@@ -207,6 +207,7 @@ pub struct Setup {
     pub group_by: Vec<&'static str>,
     pub resolve_timeout: f64,
     pub start_delay: f64,
+    pub silences_send_resolved: bool,
     /// Receiver `team` has one webhook for each: its `send_resolved`.
     pub hooks: Vec<bool>,
     pub inhibit: Vec<Value>,
@@ -229,6 +230,7 @@ impl Setup {
             group_by: vec![],
             resolve_timeout: 3600.0,
             start_delay: 0.0,
+            silences_send_resolved: false,
             hooks: vec![true],
             inhibit: vec![],
             has_interval: false,
@@ -347,8 +349,10 @@ impl World {
             ..Machine::in_memory(clock.clone(), 1, disk, move || file.lock().unwrap().clone())
         };
 
-        let flags =
-            format!("--cluster.listen-address= --data.retention=240h --dispatch.start-delay={}s", setup.start_delay);
+        let flags = format!(
+            "--cluster.listen-address= --data.retention=240h --dispatch.start-delay={}s --silences.send-resolved={}",
+            setup.start_delay, setup.silences_send_resolved
+        );
         let node = Node::open(Options::of_line(&flags).unwrap(), machine, "http://am").unwrap();
         node.api.alerts.put(posts, clock.now());
         let node = at_once(node.start()).unwrap();

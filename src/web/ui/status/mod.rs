@@ -265,6 +265,7 @@ fn degraded(metrics: &Metrics) -> Option<(&'static str, Html)> {
             Degradation::Template => "with a fallback text",
             Degradation::Plainer => "in a plainer form",
             Degradation::Shortened => "with fewer alerts",
+            Degradation::Update => "without an update",
         };
         (count > 0.0).then(|| format!("{count} {words}"))
     };

@@ -249,6 +249,7 @@ fn deferred(cx: &Context<'_>, decision: &Decision, to: &Html, small: &mut Vec<Ht
         Why::NotifiedElsewhere => (Icon("ok", "dim"), html!("Did not send to {}: sent by {}", to, holder)),
         Why::Claimed => (Icon("wait", "info"), html!("<b>Left to {}</b>, which is sending to {}", holder, to)),
         Why::EarlierPosition => (Icon("wait", "info"), html!("Waits for its turn to notify {}", to)),
+        Why::Muted => (Icon("wait", "info"), html!("Retries to {} are paused: what was due is muted", to)),
         Why::BackOff => (Icon("wait", "warn"), html!("Waits for the back-off or rate limit of {}", to)),
         Why::PeersUnreachable => (
             Icon("wait", "warn"),

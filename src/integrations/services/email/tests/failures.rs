@@ -190,7 +190,7 @@ async fn a_tls_config_that_cannot_be_used_is_permanent() {
 }
 
 #[tokio::test]
-async fn a_refused_password_waits_for_the_next_flush_and_is_not_printed() {
+async fn a_refused_password_is_told_from_other_refusals_and_is_not_printed() {
     for mechanism in ["AUTH PLAIN", "AUTH LOGIN", "AUTH CRAM-MD5"] {
         let script = Script {
             extensions: vec![mechanism],
@@ -206,7 +206,7 @@ async fn a_refused_password_waits_for_the_next_flush_and_is_not_printed() {
 
         let error = failure(script, config).await;
         assert_eq!(error.message, format!("{} auth: 535 bad credentials", &mechanism[5..]));
-        assert_eq!((error.progress, error.retry), (Progress::Refused, false));
+        assert_eq!((error.progress, error.retry), (Progress::LoginRefused, false));
     }
 }
 

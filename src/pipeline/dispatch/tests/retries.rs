@@ -1,0 +1,97 @@
+//! What a flush has found due keeps its retries, through a short mute and when its group starts over.
+
+use super::{
+    fixtures::silence,
+    world::{Setup, World},
+};
+
+/// The accepted messages of the first integration, as `firing/resolved`.
+fn messages(w: &World) -> Vec<String> {
+    let accepted = w.hook(0).requests().into_iter().filter(|request| request.accepted);
+    accepted.map(|request| format!("{}/{}", request.firing.join(" "), request.resolved.join(" "))).collect()
+}
+
+/// Silences the alert `a` between two seconds, and returns at the second one. No request meanwhile may have it.
+async fn mute(w: &World, from: f64, until: f64) {
+    w.at(from).await;
+    silence(&w.silences, "alertname=a", w.time(until)).await;
+    w.at(until).await;
+
+    for request in w.hook(0).requests().iter().filter(|request| from < request.at && request.at < until) {
+        assert!(request.alerts.iter().all(|alert| alert.name() != "a"), "{request:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_short_mute_suspends_the_retries_of_a_firing() {
+    for (outage_ends, paged_by) in [(120.0, 151.0), (60.0, 102.0)] {
+        let w = World::new(Setup::new(30.0, 300.0, 3600.0));
+        w.hook(0).refuse_until(outage_ends);
+        w.fire(&["a"]);
+        mute(&w, 50.0, 100.0).await;
+
+        w.at(paged_by).await;
+        assert_eq!(messages(&w), ["a/"], "{outage_ends}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_short_mute_suspends_the_retries_of_an_end_and_of_a_repeat() {
+    for (ended, second) in [(&["a"][..], "/a"), (&[], "a/")] {
+        let w = World::new(Setup::new(0.0, 300.0, 300.0));
+        w.fire(&["a"]);
+        w.at(10.0).await;
+        w.resolve(ended);
+        w.hook(0).refuse_until(320.0);
+        mute(&w, 310.0, 360.0).await;
+
+        w.at(362.0).await;
+        assert_eq!(messages(&w), ["a/", second]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_suspended_firing_follows_the_message_that_lacked_it() {
+    let w = World::new(Setup::new(0.0, 300.0, 3600.0));
+    w.hook(0).refuse_until(20.0);
+    w.fire(&["a", "b"]);
+    mute(&w, 10.0, 100.0).await;
+
+    w.at(102.0).await;
+    assert_eq!(messages(&w), ["b/", "a b/"]);
+    w.at(700.0).await;
+    assert_eq!(messages(&w).len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_mute_that_lasts_until_the_next_flush_ends_the_retries() {
+    let w = World::new(Setup::new(0.0, 300.0, 3600.0));
+    w.hook(0).refuse_until(20.0);
+    w.fire(&["a"]);
+    mute(&w, 10.0, 400.0).await;
+
+    w.at(700.0).await;
+    assert_eq!(w.hook(0).accepted(), ["600.0 first notification: a"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_that_starts_over_retries_its_end_unless_that_alert_fires_again() {
+    for (next, before_first_flush) in [("b", &["a/", "/a"][..]), ("a", &["a/"])] {
+        let w = World::new(Setup { hooks: vec![true, false], ..Setup::new(30.0, 60.0, 3600.0) });
+        w.fire(&["a"]);
+        w.at(40.0).await;
+        w.resolve(&["a"]);
+        w.hook(0).refuse_until(94.0);
+        w.at(93.0).await;
+        w.fire(&[next]);
+
+        w.at(110.0).await;
+        assert_eq!(messages(&w), before_first_flush);
+
+        w.at(124.0).await;
+        for hook in [w.hook(0), w.hook(1)] {
+            let last = hook.requests().pop().unwrap();
+            assert_eq!((last.at.round(), last.firing), (123.0, vec![next.to_owned()]));
+        }
+    }
+}

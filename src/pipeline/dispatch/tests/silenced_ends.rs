@@ -1,0 +1,53 @@
+//! `--silences.send-resolved`.
+
+use super::{
+    fixtures::silence,
+    world::{Setup, World},
+};
+
+fn world() -> World {
+    World::new(Setup { silences_send_resolved: true, ..Setup::new(0.0, 10.0, 3600.0) })
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_end_of_the_notified_firing_passes_a_silence() {
+    let w = world();
+    w.fire(&["a"]);
+    w.at(1.0).await;
+    silence(&w.silences, "alertname=~a|b", w.time(100.0)).await;
+    w.fire(&["b"]);
+    w.at(15.0).await;
+    w.resolve(&["a", "b"]);
+    w.at(25.0).await;
+    w.fire(&["a"]);
+    w.at(50.0).await;
+    w.resolve(&["a"]);
+
+    w.at(200.0).await;
+    assert_eq!(w.hook(0).accepted(), ["0.0 first notification: a", "20.0 all alerts resolved:  / a"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silenced_firing_is_not_listed_beside_an_end_and_is_notified_after_the_silence() {
+    let w = world();
+    w.fire(&["a", "b"]);
+    w.at(1.0).await;
+    silence(&w.silences, "alertname=~a|b", w.time(35.0)).await;
+    w.resolve(&["a"]);
+
+    w.at(100.0).await;
+    assert_eq!(w.hook(0).accepted()[1..], ["10.0 all alerts resolved:  / a", "40.0 first notification: b"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_firing_that_was_silenced_before_its_delivery_is_not_sent_when_it_ends() {
+    let w = world();
+    w.hook(0).refuse_until(3.0);
+    w.fire(&["a"]);
+    w.at(1.0).await;
+    silence(&w.silences, "alertname=a", w.time(35.0)).await;
+    w.resolve(&["a"]);
+
+    w.at(100.0).await;
+    assert_eq!((w.hook(0).accepted(), w.groups()), (vec![], 0));
+}
