@@ -140,14 +140,14 @@ async fn the_reason_follows_the_error_code() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn link_targets_count_only_towards_the_limit_in_bytes() {
+async fn link_targets_count_only_towards_the_limits_in_bytes() {
     let vendor = Vendor::start(|_| success()).await;
     let message = ", message: '{{ .CommonAnnotations.long | safeHtml }}'";
     let notifier = build(&config_with(&vendor.address.to_string(), message));
     let link = format!("<a href=\"http://x/{}\">link</a>", "p".repeat(1000));
     notifier.notify(&with_long(&link.repeat(30))).await.unwrap();
-    assert_eq!(vendor.last().json()["text"], link.repeat(30));
+    assert_eq!(vendor.last().json()["text"], link.repeat(8) + &"link".repeat(22));
+
     notifier.notify(&with_long(&link.repeat(40))).await.unwrap();
-    let text = vendor.last().json()["text"].as_str().unwrap().to_owned();
-    assert!(text.len() <= 32_768 && text.starts_with(&link.repeat(30)) && text.ends_with("…</a>"), "{text}");
+    assert_eq!(vendor.last().json()["text"], link.repeat(8) + &"link".repeat(22) + "lin…");
 }

@@ -199,8 +199,7 @@ fn strict_length(text: &str) -> Option<usize> {
                 None => open.push(tag),
             },
             (None, "<") => return None,
-            (None, "&lt;" | "&gt;" | "&amp;" | "&quot;") => length += 1,
-            (None, entity) if is_numeric_entity(entity) => length += 1,
+            (None, entity) if decoded(entity).is_some() => length += 1,
             (None, other) => length += other.chars().count(),
         }
     }
@@ -208,24 +207,54 @@ fn strict_length(text: &str) -> Option<usize> {
     open.is_empty().then_some(length)
 }
 
-fn is_numeric_entity(text: &str) -> bool {
-    let Some(number) = text.strip_prefix("&#").and_then(|rest| rest.strip_suffix(';')) else { return false };
-    number.strip_prefix(['x', 'X']).map_or_else(|| number.parse(), |hex| u32::from_str_radix(hex, 16)).is_ok()
+/// The character of a numeric entity, or of one of the four names that Telegram knows.
+fn decoded(entity: &str) -> Option<char> {
+    match entity.strip_prefix('&')?.strip_suffix(';')? {
+        "lt" => Some('<'),
+        "gt" => Some('>'),
+        "amp" => Some('&'),
+        "quot" => Some('"'),
+        name => {
+            let number = name.strip_prefix('#')?;
+            let code =
+                number.strip_prefix(['x', 'X']).map_or_else(|| number.parse(), |hex| u32::from_str_radix(hex, 16));
+            char::from_u32(code.ok()?).filter(|c| *c != '\0')
+        }
+    }
 }
 
 /// What a reader sees of HTML.
 #[must_use]
 pub fn without_markup(text: &str) -> String {
-    let seen = |piece: Piece<'_>| match piece.0 {
-        _ if piece.is_tag() => String::new(),
-        "&lt;" => "<".to_owned(),
-        "&gt;" => ">".to_owned(),
-        "&amp;" => "&".to_owned(),
-        "&quot;" | "&#34;" => "\"".to_owned(),
-        "&#39;" => "'".to_owned(),
-        other => other.to_owned(),
-    };
-    pieces(text).map(seen).collect()
+    let mut out = String::with_capacity(text.len());
+    for piece in pieces(text).filter(|piece| !piece.is_tag()) {
+        match decoded(piece.0) {
+            Some(c) => out.push(c),
+            None => out.push_str(piece.0),
+        }
+    }
+    out
+}
+
+/// The HTML with as many links as have `bytes` in their start tags. Of the others only the words stay.
+#[must_use]
+pub fn with_links_within(html: &str, mut bytes: usize) -> String {
+    let mut out = String::with_capacity(html.len());
+    let mut is_in_dropped_link = false;
+    for piece in pieces(html) {
+        match piece.tag() {
+            // Telegram writes a mention as a link.
+            Some("a" | "A") if piece.0.contains("tg://user") => out.push_str(piece.0),
+            Some("a" | "A") if piece.0.len() > bytes => is_in_dropped_link = true,
+            Some("a" | "A") => {
+                bytes -= piece.0.len();
+                out.push_str(piece.0);
+            }
+            Some("/a" | "/A") if is_in_dropped_link => is_in_dropped_link = false,
+            _ => out.push_str(piece.0),
+        }
+    }
+    out
 }
 
 /// As [`without_markup`], but keeps line breaks, and writes links as `text (url)`.
@@ -239,8 +268,6 @@ pub fn plain_text(html: &str) -> String {
             Some("a") => link = piece.0.split_once("href=").and_then(|(_, rest)| rest.split(['"', '\'']).nth(1)),
             Some("/a") => out.extend(link.take().map(|url| format!(" ({})", plain_text(url)))),
             Some(_) => {}
-            // HTML templates escape the plus sign.
-            None if piece.0 == "&#43;" => out.push('+'),
             None if piece.0.starts_with('&') => out += &without_markup(piece.0),
             None => out.push_str(piece.0),
         }
@@ -312,29 +339,36 @@ mod tests {
     }
 
     #[test]
+    fn html_without_its_markup_is_as_long_as_it_was_counted() {
+        let html = "<b>&#43;0000</b> &#x1F525;&#34;&amp;#43; &nbsp;&#xD800;&#0;";
+        assert_eq!(without_markup(html), "+0000 🔥\"&#43; &nbsp;&#xD800;&#0;");
+        assert_eq!(strict_length(html), Some(without_markup(html).chars().count()));
+    }
+
+    #[test]
     fn json_counts_its_escapes() {
         assert!(Limit::JsonBytes(4).holds("a\nb") && !Limit::JsonBytes(3).holds("a\nb"));
         assert_eq!(Limit::JsonBytes(7).cut("\n\n\n\n\n"), "\n\n…");
     }
 
     proptest! {
-            #[test]
-            fn the_largest_that_fits_is_found(most in 0..70usize, limit in 0..70usize) {
-                let found = largest(most, |count| (count <= limit).then_some(()));
-    let wanted = most.min(limit);
-    prop_assert_eq!(found.map(|((), count)| count), (wanted > 0).then_some(wanted));
-            }
+        #[test]
+        fn the_largest_that_fits_is_found(most in 0..70usize, limit in 0..70usize) {
+            let found = largest(most, |count| (count <= limit).then_some(()));
+            let wanted = most.min(limit);
+            prop_assert_eq!(found.map(|((), count)| count), (wanted > 0).then_some(wanted));
+        }
 
-            #[test]
-            fn what_is_cut_fits_and_is_a_beginning(text in "[a<>&;/é🔥\n\"b= ]{0,40}", limit in 4..30usize) {
-                for room in [Limit::Runes(limit), Limit::Bytes(limit), Limit::JsonBytes(limit), Limit::Html(limit)] {
-                    if !room.holds(&text) {
-                        let cut = room.cut(&text);
-                        prop_assert!(room.holds(&cut), "{room:?} {cut:?}");
-                        let kept = cut.split('…').next().unwrap();
-                        prop_assert!(text.starts_with(kept), "{room:?} {cut:?}");
-                    }
+        #[test]
+        fn what_is_cut_fits_and_is_a_beginning(text in "[a<>&;/é🔥\n\"b= ]{0,40}", limit in 4..30usize) {
+            for room in [Limit::Runes(limit), Limit::Bytes(limit), Limit::JsonBytes(limit), Limit::Html(limit)] {
+                if !room.holds(&text) {
+                    let cut = room.cut(&text);
+                    prop_assert!(room.holds(&cut), "{room:?} {cut:?}");
+                    let kept = cut.split('…').next().unwrap();
+                    prop_assert!(text.starts_with(kept), "{room:?} {cut:?}");
                 }
             }
         }
+    }
 }

@@ -20,7 +20,7 @@ use crate::{
             http_status,
             inherit::{inherit_secret, inherit_url},
             json,
-            limit::{Limit, without_markup},
+            limit::{Limit, with_links_within, without_markup},
             sender::{LIBRARY_USER_AGENT, Render, Sender},
             shorten::Syntax,
         },
@@ -39,6 +39,9 @@ use crate::{
 
 const TEXT_RUNES_MAX: usize = 4096;
 const HTML_LIMIT: Limit = Limit::StrictHtml { runes: TEXT_RUNES_MAX, bytes: 32_768 };
+/// Telegram refuses about 9,500 bytes of entities (<https://github.com/tdlib/telegram-bot-api/issues/165>). The rest is
+/// left for bold text and the like.
+const LINK_BYTES_MAX: usize = 8500;
 
 structure! {
     /// One entry of `telegram_configs`.
@@ -165,6 +168,9 @@ impl Telegram {
 
     async fn post(&self, render: &mut Render<'_>, form: Form) -> Result<Receipt, NotifyError> {
         let (text, parse_mode) = match (form, self.config.parse_mode.as_str()) {
+            (Form::Configured, "HTML") => {
+                (with_links_within(&self.text(render, "HTML")?, LINK_BYTES_MAX), "HTML".to_owned())
+            }
             (Form::Configured, mode) => (self.text(render, mode)?, mode.to_owned()),
             (_, "HTML") => (without_markup(&self.text(render, "HTML")?), String::new()),
             _ => (self.text(render, "")?, String::new()),
