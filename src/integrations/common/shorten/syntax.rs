@@ -103,7 +103,7 @@ impl Syntax {
             reader.at += piece.len();
         }
 
-        let mut out = String::new();
+        let mut out = String::from(if reader.is_in_quote() { ">" } else { "" });
         for open in &reader.open {
             out.extend([open.start, if open.name == FENCE { "\n" } else { "" }]);
         }
@@ -218,9 +218,17 @@ impl<'t> Reader<'t> {
         }
 
         let is_stray = is_emphasis && (follows_word || rest.starts_with(' '));
-        if !self.close(name) && !is_stray {
+        let ends_line = rest.is_empty() || rest.starts_with(['\r', '\n']);
+        let ends_expandable_quote = name == "||" && ends_line && self.is_in_quote();
+        if !self.close(name) && !is_stray && !ends_expandable_quote {
             self.open.push(Open { start, name });
         }
+    }
+
+    /// Whether the line has begun as one of Telegram's quotes. Marks may stand before its `>`.
+    fn is_in_quote(&self) -> bool {
+        let line = self.text[..self.at].rsplit('\n').next().unwrap_or_default();
+        self.syntax == Syntax::TelegramMarkdownV2 && line.trim_start_matches(['*', '_', '~', '|']).starts_with('>')
     }
 
     fn follow_tag(&mut self, start: &'t str, inside: &'t str) {
@@ -358,6 +366,18 @@ mod tests {
     fn whole_lines_are_kept_unless_one_takes_most_of_the_room() {
         assert_eq!(Plain.lines_within("db-1 is down\ndb-2 is down\n", 20), "db-1 is down");
         assert_eq!(Plain.lines_within("Down:\ndb-10 db-11 db-12 db-13", 22), "Down:\ndb-10 db-11…");
+    }
+
+    #[test]
+    fn the_end_of_an_expandable_quote_opens_no_spoiler() {
+        let text = "**>a\n>b c||\ncc @ops";
+        assert_eq!(TelegramMarkdownV2.before(text, 14), "**>a\n>b c||\ncc…");
+        assert_eq!(TelegramMarkdownV2.after(text, 12), "cc @ops");
+        assert_eq!(TelegramMarkdownV2.after(text, 8), ">c||\ncc @ops");
+
+        assert_eq!(TelegramMarkdownV2.before(">||ab||\ncd", 4), ">||a…||");
+        assert_eq!(TelegramMarkdownV2.before(">||ab||\ncd", 9), ">||ab||\nc…");
+        assert_eq!(TelegramMarkdownV2.before("||\nab||", 4), "||\na…||");
     }
 
     #[test]
