@@ -6,7 +6,10 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, value::RawValue};
 
-use super::{Syntax, ending};
+use super::{
+    Syntax,
+    ending::{self, CountAfterAlerts, PARTS_MAX},
+};
 
 /// Deeper values are left as they are.
 const DEPTH_MAX: usize = 32;
@@ -17,25 +20,33 @@ pub fn is_document(text: &str) -> bool {
     text.trim_start().starts_with(['{', '[']) && serde_json::from_str::<&RawValue>(text).is_ok()
 }
 
-/// The document with each array and string cut to about `bytes`. `reversed` lists the same alerts in reverse.
-pub(super) fn pruned(text: &str, reversed: &str, bytes: usize) -> String {
-    prune(text.trim(), reversed, bytes, 0)
+/// How a document is cut.
+#[derive(Clone, Copy)]
+pub(super) struct Cut<'a> {
+    /// About so much stays of each array and string.
+    pub bytes: usize,
+    pub count_after_alerts: CountAfterAlerts<'a>,
 }
 
-fn prune(value: &str, reversed: &str, bytes: usize, depth: usize) -> String {
-    if value.len() <= bytes || depth > DEPTH_MAX {
+/// The document with its long arrays and strings cut. `reversed` lists the same alerts in reverse.
+pub(super) fn pruned(text: &str, reversed: &str, cut: Cut<'_>) -> String {
+    prune(text.trim(), reversed, cut, 0)
+}
+
+fn prune(value: &str, reversed: &str, cut: Cut<'_>, depth: usize) -> String {
+    if value.len() <= cut.bytes || depth > DEPTH_MAX {
         return value.to_owned();
     }
 
     let pruned = match value.chars().next() {
-        Some('{') => prune_object(value, reversed, bytes, depth),
-        Some('[') => prune_array(value, reversed, bytes, depth),
-        _ => prune_string(value, reversed, bytes),
+        Some('{') => prune_object(value, reversed, cut, depth),
+        Some('[') => prune_array(value, reversed, cut, depth),
+        _ => prune_string(value, reversed, cut),
     };
     pruned.unwrap_or_else(|| value.to_owned())
 }
 
-fn prune_object(value: &str, reversed: &str, bytes: usize, depth: usize) -> Option<String> {
+fn prune_object(value: &str, reversed: &str, cut: Cut<'_>, depth: usize) -> Option<String> {
     let members: BTreeMap<String, &RawValue> = serde_json::from_str(value).ok()?;
     let others: BTreeMap<String, &RawValue> = serde_json::from_str(reversed).unwrap_or_default();
 
@@ -45,26 +56,19 @@ fn prune_object(value: &str, reversed: &str, bytes: usize, depth: usize) -> Opti
     let mut kept = Vec::new();
     for (name, member) in as_written {
         let other = others.get(&name).map_or("", |other| other.get());
-        kept.push(format!("{}:{}", Value::from(name), prune(member.get(), other, bytes, depth + 1)));
+        kept.push(format!("{}:{}", Value::from(name), prune(member.get(), other, cut, depth + 1)));
     }
     Some(format!("{{{}}}", kept.join(",")))
 }
 
 /// Keeps the first items, and those that follow the list of alerts.
-fn prune_array(value: &str, reversed: &str, bytes: usize, depth: usize) -> Option<String> {
+fn prune_array(value: &str, reversed: &str, cut: Cut<'_>, depth: usize) -> Option<String> {
     let items: Vec<&RawValue> = serde_json::from_str(value).ok()?;
     let others: Vec<&RawValue> = serde_json::from_str(reversed).unwrap_or_default();
 
-    let mut used = 0;
-    let mut list_end = items.len();
-    for (item, other) in items.iter().rev().zip(others.iter().rev()) {
-        if item.get() != other.get() || used + item.get().len() > bytes / 3 {
-            break;
-        }
-        used += item.get().len() + 1;
-        list_end -= 1;
-    }
-
+    let bytes = cut.bytes;
+    let list_end = list_end(&items, &others, cut);
+    let mut used: usize = items[list_end..].iter().map(|item| item.get().len() + 1).sum();
     let mut kept = Vec::new();
     for (index, item) in items[..list_end].iter().enumerate() {
         let item = item.get();
@@ -75,7 +79,7 @@ fn prune_array(value: &str, reversed: &str, bytes: usize, depth: usize) -> Optio
         }
 
         let other = others.get(index).map_or("", |other| other.get());
-        kept.push(prune(item, other, bytes, depth + 1));
+        kept.push(prune(item, other, cut, depth + 1));
         used += item.len() + 1;
     }
 
@@ -83,14 +87,36 @@ fn prune_array(value: &str, reversed: &str, bytes: usize, depth: usize) -> Optio
     Some(format!("[{}]", kept.join(",")))
 }
 
-fn prune_string(value: &str, reversed: &str, bytes: usize) -> Option<String> {
+/// The index of the first item that is kept after the list of alerts.
+fn list_end(items: &[&RawValue], others: &[&RawValue], cut: Cut<'_>) -> usize {
+    let pairs = items.iter().rev().zip(others.iter().rev()).take(PARTS_MAX);
+    let shared = pairs.take_while(|(item, other)| item.get() == other.get());
+    let shared = Vec::from_iter(shared.map(|(item, _)| item.get()));
+
+    let mut used = 0;
+    let mut end = items.len();
+    for (index, item) in items.iter().enumerate().rev().take((cut.count_after_alerts)(&shared)) {
+        used += item.get().len() + 1;
+        if used > cut.bytes / 3 {
+            break;
+        }
+
+        // An item that the alerts have in common belongs to the last of them.
+        if items[..index].iter().all(|earlier| earlier.get() != item.get()) {
+            end = index;
+        }
+    }
+    end
+}
+
+fn prune_string(value: &str, reversed: &str, cut: Cut<'_>) -> Option<String> {
     let text: String = serde_json::from_str(value).ok()?;
     let reversed: String = serde_json::from_str(reversed).unwrap_or_default();
 
-    let start = ending::start(&text, &reversed, |ending| ending.len() <= bytes / 3);
-    let ending = start.map(|start| Syntax::Markdown.after(&text, start)).unwrap_or_default();
-    let beginning = Syntax::Markdown.lines_within(&text[..start.unwrap_or(text.len())], bytes);
-    Some(Value::from(format!("{beginning}\n…\n{ending}").trim_end()).to_string())
+    let is_short = |ending: &str| ending.len() <= cut.bytes / 3;
+    let ending = ending::find(Syntax::Markdown, &text, &reversed, cut.count_after_alerts, is_short);
+    let beginning = Syntax::Markdown.lines_within(&text[..ending.start], cut.bytes);
+    Some(Value::from(format!("{beginning}\n…\n{}", ending.text).trim_end()).to_string())
 }
 
 /// Adds the note to the first `text`, which cards and Jira's documents show. Without one it becomes the member
@@ -131,6 +157,10 @@ mod tests {
     use proptest::{prelude::*, test_runner::RngSeed};
 
     use super::*;
+
+    fn pruned(text: &str, reversed: &str, bytes: usize) -> String {
+        super::pruned(text, reversed, Cut { bytes, count_after_alerts: &|parts| parts.len() })
+    }
 
     #[test]
     fn only_the_list_of_a_document_loses_items() {

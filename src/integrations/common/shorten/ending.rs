@@ -1,56 +1,126 @@
 //! Finds what a template writes after its list of alerts, such as a mention, a count or a link.
 //!
-//! It is what two texts have in common at their end, if one of them lists the alerts in reverse.
+//! It is what two texts have in common at their end, if one of them lists the alerts in reverse. It never has a line of
+//! an alert, because the heading of that line may be cut.
 
-use super::syntax::{last_line_start, lines_from_end};
+use std::{borrow::Cow, sync::LazyLock};
+
+use regex::Regex;
+
+use super::syntax::{Syntax, last_line_start, lines_from_end};
 use crate::integrations::common::limit::without_markup;
 
 /// So much of a text's end is looked at.
 const BYTES_MAX: usize = 16 << 10;
+/// So many lines, words or items are looked at.
+pub(super) const PARTS_MAX: usize = 200;
 
-/// Where the ending of `text` starts; `None` if it has none that `is_short`.
-pub(super) fn start(text: &str, reversed: &str, is_short: impl Fn(&str) -> bool) -> Option<usize> {
+/// `@name`, and the forms of Slack, Discord, Google Chat, Teams, Feishu, Telegram and Jira.
+static MENTION: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    let forms = [
+        r"(?-u:\B)@[[:word:].:\\-]*[[:alnum:]]",
+        r"<(?:@|![a-z]|users/)[^<>]*>",
+        r"<at\b[^<]*</at>",
+        r#"<a href="tg:[^<]*</a>"#,
+        r"\[[^\[\]]*\]\(tg:[^()]*\)",
+        r"\[~[^\[\]]*\]",
+    ];
+    Regex::new(&forms.join("|")).ok()
+});
+
+/// Says how many of the last parts of a text follow all alerts. It gets the last part first.
+pub(super) type CountAfterAlerts<'a> = &'a dyn Fn(&[&str]) -> usize;
+
+/// What is kept of a text's end.
+pub(super) struct Ending {
+    /// Where it starts in the whole text.
+    pub start: usize,
+    /// Empty if nothing is kept.
+    pub text: String,
+}
+
+/// As much of the ending of `text` as `is_short`.
+pub(super) fn find(
+    syntax: Syntax,
+    text: &str,
+    reversed: &str,
+    count_after_alerts: CountAfterAlerts<'_>,
+    is_short: impl Fn(&str) -> bool,
+) -> Ending {
     let text = text.trim_end();
     let own = last_bytes(text);
     let other = last_bytes(reversed.trim_end());
 
     let last_line = &own[last_line_start(own)..];
     let is_list_in_one_line = !is_short(last_line) && last_line.len() > own.len() / 2;
-    let length =
-        if is_list_in_one_line { shared_words(own, other, is_short) } else { shared_lines(own, other, is_short) };
+    let shared = if is_list_in_one_line { shared_words(own, other) } else { shared_lines(own, other) };
+    let (after_alerts, of_alerts) = shared.split_at(count_after_alerts(&shared));
 
-    let start = text.len() - length;
-    without_markup(&text[start..]).contains(char::is_alphanumeric).then_some(start)
+    let start = text.len() - kept_length(own, after_alerts, &is_short);
+    let mut ending = Ending { start: text.len(), text: String::new() };
+    if without_markup(&text[start..]).contains(char::is_alphanumeric) {
+        ending = Ending { start, text: syntax.after(text, start).trim().to_owned() };
+    }
+
+    // A line that names an alert is dropped, but the people whom it calls are still called.
+    let mentions = mentions(of_alerts);
+    if !mentions.is_empty() && is_short(&mentions) {
+        let line_break = if ending.text.is_empty() { "" } else { syntax.line_break() };
+        ending.text = [&mentions, line_break, &ending.text].concat();
+    }
+    ending
+}
+
+/// A mention of an alert's owner says nothing about the alert.
+pub(super) fn without_mentions(text: &str) -> Cow<'_, str> {
+    MENTION.as_ref().map_or(Cow::Borrowed(text), |mention| mention.replace_all(text, " "))
+}
+
+fn mentions(parts: &[&str]) -> String {
+    let text: String = parts.iter().rev().copied().collect();
+    let mut mentions = Vec::new();
+    for found in MENTION.iter().flat_map(|mention| mention.find_iter(&text)) {
+        if !mentions.contains(&found.as_str()) {
+            mentions.push(found.as_str());
+        }
+    }
+    mentions.join(" ")
 }
 
 fn last_bytes(text: &str) -> &str {
     &text[text.floor_char_boundary(text.len().saturating_sub(BYTES_MAX))..]
 }
 
-/// The length of the last lines that have the same words in both texts.
-fn shared_lines(own: &str, other: &str, is_short: impl Fn(&str) -> bool) -> usize {
-    let mut start = own.len();
+/// The last lines that have the same words in both texts, from the end.
+fn shared_lines<'t>(own: &'t str, other: &str) -> Vec<&'t str> {
+    let pairs = lines_from_end(own).zip(lines_from_end(other)).take(PARTS_MAX);
+    let shared = pairs.take_while(|(line, other_line)| sorted_words(line) == sorted_words(other_line));
+    shared.map(|(line, _)| line).collect()
+}
+
+/// The last words that both texts have, from the end.
+fn shared_words<'t>(own: &'t str, other: &str) -> Vec<&'t str> {
+    let pairs = own.split_inclusive(' ').rev().zip(other.split_inclusive(' ').rev()).take(PARTS_MAX);
+    pairs.take_while(|(word, other_word)| word == other_word).map(|(word, _)| word).collect()
+}
+
+/// How many bytes are kept of `parts`, which are the last ones of `text`.
+fn kept_length(text: &str, parts: &[&str], is_short: impl Fn(&str) -> bool) -> usize {
+    let mut start = text.len();
     let mut length = 0;
-    for (line, other_line) in lines_from_end(own).zip(lines_from_end(other)).take(50) {
-        start -= line.len();
-        if sorted_words(line) != sorted_words(other_line) || !is_short(&own[start..]) {
+    for part in parts {
+        start -= part.len();
+        if !is_short(&text[start..]) {
             break;
         }
 
         // A line that the alerts have in common belongs to the last of them.
-        let is_repeated = lines_from_end(&own[..start]).any(|earlier| earlier.trim() == line.trim());
+        let is_repeated = lines_from_end(&text[..start]).any(|earlier| earlier.trim() == part.trim());
         if !is_repeated {
-            length = own.len() - start;
+            length = text.len() - start;
         }
     }
     length
-}
-
-/// The length of the last words that both texts have.
-fn shared_words(own: &str, other: &str, is_short: impl Fn(&str) -> bool) -> usize {
-    let endings = own.rmatch_indices(' ').map(|(at, _)| &own[at..]).take(50);
-    let shared = endings.take_while(|ending| other.ends_with(ending) && is_short(ending));
-    shared.last().map_or(0, str::len)
 }
 
 /// A line that collects the owners of all alerts has them in another order. In `a-1.2` the order counts.
@@ -66,21 +136,27 @@ mod tests {
 
     use super::*;
 
-    fn ending<'t>(text: &'t str, reversed: &str) -> Option<&'t str> {
-        start(text, reversed, |ending| ending.len() < 20).map(|start| text[start..].trim())
+    fn ending(text: &str, reversed: &str) -> String {
+        find(Syntax::Plain, text, reversed, &|parts| parts.len(), |ending| ending.len() < 20).text
+    }
+
+    #[test]
+    fn mentions_are_found_in_the_form_of_each_service() {
+        let all = r#"@a\_b <@U1> <!here> <users/1> <at id=1></at> <a href="tg://user">A</a> [A](tg://user) [~a]"#;
+        assert_eq!(mentions(&[&format!("db-1 a@example.org <!-- b --> {all}, <@U1>.")]), all);
     }
 
     #[test]
     fn the_ending_is_what_follows_the_list() {
-        assert_eq!(ending("a\nb\n2 fire\n@ops\n", "b\na\n2 fire\n@ops\n"), Some("2 fire\n@ops"));
-        assert_eq!(ending("a<br>b<br>cc @a, @b", "b<br>a<br>cc @b, @a"), Some("cc @a, @b"));
-        assert_eq!(ending("host-a host-b host-c @ops", "host-c host-b host-a @ops"), Some("@ops"));
+        assert_eq!(ending("a\nb\n2 fire\n@ops\n", "b\na\n2 fire\n@ops\n"), "2 fire\n@ops");
+        assert_eq!(ending("a<br>b<br>cc @a, @b", "b<br>a<br>cc @b, @a"), "cc @a, @b");
+        assert_eq!(ending("host-a host-b host-c @ops", "host-c host-b host-a @ops"), "@ops");
     }
 
     #[test]
     fn the_last_alert_is_no_ending() {
-        assert_eq!(ending("a\nis down\nb\nis down\n", "b\nis down\na\nis down\n"), None);
-        assert_eq!(ending("<ul>\na\nb\n</ul>", "<ul>\nb\na\n</ul>"), None);
+        assert_eq!(ending("a\nis down\nb\nis down\n", "b\nis down\na\nis down\n"), "");
+        assert_eq!(ending("<ul>\na\nb\n</ul>", "<ul>\nb\na\n</ul>"), "");
     }
 
     proptest! {
@@ -89,7 +165,7 @@ mod tests {
         #[test]
         fn any_ending_is_short(text in "([ab磁 \n<>]|<br>){0,40}", other in "[ab磁 \n]{0,9}") {
             for reversed in [&text, &other] {
-                prop_assert!(ending(&text, reversed).is_none_or(|ending| ending.len() < 20));
+                prop_assert!(ending(&text, reversed).len() < 20);
             }
         }
     }

@@ -1,15 +1,25 @@
 //! Shortens a text that is too long for its service, without making it false.
 //!
 //! A template may count the alerts, or look for the worst one, so it is rendered with all of them. Only its result is
-//! cut. What stays is the beginning, what the template writes after its list, and a note with the total.
+//! cut. What stays is the beginning, what the template writes after its list, and a note with the total. If that
+//! names no firing alert, resolved ones make room, or else the note names some.
 
 mod document;
 mod ending;
+mod names;
+mod probe;
 mod syntax;
 
 pub use document::is_document;
 pub use syntax::Syntax;
 
+use self::{
+    document::Cut,
+    ending::{CountAfterAlerts, Ending},
+    names::Names,
+    probe::Probe,
+    syntax::lines_from_end,
+};
 use super::{
     limit::{largest, largest_of_few},
     sender::FIELD_BYTES_MAX,
@@ -24,6 +34,9 @@ use crate::{
 const BUDGET_PER_BYTE: usize = 32;
 /// Few mailboxes take more, and no other service does.
 const TEXT_BYTES_MAX: usize = 25 << 20;
+/// So many resolved alerts stay when they make room for the firing ones.
+const RESOLVED_KEPT_MAX: usize = 3;
+const NAMES_IN_NOTE_MAX: usize = 5;
 
 /// One template, and the room for its text.
 pub struct Shortener<'a> {
@@ -56,20 +69,23 @@ impl Shortener<'_> {
         let again = if has_resolved || can_afford_more { (self.render)(&data, bytes) } else { None };
         let all = again.as_ref().unwrap_or(all);
 
-        if !all.is_whole {
-            return self.document_of_fewer().or_else(|| self.beginning(&all.text));
-        }
+        blocking::run_metered(all.text.len() as u64, || {
+            let names = Names::of(self.notification);
+            if !all.is_whole {
+                return self.without_ending(&all.text, &names);
+            }
 
-        // What does not change with the order of the alerts is not part of their list.
-        let reversed = (self.render)(&data.reversed(), bytes);
-        let reversed = reversed.map(|rendered| rendered.text).unwrap_or_default();
-        blocking::run_metered(all.text.len() as u64, || self.cut(&all.text, &reversed))
+            // What changes with the order of the alerts is part of their list.
+            let reversed = (self.render)(&data.reversed(), bytes);
+            let reversed = reversed.map(|rendered| rendered.text).unwrap_or_default();
+            self.cut(&all.text, &reversed, &names).or_else(|| self.without_ending(&all.text, &names))
+        })
     }
 
     /// As many lines as fit, and the note. `None`: there is no room even for the note.
     #[must_use]
     pub fn beginning(&self, text: &str) -> Option<String> {
-        blocking::run_metered(text.len() as u64, || self.beginning_before(text, ""))
+        blocking::run_metered(text.len() as u64, || self.beginning_before(text, "", &self.total()))
     }
 
     /// The text for as many whole alerts as fit, and their number. `None` unless `all` begins with that text, which it
@@ -97,27 +113,63 @@ impl Shortener<'_> {
         (truncated != "…").then_some(truncated)
     }
 
-    fn cut(&self, text: &str, reversed: &str) -> Option<String> {
+    fn cut(&self, text: &str, reversed: &str, names: &Names<'_>) -> Option<String> {
+        let probe = Probe::new(self, names, text);
+        let count_after_alerts = |parts: &[&str]| probe.count_after_alerts(parts);
         if is_document(text) {
-            let document = self.pruned_document(text, reversed).or_else(|| self.document_of_fewer());
-            return document.or_else(|| self.beginning(text));
+            return self.naming_firing(names, |total| self.pruned_document(text, reversed, &count_after_alerts, total));
         }
 
         let is_short = |ending: &str| (self.fits)(&ending.repeat(3));
-        let Some(start) = ending::start(text, reversed, is_short) else {
-            return self.beginning(text);
-        };
+        let ending = ending::find(self.syntax, text, reversed, &count_after_alerts, is_short);
+        let write = |total: &str| self.beginning_before(&text[..ending.start], &ending.text, total);
+        let shortened = write(&self.total())?;
+        if !names.lacks_firing(&shortened) {
+            return Some(shortened);
+        }
 
-        let line_break = self.syntax.line_break();
-        let ending = format!("{line_break}…{line_break}{}", self.syntax.after(text, start).trim());
-        self.beginning_before(&text[..start], &ending).or_else(|| self.beginning(text))
+        self.with_fewer_resolved(text, &ending, names).or_else(|| write(&self.total_with_names(names)))
     }
 
-    fn beginning_before(&self, text: &str, ending: &str) -> Option<String> {
-        let note = self.syntax.note(&format!("… {}. See more", self.total()), self.alerts_url);
+    fn without_ending(&self, text: &str, names: &Names<'_>) -> Option<String> {
+        let document = self.naming_firing(names, |total| self.document_of_fewer(total));
+        document.or_else(|| self.naming_firing(names, |total| self.beginning_before(text, "", total)))
+    }
+
+    /// What `write` makes with the total for its note. If that names no firing alert, the total does.
+    fn naming_firing(&self, names: &Names<'_>, write: impl Fn(&str) -> Option<String>) -> Option<String> {
+        let shortened = write(&self.total())?;
+        if !names.lacks_firing(&shortened) {
+            return Some(shortened);
+        }
+        write(&self.total_with_names(names)).or(Some(shortened))
+    }
+
+    /// For a template that lists the resolved alerts first. `None` if leaving some out changes a line, such as a count.
+    fn with_fewer_resolved(&self, text: &str, ending: &Ending, names: &Names<'_>) -> Option<String> {
+        let firing = self.firing();
+        let most = (firing + RESOLVED_KEPT_MAX).min(self.notification.alerts.len().saturating_sub(1));
+        let data = self.data.with_firing_first();
+
+        (firing..=most).rev().find_map(|count| {
+            let fewer = (self.render)(&data.with_first(count), affordable_bytes(self.notification))?;
+            let lists = fewer.text.trim_end().strip_suffix(text[ending.start..].trim_end())?;
+            if !fewer.is_whole || !has_lines_of(text, lists) {
+                return None;
+            }
+
+            let shortened = self.beginning_before(lists, &ending.text, &self.total())?;
+            let displaces_firing = count > firing && !shortened.starts_with(lists.trim_end());
+            (!displaces_firing && !names.lacks_firing(&shortened)).then_some(shortened)
+        })
+    }
+
+    fn beginning_before(&self, text: &str, ending: &str, total: &str) -> Option<String> {
+        let gap = if ending.is_empty() { String::new() } else { format!("{0}…{0}", self.syntax.line_break()) };
+        let note = self.syntax.note(&format!("… {total}. See more"), self.alerts_url);
         let attempt = |bytes| {
             let beginning = self.syntax.lines_within(text, bytes);
-            self.if_it_fits([&beginning, ending, &note].concat())
+            self.if_it_fits([&beginning, &gap, ending, &note].concat())
         };
 
         // A search would write a mail of megabytes twenty times.
@@ -128,23 +180,29 @@ impl Shortener<'_> {
         largest(most, attempt).map(|(text, _)| text)
     }
 
-    fn pruned_document(&self, text: &str, reversed: &str) -> Option<String> {
-        let note = format!("Shortened: {}. See more: {}", self.total(), self.alerts_url);
+    fn pruned_document(
+        &self,
+        text: &str,
+        reversed: &str,
+        count_after_alerts: CountAfterAlerts<'_>,
+        total: &str,
+    ) -> Option<String> {
+        let note = format!("Shortened: {total}. See more: {}", self.alerts_url);
         shrinking(text.len().min(self.bytes_max)).find_map(|bytes| {
-            let pruned = document::pruned(text, reversed, bytes);
+            let pruned = document::pruned(text, reversed, Cut { bytes, count_after_alerts });
             self.if_it_fits(document::with_note(&pruned, &note))
         })
     }
 
     /// For JSON that cannot be pruned. Its counts are those of fewer alerts, and its note says so.
-    fn document_of_fewer(&self) -> Option<String> {
+    fn document_of_fewer(&self, total: &str) -> Option<String> {
         let attempt = |count| {
             let rendered = (self.render)(&self.data.with_first(count), FIELD_BYTES_MAX)?;
             if !rendered.is_whole || !is_document(&rendered.text) {
                 return None;
             }
 
-            let note = format!("This message covers only {count} of {}. See more: {}", self.total(), self.alerts_url);
+            let note = format!("This message covers only {count} of {total}. See more: {}", self.alerts_url);
             self.if_it_fits(document::with_note(&rendered.text, &note))
         };
 
@@ -163,9 +221,25 @@ impl Shortener<'_> {
         }
     }
 
+    fn total_with_names(&self, names: &Names<'_>) -> String {
+        let mut listed = Vec::from_iter(names.of_firing().take(NAMES_IN_NOTE_MAX));
+        while listed.len() > 1 && !(self.fits)(&listed.concat().repeat(5)) {
+            listed.pop();
+        }
+
+        let more = if listed.len() < self.firing() { " and others" } else { "" };
+        format!("{}. Firing: {}{more}", self.total(), listed.join(", "))
+    }
+
     fn firing(&self) -> usize {
         self.notification.alerts.iter().filter(|alert| !alert.resolved_at(self.notification.now)).count()
     }
+}
+
+/// Whether `text` has all lines of `part`, in the same order.
+fn has_lines_of(text: &str, part: &str) -> bool {
+    let mut lines = lines_from_end(text);
+    lines_from_end(part).all(|wanted| lines.any(|line| line.trim() == wanted.trim()))
 }
 
 /// Ever smaller sizes, down to that of a short line.

@@ -1,12 +1,15 @@
 //! A text that is too long for its service still tells the truth about the whole group.
 
+mod generated;
+
 use carillon::{alert::Labels, integrations::Notification};
 use serde_json::Value;
 
 use crate::{
     edge_cases::{Running, alert},
-    fixture::firing,
+    fixture::{build, firing},
     services::named,
+    vendor::{Seen, Vendor},
 };
 
 /// The integrations that shorten a text, each with its key.
@@ -100,6 +103,55 @@ async fn a_block_of_code_is_closed_and_the_note_is_escaped() {
     let end =
         "!\n```\n…\nwake oncall\n… 200 alerts in all, 100 firing\\. See more: http://am/\\#/alerts?receiver\\=team";
     assert!(text.ends_with(end), "{text}");
+}
+
+fn resolved_first(heading: &str) -> String {
+    let resolved = LIST.replace(".Alerts", ".Alerts.Resolved");
+    let firing = LIST.replace(".Alerts", ".Alerts.Firing");
+    format!(r#"{heading}{{{{ "\n" }}}}{resolved}Down{{{{ "\n" }}}}{firing}{MENTION}"#)
+}
+
+#[tokio::test(start_paused = true)]
+async fn resolved_alerts_make_room_for_the_firing_ones() {
+    for (name, key) in TEXTS {
+        let text = sent(name, &format!("{key}: '{}'", resolved_first("Up")), &outage(102)).await;
+        for wanted in ["host0100 no answer", "host0101 no answer", "wake oncall"] {
+            assert!(text.contains(wanted), "{name} lacks {wanted}: {text:.3000}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_note_names_the_firing_alerts_if_the_resolved_ones_are_counted() {
+    let settings = format!("message: '{}'", resolved_first("{{ len .Alerts.Resolved }} are up"));
+    let text = sent("discord", &settings, &outage(102)).await;
+    for wanted in ["100 are up", "wake oncall", "2 firing. Firing: host0100, host0101. See more"] {
+        assert!(text.contains(wanted), "{wanted}: {text}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn of_a_last_line_that_names_an_alert_the_mention_stays() {
+    let call = MENTION.replace("wake oncall", "@oncall, look at {{ .Labels.instance }}");
+    let text = sent("telegram", &format!("message: '{LIST}{call}'"), &outage(200)).await;
+    assert!(text.contains("\n@oncall\n") && !text.contains("host0199"), "{text}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn links_that_telegram_would_refuse_leave_their_words() {
+    let link = format!(r#"<a href="http://graph/{}">{{{{ .Labels.instance }}}}</a>"#, "q".repeat(200));
+    let mention = r#"<a href="tg://user?id=1">Ann</a>"#;
+    let settings = format!("message: '{{{{ range .Alerts }}}}{link} {{{{ end }}}}{mention}'");
+
+    let telegram = named("telegram");
+    let vendor = Vendor::start(move |_: &Seen| (telegram.success)()).await;
+    let notifier = build(&(telegram.config)(&vendor.address.to_string(), &settings));
+    notifier.notify(&outage(60)).await.unwrap();
+
+    let request = vendor.last().json();
+    let text = request["text"].as_str().unwrap();
+    assert_eq!(text.matches("http://graph/").count(), 37);
+    assert!(text.ends_with(&format!("host0058 host0059 {mention}")), "{text}");
 }
 
 async fn card(notification: &Notification) -> Vec<Value> {

@@ -1,0 +1,168 @@
+//! Finds the alerts of a group in a text, by the values that tell them apart.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
+
+use super::ending::without_mentions;
+use crate::{
+    alert::{Alert, Labels},
+    integrations::Notification,
+};
+
+/// These rank an alert and do not name it. Headings and mentions often depend on them.
+const RANKS: [&str; 2] = ["priority", "severity"];
+/// So many firing alerts are looked for, in so much of a text.
+const SOUGHT_ALERTS_MAX: usize = 50;
+const SEARCHED_BYTES_MAX: usize = 256 << 10;
+const NAME_LABELS_MAX: usize = 3;
+const NAME_RUNES_MAX: usize = 80;
+
+/// The labels and annotations in which the alerts of a notification differ.
+pub(super) struct Names<'a> {
+    notification: &'a Notification,
+    labels: Vec<Field<'a>>,
+    annotations: Vec<Field<'a>>,
+}
+
+struct Field<'a> {
+    name: &'a str,
+    /// How many different values it has.
+    variety: usize,
+}
+
+impl<'a> Names<'a> {
+    pub fn of(notification: &'a Notification) -> Self {
+        let alerts = &notification.alerts;
+        Names {
+            notification,
+            labels: differing(alerts.iter().map(|alert| &alert.labels)),
+            annotations: differing(alerts.iter().map(|alert| &alert.annotations)),
+        }
+    }
+
+    /// Whether there is a firing alert to name, and the text names none for certain.
+    pub fn lacks_firing(&self, text: &str) -> bool {
+        let Some(most_varied) = self.labels.first() else { return false };
+        if self.firing().next().is_none() {
+            return false;
+        }
+
+        let searched = &text[..text.floor_char_boundary(SEARCHED_BYTES_MAX)];
+        let text = words(&without_mentions(searched));
+        let resolved = self.notification.alerts.iter().filter(|alert| alert.resolved_at(self.notification.now));
+        let of_resolved: String = resolved.flat_map(|alert| self.values(alert, 0)).map(words).collect();
+
+        let sought = self.firing().take(SOUGHT_ALERTS_MAX);
+        let mut names = sought.flat_map(|alert| self.values(alert, most_varied.variety)).map(words);
+        !names.any(|name| {
+            let may_be_count = name.trim().chars().all(char::is_numeric);
+            !may_be_count && text.contains(&name) && !of_resolved.contains(&name)
+        })
+    }
+
+    /// A name for each firing alert, without characters that could begin a tag or a mention.
+    pub fn of_firing(&self) -> impl Iterator<Item = String> {
+        self.firing().map(|alert| {
+            let values = self.labels.iter().filter_map(|field| alert.labels.get(field.name));
+            let mut values = Vec::from_iter(values.take(NAME_LABELS_MAX));
+            if values.is_empty() {
+                values.extend(alert.labels.get("alertname"));
+            }
+
+            let harmless = |c: char| if c.is_alphanumeric() || "-_.:/".contains(c) { c } else { ' ' };
+            values.join(" ").chars().take(NAME_RUNES_MAX).map(harmless).collect()
+        })
+    }
+
+    /// The alerts that have the most words in common with `text`, if any has one.
+    pub fn closest_to(&self, text: &str) -> Vec<&'a Alert> {
+        let text = words(text);
+        let sought: BTreeSet<&str> = text.split_whitespace().collect();
+        if sought.is_empty() {
+            return Vec::new();
+        }
+
+        let mut closest = Vec::new();
+        let mut most = 1;
+        for alert in &self.notification.alerts {
+            let own: String = self.values(alert, 0).map(words).collect();
+            let shared = own.split_whitespace().filter(|word| sought.contains(word)).count();
+            if shared > most {
+                most = shared;
+                closest.clear();
+            }
+            if shared == most {
+                closest.push(alert);
+            }
+        }
+        closest
+    }
+
+    /// The alerts, with other letters and digits in the values that tell them apart.
+    pub fn disguised(&self) -> Vec<Alert> {
+        let disguise = |alert: &Alert| Alert {
+            labels: disguised(&alert.labels, &self.labels),
+            annotations: disguised(&alert.annotations, &self.annotations),
+            ..alert.clone()
+        };
+        self.notification.alerts.iter().map(disguise).collect()
+    }
+
+    fn firing(&self) -> impl Iterator<Item = &'a Alert> {
+        self.notification.alerts.iter().filter(|alert| !alert.resolved_at(self.notification.now))
+    }
+
+    fn values(&self, alert: &'a Alert, variety_min: usize) -> impl Iterator<Item = &'a str> {
+        let labels = self.labels.iter().map(|field| (field, &alert.labels));
+        let annotations = self.annotations.iter().map(|field| (field, &alert.annotations));
+        let varied = labels.chain(annotations).filter(move |(field, _)| field.variety >= variety_min);
+        varied.filter_map(|(field, set)| set.get(field.name))
+    }
+}
+
+/// The fields that are not the same in all sets, the most varied first.
+fn differing<'a>(sets: impl ExactSizeIterator<Item = &'a Labels>) -> Vec<Field<'a>> {
+    let count = sets.len();
+    let mut by_name = BTreeMap::<&str, Vec<&str>>::new();
+    for (name, value) in sets.flat_map(Labels::iter) {
+        by_name.entry(name).or_default().push(value);
+    }
+
+    let mut fields = Vec::new();
+    for (name, values) in by_name {
+        let is_sometimes_absent = values.len() < count;
+        let variety = BTreeSet::from_iter(values).len() + usize::from(is_sometimes_absent);
+        if variety > 1 && !RANKS.contains(&name) {
+            fields.push(Field { name, variety });
+        }
+    }
+
+    fields.sort_by_key(|field| Reverse(field.variety));
+    fields
+}
+
+/// A value keeps its shape, so a template can still split it or read it as a number.
+fn disguised(set: &Labels, fields: &[Field<'_>]) -> Labels {
+    Labels::from_pairs(set.iter().map(|(name, value)| {
+        if fields.iter().any(|field| field.name == name) {
+            (name, value.replace(char::is_alphabetic, "x").replace(char::is_numeric, "9"))
+        } else {
+            (name, value.to_owned())
+        }
+    }))
+}
+
+/// The words in lower case, each between spaces. In this form a value is found whatever marks surround it.
+pub(super) fn words(text: &str) -> String {
+    // JSON writes a line break with a letter.
+    let text = text.replace("\\n", " ").to_lowercase();
+
+    let mut out = String::from(" ");
+    for word in text.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()) {
+        out.push_str(word);
+        out.push(' ');
+    }
+    out
+}

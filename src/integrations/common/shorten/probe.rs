@@ -1,0 +1,73 @@
+//! Tells an alert's lines from the template's own, by rendering the template with altered alerts.
+//!
+//! Reversing the alerts is not enough for that: a list of one alert, or a sorted one, stays the same.
+
+use std::cell::OnceCell;
+
+use super::{
+    Shortener, affordable_bytes,
+    ending::without_mentions,
+    names::{Names, words},
+};
+use crate::{alert::Alert, integrations::Notification};
+
+pub(super) struct Probe<'a> {
+    shortener: &'a Shortener<'a>,
+    names: &'a Names<'a>,
+    /// The text for all alerts.
+    text: &'a str,
+    /// The words of the text for disguised alerts.
+    disguised: OnceCell<String>,
+}
+
+impl<'a> Probe<'a> {
+    pub fn new(shortener: &'a Shortener<'a>, names: &'a Names<'a>, text: &'a str) -> Self {
+        Probe { shortener, names, text, disguised: OnceCell::new() }
+    }
+
+    /// How many of the last `parts` of a list follow all its alerts. The last part comes first.
+    pub fn count_after_alerts(&self, parts: &[&str]) -> usize {
+        // Most endings have no word of any alert, and need no further rendering.
+        if self.names.closest_to(&without_mentions(&parts.join(" "))).is_empty() {
+            return parts.len();
+        }
+
+        for (index, part) in parts.iter().enumerate() {
+            let named = self.alerts_named_by(part);
+            if !named.is_empty() {
+                return index - self.count_belonging_to(&named, &parts[..index]);
+            }
+        }
+        parts.len()
+    }
+
+    /// A count may equal a word of an alert by chance, but then it is also written for disguised alerts.
+    fn alerts_named_by(&self, part: &str) -> Vec<&'a Alert> {
+        let disguised = self.disguised.get_or_init(|| self.words_for(self.names.disguised()).unwrap_or_default());
+        if disguised.contains(&words(part)) {
+            return Vec::new();
+        }
+        self.names.closest_to(&without_mentions(part))
+    }
+
+    /// How many parts after an alert's name are still about it. They multiply when the alert is listed twice.
+    fn count_belonging_to(&self, named: &[&Alert], parts: &[&str]) -> usize {
+        let alerts = self.shortener.notification.alerts.iter().chain(named.iter().copied());
+        let Some(twice) = self.words_for(alerts.cloned().collect()) else { return parts.len() };
+        let once = words(self.text);
+
+        let belongs = |part: &String| part == " " || twice.matches(part).count() > once.matches(part).count();
+        parts.iter().rev().map(|part| words(part)).take_while(belongs).count()
+    }
+
+    fn words_for(&self, alerts: Vec<Alert>) -> Option<String> {
+        let Shortener { notification, data, render, .. } = *self.shortener;
+        let mut altered = Notification { alerts, fingerprints: Vec::new(), ..notification.clone() }.template_data();
+        altered.common_labels.clone_from(&data.common_labels);
+        altered.common_annotations.clone_from(&data.common_annotations);
+        altered.at_mobiles.clone_from(&data.at_mobiles);
+
+        let rendered = render(&altered.with_firing_first(), affordable_bytes(notification))?;
+        rendered.is_whole.then(|| words(&rendered.text))
+    }
+}
