@@ -38,6 +38,7 @@ pub struct Alert {
     pub(super) version: u64,
     /// When it was last posted.
     posted_at: Wall,
+    /// The sender gave no end, so it comes from `resolve_timeout`.
     is_timeout: bool,
 }
 
@@ -46,6 +47,37 @@ impl Alert {
     pub(super) fn has_expired(&self, now: Wall) -> bool {
         self.posted_at < self.ends_at && self.ends_at <= now
     }
+
+    /// Whether it starts or ends within the older one.
+    fn overlaps(&self, old: &Alert) -> bool {
+        let is_within = |at: Wall| old.starts_at < at && at < old.ends_at;
+        is_within(self.starts_at) || is_within(self.ends_at)
+    }
+
+    fn merge_times(&mut self, old: &Alert, now: Wall) {
+        self.starts_at = self.starts_at.min(old.starts_at);
+
+        let keeps_later_end = if self.ends_at <= now { old.ends_at <= now } else { !old.is_timeout };
+        if keeps_later_end {
+            self.ends_at = self.ends_at.max(old.ends_at);
+        }
+    }
+
+    /// Whether it is the same firing as the older one.
+    fn continues(&self, old: &Alert, is_from_before_restart: bool, now: Wall) -> bool {
+        if old.ends_at > now {
+            return true;
+        }
+
+        // A sender that repeats its posts may say that an expired alert has fired all along.
+        let sender_repeats = is_from_before_restart || old.came_at < old.posted_at;
+        old.has_expired(now) && self.starts_at < old.ends_at && sender_repeats
+    }
+}
+
+fn hash_of(labels: &Labels) -> u64 {
+    let pairs = labels.iter().flat_map(|(name, value)| [name.as_bytes(), b"\xff", value.as_bytes(), b"\xff"]);
+    xxh64(&pairs.collect::<Vec<_>>().concat(), 0)
 }
 
 /// A source of inhibitions from before a restart.
@@ -59,6 +91,7 @@ struct Stored {
 pub struct Alerts {
     by_hash: BTreeMap<u64, Alert>,
     posts: u64,
+    /// The resolutions that were posted, each with its end.
     ends: BTreeSet<(Arc<Labels>, Wall)>,
     stored: BTreeMap<u64, Stored>,
     /// The alerts that fired before the last restart, and that no sender has resolved since.
@@ -68,12 +101,11 @@ pub struct Alerts {
 impl Alerts {
     /// The alert after the post; `None` if that is invalid.
     pub fn put(&mut self, post: &Post, now: Wall, resolve_timeout: Ms) -> Option<Alert> {
-        let pairs = post.labels.iter().flat_map(|(name, value)| [name.as_bytes(), b"\xff", value.as_bytes(), b"\xff"]);
         self.posts += 1;
         let mut new = Alert {
             labels: Arc::clone(&post.labels),
             note: post.note,
-            hash: xxh64(&pairs.collect::<Vec<_>>().concat(), 0),
+            hash: hash_of(&post.labels),
             starts_at: post.starts_at.or(post.ends_at).unwrap_or(now),
             ends_at: post.ends_at.unwrap_or(now + resolve_timeout.cast_signed()),
             came_at: now,
@@ -84,21 +116,20 @@ impl Alerts {
         if new.ends_at < new.starts_at {
             return None;
         }
-        let overlaps =
-            |old: &&Alert| [new.starts_at, new.ends_at].iter().any(|at| old.starts_at < *at && *at < old.ends_at);
-        if let Some(old) = self.by_hash.get(&new.hash).filter(overlaps) {
-            new.starts_at = new.starts_at.min(old.starts_at);
-            let keeps_later_end = if new.ends_at <= now { old.ends_at <= now } else { !old.is_timeout };
-            if keeps_later_end {
-                new.ends_at = new.ends_at.max(old.ends_at);
-            }
+
+        if let Some(old) = self.by_hash.get(&new.hash)
+            && new.overlaps(old)
+        {
+            new.merge_times(old, now);
         }
+
         let stored = self.stored.remove(&new.hash).map(|stored| stored.alert);
-        // A sender that repeats its posts may say that an expired alert has fired all along.
-        let repeats = |old: &Alert| stored.is_some() || old.came_at < old.posted_at;
-        let goes_on =
-            |old: &&Alert| old.ends_at > now || (old.has_expired(now) && new.starts_at < old.ends_at && repeats(old));
-        new.came_at = self.by_hash.get(&new.hash).or(stored.as_ref()).filter(goes_on).map_or(now, |old| old.came_at);
+        if let Some(old) = self.by_hash.get(&new.hash).or(stored.as_ref())
+            && new.continues(old, stored.is_some(), now)
+        {
+            new.came_at = old.came_at;
+        }
+
         if new.ends_at <= now {
             self.known.remove(&new.labels);
         }
@@ -106,30 +137,36 @@ impl Alerts {
         Some(new)
     }
 
-    /// Whether the post is a resolution that has come before.
+    /// Notes a resolution. Returns whether the post is one that has come before.
     pub fn repeats_end(&mut self, post: &Post, now: Wall) -> bool {
-        post.ends_at.is_some_and(|end| end <= now && !self.ends.insert((Arc::clone(&post.labels), end)))
+        let Some(end) = post.ends_at.filter(|end| *end <= now) else {
+            return false;
+        };
+
+        let is_new = self.ends.insert((Arc::clone(&post.labels), end));
+        !is_new
     }
 
     pub fn all(&self) -> Vec<Alert> {
         self.by_hash.values().cloned().collect()
     }
 
-    /// The process ends.
+    /// Remembers which alerts fire when the process ends.
     pub fn note_firing(&mut self, now: Wall) {
-        self.known
-            .extend(self.by_hash.values().filter(|alert| alert.ends_at > now).map(|alert| Arc::clone(&alert.labels)));
+        let firing = self.by_hash.values().filter(|alert| alert.ends_at > now);
+        self.known.extend(firing.map(|alert| Arc::clone(&alert.labels)));
     }
 
     /// Forgets all alerts, but for what the switches keep of them as sources of inhibitions.
     pub fn restart(&mut self, differences: Differences, are_from_scripts: bool, now: Wall) {
         let stored = std::mem::take(&mut self.stored).into_values().map(|stored| stored.alert);
         let all = stored.chain(std::mem::take(&mut self.by_hash).into_values());
-        for alert in all.filter(|alert| alert.posted_at < alert.ends_at) {
-            let is_event = differences.has(Difference::EventsLast)
-                && are_from_scripts
-                && alert.came_at == alert.posted_at
-                && now < alert.ends_at;
+        let unresolved = all.filter(|alert| alert.posted_at < alert.ends_at);
+
+        for alert in unresolved {
+            let is_posted_once_by_script = are_from_scripts && alert.came_at == alert.posted_at;
+            let is_event = differences.has(Difference::EventsLast) && is_posted_once_by_script && now < alert.ends_at;
+
             let grace = ((alert.ends_at - alert.posted_at) / 2).clamp(10_000, 120_000);
             let inhibits_until = if is_event {
                 alert.ends_at
@@ -146,12 +183,20 @@ impl Alerts {
         self.by_hash.retain(|hash, alert| alert.ends_at > now || keeps(*hash));
     }
 
+    /// Whether some alert inhibits the target.
     pub fn inhibit(&self, target: &Labels, rules: &[Inhibition], now: Wall) -> bool {
-        let reaches =
-            |source: &&Stored| now < source.inhibits_until && (source.is_event || self.known.contains(target));
-        let stored = || self.stored.values().filter(reaches).map(|source| &source.alert);
-        let firing = || self.by_hash.values().filter(|source| source.ends_at > now).chain(stored());
         let mut rules = rules.iter().filter(|rule| all_match(&rule.target, target));
-        rules.any(|rule| firing().any(|source| rule.applies(&source.labels, target)))
+        rules.any(|rule| self.sources_for(target, now).any(|source| rule.applies(&source.labels, target)))
+    }
+
+    /// The alerts that fire, and those from before a restart that still count for this target.
+    fn sources_for(&self, target: &Labels, now: Wall) -> impl Iterator<Item = &Alert> {
+        let firing = self.by_hash.values().filter(move |source| source.ends_at > now);
+        let stored = self
+            .stored
+            .values()
+            .filter(move |source| now < source.inhibits_until)
+            .filter(|source| source.is_event || self.known.contains(target));
+        firing.chain(stored.map(|source| &source.alert))
     }
 }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Alert;
 use crate::process::Wall;
 
+/// One switch. [`ROWS`] and [`RARE_ROWS`] name the row of the manual that explains it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
 pub enum Difference {
     NewFiring,
@@ -92,6 +93,16 @@ pub struct Told {
 }
 
 impl Told {
+    /// Whether the receiver got the alert last as firing.
+    pub fn is_open(&self, alert: &Alert) -> bool {
+        self.open.contains_key(&alert.hash)
+    }
+
+    /// Whether the receiver has got the end of this firing.
+    pub fn has_end_of(&self, alert: &Alert) -> bool {
+        self.ends.get(&alert.hash) == Some(&alert.came_at)
+    }
+
     /// Whether this firing came after an end that a flush has seen.
     pub fn is_after_end(&self, alert: &Alert) -> bool {
         self.ended.get(&alert.hash).is_some_and(|at| *at <= alert.came_at)

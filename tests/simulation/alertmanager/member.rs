@@ -48,8 +48,10 @@ impl Alertmanager {
         let Cluster { address, network, .. } = self.cluster();
         let socket = network.bind(*address).await.expect("a free port");
         let mut listener = network.listen(*address).await.expect("a free port");
+
         tokio::spawn(Arc::clone(&self).exchange_regularly());
         tokio::spawn(Arc::clone(&self).settle());
+
         let mut planned = self.setup.clock.monotonic();
         let mut buffer = vec![0; 64 << 10];
         loop {
@@ -73,20 +75,27 @@ impl Alertmanager {
                 }
                 () = self.wake.notified() => {}
             }
-            let outputs = self.state.lock().members.take_output();
-            for output in outputs {
-                match output {
-                    Output::Send(_, Message::Alive(_)) if self.state.lock().is_leaving => {}
-                    Output::Send(to, message) => send(&*socket, to, &message),
-                    Output::PingOverTcp(to, ping) => self.call(to, StreamMessage::Ping(ping)),
-                    Output::PushPull(to) => self.call(to, self.push_pull()),
-                    Output::Records(part) => self.state.lock().merge(&part, self.now()),
-                    Output::LimitReached => panic!("too many members"),
-                }
-            }
+
+            self.carry_out_outputs(&*socket);
+
             let state = self.state.lock();
             if state.is_leaving || !state.gossip.is_empty() {
                 planned = planned.min(self.setup.clock.monotonic() + GOSSIP_INTERVAL);
+            }
+        }
+    }
+
+    /// Does what the table of members asks for.
+    fn carry_out_outputs(self: &Arc<Self>, socket: &dyn Datagrams) {
+        let outputs = self.state.lock().members.take_output();
+        for output in outputs {
+            match output {
+                Output::Send(_, Message::Alive(_)) if self.state.lock().is_leaving => {}
+                Output::Send(to, message) => send(socket, to, &message),
+                Output::PingOverTcp(to, ping) => self.call(to, StreamMessage::Ping(ping)),
+                Output::PushPull(to) => self.call(to, self.push_pull()),
+                Output::Records(part) => self.state.lock().merge(&part, self.now()),
+                Output::LimitReached => panic!("too many members"),
             }
         }
     }
@@ -97,15 +106,19 @@ impl Alertmanager {
 
     /// Ready when the number of members has been the same at four polls.
     async fn settle(self: Arc<Self>) {
-        let (mut members, mut same) = (0, 0);
+        let mut last_count = 0;
+        let mut unchanged_polls = 0;
         for _ in 0..SETTLE_POLLS_MAX {
             sleep(SETTLE_POLL).await;
-            if same >= 3 {
+            if unchanged_polls >= 3 {
                 break;
             }
-            let now = self.live().len() + 1;
-            (members, same) = (now, if now == members { same + 1 } else { 0 });
+
+            let count = self.live().len() + 1;
+            unchanged_polls = if count == last_count { unchanged_polls + 1 } else { 0 };
+            last_count = count;
         }
+
         self.is_settled.send_replace(true);
     }
 
@@ -127,6 +140,7 @@ impl Alertmanager {
             // Whoever joins later gets the whole state.
             state.gossip.clear();
         }
+
         while !live.is_empty() {
             let to = live.swap_remove(state.rng.below(live.len()));
             state.gossip.retain_mut(|broadcast| {
@@ -145,12 +159,17 @@ impl Alertmanager {
     async fn exchange_regularly(self: Arc<Self>) {
         for round in 1_u64.. {
             let live = self.live();
-            let peers = self.cluster().peers.iter().copied();
-            peers.filter(|peer| !live.contains(peer)).for_each(|peer| self.call(peer, self.push_pull()));
+            for peer in &self.cluster().peers {
+                if !live.contains(peer) {
+                    self.call(*peer, self.push_pull());
+                }
+            }
+
             if round % RECONNECTS_PER_EXCHANGE == 0 && !live.is_empty() {
                 let peer = self.state.lock().rng.pick(&live);
                 self.call(peer, self.push_pull());
             }
+
             sleep(RECONNECT_INTERVAL).await;
         }
     }
@@ -180,6 +199,7 @@ impl Alertmanager {
             }
             _ => None,
         };
+
         self.apply(message);
         stream.write_all(&answer?.encode("")).await.ok()
     }

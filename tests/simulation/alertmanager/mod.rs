@@ -1,13 +1,22 @@
-//! A model of Alertmanager (tests/alertmanager): the twin's other program, and the old nodes of a migration. It takes only
-//! the memberlist codec and the table of live members from the product. `recorded` holds it against the real program.
+//! A model of Alertmanager, as tests/alertmanager describes it. It is the twin's other program, and plays the old nodes
+//! of a migration. With the switches of `differences` on, it is the specification that the mirror holds Carillon to.
+//!
+//! A post is stored in `alerts` and joins its `groups`. At each `flush` of a group, `dedup` decides what is due, and
+//! `retries` sends it. The notification log and the silences are `records`, which `member` shares with the cluster.
+//!
+//! The model takes only the memberlist codec and the table of live members from the product. `recorded` compares it
+//! with the real program.
 
 mod alerts;
+mod dedup;
 mod differences;
+mod flush;
+mod groups;
 mod listing;
 mod member;
-mod pipeline;
 mod recorded;
 mod records;
+mod retries;
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
@@ -116,9 +125,8 @@ pub struct Alertmanager {
 struct State {
     config: Arc<Config>,
     alerts: alerts::Alerts,
-    groups: BTreeMap<pipeline::GroupId, pipeline::Group>,
-    /// By group and integration.
-    told: BTreeMap<(pipeline::GroupId, usize), Told>,
+    groups: BTreeMap<groups::GroupId, groups::Group>,
+    told: BTreeMap<flush::Destination, Told>,
     /// The last flush of a group that has an integration.
     flushed_at: Option<Wall>,
     /// The last flush of each alert.
@@ -137,7 +145,8 @@ impl Alertmanager {
     }
 
     pub fn start_with(setup: Setup, differences: Differences) -> Arc<Self> {
-        let (name, address) = setup.cluster.as_ref().map_or(("", address_of(0)), |own| (&own.name, own.advertised));
+        let name = setup.cluster.as_ref().map_or("", |cluster| &cluster.name);
+        let address = setup.cluster.as_ref().map_or(address_of(0), |cluster| cluster.advertised);
         let state = State {
             config: Arc::clone(&setup.config),
             alerts: alerts::Alerts::default(),
@@ -151,12 +160,15 @@ impl Alertmanager {
             is_leaving: false,
             rng: setup.rng.clone(),
         };
+
         let is_settled = watch::channel(setup.cluster.is_none()).0;
         let this =
             Arc::new(Alertmanager { setup, differences, wake: Notify::new(), is_settled, state: Mutex::new(state) });
+
         if this.setup.cluster.is_some() {
             tokio::spawn(Arc::clone(&this).run_member());
         }
+
         let timers = this.setup.timers;
         this.every(timers.gc_interval, Self::collect_alerts);
         this.every(timers.maintenance_interval, Self::write_snapshots);
@@ -194,6 +206,7 @@ impl Alertmanager {
     pub fn go_down(&self) {
         let state = &mut *self.state.lock();
         state.alerts.note_firing(self.now());
+
         // An end that a flush has seen is logged only when its alert leaves the group.
         for told in state.told.values_mut() {
             told.ended.retain(|alert, at| told.swept.get(alert) >= Some(at));
@@ -208,24 +221,27 @@ impl Alertmanager {
 
     /// Whether the alert fires, if it is known; whether a silence or an inhibition mutes it; and its last flush.
     pub fn view_of(&self, labels: &Labels) -> (Option<bool>, bool, Option<Wall>) {
-        let (state, now) = (self.state.lock(), self.now());
-        let fires = state.alerts.all().iter().find(|alert| *alert.labels == *labels).map(|alert| alert.ends_at > now);
+        let state = self.state.lock();
+        let now = self.now();
+        let alert = state.alerts.all().into_iter().find(|alert| *alert.labels == *labels);
+        let fires = alert.map(|alert| alert.ends_at > now);
+
         let passes_silences = self.differences.has(Difference::EndsPassSilences) && fires != Some(true);
         let is_silenced = !passes_silences && state.records.is_silenced(labels, now);
-        (
-            fires,
-            is_silenced || state.alerts.inhibit(labels, &state.config.inhibit, now),
-            state.last_flushes.get(labels).copied(),
-        )
+        let is_muted = is_silenced || state.alerts.inhibit(labels, &state.config.inhibit, now);
+
+        (fires, is_muted, state.last_flushes.get(labels).copied())
     }
 
     /// Cancels all flushes, and routes the stored alerts anew.
     pub fn reload(self: &Arc<Self>, config: Arc<Config>) {
         let state = &mut *self.state.lock();
-        let has_same_routes = std::mem::replace(&mut state.config, config).route == state.config.route;
+        let has_same_routes = state.config.route == config.route;
+        state.config = config;
         if self.differences.has(Difference::ReloadKeepsTimers) && has_same_routes {
             return self.resume_groups(state);
         }
+
         state.groups.clear();
         let mut alerts = state.alerts.all();
         while !alerts.is_empty() {
@@ -240,6 +256,7 @@ impl Alertmanager {
         if self.differences.has(Difference::EndOnce) && state.alerts.repeats_end(post, self.now()) {
             return;
         }
+
         if let Some(alert) = state.alerts.put(post, self.now(), state.config.resolve_timeout) {
             self.route(state, &alert);
         }
@@ -249,7 +266,9 @@ impl Alertmanager {
     pub fn silence(&self, id: Option<&str>, matchers: &[Matcher], (from, until): (Wall, Wall)) -> String {
         let mut state = self.state.lock();
         let new = uuid::Uuid::from_u64_pair(state.rng.next(), state.rng.next()).to_string();
-        let (id, now) = (id.map_or(new, str::to_owned), self.now());
+        let id = id.map_or(new, str::to_owned);
+
+        let now = self.now();
         let expires = until + self.setup.timers.retention.cast_signed();
         state.merge(&records::silence(&id, matchers, (from, until), now, expires), now);
         self.wake.notify_one();

@@ -22,6 +22,8 @@ use crate::{
 const LOG: &str = "nfl";
 const SILENCES: &str = "sil";
 const FILES: [(&str, &str); 2] = [(LOG, "nflog"), (SILENCES, "silences")];
+/// No record has expired by then.
+const LONG_AGO: Wall = -(1 << 40);
 /// By their numbers in a silence.
 const OPERATORS: [&str; 3] = ["=", "=~", "!="];
 
@@ -82,11 +84,23 @@ struct Matcher {
     value: String,
 }
 
-/// Each record decoded, and as it was received.
+/// A record decoded, and as it was received.
+struct Record<T> {
+    decoded: T,
+    bytes: Vec<u8>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct EntryKey {
+    group_key: String,
+    receiver: String,
+    index: u64,
+}
+
 #[derive(Default)]
 pub struct Records {
-    log: BTreeMap<(String, String, u64), (Entry, Vec<u8>)>,
-    silences: BTreeMap<String, (Silence, Vec<u8>)>,
+    log: BTreeMap<EntryKey, Record<Entry>>,
+    silences: BTreeMap<String, Record<Silence>>,
 }
 
 impl Records {
@@ -94,7 +108,7 @@ impl Records {
         let mut records = Records::default();
         for (key, file) in FILES {
             let data = disk.read(file).expect("the disk works").unwrap_or_default();
-            records.merge(&Part { key: key.to_owned(), data: data.into() }, -(1 << 40));
+            records.merge(&Part { key: key.to_owned(), data: data.into() }, LONG_AGO);
         }
         records
     }
@@ -106,8 +120,9 @@ impl Records {
     }
 
     pub fn all(&self) -> FullState {
-        let log = Part::new(LOG, self.log.values().map(|(_, bytes)| bytes));
-        FullState { parts: vec![log, Part::new(SILENCES, self.silences.values().map(|(_, bytes)| bytes))] }
+        let log = Part::new(LOG, self.log.values().map(|record| &record.bytes));
+        let silences = Part::new(SILENCES, self.silences.values().map(|record| &record.bytes));
+        FullState { parts: vec![log, silences] }
     }
 
     /// Returns whether any record was new. Panics on anything that Alertmanager would log as an error.
@@ -119,39 +134,50 @@ impl Records {
             if is_before(envelope.expires_at, stamp(now)) {
                 continue;
             }
+
             if part.key == LOG {
-                let entry = Entry::decode(&*envelope.content).expect("a log entry");
-                let key = entry.key();
-                if self.log.get(&key).is_none_or(|(old, _)| is_before(old.timestamp, entry.timestamp)) {
-                    self.log.insert(key, (entry, bytes.to_vec()));
-                    has_changed = true;
-                }
+                has_changed |= self.merge_entry(&envelope, bytes);
             } else {
                 assert_eq!(part.key, SILENCES);
-                let silence = Silence::decode(&*envelope.content).expect("a silence");
-                if self.silences.get(&silence.id).is_none_or(|(old, _)| is_before(old.updated_at, silence.updated_at)) {
-                    self.silences.insert(silence.id.clone(), (silence, bytes.to_vec()));
-                    has_changed = true;
-                }
+                has_changed |= self.merge_silence(&envelope, bytes);
             }
         }
         has_changed
     }
 
+    fn merge_entry(&mut self, envelope: &Envelope, bytes: &[u8]) -> bool {
+        let entry = Entry::decode(&*envelope.content).expect("a log entry");
+        let is_newer = self.entry(&entry).is_none_or(|old| is_before(old.timestamp, entry.timestamp));
+        if is_newer {
+            self.log.insert(entry.key(), Record { decoded: entry, bytes: bytes.to_vec() });
+        }
+        is_newer
+    }
+
+    fn merge_silence(&mut self, envelope: &Envelope, bytes: &[u8]) -> bool {
+        let silence = Silence::decode(&*envelope.content).expect("a silence");
+        let old = self.silences.get(&silence.id);
+        let is_newer = old.is_none_or(|old| is_before(old.decoded.updated_at, silence.updated_at));
+        if is_newer {
+            self.silences.insert(silence.id.clone(), Record { decoded: silence, bytes: bytes.to_vec() });
+        }
+        is_newer
+    }
+
     /// Drops the records that have expired.
     pub fn collect(&mut self, now: Wall) {
         let is_kept = |bytes: &[u8]| is_before(stamp(now), Envelope::decode(bytes).expect("a record").expires_at);
-        self.log.retain(|_, (_, bytes)| is_kept(bytes));
-        self.silences.retain(|_, (_, bytes)| is_kept(bytes));
+        self.log.retain(|_, record| is_kept(&record.bytes));
+        self.silences.retain(|_, record| is_kept(&record.bytes));
     }
 
     /// The entry that `next` would replace.
     pub fn entry(&self, next: &Entry) -> Option<&Entry> {
-        self.log.get(&next.key()).map(|(entry, _)| entry)
+        self.log.get(&next.key()).map(|record| &record.decoded)
     }
 
     pub fn listed_silences(&self) -> Vec<ListedSilence> {
-        self.silences.values().map(|(silence, _)| silence.listed()).collect()
+        self.silences.values().map(|record| record.decoded.listed()).collect()
     }
 
     pub fn has_silence(&self, id: &str) -> bool {
@@ -160,13 +186,13 @@ impl Records {
 
     /// The matchers and the start of a silence.
     pub fn terms_of(&self, id: &str) -> (Vec<routing::Matcher>, Wall) {
-        let (silence, _) = &self.silences[id];
+        let silence = &self.silences[id].decoded;
         (silence.matchers(), silence.span().0)
     }
 
     /// The start and the end of each silence that matches.
     pub fn silences_of(&self, labels: &Labels) -> impl Iterator<Item = (Wall, Wall)> {
-        let all = self.silences.values().map(|(silence, _)| silence);
+        let all = self.silences.values().map(|record| &record.decoded);
         all.filter(|silence| routing::all_match(&silence.matchers(), labels)).map(Silence::span)
     }
 
@@ -215,8 +241,8 @@ impl Entry {
         Entry { group_key: group_key.into(), receiver, ..Entry::default() }
     }
 
-    fn key(&self) -> (String, String, u64) {
-        (self.group_key.clone(), self.receiver.name.clone(), self.receiver.index)
+    fn key(&self) -> EntryKey {
+        EntryKey { group_key: self.group_key.clone(), receiver: self.receiver.name.clone(), index: self.receiver.index }
     }
 
     pub fn is_older_than(&self, at: Wall) -> bool {
@@ -233,8 +259,15 @@ pub fn silence(id: &str, matchers: &[routing::Matcher], (from, until): (Wall, Wa
         let operator = (0..).zip(OPERATORS).find(|(_, known)| known == operator).expect("an operator").0;
         Matcher { operator, name: name.clone(), value: value.clone() }
     };
-    let (matchers, starts_at, ends_at) = (matchers.iter().map(matcher).collect(), stamp(from), stamp(until));
-    part(SILENCES, &Silence { id: id.into(), matchers, starts_at, ends_at, updated_at: stamp(now) }, expires)
+
+    let silence = Silence {
+        id: id.into(),
+        matchers: matchers.iter().map(matcher).collect(),
+        starts_at: stamp(from),
+        ends_at: stamp(until),
+        updated_at: stamp(now),
+    };
+    part(SILENCES, &silence, expires)
 }
 
 fn part(key: &str, content: &impl Message, expires: Wall) -> Part {

@@ -1,0 +1,210 @@
+//! Whether an integration gets a message, and what is noted of one that it has accepted. Alertmanager compares the
+//! alerts with the last entry of its notification log. The switches also look at [`Told`].
+
+use super::{
+    Alert, Alertmanager,
+    Difference::{
+        CurrentContent, EndOnce, EndsPassSilences, NewFiring, ReminderAfterSilence, RepeatOnTime, ResolvedAfterMute,
+    },
+    Differences, State,
+    differences::Told,
+    flush::{Batch, Flush},
+    records::{Entry, Records},
+};
+use crate::{process::Wall, scenario::Ms};
+
+/// For [`RepeatOnTime`]: a message that is logged so soon after its flush counts from the flush.
+const ON_TIME: Wall = 5000;
+/// For [`ReminderAfterSilence`].
+const REMINDS_WITHIN: Wall = 3_600_000;
+pub const REPEAT: &str = "Alertmanager: repeat";
+
+/// What has to be sent, and why.
+#[derive(Clone)]
+pub struct Due {
+    pub reason: &'static str,
+    pub batch: Batch,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Attempt {
+    First,
+    Retry,
+}
+
+impl Alertmanager {
+    /// Compares the batch with the log. `None` if there is nothing to send.
+    pub(super) fn dedup(&self, flush: &Flush<'_>, index: usize, batch: Batch, attempt: Attempt) -> Option<Due> {
+        let State { records, told, .. } = &mut *self.state.lock();
+        let mut comparison = Comparison {
+            flush,
+            index,
+            differences: self.differences,
+            records,
+            logged: last_entry(records, flush, index),
+            told: told.entry(flush.destination(index)).or_default(),
+            now: self.now(),
+        };
+
+        let batch = comparison.content(batch, attempt);
+        if batch.is_empty() {
+            return None;
+        }
+
+        let reason = comparison.alertmanagers_reason(&batch).or_else(|| comparison.added_reason(&batch))?;
+        Some(Due { reason, batch })
+    }
+
+    pub(super) fn is_in_last_message(&self, flush: &Flush<'_>, index: usize, firing: &Alert) -> bool {
+        let state = self.state.lock();
+        let logged = last_entry(&state.records, flush, index);
+        has_as_firing(logged, firing) && !state.told[&flush.destination(index)].is_after_end(firing)
+    }
+
+    /// Notes that the integration has accepted the batch.
+    pub(super) fn log(&self, flush: &Flush<'_>, index: usize, batch: &Batch) {
+        let state = &mut *self.state.lock();
+        let now = self.now();
+
+        let told = state.told_mut(flush, index);
+        for (alert, fires) in batch {
+            if *fires {
+                told.open.insert(alert.hash, now);
+                told.ended.remove(&alert.hash);
+                told.ends.remove(&alert.hash);
+                told.owed.remove(&(flush.tick, alert.hash));
+            } else {
+                told.open.remove(&alert.hash);
+                told.ends.insert(alert.hash, alert.came_at);
+            }
+        }
+
+        // A mute may last longer than twice `repeat_interval`.
+        let needed = if self.differences.has(ResolvedAfterMute) { Ms::MAX } else { 2 * flush.route.repeat_interval };
+        let kept = self.setup.timers.retention.min(needed);
+        let record = entry_of(flush, index, batch).logged(now, now + kept.cast_signed());
+        state.merge(&record, now);
+        self.wake.notify_one();
+    }
+}
+
+/// All that decides on one message to one integration.
+struct Comparison<'a> {
+    flush: &'a Flush<'a>,
+    index: usize,
+    differences: Differences,
+    records: &'a Records,
+    /// The entry of the last message.
+    logged: Option<&'a Entry>,
+    told: &'a mut Told,
+    now: Wall,
+}
+
+impl Comparison<'_> {
+    /// What the switches make of the batch. Without any, it stays as it is.
+    fn content(&mut self, mut batch: Batch, attempt: Attempt) -> Batch {
+        batch.retain(|(alert, _)| !self.passes_silence(alert) || self.told.is_open(alert));
+
+        if self.differences.has(CurrentContent) {
+            self.keep_owed_firings(&mut batch, attempt);
+        }
+        if self.differences.has(EndOnce) {
+            batch.retain(|(alert, fires)| *fires || !self.told.has_end_of(alert));
+        }
+        batch
+    }
+
+    /// Whether the alert is in the batch only because ends pass silences.
+    fn passes_silence(&self, alert: &Alert) -> bool {
+        self.differences.has(EndsPassSilences) && self.records.is_silenced(&alert.labels, self.now)
+    }
+
+    /// A new firing stays one through the retries of its flush, as it does in Alertmanager's fixed content.
+    fn keep_owed_firings(&mut self, batch: &mut Batch, attempt: Attempt) {
+        for (alert, fires) in batch {
+            let firing = (self.flush.tick, alert.hash);
+            let is_new = !has_as_firing(self.logged, alert) || self.told.is_after_end(alert);
+            if attempt == Attempt::First && *fires && is_new {
+                self.told.owed.insert(firing);
+            }
+
+            if self.told.owed.contains(&firing) && !self.passes_silence(alert) {
+                *fires = true;
+            }
+        }
+    }
+
+    fn alertmanagers_reason(&self, batch: &Batch) -> Option<&'static str> {
+        let next = entry_of(self.flush, self.index, batch);
+        let Some(logged) = self.logged else {
+            return (!next.firing.is_empty()).then_some("Alertmanager: no entry");
+        };
+
+        if next.firing.iter().any(|hash| !logged.firing.contains(hash)) {
+            return Some("Alertmanager: new alerts");
+        }
+        if next.firing.is_empty() {
+            return (!logged.firing.is_empty()).then_some("Alertmanager: all resolved");
+        }
+
+        let has_new_end = next.resolved.iter().any(|hash| !logged.resolved.contains(hash));
+        if self.flush.sends_resolved(self.index) && has_new_end {
+            return Some("Alertmanager: some resolved");
+        }
+
+        let leeway = if self.differences.has(RepeatOnTime) { ON_TIME } else { 0 };
+        let repeat_before = self.flush.tick - self.flush.route.repeat_interval.cast_signed() + leeway;
+        logged.is_older_than(repeat_before).then_some(REPEAT)
+    }
+
+    /// Three switches send where Alertmanager does not.
+    fn added_reason(&self, batch: &Batch) -> Option<&'static str> {
+        let is_added = batch.iter().any(|(alert, fires)| {
+            if *fires { self.is_new_firing(alert) || self.outlasts_silence(alert) } else { self.is_awaited_end(alert) }
+        });
+        is_added.then_some("a deliberate difference")
+    }
+
+    fn is_new_firing(&self, alert: &Alert) -> bool {
+        self.differences.has(NewFiring) && self.told.is_after_end(alert)
+    }
+
+    fn is_awaited_end(&self, alert: &Alert) -> bool {
+        self.differences.has(ResolvedAfterMute) && self.flush.sends_resolved(self.index) && self.told.is_open(alert)
+    }
+
+    /// Whether a silence of at least `group_interval` has ended lately, and after the alert was last notified.
+    fn outlasts_silence(&self, alert: &Alert) -> bool {
+        if !self.differences.has(ReminderAfterSilence) {
+            return false;
+        }
+        let Some(&notified_at) = self.told.open.get(&alert.hash) else {
+            return false;
+        };
+
+        let since = notified_at.max(self.now - REMINDS_WITHIN);
+        let shortest = self.flush.route.group_interval.cast_signed();
+        let mut silences = self.records.silences_of(&alert.labels);
+        silences.any(|(from, until)| since < until && until <= self.now && until - from >= shortest)
+    }
+}
+
+fn last_entry<'a>(records: &'a Records, flush: &Flush<'_>, index: usize) -> Option<&'a Entry> {
+    records.entry(&entry_of(flush, index, &Batch::new()))
+}
+
+fn has_as_firing(logged: Option<&Entry>, alert: &Alert) -> bool {
+    logged.is_some_and(|logged| logged.firing.contains(&alert.hash))
+}
+
+fn entry_of(flush: &Flush<'_>, index: usize, batch: &Batch) -> Entry {
+    let mut entry = Entry::new(&flush.id.key, &flush.route.receiver, index);
+    for (alert, fires) in batch {
+        if *fires {
+            entry.firing.push(alert.hash);
+        } else {
+            entry.resolved.push(alert.hash);
+        }
+    }
+    entry
+}

@@ -1,0 +1,142 @@
+//! The requests of one flush to one integration. Alertmanager repeats the same message with a growing back-off, until
+//! the flush's time is over. With [`CurrentContent`], each retry looks at the group anew.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use tokio::time::sleep;
+
+use super::{
+    Alertmanager,
+    Difference::{CurrentContent, Retry429, ShortBackOff},
+    Message, Refusal,
+    dedup::{Attempt, Due, REPEAT},
+    flush::{Batch, Flush},
+};
+use crate::{
+    receiver::duration,
+    scenario::{Ms, SECOND},
+};
+
+const BACK_OFF_FIRST: Ms = 500;
+const BACK_OFF_MAX: Ms = 60 * SECOND;
+/// For [`CurrentContent`]: how soon suspended retries notice that the mute has ended.
+const MUTE_CHECK: Ms = 500;
+
+impl Alertmanager {
+    /// Sends until the receiver has accepted all that the flush found due, or refuses for good.
+    pub(super) async fn notify(&self, flush: &Flush<'_>, index: usize, batch: Batch, muted: &BTreeSet<u64>) -> bool {
+        let mut due = self.dedup(flush, index, batch, Attempt::First);
+        let Some(Due { reason, batch: found }) = due.clone() else { return true };
+
+        let mut owes_repeat = reason == REPEAT;
+        let mut has_sent_firing = false;
+        let mut back_off = BACK_OFF_FIRST;
+
+        loop {
+            if let Some(Due { reason, batch }) = &due {
+                match self.attempt(flush, index, reason, batch, back_off).await {
+                    Ok(()) => {
+                        self.log(flush, index, batch);
+                        owes_repeat = false;
+                        has_sent_firing = batch.iter().any(|(_, fires)| *fires);
+                        due = None;
+                    }
+                    Err(refusal) if !refusal.retry => return false,
+                    Err(_) => back_off = (back_off * 3 / 2).min(BACK_OFF_MAX),
+                }
+            }
+
+            if due.is_none() {
+                if !self.differences.has(CurrentContent) || !self.is_suspended(flush, index, &found, owes_repeat) {
+                    return true;
+                }
+                sleep(duration(MUTE_CHECK)).await;
+            }
+
+            if self.differences.has(CurrentContent) {
+                let current = self.current_batch(flush, index, muted);
+                due = self.dedup(flush, index, current, Attempt::Retry);
+                // Once the flush has its message, later changes wait for the next one.
+                due.take_if(|due| has_sent_firing && !self.has_change_before(flush, index, &due.batch));
+            }
+        }
+    }
+
+    /// Makes one request. If it may be repeated, the back-off is waited too, which counts from the request's start.
+    async fn attempt(
+        &self,
+        flush: &Flush<'_>,
+        index: usize,
+        reason: &'static str,
+        batch: &Batch,
+        back_off: Ms,
+    ) -> Result<(), Refusal> {
+        let message = Message {
+            config: Arc::clone(flush.config),
+            receiver: flush.route.receiver.clone(),
+            index,
+            group_key: Arc::clone(&flush.id.key),
+            reason,
+            alerts: batch.iter().filter(|(_, fires)| *fires || flush.sends_resolved(index)).cloned().collect(),
+            flushed_at: flush.at,
+            retries_429: self.differences.has(Retry429),
+        };
+        if message.alerts.is_empty() {
+            return Ok(());
+        }
+
+        let longest = if self.differences.has(ShortBackOff) { BACK_OFF_MAX / 2 } else { Ms::MAX };
+        let wait = self.state.lock().rng.between(back_off / 2, back_off * 3 / 2).min(longest);
+        let next = sleep(duration(wait));
+
+        let answer = (self.setup.send)(message).await;
+        if answer.as_ref().is_err_and(|refusal| refusal.retry) {
+            next.await;
+        }
+        answer
+    }
+
+    /// The alerts of a retry. Those that the flush found muted, or with which the group has started over, wait for
+    /// the next flush.
+    fn current_batch(&self, flush: &Flush<'_>, index: usize, muted: &BTreeSet<u64>) -> Batch {
+        let has_started_over = self.has_started_over(flush);
+        if has_started_over && flush.route.is_muted(self.now()) {
+            return Batch::new();
+        }
+
+        let mut current = self.unmuted(flush, self.batch(flush.id));
+        current.retain(|(alert, fires)| {
+            let is_in_group_wait = has_started_over && (*fires || alert.came_at > flush.at);
+            let waits = is_in_group_wait || muted.contains(&alert.hash);
+            !waits || self.is_in_last_message(flush, index, alert)
+        });
+        current
+    }
+
+    /// Whether a firing, an end or a repeat that the flush has `found` is undelivered, and was muted since.
+    fn is_suspended(&self, flush: &Flush<'_>, index: usize, found: &Batch, owes_repeat: bool) -> bool {
+        let state = self.state.lock();
+        let now = self.now();
+        let told = &state.told[&flush.destination(index)];
+
+        found.iter().any(|(alert, fired)| {
+            let fires = state.groups[flush.id].alerts[&alert.hash].ends_at > now;
+            let is_owed_firing = told.owed.contains(&(flush.tick, alert.hash));
+            let is_owed_end = !fired && !fires && flush.sends_resolved(index) && told.is_open(alert);
+            let is_muted = state.alerts.inhibit(&alert.labels, &flush.config.inhibit, now)
+                || state.records.is_silenced(&alert.labels, now);
+            is_muted && (is_owed_firing || is_owed_end || (owes_repeat && fires))
+        })
+    }
+
+    /// Whether the receiver lacks a firing or an end of the batch that is older than the flush.
+    fn has_change_before(&self, flush: &Flush<'_>, index: usize, batch: &Batch) -> bool {
+        batch.iter().any(|(alert, fires)| {
+            if *fires {
+                alert.came_at <= flush.at && !self.is_in_last_message(flush, index, alert)
+            } else {
+                alert.ends_at <= flush.at && flush.sends_resolved(index)
+            }
+        })
+    }
+}
