@@ -1,4 +1,5 @@
-//! Holds the messages of a program against those of the specification. Any difference counts; its kind is only a name for it.
+//! Compares the messages of a program with those of the model. Each must have a partner that says the same at the same
+//! flush. Any difference counts; its kind is only a name for it.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     between::Judge,
     life::{ALERTS, Life, Step},
-    play::{self, RETRIES, TAKEOVER, TURNS, Timeline},
+    play::{self, Course, RETRIES, TAKEOVER, TURNS, Timeline},
     slow,
     stage::Player,
 };
@@ -51,6 +52,7 @@ impl Message {
             let alerts = delivery.alerts.iter().filter(|said| said.fires == fires);
             alerts.map(|said| name_of(said.alert.0).to_owned()).collect()
         };
+
         let to = format!("{} {}", delivery.url, delivery.group_key);
         Message { at: delivery.sent, to, firing: names(true), resolved: names(false) }
     }
@@ -71,6 +73,7 @@ pub fn compare(life: &Life, player: Player, switches: Differences) -> Option<Mis
         let story = story(life, &timeline, [("CARILLON", ours.iter().map(Message::of).collect())]);
         return Some(Mismatch { kind: kind.to_owned(), story });
     }
+
     for list in models.iter_mut().map(|model| &mut model.deliveries).chain([&mut ours]) {
         list.retain(|message| !life.is_slow(message.integration()));
     }
@@ -79,23 +82,32 @@ pub fn compare(life: &Life, player: Player, switches: Differences) -> Option<Mis
         models[0].deliveries = slow::without_leftover_ends(life, &models[0], &models[0].deliveries);
     }
 
-    let down = timeline.steps.iter().find(|(_, step)| step.stops_all()).map(|(at, _)| *at);
-    let equal_until = down.into_iter().chain(timeline.doubt.filter(|_| switches.has(Difference::HeldEnds))).min();
+    let equal_until = end_of_equality(&timeline, switches);
+    let early = [&models[0].deliveries, &ours].map(|list| messages_before(list, equal_until.unwrap_or(Ms::MAX)));
+    let mismatch = difference(life, &timeline, early);
+    if mismatch.is_some() || equal_until.is_none() {
+        return mismatch;
+    }
+
+    let judge = Judge { life, switches, timeline: &timeline, models: &models, ours: &ours };
+    let (kind, about) = judge.fault()?;
+    let story = story_of_all(life, &timeline, &models, &ours);
+    Some(Mismatch { kind: kind.to_owned(), story: format!("{about}\n{story}") })
+}
+
+/// `None` if the messages have to be equal throughout.
+fn end_of_equality(timeline: &Timeline, switches: Differences) -> Option<Ms> {
+    let down_at = timeline.steps.iter().find(|(_, step)| step.stops_all()).map(|(at, _)| *at);
+    let held_since = if switches.has(Difference::HeldEnds) { timeline.doubt } else { None };
+    let end = down_at.into_iter().chain(held_since).min()?;
+
     // A retry is under way in both programs, or in neither.
-    let before_retry =
-        |at: Ms| timeline.returns.iter().copied().find(|from| (*from..from + RETRIES).contains(&at)).unwrap_or(at);
-    let messages = |list: &[Delivery], until: Ms| list.iter().filter(|one| one.sent < until).map(Message::of).collect();
-    let early = [&models[0].deliveries, &ours].map(|list| messages(list, equal_until.map_or(Ms::MAX, before_retry)));
-    difference(life, &timeline, early).or_else(|| {
-        equal_until?;
-        let (kind, about) = Judge { life, switches, timeline: &timeline, models: &models, ours: &ours }.fault()?;
-        let lists = ["steady", "restarted"]
-            .into_iter()
-            .zip(models.iter().map(|model| &model.deliveries))
-            .chain([("CARILLON", &ours)]);
-        let story = story(life, &timeline, lists.map(|(who, list)| (who, messages(list, Ms::MAX))));
-        Some(Mismatch { kind: kind.to_owned(), story: format!("{about}\n{story}") })
-    })
+    let retried_since = timeline.returns.iter().copied().find(|from| (*from..from + RETRIES).contains(&end));
+    Some(retried_since.unwrap_or(end))
+}
+
+fn messages_before(deliveries: &[Delivery], until: Ms) -> Vec<Message> {
+    deliveries.iter().filter(|delivery| delivery.sent < until).map(Message::of).collect()
 }
 
 /// The first difference between the messages of the steady model and those of the program.
@@ -110,45 +122,98 @@ fn difference(life: &Life, timeline: &Timeline, all: [Vec<Message>; 2]) -> Optio
 
 /// Pairs the model's messages with the program's. `returns` are those of [`Timeline`].
 pub fn unequal(all: &[Vec<Message>; 2], has_takeover: bool, returns: &[Ms]) -> Option<Unequal> {
+    let [all_theirs, all_ours] = all;
     let lateness = if has_takeover { TAKEOVER } else { TURNS / 2 };
-    // A message follows its flush within the nodes' turns, and a retry follows the receiver's return within a back-off.
-    let is_same_flush = |theirs: &Message, ours: &Message| {
-        let has_both = |from: Ms| [theirs.at, ours.at].iter().all(|at| (from..from + RETRIES).contains(at));
-        let is_in_turn = (theirs.at - SECOND..theirs.at + lateness).contains(&ours.at);
-        theirs.to == ours.to && (is_in_turn || returns.iter().copied().any(has_both))
-    };
-    let [mut missing, mut extra] = all.clone();
-    missing.retain(|theirs| {
-        let equal = extra.iter().position(|ours| is_same_flush(theirs, ours) && theirs.says_the_same(ours));
-        equal.map(|place| extra.remove(place)).is_none()
-    });
-    let kind = match (missing.first(), extra.first()) {
-        (None, None) => return None,
-        (Some(theirs), ours) if ours.is_none_or(|ours| theirs.at <= ours.at || is_same_flush(theirs, ours)) => {
-            match extra.iter().find(|ours| ours.to == theirs.to) {
-                Some(ours) if is_same_flush(theirs, ours) => other_content(theirs, ours),
-                Some(ours) if ours.firing.is_superset(&theirs.firing) && ours.resolved.is_subset(&theirs.resolved) => {
-                    "a message comes later"
-                }
-                _ if theirs.firing.is_empty() => "a \"resolved\" message is missing",
-                _ if !theirs.resolved.is_empty() => "a message with firing and resolved alerts is missing",
-                _ if all[1]
-                    .iter()
-                    .rfind(|ours| ours.to == theirs.to && ours.at < theirs.at)
-                    .is_some_and(|last| last.firing.is_empty()) =>
-                {
-                    "a closed incident is not opened again"
-                }
-                _ => "a \"firing\" message is missing",
-            }
+    let pairing = Pairing { lateness, returns, all_ours };
+
+    let mut missing = Vec::new();
+    let mut extra = all_ours.clone();
+    for theirs in all_theirs {
+        let partner = extra.iter().position(|ours| pairing.is_same_flush(theirs, ours) && theirs.says_the_same(ours));
+        if let Some(place) = partner {
+            extra.remove(place);
+        } else {
+            missing.push(theirs.clone());
         }
-        _ if missing.iter().any(|theirs| theirs.says_the_same(&extra[0])) => "a message comes earlier",
-        _ if extra[0].firing.is_empty() => "a \"resolved\" message is added",
-        _ => "a \"firing\" message is added",
-    };
+    }
+
+    let kind = pairing.kind_of_first(&missing, &extra)?;
     Some(Unequal { kind, missing, extra })
 }
 
+/// Tells which message of the program ("ours") belongs to one of the model ("theirs").
+struct Pairing<'a> {
+    /// By how much the program may be later.
+    lateness: Ms,
+    returns: &'a [Ms],
+    all_ours: &'a [Message],
+}
+
+impl Pairing<'_> {
+    /// A message follows its flush within the nodes' turns. A retry follows the receiver's return within a back-off.
+    fn is_same_flush(&self, theirs: &Message, ours: &Message) -> bool {
+        let is_in_turn = (theirs.at - SECOND..theirs.at + self.lateness).contains(&ours.at);
+        let mut retries = self.returns.iter().map(|from| *from..from + RETRIES);
+        let is_same_retry = retries.any(|span| span.contains(&theirs.at) && span.contains(&ours.at));
+
+        theirs.to == ours.to && (is_in_turn || is_same_retry)
+    }
+
+    /// Names the earliest of the messages that have no partner.
+    fn kind_of_first(&self, missing: &[Message], extra: &[Message]) -> Option<&'static str> {
+        if let Some(theirs) = missing.first()
+            && extra.first().is_none_or(|ours| theirs.at <= ours.at || self.is_same_flush(theirs, ours))
+        {
+            return Some(self.kind_of_missing(theirs, extra));
+        }
+
+        extra.first().map(|ours| kind_of_extra(ours, missing))
+    }
+
+    fn kind_of_missing(&self, theirs: &Message, extra: &[Message]) -> &'static str {
+        if let Some(ours) = extra.iter().find(|ours| ours.to == theirs.to) {
+            if self.is_same_flush(theirs, ours) {
+                return other_content(theirs, ours);
+            }
+            if ours.firing.is_superset(&theirs.firing) && ours.resolved.is_subset(&theirs.resolved) {
+                return "a message comes later";
+            }
+        }
+
+        let our_last = self.all_ours.iter().rfind(|ours| ours.to == theirs.to && ours.at < theirs.at);
+        if theirs.firing.is_empty() {
+            "a \"resolved\" message is missing"
+        } else if !theirs.resolved.is_empty() {
+            "a message with firing and resolved alerts is missing"
+        } else if our_last.is_some_and(|last| last.firing.is_empty()) {
+            "a closed incident is not opened again"
+        } else {
+            "a \"firing\" message is missing"
+        }
+    }
+}
+
+fn kind_of_extra(ours: &Message, missing: &[Message]) -> &'static str {
+    if missing.iter().any(|theirs| theirs.says_the_same(ours)) {
+        "a message comes earlier"
+    } else if ours.firing.is_empty() {
+        "a \"resolved\" message is added"
+    } else {
+        "a \"firing\" message is added"
+    }
+}
+
+fn story_of_all(life: &Life, timeline: &Timeline, models: &[Course], ours: &[Delivery]) -> String {
+    let mut lists = Vec::new();
+    for (who, model) in ["steady", "restarted"].into_iter().zip(models) {
+        lists.push((who, messages_before(&model.deliveries, Ms::MAX)));
+    }
+    lists.push(("CARILLON", messages_before(ours, Ms::MAX)));
+
+    story(life, timeline, lists)
+}
+
+/// The steps and the messages in the order of time. Each list comes with the name of its sender.
 fn story(life: &Life, timeline: &Timeline, lists: impl IntoIterator<Item = (&'static str, Vec<Message>)>) -> String {
     let mut course: Vec<(Ms, String)> = timeline.steps.iter().map(|(at, step)| (*at, step.text())).collect();
     for (who, messages) in lists {
@@ -157,6 +222,7 @@ fn story(life: &Life, timeline: &Timeline, lists: impl IntoIterator<Item = (&'st
         }
     }
     course.sort_by_key(|(at, _)| *at);
+
     let lines: Vec<String> = course.iter().map(|(at, text)| format!("{:6} s  {text}\n", at / SECOND)).collect();
     format!("life: {}\n{}", serde_json::to_string(life).expect("plain data"), lines.concat())
 }

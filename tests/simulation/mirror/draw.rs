@@ -1,4 +1,5 @@
-//! The lives of a seed.
+//! Draws random lives from a seed. Each kind begins as the calm life of that seed, and adds its faults with random
+//! numbers of its own. A step that makes no sense at its place is left out.
 
 use super::life::{Fault, Life, NodeState, Setting, Step};
 use crate::{chance::Rng, twin::destinations::Pace};
@@ -8,27 +9,18 @@ impl Life {
     pub fn calm(seed: u64) -> Self {
         use Setting::{ChatTakesEnds, InhibitorInGroup, LoadBalancer, Prometheus, QuietHours, Repeats, ThreeNodes};
         let mut rng = Rng::new(seed, 40);
-        let chances = [(Prometheus, 50), (ChatTakesEnds, 30), (Repeats, 25), (QuietHours, 15), (InhibitorInGroup, 30)];
+
         let nodes = rng.pick(&[&[][..], &[], &[ThreeNodes], &[ThreeNodes, LoadBalancer]]);
-        let others = chances.into_iter().filter(|(_, percent)| rng.chance(*percent)).map(|(setting, _)| setting);
-        let mut life = Life { settings: others.chain(nodes.iter().copied()).collect(), steps: Vec::new() };
+        let chances = [(Prometheus, 50), (ChatTakesEnds, 30), (Repeats, 25), (QuietHours, 15), (InhibitorInGroup, 30)];
+        let mut life = Life::with_some_of(&chances, &mut rng);
+        life.settings.extend(nodes);
+
         // One node is far cheaper than three.
         let length = 8 + rng.below(if nodes.is_empty() { 40 } else { 14 });
-        let (alerts, has_outages) = (rng.pick(&[2, 3, 3, 4, 5]), rng.chance(50));
+        let alerts = rng.pick(&[2, 3, 3, 4, 5]);
+        let has_outages = rng.chance(50);
         while life.steps.len() < length {
-            let alert = rng.below(alerts);
-            life = life.then([match rng.below(34) {
-                0..=8 => Step::Fire(alert),
-                9 => Step::FireOld(alert),
-                10..=15 => Step::Resolve(alert),
-                16 | 17 => Step::Expire(alert),
-                18 | 19 => Step::RepeatEnd(alert),
-                20 => Step::Silence(alert),
-                21..=24 => Step::EndSilence(alert),
-                25 => rng.pick(&[Step::Reload, Step::Reload, Step::ReloadRule]),
-                26..=29 if has_outages => Step::Answer(rng.below(2), rng.pick(&[200, 200, 200, 400, 400, 503, 429])),
-                _ => Step::Flush,
-            }]);
+            life = life.then([calm_step(alerts, has_outages, &mut rng)]);
         }
         life
     }
@@ -72,21 +64,28 @@ impl Life {
     }
 
     fn with_failing_nodes(seed: u64) -> Self {
-        let (calm, mut rng) = (Life::calm(seed), Rng::new(seed, 42));
-        let (mut life, percent) = (calm.with_other_sender(&mut rng), rng.pick(&[0, 25, 25, 50]));
+        let calm = Life::calm(seed);
+        let mut rng = Rng::new(seed, 42);
+        let mut life = calm.with_other_sender(&mut rng);
+        let percent = rng.pick(&[0, 25, 25, 50]);
+
         for step in calm.steps {
             if life.nodes() > 1 && rng.chance(6) {
-                life = life.then(rng.chance(50).then_some(Step::Flush)).then(rolling_restart(&mut rng));
+                life = life.perhaps(50, Step::Flush, &mut rng);
+                life = life.then(rolling_restart(&mut rng));
             }
             if rng.chance(5) {
                 life = life.then([Step::Node(Fault::Stall, None), Step::Flap(rng.below(2))]);
             }
+
             while life.nodes() > 1 && rng.chance(percent) {
                 // The first node is the one that sends.
                 let node = rng.pick(&[0, 0, 1, 2]);
                 let fault = Step::Node(next_fault(life.state_of(node), 30, &mut rng), Some(node));
-                life = life.then(rng.chance(40).then_some(Step::Approach)).then([fault]);
+                life = life.perhaps(40, Step::Approach, &mut rng);
+                life = life.then([fault]);
             }
+
             life = life.then([step]);
         }
         life
@@ -94,24 +93,30 @@ impl Life {
 
     /// All nodes go down in it, at least once. Most of these lives have one node.
     pub fn drawn_down(seed: u64) -> Self {
-        let (mut calm, mut rng) = (Life::calm(seed), Rng::new(seed, 43));
+        let mut calm = Life::calm(seed);
+        let mut rng = Rng::new(seed, 43);
         if rng.chance(80) {
             calm.settings.retain(|setting| !matches!(setting, Setting::ThreeNodes | Setting::LoadBalancer));
         }
-        let (mut life, surely) = (calm.with_other_sender(&mut rng), 2 + rng.below(calm.steps.len() - 2));
+
+        let mut life = calm.with_other_sender(&mut rng);
+        let surely_down_at = 2 + rng.below(calm.steps.len() - 2);
         for (place, step) in calm.steps.into_iter().enumerate() {
             let is_up = life.state_of(0) == NodeState::Up;
-            if is_up && (place == surely || rng.chance(10)) {
-                let fault = Step::Node(next_fault(NodeState::Up, 0, &mut rng), None);
-                life = life
-                    .then(rng.chance(40).then_some(Step::Approach))
-                    .then([fault])
-                    .then(rng.chance(50).then_some(Step::Wait));
+            if is_up && (place == surely_down_at || rng.chance(10)) {
+                let fault = next_fault(NodeState::Up, 0, &mut rng);
+                life = life.perhaps(40, Step::Approach, &mut rng);
+                life = life.then([Step::Node(fault, None)]);
+                life = life.perhaps(50, Step::Wait, &mut rng);
             }
+
             if life.state_of(0) != NodeState::Up && rng.chance(50) {
-                let (fault, silent) = (next_fault(life.state_of(0), 8, &mut rng), rng.pick(&[0, 30, 180]));
-                life = life.then(rng.chance(40).then_some(Step::RestartSender(silent))).then([Step::Node(fault, None)]);
+                let comeback = next_fault(life.state_of(0), 8, &mut rng);
+                let silent_seconds = rng.pick(&[0, 30, 180]);
+                life = life.perhaps(40, Step::RestartSender(silent_seconds), &mut rng);
+                life = life.then([Step::Node(comeback, None)]);
             }
+
             life = life.then([step]);
         }
         life.perhaps_with_passing_ends(seed)
@@ -124,17 +129,53 @@ impl Life {
         } else {
             vec![(Setting::FixedStart, 25), (Setting::FarEnds, 25)]
         };
-        chances.extend(self.has(Setting::LoadBalancer).then_some((Setting::Sticky, 60)));
-        let posts_to_all = self.nodes() > 1 && !self.has(Setting::LoadBalancer);
-        chances.extend(posts_to_all.then_some((Setting::UnevenPosts, 70)));
-        let more = chances.into_iter().filter(|(_, percent)| rng.chance(*percent)).map(|(setting, _)| setting);
-        Life { settings: more.chain(self.settings.iter().copied()).collect(), steps: Vec::new() }
+        if self.has(Setting::LoadBalancer) {
+            chances.push((Setting::Sticky, 60));
+        } else if self.nodes() > 1 {
+            chances.push((Setting::UnevenPosts, 70));
+        }
+
+        let mut life = Life::with_some_of(&chances, rng);
+        life.settings.extend(&self.settings);
+        life
+    }
+
+    /// A life without steps, which has each setting with its chance in percent.
+    fn with_some_of(chances: &[(Setting, u64)], rng: &mut Rng) -> Life {
+        let mut life = Life::default();
+        for &(setting, percent) in chances {
+            if rng.chance(percent) {
+                life.settings.insert(setting);
+            }
+        }
+        life
+    }
+
+    fn perhaps(self, percent: u64, step: Step, rng: &mut Rng) -> Life {
+        if rng.chance(percent) { self.then([step]) } else { self }
+    }
+}
+
+fn calm_step(alerts: usize, has_outages: bool, rng: &mut Rng) -> Step {
+    let alert = rng.below(alerts);
+    match rng.below(34) {
+        0..=8 => Step::Fire(alert),
+        9 => Step::FireOld(alert),
+        10..=15 => Step::Resolve(alert),
+        16 | 17 => Step::Expire(alert),
+        18 | 19 => Step::RepeatEnd(alert),
+        20 => Step::Silence(alert),
+        21..=24 => Step::EndSilence(alert),
+        25 => rng.pick(&[Step::Reload, Step::Reload, Step::ReloadRule]),
+        26..=29 if has_outages => Step::Answer(rng.below(2), rng.pick(&[200, 200, 200, 400, 400, 503, 429])),
+        _ => Step::Flush,
     }
 }
 
 /// All nodes restart, one after the other. That fits between two flushes.
 fn rolling_restart(rng: &mut Rng) -> Vec<Step> {
-    let (order, start) = (rng.pick(&[[0, 1, 2], [0, 2, 1], [2, 1, 0]]), next_fault(NodeState::Down, 30, rng));
+    let order = rng.pick(&[[0, 1, 2], [0, 2, 1], [2, 1, 0]]);
+    let start = next_fault(NodeState::Down, 30, rng);
     order.into_iter().flat_map(|node| [Fault::Stop, start].map(|fault| Step::Node(fault, Some(node)))).collect()
 }
 

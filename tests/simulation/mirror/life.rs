@@ -1,4 +1,5 @@
-//! A life of the mirror: a setting, and steps without times.
+//! A life is one test case of the mirror: the settings of a small site, and the steps that happen to it. The steps have
+//! an order, but get their times only when the life is played.
 
 use std::collections::BTreeSet;
 
@@ -203,54 +204,84 @@ impl Life {
 
     /// Whether the step makes sense after those so far.
     fn allows(&self, step: Step) -> bool {
-        use Step::{Answer, EndSilence, Expire, Fire, FireOld, Flush, Reload, ReloadRule, RepeatEnd, Resolve, Silence};
-        let last = |steps: &[Step]| self.steps.iter().rposition(|step| steps.contains(step));
-        let fires = |alert| last(&[Fire(alert), FireOld(alert)]) > last(&[Resolve(alert), Expire(alert)]);
-        let is_silenced = |alert| last(&[Silence(alert)]) > last(&[EndSilence(alert)]);
-        let count = |state| (0..self.nodes()).filter(|node| self.state_of(*node) == state).count();
-        let is_retried =
-            |index| last(&[Answer(index, 429), Answer(index, 503)]) > last(&[Answer(index, 200), Answer(index, 400)]);
+        let is_any_up = self.nodes_in(NodeState::Up) > 0;
         match step {
-            Silence(_) | EndSilence(_) | Reload | ReloadRule if count(NodeState::Up) == 0 => false,
-            Reload | ReloadRule if count(NodeState::Paused) > 0 => false,
-            // A process that is paused again within seconds counts as starved, and waits for no peer.
-            Step::Node(Fault::Pause, Some(_))
-                if last(&[Step::Node(Fault::Stall, None)]).is_some_and(|at| at + 3 >= self.steps.len()) =>
-            {
-                false
+            Step::Fire(alert) | Step::FireOld(alert) => !self.fires(alert),
+            Step::Resolve(alert) | Step::Expire(alert) | Step::Flap(alert) => self.fires(alert),
+            Step::RepeatEnd(alert) => self.allows_repeated_end(alert),
+            Step::RestartSender(_) => self.has_link(),
+            Step::Silence(alert) => is_any_up && !self.is_silenced(alert),
+            Step::EndSilence(alert) => is_any_up && self.is_silenced(alert),
+            Step::Reload | Step::ReloadRule => is_any_up && self.nodes_in(NodeState::Paused) == 0 && self.has_fired(),
+            Step::Edit(_) | Step::Flush | Step::Approach | Step::Wait => self.has_fired(),
+            Step::Answer(index, _) => {
+                let before = self.steps.iter().rfind(|step| matches!(step, Step::Answer(other, _) if *other == index));
+                before.copied().unwrap_or(Step::Answer(index, 200)) != step
             }
-            // As in Alertmanager, an old end resolves a firing with a far end.
-            RepeatEnd(alert) if fires(alert) && self.has(Setting::FarEnds) => false,
-            // A request may be in flight at any moment, also long after the receiver is back.
-            Step::Node(..) if self.has_slow_receiver() => false,
             Step::Takes(index, _) => {
                 let before = self.steps.iter().rfind(|step| matches!(step, Step::Takes(other, _) if *other == index));
                 before.copied().unwrap_or(Step::Takes(index, Pace::Quick)) != step
             }
-            Step::Node(fault, None) => count(fault.states().0) == self.nodes(),
-            // While a receiver is retried, a request may be in flight at any moment.
-            Step::Node(fault, Some(node)) => {
-                let stays_up = |other| other != node && self.state_of(other) == NodeState::Up;
-                node < self.nodes()
-                    && self.state_of(node) == fault.states().0
-                    && (0..self.nodes()).any(stays_up)
-                    && !(0..2).any(is_retried)
-            }
-            Step::RestartSender(_) => self.has_link(),
-            Step::Flap(alert) => fires(alert),
-            Fire(alert) | FireOld(alert) => !fires(alert),
-            Resolve(alert) | Expire(alert) => fires(alert),
-            RepeatEnd(alert) => self.has(Setting::Prometheus) && last(&[Resolve(alert)]) > last(&[Expire(alert)]),
-            Silence(alert) => !is_silenced(alert),
-            EndSilence(alert) => is_silenced(alert),
-            Answer(index, _) => {
-                let before = self.steps.iter().rfind(|step| matches!(step, Answer(other, _) if *other == index));
-                before.copied().unwrap_or(Answer(index, 200)) != step
-            }
-            Reload | ReloadRule | Step::Edit(_) | Flush | Step::Approach | Step::Wait => {
-                self.steps.iter().any(|step| matches!(step, Fire(_) | FireOld(_)))
-            }
+            // A request may be in flight at any moment, also long after the receiver is back.
+            Step::Node(..) if self.has_slow_receiver() => false,
+            Step::Node(fault, None) => self.nodes_in(fault.states().0) == self.nodes(),
+            Step::Node(fault, Some(node)) => self.allows_fault_of(node, fault),
         }
+    }
+
+    fn allows_repeated_end(&self, alert: usize) -> bool {
+        // As in Alertmanager, an old end resolves a firing with a far end.
+        if self.fires(alert) && self.has(Setting::FarEnds) {
+            return false;
+        }
+
+        self.has(Setting::Prometheus) && self.last_of(&[Step::Resolve(alert)]) > self.last_of(&[Step::Expire(alert)])
+    }
+
+    fn allows_fault_of(&self, node: usize, fault: Fault) -> bool {
+        // A process that is paused again within seconds counts as starved, and waits for no peer.
+        let last_stall = self.last_of(&[Step::Node(Fault::Stall, None)]);
+        if fault == Fault::Pause && last_stall.is_some_and(|place| place + 3 >= self.steps.len()) {
+            return false;
+        }
+
+        // While a receiver is retried, a request may be in flight at any moment.
+        if (0..2).any(|index| self.is_retried(index)) {
+            return false;
+        }
+
+        let (before, _) = fault.states();
+        let another_is_up = (0..self.nodes()).any(|other| other != node && self.state_of(other) == NodeState::Up);
+        node < self.nodes() && self.state_of(node) == before && another_is_up
+    }
+
+    /// The place of the last step that is one of these. `None` compares as earlier than any.
+    fn last_of(&self, steps: &[Step]) -> Option<usize> {
+        self.steps.iter().rposition(|step| steps.contains(step))
+    }
+
+    fn has_fired(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step, Step::Fire(_) | Step::FireOld(_)))
+    }
+
+    fn fires(&self, alert: usize) -> bool {
+        let last_start = self.last_of(&[Step::Fire(alert), Step::FireOld(alert)]);
+        let last_end = self.last_of(&[Step::Resolve(alert), Step::Expire(alert)]);
+        last_start > last_end
+    }
+
+    fn is_silenced(&self, alert: usize) -> bool {
+        self.last_of(&[Step::Silence(alert)]) > self.last_of(&[Step::EndSilence(alert)])
+    }
+
+    fn is_retried(&self, index: usize) -> bool {
+        let last_retried = self.last_of(&[Step::Answer(index, 429), Step::Answer(index, 503)]);
+        let last_final = self.last_of(&[Step::Answer(index, 200), Step::Answer(index, 400)]);
+        last_retried > last_final
+    }
+
+    fn nodes_in(&self, state: NodeState) -> usize {
+        (0..self.nodes()).filter(|node| self.state_of(*node) == state).count()
     }
 
     /// Adds those of the steps that make sense.
@@ -269,8 +300,10 @@ impl Life {
         let posts = (0..3).flat_map(|alert| [Fire(alert), Resolve(alert), Expire(alert)]);
         let others = [Silence(0), EndSilence(0), Reload, Answer(0, 503), Answer(0, 400), Answer(0, 200), Flush];
         let steps: Vec<Step> = posts.chain(others).collect();
+
         let empty = Life { settings: settings.iter().copied().collect(), steps: Vec::new() };
-        let (mut all, mut level) = (Vec::new(), vec![empty.clone(), empty.then([Fire(0), Fire(1), Flush])]);
+        let mut level = vec![empty.clone(), empty.then([Fire(0), Fire(1), Flush])];
+        let mut all = Vec::new();
         for _ in 0..depth {
             let longer = |life: &Life| -> Vec<Life> {
                 steps.iter().filter(|step| life.allows(**step)).map(|step| life.clone().then([*step])).collect()
@@ -294,6 +327,7 @@ impl Life {
         settings.chain(steps).collect()
     }
 
+    /// The configuration, with or without the inhibition rule.
     pub fn file(&self, has_rule: bool) -> Config {
         let route = |receiver: &str, matchers| Route {
             receiver: receiver.to_owned(),
@@ -307,17 +341,25 @@ impl Life {
             active: None,
             routes: Vec::new(),
         };
+
         let quiet = self.has(Setting::QuietHours).then_some((QUIET_FROM.cast_signed(), 2 * QUIET_FROM.cast_signed()));
         let teams = vec![Matcher("team".to_owned(), "=~".to_owned(), "a|b".to_owned())];
         let routes = vec![Route { mute: quiet.into_iter().collect(), ..route("team", teams) }];
+
         let webhook = |send_resolved| Webhook { send_resolved, ..Webhook::default() };
         let webhooks = [true, self.has(Setting::ChatTakesEnds)].map(webhook).into();
-        let [source, target] = ["I", "A"].map(|name| vec![Matcher::equal("alertname", name)]);
+
+        let rule = Inhibition {
+            source: vec![Matcher::equal("alertname", "I")],
+            target: vec![Matcher::equal("alertname", "A")],
+            equal: Vec::new(),
+        };
+
         Config {
             resolve_timeout: DAY,
             route: Route { routes, ..route("nobody", Vec::new()) },
             receivers: [("team".to_owned(), webhooks), ("nobody".to_owned(), Vec::new())].into(),
-            inhibit: has_rule.then_some(Inhibition { source, target, equal: Vec::new() }).into_iter().collect(),
+            inhibit: if has_rule { vec![rule] } else { Vec::new() },
             site: 0,
         }
     }
@@ -334,6 +376,10 @@ impl Life {
 impl Step {
     pub fn stops_all(self) -> bool {
         matches!(self, Step::Node(fault, None) if fault.states().1 != NodeState::Up)
+    }
+
+    pub fn brings_node_back(self) -> bool {
+        matches!(self, Step::Node(fault, _) if fault.states().0 != NodeState::Up)
     }
 
     pub fn text(self) -> String {

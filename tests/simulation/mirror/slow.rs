@@ -37,27 +37,32 @@ pub fn broken_promise(life: &Life, timeline: &Timeline, model: &Course, ours: &[
 pub fn without_leftover_ends(life: &Life, model: &Course, messages: &[Delivery]) -> Vec<Delivery> {
     let mut kept: Vec<Delivery> = Vec::new();
     for message in messages {
-        let earlier = || kept.iter().rev().filter(|one| one.url == message.url && one.group_key == message.group_key);
-        let is_leftover = |said: &Said| {
-            let last = earlier().flat_map(|one| &one.alerts).find(|other| other.alert == said.alert);
-            let is_known = last.is_some_and(|last| last.fires || last == said);
-            !said.fires && !is_known && was_flushed_as_over(model, said.alert.0, message.sent)
-        };
-        let alerts: Vec<Said> = message.alerts.iter().copied().filter(|said| !is_leftover(said)).collect();
+        let earlier: Vec<&Delivery> =
+            kept.iter().filter(|one| one.url == message.url && one.group_key == message.group_key).collect();
+        let mut alerts = message.alerts.clone();
+        alerts.retain(|said| !is_leftover(model, &earlier, *said, message.sent));
 
-        let is_in_last = |said: &Said| {
-            earlier()
-                .next()
-                .is_some_and(|last| last.alerts.iter().any(|other| other.alert == said.alert && other.fires))
-        };
+        let last = earlier.last();
+        let is_in_last = |said: &Said| last.is_some_and(|last| has_as_firing(last, said));
         let has_news = alerts.iter().any(|said| !said.fires || !is_in_last(said));
-        let is_repeat = !alerts.is_empty()
-            && earlier().next().is_some_and(|last| last.sent + life.repeat_interval() <= message.sent + BEAT);
+        let is_repeat_due = last.is_some_and(|last| last.sent + life.repeat_interval() <= message.sent + BEAT);
+        let is_repeat = is_repeat_due && !alerts.is_empty();
         if has_news || is_repeat || alerts.len() == message.alerts.len() {
             kept.push(Delivery { alerts, ..message.clone() });
         }
     }
     kept
+}
+
+/// Whether this is an old end, of a firing that the `earlier` messages have not told of.
+fn is_leftover(model: &Course, earlier: &[&Delivery], said: Said, sent: Ms) -> bool {
+    let last = earlier.iter().rev().flat_map(|one| &one.alerts).find(|other| other.alert == said.alert);
+    let is_known = last.is_some_and(|last| last.fires || *last == said);
+    !said.fires && !is_known && was_flushed_as_over(model, said.alert.0, sent)
+}
+
+fn has_as_firing(message: &Delivery, said: &Said) -> bool {
+    message.alerts.iter().any(|other| other.alert == said.alert && other.fires)
 }
 
 /// Whether a flush before that of the message has found the alert over, and it has not fired since.
@@ -68,7 +73,7 @@ fn was_flushed_as_over(model: &Course, alert: usize, sent: Ms) -> bool {
 
 /// A message has the content of the moment at which its request began, and the firings that are still owed.
 fn untrue(timeline: &Timeline, model: &Course, said: Said, sent: Ms) -> Option<&'static str> {
-    let views = |from: Ms| model.views.range(from..=sent + BEAT).map(|(_, views)| views[said.alert.0]);
+    let views = |from: Ms| model.views_of(said.alert.0, from..=sent + BEAT);
 
     if said.fires && views(sent - BEAT).all(|view| view.is_muted) {
         return Some("a slow receiver gets a muted alert");
@@ -87,7 +92,7 @@ fn untrue(timeline: &Timeline, model: &Course, said: Said, sent: Ms) -> Option<&
 
 /// When the receiver works again, it ends up with the true state.
 fn wrong_at_end(life: &Life, model: &Course, ours: &[Delivery], index: usize, alert: usize) -> Option<&'static str> {
-    let view = model.views.last_key_value()?.1[alert];
+    let view = model.last_view_of(alert)?;
     if view.is_muted || life.team_of(ALERTS[alert]) == "nobody" {
         return None;
     }
