@@ -1,13 +1,16 @@
 //! What a long suite is known to find, so that it fails only on a new harm.
 //!
-//! A file in `known/` names a range of seeds, and then each harm with the seeds that show it. Runs repeat exactly, so any
-//! other finding in that range is new. Outside the range a harm may be as frequent as inside, give or take chance.
+//! A file in `known/` names a range of seeds, and then each harm with the seeds that show it. Runs repeat exactly, so
+//! any other finding in that range is new. Outside the range a harm may be as frequent as inside, give or take chance.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
     path::PathBuf,
 };
+
+/// So many seeds are printed for each harm.
+const SHOWN_MAX: usize = 40;
 
 /// For each harm, the seeds that show it.
 pub type Findings = BTreeMap<String, BTreeSet<u64>>;
@@ -35,6 +38,7 @@ impl Baseline {
     fn parse(text: &str) -> Self {
         let number = |text: &str| text.parse::<u64>().expect("a seed");
         let mut lines = text.lines().map(|line| line.rsplit_once(": ").expect("a name and seeds"));
+
         let (from, to) = lines.next().and_then(|(_, range)| range.split_once("..")).expect("a range of seeds");
         let known = lines.map(|(harm, seeds)| (harm.to_owned(), seeds.split(' ').map(number).collect()));
         Baseline { seeds: number(from)..number(to), known: known.collect() }
@@ -51,27 +55,36 @@ impl Baseline {
         (expected + 3.0 * expected.sqrt()) as usize
     }
 
-    /// Prints what is known, and returns a sentence for each harm that is worse than that.
-    pub fn news(&self, seeds: &Range<u64>, found: &Findings) -> Vec<String> {
-        let fresh = seeds.clone().filter(|seed| !self.seeds.contains(seed)).count();
+    fn print_known(&self, seeds: &Range<u64>, found: &Findings) {
         if self.known.is_empty() {
             println!("No findings are known.");
         }
+
         for (harm, known) in &self.known {
             let is_gone = |seed: &&u64| found.get(harm).is_none_or(|found| !found.contains(seed));
-            let (count, gone) = (known.len(), known.range(seeds.clone()).filter(is_gone).count());
+            let count = known.len();
+            let gone = known.range(seeds.clone()).filter(is_gone).count();
             println!("Known in {count} of the seeds {:?}, and gone from {gone} in this run: {harm}", self.seeds);
         }
+    }
+
+    /// Prints what is known, and returns a sentence for each harm that is worse than that.
+    pub fn news(&self, seeds: &Range<u64>, found: &Findings) -> Vec<String> {
+        self.print_known(seeds, found);
+
+        let fresh = seeds.clone().filter(|seed| !self.seeds.contains(seed)).count();
         let mut news = Vec::new();
         for (harm, found) in found {
             let unknown = found.iter().filter(|seed| !self.knows(harm, **seed));
             let (inside, outside): (Vec<u64>, Vec<u64>) = unknown.partition(|seed| self.seeds.contains(seed));
             if !inside.is_empty() {
-                news.push(format!("{harm}: new in the seeds {}", list(inside.iter().take(40))));
+                news.push(format!("{harm}: new in the seeds {}", list(inside.iter().take(SHOWN_MAX))));
             }
-            let (count, bound) = (outside.len(), self.bound(harm, fresh));
+
+            let count = outside.len();
+            let bound = self.bound(harm, fresh);
             if count > bound {
-                let first = list(outside.iter().take(40));
+                let first = list(outside.iter().take(SHOWN_MAX));
                 news.push(format!("{harm}: in {count} of {fresh} fresh seeds, where {bound} may show it: {first}"));
             }
         }
@@ -85,6 +98,7 @@ pub fn check(suite: &str, seeds: &Range<u64>, found: &Findings) {
         let lines: Vec<String> = found.iter().map(|(harm, seeds)| format!("{harm}: {}\n", list(seeds))).collect();
         std::fs::write(path_of(suite), format!("seeds: {seeds:?}\n{}", lines.concat())).expect("a file");
     }
+
     let news = Baseline::of(suite).news(seeds, found);
     assert!(news.is_empty(), "{suite} is worse than before:\n{}", news.join("\n"));
 }
@@ -95,6 +109,7 @@ fn only_what_is_known_by_seed_and_harm_or_by_its_rate_passes() {
     let passes = |harm: &str, seeds: Range<u64>| {
         baseline.news(&(0..200), &[(harm.to_owned(), seeds.collect())].into()).is_empty()
     };
+
     assert!(passes("late", 1..4) && passes("late", 100..110));
     assert!(!passes("late", 5..6) && !passes("late", 100..111));
     assert!(!passes("lost", 1..2) && !passes("lost", 100..101));

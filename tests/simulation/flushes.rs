@@ -4,7 +4,7 @@
 use crate::{
     receiver::Request,
     scenario::{Ms, SECOND, Scenario},
-    senders::Facts,
+    senders::{Facts, Period},
 };
 
 /// The longest delay from a flush to its request, for questions and positions.
@@ -20,7 +20,7 @@ pub struct Flushes<'a> {
 impl Flushes<'_> {
     fn requests(&self, group: usize) -> impl Iterator<Item = &Request> {
         let is_of = move |request: &&Request| {
-            request.statuses.first().is_some_and(|w| self.facts.alerts[w.alert].group == group)
+            request.statuses.first().is_some_and(|status| self.facts.alerts[status.alert].group == group)
         };
         self.requests.iter().filter(is_of)
     }
@@ -31,24 +31,37 @@ impl Flushes<'_> {
         if !self.scenario.class.is_receiver_well() || self.scenario.class.migration {
             return true;
         }
-        let (from, to) = (from.saturating_sub(TURNS), to.saturating_add(TURNS));
+
+        let from = from.saturating_sub(TURNS);
+        let to = to.saturating_add(TURNS);
+
         // Any earlier request counts: one that waited for a dead node's request is off schedule.
         let mut before = self.requests(group).filter(|request| request.sent < from);
-        before.any(|request| next_tick(request.sent, from, self.scenario.group_interval) <= to)
-            || self.requests(group).any(|request| (from..=to).contains(&request.sent))
-            // A node that missed a flush time flushes when it resumes or starts.
-            || self.facts.paths.wakes().any(|at| (from..=to).contains(&at))
+        let has_tick = before.any(|request| next_tick(request.sent, from, self.scenario.group_interval) <= to);
+        if has_tick || self.requests(group).any(|request| (from..=to).contains(&request.sent)) {
+            return true;
+        }
+
+        // A node that missed a flush time flushes when it resumes or starts.
+        self.facts.paths.wakes().any(|at| (from..=to).contains(&at))
     }
 
     /// The same, of a group that may have been closed before.
     pub fn may_begin(&self, group: usize, from: Ms, to: Ms) -> bool {
-        let firsts = self.facts.alerts.iter().filter(|alert| alert.group == group).flat_map(|alert| &alert.periods);
-        let mut begins = firsts.filter_map(|period| {
-            let accepted = period.accepted.first()?.at;
-            let has_waited = period.starts + self.scenario.group_wait < accepted;
-            Some(if has_waited { accepted } else { accepted + self.scenario.group_wait })
-        });
-        self.may_fall(group, from, to) || begins.any(|at| (from..=to.saturating_add(TURNS)).contains(&at))
+        if self.may_fall(group, from, to) {
+            return true;
+        }
+
+        let periods = self.facts.alerts.iter().filter(|alert| alert.group == group).flat_map(|alert| &alert.periods);
+        let mut flushes = periods.filter_map(|period| self.first_flush(period));
+        flushes.any(|at| (from..=to.saturating_add(TURNS)).contains(&at))
+    }
+
+    /// When a group flushes that this firing has opened. An alert that is older than `group_wait` does not wait.
+    fn first_flush(&self, period: &Period) -> Option<Ms> {
+        let accepted = period.accepted.first()?.at;
+        let has_waited = period.starts + self.scenario.group_wait < accepted;
+        Some(if has_waited { accepted } else { accepted + self.scenario.group_wait })
     }
 }
 

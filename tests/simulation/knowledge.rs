@@ -3,6 +3,8 @@
 //!
 //! What came of a request is known to its sender alone, from the moment of the answer, and travels from there. Without
 //! an answer nobody knows it. While a request is under way others can ask its sender, if it runs and is in reach.
+//!
+//! A method `of_…` says whether the sender of the request `decider` could know of something.
 
 use std::ops::Range;
 
@@ -11,11 +13,12 @@ use crate::{
     process::{AHEAD_MAX, wall},
     receiver::{End, Request, Status},
     scenario::{Ms, Scenario},
-    senders::{Accepted, Facts, Silenced},
+    senders::{Accepted, Facts},
 };
 
 /// For this long after a pause, a node cannot distinguish new posts from its backlog.
 const BACKLOG: Ms = 5_000;
+/// The longest time for which a node asks its peers before it sends.
 const QUESTION_MAX: Ms = 1_100;
 
 #[derive(Clone, Copy)]
@@ -28,7 +31,8 @@ pub struct Knowledge<'a> {
 impl Knowledge<'_> {
     /// Whether the node that sent the later of two requests could know of the earlier one.
     pub fn of_each_other(&self, one: usize, other: usize) -> bool {
-        let (one, other) = (&self.requests[one], &self.requests[other]);
+        let one = &self.requests[one];
+        let other = &self.requests[other];
         if one.sent <= other.sent { self.of_request(other, one) } else { self.of_request(one, other) }
     }
 
@@ -39,22 +43,29 @@ impl Knowledge<'_> {
         next.map_or(request.until(), |(from, _)| from.max(request.until()))
     }
 
+    /// Whether the node could know that the earlier request has succeeded, or is worth waiting for.
     pub fn of_request(&self, decider: &Request, earlier: &Request) -> bool {
         if self.is_alertmanager(earlier) {
             return self.of_alertmanager_entry(decider, earlier);
         }
-        let could_ask = || {
-            let is_replaced = self.facts.paths.is_replaced(earlier.process(), decider.sent);
-            let in_reach = self.facts.paths.in_reach(decider.node, decider.sent);
-            decider.process() == earlier.process()
-                || !self.is_alertmanager(decider) && !is_replaced && in_reach & (1 << earlier.node) != 0
-        };
+
         match earlier.ended.filter(|(at, _)| *at <= decider.sent) {
             // What has just ended was under way when the later sender had to ask.
-            Some((at, End::Ok)) => self.reaches(decider, earlier.process(), at) || could_ask(),
+            Some((at, End::Ok)) => self.reaches(decider, earlier.process(), at) || self.could_ask(decider, earlier),
             Some(_) => false,
-            None => could_ask() && !self.is_unusually_slow(earlier, decider.sent),
+            None => self.could_ask(decider, earlier) && !self.is_unusually_slow(earlier, decider.sent),
         }
+    }
+
+    /// Whether the node could ask the sender of the earlier request. An Alertmanager neither asks nor answers.
+    fn could_ask(&self, decider: &Request, earlier: &Request) -> bool {
+        if decider.process() == earlier.process() {
+            return true;
+        }
+
+        let is_replaced = self.facts.paths.is_replaced(earlier.process(), decider.sent);
+        let in_reach = self.facts.paths.in_reach(decider.node, decider.sent);
+        !self.is_alertmanager(decider) && !is_replaced && in_reach & (1 << earlier.node) != 0
     }
 
     /// Whether a request with a new firing has been unanswered for the peer timeout, and for four times as long as its
@@ -62,25 +73,34 @@ impl Knowledge<'_> {
     fn is_unusually_slow(&self, request: &Request, now: Ms) -> bool {
         // Its age counts from the question before it.
         let age = now - request.sent + QUESTION_MAX;
-        let is_alike =
-            |other: &&Request| (other.process(), other.integration) == (request.process(), request.integration);
-        let answers = self.requests.iter().filter(is_alike).filter_map(|other| {
-            other
-                .ended
-                .filter(|(at, end)| *end == End::Ok && *at + QUESTION_MAX <= request.sent)
-                .map(|(at, _)| at - other.sent)
-        });
-        let lately: Vec<Ms> = answers.rev().take(3).collect();
-        matches!(request.reason, "first notification" | "new alerts added")
-            && age >= self.scenario.peer_timeout()
-            && lately.len() == 3
-            && lately.iter().all(|took| 4 * took <= age)
+        let has_new_firing = matches!(request.reason, "first notification" | "new alerts added");
+        if !has_new_firing || age < self.scenario.peer_timeout() {
+            return false;
+        }
+
+        let durations = self.durations_before(request);
+        durations.last_chunk::<3>().is_some_and(|lately| lately.iter().all(|took| 4 * took <= age))
     }
 
-    /// Whether the sender's copy of the alert has run out since `since` for lack of posts, and was then posted again. It
-    /// cannot tell that from a new firing.
+    /// How long the sender's earlier successes at this integration took, oldest first.
+    fn durations_before(&self, request: &Request) -> Vec<Ms> {
+        let mut durations = Vec::new();
+        for other in self.requests {
+            let Some((at, End::Ok)) = other.ended else { continue };
+
+            let is_alike = other.process() == request.process() && other.integration == request.integration;
+            if is_alike && at + QUESTION_MAX <= request.sent {
+                durations.push(at - other.sent);
+            }
+        }
+        durations
+    }
+
+    /// Whether the sender's copy of the alert has run out since `since` for lack of posts, and was then posted again.
+    /// It cannot tell that from a new firing.
     pub fn has_run_out(&self, decider: &Request, status: &Status, since: Ms) -> bool {
         let posts = &self.facts.alerts[status.alert].periods[status.period as usize].accepted;
+
         posts.iter().filter(|post| (since..decider.sent).contains(&post.at)).any(|again| {
             let then = Request { sent: again.at, ..decider.clone() };
             let valid = posts.iter().filter(|post| post.at < again.at && again.at < post.ends_at);
@@ -100,20 +120,32 @@ impl Knowledge<'_> {
 
     /// An Alertmanager has no claims, and the next notification replaces its entry. Until then the entry can be read.
     fn of_alertmanager_entry(&self, decider: &Request, earlier: &Request) -> bool {
+        if earlier.end() != Some(End::Ok) {
+            return false;
+        }
+
         let logged = self.learned(earlier);
-        let replaces = |other: &&Request| {
-            !std::ptr::eq(*other, earlier) && self.share_entry(other, earlier) && self.learned(other) >= logged
-        };
-        let replaced = self.requests.iter().filter(replaces).map(|other| self.learned(other)).min().unwrap_or(Ms::MAX);
-        earlier.end() == Some(End::Ok) && self.of_alertmanager_record(decider, earlier.process(), logged..replaced)
+        let replaced = self
+            .requests
+            .iter()
+            .filter(|other| !std::ptr::eq(*other, earlier) && self.share_entry(other, earlier))
+            .map(|other| self.learned(other))
+            .filter(|learned| *learned >= logged)
+            .min()
+            .unwrap_or(Ms::MAX);
+
+        self.of_alertmanager_record(decider, earlier.process(), logged..replaced)
     }
 
     /// Whether the record could be read before the decision, or was gossiped to a Carillon node for certain.
     fn of_alertmanager_record(&self, decider: &Request, from: Process, held: Range<Ms>) -> bool {
         let paths = &self.facts.paths;
-        let mut gossiped = paths.gossiped(from, held.start).into_iter();
-        held.contains(&decider.sent) && paths.can_read(from, held.start, decider.process(), decider.sent)
-            || gossiped.any(|process| self.reaches(decider, process, held.start + MARGIN))
+        if held.contains(&decider.sent) && paths.can_read(from, held.start, decider.process(), decider.sent) {
+            return true;
+        }
+
+        let gossiped = paths.gossiped(from, held.start);
+        gossiped.into_iter().any(|process| self.reaches(decider, process, held.start + MARGIN))
     }
 
     /// Whether it could know that this alert fires.
@@ -123,38 +155,61 @@ impl Knowledge<'_> {
         self.of_posts(decider, posts.filter(|post| decider.sent < post.ends_at))
     }
 
-    /// Whether the node could know that this status is outdated, from a newer notification or a post. A node with a
-    /// slow clock takes an end in its future for a firing.
+    /// Whether the node could know that this status is outdated.
     pub fn of_newer_status(&self, decider: &Request, status: &Status) -> bool {
-        let is_newer = |other: &Status| other.alert == status.alert && other.rank() > status.rank();
-        let notified = |other: &&Request| {
-            let is_over = other.taken.is_some() && other.until() <= decider.sent;
-            other.integration == decider.integration && is_over && other.statuses.iter().any(is_newer)
-        };
-        if self.requests.iter().filter(notified).any(|other| self.of_request(decider, other)) {
-            return true;
-        }
-        let periods = &self.facts.alerts[status.alert].periods;
-        let own_end = periods.get(status.period as usize).filter(|_| status.firing).into_iter().flat_map(|p| &p.ended);
-        let own_end = own_end.filter(|post| post.ends_at + self.behind(post) <= post.at && !self.is_blurred(post));
-        let later = periods.iter().skip(status.period as usize + 1).flat_map(|period| &period.accepted);
-        self.of_posts(decider, own_end.chain(later))
+        self.of_newer_notification(decider, status)
+            || self.of_own_end(decider, status)
+            || self.of_later_firing(decider, status)
     }
 
-    /// Whether an Alertmanager's newer notification cannot show that this status is outdated, because its entry does not
-    /// say which firing it is about.
+    fn of_newer_notification(&self, decider: &Request, status: &Status) -> bool {
+        let is_newer = |other: &Status| other.alert == status.alert && other.rank() > status.rank();
+
+        self.requests
+            .iter()
+            .filter(|other| other.taken.is_some() && other.until() <= decider.sent)
+            .filter(|other| other.integration == decider.integration && other.statuses.iter().any(is_newer))
+            .any(|other| self.of_request(decider, other))
+    }
+
+    /// Whether the node could know from a post that what it calls firing is over.
+    fn of_own_end(&self, decider: &Request, status: &Status) -> bool {
+        let periods = &self.facts.alerts[status.alert].periods;
+        let Some(period) = periods.get(status.period as usize) else { return false };
+
+        // A node with a slow clock takes an end in its future for a firing.
+        let is_plain = |end: &&Accepted| end.ends_at + self.behind(end) <= end.at && !self.is_blurred(end);
+        status.firing && self.of_posts(decider, period.ended.iter().filter(is_plain))
+    }
+
+    fn of_later_firing(&self, decider: &Request, status: &Status) -> bool {
+        let periods = &self.facts.alerts[status.alert].periods;
+        let later = periods.iter().skip(status.period as usize + 1).flat_map(|period| &period.accepted);
+        self.of_posts(decider, later)
+    }
+
+    /// Whether an Alertmanager's newer notification cannot show that this status is outdated, because its entry does
+    /// not say which firing it is about.
     pub fn is_undecidable(&self, decider: &Request, status: &Status, newer: &Request) -> bool {
         let periods = &self.facts.alerts[status.alert].periods[status.period as usize..];
         let later = periods[1..].iter().flat_map(|period| period.accepted.iter().chain(&period.ended));
-        // The decider has the alert from a peer that took its end, in the backlog of a pause, for a firing post.
+        if !self.is_alertmanager(newer) || self.of_posts(decider, later) {
+            return false;
+        }
+
+        !status.firing || self.is_misled(decider, &periods[0].ended)
+    }
+
+    /// Whether the node has these ends only from peers that took them, in the backlog of a pause, for firing posts.
+    fn is_misled(&self, decider: &Request, ends: &[Accepted]) -> bool {
         let is_in_peers_backlog = |end: &Accepted| {
             let runs = self.facts.paths.runs(end.process());
             end.process() != decider.process()
                 && runs[1..].iter().any(|(from, _)| (*from..from + BACKLOG).contains(&end.at))
         };
-        let (backlog, plain): (Vec<_>, Vec<_>) = periods[0].ended.iter().partition(|end| is_in_peers_backlog(end));
-        let is_misled = self.of_posts(decider, backlog.into_iter()) && !self.of_posts(decider, plain.into_iter());
-        self.is_alertmanager(newer) && !self.of_posts(decider, later) && (!status.firing || is_misled)
+
+        let (backlog, plain): (Vec<_>, Vec<_>) = ends.iter().partition(|end| is_in_peers_backlog(end));
+        self.of_posts(decider, backlog.into_iter()) && !self.of_posts(decider, plain.into_iter())
     }
 
     /// Whether this end was in the backlog of a pause and looks like a firing post that expired there. Senders post
@@ -162,15 +217,20 @@ impl Knowledge<'_> {
     fn is_blurred(&self, end: &Accepted) -> bool {
         let runs = self.facts.paths.runs(end.process());
         let woke = runs.iter().position(|(from, _)| (*from..*from + BACKLOG).contains(&end.at));
-        let stopped = woke.and_then(|run| run.checked_sub(1)).map(|before| runs[before].1);
-        stopped.is_some_and(|stopped| end.ends_at + self.behind(end) >= stopped + self.scenario.life() * 3 / 4)
+        let Some(before_pause) = woke.and_then(|run| run.checked_sub(1)) else { return false };
+
+        let (_, stopped) = runs[before_pause];
+        end.ends_at + self.behind(end) >= stopped + self.scenario.life() * 3 / 4
     }
 
-    /// How far the clock may be behind by which a node judged this post. Two nodes that see nobody else go by the slower one.
+    /// How far the clock may be behind by which a node judged this post. Two nodes that see nobody else go by the
+    /// slower one.
     fn behind(&self, post: &Accepted) -> Ms {
         let near = self.facts.paths.in_reach(post.node, post.at);
-        let is_of_two = (0..self.scenario.skew.len()).filter(|node| near & (1 << node) != 0).count() == 2;
-        let counts = |node: &usize| *node == post.node || is_of_two && near & (1 << node) != 0;
+        let is_near = |node: &usize| near & (1 << node) != 0;
+        let is_of_two = (0..self.scenario.skew.len()).filter(is_near).count() == 2;
+
+        let counts = |node: &usize| *node == post.node || (is_of_two && is_near(node));
         let slowest = (0..self.scenario.skew.len()).filter(counts).map(|node| self.scenario.skew[node]).min();
         slowest.unwrap_or_default().min(0).unsigned_abs()
     }
@@ -184,11 +244,13 @@ impl Knowledge<'_> {
     fn error(&self, request: &Request) -> i64 {
         let near = self.facts.paths.in_reach(request.node, request.sent) | 1 << request.node;
         let seen = (0..self.scenario.nodes).filter(|node| near & (1 << node) != 0);
+
         let mut errors: Vec<i64> = seen.map(|node| self.scenario.skew[node]).collect();
         errors.sort_unstable();
         errors[(errors.len() - 1) / 2]
     }
 
+    /// Whether the node could know of any of these posts.
     pub fn of_posts<'b>(&self, decider: &Request, mut posts: impl Iterator<Item = &'b Accepted>) -> bool {
         // Alertmanager does not share alerts.
         posts.any(|post| {
@@ -201,18 +263,26 @@ impl Knowledge<'_> {
     pub fn of_silences(&self, id: usize, alert: usize, excused: bool) -> Vec<bool> {
         let decider = &self.requests[id];
         let at = decider.sent;
-        let has_begun = |s: &Silenced| s.acknowledged <= at && s.requests_before <= id;
         // A silence ends by the node's clock, which the simulation lets run a little ahead.
         let clock = decider.decided.clamp(wall(at), wall(at + AHEAD_MAX));
-        let stand = |s: &&Silenced| s.alert == alert && has_begun(s) && clock < wall(s.until) && !(s.is_ack && excused);
-        let silences = self.facts.silences.iter().filter(stand);
-        silences.map(|silence| self.reaches(decider, silence.process, silence.acknowledged)).collect()
+
+        self.facts
+            .silences
+            .iter()
+            .filter(|silence| silence.alert == alert)
+            .filter(|silence| silence.acknowledged <= at && silence.requests_before <= id)
+            .filter(|silence| clock < wall(silence.until))
+            .filter(|silence| !(silence.is_ack && excused))
+            .map(|silence| self.reaches(decider, silence.process, silence.acknowledged))
+            .collect()
     }
 
+    /// Whether the node could know what `from` has known since `since`.
     fn reaches(&self, decider: &Request, from: Process, since: Ms) -> bool {
         if self.facts.paths.is_alertmanager(from) {
             return self.of_alertmanager_record(decider, from, since..Ms::MAX);
         }
+
         self.facts.paths.reaches(from, since, decider.process(), decider.sent)
     }
 }

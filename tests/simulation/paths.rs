@@ -1,4 +1,7 @@
 //! The history of the network, and the earliest time at which information could reach each node.
+//!
+//! The run records each change of the network. The judges then ask what a node could have known at best, from a peer,
+//! over other nodes, or from its own disk after a restart.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +17,7 @@ const MEMBERLIST_TRIPS: Ms = 4;
 /// How long memberlist needs to agree on a change of members.
 const MEMBERLIST_SETTLES: Ms = 6_000;
 
+/// A set of nodes, with one bit for each.
 pub type Nodes = u32;
 
 /// One run of a node's program: the node, and which run it is.
@@ -40,21 +44,36 @@ impl Network {
         self.lives[node] == Some(life) && self.stopped & (1 << node) == 0
     }
 
+    fn is_up(&self, node: usize) -> bool {
+        self.lives[node].is_some_and(|life| self.runs((node, life)))
+    }
+
     fn links(&self, a: Process, b: Process) -> bool {
         self.runs(a) && self.runs(b) && self.open[a.0] & (1 << b.0) != 0
     }
 
+    /// The running nodes that it can exchange packets with.
+    fn neighbours(&self, node: usize) -> Nodes {
+        let up = (0..self.lives.len()).filter(|other| self.is_up(*other));
+        self.open[node] & up.fold(0, |all, other| all | 1 << other)
+    }
+
     /// Nodes that it can talk with, over others too; nobody while it does not run.
     fn circle(&self, node: usize) -> Nodes {
-        let runs = |node: usize| self.lives[node].is_some() && self.stopped & (1 << node) == 0;
-        let mut found: Nodes = if runs(node) { 1 << node } else { 0 };
+        let mut found: Nodes = if self.is_up(node) { 1 << node } else { 0 };
         for _ in 0..self.lives.len() {
-            let members = (0..self.lives.len()).filter(|a| found & (1 << a) != 0).collect::<Vec<_>>();
-            let next = |a: usize| (0..self.lives.len()).filter(move |b| self.open[a] & (1 << b) != 0 && runs(*b));
-            found |= members.into_iter().flat_map(next).fold(0, |all, b| all | 1 << b);
+            let members = (0..self.lives.len()).filter(|member| found & (1 << member) != 0);
+            found = members.fold(found, |all, member| all | self.neighbours(member));
         }
         found
     }
+}
+
+/// A time in which the network does not change.
+struct Span<'a> {
+    begin: Ms,
+    end: Ms,
+    network: &'a Network,
 }
 
 /// The course of the network.
@@ -62,8 +81,8 @@ impl Network {
 pub struct Paths {
     /// From each moment on.
     epochs: Vec<(Ms, Network)>,
-    /// The processes that run Alertmanager. They may be the source or the destination of information, but do not pass it
-    /// on reliably, nor keep it over a restart.
+    /// The processes that run Alertmanager. They may be the source or the destination of information, but do not pass
+    /// it on reliably, nor keep it over a restart.
     pub alertmanagers: BTreeSet<Process>,
 }
 
@@ -74,10 +93,13 @@ impl Paths {
         }
     }
 
-    /// Each state of the network with its beginning and its end.
-    fn spans(&self) -> impl Iterator<Item = (Ms, Ms, &Network)> {
+    fn spans(&self) -> impl Iterator<Item = Span<'_>> {
         let ends = self.epochs.iter().skip(1).map(|(at, _)| *at).chain([Ms::MAX]);
-        self.epochs.iter().zip(ends).map(|((begin, network), end)| (*begin, end, network))
+        self.epochs.iter().zip(ends).map(|((begin, network), end)| Span { begin: *begin, end, network })
+    }
+
+    fn network_at(&self, at: Ms) -> Option<&Network> {
+        self.spans().take_while(|span| span.begin <= at).last().map(|span| span.network)
     }
 
     /// All processes of the run.
@@ -99,15 +121,17 @@ impl Paths {
     /// The Carillon processes that an Alertmanager's gossip is certain to reach. It is sent three times in all, also to
     /// members that have just died.
     pub fn gossiped(&self, from: Process, at: Ms) -> Vec<Process> {
-        let steady = self.spans().find(|(begin, end, _)| begin + MEMBERLIST_SETTLES <= at && at + MARGIN <= *end);
-        let gets = |to: &Process| steady.is_some_and(|(.., network)| !network.is_lossy && network.links(from, *to));
+        let steady = self.spans().find(|span| span.begin + MEMBERLIST_SETTLES <= at && at + MARGIN <= span.end);
+        let Some(Span { network, .. }) = steady else { return Vec::new() };
+
+        let gets = |to: &Process| !network.is_lossy && network.links(from, *to);
         self.processes().into_iter().filter(|to| !self.is_alertmanager(*to)).filter(gets).collect()
     }
 
     /// Whether `to` can read just before `by` what an Alertmanager has held since `since`.
     pub fn can_read(&self, from: Process, since: Ms, to: Process, by: Ms) -> bool {
-        let now = self.spans().take_while(|(begin, ..)| *begin <= by).last();
-        let began = by.saturating_sub(now.map_or(0, |(.., network)| MEMBERLIST_TRIPS * network.travel));
+        let exchange = self.network_at(by).map_or(0, |network| MEMBERLIST_TRIPS * network.travel);
+        let began = by.saturating_sub(exchange);
         self.hears(from, since.max(began), to).is_some_and(|at| at <= by)
     }
 
@@ -115,17 +139,20 @@ impl Paths {
     /// confirmation, and reads only the snapshot files.
     pub fn may_lose(&self, from: Process, since: Ms) -> bool {
         let survives = |process: &Process| self.runs(*process).last().is_some_and(|(_, until)| *until == Ms::MAX);
-        self.is_alertmanager(from) && !survives(&from)
-            || self.is_replaced(from, Ms::MAX) && !self.arrivals(from, since).keys().any(survives)
+        if self.is_alertmanager(from) && !survives(&from) {
+            return true;
+        }
+
+        self.is_replaced(from, Ms::MAX) && !self.arrivals(from, since).keys().any(survives)
     }
 
     /// The spans in which this process runs.
     pub fn runs(&self, process: Process) -> Vec<(Ms, Ms)> {
         let mut runs: Vec<(Ms, Ms)> = Vec::new();
-        for (begin, end, _) in self.spans().filter(|(_, _, network)| network.runs(process)) {
-            match runs.last_mut().filter(|(_, last)| *last == begin) {
-                Some((_, last)) => *last = end,
-                None => runs.push((begin, end)),
+        for Span { begin, end, .. } in self.spans().filter(|span| span.network.runs(process)) {
+            match runs.last_mut() {
+                Some((_, last)) if *last == begin => *last = end,
+                _ => runs.push((begin, end)),
             }
         }
         runs
@@ -133,21 +160,21 @@ impl Paths {
 
     /// When a node that was stopped went on, or one that was down was started.
     pub fn wakes(&self) -> impl Iterator<Item = Ms> {
-        let pairs = self.epochs.iter().zip(self.epochs.iter().skip(1));
         let woke = |before: &Network, after: &Network| {
-            let runs =
-                |network: &Network, node: usize| network.lives[node].is_some_and(|life| network.runs((node, life)));
-            (0..before.lives.len()).any(|node| !runs(before, node) && runs(after, node))
+            (0..before.lives.len()).any(|node| !before.is_up(node) && after.is_up(node))
         };
-        pairs.filter(move |((_, before), (_, after))| woke(before, after)).map(|(_, (at, _))| *at)
+
+        let pairs = self.spans().zip(self.spans().skip(1));
+        pairs.filter(move |(before, after)| woke(before.network, after.network)).map(|(_, after)| after.begin)
     }
 
     /// Nodes that `node` could ask before `at`: they had found each other, and news has come through since.
     pub fn in_reach(&self, node: usize, at: Ms) -> Nodes {
-        let now = self.spans().take_while(|(begin, ..)| *begin <= at).last();
-        let since = at.saturating_sub(now.map_or(MARGIN, |(.., now)| now.finding + now.travel));
-        let lately = self.spans().filter(|(begin, end, _)| *end >= since && *begin <= at);
-        lately.fold(Nodes::MAX, |all, (_, _, network)| all & network.circle(node))
+        let needed = self.network_at(at).map_or(MARGIN, |network| network.finding + network.travel);
+        let since = at.saturating_sub(needed);
+
+        let lately = self.spans().filter(|span| span.end >= since && span.begin <= at);
+        lately.fold(Nodes::MAX, |all, span| all & span.network.circle(node))
     }
 
     /// Whether `to` can know at `by` what `from` has known since `since`.
@@ -155,16 +182,18 @@ impl Paths {
         since <= by && (from == to || self.arrivals(from, since).get(&to).is_some_and(|at| *at <= by))
     }
 
-    /// When each process can know at the earliest what `from` has known since `since`.
+    /// When each process can know at the earliest what `from` has known since `since`, by Dijkstra's algorithm.
     fn arrivals(&self, from: Process, since: Ms) -> BTreeMap<Process, Ms> {
         let mut waiting = BTreeMap::from([(from, since)]);
         let mut arrived = BTreeMap::new();
-        while let Some((process, at)) = waiting.iter().min_by_key(|(_, at)| **at).map(|(p, at)| (*p, *at)) {
+
+        while let Some((&process, &at)) = waiting.iter().min_by_key(|(_, at)| **at) {
             waiting.remove(&process);
             arrived.insert(process, at);
             if process != from && self.is_alertmanager(process) {
                 continue;
             }
+
             for (next, at) in self.next(process, at) {
                 if !arrived.contains_key(&next) {
                     let known = waiting.entry(next).or_insert(at);
@@ -183,29 +212,35 @@ impl Paths {
 
     /// A node that starts again reads what it had written.
     fn recalls(&self, from: Process, since: Ms, to: Process) -> Option<Ms> {
-        let died = self.spans().filter(|(_, _, network)| network.lives[from.0] == Some(from.1)).last()?.1;
-        let born = self.spans().find(|(_, _, network)| network.lives[to.0] == Some(to.1))?.0;
-        (!self.is_alertmanager(from) && !self.is_alertmanager(to) && to.1 > from.1 && since + WRITTEN <= died)
-            .then_some(born)
+        let died = self.spans().filter(|span| span.network.lives[from.0] == Some(from.1)).last()?.end;
+        let born = self.spans().find(|span| span.network.lives[to.0] == Some(to.1))?.begin;
+
+        let are_carillon = !self.is_alertmanager(from) && !self.is_alertmanager(to);
+        let is_later_run = to.1 > from.1;
+        (are_carillon && is_later_run && since + WRITTEN <= died).then_some(born)
     }
 
     /// Arrival at another node, over the first path that stays open long enough.
     fn hears(&self, from: Process, since: Ms, to: Process) -> Option<Ms> {
-        // Since when the path stands, and when and for how long a packet has been on its way.
-        let (mut stands, mut leaves) = (None, None);
         let trips = if self.is_alertmanager(from) || self.is_alertmanager(to) { MEMBERLIST_TRIPS } else { 1 };
-        for (begin, end, network) in self.spans() {
+        let mut connected_at = None;
+        let mut arrival = None;
+
+        for Span { begin, end, network } in self.spans() {
             if !network.links(from, to) {
-                (stands, leaves) = (None, None);
+                connected_at = None;
+                arrival = None;
                 continue;
             }
-            let found = *stands.get_or_insert(if begin == 0 { 0 } else { begin + network.finding });
-            if leaves.is_none() && since.max(found) < end {
-                let at = since.max(found).max(begin);
-                leaves = Some(at + trips * network.travel);
+
+            let connected = *connected_at.get_or_insert(if begin == 0 { 0 } else { begin + network.finding });
+            let ready = since.max(connected);
+            if arrival.is_none() && ready < end {
+                arrival = Some(ready.max(begin) + trips * network.travel);
             }
-            if let Some(arrives) = leaves.filter(|arrives| *arrives <= end) {
-                return Some(arrives);
+
+            if arrival.is_some_and(|at| at <= end) {
+                return arrival;
             }
         }
         None
