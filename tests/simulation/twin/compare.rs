@@ -1,4 +1,6 @@
-//! Runs one life on Carillon and on the model, and judges it.
+//! Runs one life on Carillon and on the model of Alertmanager, and says where Carillon is worse.
+//!
+//! One run of the model may have been lucky. So a finding stands only if it outlasts further runs of the model.
 
 use std::sync::Arc;
 
@@ -41,74 +43,131 @@ impl Verdict {
 
 pub fn compare(life: Life) -> Verdict {
     let life = Arc::new(life);
-    let settled = |calm: Ms| calm + 2 * life.longest_interval() + 2 * MINUTE;
-    let horizon = settled(life.calm() + 5 * MINUTE) + CLOSES_WITHIN;
+    let calm_at_latest = life.calm() + 5 * MINUTE;
+    let horizon = settled(&life, calm_at_latest) + CLOSES_WITHIN;
     let reports: Vec<Reports> = life.problems.iter().map(|problem| senders::reports(&life, problem, horizon)).collect();
     let truth = Truth::new(&life, &reports);
-    let ends = reports.iter().flat_map(|reports| &reports.firings).map(|firing| firing.said_over);
-    let calm = ends.filter(|end| *end <= life.calm() + 5 * MINUTE).fold(life.calm(), Ms::max);
 
+    let ends = reports.iter().flat_map(|reports| &reports.firings).map(|firing| firing.said_over);
+    let calm = ends.filter(|end| *end <= calm_at_latest).fold(life.calm(), Ms::max);
+
+    // Carillon runs until it has closed what is over. Each run of the model is then as long.
     let mut run = Run::new(&life, &reports, Program::Carillon, 0);
-    run.until(settled(calm));
+    run.until(settled(&life, calm));
     while run.now < horizon && Account::of(&truth, &run.heard()).open(&truth, calm + 1).next().is_some() {
         run.until(run.now + MINUTE);
     }
-    let (heard, end) = (run.heard(), run.now);
+    let comparison = Comparison { life: &life, reports: &reports, truth: &truth, end: run.now };
+    let heard = run.heard();
     drop(run);
     crate::record::print(&heard.deliveries);
-    let model = |luck: Luck, dice: u64| -> Heard {
-        let mut run = Run::new(&life, &reports, Program::Model(luck), dice);
-        run.until(end);
-        run.heard()
-    };
 
-    let (account, theirs) = (Account::of(&truth, &heard), model(Luck::Usual, 0));
-    let (judge, their_account) =
-        (Judge { truth: &truth, heard: &heard, account: &account, end }, Account::of(&truth, &theirs));
-    let mut findings = judge.compare(&their_account);
-    // What the model does too, with other luck, is no finding.
-    let shifted = (1..=PHASES)
-        .map(|phase| Luck::Shifted { lag: phase % 4 * 1000, percent: (phase * 3 % PHASES * 100 + 50) / PHASES });
-    for (dice, luck) in (1..).zip(shifted.chain([Luck::EveryPhase])) {
-        let is_untrue = |harm| matches!(harm, Harm::FalseResolved | Harm::FalseFiring | Harm::Muted);
-        let is_tried =
-            |finding: &Finding| finding.trade.is_none() && (luck != Luck::EveryPhase || is_untrue(finding.harm));
-        if findings.iter().any(is_tried) {
-            let again = judge.compare(&Account::of(&truth, &model(luck, dice)));
-            findings.retain(|finding| {
-                !is_tried(finding) || again.iter().any(|other| other.trade.is_none() && other.is_same(finding))
-            });
+    comparison.verdict(heard)
+}
+
+/// When the last messages should be out, if nothing happens after `calm`.
+fn settled(life: &Life, calm: Ms) -> Ms {
+    calm + 2 * life.longest_interval() + 2 * MINUTE
+}
+
+/// What all runs of one life have in common.
+struct Comparison<'a> {
+    life: &'a Arc<Life>,
+    reports: &'a [Reports],
+    truth: &'a Truth<'a>,
+    end: Ms,
+}
+
+/// What came of one run.
+struct Outcome {
+    heard: Heard,
+    account: Account,
+}
+
+impl Comparison<'_> {
+    fn verdict(&self, heard: Heard) -> Verdict {
+        let ours = self.outcome(heard);
+        let theirs = self.run_model(Luck::Usual, 0);
+
+        let mut findings = self.where_worse(&ours, &theirs);
+        self.excuse_by_luck(&mut findings, &ours);
+        self.excuse_by_specification(&mut findings, &ours, &theirs);
+        findings.extend(ours.heard.refusals.iter().map(|(host, why)| no_start(*host, why)));
+        findings.sort_by_key(|finding| (finding.harm, finding.at));
+
+        let reversed = self.where_worse(&theirs, &ours);
+        Verdict {
+            story: story::tell(self.life, self.reports, [&ours.heard, &theirs.heard], &findings),
+            findings,
+            model_worse: reversed
+                .iter()
+                .filter(|finding| finding.trade.is_none())
+                .map(|finding| finding.harm)
+                .collect(),
+            notified: ours.account.told.len(),
         }
     }
-    // What the steady model does too is Carillon's specification, and no harm.
-    if findings.iter().any(|finding| finding.trade.is_none()) {
-        let mut run = Run::steady(&life, &reports, &heard);
-        run.until(end);
-        let heard = run.heard();
-        let steady = Account::of(&truth, &heard);
-        let (shared, worse) = (
-            Judge { truth: &truth, heard: &heard, account: &steady, end }.compare(&their_account),
-            judge.compare(&steady),
-        );
-        let has = |list: &[Finding], finding: &Finding| list.iter().any(|other| other.is_same(finding));
+
+    /// What the model does too, with other luck, is no finding.
+    fn excuse_by_luck(&self, findings: &mut Vec<Finding>, ours: &Outcome) {
+        for (dice, luck) in (1..).zip(other_lucks()) {
+            if !findings.iter().any(|finding| may_excuse(luck, finding)) {
+                continue;
+            }
+
+            let mut again = self.where_worse(ours, &self.run_model(luck, dice));
+            again.retain(|finding| finding.trade.is_none());
+            findings.retain(|finding| !may_excuse(luck, finding) || has(&again, finding));
+        }
+    }
+
+    /// What the steady model does too is Carillon's specification, and no harm.
+    fn excuse_by_specification(&self, findings: &mut Vec<Finding>, ours: &Outcome, theirs: &Outcome) {
+        if findings.iter().all(|finding| finding.trade.is_some()) {
+            return;
+        }
+
+        let mut run = Run::steady(self.life, self.reports, &ours.heard);
+        run.until(self.end);
+        let steady = self.outcome(run.heard());
+
+        let shared = self.where_worse(&steady, theirs);
+        let worse = self.where_worse(ours, &steady);
         findings.retain(|finding| finding.trade.is_some() || !has(&shared, finding) || has(&worse, finding));
     }
-    let no_start = |(host, why): (&usize, &String)| Finding {
-        harm: Harm::NoStart,
-        url: format!("n{host}"),
-        alert: (0, 0),
-        about: why.clone(),
-        at: 0,
-        trade: None,
-    };
-    findings.extend(heard.refusals.iter().map(no_start));
-    findings.sort_by_key(|finding| (finding.harm, finding.at));
 
-    let reversed = Judge { truth: &truth, heard: &theirs, account: &their_account, end }.compare(&account);
-    Verdict {
-        story: story::tell(&life, &reports, [&heard, &theirs], &findings),
-        findings,
-        model_worse: reversed.iter().filter(|finding| finding.trade.is_none()).map(|finding| finding.harm).collect(),
-        notified: account.told.len(),
+    fn run_model(&self, luck: Luck, dice: u64) -> Outcome {
+        let mut run = Run::new(self.life, self.reports, Program::Model(luck), dice);
+        run.until(self.end);
+        self.outcome(run.heard())
     }
+
+    fn outcome(&self, heard: Heard) -> Outcome {
+        Outcome { account: Account::of(self.truth, &heard), heard }
+    }
+
+    fn where_worse(&self, judged: &Outcome, other: &Outcome) -> Vec<Finding> {
+        let judge = Judge { truth: self.truth, heard: &judged.heard, account: &judged.account, end: self.end };
+        judge.compare(&other.account)
+    }
+}
+
+fn other_lucks() -> impl Iterator<Item = Luck> {
+    let shifted = (1..=PHASES)
+        .map(|phase| Luck::Shifted { lag: phase % 4 * 1000, percent: (phase * 3 % PHASES * 100 + 50) / PHASES });
+    shifted.chain([Luck::EveryPhase])
+}
+
+/// Whether a run of the model with this luck can clear the finding.
+fn may_excuse(luck: Luck, finding: &Finding) -> bool {
+    let is_untrue = matches!(finding.harm, Harm::FalseResolved | Harm::FalseFiring | Harm::Muted);
+    finding.trade.is_none() && (luck != Luck::EveryPhase || is_untrue)
+}
+
+fn has(list: &[Finding], finding: &Finding) -> bool {
+    list.iter().any(|other| other.is_same(finding))
+}
+
+fn no_start(host: usize, why: &str) -> Finding {
+    Finding { harm: Harm::NoStart, url: format!("n{host}"), alert: (0, 0), about: why.to_owned(), at: 0, trade: None }
 }

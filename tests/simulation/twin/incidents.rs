@@ -1,8 +1,10 @@
-//! A destination as a pager sees it: one incident for each group, which a "firing" message opens and a "resolved" one closes.
+//! A destination as a pager sees it: one incident for each group, which a "firing" message opens and a "resolved" one
+//! closes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
+    account::Group,
     destinations::{AlertId, Delivery},
     judge::{Finding, Harm, Judge, SLACK},
     life::NEVER,
@@ -10,9 +12,8 @@ use super::{
 };
 use crate::scenario::Ms;
 
-/// By destination and group.
 #[derive(Default)]
-pub struct Incidents(BTreeMap<(String, String), Incident>);
+pub struct Incidents(BTreeMap<Group, Incident>);
 
 #[derive(Default)]
 struct Incident {
@@ -30,8 +31,9 @@ impl Incident {
 impl Incidents {
     /// Takes messages in the order of their arrival. Returns whether this one opens or closes its incident.
     pub fn add(&mut self, delivery: &Delivery) -> bool {
-        let incident = self.0.entry((delivery.url.clone(), delivery.group_key.to_string())).or_default();
+        let incident = self.0.entry(Group::of(delivery)).or_default();
         incident.alerts.extend(delivery.alerts.iter().filter(|said| said.fires).map(|said| said.alert));
+
         let fires = delivery.alerts.iter().any(|said| said.fires);
         match incident.open.last_mut().filter(|(_, to)| *to == NEVER) {
             Some((_, to)) if !fires => *to = delivery.at,
@@ -46,15 +48,24 @@ impl Judge<'_> {
     /// The incidents whose state is wrong here, and right with the other program.
     pub fn incidents(&self, other: &Incidents) -> Vec<Finding> {
         let mut findings = Vec::new();
-        for (key @ (url, group), ours) in &self.account.incidents.0 {
-            let (Some(theirs), Some(first)) = (other.0.get(key), ours.alerts.first()) else { continue };
-            let finding =
-                |harm, alert, at| Finding { harm, url: url.clone(), alert, about: group.clone(), at, trade: None };
+        for (group, ours) in &self.account.incidents.0 {
+            let Some(theirs) = other.0.get(group) else { continue };
+            let Some(first) = ours.alerts.first() else { continue };
+            let finding = |harm, alert, at| Finding {
+                harm,
+                url: group.url.clone(),
+                alert,
+                about: group.key.clone(),
+                at,
+                trade: None,
+            };
+
             for alert in &ours.alerts {
-                let at = self.overdue_openings(key, ours, *alert).into_iter().find(|at| theirs.is_open(*at));
+                let at = self.overdue_openings(group, ours, *alert).into_iter().find(|at| theirs.is_open(*at));
                 findings.extend(at.map(|at| finding(Harm::LeftClosed, *alert, at)));
             }
-            let is_over = |alert: &AlertId| self.truth.firings(*alert).iter().all(|firing| firing.said_over < self.end);
+
+            let is_over = |alert: &AlertId| self.truth.is_over(*alert, self.end);
             let was_closed = !theirs.open.is_empty() && !theirs.is_open(self.end);
             if ours.is_open(self.end) && was_closed && ours.alerts.iter().all(is_over) {
                 findings.push(finding(Harm::LeftOpen, *first, self.end));
@@ -63,12 +74,18 @@ impl Judge<'_> {
         findings
     }
 
-    /// The moments at which the incident was still closed, although an undisturbed flush must have seen the alert firing.
-    fn overdue_openings(&self, (url, group): &(String, String), incident: &Incident, alert: AlertId) -> Vec<Ms> {
-        let ways = self.truth.ways_to(alert, url);
-        let Some(way) = ways.iter().find(|way| *way.group_key == **group) else { return Vec::new() };
-        let phase = way.route.group_interval.max(way.route.group_wait) + SLACK;
-        let holes = [&self.disturbances(alert, way)[..], &incident.open, &[(0, incident.open[0].0)]].concat();
+    /// When the incident was still closed, although an undisturbed flush must have seen the alert firing.
+    fn overdue_openings(&self, group: &Group, incident: &Incident, alert: AlertId) -> Vec<Ms> {
+        let ways = self.truth.ways_to(alert, &group.url);
+        let Some(way) = ways.iter().find(|way| *way.group_key == *group.key) else { return Vec::new() };
+        let phase = way.longest_wait() + SLACK;
+
+        // The first opening is judged as a page.
+        let (first_opened, _) = incident.open[0];
+        let mut holes = self.disturbances(alert, way);
+        holes.extend(&incident.open);
+        holes.push((0, first_opened));
+
         let firings = self.truth.firings(alert).iter();
         let closed = firings.flat_map(|firing| without((firing.from, firing.to.min(self.end)), &holes));
         closed.filter(|(from, to)| from + phase < *to).map(|(from, _)| from + phase).collect()

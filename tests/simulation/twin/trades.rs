@@ -1,15 +1,14 @@
 //! The only ways in which Carillon may be worse than Alertmanager. docs/developing/testing.md has the same table.
 
+mod copies;
+
 use serde::{Deserialize, Serialize};
 
 use super::{
-    account::Case,
-    destinations::AlertId,
     judge::{Harm, RETRY_PHASE, SLACK},
-    life::{Disk, Event, HOUR, MINUTE, NEVER, Trouble, What},
-    play::Heard,
+    life::{Disk, Event, MINUTE, NEVER, Trouble, What},
     senders::Firing,
-    truth::{Truth, Way},
+    truth::{Case, Truth},
 };
 use crate::scenario::{Ms, SECOND};
 
@@ -64,102 +63,73 @@ impl Trade {
     }
 
     /// `theirs` is when the other program's page came, and `due` when this one's had to.
-    pub fn for_late_page(
-        truth: &Truth<'_>,
-        (url, alert, _): &Case,
-        way: &Way<'_>,
-        (theirs, due): (Ms, Ms),
-        ours: Ms,
-    ) -> Option<Trade> {
-        let hung = truth
-            .faults_on(*alert, truth.ways_to(*alert, url))
-            .any(|event| leaves_unanswered(event) && event.at < theirs && theirs < event.end() + FIRST_REQUEST_MAX);
-        (hung && ours <= due + way.timeout.unwrap_or(0).max(FIRST_REQUEST_MAX)).then_some(Trade::SlowReceiver)
+    pub fn for_late_page(truth: &Truth<'_>, case: &Case, theirs: Ms, due: Ms, ours: Ms) -> Option<Trade> {
+        let mut unanswered = truth.faults_of(case).filter(|event| leaves_unanswered(event));
+        let hung = unanswered.any(|event| event.at < theirs && theirs < event.end() + FIRST_REQUEST_MAX);
+
+        let timeout = truth.ways_of(case)[0].timeout.unwrap_or(0);
+        (hung && ours <= due + timeout.max(FIRST_REQUEST_MAX)).then_some(Trade::SlowReceiver)
     }
 
     /// The end came at `ours`, which is `wait` too late.
-    pub fn for_late_end(truth: &Truth<'_>, (url, alert, number): &Case, ours: Ms, wait: Ms) -> Option<Trade> {
-        let firing = truth.firings(*alert)[*number];
+    pub fn for_late_end(truth: &Truth<'_>, case: &Case, ours: Ms, wait: Ms) -> Option<Trade> {
+        let firing = truth.firing_of(case);
         let left_a_request = |event: &Event| {
             let is_then = event.at < ours && ours - wait < event.end() + FIRST_REQUEST_MAX + RETRY_PHASE;
             leaves_unanswered(event) && is_then && wait <= FIRST_REQUEST_MAX
         };
-        let mut faults = truth.faults_on(*alert, truth.ways_to(*alert, url));
+
+        let mut faults = truth.faults_of(case);
         let is_touched =
             truth.has_wrong_address() || faults.any(|event| hides_posts(event, &firing, ours) || left_a_request(event));
         (wait <= LATER_RESOLVED_MAX && is_touched).then_some(Trade::LaterResolved)
     }
 
-    pub fn for_untrue(truth: &Truth<'_>, harm: Harm, (url, alert, number): &Case, at: Ms) -> Option<Trade> {
-        let (firing, faults) = (truth.firings(*alert)[*number], || truth.faults_on(*alert, truth.ways_to(*alert, url)));
-        let missed_the_end = |event: &Event| match event.what {
-            What::Restart { disk: Disk::Restored(made), .. } => made < firing.said_over + SLACK && event.at < at,
-            What::Add { copy_of: Some(_), .. } => event.at < firing.said_over + SLACK,
-            What::Restart { .. } | What::Reboot { .. } | What::RestartLoop { .. } => {
-                event.at < firing.said_over + SLACK && firing.said_over < event.end() + SLACK
-            }
-            _ => false,
-        };
-        let last_fault = faults().filter(|event| hides_posts(event, &firing, at)).map(Event::end).max();
-        let held_from = last_fault.or(truth.has_wrong_address().then_some(0)).map(|end| end.max(firing.valid_until));
-        let has_expired = firing.said_over >= firing.valid_until || faults().any(missed_the_end);
+    /// Of all untrue messages, only "firing" for what is over can be a trade.
+    pub fn for_untrue(truth: &Truth<'_>, harm: Harm, case: &Case, at: Ms) -> Option<Trade> {
+        if harm != Harm::FalseFiring {
+            return None;
+        }
+
+        let firing = truth.firing_of(case);
+        let missed_the_end = truth.faults_of(case).any(|event| hides_end(event, &firing, at));
+        if at < firing.valid_until && missed_the_end {
+            return Some(Trade::RemembersAlerts);
+        }
+
+        let has_expired = firing.said_over >= firing.valid_until || missed_the_end;
+        if has_expired && held_from(truth, case, at).is_some_and(|from| at <= from + LATER_RESOLVED_MAX) {
+            return Some(Trade::LaterResolved);
+        }
+
+        // What the receiver took without saying so is sent again.
         let is_retried = |event: &Event| {
             leaves_unanswered(event) && event.at < firing.said_over && at < event.end() + FIRST_REQUEST_MAX
         };
-        if harm != Harm::FalseFiring {
-            None
-        } else if at < firing.valid_until && faults().any(missed_the_end) {
-            Some(Trade::RemembersAlerts)
-        } else if has_expired && held_from.is_some_and(|from| at <= from + LATER_RESOLVED_MAX) {
-            Some(Trade::LaterResolved)
-        } else {
-            // What the receiver took without saying so is sent again.
-            faults().any(is_retried).then_some(Trade::CopyAtFault)
-        }
+        truth.faults_of(case).any(is_retried).then_some(Trade::CopyAtFault)
     }
+}
 
-    /// For each copy of one group, the trade that pays for it.
-    pub fn for_copies(truth: &Truth<'_>, heard: &Heard, url: &str, copies: &[(Ms, AlertId)]) -> Vec<Option<Trade>> {
-        let ways = truth.ways_to(copies[0].1, url);
-        let phase = ways.iter().map(|way| way.route.group_interval).max().unwrap_or(0) + SLACK + RETRY_PHASE;
-        let faults = || truth.faults_on(copies[0].1, ways);
-        let is_of_group = |alert: &&AlertId| {
-            truth.ways_to(**alert, url).iter().any(|one| ways.iter().any(|way| way.group_key == one.group_key))
-        };
-        let was_for_group = |(event, ..): &&(usize, Ms, Ms)| {
-            let mut labels =
-                truth.ways.keys().filter(is_of_group).map(|alert| truth.life.problems[alert.0].labels(alert.1));
-            matches!(&truth.life.events[*event].what, What::Silence { matcher, .. } if labels.any(|labels| matcher.matches(&labels)))
-        };
-        let silences = heard
-            .silences
-            .iter()
-            .filter(was_for_group)
-            .map(|(_, _, end)| (*end, end + HOUR + phase, Trade::ReminderAfterSilence));
-        let may_repeat = |event: &&Event| !matches!(event.what, What::PrometheusDown { .. } | What::Reload { .. });
-        let of_faults =
-            faults().filter(may_repeat).flat_map(|event| [(event.at, event.end() + phase, Trade::CopyAtFault); 2]);
-        let mut allowances: Vec<(Ms, Ms, Trade)> = of_faults.chain(silences).collect();
-        let pay = |(at, alert): &(Ms, AlertId)| {
-            let is_cut =
-                |event: &Event| matches!(event.what, What::Cut { .. }) && (event.at..event.end() + SLACK).contains(at);
-            let of_alert = || {
-                heard
-                    .deliveries
-                    .iter()
-                    .filter(|delivery| delivery.url == url && delivery.alerts.iter().any(|said| said.alert == *alert))
-            };
-            let hosts: Vec<usize> = of_alert()
-                .filter(|delivery| (at.saturating_sub(phase)..=*at).contains(&delivery.sent))
-                .map(|delivery| delivery.host)
-                .collect();
-            if (truth.has_wrong_address() || faults().any(is_cut)) && hosts.iter().any(|host| *host != hosts[0]) {
-                return Some(Trade::CopyFromEachSide);
-            }
-            let place = allowances.iter().position(|(from, to, _)| (from.saturating_sub(SLACK)..*to).contains(at))?;
-            Some(allowances.remove(place).2)
-        };
-        copies.iter().map(pay).collect()
+/// From when the bound on holding an expired alert counts. `None` if nothing can have hidden its posts before `at`.
+fn held_from(truth: &Truth<'_>, case: &Case, at: Ms) -> Option<Ms> {
+    let firing = truth.firing_of(case);
+    let last_fault = truth.faults_of(case).filter(|event| hides_posts(event, &firing, at)).map(Event::end).max();
+
+    match last_fault {
+        Some(end) => Some(end.max(firing.valid_until)),
+        None => truth.has_wrong_address().then_some(firing.valid_until),
+    }
+}
+
+/// Whether the fault may have left a node, at `at`, with this firing and without its end.
+fn hides_end(event: &Event, firing: &Firing, at: Ms) -> bool {
+    match event.what {
+        What::Restart { disk: Disk::Restored(made), .. } => made < firing.said_over + SLACK && event.at < at,
+        What::Add { copy_of: Some(_), .. } => event.at < firing.said_over + SLACK,
+        What::Restart { .. } | What::Reboot { .. } | What::RestartLoop { .. } => {
+            event.at < firing.said_over + SLACK && firing.said_over < event.end() + SLACK
+        }
+        _ => false,
     }
 }
 
