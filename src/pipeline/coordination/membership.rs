@@ -82,8 +82,8 @@ impl Membership {
             wait: self.peer_timeout.saturating_mul(count(place)),
             peer_timeout: self.peer_timeout,
             others: count(others),
-            takeover: roster.step * count(roster.ready.len().saturating_sub(1)) * 5 / 4,
-            head_start: if alertmanagers > 0 { Duration::ZERO } else { roster.step * count(between) * 15 / 16 },
+            takeover: takeover(roster.step, count(roster.ready.len().saturating_sub(1))),
+            head_start: if alertmanagers > 0 { Duration::ZERO } else { head_start(roster.step, count(between)) },
             ..Position::default()
         }
     }
@@ -190,6 +190,18 @@ impl Membership {
         let (_, bytes) = answers.next().await?;
         message::decode(&bytes)
     }
+}
+
+/// See [`Position::takeover`]. The last node's turn begins after one step for each of its peers. A quarter more gives
+/// that node time to claim the notification.
+fn takeover(step: Duration, ready_peers: u32) -> Duration {
+    step * ready_peers * 5 / 4
+}
+
+/// See [`Position::head_start`]. Each node between the first and this one costs only a sixteenth of a step, so the
+/// nodes follow each other closely and still keep their order.
+fn head_start(step: Duration, nodes_between: u32) -> Duration {
+    step * nodes_between * 15 / 16
 }
 
 fn name_of(member: &Member) -> Name {

@@ -53,7 +53,7 @@ impl Claims {
     pub fn others(&mut self, key: &LogKey, log_count: u64, base: Instant, roster: &Roster, now: Instant) -> Others {
         let id = KeyId::of(key);
         if !self.keys.contains_key(&id) {
-            let turn = base + turn_of(roster, |name| (true, 0, name));
+            let turn = base + turn_of(roster, Rank::without_failures);
             if turn > now && !self.is_full_for(id) {
                 let state = KeyState { waiting: Some(key.clone()), waits_until: Some(turn), ..KeyState::default() };
                 self.keys.insert(id, state);
@@ -296,7 +296,7 @@ impl Claims {
             return Reply { yes: true, own: None, others: Vec::new() };
         };
 
-        let theirs: Rank<'_> = (!claim.incumbent, claim.hand_overs, asker);
+        let theirs = Rank::new(claim.incumbent, claim.hand_overs, asker);
         let yes = match &mut state.own {
             Some(own) if own.phase == ClaimPhase::Sending => now >= own.started + own.limit + CLAIM_OVERDUE,
             Some(own) if own.phase == ClaimPhase::Asking && !own.yielded => {
@@ -329,7 +329,7 @@ impl Claims {
     /// "yes" from here. The asker may not reach them, and they are either sending by now or have to yield.
     pub fn rivals(&mut self, asker: &Name, claim: &Claim, log_count: u64, roster: &Roster, now: Instant) -> Vec<Name> {
         self.receive(asker, claim, Duration::ZERO, now);
-        let theirs: Rank<'_> = (!claim.incumbent, claim.hand_overs, asker);
+        let theirs = Rank::new(claim.incumbent, claim.hand_overs, asker);
         let Some(state) = self.keys.get(&claim.key) else { return Vec::new() };
 
         let is_rival = |remote: &&PeerClaim| {

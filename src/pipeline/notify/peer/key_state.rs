@@ -1,6 +1,6 @@
 //! The state of one key: this node's claim and the peers' claims.
 
-use std::time::Duration;
+use std::{cmp::Reverse, time::Duration};
 
 use tokio::time::Instant;
 
@@ -74,8 +74,27 @@ pub struct KeyState {
     pub waits_until: Option<Instant>,
 }
 
-/// Sort key of a node's position: not the incumbent, hand-overs, name.
-pub type Rank<'a> = (bool, u32, &'a str);
+/// A node's place in the order of the nodes for one key. The lowest rank goes first, and the fields are compared from
+/// top to bottom ("Position" in docs/developing/notifying.md).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Rank<'a> {
+    /// A node that has failed and keeps the next attempt for itself goes before all others.
+    incumbent: Reverse<bool>,
+    /// How often the node has failed and left the next attempt to the others.
+    hand_overs: u32,
+    name: &'a str,
+}
+
+impl<'a> Rank<'a> {
+    pub fn new(incumbent: bool, hand_overs: u32, name: &'a str) -> Self {
+        Rank { incumbent: Reverse(incumbent), hand_overs, name }
+    }
+
+    /// Nodes that have not failed are ordered by name alone.
+    pub fn without_failures(name: &'a str) -> Self {
+        Rank { incumbent: Reverse(false), hand_overs: 0, name }
+    }
+}
 
 impl PeerClaim {
     /// The claim that `holder` made `age` ago.
@@ -117,7 +136,7 @@ impl PeerClaim {
     }
 
     pub fn rank(&self) -> Rank<'_> {
-        (!self.incumbent, self.hand_overs, &self.holder)
+        Rank::new(self.incumbent, self.hand_overs, &self.holder)
     }
 
     pub fn is_active(&self) -> bool {
@@ -229,14 +248,14 @@ impl KeyState {
         }
 
         let remote = self.others.iter().find(|remote| &*remote.holder == name && !remote.is_released(log_count));
-        remote.map_or((true, 0, name), |remote| (!remote.incumbent, remote.hand_overs, name))
+        remote.map_or(Rank::without_failures(name), |remote| Rank::new(remote.incumbent, remote.hand_overs, name))
     }
 }
 
 pub fn rank_of(failing: Option<Failed>, me: &str) -> Rank<'_> {
     match failing {
-        Some(failed) => (!failed.incumbent, failed.hand_overs, me),
-        None => (true, 0, me),
+        Some(failed) => Rank::new(failed.incumbent, failed.hand_overs, me),
+        None => Rank::without_failures(me),
     }
 }
 
