@@ -54,15 +54,8 @@ impl Meaning {
     /// The meaning of a post that was sent at `now`. With `was_away`, this node has just been down or paused.
     #[must_use]
     pub fn of(posted: &Posted<'_>, alert: &Alert, was_away: bool, now: Time) -> Self {
-        let end = alert.ends_at.unwrap_or(Time::MAX_UTC);
-
-        // Synchronized clocks differ by a little, so "ends now" can be an instant ahead. Prometheus repeats an end
-        // until it has passed, but a script posts it once. A distant end would stay, and no restart would make a
-        // cluster forget it.
-        let cuts_short = || posted.is_from_script() && !alert.timeout && end - posted.ends_at > END_REPEATED_FOR;
-        let ends_within = |lead| !posted.timeout && !clock::is_after(posted.ends_at, now, lead);
-        let says_end =
-            posted.ends_at <= now || (ends_within(SENDER_LEAD_MAX) && (ends_within(CLOCK_ERROR) || cuts_short()));
+        let end = known_end(alert);
+        let says_end = is_resolution(posted, alert, now);
 
         if alert.explicit && posted.ends_at == end && !says_end {
             Meaning::Outdated
@@ -73,14 +66,9 @@ impl Meaning {
         } else if alert.explicit {
             Meaning::NewFiring
         } else if end <= now {
-            // A script may give each of its events the same start.
-            let has_fired_all_along = posted.starts_at < end && (was_away || !alert.is_one_post());
-            if has_fired_all_along { Meaning::Continues } else { Meaning::NewFiring }
-        } else if clock::is_after(end, posted.ends_at, CLOCK_ERROR) {
-            // Alertmanager keeps the later end of two overlapping posts, unless it made that end up or has restarted
-            // since.
-            let is_forgotten = was_away && end - posted.ends_at > END_REPEATED_FOR;
-            if alert.timeout || is_forgotten || !overlaps(posted, alert) { Meaning::Shortens } else { Meaning::Refresh }
+            if has_fired_all_along(posted, alert, was_away) { Meaning::Continues } else { Meaning::NewFiring }
+        } else if shortens(posted, alert, was_away) {
+            Meaning::Shortens
         } else {
             Meaning::Refresh
         }
@@ -130,6 +118,49 @@ impl Meaning {
             _ => Change::of_refresh(alert, has_other_text, is_extension(old_end, alert, now), now),
         }
     }
+}
+
+fn known_end(alert: &Alert) -> Time {
+    alert.ends_at.unwrap_or(Time::MAX_UTC)
+}
+
+/// Whether the sender says that the alert is over. If its clock is ahead of ours, that end is still in the future.
+fn is_resolution(posted: &Posted<'_>, alert: &Alert, now: Time) -> bool {
+    if posted.ends_at <= now {
+        return true;
+    }
+    if posted.timeout || clock::is_after(posted.ends_at, now, SENDER_LEAD_MAX) {
+        return false;
+    }
+
+    // Even synchronized clocks differ by this much.
+    if !clock::is_after(posted.ends_at, now, CLOCK_ERROR) {
+        return true;
+    }
+
+    // Prometheus repeats an end until it has passed here too, but a script posts it only once. If that post counted as
+    // a refresh, the alert would fire until the distant end that it already has.
+    let has_distant_end = !alert.timeout && known_end(alert) - posted.ends_at > END_REPEATED_FOR;
+    posted.is_from_script() && has_distant_end
+}
+
+/// Whether a firing post shows that an alert which has expired here never stopped firing.
+fn has_fired_all_along(posted: &Posted<'_>, alert: &Alert, was_away: bool) -> bool {
+    // A script may give each of its events the same start.
+    let may_be_next_event = !was_away && alert.is_one_post();
+    posted.starts_at < known_end(alert) && !may_be_next_event
+}
+
+/// Whether a firing post replaces the end of a firing alert with an earlier one.
+fn shortens(posted: &Posted<'_>, alert: &Alert, was_away: bool) -> bool {
+    let end = known_end(alert);
+    if !clock::is_after(end, posted.ends_at, CLOCK_ERROR) {
+        return false;
+    }
+
+    // Alertmanager keeps the later end of two overlapping posts, unless it made that end up or has restarted since.
+    let is_forgotten = was_away && end - posted.ends_at > END_REPEATED_FOR;
+    alert.timeout || is_forgotten || !overlaps(posted, alert)
 }
 
 /// Annotations and generator URL of the post, copied only if they differ.

@@ -28,7 +28,7 @@ pub struct Walk<'t> {
     open_flag_text: String,
     /// The first mistake.
     mistake: Option<String>,
-    /// For that mistake, if it is an unknown flag.
+    /// What to suggest to the user if the first mistake is an unknown flag.
     flag_hint: Option<String>,
     /// For a first argument that looks like a command.
     pub command_hint: Option<String>,

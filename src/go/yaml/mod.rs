@@ -64,37 +64,52 @@ fn escaped_json(text: &str) -> Option<String> {
 #[must_use]
 pub fn documents(text: &str) -> Vec<(usize, &str)> {
     let mut found = Vec::new();
+
+    // These describe the document that is being read.
     let mut start = 0;
     let mut lines_before = 0;
     let mut has_content = false;
 
-    let mut at = 0;
-    let mut lines = 0;
+    let mut offset = 0;
+    let mut lines_read = 0;
     for line in text.split_inclusive(['\n', '\r']) {
-        let after = |marker| {
-            line.strip_prefix(marker).filter(|rest: &&str| rest.chars().next().is_none_or(char::is_whitespace))
-        };
-        let rest = after("---").or_else(|| after("..."));
-        if rest.is_some() {
+        let after_marker = strip_document_marker(line);
+        if after_marker.is_some() {
             if has_content {
-                found.push((lines_before, &text[start..at]));
+                found.push((lines_before, &text[start..offset]));
             }
-            start = if line.starts_with('.') { at + 3 } else { at };
-            lines_before = lines;
+
+            // `---` is a part of the next document, and `...` is not.
+            start = if line.starts_with("...") { offset + "...".len() } else { offset };
+            lines_before = lines_read;
             has_content = false;
         }
+        has_content |= is_content(after_marker.unwrap_or(line));
 
-        let content = rest.unwrap_or(line).trim_start_matches('\u{feff}').trim_start();
-        has_content |= content.starts_with(|c| c != '#' && c != '%');
-
-        at += line.len();
-        lines += usize::from(line.ends_with('\n') || !text[at..].starts_with('\n'));
+        offset += line.len();
+        let is_within_crlf = line.ends_with('\r') && text[offset..].starts_with('\n');
+        if !is_within_crlf {
+            lines_read += 1;
+        }
     }
 
     if has_content {
         found.push((lines_before, &text[start..]));
     }
     found
+}
+
+/// The rest of a line that begins with `---` or `...` as a word of its own.
+fn strip_document_marker(line: &str) -> Option<&str> {
+    let rest = line.strip_prefix("---").or_else(|| line.strip_prefix("..."))?;
+    let stands_alone = rest.chars().next().is_none_or(char::is_whitespace);
+    stands_alone.then_some(rest)
+}
+
+/// Whether the line has more than a byte order mark, spaces, and a comment or a directive.
+fn is_content(line: &str) -> bool {
+    let text = line.trim_start_matches('\u{feff}').trim_start();
+    !text.is_empty() && !text.starts_with(['#', '%'])
 }
 
 /// One text as it is. `None` if it is no YAML.

@@ -143,29 +143,19 @@ impl Table {
         let mut held = entry.lock();
         let merged = if is_from_peer { merge_from_peer(&held, alert, now)? } else { merge(&held, alert) };
 
-        // A peer vouches for a stored alert unless its own copy is older.
-        let is_vouched = entry.source() == Source::Disk
-            && is_from_peer
-            && !held.explicit
-            && (!alert.has_expired(now) || merged.resolved_at(now));
+        let is_vouched = is_from_peer && peer_vouches(entry, &held, alert, &merged, now);
         if merged == *held && !is_vouched {
             return None;
         }
 
-        if has_ended(entry, &held, now) || (is_from_peer && merged.has_expired(now)) {
+        if has_ended(entry, &held, now) {
             entry.note_end();
         }
-
-        let has_later_post = is_from_peer && clock::is_after(merged.updated_at, held.updated_at, LATER_POST);
-        let has_refired_at_peer = has_later_post && held.resolved_at(now) && merged.period > held.period;
-        if is_vouched || has_refired_at_peer {
-            entry.set_source(Source::Peer);
-        } else if has_later_post && entry.source() == Source::Sender {
-            entry.set_source(Source::Both);
+        if is_from_peer {
+            note_peer_record(entry, &held, alert, &merged, now);
         }
-
-        if is_from_peer && (alert.explicit || !alert.resolved_at(now)) {
-            entry.set_grace(None);
+        if is_vouched {
+            entry.set_source(Source::Peer);
         }
 
         let change = change_between(&held, &merged, now);
@@ -320,6 +310,35 @@ impl Table {
 /// Whether a sender has ended the entry's `alert`, or it has expired and is in no grace period.
 fn has_ended(entry: &Entry, alert: &Alert, now: Time) -> bool {
     alert.explicit || (alert.resolved_at(now) && !entry.is_in_grace(now))
+}
+
+/// Whether a peer's `record` confirms an alert that this node has only from its disk.
+fn peer_vouches(entry: &Entry, held: &Alert, record: &Alert, merged: &Alert, now: Time) -> bool {
+    let is_stored = entry.source() == Source::Disk && !held.explicit;
+    let is_record_older = record.has_expired(now) && !merged.resolved_at(now);
+    is_stored && !is_record_older
+}
+
+/// Updates what the entry knows beside its alert, when a peer's `record` turns `held` into `merged`.
+fn note_peer_record(entry: &Entry, held: &Alert, record: &Alert, merged: &Alert, now: Time) {
+    if merged.has_expired(now) {
+        entry.note_end();
+    }
+
+    let has_later_post = clock::is_after(merged.updated_at, held.updated_at, LATER_POST);
+    if has_later_post {
+        let has_refired = held.resolved_at(now) && merged.period > held.period;
+        if has_refired {
+            entry.set_source(Source::Peer);
+        } else if entry.source() == Source::Sender {
+            entry.set_source(Source::Both);
+        }
+    }
+
+    let peer_knows_state = record.explicit || !record.resolved_at(now);
+    if peer_knows_state {
+        entry.set_grace(None);
+    }
 }
 
 /// Charges the budget for texts that have changed.

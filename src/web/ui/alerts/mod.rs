@@ -253,7 +253,8 @@ fn open_groups(query: &ListQuery, page: &GroupPage<'_>) -> Vec<bool> {
             room -= group.members.len();
         }
 
-        // Acknowledging one of its rows does not close a group.
+        // Somebody who has just acknowledged a single alert of this group had the group open, so it stays open on the
+        // page that confirms the acknowledgement.
         let is_confirmed = query.created.is_some()
             && group.members.iter().filter(|member| member.is_just_acknowledged(query)).count() == 1;
         let opens = group.members.len() > 1 && (is_short || fits || is_confirmed);

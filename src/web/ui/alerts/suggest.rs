@@ -317,7 +317,8 @@ fn mistake(text: &str, typed: &Typed<'_>, mode: ParseMode) -> Option<String> {
     let whole = if are_quotes_closed { text.to_owned() } else { format!("{text}\"") };
     let Item::Bad(error) = Item::parse(&whole, mode) else { return None };
 
-    // An error here keeps the form from being sent, and the page has a better answer to these.
+    // An error from here keeps the form from being sent. Two kinds of input must reach the page all the same: it
+    // explains karma's filters, and it can read `team=db disk` as a matcher and a word.
     let is_left_to_page = karma_hint(text).is_some() || terms::words_apart(text).is_some();
     if !looks_finished || is_left_to_page {
         return None;

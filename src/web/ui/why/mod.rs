@@ -46,7 +46,7 @@ use super::{
     times::{LocalTime, Moment},
 };
 use crate::{
-    alert::{Fingerprint, Labels, matcher::MatchOp},
+    alert::{Alert, Fingerprint, Labels, matcher::MatchOp},
     base::clock::Time,
     config::Route,
     go::text::{format_api_time, parse_time},
@@ -111,25 +111,13 @@ pub async fn page(
     may_test: bool,
 ) -> Answer {
     let Context { request, snapshot, .. } = *cx;
-    let fingerprint = match u64::from_str_radix(id, 16) {
-        Ok(number) if id.len() == 16 => Fingerprint(number),
-        _ => return cx.not_found("This is no fingerprint of an alert: it has 16 digits and letters from a to f."),
+    let time = &request.time;
+    let Some(fingerprint) = parse_fingerprint(id) else {
+        return cx.not_found("This is no fingerprint of an alert: it has 16 digits and letters from a to f.");
     };
 
     let alert = alerts.get(fingerprint).map(|entry| entry.alert());
-    let cursor = request.query.text("after").and_then(|text| text.parse::<Cursor>().ok());
-    let log_query = Query {
-        fingerprint: Some(fingerprint),
-        labels: alert.as_ref().map(|alert| alert.labels.clone()),
-        limit: DECISIONS_MAX,
-        cursor,
-        ..Query::default()
-    };
-
-    let time = &request.time;
-    let before = request.query.text("before").and_then(|text| text.parse().ok()).and_then(Time::from_timestamp_micros);
-    let since = request.query.text("since").and_then(|text| parse_time(text).ok());
-
+    let log_query = decisions_query(cx, fingerprint, alert.as_ref());
     let whole = Query { cursor: None, ..log_query.clone() };
     let turn = decisions.room().turn().await;
     let (found, (mut account, checks)) =
@@ -140,18 +128,17 @@ pub async fn page(
         fates::add_present(&mut account, alert, alert.resolved_at(time.now) && !is_held);
     }
     name_missing_nodes(cx, &mut account);
+
+    let before = request.query.text("before").and_then(|text| text.parse().ok()).and_then(Time::from_timestamp_micros);
     account.until = before.unwrap_or(account.until);
 
     let Some(past) = account.alerts.get(&fingerprint) else {
-        let text = "This node has no alert of this fingerprint, and has found no decision about one.".to_owned();
-        let texts = [vec![text], dropped::texts(alerts, time, |_, _| true), gaps(time, &account)];
-        return cx.not_found(&texts.concat().join(" "));
+        return unknown_alert(cx, alerts, &account);
     };
     let labels = alert.as_ref().map_or(&past.labels, |alert| &alert.labels).clone();
 
     let shown = snapshot.find(fingerprint);
-    let groups = shown.map(|shown| snapshot.groups_of(shown)).unwrap_or_default().into_iter().take(GROUPS_MAX);
-    let groups = groups.filter_map(|group| Some((group, statuses(dispatcher, group, shown?, snapshot.now)))).collect();
+    let groups = shown.map(|shown| groups_with_statuses(cx, dispatcher, shown)).unwrap_or_default();
 
     let paths = route_paths(dispatcher, &cx.config.route, &labels);
     let routes: Vec<_> = paths.iter().filter_map(|path| path.last().cloned()).collect();
@@ -170,12 +157,6 @@ pub async fn page(
     let dropped = dropped::texts(alerts, time, |name, at| {
         labels.get("alertname") == Some(name) && vanished.is_some_and(|last| last.seen <= at)
     });
-
-    let history = decisions.is_on().then(|| Picture::of(cx, &account, fingerprint, shown.map(|shown| shown.starts_at)));
-    let (mut events, older) =
-        story::lines(cx, &account, fingerprint, &fates, None, since.map_or(EVENTS_MAX, |_| PERIOD_EVENTS_MAX));
-    events.retain(|line| Some(line.last.as_ref().unwrap_or(&line.at).at()) >= since);
-    let older = older.filter(|at| Some(*at) >= since);
 
     let explanation = Explanation {
         cx,
@@ -196,48 +177,37 @@ pub async fn page(
         found: &found,
     };
 
-    let here = || request.to(&format!("why/{fingerprint}"));
-    let name = labels.get("alertname").unwrap_or("an alert");
-    let mut verdict = shown.map_or_else(|| explanation.ended(), |shown| explanation.verdict(shown));
-    explanation.add_remarks(&mut verdict);
-
-    let page = WhyPage {
-        layout: cx.layout(Tab::Why, format!("Why: {}", html::shown_text(&cut(name, 60)))),
-        name: bdi(name),
-        identity: distinct::labels(&labels, &[]),
-        labels: labels
-            .iter()
-            .map(|(name, value)| {
-                Html::of(LabelLink {
-                    name,
-                    value,
-                    href: &request.to("alerts").with("filter", &html::matcher_text(MatchOp::Equal, name, value)).done(),
-                })
-            })
-            .collect(),
-        actions: explanation.actions(may_test),
-        state: shown.map(|shown| state(time, shown)),
-        history,
-        source: explanation.alert.as_ref().map(|alert| alert.generator_url.to_string()).filter(|url| is_web_url(url)),
-        links: explanation.alert.as_ref().map(|alert| split_annotations(&alert.annotations).0).unwrap_or_default(),
-        steps: explanation.steps(&labels, &paths),
-        events,
-        older: older.map(|at| here().with("before", &at.timestamp_micros().to_string()).done()),
-        since: time.short(account.from),
-        gaps: gaps(time, &account),
-        decisions: decision_text::events(cx, found.decisions.iter(), fingerprint, &found, DECISIONS_MAX),
-        decisions_note: decision_text::sources_note(cx, &found),
-        shows_decisions: log_query.cursor.is_some(),
-        more: found.next.as_ref().map(|next| here().with("after", &next.to_string()).done()),
-        annotations: explanation.alert.as_ref().map(|alert| annotations(&alert.annotations)).unwrap_or_default(),
-        verdict,
-    };
-
+    let page = WhyPage::of(&explanation, &paths, decisions, &log_query, may_test);
     if request.query.text("format") == Some("json") {
         json(&page.as_text(&labels, &fates))
     } else {
         render(StatusCode::OK, &page)
     }
+}
+
+fn parse_fingerprint(id: &str) -> Option<Fingerprint> {
+    let number = u64::from_str_radix(id, 16).ok()?;
+    (id.len() == 16).then_some(Fingerprint(number))
+}
+
+/// Asks for the page of the alert's decisions that the request names.
+fn decisions_query(cx: &Context<'_>, fingerprint: Fingerprint, alert: Option<&Alert>) -> Query {
+    Query {
+        fingerprint: Some(fingerprint),
+        labels: alert.map(|alert| alert.labels.clone()),
+        limit: DECISIONS_MAX,
+        cursor: cx.request.query.text("after").and_then(|text| text.parse::<Cursor>().ok()),
+        ..Query::default()
+    }
+}
+
+/// The answer names what may hide the alert: limits that have dropped alerts, and gaps in the logs.
+fn unknown_alert(cx: &Context<'_>, alerts: &Alerts, account: &Account) -> Answer {
+    let time = &cx.request.time;
+    let text = "This node has no alert of this fingerprint, and has found no decision about one.".to_owned();
+    let texts = [vec![text], dropped::texts(alerts, time, |_, _| true), gaps(time, account)];
+
+    cx.not_found(&texts.concat().join(" "))
 }
 
 /// Both in one pass through the logs. `query` asks for one alert.
@@ -277,7 +247,70 @@ fn state(time: &LocalTime, shown: &ShownAlert) -> Html {
     html!("{} <b>Firing since {}</b>, {}. {}", mark, since, severity, Prose(&text))
 }
 
+/// The alert's events in the requested period, and the time before which there are more.
+fn requested_events(explanation: &Explanation<'_>) -> (Vec<Line>, Option<Time>) {
+    let Explanation { cx, account, fingerprint, fates, .. } = *explanation;
+    let since = cx.request.query.text("since").and_then(|text| parse_time(text).ok());
+    let limit = if since.is_some() { PERIOD_EVENTS_MAX } else { EVENTS_MAX };
+
+    let (mut events, older) = story::lines(cx, account, fingerprint, fates, None, limit);
+    events.retain(|line| Some(line.last.as_ref().unwrap_or(&line.at).at()) >= since);
+    (events, older.filter(|at| Some(*at) >= since))
+}
+
+/// A label that leads to the list of all alerts that have it.
+fn label_link(cx: &Context<'_>, name: &str, value: &str) -> Html {
+    let filter = html::matcher_text(MatchOp::Equal, name, value);
+    let href = cx.request.to("alerts").with("filter", &filter).done();
+
+    Html::of(LabelLink { name, value, href: &href })
+}
+
 impl WhyPage {
+    fn of(
+        explanation: &Explanation<'_>,
+        paths: &[Vec<Arc<Route>>],
+        decisions: &Reader,
+        log_query: &Query,
+        may_test: bool,
+    ) -> Self {
+        let Explanation { cx, request, fingerprint, labels, shown, account, found, .. } = *explanation;
+        let time = &request.time;
+        let alert = explanation.alert.as_ref();
+        let name = labels.get("alertname").unwrap_or("an alert");
+
+        let firing_since = shown.map(|shown| shown.starts_at);
+        let history = decisions.is_on().then(|| Picture::of(cx, account, fingerprint, firing_since));
+        let (events, older) = requested_events(explanation);
+
+        let mut verdict = shown.map_or_else(|| explanation.ended(), |shown| explanation.verdict(shown));
+        explanation.add_remarks(&mut verdict);
+
+        let here = || request.to(&format!("why/{fingerprint}"));
+        WhyPage {
+            layout: cx.layout(Tab::Why, format!("Why: {}", html::shown_text(&cut(name, 60)))),
+            name: bdi(name),
+            identity: distinct::labels(labels, &[]),
+            labels: labels.iter().map(|(name, value)| label_link(cx, name, value)).collect(),
+            actions: explanation.actions(may_test),
+            state: shown.map(|shown| state(time, shown)),
+            history,
+            source: alert.map(|alert| alert.generator_url.to_string()).filter(|url| is_web_url(url)),
+            links: alert.map(|alert| split_annotations(&alert.annotations).0).unwrap_or_default(),
+            steps: explanation.steps(labels, paths),
+            events,
+            older: older.map(|at| here().with("before", &at.timestamp_micros().to_string()).done()),
+            since: time.short(account.from),
+            gaps: gaps(time, account),
+            decisions: decision_text::events(cx, found.decisions.iter(), fingerprint, found, DECISIONS_MAX),
+            decisions_note: decision_text::sources_note(cx, found),
+            shows_decisions: log_query.cursor.is_some(),
+            more: found.next.as_ref().map(|next| here().with("after", &next.to_string()).done()),
+            annotations: alert.map(|alert| annotations(&alert.annotations)).unwrap_or_default(),
+            verdict,
+        }
+    }
+
     /// For `carillonctl why`.
     fn as_text(&self, labels: &Labels, fates: &[Fate]) -> serde_json::Value {
         let text = |html: &Html| html.text().trim().to_owned();
@@ -315,6 +348,18 @@ impl WhyPage {
             "gaps": self.gaps,
         })
     }
+}
+
+/// See [`Explanation::groups`].
+fn groups_with_statuses<'s>(
+    cx: &Context<'s>,
+    dispatcher: &Dispatcher,
+    shown: &ShownAlert,
+) -> Vec<(&'s Group, Vec<IntegrationStatus>)> {
+    let snapshot = cx.snapshot;
+    let groups = snapshot.groups_of(shown).into_iter().take(GROUPS_MAX);
+
+    groups.map(|group| (group, statuses(dispatcher, group, shown, snapshot.now))).collect()
 }
 
 /// The state of each integration for the alert's current firing.
