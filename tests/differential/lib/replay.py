@@ -42,3 +42,9 @@ def weigh(doubts: Found, replays: Mapping[int, list[set[str]]]) -> tuple[Found, 
 
 def without(found: Found, cleared: Found) -> Found:
     return {name: seeds - cleared.get(name, set()) for name, seeds in found.items()}
+
+
+def excused(cleared: Found) -> list[str]:
+    """A line for each class or kind of which the verdict does not count all lives."""
+    return [f"{name}: beyond its bound before the replays, which excused the lives {sorted(seeds)}"
+            for name, seeds in sorted(cleared.items()) if seeds]
