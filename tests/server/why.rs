@@ -83,3 +83,29 @@ fn no_match_gets_a_hint_and_many_get_an_overview_beside_what_scripts_read() {
     assert!(errors.contains("instance=\"db-4\"") && errors.contains("Notified at"), "{errors}");
     assert!(errors.lines().all(|line| line.len() <= 100), "{errors}");
 }
+
+#[test]
+fn a_resolution_is_said_to_wait_for_a_silence_only_if_it_does() {
+    for (flags, words) in
+        [(&[][..], "waits for the silence"), (&["--silences.send-resolved"], "is due by the next check")]
+    {
+        let hook = Hook::start();
+        let dir = dir_with(&config(&hook, 0));
+        let server = Server::start(dir.path(), flags);
+        let mut alerts = alerts(1);
+        server.post_alerts(&alerts);
+        wait_for_answer(&server, "DiskFull", "Notified at");
+
+        let silenced = Command::new(env!("CARGO_BIN_EXE_carillonctl"))
+            .env_clear()
+            .arg(format!("--alertmanager.url=http://{}", server.address))
+            .args(["silence", "add", "DiskFull", "--author=on-call", "--comment=backup"])
+            .output()
+            .unwrap();
+        assert!(silenced.status.success(), "{silenced:?}");
+
+        alerts[0]["endsAt"] = json!(chrono::Utc::now());
+        server.post_alerts(&alerts);
+        wait_for_answer(&server, "DiskFull", words);
+    }
+}

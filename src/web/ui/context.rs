@@ -102,6 +102,11 @@ impl<'a> Context<'a> {
         self.handles.silences.get(id).map(|(silence, _)| silence)
     }
 
+    /// Whether the node runs with `--silences.send-resolved`.
+    pub fn silences_let_ends_pass(&self) -> bool {
+        self.handles.silences.lets_ends_pass()
+    }
+
     /// See [`crate::state::silence::Silences::matching`].
     pub fn matching_silences(&self, labels: &Labels) -> Vec<Arc<Silence>> {
         self.handles.silences.matching(labels)

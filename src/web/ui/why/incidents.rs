@@ -155,11 +155,9 @@ impl Explanation<'_> {
             return None;
         }
 
-        let silences = self
-            .cx
-            .matching_silences(self.labels)
-            .into_iter()
-            .filter(|one| one.silences_at(time.now) && one.acknowledgement().is_none());
+        let matching =
+            if self.cx.silences_let_ends_pass() { Vec::new() } else { self.cx.matching_silences(self.labels) };
+        let silences = matching.into_iter().filter(|one| one.silences_at(time.now) && one.acknowledgement().is_none());
         Some(if let Some(silence) = silences.max_by_key(|one| one.ends_at) {
             html!(
                 "waits for the silence {}, which ends at {}",

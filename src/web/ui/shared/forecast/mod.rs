@@ -178,10 +178,18 @@ impl<'a> Forecast<'a> {
                     }
             };
 
+            let passes_silences = |alert: &Entry| {
+                self.cx.silences_let_ends_pass()
+                    && entry.is_some_and(|entry| entry.has_as_firing(AlertHash::of(alert.labels())))
+            };
             let resolved = group.info.entries.iter().take(OTHERS_MAX).filter(is_due).map(|alert| Member {
                 is_wanted: false,
                 is_resolved: true,
-                silences: self.silences(alert.labels(), false),
+                silences: if passes_silences(alert) {
+                    Default::default()
+                } else {
+                    self.silences(alert.labels(), false)
+                },
                 notified: None,
                 unconfirmed_until: None,
             });
