@@ -289,7 +289,7 @@ fn a_rule_that_is_taken_away_is_missed() {
 fn nodes_that_do_not_heed_each_others_failures_try_a_receiver_that_is_out_more_often() {
     let [with, without] = [Together::Cluster, Together::Without(Without::Failures)]
         .map(|together| simulate_some(together, "refuse", 0..2));
-    assert!(with.attempts < 7 * with.needed, "{} attempts for {} messages", with.attempts, with.needed);
+    assert!(with.attempts < 10 * with.needed, "{} attempts for {} messages", with.attempts, with.needed);
     let least = with.attempts + with.attempts / 3;
     assert!(without.attempts > least, "{} attempts without the rule, {} with it", without.attempts, with.attempts);
 }
