@@ -12,17 +12,7 @@ jobs:
   simulations:
     uses: ./.github/workflows/simulations.yml
   upgrade:
-    runs-on: ubuntu-latest
-    container:
-      image: rust:1.95-bookworm
-      options: --init
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/upgrade
+    uses: ./.github/workflows/upgrade.yml
   release:
     needs: [checks, simulations, upgrade]
     runs-on: ubuntu-latest
