@@ -52,12 +52,6 @@ pub(crate) fn count_from(variable: &str, default: u64) -> u64 {
     count.unwrap_or_else(|| panic!("{variable} is no positive number: {}", text.display()))
 }
 
-/// How many of `full` cases a sweep tries: `CARILLON_WIDTH` percent of them.
-#[cfg(test)]
-pub(crate) fn width(full: u64) -> u64 {
-    (full * count_from("CARILLON_WIDTH", 10)).div_ceil(100)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -198,6 +198,7 @@ fn nesting_is_bounded_before_it_can_overflow_the_stack() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn work_and_text_are_bounded() {
     for (source, problem) in [
         ("{{ range 100000 }}{{ range 100000 }}{{ end }}{{ end }}", "steps"),
@@ -441,11 +442,13 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "long tier"]
     fn no_template_panics(pieces in prop::collection::vec(piece(), 0..30)) {
         render_both(&shipped(), &data(), &pieces.concat());
     }
 
     #[test]
+    #[ignore = "long tier"]
     fn no_mutated_template_panics(source in mutated()) {
         render_both(&shipped(), &data(), &source);
     }

@@ -66,8 +66,7 @@ fn one_click_changes_only_rows_in_sight_and_nothing_of_a_colleague() {
     server.post_alerts(&many("Noise", "noise", "info", 50));
 
     // Each 16 seeds have every pair of a shape and of what else happens.
-    let width: u64 = std::env::var("CARILLON_WIDTH").map_or(10, |text| text.parse().unwrap());
-    for seed in 0..16 * width.div_ceil(25) {
+    for seed in 0..64 {
         let case = Case::of(seed);
         println!("{case:?}");
         case.prepare(&server, &window);

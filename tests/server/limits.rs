@@ -224,9 +224,8 @@ fn slow_clients_do_not_hold_up_others() {
     assert!(started.elapsed() < Duration::from_secs(8), "{:?}", started.elapsed());
 }
 
-/// Takes over a minute; `cargo test --test server limits -- --ignored`.
 #[test]
-#[ignore = "waits for the time limits of a minute"]
+#[ignore = "long tier"]
 fn a_client_that_stalls_for_a_minute_is_disconnected() {
     let dir = quiet();
     let server = Server::start(dir.path(), &["--web.get-concurrency=1"]);

@@ -110,15 +110,13 @@ fn a_first_node_notifies_and_explains_it() {
     let query = localize(block_with("docs/api.md", "decisions"));
     wait_for("the decision is listed", TIMEOUT, || run(dir, &query).contains(r#""outcome":"told""#).then_some(()));
 
-    let Some(peer) = std::env::var_os("CARILLON_PEER_DIR") else {
-        return crate::support::skip("CARILLON_PEER_DIR is not set");
-    };
+    let Some(prometheus) = crate::support::peer("prometheus") else { return };
     files("docs/getting-started.md")
         .into_iter()
         .for_each(|(name, text)| fs::write(dir.join(name), localize(text)).unwrap());
     let _prometheus = start(format!(
         "{}/{} --web.listen-address=127.0.0.1:0 2> prometheus.log",
-        peer.display(),
+        prometheus.parent().unwrap().display(),
         step("prometheus --")
     ));
     wait_for("the receiver prints the alert of Prometheus", TIMEOUT * 2, || {

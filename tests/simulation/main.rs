@@ -7,7 +7,7 @@
 //!
 //! | variable | meaning |
 //! |---|---|
-//! | `CARILLON_SEEDS` | how many seeds; default: `CARILLON_WIDTH` percent of the classes, of 5 minutes in a debug build |
+//! | `CARILLON_SEEDS` | how many seeds; default: one for each class, of 5 minutes in a debug build |
 //! | `CARILLON_SEED` | the first one; alone it replays one run and prints its course |
 //! | `CARILLON_MINUTES` | virtual minutes of each run, 10 |
 //! | `CARILLON_CLASS` | only this class of faults; otherwise the seed decides |
@@ -48,6 +48,8 @@ mod run;
 mod scenario;
 mod senders;
 mod shadow;
+#[path = "../support/skip.rs"]
+mod skip;
 mod stories;
 mod table;
 mod twin;
@@ -74,21 +76,8 @@ fn number(name: &str) -> Option<u64> {
     let text = std::env::var_os(name)?;
     let number = text.to_str().and_then(|text| text.parse().ok());
     assert!(number.is_some(), "{name} is no number: {}", text.display());
-    assert!(
-        number != Some(0) || !["CARILLON_SEEDS", "CARILLON_DEPTH", "CARILLON_WIDTH"].contains(&name),
-        "{name}=0 would test nothing"
-    );
+    assert!(number != Some(0) || !["CARILLON_SEEDS", "CARILLON_DEPTH"].contains(&name), "{name}=0 would test nothing");
     number
-}
-
-/// How many of `full` cases a sweep tries: `CARILLON_WIDTH` percent of them.
-fn width(full: u64) -> u64 {
-    (full * number("CARILLON_WIDTH").unwrap_or(10)).div_ceil(100)
-}
-
-/// So many of the cases, evenly spread.
-fn sample<T>(cases: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
-    (0..).zip(cases).filter(|(place, _)| width(*place) < width(*place + 1)).map(|(_, case)| case)
 }
 
 fn class_of(seed: u64) -> Class {
@@ -190,7 +179,7 @@ fn simulate_all(seeds: std::ops::Range<u64>, together: Together, minutes: u64) -
 #[test]
 fn no_fault_makes_three_nodes_break_a_promise() {
     let (first, count) = match (number("CARILLON_SEED"), number("CARILLON_SEEDS")) {
-        (None, None) => (SEEDS.start, width(SEEDS.end - SEEDS.start)),
+        (None, None) => (SEEDS.start, SEEDS.end - SEEDS.start),
         (first, count) => (first.unwrap_or(0), count.unwrap_or(1)),
     };
     let (class, shrinks) = (std::env::var("CARILLON_CLASS").ok(), number("CARILLON_SHRINK").unwrap_or(1) as usize);

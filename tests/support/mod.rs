@@ -1,17 +1,18 @@
 //! What tests of the whole program share: the server as a child process, a webhook receiver and a mail
 //! server that record what they get, and a small HTTP client. All on ephemeral loopback ports.
 
-#![allow(dead_code, reason = "each test file uses its part")]
+#![allow(dead_code, unused_imports, reason = "each test file uses its part")]
 #![allow(clippy::disallowed_methods, reason = "these tests run the real program in real time")]
 
 pub mod cluster;
 pub mod hook;
 pub mod http;
+mod skip;
 pub mod smtp;
 
 use std::{
-    io::{BufRead, BufReader, Write as _},
-    path::{Path, PathBuf},
+    io::{BufRead, BufReader},
+    path::Path,
     process::{Child, Command, Stdio},
     sync::{Arc, Mutex},
     thread,
@@ -19,6 +20,8 @@ use std::{
 };
 
 use serde_json::Value;
+
+pub use self::skip::{peer, skip};
 
 /// Polls `what` until it returns a value. Panics after `limit`.
 pub fn wait_for<T>(text: &str, limit: Duration, mut what: impl FnMut() -> Option<T>) -> T {
@@ -173,27 +176,9 @@ pub fn dir_with(config: &str) -> tempfile::TempDir {
     dir
 }
 
-/// A program (`alertmanager`, `amtool`, `prometheus`) in `CARILLON_PEER_DIR`. If it is missing, the test is [skipped](skip).
-pub fn peer(program: &str) -> Option<PathBuf> {
-    let found =
-        std::env::var_os("CARILLON_PEER_DIR").map(|dir| PathBuf::from(dir).join(program)).filter(|path| path.exists());
-    if found.is_none() {
-        skip(&format!("set CARILLON_PEER_DIR to a folder that holds `{program}`"));
-    }
-    found
-}
-
 /// The number in an environment variable, if that is set. Any other text fails the test.
 pub fn number_from(variable: &str) -> Option<u64> {
     let value = std::env::var_os(variable)?;
     let text = value.to_string_lossy();
     Some(text.parse().unwrap_or_else(|_| panic!("{variable} is no number: {text}")))
-}
-
-/// Says that the test, or a part of it, cannot run here. With `CARILLON_NO_SKIPS`, as in CI, that is a failure.
-pub fn skip(why: &str) {
-    assert!(std::env::var_os("CARILLON_NO_SKIPS").is_none(), "skipped: {why}");
-    // Not with `eprintln!`, which is hidden when a test passes.
-    let line = format!("test {} ... SKIPPED: {why}\n", thread::current().name().unwrap_or_default());
-    std::io::stderr().write_all(line.as_bytes()).unwrap();
 }

@@ -70,7 +70,7 @@ pub fn counts(before: Option<&Counters>, now: &Counters, ours: BTreeMap<&str, u6
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::random::{Random, width};
+    use crate::base::random::Random;
 
     fn line(receiver: &str, count: u64) -> String {
         format!("alertmanager_notifications_total{{integration=\"slack\",receiver_name={receiver:?}}} {count:e}\n")
@@ -81,7 +81,7 @@ mod tests {
         let random = Random::seeded(1);
         let piece = || ["} ", "\"", "7", "é", "\n", "{integration=\""][random.next_u64() as usize % 6];
 
-        for _ in 0..width(2000) {
+        for _ in 0..2000 {
             let numbers = [(); 3].map(|()| random.next_u64() % 5_000_000);
             let text = numbers.map(|count| line(&[piece(), piece(), piece()].concat(), count)).concat();
             assert_eq!(Counters::parse(&text).unwrap().by_kind["slack"], numbers.iter().sum::<u64>(), "{text}");

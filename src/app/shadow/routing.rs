@@ -180,10 +180,7 @@ fn read(text: &str, mode: ParseMode) -> Option<(Arc<Config>, Integrations)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        base::random::{Random, width},
-        config::Loaded,
-    };
+    use crate::{base::random::Random, config::Loaded};
 
     const FILE: &str = "
 route:
@@ -223,9 +220,10 @@ time_intervals: [{name: night, time_intervals: [{years: ['2030'], times: [{start
     }
 
     #[test]
+    #[ignore = "long tier"]
     fn a_status_that_is_cut_off_is_never_the_same() {
         let random = Random::seeded(1);
-        for _ in 0..width(300) {
+        for _ in 0..300 {
             let length = random.next_u64() as usize % FILE.trim_end().len();
             assert_ne!(likeness(&FILE[..length]), Likeness::Same, "{length}");
         }

@@ -45,6 +45,7 @@ async fn restart(lab: &mut Lab, node: TestNode, host: u8, peers: &[&str]) -> Tes
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_dead_peer_times_out_while_the_others_are_replaced() {
     with_seeds(0..10, |mut lab| async move {
         let [first, second, third] = three(&mut lab, PAIR).await;
@@ -60,6 +61,7 @@ fn a_dead_peer_times_out_while_the_others_are_replaced() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_peer_that_has_left_times_out_while_the_others_are_replaced() {
     with_seeds(0..10, |mut lab| async move {
         let [first, second, third] = three(&mut lab, ALL).await;
@@ -76,6 +78,7 @@ fn a_peer_that_has_left_times_out_while_the_others_are_replaced() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_rollout_during_a_partition_does_not_forget_the_other_side() {
     with_seeds(0..10, |mut lab| async move {
         let [first, second, third] = three(&mut lab, PAIR).await;
@@ -92,6 +95,7 @@ fn a_rollout_during_a_partition_does_not_forget_the_other_side() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_partition_that_outlasts_the_timeout_heals() {
     with_seeds(0..10, |mut lab| async move {
         let nodes = three(&mut lab, SEED).await;
@@ -105,6 +109,7 @@ fn a_partition_that_outlasts_the_timeout_heals() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_seed_that_returns_is_found_before_and_after_the_timeout() {
     for away in [TIMEOUT / 2, 2 * TIMEOUT] {
         with_seeds(0..10, |mut lab| async move {
@@ -121,6 +126,7 @@ fn a_seed_that_returns_is_found_before_and_after_the_timeout() {
 
 /// Its clock was ahead, so its successor takes it for a second node of the name.
 #[test]
+#[ignore = "long tier"]
 fn the_address_of_a_dead_namesake_is_not_dialed_for_ever() {
     with_seeds(0..10, |mut lab| async move {
         let seed = start(&mut lab, 1, &[]).await;

@@ -41,6 +41,7 @@ fn length(seed: u64) -> Duration {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn one_of_three_that_was_cut_off_is_back_within_three_seconds() {
     with_seeds(0..40, |mut lab| async move {
         let nodes = lab.cluster(3).await;
@@ -49,6 +50,7 @@ fn one_of_three_that_was_cut_off_is_back_within_three_seconds() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_total_split_is_over_within_three_seconds() {
     with_seeds(0..40, |mut lab| async move {
         let nodes = lab.cluster(3).await;
@@ -57,6 +59,7 @@ fn a_total_split_is_over_within_three_seconds() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn two_halves_of_seven_are_one_within_three_seconds() {
     with_seeds(0..10, |mut lab| async move {
         let nodes = lab.cluster(7).await;
@@ -66,6 +69,7 @@ fn two_halves_of_seven_are_one_within_three_seconds() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_split_is_over_within_three_seconds_without_udp() {
     with_seeds(0..20, |mut lab| async move {
         lab.net.block_udp(true);
@@ -75,6 +79,7 @@ fn a_split_is_over_within_three_seconds_without_udp() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_split_is_over_within_three_seconds_for_members_that_nobody_configured() {
     with_seeds(0..20, |mut lab| async move {
         let mut nodes = vec![lab.start("a", 1, &[]).await];
@@ -86,6 +91,7 @@ fn a_split_is_over_within_three_seconds_for_members_that_nobody_configured() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_split_heals_while_a_tenth_of_the_packets_is_lost() {
     with_seeds(0..10, |mut lab| async move {
         let nodes = lab.cluster(3).await;

@@ -59,6 +59,7 @@ fn keys_are_rotated_while_the_cluster_runs() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_secret_is_added_and_removed_by_rolling_restarts_without_disks() {
     with_seeds(0..3, |mut lab| async move {
         let peers = ["10.0.0.1:9094", "10.0.0.2:9094", "10.0.0.3:9094"];
@@ -159,6 +160,7 @@ fn plain_packet(random: &Random, kind: u8) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn no_datagram_makes_a_node_panic() {
     with_seeds(0..4, |mut lab| async move {
         let nodes = lab.cluster(2).await;

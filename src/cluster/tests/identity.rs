@@ -44,6 +44,7 @@ async fn assert_working(nodes: &[&TestNode]) {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn nodes_that_advertise_one_address_use_the_configured_ones() {
     for address in ["0.0.0.0:9094", "127.0.0.1:9094"] {
         with_seeds(0..3, |mut lab| async move {
@@ -55,6 +56,7 @@ fn nodes_that_advertise_one_address_use_the_configured_ones() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_peer_without_any_address_is_reached_the_way_it_came() {
     for (own, is_udp_blocked) in [("10.0.0.1:9094", false), ("127.0.0.1:9094", false), ("127.0.0.1:9094", true)] {
         with_seeds(0..3, |mut lab| async move {
@@ -110,6 +112,7 @@ enum Dns {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_node_of_another_installation_at_a_peers_old_address_is_not_joined() {
     for (dns, leaves) in
         [Dns::Updated, Dns::Cached, Dns::NoSuchHost, Dns::Down].map(|dns| [(dns, true), (dns, false)]).concat()
@@ -146,6 +149,7 @@ fn a_node_of_another_installation_at_a_peers_old_address_is_not_joined() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_successor_that_does_not_dial_back_is_joined_while_its_name_resolves() {
     // A successor without peers is joined soon. One with peers of its own is joined when DNS cannot be out of date.
     for (peers, limit) in [(&[][..], 10), (&["first:9094"], 10), (&["10.0.0.9:9094"], 75)] {
@@ -164,6 +168,7 @@ fn a_successor_that_does_not_dial_back_is_joined_while_its_name_resolves() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_node_that_starts_while_dns_is_down_finds_its_peers_and_no_strangers() {
     with_seeds(0..3, |mut lab| async move {
         lab.net.set_name("am", &[ip(1), ip(2), ip(3)]);

@@ -300,7 +300,7 @@ pub fn all_see(nodes: &[&TestNode]) -> bool {
 /// Runs a test in virtual time, with each seed; with `CARILLON_SEEDS=20` with twenty times as many.
 pub fn with_seeds<F: Future<Output = ()>>(seeds: std::ops::Range<u64>, test: impl Fn(Lab) -> F) {
     let times: u64 = crate::base::random::count_from("CARILLON_SEEDS", 1);
-    for seed in seeds.start..seeds.start + crate::base::random::width(seeds.end * times - seeds.start) {
+    for seed in seeds.start..seeds.end * times {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
         let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| runtime.block_on(test(Lab::new(seed)))));
         if let Err(panic) = result {

@@ -60,6 +60,7 @@ fn a_machine_that_hangs_is_down_within_four_seconds() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn loss_of_a_fifth_declares_nobody_down() {
     with_seeds(0..1, |mut lab| async move {
         let nodes = lab.cluster(3).await;
@@ -76,6 +77,7 @@ fn loss_of_a_fifth_declares_nobody_down() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn without_udp_nobody_is_declared_down() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
@@ -104,6 +106,7 @@ fn a_cluster_forms_without_udp() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_link_cut_in_one_direction_declares_nobody_down() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
@@ -118,6 +121,7 @@ fn a_link_cut_in_one_direction_declares_nobody_down() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_total_split_heals_within_twenty_seconds() {
     with_seeds(0..8, |mut lab| async move {
         let nodes = lab.cluster(3).await;
@@ -208,6 +212,7 @@ fn a_node_that_dials_the_second_node_of_a_name_stays_a_member() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn of_two_nodes_of_a_name_that_start_at_once_one_remains() {
     with_seeds(0..10, |mut lab| async move {
         let c = lab.start("c", 3, &[]).await;

@@ -1,7 +1,7 @@
 //! Why questions and notices use UDP beside the stream. Both variants run on streams that stall as TCP does. A payload
 //! too large for a datagram, but within one segment, forces a message onto the stream.
 //!
-//! The table in docs/developing/cluster-protocol.md: `cargo test --lib transports -- --ignored --nocapture`.
+//! The table in docs/developing/cluster-protocol.md: `cargo test --lib figures_with -- --ignored --nocapture`.
 
 use std::{cell::RefCell, time::Duration};
 
@@ -86,6 +86,7 @@ async fn run(mut lab: Lab, case: Case, missed: &RefCell<Missed>) {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn under_loss_a_stream_alone_misses_far_more_deadlines() {
     let with = measure(Case { loss: 0.2, bursts: true, udp: true }, 1);
     let without = measure(Case { loss: 0.2, bursts: true, udp: false }, 1);
@@ -121,7 +122,7 @@ fn a_simulated_stream_doubles_its_timeout_and_keeps_later_bytes_waiting() {
 #[ignore = "prints figures"]
 fn figures_with_and_without_udp() {
     const SEEDS: u64 = 12;
-    println!("of {} each:", crate::base::random::width(SEEDS) * u64::from(SECONDS_PER_SEED));
+    println!("of {} each:", SEEDS * u64::from(SECONDS_PER_SEED));
     for (loss, bursts) in [(0.05, false), (0.05, true), (0.2, false), (0.2, true)] {
         for udp in [true, false] {
             let case = Case { loss, bursts, udp };

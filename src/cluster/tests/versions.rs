@@ -295,6 +295,7 @@ fn unknown_records_are_forwarded_between_newer_nodes() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn older_nodes_and_ours_are_one_cluster() {
     with_seeds(0..5, |mut lab| async move {
         for ours in [2, 1] {

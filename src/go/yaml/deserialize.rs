@@ -269,6 +269,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "long tier"]
     fn aliases_that_multiply_are_refused() {
         let level = |n: usize| format!("- &a{} {{<<: [*a{n}, *a{n}, *a{n}]}}\n", n + 1);
         let text = "<<:\n- &a0 {}\n".to_owned() + &(0..40).map(level).collect::<String>();

@@ -239,6 +239,7 @@ fn a_silence_from_an_alerts_last_second_is_shown_only_if_it_muted_a_flush() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_busy_week_of_a_small_cluster_is_not_cut() {
     let mut collector = Collector::new(&Query::default(), at(10_080)).within(BYTES_MAX);
     for n in 0..25_000 {

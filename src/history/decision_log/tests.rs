@@ -293,6 +293,7 @@ async fn alerts_that_are_only_counted_are_found_by_the_labels_of_the_group() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn the_log_stays_within_its_size_and_the_oldest_is_removed_first() {
     let config = DecisionsConfig { bytes_max: 1 << 20, ..CONFIG };
     let node = TestNode::new(config);
@@ -705,6 +706,7 @@ async fn after_storm(notifications: usize) -> TestNode {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn an_account_of_a_storm_keeps_the_newest_that_fit_the_budget_from_any_node() {
     let node = after_storm(1200).await;
     let now = node.clock.now();

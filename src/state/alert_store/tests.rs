@@ -531,6 +531,7 @@ mod budget {
 
     proptest! {
         #[test]
+        #[ignore = "long tier"]
         fn whatever_is_posted_the_budget_is_kept_and_counts_what_is_there(
             steps in prop::collection::vec((0..12usize, 0..20usize, 0..9000usize, 0..20u8), 1..300),
         ) {

@@ -420,6 +420,7 @@ mod on_a_store {
     }
 
     #[tokio::test(start_paused = true)]
+    #[ignore = "long tier"]
     async fn an_entry_of_any_size_reaches_peers_and_lets_alertmanager_start() {
         let disk = MemoryDisk::new();
         let peer = open(&MemoryDisk::new()).unwrap();

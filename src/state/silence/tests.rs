@@ -566,6 +566,7 @@ proptest! {
 
     /// Times are minutes.
     #[test]
+    #[ignore = "long tier"]
     fn lifted_returns_the_matching_silence_that_ended_last(
         rounds in proptest::collection::vec((
             proptest::option::of((0..8u8, some_matchers(), -90..30i64, 0..90i64)),

@@ -143,6 +143,7 @@ fn results_are_escaped_in_html() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn the_limits_of_templates_hold() {
     let values = "{{ $long := printf `%200000s` `` }}{{ $wide := list $long }}\
                   {{ range 60 }}{{ $wide = list $wide $wide }}{{ end }}";

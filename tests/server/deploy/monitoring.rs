@@ -1,6 +1,6 @@
 //! The rules and the dashboard ask for metrics that a node really has.
 
-use std::{collections::BTreeSet, path::PathBuf, process::Command, time::Duration};
+use std::{collections::BTreeSet, process::Command, time::Duration};
 
 use serde_json::{Value, json};
 
@@ -131,9 +131,7 @@ fn the_dashboards_panels_do_not_overlap_and_each_says_what_it_shows() {
 }
 
 fn promtool() -> Option<Command> {
-    let beside_the_peer = std::env::var_os("CARILLON_PEER_DIR").map(|dir| PathBuf::from(dir).join("promtool"));
-    let program = beside_the_peer.filter(|path| path.exists()).unwrap_or_else(|| "promtool".into());
-    super::tool(program.to_str().unwrap())
+    crate::support::peer("promtool").map(Command::new)
 }
 
 fn tiles() -> impl Iterator<Item = Value> {

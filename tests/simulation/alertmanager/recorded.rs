@@ -235,7 +235,7 @@ fn check(recording: &[u8], events: Events, known: &[(u64, usize)]) {
     let mut text = String::new();
     flate2::read::GzDecoder::new(recording).read_to_string(&mut text).unwrap();
     let (mut lives, mut requests, mut tried_once, mut differing) = (0, 0, 0, Vec::new());
-    for life in crate::sample(text.lines()).map(|line| Arc::new(serde_json::from_str::<Life>(line).unwrap())) {
+    for life in text.lines().map(|line| Arc::new(serde_json::from_str::<Life>(line).unwrap())) {
         let is_certain = events == Events::Apart && !life.has_back_offs();
         let lines = closest(&life, events, if is_certain { 1 } else { TRIES });
         lives += 1;

@@ -103,8 +103,9 @@ pub fn run_short(depth: u64, shrinks: usize) {
 
 #[test]
 fn some_random_lives_and_the_shortest_equal_the_specification() {
-    run(0..crate::width(if cfg!(debug_assertions) { 8 } else { 30 }), 0);
-    run_down(0..crate::width(30), 0);
+    let lives = if cfg!(debug_assertions) { 8 } else { 30 };
+    run(0..lives, 0);
+    run_down(0..30, 0);
     run_short(2, 0);
 }
 

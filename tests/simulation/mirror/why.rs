@@ -43,7 +43,7 @@ fn lives_that_once_got_a_wrong_reason_get_the_true_one() {
 }
 
 fn sweep(draw: fn(u64) -> Life) {
-    let seeds = crate::number("CARILLON_SEEDS").unwrap_or(crate::width(60));
+    let seeds = crate::number("CARILLON_SEEDS").unwrap_or(60);
     let lives = child::on_all_processors((0..seeds).collect(), |seed: u64| check(draw(seed)));
 
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();

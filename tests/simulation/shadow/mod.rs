@@ -14,7 +14,7 @@ use self::{
     life::Life,
     trial::Outcome,
 };
-use crate::{child, number, width};
+use crate::{child, number};
 
 /// Without restarts and stalls, so many percent of the pages must be compared.
 const COMPARED_MIN: usize = 90;
@@ -72,7 +72,7 @@ fn share(what: &str, part: usize, all: usize, percent_min: usize) -> bool {
 
 fn sweep(is_damaged: bool) {
     let first = number("CARILLON_SEED");
-    let count = number("CARILLON_SEEDS").unwrap_or_else(|| if first.is_some() { 1 } else { width(90) });
+    let count = number("CARILLON_SEEDS").unwrap_or(if first.is_some() { 1 } else { 90 });
     let seeds: Vec<u64> = (first.unwrap_or(0)..).take(count as usize).collect();
     // A new thread has new hash seeds, so that the lives before do not decide the course of this one.
     let lives = child::on_all_processors(seeds, |seed| {

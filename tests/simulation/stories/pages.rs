@@ -40,7 +40,7 @@ fn time_after(page: &str, text: &str) -> u64 {
 }
 
 fn forecasts_come_true(nodes: usize) {
-    for seed in 0..crate::number("CARILLON_SEEDS").unwrap_or(crate::width(48 / nodes as u64)) {
+    for seed in 0..crate::number("CARILLON_SEEDS").unwrap_or(48 / nodes as u64) {
         check_forecast(nodes, seed);
     }
 }

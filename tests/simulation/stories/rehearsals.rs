@@ -144,7 +144,7 @@ fn on_three_nodes(config: &str, steps: &[(u64, Step)]) -> (Vec<Heard>, Script) {
 fn a_rehearsal_equals_three_nodes_without_faults() {
     let (first, mut count, mut different) = (number("CARILLON_SEED").unwrap_or(0), 0, Vec::new());
     // In 540, peers once took an ended alert back into its group, and the next firing skipped `group_wait`.
-    for seed in (first..first + number("CARILLON_SEEDS").unwrap_or(crate::width(3))).chain([540]) {
+    for seed in (first..first + number("CARILLON_SEEDS").unwrap_or(3)).chain([540]) {
         let mut rng = Rng::new(seed, 52);
         let (config, steps) = (configuration(&mut rng), life(&mut rng));
         let (mut real, script) = on_three_nodes(&config, &steps);

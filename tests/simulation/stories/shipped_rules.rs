@@ -1,6 +1,6 @@
 //! promtool evaluates the rules of `deploy/monitoring` on series that nodes have produced.
 
-use std::{collections::BTreeMap, env, fs, path::Path, process::Command};
+use std::{collections::BTreeMap, fs, process::Command};
 
 use serde_json::json;
 
@@ -30,10 +30,8 @@ fn a_short_outage_raises_no_rule() {
 
 /// The receiver fails for `minutes`. `expected` says at which minutes the rule fires.
 fn outage(nodes: usize, group_interval: &str, failure: Failure, minutes: u64, expected: &[(u64, bool)]) {
-    let Some(tools) = env::var_os("CARILLON_PEER_DIR") else {
-        assert!(env::var_os("CARILLON_NO_SKIPS").is_none(), "promtool is missing");
-        return eprintln!("SKIPPED: CARILLON_PEER_DIR does not name a directory with promtool");
-    };
+    let Some(promtool) = crate::skip::peer("promtool") else { return };
+
     let mut site = Site::new(nodes, &PLAIN.replace("group_interval: 1m", &format!("group_interval: {group_interval}")));
     site.fail("on-call", failure);
     site.fire("Disk/a");
@@ -58,7 +56,6 @@ fn outage(nodes: usize, group_interval: &str, failure: Failure, minutes: u64, ex
     let (file, rules) =
         (tempfile::NamedTempFile::new().unwrap(), concat!(env!("CARGO_MANIFEST_DIR"), "/deploy/monitoring/alerts.yml"));
     fs::write(&file, json!({"rule_files": [rules], "tests": [test]}).to_string()).unwrap();
-    let run =
-        Command::new(Path::new(&tools).join("promtool")).args(["test", "rules"]).arg(file.path()).output().unwrap();
+    let run = Command::new(promtool).args(["test", "rules"]).arg(file.path()).output().unwrap();
     assert!(run.status.success(), "{}\n{series:?}", String::from_utf8_lossy(&[run.stdout, run.stderr].concat()));
 }

@@ -26,7 +26,7 @@ pub fn keep(harm: Harm, life: &Life) {
 
 #[test]
 fn what_was_found_fails_until_it_is_mended_and_never_after() {
-    let found: Vec<Found> = crate::sample(FOUND.lines()).map(|line| serde_json::from_str(line).unwrap()).collect();
+    let found: Vec<Found> = FOUND.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     assert!(!found.is_empty());
     let surprises = child::on_all_processors(found, |Found { harm, is_mended, life }| {
         let verdict = verdict_of(&life);

@@ -10,6 +10,7 @@ fn edited(from: &str, to: &str) -> (String, bool) {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn harmful_edits_fail_and_say_what_is_lost() {
     for (from, to, said) in [
         ("      continue: true\n", "", "no longer sent to database email[0]"),
@@ -48,6 +49,7 @@ fn harmful_edits_fail_and_say_what_is_lost() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn harmless_edits_pass_and_are_shown() {
     for (from, to, said) in [
         ("# A realistic", "# Another", "0 to the same receivers"),
@@ -121,6 +123,7 @@ fn with_routes(routes: &str) -> String {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_changed_expression_fails_unless_it_matches_the_same() {
     for (old, new, said) in [
         ("db-[0-9]+", "db-[0-9]", Some("db-00")),

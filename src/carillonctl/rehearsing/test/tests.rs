@@ -27,6 +27,7 @@ fn the_examples_pass_their_tests() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_changed_matcher_interval_or_continue_fails_the_tests_of_an_example() {
     let places =
         regex::Regex::new(r#"(?m)^[^#\n]*?(?:matchers: \[\w+=~?"|group_wait: |_interval: |continue: |_time: "\d)()"#)

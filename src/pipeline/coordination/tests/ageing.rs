@@ -44,6 +44,7 @@ impl World {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn new_nodes_resolve_an_incident_that_is_older_than_the_retention() {
     let mut world = World::short_lived().await;
     world.open("A").await;
@@ -56,6 +57,7 @@ async fn new_nodes_resolve_an_incident_that_is_older_than_the_retention() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn new_nodes_resolve_an_alert_that_was_silenced_for_longer_than_the_retention() {
     let mut world = World::short_lived().await;
     world.open("A").await;
@@ -71,6 +73,7 @@ async fn new_nodes_resolve_an_alert_that_was_silenced_for_longer_than_the_retent
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn new_nodes_resolve_an_alert_that_has_ended_under_a_silence_long_before_they_came() {
     for is_explicit in [true, false] {
         let mut world = World::short_lived().await;
@@ -90,6 +93,7 @@ async fn new_nodes_resolve_an_alert_that_has_ended_under_a_silence_long_before_t
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn nodes_that_forget_at_different_times_make_no_exchange() {
     let world = World::short_lived().await;
     world.open("Standing").await;
@@ -150,6 +154,7 @@ async fn an_incident_stays_open_while_all_nodes_are_down_for_longer_than_the_ret
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn a_node_without_peers_frees_the_keys_of_its_digests() {
     let mut world = World::short_lived().await;
     world.end(1, secs(1.0)).await;

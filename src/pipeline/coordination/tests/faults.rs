@@ -21,6 +21,7 @@ async fn three_nodes_that_got_the_same_alert_notify_firing_and_resolved_once() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn many_groups_due_at_once_are_notified_once_each() {
     let world = World::new([0; 3]).await;
     let names: Vec<String> = (0..500).map(|number| format!("a{number}")).collect();
@@ -69,6 +70,7 @@ async fn a_receiver_that_refuses_is_tried_by_one_node_only_and_notified_once() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn when_a_receiver_is_back_no_group_waits_for_the_back_off_of_a_peer() {
     let world = World::new([0; 3]).await;
     world.set(Behaviour::Refuse);
@@ -162,6 +164,7 @@ async fn in_a_split_each_side_notifies_and_after_it_nothing_is_notified_again() 
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn an_alert_that_is_posted_to_one_node_at_a_time_goes_on_firing_until_nobody_posts_it() {
     let world = World::new([0; 3]).await;
     // Some nodes get a refresh only every 160 s, and a post expires after a minute.
@@ -185,6 +188,7 @@ async fn a_dead_peer_holds_no_expiry_on_nodes_that_got_the_post() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn an_expired_alert_is_not_resolved_while_the_peer_that_got_its_posts_is_unreachable() {
     let world = World::new([0; 3]).await;
     world.fire(&[0], "a");
@@ -228,6 +232,7 @@ async fn a_clock_two_minutes_ahead_changes_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn an_end_that_was_notified_while_a_node_was_down_is_not_undone_by_its_return() {
     let mut world = World::new([0; 3]).await;
     world.fire(&ALL, "a");
@@ -312,6 +317,7 @@ async fn a_node_that_came_back_replicates_posts_that_only_it_gets() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn two_nodes_that_see_each_other_through_a_third_only_notify_once() {
     // Within the second in which the first one waits for the other's answer, and just after it.
     for millis in [0, 300, 970, 1030, 1100] {

@@ -89,6 +89,7 @@ fn seconds_ago(world: &World, found: &SilenceActivity, id: &str) -> Option<(i64,
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn silence_activity_is_collected_from_all_nodes() {
     let mut world = World::new([0; 3]).await;
     world.silence(2, "a").await;

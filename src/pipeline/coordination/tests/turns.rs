@@ -32,6 +32,7 @@ async fn assert_one_page_within(world: &World, seconds: f64, case: &str) {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn three_nodes_outlast_a_short_refusal_whichever_got_the_post() {
     for nodes in [&ALL[..], &[0], &[1], &[2], &[1, 2]] {
         for seconds in [12.0, 27.0] {
@@ -54,6 +55,7 @@ async fn a_refusal_that_follows_retries_does_not_use_up_all_nodes_either() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn a_refused_firing_that_is_over_counts_as_lost_only_when_the_last_node_has_tried() {
     for (refused_for, messages, lost) in [(25.0, &["a/", "/a"][..], 0), (40.0, &[], 3)] {
         let world = at_flush(FREQUENT_FLUSHES, &ALL, Behaviour::RefuseForGood).await;
@@ -87,6 +89,7 @@ async fn nobody_waits_for_the_turn_of_a_node_that_has_died() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn one_slow_connection_gives_one_page_whenever_it_completes() {
     for seconds in [0.99, 1.01, 5.0, 14.99, 15.0, 15.005, 15.1, 15.4, 16.0, NEVER] {
         let world = at_flush(RARE_FLUSHES, &ALL, Behaviour::ConnectAfter([seconds, 0.0, 0.0])).await;
@@ -96,6 +99,7 @@ async fn one_slow_connection_gives_one_page_whenever_it_completes() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn when_all_nodes_connect_slowly_the_first_that_has_a_connection_sends() {
     let cases =
         [([6.0; 3], 6.0), ([17.0; 3], 17.0), ([40.0; 3], 40.0), ([35.0, 20.0, 5.0], 35.0), ([NEVER, NEVER, 0.0], 30.0)];
@@ -106,6 +110,7 @@ async fn when_all_nodes_connect_slowly_the_first_that_has_a_connection_sends() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn three_nodes_page_soon_after_an_outage_with_no_more_requests_than_three_alertmanagers() {
     for (seconds, paged_within, requests_max) in [(15.0, 5.0, 15), (100.0, 10.5, 33), (280.0, 10.5, 45)] {
         let world = at_flush(RARE_FLUSHES, &ALL, Behaviour::Refuse).await;
@@ -120,6 +125,7 @@ async fn three_nodes_page_soon_after_an_outage_with_no_more_requests_than_three_
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn a_refused_login_gets_three_spaced_attempts_in_a_flush_from_one_node_two_or_three() {
     for nodes in 1..=3 {
         let mut world = World::named(["n0", "n1", "n2"], RARE_FLUSHES, [0; 3]).await;
@@ -139,6 +145,7 @@ async fn a_refused_login_gets_three_spaced_attempts_in_a_flush_from_one_node_two
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn a_first_request_that_hangs_is_taken_over_early_only_where_the_service_merges_copies() {
     const PAGERDUTY: &str = "
 route: {receiver: team, group_wait: 10s}

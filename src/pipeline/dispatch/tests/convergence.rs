@@ -97,6 +97,7 @@ async fn history(seed: u64) {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn in_the_end_every_receiver_has_the_current_state() {
     for seed in 0..seeds() {
         history(seed).await;
@@ -105,5 +106,5 @@ async fn in_the_end_every_receiver_has_the_current_state() {
 
 /// More of them with `CARILLON_SEEDS`.
 fn seeds() -> u64 {
-    crate::base::random::count_from("CARILLON_SEEDS", crate::base::random::width(12))
+    crate::base::random::count_from("CARILLON_SEEDS", 12)
 }

@@ -367,6 +367,7 @@ async fn a_slow_receiver_gets_through_in_spite_of_new_alerts() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn groups_that_are_over_share_probes_until_one_succeeds_or_fires_again() {
     let w = World::new(Setup { group_by: vec!["alertname"], ..Setup::new(0.0, 10.0, 36000.0) });
     let names: Vec<String> = (0..400).map(|n| format!("n{n}")).collect();

@@ -7,6 +7,7 @@ use crate::state::nflog::Nflog;
 
 /// The record of the log entry is what a notification writes to disk and sends to each peer.
 #[tokio::test(start_paused = true)]
+#[ignore = "long tier"]
 async fn thirty_days_of_ever_new_alerts_leave_the_record_as_it_was_on_the_first() {
     for send_resolved in [true, false] {
         let setup = Setup { hooks: vec![send_resolved], resolve_timeout: 7200.0, ..Setup::new(1.0, 1.0, 86_400.0) };
