@@ -20,7 +20,7 @@ const BUDGETS: &[(&str, u64, u64)] = &[
     ("migration-steady", 10, 4),
     ("mixed", 600, 26),
     ("mixed+lb+skew", 720, 34),
-    ("offline", 1370, 20),
+    ("offline", 1000, 20),
     ("one-way", 180, 16),
     ("pause", 20, 4),
     ("quick+slow", 210, 10),
