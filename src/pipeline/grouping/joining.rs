@@ -217,9 +217,10 @@ impl Joining<'_> {
 
     fn is_among_first(&self, state: &mut GroupState, joined: &Joined) -> bool {
         let is_reload = matches!(self.trigger, Trigger::Reload { .. });
-        // Of the alerts in one post, only the first sets the timer.
-        let came_here_first = self.is_posted() && self.alert.accepted_at == self.alert.updated_at;
-        let was_there = is_reload || (!came_here_first && state.schedule.began_with(self.first_onset()));
+        // Of the alerts in one post, only the first sets the timer. Nor does a later post of a member move it.
+        let is_first_post = self.alert.accepted_at == self.alert.updated_at;
+        let keeps_timer = self.is_posted() && (is_first_post || joined.was_member);
+        let was_there = is_reload || (!keeps_timer && state.schedule.began_with(self.first_onset()));
 
         match joined.kind {
             JoinedAs::Firing => was_there,
