@@ -32,7 +32,7 @@ const PARTS: [(&str, &str); 6] = [
 const FILES: [(&str, &str); 5] = [
     ("routing", "tree plan"),
     ("grouping", "schedule members group timers finished groups target logs observer joining placement follow sweep"),
-    ("stages", "mute content"),
+    ("stages", "mute content retried"),
     ("delivery", "attempt state episodes refusals queue pending permit wait send"),
     ("dispatch", "catch_up flush attempt runner"),
 ];
