@@ -312,6 +312,7 @@ fn start() -> Option<(tempfile::TempDir, Tools, Alertmanager, Server)> {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn every_query_is_answered_as_amtool_answers_it() {
     let Some((_dir, tools, alertmanager, server)) = start() else { return };
     let mut different = Vec::new();

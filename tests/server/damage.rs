@@ -83,6 +83,7 @@ fn snapshots_that_are_empty_or_cut_between_records_delete_nothing() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_node_starts_on_any_damaged_file_and_names_what_is_missing() {
     let hook = Hook::start();
     let config = config(&hook);

@@ -47,6 +47,7 @@ fn column<'a>(output: &'a [String], heading: &str, index: usize) -> Vec<&'a str>
 }
 
 #[test]
+#[ignore = "long tier"]
 fn the_demo_keeps_samples_firing_and_names_pages_that_show_them() {
     let temporary = tempfile::tempdir().unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_carillon"));

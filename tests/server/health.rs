@@ -141,6 +141,7 @@ fn a_panic_in_a_flush_ends_the_process() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_backlog_of_flushes_is_healthy_and_one_that_hangs_is_not() {
     let server = Faulty::start();
     for number in 0..10 {

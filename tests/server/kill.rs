@@ -43,6 +43,7 @@ fn silence(name: &str) -> Value {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn kills_lose_no_silence_and_repeat_no_notification() {
     let seed = number_from("CARILLON_SEED").unwrap_or(20_261_124);
     println!("seed {seed} (CARILLON_SEED)");

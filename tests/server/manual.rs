@@ -85,6 +85,7 @@ impl Drop for Background {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_first_node_notifies_and_explains_it() {
     if !is_installed("python3") || !is_installed("curl") {
         return;

@@ -74,6 +74,7 @@ fn wait_notified(hook: &Hook, name: &str, status: &str) {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn migrating_both_ways_keeps_silences_and_repeats_no_notification() {
     let Some(theirs) = peer("alertmanager") else { return };
     let theirs = theirs.to_str().unwrap().to_owned();
@@ -135,11 +136,13 @@ fn migrating_both_ways_keeps_silences_and_repeats_no_notification() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_cluster_is_replaced_node_by_node_and_everything_is_notified_once() {
     replace_node_by_node([0, 1, 2], "127.0.0.1", &[]);
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_cluster_on_ipv6_is_replaced_node_by_node() {
     if std::net::UdpSocket::bind("[::1]:0").is_err() {
         return crate::support::skip("this machine has no IPv6");
@@ -148,6 +151,7 @@ fn a_cluster_on_ipv6_is_replaced_node_by_node() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_cluster_with_mutual_tls_and_a_label_is_replaced_node_by_node() {
     let dir = tempfile::tempdir().unwrap();
     let node = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
@@ -166,6 +170,7 @@ tls_client_config: {cert_file: pem, key_file: key, ca_file: pem}
 
 /// One alert is notified and expires, and the other still waits for its group, when their only Alertmanager ends.
 #[test]
+#[ignore = "long tier"]
 fn alerts_that_only_the_last_alertmanager_had_go_on() {
     let Some(theirs) = peer("alertmanager") else { return };
     let (hook, dir, ports) = (Hook::start(), tempfile::tempdir().unwrap(), cluster::free_ports(2));

@@ -57,6 +57,7 @@ fn silence(instance: &str, comment: &str) -> Value {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn only_what_is_not_acknowledged_is_escalated() {
     for program in programs() {
         let hook = Hook::start();
@@ -76,6 +77,7 @@ fn only_what_is_not_acknowledged_is_escalated() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn a_site_notifies_when_the_forwarded_watchdog_stops() {
     let hook = Hook::start();
     let site = |other: &str| local(TWO_SITES, &hook).replace("carillon.b.example.org:9093", other);

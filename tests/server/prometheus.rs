@@ -102,6 +102,7 @@ scrape_configs: [{{job_name: app, static_configs: [{{targets: ['{app}']}}]}}]
 }
 
 #[test]
+#[ignore = "long tier"]
 fn alerts_of_a_real_prometheus_are_grouped_silenced_and_resolved_by_webhook_and_mail() {
     let Some(program) = peer("prometheus") else { return };
     let (hook, smtp, app) = (Hook::start(), Smtp::start(Offer::default()), App::start());

@@ -73,6 +73,7 @@ fn assert_healthy_during(server: &Server, work: impl FnOnce() + Send, beside: im
 
 /// Each group's message takes the template millions of steps.
 #[test]
+#[ignore = "long tier"]
 fn slow_templates_do_not_block_requests() {
     const GROUPS: usize = 8;
     let hook = Hook::start();
@@ -123,6 +124,7 @@ fn an_unread_log_does_not_block_the_server() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn expensive_expressions_do_not_block_requests() {
     const EXPRESSION: &str = "((a{1,10}){1,10}){1,10}";
     const ALERTS: usize = 60;
@@ -144,6 +146,7 @@ fn expensive_expressions_do_not_block_requests() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn reloading_a_large_configuration_does_not_block_requests() {
     let dir = dir_with(NO_INTEGRATION);
     let server = start(dir.path());

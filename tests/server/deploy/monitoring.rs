@@ -179,6 +179,7 @@ fn a_tile_has_a_value_while_a_node_is_scraped_and_none_afterwards() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn promtool_takes_the_rules_and_they_fire_when_they_should() {
     for arguments in [
         ["check", "rules", "monitoring/alerts.yml"],

@@ -45,6 +45,7 @@ fn the_scripts_are_executable_and_pass_shellcheck() {
 }
 
 #[test]
+#[ignore = "long tier"]
 fn the_deb_has_the_unit_man_pages_and_completions() {
     let Some(mut unpack) = tool("dpkg-deb") else { return };
     let dir = tempfile::tempdir().unwrap();
