@@ -64,7 +64,7 @@ const ORDERS: &[(&str, &str)] = &[
     (
         "carillonctl",
         "terminal table settings error model output parse args server context configuration rehearsing past alert \
-         silence receiver cluster doctor commands help walk complete command_line",
+         silence receiver cluster doctor drill commands help walk complete command_line",
     ),
     (
         "carillonctl/configuration",
@@ -79,6 +79,7 @@ const ORDERS: &[(&str, &str)] = &[
     ("carillonctl/help", "tree examples page suggest"),
     ("carillonctl/silence", "query unmatched add update import"),
     ("carillonctl/doctor", "answers examine coverage show"),
+    ("carillonctl/drill", "record run safety script verdict report show live webhook visit fleet conduct"),
 ];
 
 /// Folder and its place in the table.

@@ -234,6 +234,40 @@ pub enum ClusterCommand {
     Show,
     /// Ask the nodes of a cluster about each other, and show problems and what to do about them.
     Doctor(DoctorArgs),
+    /// Check that a cluster notifies exactly once while you kill or restart its nodes.
+    ///
+    /// The drill posts numbered test alerts to all nodes as Prometheus does, ends them, and is their webhook. It kills
+    /// nothing, and works on Alertmanager too. It refuses to start unless its alerts reach only the receiver "drill",
+    /// and then prints the route and the receiver to add.
+    ///
+    /// The exit status is 0 if nothing was lost, late or false, 1 if something was, and 2 if the drill could not judge.
+    /// Here --timeout limits the requests of each second to one node, by default to 10s.
+    Drill(DrillArgs),
+}
+
+#[derive(Debug, Args)]
+pub struct DrillArgs {
+    /// Where the drill's webhook listens, such as :9099. The receiver "drill" must lead there.
+    #[arg(long, value_name = "ADDRESS", required = true)]
+    pub listen: String,
+    /// How long new alerts are posted. The drill then waits for their last notifications.
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration)]
+    pub duration: Duration,
+    /// How much longer than the route's timers a notification may take, for a takeover by another node.
+    #[arg(long = "max-delay", value_name = "DURATION", default_value = "45s", value_parser = duration)]
+    pub max_delay: Duration,
+    /// Fail for duplicates too. A node that is killed during its request causes one.
+    #[arg(long = "fail-on", value_name = "FAULT")]
+    pub fail_on: Option<DrillFailOn>,
+    /// The URL of each node. dns+http://NAME:9093 stands for all addresses of a name, such as a headless Service, and
+    /// follows them as they change.
+    #[arg(value_name = "URL", required = true)]
+    pub urls: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum DrillFailOn {
+    Duplicate,
 }
 
 #[derive(Debug, Args)]

@@ -9,7 +9,14 @@ use std::collections::BTreeMap;
 
 use clap::{ArgAction, CommandFactory as _, FromArgMatches as _, error::ErrorKind};
 
-use super::{commands::Cli, complete, error::LineError, help::page, settings, walk::Walk};
+use super::{
+    commands::Cli,
+    complete,
+    error::LineError,
+    help::{page, tree::path},
+    settings,
+    walk::Walk,
+};
 
 /// Boolean flags that are true by default.
 const TRUE_BY_DEFAULT: [&str; 2] = ["version-check", "require-comment"];
@@ -57,6 +64,13 @@ pub fn read(
     cli.globals.given = line.given;
     cli.globals.command_hint = command_hint;
     Ok(Action::Run(Box::new(cli)))
+}
+
+/// The command that a line is meant for, such as `silence add`, also if the line is wrong.
+pub fn topic(args: &[String]) -> String {
+    let tree = tree();
+    let args = crate::config::server_flags::expand_files(args.iter().cloned()).unwrap_or_else(|_| args.to_vec());
+    path(Walk::along(&tree, &args).topic()).to_owned()
 }
 
 /// The tree of commands for [`Walk`].
@@ -169,7 +183,7 @@ mod tests {
             commands::Command,
             help::{
                 examples,
-                tree::{below, leaves, path},
+                tree::{below, leaves},
             },
         },
     };

@@ -37,7 +37,7 @@ pub enum Command {
     Silence(SilenceCommand),
     /// Check configuration files and the templates that they name.
     CheckConfig(CheckConfigArgs),
-    /// Show the cluster.
+    /// Show, examine and test the cluster.
     #[command(subcommand)]
     Cluster(ClusterCommand),
     /// Show the configuration and its routes.

@@ -17,6 +17,7 @@ mod complete;
 mod configuration;
 mod context;
 mod doctor;
+mod drill;
 mod error;
 mod help;
 mod model;
@@ -59,8 +60,9 @@ pub fn main(name: &str, arguments: impl IntoIterator<Item = String>) -> ExitCode
     let home = std::env::var_os("HOME").map(PathBuf::from);
     let mut out = terminal::Screen::over(io::BufWriter::new(io::stdout().lock()));
 
+    let arguments: Vec<String> = arguments.into_iter().collect();
     let mut command_hint = None;
-    let result = match read_command_line(arguments, || settings::load(home.as_deref())) {
+    let result = match read_command_line(arguments.clone(), || settings::load(home.as_deref())) {
         Ok(Action::Print(text)) => out.write_all(text.as_bytes()).map_err(CtlError::from),
         Ok(Action::Run(cli)) => {
             command_hint.clone_from(&cli.globals.command_hint);
@@ -85,7 +87,11 @@ pub fn main(name: &str, arguments: impl IntoIterator<Item = String>) -> ExitCode
             for hint in command_hint.as_deref().into_iter().chain(error.hint()) {
                 terminal::hint(hint);
             }
-            ExitCode::FAILURE
+            if command_line::topic(&arguments) == "cluster drill" {
+                drill::NO_VERDICT.into()
+            } else {
+                ExitCode::FAILURE
+            }
         }
     }
 }
@@ -108,6 +114,7 @@ async fn perform(command: Command, context: &Context, out: &mut dyn Write) -> Re
         Command::CheckConfig(args) => check_config::run(&args, context, out).await,
         Command::Cluster(ClusterCommand::Show) => cluster::show(context, out).await,
         Command::Cluster(ClusterCommand::Doctor(args)) => doctor::run(&args, context, out).await,
+        Command::Cluster(ClusterCommand::Drill(args)) => drill::run(&args, context, out).await,
         Command::Config(ConfigCommand::Show) => config_show::run(context, out).await,
         Command::Config(ConfigCommand::Routes(args)) => routes::run(&args, context, out).await,
         Command::Template(TemplateCommand::Render(args)) => template::run(&args, &context.clock, out),

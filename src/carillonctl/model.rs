@@ -118,7 +118,7 @@ pub struct Status {
     pub version: Version,
 }
 
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct StatusConfig {
     #[serde(default)]
     pub original: String,
@@ -139,6 +139,12 @@ pub struct Version {
     pub go_version: String,
     pub revision: String,
     pub version: String,
+}
+
+impl Version {
+    pub fn is_carillon(&self) -> bool {
+        self.revision.starts_with("carillon-")
+    }
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]

@@ -3,7 +3,7 @@
 //! Every command has one time limit, `--timeout`, which starts when the [`Server`] is created. Errors name the request
 //! and the answer; passwords in URLs are never shown.
 
-use std::{collections::BTreeMap, fmt::Write as _, path::Path, time::Duration};
+use std::{collections::BTreeMap, fmt::Write as _, net::IpAddr, path::Path, time::Duration};
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, header};
@@ -135,9 +135,27 @@ impl Server {
     /// # Errors
     /// See [`Server::connect`].
     pub fn at(url: &str, globals: &Globals) -> Result<Self, CtlError> {
+        Server::named(url, "", globals)
+    }
+
+    /// Creates a client for one address of the URL's host. A certificate must still be that of the host.
+    ///
+    /// # Errors
+    /// See [`Server::connect`].
+    pub fn at_address(url: &str, address: IpAddr, globals: &Globals) -> Result<Self, CtlError> {
+        let Ok(mut parsed) = Url::parse(url) else { return Server::at(url, globals) };
+        let host = parsed.host_str().unwrap_or_default().to_owned();
+
+        // Fails only for URLs without a host, which are refused next.
+        let _ = parsed.set_ip_host(address);
+        Server::named(parsed.as_str(), host.trim_end_matches('.'), globals)
+    }
+
+    /// `server_name` is the default of that key of `tls_config`.
+    fn named(url: &str, server_name: &str, globals: &Globals) -> Result<Self, CtlError> {
         let (base, shown) = base_of(url, globals.http_config_file.is_some())?;
         let clock = Clock::system();
-        let client = client(globals.http_config_file.as_deref(), &clock)?;
+        let client = client(globals.http_config_file.as_deref(), server_name, &clock)?;
         let deadline = clock.monotonic() + globals.timeout;
         Ok(Server {
             base,
@@ -154,6 +172,11 @@ impl Server {
     pub fn for_hints(self) -> Self {
         let deadline = self.deadline.min(self.clock.monotonic() + HINT_TIME);
         Server { deadline, answer_bytes_max: HINT_BYTES_MAX, ..self }
+    }
+
+    /// Gives the next requests this much time, for a command that runs long.
+    pub fn restart_time(&mut self, limit: Duration) {
+        self.deadline = self.clock.monotonic() + limit;
     }
 
     /// The URL without its password.
@@ -440,8 +463,11 @@ fn http_config(file: Option<&Path>) -> Result<HttpConfig, CtlError> {
     Ok(http)
 }
 
-fn client(file: Option<&Path>, clock: &Clock) -> Result<Client, CtlError> {
-    let http = http_config(file)?;
+fn client(file: Option<&Path>, server_name: &str, clock: &Clock) -> Result<Client, CtlError> {
+    let mut http = http_config(file)?;
+    if http.tls.server_name.is_empty() {
+        server_name.clone_into(&mut http.tls.server_name);
+    }
 
     let cannot = |why: &dyn std::fmt::Display| CtlError::Http(why.to_string());
     let options = ClientOptions {

@@ -135,6 +135,9 @@ const COLOURS: [&str; 5] = ["\x1b[0m", "\x1b[1m", "\x1b[31m", "\x1b[32m", "\x1b[
 pub struct Paint(bool);
 
 impl Paint {
+    #[cfg(test)]
+    pub const PLAIN: Paint = Paint(false);
+
     /// For standard output.
     #[must_use]
     pub fn of_output() -> Self {
@@ -175,6 +178,45 @@ fn term() -> String {
     env::var("TERM").unwrap_or_default()
 }
 
+/// A line on a terminal's standard error that is written over; nothing elsewhere. It is removed at the end.
+pub struct StatusLine {
+    is_visible: bool,
+    is_shown: bool,
+}
+
+impl StatusLine {
+    #[must_use]
+    pub fn new() -> Self {
+        StatusLine { is_visible: io::stderr().is_terminal(), is_shown: false }
+    }
+
+    #[must_use]
+    pub fn is_visible(&self) -> bool {
+        self.is_visible
+    }
+
+    pub fn show(&mut self, text: &str) {
+        if self.is_visible {
+            self.is_shown = true;
+            // Wrapping is off meanwhile, since only the last row of a wrapped line could be written over.
+            drop(write!(io::stderr().lock(), "\r\x1b[K\x1b[?7l{}\x1b[?7h", visible(&in_one_line(text))));
+        }
+    }
+
+    /// Removes the line, so that another one can be printed.
+    pub fn clear(&mut self) {
+        if std::mem::take(&mut self.is_shown) {
+            drop(write!(io::stderr().lock(), "\r\x1b[K"));
+        }
+    }
+}
+
+impl Drop for StatusLine {
+    fn drop(&mut self) {
+        self.clear();
+    }
+}
+
 /// A progress line on a terminal; nothing elsewhere. It is removed at the end.
 pub struct Progress {
     what: &'static str,
@@ -183,14 +225,15 @@ pub struct Progress {
     clock: Clock,
     /// When to update the line; `None` without a terminal.
     next: Option<Instant>,
-    shown: bool,
+    line: StatusLine,
 }
 
 impl Progress {
     #[must_use]
     pub fn new(what: &'static str, all: usize, clock: &Clock) -> Self {
-        let next = io::stderr().is_terminal().then(|| clock.monotonic() + PROGRESS_STEP);
-        Progress { what, all, done: 0, clock: clock.clone(), next, shown: false }
+        let line = StatusLine::new();
+        let next = line.is_visible().then(|| clock.monotonic() + PROGRESS_STEP);
+        Progress { what, all, done: 0, clock: clock.clone(), next, line }
     }
 
     /// Counts one more item.
@@ -201,23 +244,14 @@ impl Progress {
         let now = self.clock.monotonic();
         if now >= next {
             self.next = Some(now + PROGRESS_STEP);
-            self.shown = true;
             let percent = self.done * 100 / self.all.max(1);
-            drop(write!(io::stderr().lock(), "\r{} {}/{} ({percent} %)\x1b[K", self.what, self.done, self.all));
+            self.line.show(&format!("{} {}/{} ({percent} %)", self.what, self.done, self.all));
         }
     }
 
     /// Removes the line, so that another one can be printed.
     pub fn clear(&mut self) {
-        if std::mem::take(&mut self.shown) {
-            drop(write!(io::stderr().lock(), "\r\x1b[K"));
-        }
-    }
-}
-
-impl Drop for Progress {
-    fn drop(&mut self) {
-        self.clear();
+        self.line.clear();
     }
 }
 

@@ -13,6 +13,7 @@ mod decisions;
 mod demo;
 mod deploy;
 mod docs;
+mod drill;
 mod events;
 mod examples;
 mod failures;

@@ -96,7 +96,8 @@ fn serve(stream: &TcpStream, record: &Mutex<Vec<Notification>>, status: &AtomicU
     }
 }
 
-fn read_request(reader: &mut impl BufRead) -> io::Result<Option<(String, Vec<u8>)>> {
+/// The path and the body of the next request, or `None` at the end of the connection.
+pub fn read_request(reader: &mut impl BufRead) -> io::Result<Option<(String, Vec<u8>)>> {
     let mut line = String::new();
     if reader.read_line(&mut line)? == 0 {
         return Ok(None);

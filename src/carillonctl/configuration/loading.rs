@@ -9,7 +9,7 @@ use std::{
 
 use super::note::{Kind, Note};
 use crate::{
-    carillonctl::{context::Context, error::CtlError, server::Server, terminal},
+    carillonctl::{context::Context, error::CtlError, model::StatusConfig, server::Server, terminal},
     config::{
         self, ConfigError, LoadOptions, Loaded, Route, documents, environment,
         places::{self, Place, line_of, places},
@@ -110,13 +110,17 @@ fn moved(pattern: &Path, dir: &str) -> Option<PathBuf> {
 
 /// The configuration that a server runs, without its secrets and the values of its variables.
 pub async fn running(server: &Server, context: &Context) -> Result<Loaded, CtlError> {
+    of_status(&server.status().await?.value.config, context)
+}
+
+/// The configuration that a server's status shows.
+pub fn of_status(status: &StatusConfig, context: &Context) -> Result<Loaded, CtlError> {
     fn ungroup(route: &Route, ids: &[String]) -> Arc<Route> {
         let route = Route { routes: route.routes.iter().map(|child| ungroup(child, ids)).collect(), ..route.clone() };
         let is_listed = ids.iter().any(|id| **id == *route.id);
         Arc::new(if is_listed { Route { group_by: Vec::new(), group_by_all: false, ..route } } else { route })
     }
 
-    let status = server.status().await?.value.config;
     let options = LoadOptions { extra_file: None, ..context.load_options() };
     let parsed = config::parse(&status.original, Path::new(""), &options);
     let mut loaded =

@@ -120,7 +120,7 @@ fn node(status: &super::model::Status, metrics: BTreeMap<String, String>) -> Nod
 
     Node {
         name: cluster.name,
-        program: if status.version.revision.starts_with("carillon-") { CARILLON } else { ALERTMANAGER },
+        program: if status.version.is_carillon() { CARILLON } else { ALERTMANAGER },
         status: cluster.status,
         version: status.version.version.clone(),
         revision: status.version.revision.clone(),

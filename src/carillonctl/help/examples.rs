@@ -37,6 +37,14 @@ pub const ALL: &[Example] = &[
     ("Show the peers of a node", "cluster show -o extended"),
     ("Look for problems between three nodes", "cluster doctor http://am-1:9093 http://am-2:9093 http://am-3:9093"),
     ("Have each node send a real test message", "cluster doctor --receiver=chat http://am-1:9093 http://am-2:9093"),
+    (
+        "Test three nodes for five minutes, while you kill them",
+        "cluster drill --listen=:9099 http://am-1:9093 http://am-2:9093 http://am-3:9093",
+    ),
+    (
+        "Test the pods behind a headless Service through a rollout",
+        "cluster drill --listen=:9099 --duration=10m dns+http://carillon-headless:9093",
+    ),
     ("Print the running configuration", "config show"),
     ("Draw the routes of a file", "config routes show --config.file=alertmanager.yml"),
     ("Show the way of an alert through the running routes", "config routes test --tree team=db severity=critical"),

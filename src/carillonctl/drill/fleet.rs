@@ -1,0 +1,252 @@
+//! Keeps the visits to all nodes going, one at a time for each node, and follows the names that stand for several.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    time::Duration,
+};
+
+use futures_util::{FutureExt as _, StreamExt as _, future::LocalBoxFuture, stream::FuturesUnordered};
+use url::Url;
+
+use super::{
+    record::{Node, Record},
+    run::Run,
+    script::Errand,
+    visit::{Answer, Link, Order, Visit},
+};
+use crate::{
+    base::host_port::is_no_such_host,
+    carillonctl::{
+        context::Context,
+        error::{CtlError, ServerError},
+        server::Server,
+    },
+};
+
+/// Before a URL that stands for each address of its host.
+const FOLLOW: &str = "dns+";
+/// A node that takes longer for a visit counts as away meanwhile, so that a short pause shows.
+const SLOW_VISIT: Duration = Duration::from_secs(3);
+
+/// What a visit has brought.
+pub struct Visited {
+    /// The node's place in the record.
+    pub index: usize,
+    pub answer: Result<Answer, ServerError>,
+}
+
+enum Finished {
+    Visit(Box<Visit>),
+    /// The name's place in `Fleet::names`, and its addresses unless DNS has failed.
+    LookUp(usize, Option<BTreeSet<IpAddr>>),
+}
+
+struct Name {
+    url: String,
+    host: String,
+    /// The place of each address's node.
+    nodes: BTreeMap<IpAddr, usize>,
+    is_being_looked_up: bool,
+}
+
+/// Belongs to the node at the same place in the record.
+struct Slot {
+    /// `None` during a visit.
+    link: Option<Link>,
+    /// The alerts that the next visit posts.
+    pending: BTreeSet<u32>,
+    is_from_dns: bool,
+    is_listed: bool,
+}
+
+pub struct Fleet<'a> {
+    run: &'a Run,
+    context: &'a Context,
+    names: Vec<Name>,
+    slots: Vec<Slot>,
+    running: FuturesUnordered<LocalBoxFuture<'a, Finished>>,
+    /// How many errands were given out. The nodes take turns.
+    errands: usize,
+    is_errand_out: bool,
+}
+
+impl<'a> Fleet<'a> {
+    /// Adds a node to the record for each URL, and for each address that a followed name has now.
+    pub async fn new(
+        urls: &[String],
+        record: &mut Record,
+        run: &'a Run,
+        context: &'a Context,
+    ) -> Result<Self, CtlError> {
+        let mut fleet = Fleet {
+            run,
+            context,
+            names: Vec::new(),
+            slots: Vec::new(),
+            running: FuturesUnordered::new(),
+            errands: 0,
+            is_errand_out: false,
+        };
+
+        for text in urls {
+            let url = text.strip_prefix(FOLLOW).unwrap_or(text);
+            let server = Server::at(url, &context.globals)?;
+            let host = Url::parse(url).ok().and_then(|url| url.domain().map(str::to_owned));
+
+            match host {
+                Some(host) if text.starts_with(FOLLOW) => fleet.follow(url, host, record).await?,
+                _ => fleet.add(server, false, record),
+            }
+        }
+        Ok(fleet)
+    }
+
+    async fn follow(&mut self, url: &str, host: String, record: &mut Record) -> Result<(), CtlError> {
+        let Some(addresses) = look_up(&host).await.filter(|found| !found.is_empty()) else {
+            return Err(CtlError::Text(format!("no address was found for the name {host}")));
+        };
+
+        self.names.push(Name { url: url.to_owned(), host, nodes: BTreeMap::new(), is_being_looked_up: false });
+        self.list(self.names.len() - 1, &addresses, record)
+    }
+
+    fn add(&mut self, server: Server, is_from_dns: bool, record: &mut Record) {
+        let url = server.shown().to_owned();
+        let address = Url::parse(&url).ok().and_then(|url| url.host_str()?.trim_matches(['[', ']']).parse().ok());
+        record.nodes.push(Node { url, addresses: Vec::from_iter(address), ..Node::default() });
+
+        let link = Link::new(self.slots.len(), server);
+        self.slots.push(Slot { link: Some(link), pending: BTreeSet::new(), is_from_dns, is_listed: true });
+    }
+
+    /// Takes `addresses` as all that the name has now.
+    fn list(&mut self, name: usize, addresses: &BTreeSet<IpAddr>, record: &mut Record) -> Result<(), CtlError> {
+        for &address in addresses {
+            if !self.names[name].nodes.contains_key(&address) {
+                let server = Server::at_address(&self.names[name].url, address, &self.context.globals)?;
+                self.names[name].nodes.insert(address, self.slots.len());
+                self.add(server, true, record);
+            }
+        }
+
+        for (address, &index) in &self.names[name].nodes {
+            self.slots[index].is_listed = addresses.contains(address);
+        }
+        Ok(())
+    }
+
+    pub fn is_from_dns(&self, index: usize) -> bool {
+        self.slots[index].is_from_dns
+    }
+
+    pub fn is_busy(&self) -> bool {
+        !self.running.is_empty()
+    }
+
+    /// Visits each node that is not being visited. The others get the alerts with their next visit.
+    pub fn visit_all(&mut self, due: &[u32], errand: Option<Errand>, record: &Record) {
+        let now = self.run.now();
+        let silence = record.silence.as_ref().filter(|silence| now < silence.until);
+        let mut errand = errand.and_then(|errand| Some((self.take_turn(record)?, errand)));
+
+        for (index, (slot, node)) in self.slots.iter_mut().zip(&record.nodes).enumerate() {
+            // A pod leaves DNS before it stops. Once it has stopped, its address may be given to a stranger.
+            if !slot.is_listed && !node.is_answering {
+                continue;
+            }
+
+            slot.pending.extend(due);
+            let Some(link) = slot.link.take() else { continue };
+
+            let alerts = std::mem::take(&mut slot.pending).into_iter().filter_map(|number| {
+                let alert = record.alerts.get(&number)?;
+                Some((number, alert.state(), self.run.alert(number, alert, now)))
+            });
+            let order = Order {
+                alerts: alerts.collect(),
+                silence: silence.map(|silence| silence.id.clone()),
+                errand: errand.take_if(|(chosen, _)| *chosen == index).map(|(_, errand)| errand),
+            };
+
+            let visit = link.visit(order, self.run, self.context);
+            self.running.push(visit.map(|visit| Finished::Visit(Box::new(visit))).boxed_local());
+        }
+    }
+
+    /// The node that gets an errand, if none is under way.
+    fn take_turn(&mut self, record: &Record) -> Option<usize> {
+        let is_fit = |index: &usize| {
+            let node = &record.nodes[*index];
+            self.slots[*index].link.is_some() && node.is_answering && !node.lacks_silence()
+        };
+        // The first node is usually the one that sends, so the last one makes the silence.
+        let fit: Vec<usize> = (0..self.slots.len()).rev().filter(is_fit).collect();
+        if self.is_errand_out || fit.is_empty() {
+            return None;
+        }
+
+        let chosen = fit[self.errands % fit.len()];
+        self.errands += 1;
+        self.is_errand_out = true;
+        Some(chosen)
+    }
+
+    pub fn look_up_names(&mut self) {
+        for (index, name) in self.names.iter_mut().enumerate().filter(|(_, name)| !name.is_being_looked_up) {
+            name.is_being_looked_up = true;
+            let host = name.host.clone();
+            self.running.push(async move { Finished::LookUp(index, look_up(&host).await) }.boxed_local());
+        }
+    }
+
+    /// Waits for the end of a visit or a look-up, and notes in the record who has answered. Nothing is lost if the wait
+    /// is cancelled.
+    pub async fn next(&mut self, record: &mut Record) -> Result<Option<Visited>, CtlError> {
+        match self.running.next().await {
+            Some(Finished::Visit(visit)) => Ok(Some(self.finish(*visit, record))),
+            Some(Finished::LookUp(name, found)) => {
+                self.names[name].is_being_looked_up = false;
+                if let Some(addresses) = found {
+                    self.list(name, &addresses, record)?;
+                }
+                Ok(None)
+            }
+            None => std::future::pending().await,
+        }
+    }
+
+    fn finish(&mut self, visit: Visit, record: &mut Record) -> Visited {
+        let now = self.run.now();
+        let index = visit.link.index;
+        self.slots[index].link = Some(visit.link);
+        self.is_errand_out &= !visit.had_errand;
+
+        let node = &mut record.nodes[index];
+        if visit.answer.is_err() || now > visit.began + SLOW_VISIT {
+            node.is_answering = false;
+        }
+
+        if let Ok(Answer { identity, has_silence, .. }) = &visit.answer {
+            node.answered(&identity.process, now);
+            node.name.clone_from(&identity.name);
+            node.program = identity.program;
+            if let Some(address) = identity.address.filter(|address| !node.addresses.contains(address)) {
+                node.addresses.push(address);
+            }
+            if let Some(has_it) = has_silence {
+                node.showed_silence(*has_it, now);
+            }
+        }
+
+        Visited { index, answer: visit.answer }
+    }
+}
+
+/// The addresses of a name, or `None` if DNS fails. A headless Service has none while all its pods are gone.
+async fn look_up(host: &str) -> Option<BTreeSet<IpAddr>> {
+    match tokio::net::lookup_host((host, 0)).await {
+        Ok(found) => Some(found.map(|address| address.ip().to_canonical()).collect()),
+        Err(error) => is_no_such_host(&error).then(BTreeSet::new),
+    }
+}

@@ -1,0 +1,118 @@
+//! Tells on standard error what happens during a drill. A terminal also gets a line of counts that is kept current.
+
+use std::{mem::discriminant, time::Duration};
+
+use super::{
+    record::{Record, Sender, State},
+    script::Phase,
+    show::{clock, length},
+    verdict::{self, Harm},
+};
+use crate::carillonctl::terminal::{self, StatusLine};
+
+/// Where all nodes send, a line for each change of the sender would drown the others.
+const SENDER_LINES_APART: Duration = Duration::from_secs(5);
+
+pub struct Live {
+    status: StatusLine,
+    phase: Phase,
+    /// The sender that was last named, and when.
+    sender: Option<(Sender, Duration)>,
+    /// For each node, its number of spans and whether it answered, as last told.
+    nodes: Vec<(usize, bool)>,
+}
+
+impl Live {
+    pub fn new() -> Self {
+        Live { status: StatusLine::new(), phase: Phase::Probing, sender: None, nodes: Vec::new() }
+    }
+
+    pub fn say(&mut self, at: Duration, text: &str) {
+        self.status.clear();
+        terminal::print_to_stderr(&format!("{} {text}", clock(at)));
+    }
+
+    pub fn update(&mut self, record: &Record, phase: Phase, now: Duration) {
+        self.tell_phase(record, phase, now);
+        self.tell_nodes(record, now);
+        self.tell_sender(record, now);
+
+        if self.status.is_visible() {
+            self.status.show(&counts(record, now));
+        }
+    }
+
+    fn tell_phase(&mut self, record: &Record, phase: Phase, now: Duration) {
+        if discriminant(&phase) == discriminant(&self.phase) {
+            return;
+        }
+        self.phase = phase;
+
+        let text = match phase {
+            Phase::Probing => return,
+            Phase::Posting { until } => format!(
+                "The probe has arrived. Alerts are posted for {}: kill, restart or cut off nodes now.",
+                length(until.saturating_sub(now))
+            ),
+            Phase::Ending => format!(
+                "No more alerts begin. The last ends and any duplicates need about {}.",
+                length(record.timers.firing + record.allowed(State::Resolved))
+            ),
+            Phase::Stopped => format!(
+                "The alerts and the silence end now. The drill waits up to {} for the last notifications, or until \
+                 the next Ctrl-C.",
+                length(record.allowed(State::Resolved))
+            ),
+        };
+        self.status.clear();
+        terminal::print_to_stderr(&text);
+    }
+
+    fn tell_nodes(&mut self, record: &Record, now: Duration) {
+        let is_first_time = self.nodes.is_empty();
+        self.nodes.resize(record.nodes.len(), (0, false));
+
+        for (index, node) in record.nodes.iter().enumerate() {
+            let seen = (node.spans.len(), node.is_answering);
+            let told = std::mem::replace(&mut self.nodes[index], seen);
+            if is_first_time || seen == told {
+                continue;
+            }
+
+            let what = match node.spans.as_slice() {
+                _ if !node.is_answering => "does not answer",
+                [.., before, last] if before.process != last.process => "has restarted",
+                [_, _, ..] => "answers again",
+                _ => "has appeared",
+            };
+            self.say(now, &format!("{} {what}.", node.label()));
+        }
+    }
+
+    fn tell_sender(&mut self, record: &Record, now: Duration) {
+        let Some(message) = record.messages.last() else { return };
+        let is_news = |(told, at): &(Sender, Duration)| *told != message.sender && now >= *at + SENDER_LINES_APART;
+
+        if self.sender.as_ref().is_none_or(is_news) {
+            self.say(now, &format!("{} is sending, so it is the one to kill.", record.label_of(&message.sender)));
+            self.sender = Some((message.sender.clone(), now));
+        }
+    }
+}
+
+fn counts(record: &Record, now: Duration) -> String {
+    let verdict = verdict::judge(record, now);
+    let sender = record.messages.last().map(|message| record.label_of(&message.sender));
+
+    format!(
+        "{} firing {}, resolved {}; missing {}, late {}, false {}, duplicate {}; sending: {}",
+        clock(now),
+        verdict.firing_delays.len(),
+        verdict.end_delays.len(),
+        verdict.count(Harm::Lost),
+        verdict.count(Harm::Late),
+        verdict.count(Harm::False),
+        verdict.count(Harm::Duplicate),
+        sender.as_deref().unwrap_or("nobody yet"),
+    )
+}

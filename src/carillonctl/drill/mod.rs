@@ -1,0 +1,159 @@
+//! `cluster drill`: posts numbered alerts to a running cluster as Prometheus does, is their webhook, and judges what
+//! arrives while somebody else breaks the nodes. It uses only API v2, so it works on Alertmanager too.
+//!
+//! `safety` says whether a node may get the alerts, and `script` what to post when. `conduct` takes these steps through
+//! the `fleet` of nodes, and puts what the nodes and the `webhook` say into the `record`. The `verdict` and the `report`
+//! are pure functions of that record.
+
+mod conduct;
+mod fleet;
+mod live;
+mod record;
+mod report;
+mod run;
+mod safety;
+mod script;
+mod show;
+#[cfg(test)]
+mod tests;
+mod verdict;
+mod visit;
+mod webhook;
+
+use std::{
+    io::Write,
+    net::{Ipv4Addr, SocketAddr},
+    time::Duration,
+};
+
+use tokio::net::TcpListener;
+
+use self::{
+    conduct::{Drill, Troubles},
+    fleet::Fleet,
+    live::Live,
+    record::{Record, State, Timers, VALIDITY},
+    report::{Outcome, Report},
+    run::Run,
+    script::Script,
+    show::length,
+};
+use super::{
+    args::{DrillArgs, DrillFailOn, Output},
+    context::Context,
+    error::CtlError,
+    terminal::{self, Paint},
+};
+use crate::base::{
+    host_port::{HostPort, hostname},
+    random::Random,
+    sockets::{self, Wildcard},
+};
+
+/// The exit status of a drill that could not judge, for whatever reason. 1 says that the cluster has failed.
+pub const NO_VERDICT: u8 = 2;
+
+const DURATION_MIN: Duration = Duration::from_secs(5);
+/// Each second leaves an entry in the nodes' notification logs.
+const DURATION_MAX: Duration = Duration::from_hours(12);
+const MAX_DELAY_MIN: Duration = Duration::from_secs(1);
+const MAX_DELAY_MAX: Duration = Duration::from_hours(1);
+
+/// # Errors
+/// The cluster has failed the drill, which is printed already, or the drill could not judge.
+pub async fn run(args: &DrillArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
+    check_range("--duration", args.duration, DURATION_MIN, DURATION_MAX)?;
+    check_range("--max-delay", args.max_delay, MAX_DELAY_MIN, MAX_DELAY_MAX)?;
+    let (listener, webhook) = listen(&args.listen).await?;
+
+    let run = Run::new(script::last_number(args.duration), &context.clock, &Random::system());
+    let mut record = Record::new(Timers::NONE, args.max_delay);
+    let fleet = Fleet::new(&args.urls, &mut record, &run, context).await?;
+    let script = Script::new(args.duration);
+    let mut drill =
+        Drill { run: &run, record, fleet, script, webhook, live: Live::new(), troubles: Troubles::default() };
+
+    drill.check_nodes().await?;
+    announce(&run, &drill.record);
+    let reason = drill.play(webhook::serve(listener)).await?;
+
+    // Dropping the rest removes the live line.
+    let record = { drill }.record;
+    let now = run.now();
+    warn_of_leftovers(&record, now);
+
+    let report = Report::new(&run, &record, now, reason, args.fail_on == Some(DrillFailOn::Duplicate));
+    print(&report, context.globals.output, out)?;
+
+    match (report.verdict, report.reason) {
+        (_, Some(reason)) => Err(CtlError::Text(format!("the drill could not judge: {reason}"))),
+        (Outcome::Passed, None) => Ok(()),
+        (_, None) => Err(CtlError::AlreadyPrinted),
+    }
+}
+
+fn check_range(flag: &str, value: Duration, min: Duration, max: Duration) -> Result<(), CtlError> {
+    if (min..=max).contains(&value) {
+        return Ok(());
+    }
+    Err(CtlError::Text(format!("{flag} must be between {} and {}", length(min), length(max))))
+}
+
+/// Also returns the URL at which other machines probably reach the listener.
+async fn listen(text: &str) -> Result<(TcpListener, String), CtlError> {
+    let wrong = |why: &dyn std::fmt::Display| CtlError::Text(format!("--listen={text}: {why}"));
+    let wanted: HostPort = text.parse().map_err(|error| wrong(&format!("{error}; write it as :9099 or HOST:9099")))?;
+    if wanted.port == 0 {
+        return Err(wrong(&"the port must be that of the nodes' webhook, and cannot be 0"));
+    }
+
+    let address = if wanted.host.is_empty() {
+        SocketAddr::from((Ipv4Addr::UNSPECIFIED, wanted.port))
+    } else {
+        let mut found = tokio::net::lookup_host((&*wanted.host, wanted.port)).await.map_err(|error| wrong(&error))?;
+        found.next().ok_or_else(|| wrong(&"the host has no address"))?
+    };
+    let listener = sockets::tcp(address, Wildcard::BothFamilies).map_err(|error| wrong(&error))?;
+
+    let this_machine = || hostname().unwrap_or_else(|| "THIS-MACHINE".to_owned());
+    let host = if address.ip().is_unspecified() { this_machine() } else { wanted.host };
+    Ok((listener, format!("http://{}/", HostPort { host, port: wanted.port })))
+}
+
+fn announce(run: &Run, record: &Record) {
+    let checked = record.nodes.iter().filter(|node| node.is_answering).count();
+    let nodes = if checked == 1 { "the node".to_owned() } else { format!("all {checked} nodes") };
+
+    terminal::print_to_stderr(&format!(
+        "Drill {}: on {nodes}, its alerts reach only the receiver \"drill\". Waiting up to {} for a probe.",
+        run.id,
+        length(record.allowed(State::Firing))
+    ));
+}
+
+fn warn_of_leftovers(record: &Record, now: Duration) {
+    let is_left = |alert: &record::Alert| alert.end.is_none_or(|end| end.accepted.is_none());
+    if record.alerts.values().any(|alert| alert.firing.accepted.is_some() && is_left(alert)) {
+        terminal::warn(&format!(
+            "no node has accepted the end of some alerts. They expire within {}.",
+            length(VALIDITY)
+        ));
+    }
+
+    if let Some(silence) = record.silence.as_ref().filter(|silence| silence.until > now) {
+        terminal::warn(&format!("the silence {} was not ended. It expires within {}.", silence.id, length(VALIDITY)));
+    }
+}
+
+fn print(report: &Report, form: Output, out: &mut dyn Write) -> Result<(), CtlError> {
+    if form == Output::Json {
+        serde_json::to_writer(&mut *out, report).map_err(std::io::Error::from)?;
+        return Ok(writeln!(out)?);
+    }
+
+    // Without a single notification there is nothing to show but the reason.
+    if report.firing.arrived > 0 {
+        show::text(report, form == Output::Extended, Paint::of_output(), out)?;
+    }
+    Ok(())
+}

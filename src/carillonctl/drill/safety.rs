@@ -1,0 +1,156 @@
+//! Whether a configuration keeps the drill's alerts away from people and from other alerts, and what its timers are.
+//! Pure.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use super::{
+    record::Timers,
+    run::{ALERT_NAME, NUMBER_LABEL, RUN_LABEL, Run},
+};
+use crate::{
+    alert::{
+        Labels,
+        matcher::{MatchOp, Matcher},
+    },
+    carillonctl::configuration::routes::targets,
+    config::{Config, InhibitRule, Route},
+};
+
+const RECEIVER: &str = "drill";
+
+/// Why no alert may be posted to a node. Each text follows the node's name.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    #[error("the configuration cannot be read, so it is not known whom the drill's alerts would reach: {0}")]
+    Unreadable(String),
+    #[error("the drill's alerts would reach {0}, and they must reach only the receiver \"drill\"")]
+    Receivers(String),
+    #[error("the drill's alerts would reach the receiver \"drill\" by several routes, and so would come twice")]
+    SeveralRoutes,
+    #[error("the value of the matcher {0} is hidden, so it is not known whom the drill's alerts would reach")]
+    HiddenMatcher(String),
+    #[error("the receiver \"drill\" has {0}, and it must have one webhook and nothing else")]
+    Integrations(String),
+    #[error("the webhook of the receiver \"drill\" has send_resolved: false, so the ends of alerts would not come")]
+    NoEnds,
+    #[error("the drill's route has time intervals, which could mute its alerts")]
+    TimeIntervals,
+    #[error("the drill's alerts could inhibit other alerts by inhibit_rules[{0}]")]
+    Inhibits(usize),
+}
+
+impl Refusal {
+    /// What to change in the configuration. `webhook` is the URL at which the drill listens.
+    pub fn advice(&self, webhook: &str) -> Option<String> {
+        match self {
+            Refusal::Unreadable(_) => None,
+            Refusal::Inhibits(_) => Some(format!("Add 'alertname!=\"{ALERT_NAME}\"' to that rule's source_matchers.")),
+            _ => Some(format!(
+                "Give each node this route, as the first one, and this receiver. Then reload the nodes.
+
+route:
+  routes:
+    - matchers: ['alertname=\"{ALERT_NAME}\"']
+      receiver: {RECEIVER}
+      group_by: [{RUN_LABEL}, {NUMBER_LABEL}]
+      group_wait: 5s
+      group_interval: 1m
+      repeat_interval: 4h
+receivers:
+  - name: {RECEIVER}
+    webhook_configs:
+      - url: {webhook}"
+            )),
+        }
+    }
+}
+
+/// Checks each alert that the run may post, since a matcher can tell them apart by their numbers.
+pub fn check(config: &Config, run: &Run) -> Result<Timers, Refusal> {
+    let alerts: Vec<Labels> = (0..=run.last_number).map(|number| run.labels(number)).collect();
+    let ways: Vec<Vec<&Route>> = alerts.iter().map(|labels| targets(&config.route, labels)).collect();
+
+    let by_id: BTreeMap<&str, &Route> = ways.iter().flatten().map(|route| (&*route.id, *route)).collect();
+    let routes: Vec<&Route> = by_id.into_values().collect();
+
+    check_receivers(&routes)?;
+    if ways.iter().any(|way| way.len() > 1) {
+        return Err(Refusal::SeveralRoutes);
+    }
+    check_hidden_matchers(&config.route, &routes)?;
+    check_webhook(config)?;
+
+    if routes.iter().any(|route| !route.mute_time_intervals.is_empty() || !route.active_time_intervals.is_empty()) {
+        return Err(Refusal::TimeIntervals);
+    }
+    if let Some(index) = config.inhibit_rules.iter().position(|rule| could_inhibit_others(rule, &alerts)) {
+        return Err(Refusal::Inhibits(index));
+    }
+
+    let timers = routes.iter().map(|route| timers_of(route)).reduce(Timers::widest);
+    timers.ok_or_else(|| Refusal::Receivers("no receiver".to_owned()))
+}
+
+fn check_receivers(routes: &[&Route]) -> Result<(), Refusal> {
+    let receivers: BTreeSet<&str> = routes.iter().map(|route| &*route.receiver).collect();
+    if receivers.iter().all(|name| *name == RECEIVER) {
+        return Ok(());
+    }
+
+    let noun = if receivers.len() == 1 { "receiver" } else { "receivers" };
+    let names: Vec<String> = receivers.iter().map(|name| format!("{name:?}")).collect();
+    Err(Refusal::Receivers(format!("the {noun} {}", names.join(", "))))
+}
+
+/// A hidden value does not matter if the first route takes all of the drill's alerts and is the end of their way.
+fn check_hidden_matchers(root: &Route, reached: &[&Route]) -> Result<(), Refusal> {
+    let is_final = |first: &&Arc<Route>| !first.continue_ && reached.iter().all(|route| route.id == first.id);
+    let consulted = root.routes.first().filter(is_final).map_or(root, |first| &**first).all_routes();
+
+    match consulted.iter().flat_map(|route| route.matchers.iter()).find(|matcher| is_undecided(matcher)) {
+        Some(matcher) => Err(Refusal::HiddenMatcher(matcher.to_string())),
+        None => Ok(()),
+    }
+}
+
+/// A server shows `$(NAME)` in place of a value from its environment. Such a matcher may match the drill's alerts,
+/// unless it asks for a label that they lack.
+fn is_undecided(matcher: &Matcher) -> bool {
+    let is_about_our_label = ["alertname", RUN_LABEL, NUMBER_LABEL].contains(&matcher.name());
+    matcher.value().contains("$(") && (is_about_our_label || matcher.op() != MatchOp::Equal)
+}
+
+fn check_webhook(config: &Config) -> Result<(), Refusal> {
+    let integrations = config.receiver(RECEIVER).map_or(&[][..], |receiver| &receiver.integrations);
+
+    match integrations {
+        [only] if only.kind == "webhook" && only.send_resolved => Ok(()),
+        [only] if only.kind == "webhook" => Err(Refusal::NoEnds),
+        [] => Err(Refusal::Integrations("no integration".to_owned())),
+        _ => {
+            let names: Vec<String> = integrations.iter().map(|each| format!("{}[{}]", each.kind, each.index)).collect();
+            Err(Refusal::Integrations(names.join(", ")))
+        }
+    }
+}
+
+fn could_inhibit_others(rule: &InhibitRule, alerts: &[Labels]) -> bool {
+    let stays_within_the_drill = rule.equal.iter().any(|label| label == "alertname" || label == RUN_LABEL);
+    let is_source =
+        |labels: &Labels| rule.source.iter().all(|matcher| is_undecided(matcher) || matcher.matches(labels));
+
+    !stays_within_the_drill && alerts.iter().any(is_source)
+}
+
+fn timers_of(route: &Route) -> Timers {
+    let groups_by = |label: &str| route.group_by_all || route.group_by.iter().any(|by| by == label);
+    let next_flush = route.group_wait.max(route.group_interval);
+
+    // An alert that joins a group waits for that group's next flush.
+    let has_own_group = groups_by(RUN_LABEL) && groups_by(NUMBER_LABEL);
+    let firing = if has_own_group { route.group_wait } else { next_flush };
+    Timers { firing, end: next_flush, repeat: route.repeat_interval }
+}

@@ -1,0 +1,206 @@
+//! Decides which alerts begin, end and are posted at each step, what the silence needs, and when the drill is over.
+//! Pure.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use super::record::{Alert, Change, Node, PROBE, RESEND, Record, SILENCED, STEADY, State, VALIDITY};
+
+/// The time between two steps. Each step begins one alert.
+pub const STEP: Duration = Duration::from_secs(1);
+/// The silence is renewed when it has less than this left.
+const RENEW_BELOW: Duration = Duration::from_mins(3);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Phase {
+    /// Only the probe fires.
+    Probing,
+    Posting {
+        until: Duration,
+    },
+    /// No alert begins any more. Each ends when it has arrived or is given up.
+    Ending,
+    /// All alerts were ended at once, before their time.
+    Stopped,
+}
+
+/// What one node has to do for the silence.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Errand {
+    Make,
+    Renew(String),
+    Expire(String),
+}
+
+/// The highest number that a drill of this duration gives an alert.
+pub fn last_number(duration: Duration) -> u32 {
+    u32::try_from(duration.as_secs()).unwrap_or(u32::MAX).saturating_add(SILENCED)
+}
+
+#[derive(Debug)]
+pub struct Script {
+    duration: Duration,
+    phase: Phase,
+    next_number: u32,
+    /// The alerts that are still posted, and when each is due.
+    next_posts: BTreeMap<u32, Duration>,
+}
+
+impl Script {
+    pub fn new(duration: Duration) -> Self {
+        Script { duration, phase: Phase::Probing, next_number: SILENCED + 1, next_posts: BTreeMap::new() }
+    }
+
+    pub fn phase(&self) -> Phase {
+        self.phase
+    }
+
+    /// The next step ends all alerts.
+    pub fn stop(&mut self) {
+        self.phase = Phase::Stopped;
+    }
+
+    /// Begins and ends alerts in the record. Returns the numbers of those to post now.
+    pub fn step(&mut self, record: &mut Record, now: Duration) -> Vec<u32> {
+        self.change_phase(record, now);
+        self.begin_alerts(record, now);
+        self.end_alerts(record, now);
+        self.take_due(record, now)
+    }
+
+    fn change_phase(&mut self, record: &Record, now: Duration) {
+        let has_probe_arrived = record.alerts.get(&PROBE).is_some_and(|probe| probe.firing.arrived.is_some());
+
+        match self.phase {
+            Phase::Probing if has_probe_arrived => self.phase = Phase::Posting { until: now + self.duration },
+            Phase::Posting { until } if now >= until => self.phase = Phase::Ending,
+            _ => {}
+        }
+    }
+
+    fn begin_alerts(&mut self, record: &mut Record, now: Duration) {
+        match self.phase {
+            Phase::Probing => self.begin(PROBE, record, now),
+            Phase::Posting { .. } => {
+                self.begin(STEADY, record, now);
+                if has_silence_spread(record, now) {
+                    self.begin(SILENCED, record, now);
+                }
+
+                // The routes were checked up to this number only.
+                if self.next_number <= last_number(self.duration) {
+                    self.begin(self.next_number, record, now);
+                    self.next_number += 1;
+                }
+            }
+            Phase::Ending | Phase::Stopped => {}
+        }
+    }
+
+    /// Does nothing if the alert has begun before.
+    fn begin(&mut self, number: u32, record: &mut Record, now: Duration) {
+        record.alerts.entry(number).or_insert_with(|| {
+            self.next_posts.insert(number, now);
+            Alert { firing: Change::new(now), end: None }
+        });
+    }
+
+    fn end_alerts(&mut self, record: &mut Record, now: Duration) {
+        let is_over = |number: &u32| {
+            let alert = record.alerts.get(number).filter(|alert| alert.end.is_none());
+            alert.is_some_and(|alert| self.has_served(*number, alert.firing, record, now))
+        };
+        let ending: Vec<u32> = self.next_posts.keys().copied().filter(is_over).collect();
+
+        for number in ending {
+            record.alerts.entry(number).and_modify(|alert| alert.end = Some(Change::new(now)));
+            self.next_posts.insert(number, now);
+        }
+    }
+
+    fn has_served(&self, number: u32, firing: Change, record: &Record, now: Duration) -> bool {
+        // The alert outlasts its deadline, so that a late notification can be told from a lost one.
+        let patience = record.allowed(State::Firing) + record.max_delay + STEP;
+        let is_given_up = firing.accepted.is_some_and(|accepted| now >= accepted + patience);
+
+        match self.phase {
+            Phase::Probing => false,
+            Phase::Posting { .. } if number == STEADY || number == SILENCED => false,
+            Phase::Posting { .. } => {
+                firing.arrived.map_or(is_given_up, |arrived| now >= arrived + life(number, record))
+            }
+            Phase::Ending => {
+                let is_never_accepted = firing.accepted.is_none() && now >= firing.at + RESEND;
+                number == SILENCED || firing.arrived.is_some() || is_given_up || is_never_accepted
+            }
+            Phase::Stopped => true,
+        }
+    }
+
+    fn take_due(&mut self, record: &Record, now: Duration) -> Vec<u32> {
+        // An end is posted again for as long as a node that has missed it can have the alert as firing.
+        let is_past = |number: &u32| {
+            let end = record.alerts.get(number).and_then(|alert| alert.end);
+            end.is_some_and(|end| now > end.at + VALIDITY)
+        };
+        self.next_posts.retain(|number, _| !is_past(number));
+
+        let mut due = Vec::new();
+        for (number, next) in self.next_posts.iter_mut().filter(|(_, next)| **next <= now) {
+            *next = now + RESEND;
+            due.push(*number);
+        }
+        due
+    }
+
+    pub fn errand(&self, record: &Record, now: Duration) -> Option<Errand> {
+        let is_posting = matches!(self.phase, Phase::Posting { .. });
+        let Some(silence) = &record.silence else { return is_posting.then_some(Errand::Make) };
+        if now >= silence.until {
+            return None;
+        }
+
+        let is_ended = |alert: &Alert| alert.end.is_some_and(|end| end.accepted.is_some());
+        if !is_posting && record.alerts.get(&SILENCED).is_none_or(is_ended) {
+            return Some(Errand::Expire(silence.id.clone()));
+        }
+        (now + RENEW_BELOW > silence.until).then(|| Errand::Renew(silence.id.clone()))
+    }
+
+    /// When nothing can be learned by listening any longer. `None` while an alert has not ended.
+    pub fn over_at(&self, record: &Record) -> Option<Duration> {
+        let is_stopped = match self.phase {
+            Phase::Probing | Phase::Posting { .. } => return None,
+            Phase::Ending => false,
+            Phase::Stopped => true,
+        };
+
+        let mut last = Duration::ZERO;
+        for (&number, alert) in &record.alerts {
+            let end = alert.end?;
+            let is_expected = alert.firing.arrived.is_some() || !(is_stopped || number == SILENCED);
+            let deadline = end.accepted.unwrap_or(end.at) + record.allowed(State::Resolved);
+
+            // Two steps are left in any case, to post the end and then to expire the silence.
+            let settled = end.arrived.unwrap_or(if is_expected { deadline } else { end.at });
+            last = last.max(settled).max(end.at + 2 * STEP);
+        }
+
+        // A late end or a duplicate may still follow.
+        Some(if is_stopped { last } else { last + record.max_delay })
+    }
+}
+
+/// How long an alert goes on firing after its notification. The ends fall at different times between two flushes.
+fn life(number: u32, record: &Record) -> Duration {
+    record.timers.end / 8 * (1 + 2 * (number % 6))
+}
+
+/// Whether each node that answers has shown the silence, or has had its time to get it.
+fn has_silence_spread(record: &Record, now: Duration) -> bool {
+    let Some(silence) = record.silence.as_ref().filter(|silence| now < silence.until) else { return false };
+
+    let was_asked = |node: &Node| node.spans.last().is_some_and(|span| span.to >= silence.made + STEP);
+    let mut answering = record.nodes.iter().filter(|node| node.is_answering);
+    let is_on_all = answering.all(|node| was_asked(node) && !node.lacks_silence());
+    is_on_all || now > silence.made + record.max_delay
+}

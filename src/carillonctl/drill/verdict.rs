@@ -1,0 +1,215 @@
+//! Holds what was received against what was posted. Pure.
+
+use std::{collections::HashMap, time::Duration};
+
+use serde::Serialize;
+
+use super::record::{Alert, Change, Message, RESEND, Record, SILENCED, Sender, State};
+
+/// A repeat is due at a flush, so it can follow a delayed notification this much sooner than `repeat_interval`.
+const EARLY_REPEAT: Duration = Duration::from_secs(6);
+
+/// In the order of harm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Harm {
+    Lost,
+    Late,
+    False,
+    Duplicate,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Subject {
+    Firing,
+    Resolved,
+    Silence,
+}
+
+impl From<State> for Subject {
+    fn from(state: State) -> Self {
+        match state {
+            State::Firing => Subject::Firing,
+            State::Resolved => Subject::Resolved,
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct Fault {
+    pub harm: Harm,
+    pub subject: Subject,
+    /// When a lost or late thing was due, or when a false or duplicate message came.
+    pub at: Duration,
+    /// `None` if a node lacked the silence.
+    pub number: Option<u32>,
+    /// Who sent the message, or lacked the silence.
+    pub node: Option<Sender>,
+}
+
+#[derive(Debug, Default)]
+pub struct Verdict {
+    /// In the order of time.
+    pub faults: Vec<Fault>,
+    /// The time from an accepted post to its notification, for each firing that arrived.
+    pub firing_delays: Vec<Duration>,
+    pub end_delays: Vec<Duration>,
+    /// The starts and ends of alerts whose first post no node accepted.
+    pub not_accepted: usize,
+}
+
+impl Verdict {
+    pub fn count(&self, harm: Harm) -> usize {
+        self.faults.iter().filter(|fault| fault.harm == harm).count()
+    }
+}
+
+/// What has not arrived is lost if its deadline is before `now`, and is left out otherwise.
+pub fn judge(record: &Record, now: Duration) -> Verdict {
+    let mut judge = Judge { record, now, told: HashMap::new(), verdict: Verdict::default() };
+
+    for message in &record.messages {
+        judge.message(message);
+    }
+    for (&number, alert) in &record.alerts {
+        judge.alert(number, alert);
+    }
+    judge.silence_on_each_node();
+
+    let mut verdict = judge.verdict;
+    verdict.faults.sort_by_key(|fault| fault.at);
+    verdict
+}
+
+struct Judge<'a> {
+    record: &'a Record,
+    now: Duration,
+    /// What the last message said of each alert, and when.
+    told: HashMap<u32, (State, Duration)>,
+    verdict: Verdict,
+}
+
+impl Judge<'_> {
+    fn message(&mut self, message: &Message) {
+        let fault = |harm: Harm, subject: Subject, number: u32| Fault {
+            harm,
+            subject,
+            at: message.at,
+            number: Some(number),
+            node: Some(message.sender.clone()),
+        };
+
+        let mut is_true = true;
+        for &(number, state) in &message.listed {
+            if let Some(subject) = self.untruth(number, state, message.at) {
+                self.verdict.faults.push(fault(Harm::False, subject, number));
+                is_true = false;
+            }
+        }
+
+        if let Some(&(number, state)) = message.listed.first()
+            && is_true
+            && !self.is_needed(message)
+        {
+            self.verdict.faults.push(fault(Harm::Duplicate, state.into(), number));
+        }
+
+        self.told.extend(message.listed.iter().map(|&(number, state)| (number, (state, message.at))));
+    }
+
+    /// What is false about a message that lists the alert in this state.
+    fn untruth(&self, number: u32, state: State, at: Duration) -> Option<Subject> {
+        let Some(alert) = self.record.alerts.get(&number) else { return Some(state.into()) };
+
+        let is_silence_on = self.record.silence.as_ref().is_some_and(|silence| at < silence.until);
+        if number == SILENCED && state == State::Firing && is_silence_on {
+            return Some(Subject::Silence);
+        }
+
+        let is_false = match state {
+            State::Resolved => alert.end.is_none_or(|end| at < end.at),
+            // Until the receiver has heard of the end, a firing may just have been on its way.
+            State::Firing => alert.end.and_then(|end| end.arrived).is_some_and(|heard| heard < at),
+        };
+        is_false.then_some(state.into())
+    }
+
+    /// Whether the message has news, or is the repeat that the route asks for.
+    fn is_needed(&self, message: &Message) -> bool {
+        if message.lists_others {
+            return true;
+        }
+
+        let mut last_told = Duration::ZERO;
+        for (number, state) in &message.listed {
+            match self.told.get(number) {
+                Some((told, at)) if told == state => last_told = last_told.max(*at),
+                _ => return true,
+            }
+        }
+
+        let repeat = self.record.timers.repeat;
+        let is_repeat_due = message.at + EARLY_REPEAT.min(repeat / 2) >= last_told.saturating_add(repeat);
+        is_repeat_due && message.listed.iter().any(|(_, state)| *state == State::Firing)
+    }
+
+    fn alert(&mut self, number: u32, alert: &Alert) {
+        for change in std::iter::once(alert.firing).chain(alert.end) {
+            if change.accepted.is_none_or(|accepted| accepted >= change.at + RESEND) {
+                self.verdict.not_accepted += 1;
+            }
+        }
+        if number == SILENCED {
+            return;
+        }
+
+        // An alert that the drill has ended before its deadline need not be notified.
+        let fired_until = alert.end.map_or(self.now, |end| end.at);
+        self.change(number, State::Firing, alert.firing, Some(fired_until));
+
+        // Only a receiver that has the alert as firing needs its end.
+        let is_open = self.told.get(&number).is_some_and(|(state, _)| *state == State::Firing);
+        if let Some(end) = alert.end {
+            self.change(number, State::Resolved, end, is_open.then_some(self.now));
+        }
+    }
+
+    /// The change is lost if it has not arrived, and was owed beyond its deadline.
+    fn change(&mut self, number: u32, state: State, change: Change, owed_until: Option<Duration>) {
+        let Some(accepted) = change.accepted else { return };
+        let deadline = accepted + self.record.allowed(state);
+
+        if let Some(arrived) = change.arrived {
+            let delays = match state {
+                State::Firing => &mut self.verdict.firing_delays,
+                State::Resolved => &mut self.verdict.end_delays,
+            };
+            delays.push(arrived.saturating_sub(accepted));
+        }
+
+        let harm = match change.arrived {
+            Some(arrived) if arrived > deadline => Harm::Late,
+            None if owed_until.is_some_and(|until| until > deadline) => Harm::Lost,
+            _ => return,
+        };
+        let due = deadline.saturating_sub(self.record.max_delay);
+        self.verdict.faults.push(Fault { harm, subject: state.into(), at: due, number: Some(number), node: None });
+    }
+
+    fn silence_on_each_node(&mut self) {
+        for (index, node) in self.record.nodes.iter().enumerate() {
+            let gaps = node.spans.iter().flat_map(|span| &span.silence_gaps);
+
+            for gap in gaps.filter(|gap| gap.to > gap.from + self.record.max_delay) {
+                self.verdict.faults.push(Fault {
+                    harm: if gap.is_closed { Harm::Late } else { Harm::Lost },
+                    subject: Subject::Silence,
+                    at: gap.from,
+                    number: None,
+                    node: Some(Sender::Node(index)),
+                });
+            }
+        }
+    }
+}

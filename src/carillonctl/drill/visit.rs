@@ -1,0 +1,199 @@
+//! The requests of one step to one node. The node's configuration is read first, so that no alert follows a restart or
+//! a reload unchecked.
+
+use std::{net::IpAddr, time::Duration};
+
+use serde_json::Value;
+
+use super::{
+    record::{SILENCED, Silence, State, Timers, VALIDITY},
+    run::{NUMBER_LABEL, RUN_LABEL, Run},
+    safety::{self, Refusal},
+    script::Errand,
+};
+use crate::{
+    base::host_port::HostPort,
+    carillonctl::{
+        configuration::loading,
+        context::Context,
+        error::ServerError,
+        model::{Status, StatusConfig},
+        server::{AlertFilter, Server},
+    },
+    go::text::format_api_time,
+};
+
+/// The limit of a visit unless `--timeout` is given. It is that of Prometheus's posts.
+const TIME_MAX: Duration = Duration::from_secs(10);
+
+/// The way to one node.
+pub struct Link {
+    /// The node's place in the record.
+    pub index: usize,
+    server: Server,
+    /// The configuration that was last read, and what the check said of it.
+    checked: Option<(StatusConfig, Result<Timers, Refusal>)>,
+    has_our_alerts: bool,
+}
+
+#[derive(Default)]
+pub struct Order {
+    /// The number and state of each alert, and its JSON.
+    pub alerts: Vec<(u32, State, Value)>,
+    /// The id of the silence to look for.
+    pub silence: Option<String>,
+    pub errand: Option<Errand>,
+}
+
+pub struct Visit {
+    pub link: Link,
+    pub began: Duration,
+    pub had_errand: bool,
+    pub answer: Result<Answer, ServerError>,
+}
+
+pub struct Answer {
+    pub identity: Identity,
+    pub check: Result<Timers, Refusal>,
+    /// `None` if nothing was posted.
+    pub post: Option<Result<Accepted, ServerError>>,
+    /// `None` if the node was not asked, or did not say.
+    pub has_silence: Option<bool>,
+    /// An alert that something else than the drill's silence has muted.
+    pub muted: Option<u32>,
+    /// The silence as the errand has left it.
+    pub errand: Option<Result<Silence, ServerError>>,
+}
+
+pub struct Accepted {
+    pub at: Duration,
+    pub alerts: Vec<(u32, State)>,
+}
+
+/// What a node's status says of it.
+pub struct Identity {
+    pub name: String,
+    pub program: &'static str,
+    pub process: String,
+    /// The address that it advertises to its peers.
+    pub address: Option<IpAddr>,
+    /// The name and the address of each member of its cluster.
+    pub peers: Vec<(String, String)>,
+}
+
+impl Identity {
+    fn of(status: &Status) -> Self {
+        let cluster = status.cluster().unwrap_or_default();
+        let own = cluster.peers.iter().find(|peer| peer.name == cluster.name);
+        let address = own.and_then(|peer| peer.address.parse::<HostPort>().ok()?.ip());
+
+        Identity {
+            name: cluster.name,
+            program: if status.version.is_carillon() { "Carillon" } else { "Alertmanager" },
+            process: status.uptime.clone(),
+            address,
+            peers: cluster.peers.into_iter().map(|peer| (peer.name, peer.address)).collect(),
+        }
+    }
+}
+
+impl Link {
+    pub fn new(index: usize, server: Server) -> Self {
+        Link { index, server, checked: None, has_our_alerts: false }
+    }
+
+    pub async fn visit(mut self, order: Order, run: &Run, context: &Context) -> Visit {
+        let limit = if context.is_given("timeout") { context.globals.timeout } else { TIME_MAX };
+        self.server.restart_time(limit);
+
+        let began = run.now();
+        let had_errand = order.errand.is_some();
+        let answer = self.ask(order, run, context).await;
+        Visit { link: self, began, had_errand, answer }
+    }
+
+    async fn ask(&mut self, order: Order, run: &Run, context: &Context) -> Result<Answer, ServerError> {
+        let status = self.server.status().await?.value;
+        let identity = Identity::of(&status);
+        let check = self.check(status.config, run, context);
+
+        // An end notifies nobody who was not told of the firing, and it keeps a firing from reaching anybody.
+        let may_post = |state: State| check.is_ok() || (state == State::Resolved && self.has_our_alerts);
+        let alerts: Vec<_> = order.alerts.into_iter().filter(|(_, state, _)| may_post(*state)).collect();
+        let post = if alerts.is_empty() { None } else { Some(self.post(alerts, run).await) };
+
+        let has_silence = match &order.silence {
+            Some(id) => self.has_silence(id, run).await,
+            None => None,
+        };
+        let muted = if self.has_our_alerts { self.muted(run).await } else { None };
+        let errand = match order.errand {
+            Some(errand) => Some(self.perform(errand, run).await),
+            None => None,
+        };
+
+        Ok(Answer { identity, check, post, has_silence, muted, errand })
+    }
+
+    fn check(&mut self, config: StatusConfig, run: &Run, context: &Context) -> Result<Timers, Refusal> {
+        if let Some((checked, result)) = &self.checked
+            && *checked == config
+        {
+            return result.clone();
+        }
+
+        let loaded = loading::of_status(&config, context).map_err(|error| Refusal::Unreadable(error.to_string()));
+        let result = loaded.and_then(|loaded| safety::check(&loaded.config, run));
+        self.checked = Some((config, result.clone()));
+        result
+    }
+
+    async fn post(&mut self, alerts: Vec<(u32, State, Value)>, run: &Run) -> Result<Accepted, ServerError> {
+        let (alerts, body): (Vec<_>, Vec<_>) =
+            alerts.into_iter().map(|(number, state, json)| ((number, state), json)).unzip();
+
+        // A post whose answer is lost may have been taken all the same.
+        self.has_our_alerts = true;
+        self.server.post_alerts(&Value::Array(body)).await?;
+        Ok(Accepted { at: run.now(), alerts })
+    }
+
+    async fn has_silence(&self, id: &str, run: &Run) -> Option<bool> {
+        match self.server.silence(id).await {
+            Ok(silence) => Some(silence.value.ends_at.0 > run.time(run.now())),
+            Err(ServerError::Refused { status: 404, .. }) => Some(false),
+            Err(_) => None,
+        }
+    }
+
+    async fn muted(&self, run: &Run) -> Option<u32> {
+        let matchers = vec![format!("{RUN_LABEL}=\"{}\"", run.id), format!("{NUMBER_LABEL}!=\"{SILENCED}\"")];
+        let filter = AlertFilter { silenced: true, inhibited: true, matchers, ..AlertFilter::default() };
+
+        let alerts = self.server.alerts(&filter).await.ok()?;
+        let alert = alerts.iter().find(|alert| alert.value.status.state == "suppressed")?;
+        alert.value.labels.get(NUMBER_LABEL)?.parse().ok()
+    }
+
+    async fn perform(&self, errand: Errand, run: &Run) -> Result<Silence, ServerError> {
+        let now = run.now();
+        let mut body = run.silence(now + VALIDITY);
+
+        match errand {
+            Errand::Make => {}
+            Errand::Renew(id) => {
+                // The node has moved the start, and a silence with another start would be a new one.
+                let starts_at = self.server.silence(&id).await?.value.starts_at.0;
+                body["startsAt"] = format_api_time(starts_at.to_utc()).into();
+                body["id"] = id.into();
+            }
+            Errand::Expire(id) => {
+                self.server.expire(&id).await?;
+                return Ok(Silence { id, made: now, until: now });
+            }
+        }
+
+        let id = self.server.post_silence(&body).await?;
+        Ok(Silence { id, made: run.now(), until: now + VALIDITY })
+    }
+}
