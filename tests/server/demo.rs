@@ -76,6 +76,19 @@ fn the_demo_keeps_samples_firing_and_names_pages_that_show_them() {
         assert!(get(page).contains(text), "{page} lacks {text}");
     }
 
+    let drill = output.iter().position(|line| line.contains("cluster drill")).unwrap();
+    let flags = output[drill].split(' ').filter(|word| word.starts_with("--listen") || word.starts_with("--max"));
+    let drilled = Command::new(env!("CARGO_BIN_EXE_carillonctl"))
+        .args(["cluster", "drill", "--duration=5s"])
+        .args(flags)
+        .args(output[drill + 1].split_whitespace())
+        .output()
+        .unwrap();
+    assert!(drilled.status.success(), "{drilled:?}");
+
+    let processes = column(&output, "It names the node", 0);
+    assert_eq!(processes, ["node-0", "node-1", "node-2"]);
+
     let before = alerts(nodes[0], "");
     wait_for("all samples are posted again", Duration::from_secs(30), || {
         let now = alerts(nodes[0], "");

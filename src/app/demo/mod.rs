@@ -37,7 +37,7 @@ pub fn run(runtime: &Runtime) -> Result<(), DemoError> {
 
 async fn demonstrate() -> Result<(), DemoError> {
     let (received, port) = receiver::start().await?;
-    let nodes = Nodes::prepare(&samples::configuration(port)).await?;
+    let nodes = Nodes::prepare(port).await?;
     let mut demo = Demo { nodes, received };
 
     let outcome = tokio::select! {
@@ -61,6 +61,7 @@ impl Demo {
         self.show_steps().await?;
         self.show_samples().await?;
 
+        print_drill(&self.nodes);
         print_invitation(&self.nodes.urls()[0]);
         self.keep_firing().await;
         Ok(())
@@ -154,6 +155,28 @@ fn firing(name: &str) -> Value {
 
 fn resolved(name: &str) -> Value {
     json!([{"labels": {"alertname": name}, "endsAt": Clock::system().now().to_rfc3339()}])
+}
+
+fn print_drill(nodes: &Nodes) {
+    println!("\nTo break this cluster yourself, run a drill in a second terminal:");
+    println!("  {} cluster drill --listen=127.0.0.1:{} --duration=1m --max-delay=15s \\", tool(), nodes.drill_port);
+    println!("    {}", nodes.urls().join(" "));
+
+    println!("It names the node that is sending. Kill that one in a third terminal:");
+    for (index, process) in nodes.process_ids() {
+        println!("  kill -9 {process:<8}# node-{index}");
+    }
+}
+
+/// The command that runs `carillonctl`.
+fn tool() -> String {
+    // `cargo run` sets this variable, and has built only the server.
+    if std::env::var_os("CARGO_MANIFEST_DIR").is_some() {
+        return "cargo run --bin carillonctl --".to_owned();
+    }
+
+    let beside = std::env::current_exe().map(|server| server.with_file_name("carillonctl"));
+    beside.ok().filter(|tool| tool.exists()).map_or_else(|| "carillonctl".to_owned(), |tool| tool.display().to_string())
 }
 
 fn print_invitation(url: &str) {

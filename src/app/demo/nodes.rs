@@ -23,6 +23,7 @@ use tokio::{
 use super::{
     client,
     error::{DemoError, failed},
+    samples,
 };
 
 /// First argument of a node, before the process id of the demonstration and its flags.
@@ -35,6 +36,8 @@ const STOP_TENTHS: u32 = 80;
 /// The nodes, their ports and their directory.
 pub(super) struct Nodes {
     pub directory: PathBuf,
+    /// Where the receiver `drill` expects `carillonctl cluster drill`.
+    pub drill_port: u16,
     web: Vec<u16>,
     cluster: Vec<u16>,
     children: Vec<Option<Child>>,
@@ -69,16 +72,20 @@ pub fn end_with_parent() -> io::Result<Arc<AtomicBool>> {
 }
 
 impl Nodes {
-    pub async fn prepare(configuration: &str) -> Result<Self, DemoError> {
+    pub async fn prepare(receiver_port: u16) -> Result<Self, DemoError> {
+        let ports = free_ports(2 * NODES + 1).await?;
+        let web = ports[..NODES].to_vec();
+        let cluster = ports[NODES..2 * NODES].to_vec();
+        let drill_port = ports[2 * NODES];
+
+        let configuration = samples::configuration(receiver_port, drill_port);
         let directory = folder_of(std::process::id());
         let at = directory.display().to_string();
         std::fs::create_dir_all(&directory).map_err(failed(at.clone()))?;
         std::fs::write(directory.join("demo.yml"), configuration).map_err(failed(at))?;
 
-        let ports = free_ports(2 * NODES).await?;
-        let (web, cluster) = ports.split_at(NODES);
         let children = (0..NODES).map(|_| None).collect();
-        Ok(Nodes { directory, web: web.to_vec(), cluster: cluster.to_vec(), children })
+        Ok(Nodes { directory, drill_port, web, cluster, children })
     }
 
     pub fn start(&mut self, index: usize) -> Result<(), DemoError> {
@@ -132,6 +139,11 @@ impl Nodes {
         timeout(FORM_TIMEOUT, all).await.map_err(|_| DemoError::NotFormed(self.directory.display().to_string()))
     }
 
+    /// The process id of each node that runs, with its number.
+    pub fn process_ids(&self) -> impl Iterator<Item = (usize, u32)> {
+        self.children.iter().enumerate().filter_map(|(index, child)| Some((index, child.as_ref()?.id())))
+    }
+
     pub fn urls(&self) -> Vec<String> {
         self.web.iter().map(|port| format!("http://127.0.0.1:{port}")).collect()
     }
@@ -177,6 +189,6 @@ async fn free_ports(count: usize) -> Result<Vec<u16>, DemoError> {
         held.push(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(failed("a free port"))?);
     }
 
-    let ports = held.iter().filter_map(|listener| listener.local_addr().ok());
-    Ok(ports.map(|address| address.port()).collect())
+    let ports = held.iter().map(|listener| listener.local_addr().map(|address| address.port()));
+    ports.collect::<io::Result<_>>().map_err(failed("a free port"))
 }

@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 
 use crate::{alert::Labels, base::clock::Time};
 
-pub(super) fn configuration(receiver_port: u16) -> String {
+pub(super) fn configuration(receiver_port: u16, drill_port: u16) -> String {
     format!(
         "route:
   receiver: team-chat
@@ -13,6 +13,9 @@ pub(super) fn configuration(receiver_port: u16) -> String {
   group_wait: 3s
   group_interval: 5s
   routes:
+    - matchers: [alertname=CarillonDrill]
+      receiver: drill
+      group_by: [drill, number]
     - matchers: [severity=critical]
       receiver: pager
 inhibit_rules:
@@ -26,6 +29,9 @@ receivers:
   - name: pager
     webhook_configs:
       - url: http://127.0.0.1:{receiver_port}/
+  - name: drill
+    webhook_configs:
+      - url: http://127.0.0.1:{drill_port}/
 "
     )
 }
