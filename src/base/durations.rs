@@ -79,6 +79,11 @@ pub const AFTER_PAUSE: Duration = Duration::from_millis(500);
 pub const CATCH_UP_SETTLE_MAX: Duration = Duration::from_secs(2);
 /// How long flushes wait for a peer's groups. The times of a peer whose clock differs by more are of no use either.
 pub const GROUPS_LIMIT: Duration = Duration::from_secs(1);
+/// For so long after a start, DNS may hide the peers. Kubernetes caches an answer for 30 s, and the rest is for the
+/// next lookup and the exchange.
+pub const SEARCH_MAX: Duration = Duration::from_secs(35);
+/// A message that waits for the search looks so often whether that is over.
+pub const SEARCH_CHECK: Duration = Duration::from_secs(1);
 
 // Flushes
 

@@ -42,6 +42,7 @@ use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 use bytes::Bytes;
 use chrono::TimeDelta;
 use futures_util::future::BoxFuture;
+use tokio::time::Instant;
 
 pub use self::{
     digest::{Digest, Scope, Tally},
@@ -315,6 +316,8 @@ pub struct View {
     /// The size of the table of peers, which also has those that have left.
     pub peers_held: usize,
     pub settled: bool,
+    /// This node has just started, and until then DNS may hide peers that it has not reached.
+    pub search_until: Option<Instant>,
     /// How often this process was paused for a second or more.
     pub gaps: u64,
     /// Why this node was refused by the others.

@@ -1,4 +1,5 @@
-//! Decides when a node has caught up with its peers, after starting or after a pause. No I/O.
+//! Decides when a node has caught up with its peers, after starting or after a pause, and until when DNS may hide them.
+//! No I/O.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,6 +8,8 @@ use std::{
 };
 
 use tokio::time::Instant;
+
+use crate::base::durations::SEARCH_MAX;
 
 /// How long to wait for unreachable peers, which may be starting too.
 const GRACE: Duration = Duration::from_secs(5);
@@ -120,6 +123,39 @@ impl Settle {
     }
 }
 
+/// The time after a start in which a cache may still have the addresses of deleted pods. It can outlast settling.
+#[derive(Debug)]
+pub(super) struct Search {
+    /// `None` once it is over.
+    until: Option<Instant>,
+    reached: BTreeSet<SocketAddr>,
+}
+
+impl Search {
+    /// `limit` is `--cluster.settle-timeout`.
+    pub fn new(now: Instant, limit: Duration) -> Self {
+        Search { until: Some(now + limit.min(SEARCH_MAX)), reached: BTreeSet::new() }
+    }
+
+    pub fn until(&self) -> Option<Instant> {
+        self.until
+    }
+
+    /// The first peer may be empty too, so the others get as long as they do in settling.
+    pub fn exchanged(&mut self, address: SocketAddr, now: Instant) {
+        if let Some(until) = &mut self.until {
+            *until = (now + GRACE).min(*until);
+            self.reached.insert(address);
+        }
+    }
+
+    /// `wanted` and `resolved` are as in [`Settle::check`]. `has_names`: a configured peer is a host name.
+    pub fn check(&mut self, now: Instant, wanted: &BTreeSet<SocketAddr>, resolved: bool, has_names: bool) {
+        let has_found_all = resolved && wanted.is_subset(&self.reached);
+        self.until.take_if(|until| !has_names || has_found_all || *until <= now);
+    }
+}
+
 #[cfg(test)]
 #[allow(clippy::disallowed_methods, reason = "tests need a moment to start from")]
 mod tests {
@@ -179,5 +215,34 @@ mod tests {
 
         settle.start_over(now + GRACE);
         assert_eq!(settle.check(now + GRACE + MINUTE, &wanted, true, true), Some(Settled::Without(vec![only])));
+    }
+
+    #[test]
+    fn there_is_a_search_only_for_names_that_may_lead_to_somebody_else() {
+        let now = Instant::now();
+        let searches = |others, resolved, has_names| {
+            let mut search = Search::new(now, MINUTE);
+            search.check(now, &addresses(others), resolved, has_names);
+            search.until().is_some()
+        };
+
+        assert!(searches(2, true, true), "the addresses may be old");
+        assert!(searches(0, false, true), "a cache also keeps the answer that there is no such name");
+        assert!(!searches(0, true, true), "an answer with only this node's address is up to date");
+        assert!(!searches(2, true, false));
+    }
+
+    #[test]
+    fn the_search_ends_with_the_last_peer_or_soon_after_the_first() {
+        let now = Instant::now();
+        let mut search = Search::new(now, MINUTE);
+        let wanted = addresses(2);
+        assert_eq!(search.until(), Some(now + SEARCH_MAX));
+
+        for (address, until) in wanted.iter().zip([Some(now + GRACE), None]) {
+            search.exchanged(*address, now);
+            search.check(now, &wanted, true, true);
+            assert_eq!(search.until(), until);
+        }
     }
 }

@@ -296,6 +296,7 @@ impl Node {
             self.addresses.follow(&self.peers, is_alone, now);
             self.dialer.dial(&self.addresses, &self.peers, &self.alertmanagers, &self.swim, now);
             self.dirty |= self.readiness.check_settled(&self.addresses, &self.peers, &self.alertmanagers, now);
+            self.readiness.check_search(&self.addresses, now);
         }
 
         if let Some(settling) = self.readiness.next_phase() {
@@ -341,6 +342,7 @@ impl Node {
             peers_held: self.peers.iter().count(),
             replaced: self.alertmanagers.replaced(&self.peers, now),
             settled,
+            search_until: self.readiness.search_until(),
             gaps: self.readiness.gaps(),
             refused: self.readiness.refused().map(str::to_owned),
             names: self.addresses.discovery().looked_up().collect(),

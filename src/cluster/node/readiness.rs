@@ -9,7 +9,7 @@ use crate::cluster::{
     ClusterError,
     env::Env,
     peers::Peers,
-    settle::{Settle, Settled},
+    settle::{Search, Settle, Settled},
     wire::{Phase, Settling},
 };
 
@@ -19,6 +19,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) struct Readiness {
     env: Arc<Env>,
     settle: Settle,
+    search: Search,
     /// As last announced to the peers.
     phase: Phase,
     /// How often the process was paused.
@@ -31,11 +32,16 @@ pub(super) struct Readiness {
 impl Readiness {
     pub fn new(env: Arc<Env>, started: oneshot::Sender<Result<(), ClusterError>>) -> Self {
         let settle = Settle::new(env.started, env.config.settle_timeout, env.config.peers_resolve_timeout);
-        Readiness { env, settle, phase: Phase::FIRST, gaps: 0, refused: None, started: Some(started) }
+        let search = Search::new(env.started, env.config.settle_timeout);
+        Readiness { env, settle, search, phase: Phase::FIRST, gaps: 0, refused: None, started: Some(started) }
     }
 
     pub fn is_settled(&self) -> bool {
         self.settle.is_settled()
+    }
+
+    pub fn search_until(&self) -> Option<Instant> {
+        self.search.until()
     }
 
     pub fn phase(&self) -> Phase {
@@ -56,8 +62,10 @@ impl Readiness {
             return false;
         }
 
+        let now = self.env.clock.monotonic();
         for address in addresses {
             self.settle.exchanged(address);
+            self.search.exchanged(address, now);
         }
         true
     }
@@ -128,6 +136,19 @@ impl Readiness {
             }
         }
         true
+    }
+
+    pub fn check_search(&mut self, addresses: &AddressBook, now: Instant) {
+        if self.search.until().is_none() {
+            return;
+        }
+
+        // A host with an IPv4 and an IPv6 address usually listens on only one of them.
+        let mut wanted = addresses.configured();
+        wanted.retain(|address| addresses.has_own_family(*address));
+
+        let discovery = addresses.discovery();
+        self.search.check(now, &wanted, discovery.is_resolved(), discovery.names().next().is_some());
     }
 
     /// The message to announce if the phase has changed. Peers give a position only to settled nodes.

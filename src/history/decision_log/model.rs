@@ -198,7 +198,8 @@ pub enum Why {
     /// This node waits after a failure, or for the rate limit of a chat.
     BackOff,
     ProgramEnds,
-    /// An alert has timed out, and nodes that may have a newer version of it cannot be reached.
+    /// An alert has timed out, and nodes that may have a newer version of it cannot be reached. Without
+    /// [`Decision::until`]: this node has started empty, and has yet to find its peers.
     PeersUnreachable,
     /// The listed alerts ended before the integration accepted their firing, and are not tried again.
     NeverDelivered,

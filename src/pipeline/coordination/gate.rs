@@ -1,4 +1,5 @@
-//! Holds notifications back until the node has settled, and again after the process was paused.
+//! Holds notifications back until the node has settled, and again after the process was paused. Says for how long a
+//! node without state hopes for that of its peers.
 
 use std::{
     sync::{Arc, OnceLock},
@@ -11,6 +12,7 @@ use super::membership::Membership;
 use crate::{
     base::{clock::Clock, durations::AFTER_PAUSE, pauses::Pauses},
     cluster::ClusterConfig,
+    state::replication::Replica,
 };
 
 /// Waiters also poll, because a wake-up can fall between their check and their wait.
@@ -24,15 +26,28 @@ pub(super) struct Gate {
     membership: Arc<Membership>,
     pauses: Pauses,
     closed_until: OnceLock<Instant>,
+    began_empty: OnceLock<bool>,
     opened: Notify,
 }
 
 impl Gate {
     pub fn new(clock: Clock, membership: Arc<Membership>, pauses: Pauses) -> Self {
-        Gate { clock, membership, pauses, closed_until: OnceLock::new(), opened: Notify::new() }
+        Gate {
+            clock,
+            membership,
+            pauses,
+            closed_until: OnceLock::new(),
+            began_empty: OnceLock::new(),
+            opened: Notify::new(),
+        }
     }
 
-    pub fn on_join(&self, config: &ClusterConfig) {
+    pub fn on_join(&self, config: &ClusterConfig, replica: &Replica) {
+        // Only the first start on a directory counts, or a node that crashes again and again would never page.
+        let is_first_start = config.generation == 0;
+        self.began_empty
+            .get_or_init(|| is_first_start && replica.nflog.is_empty() && replica.silences.all().is_empty());
+
         if config.peers.is_empty() {
             let wait = (config.gossip_interval * SEED_INTERVALS).min(SEED_WAIT_MAX).min(config.settle_timeout);
             self.closed_until.get_or_init(|| self.clock.monotonic() + wait);
@@ -43,6 +58,10 @@ impl Gate {
         let closed_until = self.pauses.woke_at().map(|at| at + AFTER_PAUSE).max(self.closed_until.get().copied());
         let is_settled = self.membership.view().is_some_and(|view| view.settled);
         is_settled && closed_until <= Some(self.clock.monotonic())
+    }
+
+    pub fn search_until(&self) -> Option<Instant> {
+        if self.began_empty.get() == Some(&true) { self.membership.view()?.search_until } else { None }
     }
 
     pub async fn opened(&self) {

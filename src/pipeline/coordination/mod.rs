@@ -190,7 +190,7 @@ impl Coordinator {
             clock_is_disputed: false.into(),
         });
 
-        self.gate.on_join(&config);
+        self.gate.on_join(&config, &self.replica);
         let cluster = Cluster::start(config, parts, records.clone(), Arc::new(answerer)).await?;
         self.membership.set_cluster(Some(cluster));
         monitor.apply_view();

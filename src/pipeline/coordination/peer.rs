@@ -48,6 +48,10 @@ impl Neighbours for ClusterPeer {
         if self.gate.is_open() { None } else { Some(self.gate.opened().boxed()) }
     }
 
+    fn search_until(&self) -> Option<Instant> {
+        self.gate.search_until()
+    }
+
     fn position(&self) -> Position {
         let delay_to_go_last = self.alertmanagers.delay_to_go_last(&self.membership.roster());
         Position { delay_to_go_last, ..self.membership.position() }

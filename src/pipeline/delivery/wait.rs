@@ -223,7 +223,9 @@ impl Arbiter {
     /// attempt's floor and its wait for Alertmanagers.
     fn situation(&self, attempt: &mut Attempt, content: &Content, asked: bool) -> Situation {
         let Content { reason, log_only, is_takeover, .. } = *content;
-        let task = Task { reason, since: attempt.since, retry_at: attempt.retry_at, log_only, is_takeover };
+        let predates_node = decide::predates(&content.notification, self.started_at);
+        let task =
+            Task { reason, since: attempt.since, retry_at: attempt.retry_at, log_only, is_takeover, predates_node };
         let Target { group, key, .. } = &attempt.target;
         let outlook = self.outlook(key);
 
@@ -239,7 +241,8 @@ impl Arbiter {
             None
         };
 
-        Situation { now: self.clock.monotonic(), task, outlook, others, owed_until, asked }
+        let search_until = self.peer.search_until();
+        Situation { now: self.clock.monotonic(), task, outlook, others, owed_until, search_until, asked }
     }
 
     fn precedence(&self, attempt: &Attempt, content: &Content, outlook: &Outlook) -> Precedence {

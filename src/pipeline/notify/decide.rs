@@ -4,12 +4,15 @@
 use tokio::time::Instant;
 
 use super::{
-    Reason,
+    Notification, Reason,
     floor::Floor,
     migration::Precedence,
     peer::{Others, Outlook, Position},
 };
-use crate::base::durations::ROUNDS_PAUSE;
+use crate::base::{
+    clock::Time,
+    durations::{ROUNDS_PAUSE, SEARCH_CHECK},
+};
 
 /// After this many rounds of asking without getting the claim, the attempt waits for [`ROUNDS_PAUSE`].
 const ROUNDS_MAX: u32 = 3;
@@ -27,6 +30,8 @@ pub struct Task {
     pub log_only: bool,
     /// Only other nodes got the posts that make it due.
     pub is_takeover: bool,
+    /// See [`predates`].
+    pub predates_node: bool,
 }
 
 /// The inputs of [`decide`].
@@ -38,6 +43,8 @@ pub struct Situation {
     pub others: Others,
     /// When the retries of the oldest owed firing end. It matters only while a peer retries.
     pub owed_until: Option<Instant>,
+    /// See [`super::peer::Neighbours::search_until`].
+    pub search_until: Option<Instant>,
     /// The peers were asked in this attempt, and all have answered or timed out.
     pub asked: bool,
 }
@@ -70,6 +77,8 @@ pub enum WaitReason {
     PeerRetries,
     /// What the flush has found due was muted since.
     Muted,
+    /// This node is empty, and peers that it has yet to find may have sent or silenced the message.
+    Search,
 }
 
 impl Task {
@@ -77,6 +86,13 @@ impl Task {
     fn back_off_until(&self) -> Option<Instant> {
         if self.log_only { None } else { self.retry_at }
     }
+}
+
+/// Whether this is a group's first message, and all of its alerts began before the node did.
+#[must_use]
+pub fn predates(notification: &Notification, started_at: Time) -> bool {
+    notification.reason == Reason::FirstNotification
+        && notification.alerts.iter().all(|alert| alert.starts_at < started_at)
 }
 
 /// Returns the instant from which the nodes' turns count, and the new floor. If that instant is later than the flush,
@@ -116,15 +132,25 @@ pub fn turns_begin(
     (begin, floor)
 }
 
-/// Returns what to do, and the new floor. The first rule that applies wins. Only the retries of a peer that got the
-/// post move the floor.
+/// Returns what to do, and the new floor. The first rule that applies wins. Only an empty node's search and the retries
+/// of a peer that got the post move the floor.
 #[must_use]
 pub fn decide(situation: &Situation, mut floor: Floor) -> (Decision, Floor) {
-    let Situation { now, task, outlook, others, owed_until, asked } = *situation;
+    let Situation { now, task, outlook, others, owed_until, search_until, asked } = *situation;
     let wait = |until, reason| Decision::Wait(Wait { until, reason });
 
     if task.reason.is_none() {
         return (Decision::Skip, floor);
+    }
+
+    // Senders repeat old alerts to a new pod, which knows neither their silences nor that they were notified.
+    if task.predates_node
+        && let Some(end) = search_until
+        && now < end
+    {
+        let until = end.min(now + SEARCH_CHECK);
+        floor.not_before(until);
+        return (wait(until, WaitReason::Search), floor);
     }
 
     // If the configurations differ, this node's receiver of the same name may page other people than the sender meant.
@@ -177,9 +203,15 @@ mod tests {
     }
 
     fn due(now: Instant, since: Instant, retry_at: Option<Instant>, others: Others) -> Situation {
-        let task =
-            Task { reason: Some(Reason::FirstNotification), since, retry_at, log_only: false, is_takeover: false };
-        Situation { now, task, outlook: Outlook::default(), others, owed_until: None, asked: false }
+        let task = Task {
+            reason: Some(Reason::FirstNotification),
+            since,
+            retry_at,
+            log_only: false,
+            is_takeover: false,
+            predates_node: false,
+        };
+        Situation { now, task, outlook: Outlook::default(), others, owed_until: None, search_until: None, asked: false }
     }
 
     /// The floor is too far away to matter.
@@ -214,6 +246,24 @@ mod tests {
         assert_eq!(decide(&s), Decision::Wait(Wait { until, reason: WaitReason::PeerRetries }));
 
         s.task.log_only = true;
+        assert_eq!(decide(&s), Decision::Ask);
+    }
+
+    #[test]
+    fn only_what_predates_the_node_waits_for_the_search_and_no_longer_than_that_lasts() {
+        let now = base();
+        let end = moment(now, 1500);
+        let mut s =
+            Situation { search_until: Some(end), ..due(now, now, None, Others { claim_until: None, turn: now }) };
+        assert_eq!(decide(&s), Decision::Ask);
+
+        s.task.predates_node = true;
+        for until in [moment(now, 1000), end] {
+            let (decision, floor) = super::decide(&s, Floor::new(now, Duration::ZERO));
+            assert_eq!(decision, Decision::Wait(Wait { until, reason: WaitReason::Search }));
+            assert_eq!(floor.moment(), until);
+            s.now = until;
+        }
         assert_eq!(decide(&s), Decision::Ask);
     }
 

@@ -2,8 +2,8 @@
 //!
 //! Everything that Carillon does before it sends rests on an assumption: that the node will settle, that a claim will
 //! end, that a lane will move. The floor knows none of them, so that a wrong one costs a duplicate and never a page.
-//! Only the log, another process's request in flight, the group's own back-off and a service's rate limit come before
-//! it. Pure.
+//! Only the log, another process's request in flight, the group's own back-off, a service's rate limit and an empty
+//! node's search for its peers come before it. Pure.
 
 use std::time::Duration;
 

@@ -274,6 +274,11 @@ impl DecisionWriter {
                 match wait.reason {
                     WaitReason::Muted => (Outcome::Deferred, Why::Muted),
                     WaitReason::BackOff | WaitReason::PeerRetries => (Outcome::Deferred, Why::BackOff),
+                    WaitReason::Search => {
+                        // With this reason, a time would say that an end is held.
+                        until = None;
+                        (Outcome::Deferred, Why::PeersUnreachable)
+                    }
                     WaitReason::Claimed => {
                         claim = self.holder(key);
                         (Outcome::Deferred, Why::Claimed)

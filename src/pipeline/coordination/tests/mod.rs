@@ -4,6 +4,7 @@ mod ageing;
 mod alertmanagers;
 mod faults;
 mod queries;
+mod rollouts;
 mod turns;
 mod upgrade;
 
@@ -43,6 +44,7 @@ receivers: [{name: team, webhook_configs: [{url: 'http://127.0.0.1/'}]}]
 /// Unix seconds.
 const START: i64 = 1_800_000_000;
 const PORT: u16 = 9094;
+const SERVICE: &str = "am";
 
 /// What the receiver does with requests.
 #[derive(Clone, Copy, Debug)]
@@ -149,6 +151,8 @@ struct World {
     config: &'static str,
     /// Further flags of the nodes that start from now on.
     flags: &'static str,
+    /// A node that has an address here is a pod, and finds its peers by the name [`SERVICE`].
+    pods: [Option<IpAddr>; 3],
 }
 
 fn ip(node: usize) -> IpAddr {
@@ -183,6 +187,7 @@ impl World {
             names,
             config,
             flags: "",
+            pods: [None; 3],
         };
 
         world.nodes = futures_util::future::join_all((0..3).map(|node| world.boot(node))).await;
@@ -198,17 +203,18 @@ impl World {
         let pager = self.pager.clone();
         let config = self.config;
         let machine = Machine {
-            network: self.net.host(ip(index)),
+            network: self.net.host(self.address(index)),
             notifiers: Arc::new(move |_, _, _| Ok(Arc::new(PagerClient { node: index, pager: pager.clone() }))),
             ..Machine::in_memory(clock, index as u64 + 1, self.disks[index].clone(), move || config.to_owned())
         };
 
         let peers = (0..3).filter(|other| *other != index).map(|other| format!(" --cluster.peer={}:{PORT}", ip(other)));
-        let peers: String = peers.collect();
+        let peers =
+            if self.pods[index].is_some() { format!(" --cluster.peer={SERVICE}:{PORT}") } else { peers.collect() };
         let flags = format!(
             "--cluster.peer-name={} --cluster.listen-address={}:{PORT}{peers}{}",
             self.names[index],
-            ip(index),
+            self.address(index),
             self.flags
         );
         let whole = app::Node::open(Options::of_line(&flags).unwrap(), machine, "http://am").unwrap();
@@ -225,6 +231,10 @@ impl World {
         })
     }
 
+    fn address(&self, index: usize) -> IpAddr {
+        self.pods[index].unwrap_or(ip(index))
+    }
+
     fn alive(&self) -> impl Iterator<Item = &Node> {
         self.nodes.iter().flatten()
     }
@@ -237,7 +247,7 @@ impl World {
     async fn kill(&mut self, index: usize) {
         let node = self.nodes[index].take().unwrap();
         node.coordinator.stop();
-        self.net.kill(ip(index));
+        self.net.kill(self.address(index));
         node.whole.api.dispatcher.shutdown(Duration::ZERO).await;
         node.whole.opened.close().await;
     }
@@ -251,7 +261,7 @@ impl World {
         let node = self.nodes[index].take().unwrap();
         node.whole.api.dispatcher.shutdown(grace).await;
         node.whole.stop().await;
-        self.net.kill(ip(index));
+        self.net.kill(self.address(index));
     }
 
     async fn pass(&self, seconds: f64) {

@@ -34,6 +34,11 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
     /// `None` if this node may notify; else a future that is ready when it may.
     fn settling(&self) -> Option<BoxFuture<'_, ()>>;
 
+    /// This node has started without silences and log, and until then DNS may hide the peers that have them.
+    fn search_until(&self) -> Option<Instant> {
+        None
+    }
+
     fn position(&self) -> Position;
 
     fn outlook(&self, key: &LogKey, log_count: u64) -> Outlook;

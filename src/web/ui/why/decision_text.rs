@@ -251,6 +251,10 @@ fn deferred(cx: &Context<'_>, decision: &Decision, to: &Html, small: &mut Vec<Ht
         Why::EarlierPosition => (Icon("wait", "info"), html!("Waits for its turn to notify {}", to)),
         Why::Muted => (Icon("wait", "info"), html!("Retries to {} are paused: what was due is muted", to)),
         Why::BackOff => (Icon("wait", "warn"), html!("Waits for the back-off or rate limit of {}", to)),
+        Why::PeersUnreachable if decision.until.is_none() => (
+            Icon("wait", "warn"),
+            html!("Not sent to {} yet: this new node looks for peers, which may have sent or silenced it", to),
+        ),
         Why::PeersUnreachable => (
             Icon("wait", "warn"),
             html!("Not sent to {} as resolved yet: nodes that may have newer alerts are unreachable", to),
