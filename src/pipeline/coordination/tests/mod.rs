@@ -7,6 +7,7 @@ mod queries;
 mod rollouts;
 mod turns;
 mod upgrade;
+mod why;
 
 use std::{
     borrow::Cow,
@@ -52,6 +53,7 @@ enum Behaviour {
     Take,
     TakeAfter(f64),
     Refuse,
+    RefuseAfter(f64),
     RefuseForGood,
     RefuseLogin,
     /// The node with this index gets no connection, and learns that at once.
@@ -88,7 +90,7 @@ impl Notifier for PagerClient {
         *self.pager.attempts.lock().unwrap() += 1;
 
         Box::pin(async move {
-            if let Behaviour::TakeAfter(seconds) = behaviour {
+            if let Behaviour::TakeAfter(seconds) | Behaviour::RefuseAfter(seconds) = behaviour {
                 tokio::time::sleep(secs(seconds)).await;
             }
             if let Behaviour::ConnectAfter(seconds) = behaviour {
@@ -102,7 +104,7 @@ impl Notifier for PagerClient {
 
             let failure = match behaviour {
                 Behaviour::ClosedFor(node) if node == self.node => Some((Progress::NotSent, true)),
-                Behaviour::Refuse => Some((Progress::Refused, true)),
+                Behaviour::Refuse | Behaviour::RefuseAfter(_) => Some((Progress::Refused, true)),
                 Behaviour::RefuseForGood => Some((Progress::Refused, false)),
                 Behaviour::RefuseLogin => Some((Progress::LoginRefused, false)),
                 _ => None,

@@ -1,17 +1,23 @@
-//! What the recorded flushes and attempts have found of one alert. These are the only evidence of why it was not sent.
+//! What the recorded flushes and attempts have found of one alert. These are the only evidence of why it was not sent,
+//! and of a request whose node did not live to record it.
 
 use std::{collections::BTreeMap, mem::discriminant, sync::Arc};
 
 use crate::{
-    base::clock::Time,
+    base::{
+        clock::{Time, delta},
+        durations::{CLAIM_AGE_MAX, CLOCK_ERROR, NETWORK_DELAY, QUESTION_LIMIT},
+    },
     history::{
-        account::{Firing, Past},
-        decision_log::{Alert, Decision, Muted, Outcome, Slot, Status, Why},
+        account::{Firing, Past, Target},
+        decision_log::{Alert, Decision, Muted, Outcome, Phase, Slot, Status, Why},
     },
 };
 
 /// The newest starts of the alert whose checks are kept. The senders of a pair give one firing several.
 const STARTS_MAX: usize = 2_000;
+/// The newest records of requests that are kept.
+const REQUESTS_MAX: usize = 2_000;
 
 pub struct Check {
     pub at: Time,
@@ -40,9 +46,33 @@ pub enum Found {
     EndNoted,
 }
 
-/// By the start of the firing. Of checks that found the same for the same integration, one is kept.
+/// What one record says of a request, be it that of its sender or of a peer.
+pub struct Request {
+    /// The sender.
+    pub node: Arc<str>,
+    pub target: Target,
+    /// It was claimed or under way then.
+    pub at: Time,
+    /// The alert's.
+    pub status: Status,
+    pub progress: Progress,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Progress {
+    /// Its node has asked the peers. They record a claim only as they first see it, so this is often all that they say.
+    Claimed,
+    Sending,
+    Ended(Time),
+}
+
 #[derive(Default)]
-pub struct Checks(BTreeMap<Time, Vec<Check>>);
+pub struct Checks {
+    /// By the start of the firing. Of checks that found the same for the same integration, one is kept.
+    by_start: BTreeMap<Time, Vec<Check>>,
+    /// By the time, node and number of their decisions.
+    requests: BTreeMap<(Time, Arc<str>, u64), Request>,
+}
 
 impl Checks {
     /// Takes decisions in any order. `alert` is one of the decision's.
@@ -55,21 +85,38 @@ impl Checks {
             found: Found::of(decision, alert),
         };
 
-        let known = self.0.entry(alert.starts_at.unwrap_or(decision.at)).or_default();
+        let known = self.by_start.entry(alert.starts_at.unwrap_or(decision.at)).or_default();
         match known.iter_mut().find(|known| known.is_like(&check)) {
             Some(known) if check.says_more_than(known) => *known = check,
             Some(_) => {}
             None => known.push(check),
         }
 
-        if self.0.len() > STARTS_MAX {
-            self.0.pop_first();
+        if self.by_start.len() > STARTS_MAX {
+            self.by_start.pop_first();
         }
+
+        if let Some(request) = Request::of(decision, alert) {
+            self.requests.insert((decision.last, Arc::clone(&decision.node), decision.id), request);
+        }
+        if self.requests.len() > REQUESTS_MAX {
+            self.requests.pop_first();
+        }
+    }
+
+    /// The requests of which no record says how they ended, oldest first. Several nodes may have seen the same one.
+    pub fn unanswered(&self, since: Time) -> Vec<&Request> {
+        let mut open: Vec<&Request> = self.requests.values().filter(|request| request.at >= since).collect();
+        open.retain(|seen| !matches!(seen.progress, Progress::Ended(_)));
+        open.retain(|seen| !self.requests.values().any(|other| other.explains(seen)));
+        open.sort_by_key(|request| request.at);
+        open
     }
 
     /// Oldest first.
     pub fn of(&self, past: &Past, firing: &Firing) -> Vec<&Check> {
-        let starts = self.0.range(firing.start..).take_while(|(start, _)| past.firing_at(**start) == Some(firing));
+        let starts =
+            self.by_start.range(firing.start..).take_while(|(start, _)| past.firing_at(**start) == Some(firing));
         let mut checks: Vec<&Check> = starts.flat_map(|(_, checks)| checks).collect();
         checks.sort_by_key(|check| check.at);
         checks
@@ -95,6 +142,48 @@ impl Check {
     /// The checks on both sides of the end say most.
     fn says_more_than(&self, other: &Check) -> bool {
         if self.saw_end() { self.at < other.at } else { self.at > other.at }
+    }
+}
+
+impl Request {
+    fn of(decision: &Decision, alert: &Alert) -> Option<Self> {
+        let (node, at, progress) = match (&decision.attempt, &decision.claim) {
+            (Some(attempt), _) if decision.outcome != Outcome::Stopped => {
+                (&decision.node, attempt.sent, Progress::Ended(decision.last))
+            }
+            (Some(attempt), _) if alert.notified => (&decision.node, attempt.sent, Progress::Sending),
+            // The account has only the messages that had the alert.
+            (None, Some(claim)) if decision.is_witnessed() && !alert.notified => {
+                (&claim.holder, decision.tick?, Progress::Ended(decision.log?.at))
+            }
+            (None, Some(claim)) if alert.muted.is_none() => match claim.phase {
+                Phase::Asking => (&claim.holder, decision.at, Progress::Claimed),
+                Phase::Sending => (&claim.holder, decision.at, Progress::Sending),
+                Phase::Failing | Phase::Notified => return None,
+            },
+            _ => return None,
+        };
+
+        let target = Target {
+            receiver: Arc::clone(&decision.receiver),
+            integration: decision.integration.clone()?,
+            group_key: Arc::clone(&decision.group.key),
+        };
+        Some(Request { node: Arc::clone(node), target, at, status: alert.status, progress })
+    }
+
+    /// Whether this record says what became of the request that was `seen`, perhaps by another clock.
+    fn explains(&self, seen: &Request) -> bool {
+        let Progress::Ended(end) = self.progress else { return false };
+        let begins_within = match (seen.progress, self.node == seen.node) {
+            (Progress::Claimed, true) => delta(CLAIM_AGE_MAX),
+            // Of two nodes that ask at once, one steps back.
+            (Progress::Claimed, false) => delta(QUESTION_LIMIT) + CLOCK_ERROR,
+            (_, true) => NETWORK_DELAY,
+            (_, false) => return false,
+        };
+
+        self.at - seen.at <= begins_within && seen.at - end <= NETWORK_DELAY && self.target == seen.target
     }
 }
 
@@ -135,5 +224,70 @@ impl Found {
             Why::NothingNew if decision.outcome == Outcome::NotDue => Found::NothingDue,
             _ => Found::Firing,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use chrono::TimeDelta;
+
+    use super::*;
+    use crate::{
+        alert::{Fingerprint, Labels},
+        history::decision_log::{Attempt, Claim, Group},
+    };
+
+    fn decision(node: &str, ms: i64, outcome: Outcome, why: Why) -> Decision {
+        let at = Time::UNIX_EPOCH + TimeDelta::milliseconds(ms);
+        let group = Arc::new(Group { key: "{}".into(), labels: Labels::default(), route: "{}".into() });
+        let integration = Some(Slot { kind: "webhook".into(), index: 0 });
+        Decision { node: node.into(), at, last: at, integration, ..Decision::new(outcome, why, "pager".into(), group) }
+    }
+
+    /// c has waited for a claim of a at second 0, and `sender` has begun a request of 2 s at `began_ms`.
+    fn is_unanswered(phase: Phase, sender: &str, began_ms: i64) -> bool {
+        let mut waited = decision("c", 0, Outcome::Deferred, Why::Claimed);
+        waited.claim = Some(Claim { holder: "a".into(), phase });
+
+        let mut sent = decision(sender, began_ms + 2000, Outcome::Notified, Why::FirstNotification);
+        sent.attempt = Some(Attempt {
+            number: 1,
+            sent: Time::UNIX_EPOCH + TimeDelta::milliseconds(began_ms),
+            took: Duration::from_secs(2),
+            error: None,
+            kind: None,
+            handed_over: false,
+        });
+
+        let alert = Alert {
+            fingerprint: Fingerprint(1),
+            labels: None,
+            status: Status::Firing,
+            starts_at: Some(Time::UNIX_EPOCH),
+            ends_at: None,
+            notified: false,
+            muted: None,
+        };
+        let mut checks = Checks::default();
+        checks.add(&waited, &alert);
+        checks.add(&sent, &alert);
+        !checks.unanswered(Time::UNIX_EPOCH).is_empty()
+    }
+
+    #[test]
+    fn a_claim_is_unanswered_unless_its_node_has_sent_or_has_stepped_back_for_another() {
+        assert!(is_unanswered(Phase::Asking, "b", 4000), "b has taken over");
+        assert!(!is_unanswered(Phase::Asking, "b", 10), "both have asked at once");
+        assert!(!is_unanswered(Phase::Asking, "a", 1100), "a has waited for a dead peer's answer");
+        assert!(!is_unanswered(Phase::Failing, "b", 4000));
+    }
+
+    #[test]
+    fn only_its_own_node_can_say_how_a_request_has_ended() {
+        assert!(!is_unanswered(Phase::Sending, "a", -1500));
+        assert!(is_unanswered(Phase::Sending, "b", 10));
+        assert!(is_unanswered(Phase::Sending, "a", 3000), "a has restarted, and sent again");
     }
 }

@@ -1,22 +1,25 @@
-//! Says why a receiver still has an alert as firing, and which node has sent a message a second time.
+//! Says why a receiver still has an alert as firing, and which node has or may have sent a message a second time.
 
 use std::collections::BTreeMap;
 
 use chrono::TimeDelta;
 
 use super::{
-    checks::{Check, Found},
+    checks::{Check, Found, Progress, Request},
     decision_text,
     explanation::Explanation,
     story,
 };
 use crate::{
     alert::label_set,
-    base::clock::delta,
+    base::{
+        clock::delta,
+        durations::{ATTEMPT_LIMIT_MAX, NETWORK_DELAY},
+    },
     config::Route,
     history::{
         account::{Notified, Target},
-        decision_log::Why,
+        decision_log::{Status, Why},
     },
     web::ui::{
         html::{Html, Shown, html},
@@ -202,4 +205,49 @@ impl Explanation<'_> {
         }
         texts
     }
+
+    /// A node was sending or about to, no record says how that ended, and the message was sent afterwards.
+    pub(super) fn possible_duplicates(&self) -> Vec<Html> {
+        let Some(firing) = self.last_firing() else { return Vec::new() };
+        let messages: Vec<_> = self.messages().flatten().collect();
+
+        let mut pairs: Vec<(&Request, &Notified)> = Vec::new();
+        for request in self.record.checks.unanswered(firing.start) {
+            let Some(again) = sent_again(request, &messages) else { continue };
+            let is_known = pairs.iter().any(|(known, sent)| known.node == request.node && std::ptr::eq(*sent, again));
+            if !is_known {
+                pairs.push((request, again));
+            }
+        }
+
+        let time = &self.request.time;
+        let cluster = self.cx.cluster();
+        let text = |(request, again): (&Request, &Notified)| {
+            let did = if request.progress == Progress::Claimed { "had claimed the message" } else { "was sending" };
+            html!(
+                "{} {} to {} at {}, and no answer is on record, as when a node goes down during its request. \
+                 {} sent the message at {}, so it may have come twice.",
+                node_name(&cluster, &request.node),
+                did,
+                story::target(&request.target),
+                time.clock(request.at),
+                node_name(&cluster, &again.node),
+                time.clock(again.at)
+            )
+        };
+        pairs.into_iter().rev().take(DUPLICATES_MAX).map(text).collect()
+    }
+}
+
+/// The message that has taken the place of a request without an answer. Those of one target are sorted by time.
+fn sent_again<'n>(request: &Request, messages: &[&'n Notified]) -> Option<&'n Notified> {
+    let follows = |sent: &&Notified| *sent.target == request.target && request.at - sent.at <= NETWORK_DELAY;
+    let next = messages.iter().copied().find(follows)?;
+
+    let has_only_asked_long = request.progress == Progress::Claimed && next.node == request.node;
+    // Without its sender's record, the next message may be that very request.
+    let is_another = next.took.is_some() && !has_only_asked_long;
+    let says_the_same = next.firing.is_empty() == (request.status == Status::Resolved);
+    let is_soon = next.at - request.at <= delta(ATTEMPT_LIMIT_MAX);
+    (is_another && says_the_same && is_soon).then_some(next)
 }

@@ -41,7 +41,9 @@ impl Explanation<'_> {
 
     /// Adds what qualifies any verdict.
     pub(super) fn add_remarks(&self, verdict: &mut Verdict) {
-        verdict.texts.extend([self.faults(), self.left_by_edits(), self.duplicates()].concat());
+        verdict
+            .texts
+            .extend([self.faults(), self.left_by_edits(), self.duplicates(), self.possible_duplicates()].concat());
         if self.cx.shadow().is_some() {
             verdict.texts.push(html!("This is a shadow: it says what it would have done, and sends nothing."));
         }

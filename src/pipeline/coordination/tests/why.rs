@@ -1,0 +1,155 @@
+//! What Why says of a request whose node went down.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use chrono::TimeDelta;
+use http_body_util::{BodyExt as _, Full};
+use serde_json::Value;
+
+use super::{Behaviour, World};
+use crate::{
+    alert::Labels,
+    base::random::Random,
+    web::{
+        access::Visitor,
+        ui::{Endpoint, Ui, UiParts},
+    },
+};
+
+const ALL: [usize; 3] = [0, 1, 2];
+
+impl World {
+    /// n0 has been sending the page of `a` for 3 s, and the receiver needs 8 s.
+    async fn during_request() -> Self {
+        let world = World::new([0; 3]).await;
+        world.set(Behaviour::TakeAfter(8.0));
+        world.fire(&ALL, "a");
+        world.pass(13.0).await;
+        world
+    }
+
+    /// n0 has just begun such a request. Its peers have got the post a moment after it.
+    async fn with_late_peers() -> Self {
+        let world = World::new([0; 3]).await;
+        world.set(Behaviour::TakeAfter(8.0));
+
+        let start = world.clock.now() - TimeDelta::minutes(1);
+        let end = start + TimeDelta::minutes(5);
+        world.post(&[0], "a", start, end);
+        world.pass(0.02).await;
+        world.post(&[1, 2], "a", start, end);
+        world.pass(0.05).await;
+        world
+    }
+
+    /// The sentences of this node's answer that tell of a possible duplicate of `a`.
+    async fn doubts(&self, index: usize) -> Vec<String> {
+        let api = self.node(index).whole.api.clone();
+        let ui = Ui::new(UiParts { api, random: Random::seeded(1), external_url: String::new(), flags: Vec::new() });
+        let path = format!("/why/{}", Labels::from_pairs([("alertname", "a")]).fingerprint());
+        let request = http::Request::get(format!("{path}?format=json")).body(Full::<Bytes>::default()).unwrap();
+
+        let response = ui.handle(Endpoint::of(&path).unwrap(), request, Visitor::default()).await;
+        let body = response.into_body().collect().await.unwrap().to_bytes();
+        let answer: Value = serde_json::from_slice(&body).unwrap();
+
+        let texts = answer["texts"].as_array().unwrap_or_else(|| panic!("{answer}"));
+        let texts = texts.iter().map(|text| text.as_str().unwrap().to_owned());
+        texts.filter(|text| text.contains("may have come twice")).collect()
+    }
+
+    async fn assert_doubts(&self, index: usize, first: &str, second: &str) {
+        let doubts = self.doubts(index).await;
+        let [doubt] = &doubts[..] else { panic!("{doubts:?}") };
+        assert!(doubt.starts_with(first) && doubt.contains(" to team webhook[0] at "), "{doubt}");
+        assert!(doubt.contains(&format!("{second} sent the message")), "{doubt}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_is_killed_during_its_request_is_named_while_it_is_down_and_when_it_is_back() {
+    let mut world = World::during_request().await;
+    world.kill(0).await;
+    world.pass(20.0).await;
+    world.assert_doubts(2, "n0 was sending", "n1").await;
+
+    world.restart(0).await;
+    world.resolve(&ALL, "a");
+    world.pass(120.0).await;
+    assert_eq!(world.messages().last().unwrap(), "/a");
+    for index in ALL {
+        world.assert_doubts(index, "n0 was sending", "n1").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_is_named_whether_it_is_killed_early_or_late_in_its_request() {
+    for killed_after in [0.3, 2.0, 7.0] {
+        let mut world = World::with_late_peers().await;
+        world.pass(killed_after).await;
+        world.kill(0).await;
+        world.pass(30.0).await;
+        world.assert_doubts(2, "n0", "n1").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_claim_that_a_message_has_followed_raises_no_doubt() {
+    let mut world = World::with_late_peers().await;
+    world.pass(20.0).await;
+    assert_eq!(world.doubts(2).await, [""; 0]);
+
+    world.kill(0).await;
+    world.pass(10.0).await;
+    assert_eq!(world.doubts(2).await, [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_is_stopped_during_its_request_is_named_once() {
+    let mut world = World::during_request().await;
+    world.end(0, Duration::ZERO).await;
+    world.pass(20.0).await;
+
+    world.restart(0).await;
+    world.pass(5.0).await;
+    world.assert_doubts(0, "n0 was sending", "n1").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_is_killed_during_a_resolution_is_named_too() {
+    let mut world = World::during_request().await;
+    world.resolve(&ALL, "a");
+    world.pass(30.0).await;
+
+    world.kill(0).await;
+    world.pass(90.0).await;
+    assert_eq!(world.messages(), ["a/", "/a"]);
+    world.assert_doubts(2, "n0 was sending", "n1").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_request_raises_no_doubt_even_if_its_node_dies_afterwards() {
+    let mut world = World::during_request().await;
+    world.pass(10.0).await;
+    assert_eq!(world.doubts(2).await, [""; 0]);
+
+    world.kill(0).await;
+    world.resolve(&ALL, "a");
+    world.pass(60.0).await;
+    assert_eq!(world.messages(), ["a/", "/a"]);
+    assert_eq!(world.doubts(2).await, [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_request_that_has_failed_raises_no_doubt() {
+    let world = World::new([0; 3]).await;
+    world.set(Behaviour::RefuseAfter(8.0));
+    world.fire(&ALL, "a");
+    world.pass(13.0).await;
+
+    world.set(Behaviour::Take);
+    world.pass(20.0).await;
+    assert_eq!(world.messages(), ["a/"]);
+    assert_eq!(world.doubts(2).await, [""; 0]);
+}
