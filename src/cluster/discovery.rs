@@ -18,6 +18,9 @@ pub(super) struct Discovery {
     peers: Vec<Configured>,
     /// Addresses that DNS no longer returns, the oldest first.
     vanished: VecDeque<SocketAddr>,
+    /// Addresses that the flags of this node or of a peer led to before its start, the oldest first. No live member was
+    /// seen at them since.
+    former: VecDeque<SocketAddr>,
 }
 
 #[derive(Debug)]
@@ -137,8 +140,32 @@ impl Discovery {
         self.peers.iter().flat_map(|peer| peer.addresses.iter().copied()).collect()
     }
 
+    pub fn note_former(&mut self, addresses: impl Iterator<Item = SocketAddr>) {
+        for address in addresses.take(VANISHED_MAX) {
+            if !self.former.contains(&address) {
+                self.former.push_back(address);
+            }
+        }
+
+        while self.former.len() > VANISHED_MAX {
+            self.former.pop_front();
+        }
+    }
+
+    /// A member that lives on without a flag has not been replaced, and may be behind a partition later.
+    pub fn forget_former(&mut self, has_live_member: impl Fn(SocketAddr) -> bool) {
+        self.former.retain(|address| !has_live_member(*address));
+    }
+
+    /// Whether the address was taken out of the flags, or out of DNS, across a restart.
+    pub fn is_dropped(&self, address: SocketAddr) -> bool {
+        let is_listed = || self.peers.iter().any(|peer| peer.addresses.contains(&address));
+        self.former.contains(&address) && self.is_answered() && !is_listed()
+    }
+
+    /// Whether a flag has led to the address, and none of this node's does now.
     pub fn has_vanished(&self, address: SocketAddr) -> bool {
-        self.vanished.contains(&address)
+        self.vanished.contains(&address) || self.is_dropped(address)
     }
 
     /// Whether `--cluster.peer` has the address itself.
@@ -207,6 +234,21 @@ mod tests {
 
         assert!(discovery.has_vanished(address(1)));
         assert!(!discovery.has_vanished(address(1100)));
+    }
+
+    #[test]
+    fn a_former_address_has_vanished_only_once_no_name_can_lead_to_it() {
+        let mut discovery = Discovery::new(&["am:9094".to_owned()]).unwrap();
+        let former = addresses(&["10.0.0.1:9094", "10.0.0.2:9094"]);
+        let vanished = |discovery: &Discovery| [former[0], former[1]].map(|address| discovery.has_vanished(address));
+        discovery.note_former(former.iter().copied());
+        assert_eq!(vanished(&discovery), [false, false]);
+
+        discovery.found(0, &Err(io::ErrorKind::Other.into()));
+        assert_eq!(vanished(&discovery), [false, false]);
+
+        discovery.found(0, &Ok(vec![former[0]]));
+        assert_eq!(vanished(&discovery), [false, true]);
     }
 
     #[test]

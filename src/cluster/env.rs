@@ -59,6 +59,8 @@ pub(super) struct Shared {
     pub open: bool,
     /// `--cluster.peer` leads to no other node, so others have to dial this one.
     pub is_seed: bool,
+    /// See [`Hello::dropped`].
+    pub dropped: Vec<SocketAddr>,
 }
 
 #[derive(Debug)]
@@ -155,6 +157,7 @@ impl Env {
             names: BTreeMap::new(),
             open: true,
             is_seed: config.peers.is_empty(),
+            dropped: Vec::new(),
         };
         let env = Env {
             seal: Seal::new(config.keys.clone(), random.clone()),

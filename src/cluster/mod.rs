@@ -156,7 +156,8 @@ pub struct ClusterConfig {
     pub allow_public_address: bool,
     /// `host:port` each.
     pub peers: Vec<String>,
-    /// [`View::found`] of the previous run, for names that cannot be looked up now.
+    /// [`View::found`] of the previous run, for names that cannot be looked up now, and to see which peers were
+    /// taken out of the flags.
     pub found_before: Vec<Found>,
     pub label: String,
     /// The first key encrypts, and any decrypts. Empty: no encryption.
@@ -333,11 +334,12 @@ pub struct View {
     pub last_correction: TimeDelta,
 }
 
-/// A node at an address that a host name in `--cluster.peer` resolved to.
+/// An address that `--cluster.peer` led to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
     pub host: String,
     pub address: SocketAddr,
+    /// The node that was there. Empty if the flag has the address itself.
     pub name: String,
 }
 

@@ -24,7 +24,7 @@ const FALLBACK: Duration = Duration::from_secs(30);
 const UDP_FRESH: Duration = Duration::from_secs(3);
 /// How long members that are down or have left stay in the table sent to peers.
 const DOWN_ADVERTISED: Duration = Duration::from_secs(15 * 60);
-/// A peer that is down and no longer in DNS is removed after this time.
+/// A peer that is down and no longer in DNS or the flags is removed after this time.
 const UNLISTED_KEPT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -539,7 +539,7 @@ impl Peers {
     }
 }
 
-/// A peer that is gone is kept for `timeout`, or less if DNS no longer lists it.
+/// A peer that is gone is kept for `timeout`, or less if DNS or the flags no longer list it.
 fn kept_for(peer: &Identity, discovery: &Discovery, timeout: Duration) -> Duration {
     if discovery.has_vanished(peer.address) { timeout.min(UNLISTED_KEPT) } else { timeout }
 }
@@ -576,6 +576,7 @@ mod tests {
             features: 0,
             addressee: Addressee::Anyone,
             gone_ms: gone_ms.to_vec(),
+            dropped: Vec::new(),
         };
 
         let config = ClusterConfig::new("me", "127.0.0.1:1".parse().unwrap());

@@ -245,6 +245,8 @@ pub(super) struct Hello {
     pub addressee: Addressee,
     /// For each of `members`, how long it has been gone; 0 if it is live. Empty up to release 0.4.0.
     pub gone_ms: Vec<u64>,
+    /// Addresses that the sender's flags led to before its start and no longer do. It saw no live member there.
+    pub dropped: Vec<SocketAddr>,
 }
 
 /// Whom the dialer means. An address may have passed to a node of another cluster, which must not take it for a member.

@@ -51,7 +51,9 @@ struct Occupant {
 }
 
 impl AddressBook {
-    pub fn new(env: Arc<Env>, discovery: Discovery, advertised: SocketAddr) -> Self {
+    pub fn new(env: Arc<Env>, mut discovery: Discovery, advertised: SocketAddr) -> Self {
+        discovery.note_former(env.config.found_before.iter().map(|found| found.address));
+
         AddressBook {
             env,
             discovery,
@@ -122,15 +124,29 @@ impl AddressBook {
             return Some(&occupant.name);
         }
 
-        let before = self.env.config.found_before.iter().find(|found| found.address == address)?;
-        Some(&before.name)
+        let mut named = self.env.config.found_before.iter().filter(|found| !found.name.is_empty());
+        Some(&named.find(|found| found.address == address)?.name)
     }
 
+    /// Empty while the host names lead to no known node.
     pub fn found(&self) -> Vec<Found> {
         let found = |(host, address): (&str, _)| {
             Some(Found { host: host.to_owned(), address, name: self.last_name_at(address)?.to_owned() })
         };
-        self.discovery.resolved().filter(|(_, address)| !self.is_own(*address)).filter_map(found).collect()
+        let resolved = self.discovery.resolved().filter(|(_, address)| !self.is_own(*address));
+        let mut all: Vec<Found> = resolved.filter_map(found).collect();
+        if all.is_empty() && self.discovery.names().next().is_some() {
+            return all;
+        }
+
+        let fixed = self.configured().into_iter().filter(|address| self.discovery.is_fixed(*address));
+        all.extend(fixed.map(|address| Found { host: address.ip().to_string(), address, name: String::new() }));
+        all
+    }
+
+    /// A peer says that its flags no longer lead to these addresses.
+    pub fn on_dropped(&mut self, addresses: &[SocketAddr]) {
+        self.discovery.note_former(addresses.iter().copied());
     }
 
     /// Notes who is at each resolved address. `is_alone`: this node has no live peer of either program.
@@ -142,6 +158,15 @@ impl AddressBook {
         self.is_hurried = has_lost_a_peer || (is_alone && is_recent(self.env.started));
 
         self.env.shared().is_seed = self.discovery.is_answered() && self.configured().is_empty();
+        self.follow_former(peers);
+    }
+
+    /// Peers hear only of this node's own flags, or nodes would hand addresses to each other without end.
+    fn follow_former(&mut self, peers: &Peers) {
+        self.discovery.forget_former(|address| peers.at(address).is_some_and(Peer::is_live));
+
+        let own = self.env.config.found_before.iter().map(|found| found.address);
+        self.env.shared().dropped = own.filter(|address| self.discovery.is_dropped(*address)).collect();
     }
 
     fn update_occupants(&mut self, peers: &Peers, now: Instant) {

@@ -86,6 +86,7 @@ impl Node {
             self.swim.apply(vec![member], now);
         }
 
+        self.addresses.on_dropped(&handshake.hello.dropped);
         self.peers.import_table(&handshake.hello, &self.env.config, self.addresses.discovery(), now);
         self.swim.apply(std::mem::take(&mut handshake.hello.members), now);
         self.drain_swim(now);

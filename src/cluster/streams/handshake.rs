@@ -230,6 +230,7 @@ fn own_hello(env: &Env, addressee: Addressee, purpose: Purpose) -> Hello {
         features: FEATURE_HEARTBEATS | FEATURE_MEMBERLIST | FEATURE_SCOPES,
         addressee,
         gone_ms: shared.members.iter().map(|(_, since)| since.map_or(0, ms_since)).collect(),
+        dropped: shared.dropped.clone(),
     }
 }
 

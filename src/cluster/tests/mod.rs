@@ -14,5 +14,6 @@ mod membership;
 pub mod mock_alertmanager;
 mod real;
 pub mod recorded;
+mod replacements;
 mod transports;
 mod versions;

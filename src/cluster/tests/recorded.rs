@@ -114,10 +114,12 @@ fn read_and_write(recording: &Recording) {
     let mut kinds = BTreeSet::new();
     let mut identities = BTreeSet::new();
     for (bytes, message) in recording.messages() {
-        // Hellos have had an addressee since f27c0ab, and the ages of departures since 0.5.0.
+        // Hellos have had an addressee since f27c0ab, and the ages of departures since 0.5.0. No recording has
+        // dropped addresses.
         let appended: &[u8] = match message {
-            Message::Hello(_) if [FIRST.plain, SECOND.plain].contains(&recording.plain) => &[0, 0],
-            Message::Hello(_) if recording.plain != SIXTH.plain => &[0],
+            Message::Hello(_) if [FIRST.plain, SECOND.plain].contains(&recording.plain) => &[0, 0, 0],
+            Message::Hello(_) if recording.plain != SIXTH.plain => &[0, 0],
+            Message::Hello(_) => &[0],
             _ => &[],
         };
         assert_eq!(message.encode(), [&bytes, appended].concat(), "{message:?}");

@@ -49,11 +49,10 @@ impl Release {
             (Release::Older, 15..=17) => Vec::new(),
             (Release::Older, 11) => {
                 let Ok(Message::Hello(hello)) = Message::decode(&message.to_vec().into()) else { panic!("a Hello") };
-                let message =
-                    Message::Hello(Box::new(Hello { addressee: Addressee::Anyone, gone_ms: Vec::new(), ..*hello }))
-                        .encode();
-                // Phase, features, addressee and ages, a byte each.
-                vec![message[..message.len() - 4].to_vec()]
+                let hello = Hello { addressee: Addressee::Anyone, gone_ms: Vec::new(), dropped: Vec::new(), ..*hello };
+                let message = Message::Hello(Box::new(hello)).encode();
+                // Phase, features, addressee, ages and dropped addresses, a byte each.
+                vec![message[..message.len() - 5].to_vec()]
             }
             (Release::Older, 8 | 9) => vec![message[..message.len() - 1].to_vec()],
             (Release::Older, _) => vec![message.to_vec()],

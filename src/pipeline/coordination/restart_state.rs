@@ -3,7 +3,7 @@
 //! *The peers' names.* A node that starts behind a partition must not resolve alerts just because it receives no
 //! refreshes (docs/developing/notifying.md).
 //!
-//! *The peers' addresses*, for a start while DNS is down.
+//! *The peers' addresses*, for a start while DNS is down, and for one whose flags no longer lead to a dead peer.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -16,7 +16,7 @@ use crate::{
 
 /// Where it keeps the names, a line each.
 const PEERS_FILE: &str = "carillon.peers";
-/// Where it keeps the addresses: lines of host name, address and node name.
+/// Where it keeps the addresses: lines of host, address and node name, which may be empty.
 const ADDRESSES_FILE: &str = "carillon.addresses";
 /// More names are not read.
 const PEERS_MAX: usize = 1000;
@@ -65,7 +65,8 @@ impl SavedPeers {
     /// are also given up when `--cluster.peer` leads only to this node and to Alertmanagers.
     pub fn on_view(&mut self, view: &View) {
         // Before the first lookup there are none, and the saved ones may be needed yet.
-        if !view.found.is_empty() && view.found != self.addresses {
+        let is_complete = !view.found.is_empty() || (view.names.is_empty() && !view.expects_peers);
+        if is_complete && view.found != self.addresses {
             let whole = view.found.iter().filter(|found| !found.name.contains('\n'));
             let line = |Found { host, address, name }: &Found| format!("{host} {address} {name}\n");
             write(&*self.disk, ADDRESSES_FILE, &whole.map(line).collect::<String>());
@@ -181,5 +182,19 @@ mod tests {
 
         write(&*disk, ADDRESSES_FILE, "am.svc 10.0.0\nam.svc nowhere a\n\nam.svc [fd00::1]:9094 a b\r\n");
         assert_eq!(recall_addresses(&*disk), found);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn fixed_addresses_are_kept_until_a_start_without_peers() {
+        let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
+        let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
+        let found =
+            vec![Found { host: "fd00::1".into(), address: "[fd00::1]:9094".parse().unwrap(), name: String::new() }];
+
+        SavedPeers::load(Arc::clone(&disk), now).on_view(&View { found: found.clone(), ..view(&[]) });
+        assert_eq!(recall_addresses(&*disk), found);
+
+        SavedPeers::load(Arc::clone(&disk), now).on_view(&View { expects_peers: false, ..view(&[]) });
+        assert_eq!(recall_addresses(&*disk), []);
     }
 }
