@@ -15,6 +15,7 @@ pub const FILES: &[&str] = &[
     "kubernetes/base/service-headless.yaml",
     "kubernetes/base/statefulset.yaml",
     "kubernetes/overlays/three-nodes/kustomization.yaml",
+    "kubernetes/overlays/three-nodes/service-first.yaml",
     "kubernetes/overlays/three-nodes/statefulset.yaml",
     "kubernetes/overlays/three-nodes/poddisruptionbudget.yaml",
     "kubernetes/overlays/three-nodes/networkpolicy.yaml",
@@ -175,7 +176,7 @@ fn the_nodes_find_each_other_by_the_headless_service_before_they_are_ready() {
     assert_eq!(base("statefulset.yaml")["spec"]["serviceName"], headless["metadata"]["name"]);
     let cluster = options(&args(&overlay("statefulset.yaml"))).cluster.unwrap();
     let name = headless["metadata"]["name"].as_str().unwrap();
-    assert_eq!(cluster.peers, [format!("{name}:9094")]);
+    assert_eq!(cluster.peers, [format!("{name}:9094"), "carillon-first:9094".to_owned()]);
     assert_eq!(cluster.label, "team/carillon");
     assert_eq!((cluster.listen_address.port, cluster.peer_name.as_deref()), (9094, Some("carillon-0")));
     let protocols: BTreeSet<_> = headless["spec"]["ports"]
@@ -186,6 +187,21 @@ fn the_nodes_find_each_other_by_the_headless_service_before_they_are_ready() {
         .map(|port| port["protocol"].as_str().unwrap_or("TCP").to_owned())
         .collect();
     assert_eq!(protocols, BTreeSet::from(["TCP".to_owned(), "UDP".to_owned()]));
+}
+
+#[test]
+fn the_second_peer_is_a_fixed_address_of_the_first_pod() {
+    let service = overlay("service-first.yaml");
+    assert_eq!(service["metadata"]["name"], "carillon-first");
+
+    let spec = &service["spec"];
+    assert_eq!(spec["clusterIP"], Value::Null);
+    assert_eq!(spec["selector"]["statefulset.kubernetes.io/pod-name"], "carillon-0");
+    assert_eq!(spec["publishNotReadyAddresses"], true);
+    assert_eq!(spec["ports"], base("service-headless.yaml")["spec"]["ports"]);
+
+    let cluster = options(&args(&overlay("statefulset.yaml"))).cluster.unwrap();
+    assert_eq!(cluster.reconnect_interval.as_secs(), 1);
 }
 
 #[test]
@@ -322,7 +338,8 @@ fn kustomize_needs_no_crds_until_a_component_is_switched_on() {
     let Some(plain) = kinds(&deploy("kubernetes/base")) else { return };
     assert_eq!(plain, ["ServiceAccount", "ConfigMap", "Service", "Service", "StatefulSet"]);
     let cluster = kinds(&deploy("kubernetes/overlays/three-nodes")).unwrap();
-    assert_eq!(cluster[plain.len()..], ["PodDisruptionBudget", "NetworkPolicy"]);
+    assert_eq!(cluster[..4], plain[..4]);
+    assert_eq!(cluster[4..], ["Service", "StatefulSet", "PodDisruptionBudget", "NetworkPolicy"]);
 
     let copy = tempfile::tempdir().unwrap();
     assert!(Command::new("cp").arg("-r").arg(deploy(".")).arg(copy.path().join("deploy")).status().unwrap().success());

@@ -4,6 +4,7 @@ kind: Kustomization
 namespace: monitoring
 resources:
   - ../../base
+  - service-first.yaml
   - poddisruptionbudget.yaml
   - networkpolicy.yaml
 components:
