@@ -34,11 +34,17 @@ class Install:
     """A StatefulSet and its Service. `deploy` creates or changes them, and waits for the rollout."""
 
     name = service = ""
+    changes: Sequence[Callable[[Object], object]] = ()  # Each edits the StatefulSet's spec, except in the chart.
 
     def __init__(self, namespace: Namespace, program: Program, config: Object) -> None:
         self.namespace, self.program, self.config = namespace, program, config
+        self.before_rollout: Callable[[], None] = lambda: None
 
     def deploy(self) -> None:
+        raise NotImplementedError
+
+    def peer_name(self, pod: Object) -> str:
+        """The name in --cluster.peer that resolves to the pod's address."""
         raise NotImplementedError
 
     def set_secret(self, *lines: str) -> None:
@@ -79,6 +85,7 @@ class Install:
         self.look()
 
     def restart(self) -> None:
+        self.before_rollout()
         self.namespace.kubectl("rollout", "restart", f"statefulset/{self.name}")
         self.rolled()
 
@@ -91,7 +98,7 @@ class Install:
 
 
 class Kustomize(Install):
-    """The overlay three-nodes, without the flags that the program lacks. Each of `changes` edits the StatefulSet's spec."""
+    """The overlay three-nodes, without the flags that the program lacks."""
 
     name = service = "carillon"
 
@@ -114,8 +121,12 @@ class Kustomize(Install):
         server.update(image=self.program.image, args=list(filter(self.program.knows, server["args"])))
         for change in self.changes:
             change(spec)
+        self.before_rollout()
         self.namespace.apply(*items)
         self.rolled()
+
+    def peer_name(self, pod: Object) -> str:
+        return "carillon-headless"
 
 
 class Chart(Install):
@@ -150,16 +161,23 @@ class Operator(Install):
         labels = {"app.kubernetes.io/name": "alertmanager", "alertmanager": "main"}
         generated = base64.b64encode(gzip.compress(json.dumps(self.config).encode(), mtime=0)).decode()
         ports = [{"name": name, "port": port, "targetPort": name, "protocol": protocol} for name, port, protocol in self.PORTS]
+        spec = {"serviceName": self.service, "replicas": 3, "podManagementPolicy": "Parallel",
+                "selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": self._pod()}}
+        for change in self.changes:
+            change(spec)
+
+        self.before_rollout()
         self.namespace.note(f"operator: {self.program.name} {self.additional_args}")
         self.namespace.apply(
             resource("Secret", "generated", data={"alertmanager.yaml.gz": generated}),
             resource("Secret", "web", data={"web-config.yaml": ""}),
             resource("Service", self.service,
                      spec={"clusterIP": "None", "publishNotReadyAddresses": True, "selector": labels, "ports": ports}),
-            resource("StatefulSet", self.name, "apps/v1", spec={
-                "serviceName": self.service, "replicas": 3, "podManagementPolicy": "Parallel",
-                "selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": self._pod()}}))
+            resource("StatefulSet", self.name, "apps/v1", spec=spec))
         self.rolled()
+
+    def peer_name(self, pod: Object) -> str:
+        return f"{pod['metadata']['name']}.{self.service}"
 
     def _pod(self) -> Object:
         etc = "/etc/alertmanager"

@@ -2,7 +2,6 @@
 import concurrent.futures
 import contextlib
 import ipaddress
-import itertools
 import json
 import pathlib
 import random
@@ -16,6 +15,7 @@ from dataclasses import dataclass, field
 import yaml
 from harness import Metrics, alert, free_port, request
 
+from .dns import Dns, cached
 from .installs import EXTRA_FLAG, SECRET_FLAG, Install
 from .judge import GROUP_WAIT
 from .namespace import (
@@ -45,7 +45,7 @@ class Scenario:
     name: str
     play: Play
     allows: Allowance
-    alone: bool  # It disturbs the whole cluster, so it runs beside its control only.
+    alone: bool  # It disturbs the whole cluster or needs a quiet one, so it runs beside its control only.
     needs_chart: bool
 
 
@@ -93,7 +93,7 @@ def steady(run: Run) -> None:
 @scenario(ALL_NEW)
 def restart(run: Run) -> None:
     """rollout restart"""
-    run.start(run.kustomize())
+    run.start(cached(run, run.kustomize()))
     run.install.restart()
 
 
@@ -121,7 +121,7 @@ def reload(run: Run) -> None:
 @scenario(ALL_NEW)
 def ingress(run: Run) -> None:
     """the Ingress with its sub-path is added, and Traefik serves it"""
-    install, port, host = run.kustomize(), free_port(), "monitoring.example.org"
+    install, port, host = cached(run, run.kustomize()), free_port(), "monitoring.example.org"
     run.start(install)
     run.spawn("traefik", "traefik", f"--entrypoints.web.address={host_port(HUB, port)}", "--global.checknewversion=false",
               f"--providers.kubernetesingress.namespaces={run.namespace.name}")
@@ -138,7 +138,7 @@ def ingress(run: Run) -> None:
 @scenario(ALL_NEW)
 def empty_dir(run: Run) -> None:
     """rollout restart without claims"""
-    run.start(run.kustomize(without_claims))
+    run.start(cached(run, run.kustomize(without_claims)))
     run.install.restart()
     run.wait(20)
 
@@ -146,14 +146,15 @@ def empty_dir(run: Run) -> None:
 @scenario(ALL_NEW)
 def cpu(run: Run) -> None:
     """rollout restart with a CPU limit of 100m"""
-    run.start(run.kustomize(lambda spec: spec["template"]["spec"]["containers"][0]["resources"]["limits"].update(cpu="100m")))
+    install = run.kustomize(lambda spec: spec["template"]["spec"]["containers"][0]["resources"]["limits"].update(cpu="100m"))
+    run.start(cached(run, install))
     run.install.restart()
 
 
 @scenario(ALL_NEW)
 def rotate(run: Run) -> None:
     """the cluster's secret is changed in three rolling restarts"""
-    install = run.kustomize()
+    install = cached(run, run.kustomize())
     run.start(install)
     old, new = install.secret, secrets.token_hex(16)
     for lines in (old, new), (new, old), (new,):
@@ -238,51 +239,11 @@ def delete_all(run: Run) -> None:
     delete_all_pods(run)
 
 
-class Dns:
-    """A CoreDNS for the pods of one run, so that other runs do not notice when it stops."""
-
-    NUMBERS = itertools.count(100)
-
-    def __init__(self, run: Run, *cache: str) -> None:
-        self.run, self.cache, self.address = run, cache, str(ipaddress.ip_address(HUB) + next(self.NUMBERS))
-        self.start()
-
-    def start(self) -> None:
-        self.process = self.run.spawn("coredns", *cluster("dns", self.address, *self.cache))
-        self.run.namespace.note("DNS runs")
-
-    def stop(self) -> None:
-        self.process.kill()
-        self.process.wait()
-        self.run.namespace.note("DNS is down")
-
-    def renew_cache(self) -> None:
-        """Empties the cache and looks up the pods, so that their addresses stay in it for the whole lifetime."""
-        self.stop()
-        self.start()
-
-        name = f"carillon-headless.{self.run.namespace.name}.svc.cluster.local"
-        address = self.run.install.pods()[0]["status"]["podIP"]
-
-        def is_answered() -> bool:
-            lookup = subprocess.run(["busybox", "nslookup", name, self.address], capture_output=True, text=True, check=False)
-            return address in lookup.stdout
-
-        until("DNS answers", is_answered, 30)
-
-    def use(self, spec: Object) -> None:
-        spec["template"]["spec"].update(dnsPolicy="None", dnsConfig={
-            "nameservers": [self.address], "options": [{"name": "ndots", "value": "5"}],
-            "searches": [f"{self.run.namespace.name}.svc.cluster.local", "svc.cluster.local", "cluster.local"]})
-
-
 @scenario(NO_POD)
 def delete_all_cached(run: Run) -> None:
     """all pods are deleted at once, just after CoreDNS has cached their addresses for 30 s"""
-    server = Dns(run, "30")
+    server = Dns(run)
     run.start(run.kustomize(server.use))
-
-    # The pods are apart until the cache expires. With a cache of any age, two runs could not be compared.
     server.renew_cache()
     delete_all_pods(run)
 
@@ -432,28 +393,29 @@ def restart_of(run: Run, install: Install) -> None:
     run.wait(30)
 
 
-@scenario(ALL_NEW)
+# Beside other scenarios the rollout takes so long that the cache expires before the last pod starts.
+@scenario(ALL_NEW, alone=True)
 def operator_restart(run: Run) -> None:
-    """operator: rollout restart"""
-    restart_of(run, run.operator())
+    """operator: rollout restart with its defaults, which are no claim and no minReadySeconds"""
+    restart_of(run, cached(run, run.operator()))
 
 
 @scenario(FROM_ALERTMANAGER)
 def operator_to(run: Run) -> None:
     """operator: only the image changes, from Alertmanager"""
-    replace(run, run.operator(), forth=True)
+    replace(run, cached(run, run.operator()), forth=True)
 
 
 @scenario(TO_ALERTMANAGER)
 def operator_back(run: Run) -> None:
     """operator: only the image changes, to Alertmanager"""
-    replace(run, run.operator(), forth=False)
+    replace(run, cached(run, run.operator()), forth=False)
 
 
 @scenario(ALL_NEW)
 def operator_seal(run: Run) -> None:
     """operator: the cluster's secret is added by rolling restarts, without claims"""
-    install, secret = run.operator(), secrets.token_hex(16)
+    install, secret = cached(run, run.operator()), secrets.token_hex(16)
     run.start(install)
     install.additional_args = [SECRET_FLAG]
     for step, lines in enumerate([("none", secret), (secret, "none"), (secret,)]):
