@@ -146,6 +146,9 @@ async fn a_pod_whose_peers_are_gone_pages_a_new_alert_as_early_as_alertmanager_a
     assert!(message == "new/" && after < flush + 0.2, "{message} after {after}");
     let (message, after) = world.next_message(began).await;
     assert!(message == "missed/" && (35.0..35.5).contains(&after), "{message} after {after}");
+
+    assert_eq!(world.why_says(0, "missed", "had not found its peers").await.len(), 1);
+    assert_eq!(world.why_says(0, "new", "had not found its peers").await.len(), 0);
 }
 
 #[tokio::test(start_paused = true)]

@@ -45,9 +45,14 @@ impl World {
 
     /// The sentences of this node's answer that tell of a possible duplicate of `a`.
     async fn doubts(&self, index: usize) -> Vec<String> {
+        self.why_says(index, "a", "may have come twice").await
+    }
+
+    /// The sentences with these words in this node's answer about an alert.
+    pub(super) async fn why_says(&self, index: usize, alert: &str, words: &str) -> Vec<String> {
         let api = self.node(index).whole.api.clone();
         let ui = Ui::new(UiParts { api, random: Random::seeded(1), external_url: String::new(), flags: Vec::new() });
-        let path = format!("/why/{}", Labels::from_pairs([("alertname", "a")]).fingerprint());
+        let path = format!("/why/{}", Labels::from_pairs([("alertname", alert)]).fingerprint());
         let request = http::Request::get(format!("{path}?format=json")).body(Full::<Bytes>::default()).unwrap();
 
         let response = ui.handle(Endpoint::of(&path).unwrap(), request, Visitor::default()).await;
@@ -56,7 +61,7 @@ impl World {
 
         let texts = answer["texts"].as_array().unwrap_or_else(|| panic!("{answer}"));
         let texts = texts.iter().map(|text| text.as_str().unwrap().to_owned());
-        texts.filter(|text| text.contains("may have come twice")).collect()
+        texts.filter(|text| text.contains(words)).collect()
     }
 
     async fn assert_doubts(&self, index: usize, first: &str, second: &str) {

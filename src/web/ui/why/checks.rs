@@ -72,6 +72,8 @@ pub struct Checks {
     by_start: BTreeMap<Time, Vec<Check>>,
     /// By the time, node and number of their decisions.
     requests: BTreeMap<(Time, Arc<str>, u64), Request>,
+    /// When an empty node last held it back to look for its peers, and which node.
+    pub search: Option<(Time, Arc<str>)>,
 }
 
 impl Checks {
@@ -94,6 +96,10 @@ impl Checks {
 
         if self.by_start.len() > STARTS_MAX {
             self.by_start.pop_first();
+        }
+
+        if decision.why == Why::PeersUnreachable && decision.until.is_none() {
+            self.search = self.search.take().max(Some((decision.at, Arc::clone(&decision.node))));
         }
 
         if let Some(request) = Request::of(decision, alert) {

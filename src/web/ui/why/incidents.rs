@@ -1,4 +1,4 @@
-//! Says why a receiver still has an alert as firing, and which node has or may have sent a message a second time.
+//! Says why a receiver still has an alert as firing, and which node has held a message back or sent it a second time.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use crate::{
     alert::label_set,
     base::{
         clock::delta,
-        durations::{ATTEMPT_LIMIT_MAX, NETWORK_DELAY},
+        durations::{ATTEMPT_LIMIT_MAX, NETWORK_DELAY, SEARCH_MAX},
     },
     config::Route,
     history::{
@@ -204,6 +204,19 @@ impl Explanation<'_> {
             }
         }
         texts
+    }
+
+    pub(super) fn search_for_peers(&self) -> Option<Html> {
+        let began = self.last_firing()?.start;
+        let (at, node) = self.record.checks.search.as_ref().filter(|(at, _)| *at >= began)?;
+
+        Some(html!(
+            "At {}, {} held it back: that node had started empty, and had not found its peers, which may have sent or \
+             silenced it. Such a wait lasts {} s at most.",
+            self.request.time.clock(*at),
+            node_name(&self.cx.cluster(), node),
+            SEARCH_MAX.as_secs()
+        ))
     }
 
     /// A node was sending or about to, no record says how that ended, and the message was sent afterwards.

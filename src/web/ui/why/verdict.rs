@@ -44,6 +44,7 @@ impl Explanation<'_> {
         verdict
             .texts
             .extend([self.faults(), self.left_by_edits(), self.duplicates(), self.possible_duplicates()].concat());
+        verdict.texts.extend(self.search_for_peers());
         if self.cx.shadow().is_some() {
             verdict.texts.push(html!("This is a shadow: it says what it would have done, and sends nothing."));
         }
