@@ -210,7 +210,10 @@ impl Found {
                     "{to} is up, since it answers here. The network between {from} and {at} is broken, or {to} is stuck."
                 )
             } else {
-                format!("Start {to} again. If it was removed for good, nothing needs to be done.")
+                format!(
+                    "Start {to} again. If it was removed for good, take it out of DNS, or out of --cluster.peer with a \
+                     restart of each node. It is then forgotten after a minute."
+                )
             };
             return self.add(format!("{from} sees {to} as {}", member.state), advice);
         }
