@@ -250,7 +250,7 @@ pub struct DrillArgs {
     /// Where the drill's webhook listens, such as :9099. The receiver "drill" must lead there.
     #[arg(long, value_name = "ADDRESS", required = true)]
     pub listen: String,
-    /// How long new alerts are posted. The drill then waits for their last notifications.
+    /// How long new alerts are posted, from 5s to 12h. The drill then waits for their last notifications.
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration)]
     pub duration: Duration,
     /// How much longer than the route's timers a notification may take, for a takeover by another node.

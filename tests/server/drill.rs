@@ -211,6 +211,7 @@ fn a_reload_that_removes_the_route_stops_the_drill() {
 
     assert_eq!(drill.exit_code(), 2);
     assert!(drill.errors().contains(r#"would reach the receiver "pager""#));
+    assert!(drill.errors().contains("may have sent them already"));
     assert_eq!(site.received_alerts(), received);
     site.assert_nothing_is_left();
 }

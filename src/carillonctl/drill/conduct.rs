@@ -12,7 +12,7 @@ use tokio::{
 use super::{
     fleet::{Fleet, Visited},
     live::Live,
-    record::{PROBE, RESEND, Record, Silence, State},
+    record::{PROBE, RESEND, Record, Silence, State, alert_name},
     run::Run,
     safety::Refusal,
     script::{Phase, STEP, Script},
@@ -68,6 +68,12 @@ impl Drill<'_> {
                 Ok(answer) => answer,
                 // A cache may still list a pod that is gone.
                 Err(ServerError::NoAnswer { .. }) if self.fleet.is_from_dns(index) && is_any_answering => continue,
+                Err(ServerError::Refused { status: status @ (401 | 403), .. }) => {
+                    let node = self.record.nodes[index].label();
+                    return Err(CtlError::Text(format!(
+                        "{node} answers {status}; give a login with --http.config.file"
+                    )));
+                }
                 Err(error) => return Err(CtlError::Text(format!("a node cannot be checked: {error}"))),
             };
 
@@ -189,7 +195,10 @@ impl Drill<'_> {
 
         match check {
             Ok(timers) => self.record.timers = self.record.timers.widest(timers),
-            Err(refusal) => self.give_up(self.refused(visited.index, &refusal)),
+            Err(refusal) => {
+                let warning = "If that node had alerts of this drill, it may have sent them already.";
+                self.give_up(format!("{}\n\n{warning}", self.refused(visited.index, &refusal)));
+            }
         }
 
         match post {
@@ -204,7 +213,7 @@ impl Drill<'_> {
 
         if let Some(number) = muted {
             let node = self.record.nodes[visited.index].label();
-            self.give_up(format!("on {node}, another silence or an inhibition mutes the drill's alert {number}"));
+            self.give_up(format!("on {node}, another silence or an inhibition mutes {}", alert_name(number)));
         }
         if let Some(errand) = errand {
             self.on_errand(errand);

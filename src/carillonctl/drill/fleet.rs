@@ -91,7 +91,10 @@ impl<'a> Fleet<'a> {
 
         for text in urls {
             let url = text.strip_prefix(FOLLOW).unwrap_or(text);
-            let server = Server::at(url, &context.globals)?;
+            let server = Server::at(url, &context.globals).map_err(|error| match error {
+                CtlError::Url { url, why } => CtlError::Text(format!("{url} is no URL of a node: {why}")),
+                other => other,
+            })?;
             let host = Url::parse(url).ok().and_then(|url| url.domain().map(str::to_owned));
 
             match host {

@@ -3,7 +3,7 @@
 use std::{mem::discriminant, time::Duration};
 
 use super::{
-    record::{Record, Sender, State},
+    record::{Node, Record, Sender, State},
     script::Phase,
     show::{clock, length},
     verdict::{self, Harm},
@@ -35,7 +35,9 @@ impl Live {
     pub fn update(&mut self, record: &Record, phase: Phase, now: Duration) {
         self.tell_phase(record, phase, now);
         self.tell_nodes(record, now);
-        self.tell_sender(record, now);
+        if matches!(phase, Phase::Posting { .. }) {
+            self.tell_sender(record, now);
+        }
 
         if self.status.is_visible() {
             self.status.show(&counts(record, now));
@@ -94,25 +96,33 @@ impl Live {
         let is_news = |(told, at): &(Sender, Duration)| *told != message.sender && now >= *at + SENDER_LINES_APART;
 
         if self.sender.as_ref().is_none_or(is_news) {
-            self.say(now, &format!("{} is sending, so it is the one to kill.", record.label_of(&message.sender)));
+            let advice = match message.sender {
+                Sender::Node(_) => ", so it is the one to kill",
+                Sender::Unknown(_) => ". To have the node named, give each its own --web.external-url",
+            };
+            self.say(now, &format!("{} is sending{advice}.", record.label_of(&message.sender)));
             self.sender = Some((message.sender.clone(), now));
         }
     }
 }
 
+/// It is meant to fit 80 columns. A narrower terminal cuts off its end.
 fn counts(record: &Record, now: Duration) -> String {
     let verdict = verdict::judge(record, now);
-    let sender = record.messages.last().map(|message| record.label_of(&message.sender));
+    let sender = match record.messages.last().map(|message| &message.sender) {
+        Some(Sender::Node(index)) => record.nodes.get(*index).map(Node::short_label),
+        Some(Sender::Unknown(origin)) => Some(origin.as_str()),
+        None => None,
+    };
 
     format!(
-        "{} firing {}, resolved {}; missing {}, late {}, false {}, duplicate {}; sending: {}",
+        "{} {} sends: {} arrived, {} missing, {} late, {} false, {} duplicate",
         clock(now),
-        verdict.firing_delays.len(),
-        verdict.end_delays.len(),
+        sender.unwrap_or("nobody"),
+        verdict.firing_delays.len() + verdict.end_delays.len(),
         verdict.count(Harm::Lost),
         verdict.count(Harm::Late),
         verdict.count(Harm::False),
         verdict.count(Harm::Duplicate),
-        sender.as_deref().unwrap_or("nobody yet"),
     )
 }

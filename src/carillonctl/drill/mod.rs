@@ -37,6 +37,7 @@ use self::{
     run::Run,
     script::Script,
     show::length,
+    visit::ALERTMANAGER,
 };
 use super::{
     args::{DrillArgs, DrillFailOn, Output},
@@ -58,6 +59,8 @@ const DURATION_MIN: Duration = Duration::from_secs(5);
 const DURATION_MAX: Duration = Duration::from_hours(12);
 const MAX_DELAY_MIN: Duration = Duration::from_secs(1);
 const MAX_DELAY_MAX: Duration = Duration::from_hours(1);
+/// By default, the third of three Alertmanagers waits for half of this before it sends.
+const FAIR_GROUP_INTERVAL: Duration = Duration::from_mins(1);
 
 /// # Errors
 /// The cluster has failed the drill, which is printed already, or the drill could not judge.
@@ -129,11 +132,18 @@ fn announce(run: &Run, record: &Record) {
         run.id,
         length(record.allowed(State::Firing))
     ));
+
+    let alertmanagers = record.nodes.iter().filter(|node| node.program == ALERTMANAGER).count();
+    if alertmanagers > 1 && record.timers.end < FAIR_GROUP_INTERVAL {
+        terminal::warn(
+            "a group_interval below 1m is unfair to Alertmanagers, which wait for each other, and may fail the drill \
+             without any kill.",
+        );
+    }
 }
 
 fn warn_of_leftovers(record: &Record, now: Duration) {
-    let is_left = |alert: &record::Alert| alert.end.is_none_or(|end| end.accepted.is_none());
-    if record.alerts.values().any(|alert| alert.firing.accepted.is_some() && is_left(alert)) {
+    if record.has_unended_alerts() {
         terminal::warn(&format!(
             "no node has accepted the end of some alerts. They expire within {}.",
             length(VALIDITY)

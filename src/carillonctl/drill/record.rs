@@ -16,6 +16,16 @@ pub const RESEND: Duration = Duration::from_secs(10);
 /// How long an alert or the silence lasts unless the drill renews it. Prometheus gives its alerts as much.
 pub const VALIDITY: Duration = Duration::from_mins(4);
 
+/// How reports name an alert.
+pub fn alert_name(number: u32) -> String {
+    match number {
+        PROBE => "the probe".to_owned(),
+        STEADY => "the lasting alert".to_owned(),
+        SILENCED => "the silenced alert".to_owned(),
+        _ => format!("alert {number}"),
+    }
+}
+
 /// How long the drill's route may keep a notification back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timers {
@@ -168,11 +178,21 @@ impl Node {
 
     /// Its host and port, after its name unless that is a random one.
     pub fn label(&self) -> String {
-        let after_scheme = self.url.split_once("://").map_or(&*self.url, |(_, rest)| rest);
-        let place = after_scheme.rsplit_once('@').map_or(after_scheme, |(_, place)| place);
+        if self.has_readable_name() { format!("{} ({})", self.name, self.place()) } else { self.place().to_owned() }
+    }
 
+    pub fn short_label(&self) -> &str {
+        if self.has_readable_name() { &self.name } else { self.place() }
+    }
+
+    fn place(&self) -> &str {
+        let after_scheme = self.url.split_once("://").map_or(&*self.url, |(_, rest)| rest);
+        after_scheme.rsplit_once('@').map_or(after_scheme, |(_, place)| place)
+    }
+
+    fn has_readable_name(&self) -> bool {
         let is_ulid = self.name.len() == 26 && self.name.bytes().all(|c| c.is_ascii_digit() || c.is_ascii_uppercase());
-        if self.name.is_empty() || is_ulid { place.to_owned() } else { format!("{} ({place})", self.name) }
+        !self.name.is_empty() && !is_ulid
     }
 }
 
@@ -213,6 +233,12 @@ impl Record {
             }
         }
         self.messages.push(message);
+    }
+
+    /// Whether a node may still have an alert as firing, because none has accepted its end.
+    pub fn has_unended_alerts(&self) -> bool {
+        let is_unended = |alert: &Alert| alert.end.is_none_or(|end| end.accepted.is_none());
+        self.alerts.values().any(|alert| alert.firing.accepted.is_some() && is_unended(alert))
     }
 
     pub fn label_of(&self, sender: &Sender) -> String {

@@ -97,9 +97,14 @@ impl Report {
     pub fn new(run: &Run, record: &Record, now: Duration, reason: Option<String>, fails_on_duplicate: bool) -> Self {
         let verdict = verdict::judge(record, now);
         let fails = |fault: &verdict::Fault| fault.harm != Harm::Duplicate || fails_on_duplicate;
+        let has_failed = verdict.faults.iter().any(fails);
+
+        // A cluster that stays down owes nothing, and has not passed either.
+        let is_unfinished = !has_failed && record.has_unended_alerts();
+        let reason = reason.or_else(|| is_unfinished.then(|| "no node has accepted the last posts".to_owned()));
         let outcome = match reason {
             Some(_) => Outcome::Unknown,
-            None if verdict.faults.iter().any(fails) => Outcome::Failed,
+            None if has_failed => Outcome::Failed,
             None => Outcome::Passed,
         };
 

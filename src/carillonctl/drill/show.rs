@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, io, io::Write, time::Duration};
 
 use super::{
+    record::alert_name,
     report::{Counts, Fault, Node, Notifications, Outcome, Report},
     verdict::{Harm, Subject},
 };
@@ -15,7 +16,7 @@ use crate::{
 };
 
 /// The width of the timeline.
-const COLUMNS: usize = 60;
+const COLUMNS: usize = 50;
 /// Faults that are listed without `-o extended`.
 const FAULTS_MAX: usize = 10;
 
@@ -150,12 +151,12 @@ fn faults(faults: &[Fault], lists_all: bool, out: &mut dyn Write) -> io::Result<
 
 fn describe(fault: &Fault) -> String {
     let node = fault.node.as_deref().unwrap_or_default();
-    let alert = format!("alert {}", fault.number.unwrap_or_default());
+    let alert = alert_name(fault.number.unwrap_or_default());
     let state = if fault.of == Subject::Resolved { "resolved" } else { "firing" };
 
     match (fault.kind, fault.of) {
-        (Harm::Lost, Subject::Silence) => format!("lost: {node} did not get the silence"),
-        (Harm::Late, Subject::Silence) => format!("late: {node} got the silence after --max-delay"),
+        (Harm::Lost, Subject::Silence) => format!("lost: {node} lacked the silence, and did not get it later"),
+        (Harm::Late, Subject::Silence) => format!("late: {node} lacked the silence for longer than --max-delay"),
         (_, Subject::Silence) => format!("false: {node} sent the silenced alert"),
         (Harm::Lost, _) => format!("lost: \"{state}\" for {alert} never came"),
         (Harm::Late, _) => format!("late: \"{state}\" for {alert} came after its deadline"),
@@ -170,12 +171,12 @@ fn table(report: &Report, out: &mut dyn Write) -> io::Result<()> {
     let delay = |seconds: Option<f64>| seconds.map_or_else(|| "-".to_owned(), |seconds| format!("{seconds:.1}s"));
     let row = |name: &str, it: &Notifications| {
         let [lost, late, untrue, duplicate] = faults(it.counts);
-        let delays = [it.median_delay, it.worst_delay, Some(it.deadline)].map(delay);
+        let delays = [it.median_delay, it.worst_delay].map(delay);
         [name.to_owned(), it.arrived.to_string(), lost, late, untrue, duplicate].into_iter().chain(delays).collect()
     };
 
     let mut table = Table::default();
-    table.open_row(&["", "arrived", "lost", "late", "false", "duplicate", "median delay", "worst delay", "deadline"]);
+    table.open_row(&["", "arrived", "lost", "late", "false", "duplicate", "median delay", "worst delay"]);
     for (name, notifications) in [("firing", &report.firing), ("resolved", &report.resolved)] {
         let cells: Vec<String> = row(name, notifications);
         table.open_row(&cells.iter().map(String::as_str).collect::<Vec<_>>());
@@ -183,7 +184,8 @@ fn table(report: &Report, out: &mut dyn Write) -> io::Result<()> {
     let [lost, late, untrue, _] = faults(report.silence);
     table.open_row(&["silence", "-", &lost, &late, &untrue]);
 
-    writeln!(out, "{}", table.text())
+    let [firing, end] = [report.firing.deadline, report.resolved.deadline];
+    writeln!(out, "{}\nThe deadlines were {firing}s for \"firing\" and {end}s for \"resolved\".", table.text())
 }
 
 fn conclusion(report: &Report, paint: Paint) -> String {
@@ -197,6 +199,8 @@ fn conclusion(report: &Report, paint: Paint) -> String {
     match report.verdict {
         Outcome::Passed => paint.good(&format!("Passed: nothing was lost, late or false, with {duplicates}.")),
         Outcome::Failed => paint.bad(&format!("Failed: {lost} lost, {late} late, {untrue} false, and {duplicates}.")),
-        Outcome::Unknown => paint.warning("No verdict: the drill could not judge this run."),
+        Outcome::Unknown => {
+            paint.warning("No verdict: the drill could not judge, so a fault above may not be the cluster's.")
+        }
     }
 }

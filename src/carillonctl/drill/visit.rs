@@ -23,6 +23,8 @@ use crate::{
     go::text::format_api_time,
 };
 
+pub const ALERTMANAGER: &str = "Alertmanager";
+
 /// The limit of a visit unless `--timeout` is given. It is that of Prometheus's posts.
 const TIME_MAX: Duration = Duration::from_secs(10);
 
@@ -89,7 +91,7 @@ impl Identity {
 
         Identity {
             name: cluster.name,
-            program: if status.version.is_carillon() { "Carillon" } else { "Alertmanager" },
+            program: if status.version.is_carillon() { "Carillon" } else { ALERTMANAGER },
             process: status.uptime.clone(),
             address,
             peers: cluster.peers.into_iter().map(|peer| (peer.name, peer.address)).collect(),

@@ -153,11 +153,12 @@ fn posts_that_no_node_accepted_are_counted_apart() {
 }
 
 #[test]
-fn a_drill_ends_although_the_cluster_never_comes_back() {
+fn a_cluster_that_never_comes_back_ends_the_drill_and_does_not_pass() {
     let (record, end) = play(undisturbed, |now| now < seconds(100), None);
 
     assert!(judge(&record, end).not_accepted > 400);
     assert_eq!(found(&record, end), []);
+    assert_eq!(Report::new(&run(), &record, end, None, false).verdict, Outcome::Unknown);
 }
 
 #[test]
@@ -266,15 +267,15 @@ fn duplicates_fail_only_on_request_and_a_quiet_run_says_that_no_node_went_away()
 #[test]
 fn the_timeline_shows_a_restart_and_the_fault_beside_it() {
     let mut record = firing(&[3, 4]);
-    for (process, at) in [("first", 0), ("first", 4), ("second", 9), ("second", 60)] {
+    for (process, at) in [("first", 0), ("first", 4), ("second", 9), ("second", 50)] {
         record.nodes[0].answered(process, seconds(at));
     }
     record.receive(message(seconds(20), &[(3, State::Firing)]));
 
-    let text = text(&Report::new(&run(), &record, seconds(60), None, false));
+    let text = text(&Report::new(&run(), &record, seconds(50), None, false));
     for line in [
-        "----xxxxxx----------#---------------------------------------  am-1:9093",
-        "     L                                                        faults",
+        "----xxxxxx----------#-----------------------------  am-1:9093",
+        "     L                                              faults",
         "0:04 am-1:9093 was away until 0:09, and has restarted",
         "0:05 lost: \"firing\" for alert 4 never came",
         "Failed: 1 lost, 0 late, 0 false, and no duplicate.",
