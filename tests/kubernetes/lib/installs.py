@@ -51,7 +51,9 @@ class Install:
         self.namespace.apply(resource("Secret", "carillon-cluster", stringData={"secret": "\n".join(lines)}))
 
     def pods(self) -> list[Object]:
-        return self.namespace.pods(self.name)
+        # The name of the drill's pod begins like theirs.
+        found = self.namespace.pods(self.name)
+        return [pod for pod in found if "statefulset.kubernetes.io/pod-name" in pod["metadata"]["labels"]]
 
     @staticmethod
     def call(pod: Object, path: str, body: Any = None, timeout: float = 5) -> Response:

@@ -9,7 +9,7 @@ LOOKBACK = 12  # An alert from Prometheus ends this long after its last sample.
 LATE = 30  # Seconds beyond group_wait or group_interval.
 SILENCED = "silenced"
 LOST = "lost firing", "lost resolved", "lost expiry", "lost silence"
-KINDS = *LOST, "false", "late", "late expiry", "duplicate", "restart"
+KINDS = *LOST, "false", "late", "late expiry", "duplicate", "restart", "failed drill"
 Faults = dict[str, list[str]]
 
 

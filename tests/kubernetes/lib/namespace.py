@@ -105,4 +105,4 @@ class Namespace:
                 lines += [line.replace(" stderr F ", f" {path.parts[-3].split('_')[1]} ", 1) for line in file]
         (self.out / "logs").write_text("".join(sorted(lines)))
         # The namespace stays: its deletion asks for every kind of resource, again and again.
-        self.kubectl("delete", "statefulsets,pods,services,poddisruptionbudgets", "--all", "--wait=false")
+        self.kubectl("delete", "statefulsets,jobs,pods,services,poddisruptionbudgets", "--all", "--wait=false")

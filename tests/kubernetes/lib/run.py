@@ -38,6 +38,7 @@ HOLD = 15 * 60  # How long Carillon may hold an expiry: docs/cluster.md, "Delaye
 class Setting:
     """What the runs of one batch share."""
     alertmanager: Program
+    carillon_image: str
     amtool: pathlib.Path
     chart: str
     barrier: threading.Barrier

@@ -16,6 +16,7 @@ import yaml
 from harness import Metrics, alert, free_port, request
 
 from .dns import Dns, cached
+from .drill import Drill, add_route
 from .installs import EXTRA_FLAG, SECRET_FLAG, Install
 from .judge import GROUP_WAIT
 from .namespace import (
@@ -160,6 +161,32 @@ def rotate(run: Run) -> None:
     for lines in (old, new), (new, old), (new,):
         install.set_secret(*lines)
         install.restart()
+
+
+@scenario(ALL_NEW)
+def drill(run: Run) -> None:
+    """the drill's Job runs through a rollout restart"""
+    install = cached(run, run.kustomize())
+    add_route(install.config)
+    run.start(install)
+
+    # Prometheus would be refused, but it runs already.
+    run.namespace.kubectl("label", "namespace", run.namespace.name, "pod-security.kubernetes.io/enforce=restricted")
+    job = Drill(run.namespace, run.setting.carillon_image)
+    run.expect("the probe has arrived", job.await_probe())
+
+    run.wait(30)
+    install.restart()
+    run.expect("the drill has outlasted the rollout", job.is_running())
+
+    code = job.await_exit_code()
+    report = job.log()
+    (run.namespace.out / "drill").write_text(report)
+
+    run.expect("the drill could judge", code in (0, 1))
+    run.expect("the drill has noticed the rollout", "No node went away" not in report)
+    if code == 1:
+        run.faults["failed drill"].append(report)
 
 
 @scenario()

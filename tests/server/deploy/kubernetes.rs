@@ -27,6 +27,10 @@ pub const FILES: &[&str] = &[
     "kubernetes/components/prometheusrule/prometheusrule.yaml",
     "kubernetes/components/servicemonitor/kustomization.yaml",
     "kubernetes/components/servicemonitor/servicemonitor.yaml",
+    "kubernetes/drill/kustomization.yaml",
+    "kubernetes/drill/job.yaml",
+    "kubernetes/drill/service.yaml",
+    "kubernetes/drill/networkpolicy.yaml",
     "kubernetes/helm/alertmanager.yaml",
     "kubernetes/helm/kube-prometheus-stack.yaml",
     "kubernetes/prometheus.yml",
@@ -46,6 +50,10 @@ fn overlay(file: &str) -> Value {
 
 fn component(name: &str, file: &str) -> Value {
     yaml(&format!("kubernetes/components/{name}/{file}.yaml"))
+}
+
+fn drill(file: &str) -> Value {
+    yaml(&format!("kubernetes/drill/{file}"))
 }
 
 fn monitor() -> Value {
@@ -250,6 +258,40 @@ fn the_pod_has_minimal_privileges() {
     assert_eq!(texts(&context["capabilities"]["drop"]), ["ALL"]);
     assert_eq!(pod(&plain)["securityContext"]["runAsNonRoot"], true);
     assert_eq!(base("serviceaccount.yaml")["automountServiceAccountToken"], false);
+}
+
+#[test]
+fn the_drill_runs_once_with_the_nodes_image_and_privileges() {
+    let job = drill("job.yaml");
+    assert_eq!(job["spec"]["backoffLimit"], 0);
+    assert_eq!(pod(&job)["restartPolicy"], "Never");
+
+    let nodes = base("statefulset.yaml");
+    assert_eq!(drill("kustomization.yaml")["images"], base("kustomization.yaml")["images"]);
+    assert_eq!(container(&job)["securityContext"], container(&nodes)["securityContext"]);
+    for key in ["runAsNonRoot", "runAsUser", "seccompProfile"] {
+        assert_eq!(pod(&job)["securityContext"][key], pod(&nodes)["securityContext"][key], "{key}");
+    }
+}
+
+#[test]
+fn the_nodes_reach_the_drills_webhook_before_its_pod_is_ready() {
+    let job = drill("job.yaml");
+    let own_labels = &job["spec"]["template"]["metadata"]["labels"];
+    let port = &container(&job)["ports"][0];
+    assert!(texts(&container(&job)["args"]).contains(&format!("--listen=:{}", port["containerPort"])));
+
+    let service = &drill("service.yaml")["spec"];
+    assert_eq!(&service["selector"], own_labels);
+    assert_eq!(service["publishNotReadyAddresses"], true);
+    assert_eq!(service["ports"][0]["targetPort"], port["name"]);
+
+    let policy = &drill("networkpolicy.yaml")["spec"];
+    let rule = &policy["ingress"][0];
+    let name = "app.kubernetes.io/name";
+    assert_eq!(&policy["podSelector"]["matchLabels"], own_labels);
+    assert_eq!(rule["from"][0]["podSelector"]["matchLabels"][name], labels()[name]);
+    assert_eq!(rule["ports"][0]["port"], port["containerPort"]);
 }
 
 #[test]
