@@ -193,7 +193,8 @@ class Operator(Install):
         config, out = {"name": "config", "mountPath": f"{etc}/config"}, {"name": "out", "mountPath": f"{etc}/config_out"}
         extra = {"name": "extra", "mountPath": f"{etc}/secrets/carillon-extra", "readOnly": True}
         unpack = f"zcat {packed} > {unpacked}.tmp && mv {unpacked}.tmp {unpacked}"
-        watch = (f"trap exit TERM; while sleep 2; do new=`md5sum {packed} {EXTRA_FILE} 2>&1`; "
+        # A signal interrupts `wait`, so the loop ends at once, as the real reloader does.
+        watch = (f"trap exit TERM; while sleep 2 & wait $!; do new=`md5sum {packed} {EXTRA_FILE} 2>&1`; "
                  f"[ \"$new\" = \"$old\" ] && continue; {unpack}; "
                  "(printf 'POST /-/reload HTTP/1.0\\r\\n\\r\\n'; sleep 2) | nc 127.0.0.1 9093 | grep ' 200 ' && old=$new; done")
 
