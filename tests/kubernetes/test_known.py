@@ -14,11 +14,11 @@ SUITE = pathlib.Path(__file__).parent
 
 def report(changes: dict[str, dict[str, int]]) -> subprocess.CompletedProcess[str]:
     """Judges the documented results, with other counts for some runs."""
-    rows = re.findall(r"^\| `(.+?)` \| .+ \| (\d.*) \| (\d.*) \|$", (SUITE / "README.md").read_text(), re.MULTILINE)
+    rows = re.findall(r"^\| `(.+?)` \| .+ \| (\d.*) \| (?:(\d.*)|not run) \|$", (SUITE / "README.md").read_text(), re.MULTILINE)
     # A scenario without a documented result has no faults, and its control has not run.
     rows += [(name, "0") for name in {"steady", *BOUNDS} - {row[0] for row in rows}]
     faults = {f"{scenario}.{program}": {kind: int(count) for count, kind in re.findall(r"(\d+) ([a-z ]+)", cell)}
-              for scenario, *cells in rows for program, cell in zip(("carillon", "alertmanager"), cells)}
+              for scenario, *cells in rows for program, cell in zip(("carillon", "alertmanager"), cells) if cell}
     with tempfile.TemporaryDirectory() as out:
         for name in faults | changes:
             folder = pathlib.Path(out, name)
