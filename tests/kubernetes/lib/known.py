@@ -6,8 +6,6 @@ BOUNDS = {
     # A reload cuts off the requests to the old URL, as in Alertmanager, and they are sent again.
     "reload": {"duplicate": 3},
     "rotate": {"late expiry": 13},
-    # Each pod sends what is due until the cache expires. The bound rests on the 26 duplicates of 0.4.0.
-    "delete-all-cached": {"duplicate": 33},
     "machine": {"false": 3},
     "stutter": {"late expiry": 10, "duplicate": 5},
     "operator-seal": {"late expiry": 14},
