@@ -5,7 +5,6 @@ from collections.abc import Mapping
 BOUNDS = {
     # A reload cuts off the requests to the old URL, as in Alertmanager, and they are sent again.
     "reload": {"duplicate": 3},
-    "rotate": {"late expiry": 13},
     "machine": {"false": 3},
     "stutter": {"late expiry": 10, "duplicate": 5},
     "operator-seal": {"late expiry": 14},
