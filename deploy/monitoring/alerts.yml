@@ -312,6 +312,16 @@ groups:
           description: Integrations of --config.extra-file have no receiver in the main file, or a file has a second YAML document, so notifications may be missing. The Status page names the part.
           manual: docs/troubleshooting.md#no-page-came
 
+      # A warning, because critical alerts go to the pager, whose key may be the file.
+      - alert: CarillonSecretFileUnusable
+        expr: max_over_time(alertmanager_config_unusable_files[2m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use a secret file"
+          description: A file that the configuration names is missing, empty, unreadable or a directory, so notifications that need it fail on this node. The Status page names the file.
+          manual: docs/troubleshooting.md#a-secret-file-cannot-be-used
+
       - alert: CarillonConfigurationsDiffer
         expr: count by (job) (count_values by (job) ("hash", alertmanager_config_hash)) > 1
         for: 20m

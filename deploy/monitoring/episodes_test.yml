@@ -320,6 +320,14 @@ tests:
       - {eval_time: 125m, expr: 'count(ALERTS{alertname="CarillonPeerNeverReached", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
       - {eval_time: 240m, expr: 'count_over_time(ALERTS{alertname="CarillonPeerNeverReached", alertstate="firing"}[75m])'}
 
+  - name: CarillonSecretFileUnusable
+    input_series:
+      - {series: 'alertmanager_config_unusable_files', values: 0x9 1x1 0x87 1x59 0x90}
+    promql_expr_test:
+      - {eval_time: 99m, expr: 'count_over_time(ALERTS{alertname="CarillonSecretFileUnusable", alertstate="firing"}[99m])'}
+      - {eval_time: 125m, expr: 'count(ALERTS{alertname="CarillonSecretFileUnusable", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 240m, expr: 'count_over_time(ALERTS{alertname="CarillonSecretFileUnusable", alertstate="firing"}[75m])'}
+
   - name: CarillonConfigurationPartlyIgnored
     input_series:
       - {series: 'alertmanager_config_ignored_parts', values: 0x9 1x1 0x87 1x59 0x90}

@@ -1,7 +1,8 @@
-//! Periodic tasks: garbage collection, the on-call sweep, and writing Alertmanager's snapshot files.
+//! Periodic tasks: garbage collection, the on-call sweep, checking secret files, and writing Alertmanager's snapshot files.
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
+use arc_swap::ArcSwap;
 use tokio::{sync::Mutex, task::JoinSet, time::MissedTickBehavior};
 
 use super::{
@@ -16,6 +17,7 @@ use crate::{
         storage::WriterMode,
         tasks::{Vital, lasting},
     },
+    config::{Loaded, secret_files},
     pipeline::{
         intake::Intake,
         notify::Peer,
@@ -34,6 +36,9 @@ use crate::{
 /// Time between collections of resolved alerts while room is short.
 const CROWDED_GC_INTERVAL: Duration = Duration::from_secs(10);
 
+/// Time between two checks of the secret files, which come and go without a reload.
+const SECRET_FILES_INTERVAL: Duration = Duration::from_secs(10);
+
 /// Time between two looks at the memory limit, which a resize of the container changes.
 const LIMIT_INTERVAL: Duration = Duration::from_secs(20);
 /// When alerts have grown or shrunk by so much, a lot of memory is free.
@@ -47,6 +52,7 @@ pub(super) struct Maintenance {
 
 struct Janitor {
     clock: Clock,
+    config: Arc<ArcSwap<Loaded>>,
     alerts: Arc<Alerts>,
     silences: Arc<Silences>,
     nflog: Arc<Nflog>,
@@ -74,6 +80,7 @@ impl Maintenance {
 
         let janitor = Arc::new(Janitor {
             clock: api.clock.clone(),
+            config: Arc::clone(&api.config),
             alerts: Arc::clone(&state.alerts),
             silences: Arc::clone(&state.silences),
             nflog: Arc::clone(&state.nflog),
@@ -113,6 +120,12 @@ impl Maintenance {
                 }
                 std::future::ready(())
             }));
+        }
+
+        // A run in virtual time must not depend on the system's files and threads.
+        if matches!(janitor.writer, WriterMode::Thread) {
+            let config = Arc::clone(&janitor.config);
+            tasks.spawn(every(SECRET_FILES_INTERVAL, move || check_secret_files(config.load_full())));
         }
 
         if janitor.alerts.memory_max() < usize::MAX {
@@ -164,6 +177,23 @@ async fn every<F: Future<Output = ()>>(interval: Duration, mut work: impl FnMut(
     loop {
         ticks.tick().await;
         work().await;
+    }
+}
+
+/// Logs only what has changed since the last check.
+async fn check_secret_files(loaded: Arc<Loaded>) {
+    let before = loaded.secret_files.unusable();
+    let files = Arc::clone(&loaded.secret_files);
+    let _ = tokio::task::spawn_blocking(move || files.check()).await;
+    let now = loaded.secret_files.unusable();
+
+    let known: HashSet<&String> = before.iter().collect();
+    let new: Vec<String> = now.iter().filter(|line| !known.contains(line)).cloned().collect();
+    for warning in secret_files::warnings(&new) {
+        tracing::warn!(component = "configuration", "{warning}");
+    }
+    if now.is_empty() && !before.is_empty() {
+        tracing::info!(component = "configuration", "all secret files can be used again");
     }
 }
 

@@ -79,7 +79,7 @@ impl Node {
         let peer = (env.machine.peer)(opened.coordinator.as_ref());
         let dispatcher = Dispatcher::new(dispatcher_parts(&opened, &telemetry, peer.clone(), external_url), &plan);
         let reloader = Reloader::new(planner, loaded, state, &dispatcher);
-        let scrape_hook = refresh_before_scrapes(&env.metrics, state, &dispatcher, &env.clock);
+        let scrape_hook = refresh_before_scrapes(&env.metrics, state, &dispatcher, &reloader, &env.clock);
         let api = build_api(&opened, &telemetry, &reloader, dispatcher, external_url);
         let maintenance = Maintenance::new(&opened, &api, peer);
 
@@ -263,7 +263,14 @@ fn build_api(
     api
 }
 
-fn refresh_before_scrapes(metrics: &Metrics, state: &State, dispatcher: &Dispatcher, clock: &Clock) -> ScrapeHook {
+fn refresh_before_scrapes(
+    metrics: &Metrics,
+    state: &State,
+    dispatcher: &Dispatcher,
+    reloader: &Reloader,
+    clock: &Clock,
+) -> ScrapeHook {
+    let config = reloader.current();
     let silences = Arc::clone(&state.silences);
     let dispatcher = dispatcher.clone();
     let clock = clock.clone();
@@ -279,6 +286,9 @@ fn refresh_before_scrapes(metrics: &Metrics, state: &State, dispatcher: &Dispatc
         dispatcher.count_alerts();
         dispatcher.measure_failures();
         metrics.alerts_memory_bytes.set(i64::try_from(alerts.memory_used()).unwrap_or(i64::MAX));
+
+        let unusable_files = config.load().secret_files.unusable().len();
+        metrics.config_unusable_files.set(i64::try_from(unusable_files).unwrap_or(i64::MAX));
 
         let dropped = metrics.limit_reached_total.with_label_values(&["log"]);
         dropped.inc_by(logging::dropped_lines().saturating_sub(dropped.get()));

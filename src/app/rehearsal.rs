@@ -310,10 +310,11 @@ async fn play(loaded: &Loaded, mode: ParseMode, script: &Script, outlet: &Outlet
     Ok(())
 }
 
-/// The same configuration without tracing and the event recorder, the outputs that are no receivers.
+/// The same configuration without tracing and the event recorder, the outputs that are no receivers. Nothing is sent
+/// with it, so it needs no secret files.
 pub(super) fn isolated(loaded: &Loaded) -> Loaded {
     let config = Config { tracing: None, event_recorder: None, ..(*loaded.config).clone() };
-    Loaded { config: Arc::new(config), ..loaded.clone() }
+    Loaded { config: Arc::new(config), secret_files: Arc::default(), ..loaded.clone() }
 }
 
 fn open(

@@ -240,6 +240,7 @@ fn settings_hash(config: &integrations::IntegrationConfig) -> u64 {
     for entry in settings.into_entries() {
         if let (Doc::Text(key), Doc::Text(path)) = entry
             && key.ends_with("url_file")
+            && !config::secret_files::is_hanging(Path::new(&path))
             && Path::new(&path).is_file()
         {
             read_secret_now(&SecretSource::File(path.into())).unwrap_or_default().hash(&mut hasher);

@@ -128,6 +128,9 @@ pub struct StatusConfig {
     /// What its files have to no effect. Only from Carillon.
     #[serde(default, rename = "ignoredParts")]
     pub ignored_parts: Vec<String>,
+    /// The secret files that it cannot use. Only from Carillon.
+    #[serde(default, rename = "unusableFiles")]
+    pub unusable_files: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]

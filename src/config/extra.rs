@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::{
-    ConfigError, absent_file_lines, content,
+    ConfigError, content,
     environment::{self, Environment, Expansion},
     places::{self, Place, line_of},
     read, refuse_faults,
@@ -25,7 +25,7 @@ const KEYS: [&str; 4] = ["global", "receivers", "templates", "event_recorder"];
 const GLOBAL_KEY: &str = "smtp_auth_oauth2";
 
 pub(super) struct ExtraFile<'p> {
-    path: &'p Path,
+    pub path: &'p Path,
     pub text: String,
     tree: Tree,
     places: Vec<Place>,
@@ -163,10 +163,6 @@ impl<'p> ExtraFile<'p> {
         }
 
         warnings
-    }
-
-    pub fn absent_files(&self, dir: &Path) -> Vec<String> {
-        absent_file_lines(&self.places, dir).iter().map(|line| format!("{}: {line}", self.path.display())).collect()
     }
 }
 

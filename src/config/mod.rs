@@ -9,7 +9,6 @@
 //!
 //! No error and no dump repeats a secret. Files that the configuration names are read where they are used.
 
-mod absent;
 mod content;
 mod convert;
 mod deprecations;
@@ -26,6 +25,7 @@ pub mod model;
 pub mod places;
 mod references;
 mod schema;
+pub mod secret_files;
 pub mod server_flags;
 #[cfg(test)]
 mod tests;
@@ -50,8 +50,8 @@ use crate::{
 use environment::{Environment, Expansion};
 use extra::ExtraFile;
 use schema::top::File;
+use secret_files::{Finder, SecretFiles};
 
-pub use absent::absent_files;
 pub use deprecations::ending_services;
 pub use model::*;
 
@@ -88,8 +88,10 @@ pub struct Loaded {
     pub warnings: Vec<String>,
     /// What loads and has no effect, so that notifications may be missing. [`load`] warns of each too.
     pub ignored_parts: Vec<String>,
-    /// For the log: files of secrets and certificates that cannot be read now.
+    /// For the log: the files of secrets and certificates that [`load`] found unusable.
     pub absent_files: Vec<String>,
+    /// All of those files, to check them again.
+    pub secret_files: Arc<SecretFiles>,
     pub expansion: Arc<Expansion>,
 }
 
@@ -133,11 +135,13 @@ impl From<SyntaxError> for ConfigError {
 pub fn load(path: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {
     let text = read(path)?;
     let dir = path.parent().unwrap_or(Path::new(""));
-    let may_name_file_or_variable: places::Choice = |key, value| key.ends_with("_file") || value.contains('$');
-    let (loaded, places) = parse_with_places(&text, dir, options, may_name_file_or_variable);
+    let may_name_variable: places::Choice = |_, value| value.contains('$');
+    let (loaded, places) = parse_with_places(&text, dir, options, may_name_variable);
     let mut loaded = loaded?;
 
-    loaded.absent_files.extend(absent_file_lines(&places, dir));
+    loaded.secret_files = Arc::new(loaded.secret_files.checked_at_load());
+    loaded.absent_files = secret_files::warnings(&loaded.secret_files.unusable());
+
     let unexpanded = environment::unexpanded(&places, options.environment.is_some());
     loaded.warnings.extend(unexpanded.map(|(place, what)| format!("line {}: {}: {what}", place.line, place.path)));
 
@@ -149,13 +153,6 @@ pub fn load(path: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {
 
 fn unread_document(path: &Path, text: &str) -> Option<String> {
     documents::first_unread(text).map(|line| format!("{}:{line}: {}", path.display(), documents::UNREAD))
-}
-
-fn absent_file_lines(places: &[places::Place], dir: &Path) -> Vec<String> {
-    let line = |(place, error): (&places::Place, std::io::Error)| {
-        format!("line {}: {}: {}: {error}: what needs this file will fail", place.line, place.path, place.value)
-    };
-    absent_files(places, dir).into_iter().map(line).collect()
 }
 
 /// The text of a configuration file.
@@ -296,11 +293,13 @@ fn decode(
     let ignored_parts = extra.map(|extra| extra.ignored_parts(&file, &added)).unwrap_or_default();
     decoder.warnings.extend_from_slice(&ignored_parts);
 
+    let mut secret_files = Finder::of_main_file(&file, expansion);
     if let Some(extra) = extra
         && let Some(global) = &mut file.global
     {
         let faults = inherit::complete_receivers(&mut added, global, dir);
         extra.refuse(faults.into_iter().map(|(_, fault)| fault).collect(), expansion)?;
+        secret_files.add_receivers(&added, Some(extra.path));
         decoder.warnings.extend(extra.add_receivers(&mut file, added, options.environment.is_some()));
     }
     inherit::complete_routed_receivers(&mut file);
@@ -321,7 +320,8 @@ fn decode(
         content_hash,
         warnings,
         ignored_parts: ignored_parts.iter().map(|part| expansion.hide(part)).collect(),
-        absent_files: extra.map(|extra| extra.absent_files(dir)).unwrap_or_default(),
+        absent_files: Vec::new(),
+        secret_files: Arc::new(secret_files.finish()),
         expansion: Arc::clone(expansion),
     })
 }

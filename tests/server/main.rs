@@ -28,6 +28,7 @@ mod on_call;
 mod prometheus;
 mod refusals;
 mod responsive;
+mod secret_files;
 mod soak;
 mod spread;
 mod stored;

@@ -137,6 +137,7 @@ metrics! { |options|
     alerts_evicted_total: IntCounter = counter("Alerts of the largest alertname that were dropped to make room for others.");
     alerts_undelivered_total: IntCounter = counter("Firings that ended and were never delivered, once for each integration.");
     config_ignored_parts: IntGauge = gauge("Parts of the running configuration files that have no effect.");
+    config_unusable_files: IntGauge = gauge("Files of secrets and certificates that the running configuration needs and cannot use.");
     /// 1 while writes to the durable store fail.
     store_degraded: IntGauge = gauge("1 while the durable store cannot be written, else 0.");
     store_write_errors_total: IntCounter = counter("Failed commits of the durable store.");

@@ -167,7 +167,7 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
     let cluster = Cluster { nodes: args.nodes, peer_timeout: args.peer_timeout };
     let mut found: Vec<Note> = grammar(&loaded).collect();
     found.extend(lint::lint(&loaded.config, &places, cluster));
-    found.extend(absent(&places, dir));
+    found.extend(absent(&loaded, &places, dir));
     found.extend(endings(&loaded.config, &places));
     found.extend(ports());
     found.extend(unread);
@@ -190,11 +190,12 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
 fn notes_and_warnings(mut found: Vec<Note>, loaded: &Loaded, places: &[Place]) -> (Vec<Note>, Vec<Note>) {
     for note in &mut found {
         note.what = loaded.expansion.hide(&note.what);
+        note.allowed = loaded.expansion.hide(&note.allowed);
     }
 
     let (mut notes, warnings): (Vec<_>, Vec<_>) =
         found.into_iter().partition(|note| note.kind == Some(Kind::AbsentFile));
-    for what in loaded.absent_files.iter().chain(&loaded.refused_by_alertmanager) {
+    if let Some(what) = &loaded.refused_by_alertmanager {
         notes.push(Note { what: what.clone(), ..Note::default() });
     }
     notes.extend(own_functions::notes(loaded, places));
@@ -215,14 +216,19 @@ fn grammar(loaded: &Loaded) -> impl Iterator<Item = Note> {
     loaded.warnings.iter().map(|warning| Note { kind: Some(Kind::Ambiguous), what: warning.clone(), ..Note::default() })
 }
 
-fn absent(places: &[Place], dir: &Path) -> impl Iterator<Item = Note> {
-    config::absent_files(places, dir).into_iter().map(|(place, error)| Note {
-        kind: Some(Kind::AbsentFile),
-        line: Some(place.line),
-        path: place.path.clone(),
-        what: format!("{}: {error}", place.value),
-        allowed: "integrations that need this file will fail".to_owned(),
-    })
+fn absent(loaded: &Loaded, places: &[Place], dir: &Path) -> Vec<Note> {
+    let note = |unusable: &config::secret_files::Unusable<'_>| {
+        let allowed = "integrations that need this file will fail".to_owned();
+        let note = Note { kind: Some(Kind::AbsentFile), allowed, ..Note::default() };
+        if unusable.file.extra_file.is_some() {
+            return Note { what: unusable.to_string(), ..note };
+        }
+
+        let path = unusable.file.key.clone();
+        Note { line: places::line_of(places, &path), path, what: unusable.what(), ..note }
+    };
+
+    loaded.secret_files.unusable_from(dir).iter().take(config::secret_files::LISTED_MAX).map(note).collect()
 }
 
 fn endings(config: &Config, places: &[Place]) -> impl Iterator<Item = Note> {

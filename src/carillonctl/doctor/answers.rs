@@ -52,6 +52,8 @@ pub struct Node {
     pub turns_alerts_away: bool,
     /// What its configuration files have to no effect.
     pub ignored_parts: Vec<String>,
+    /// The secret files that it cannot use; `None` if it is not known to check them.
+    pub unusable_files: Option<Vec<String>>,
     /// The labels of the integrations whose notifications fail now.
     pub failing: Vec<String>,
     /// The labels of the deliveries since its start that were not as configured.

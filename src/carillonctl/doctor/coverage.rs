@@ -15,11 +15,14 @@ pub(super) fn warnings(asked: &[Asked]) -> Vec<String> {
 
         if node.config_hash.is_none() {
             warnings.push(format!(
-                "The metrics of {name} cannot be read, so its file, disk and deliveries were not checked"
+                "The metrics of {name} cannot be read, so its files, disk and deliveries were not checked"
             ));
         } else if node.program == ALERTMANAGER {
-            warnings
-                .push(format!("{name} is an Alertmanager, so its connections, disk and deliveries were not checked"));
+            warnings.push(format!(
+                "{name} is an Alertmanager, so its connections, secret files, disk and deliveries were not checked"
+            ));
+        } else if node.unusable_files.is_none() {
+            warnings.push(format!("{name} runs an older release, so its secret files were not checked"));
         }
 
         if !node.failing.is_empty() {

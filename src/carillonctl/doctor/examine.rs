@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::answers::{ALERTMANAGER, Asked, Delivery, Failure, Member, Node};
+use crate::config::secret_files;
 
 /// A larger offset makes times in logs and notifications misleading.
 const CLOCK_OFFSET_MS_MAX: i64 = 1000;
@@ -122,6 +123,13 @@ impl Found {
             self.add(
                 format!("alerts are being turned away by {}: their sender may not post", named(url, node)),
                 "Let the sender post to the node directly, or give it a login from send_only_users.",
+            );
+        }
+
+        for warning in secret_files::warnings(node.unusable_files.as_deref().unwrap_or_default()) {
+            self.add(
+                format!("on {}, {warning}", named(url, node)),
+                "What needs the file fails on this node. Check its path, its mount and its permissions.",
             );
         }
 

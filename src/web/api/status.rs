@@ -219,7 +219,7 @@ fn ungrouped<'r>(route: &'r Route, is_grouped_above: bool, found: &mut Vec<&'r s
 fn rest(loaded: &Loaded, started_at: Time, build: BuildInfo) -> Vec<u8> {
     let original = &*loaded.original;
     let mut out = Vec::with_capacity(original.len() + original.len() / 8 + 256);
-    out.extend_from_slice(b",\"config\":{\"original\":");
+    out.extend_from_slice(b"\"original\":");
     push_string(&mut out, original);
 
     let mut routes = Vec::new();
@@ -258,6 +258,16 @@ pub(super) fn get(handles: &Handles, cache: &StatusText) -> Answer {
     out.extend_from_slice(b"{\"cluster\":");
     let held_ends = handles.dispatcher.held_ends(handles.clock.now());
     ClusterStatus { held_ends, ..(handles.cluster)() }.push(&mut out);
+
+    // These change without a reload, so they are not part of the cached text.
+    out.extend_from_slice(b",\"config\":{");
+    let unusable_files = loaded.secret_files.unusable();
+    if !unusable_files.is_empty() {
+        out.extend_from_slice(b"\"unusableFiles\":");
+        push_array(&mut out, unusable_files.iter(), |out, file| push_string(out, file));
+        out.push(b',');
+    }
+
     out.extend_from_slice(&rest);
     json_body(StatusCode::OK, Body::whole(out))
 }

@@ -55,6 +55,8 @@ pub struct NodeInfo<'a> {
 #[template(path = "status.html")]
 struct StatusPage {
     layout: Layout,
+    unusable_files: Vec<String>,
+    unusable_paging: Html,
     ignored_parts: Vec<String>,
     ignored_paging: Html,
     table: Table,
@@ -91,6 +93,8 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_
         node.flags.iter().cloned().partition(|flag| flag.is_default);
 
     let paging = |id, items| Paging { request, path: "status", id, items };
+    let mut unusable_files = node.loaded.secret_files.unusable().to_vec();
+    let unusable_paging = paging("unusable", "unusable files").cut(&mut unusable_files);
     let mut ignored_parts = node.loaded.ignored_parts.clone();
     let ignored_paging = paging("ignored", "ignored parts").cut(&mut ignored_parts);
     let mut expected = expected(cx, node.alerts);
@@ -98,6 +102,8 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_
 
     let page = StatusPage {
         layout: cx.layout(Tab::Status, "Status"),
+        unusable_files,
+        unusable_paging,
         ignored_parts,
         ignored_paging,
         table: receivers::table(cx, &account, node.dispatcher),

@@ -1,0 +1,197 @@
+//! Tries files as a notification would read them, but takes nothing out of a pipe and does not wait for a dead mount.
+
+use std::{
+    collections::HashMap,
+    fs, io,
+    os::unix::fs::FileTypeExt as _,
+    path::{Path, PathBuf},
+    sync::mpsc,
+    thread::{self, JoinHandle},
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+
+use crate::net::{
+    http_client::{read_pem_file, read_secret_now},
+    settings::SecretSource,
+};
+
+/// How long one file may take.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// Threads that may wait for files that hang.
+const HANGING_MAX: usize = 16;
+
+static HANGING: Hanging = Hanging(Mutex::new(Vec::new()));
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Target {
+    pub path: PathBuf,
+    /// A PEM file may have any encoding.
+    pub is_pem: bool,
+}
+
+/// What is wrong with a file. No text has its path or its content.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Fault {
+    #[error("{0}")]
+    Unreadable(String),
+    #[error("is a directory")]
+    Directory,
+    #[error("is empty")]
+    Empty,
+    #[error("was empty at the last load, and is read only at a reload")]
+    LoadedEmpty,
+    #[error("reading it hangs")]
+    Hangs,
+    #[error("not checked, because other files hang or no thread can be started; further files not checked: {0}")]
+    NotChecked(usize),
+}
+
+impl From<io::Error> for Fault {
+    fn from(error: io::Error) -> Self {
+        Fault::Unreadable(error.to_string())
+    }
+}
+
+/// The threads that were left behind, each with the file that it waits for. Such a call cannot be cancelled.
+#[derive(Default)]
+struct Hanging(Mutex<Vec<(PathBuf, JoinHandle<()>)>>);
+
+/// The files that have a fault.
+pub(super) fn faults(targets: &[Target]) -> HashMap<Target, Fault> {
+    HANGING.faults(targets, PATIENCE, try_to_read)
+}
+
+/// Whether an earlier check still waits for this file.
+#[must_use]
+pub fn is_hanging(path: &Path) -> bool {
+    HANGING.has(path)
+}
+
+impl Hanging {
+    fn has(&self, path: &Path) -> bool {
+        self.0.lock().iter().any(|(known, thread)| known == path && !thread.is_finished())
+    }
+
+    fn is_full(&self) -> bool {
+        let mut threads = self.0.lock();
+        threads.retain(|(_, thread)| !thread.is_finished());
+        threads.len() >= HANGING_MAX
+    }
+
+    /// Stops at the first file that newly hangs. The next call passes over that one, and so gets further.
+    fn faults(
+        &self,
+        targets: &[Target],
+        patience: Duration,
+        read: impl Fn(&Target) -> Result<(), Fault> + Send + 'static,
+    ) -> HashMap<Target, Fault> {
+        let (hanging, open): (Vec<_>, Vec<_>) = targets.iter().cloned().partition(|target| self.has(&target.path));
+        let mut faults: HashMap<_, _> = hanging.into_iter().map(|target| (target, Fault::Hangs)).collect();
+        let mut left = open.iter().cloned();
+
+        if let Some((reader, results)) = self.start(open.clone(), read) {
+            for target in left.by_ref() {
+                let Ok(result) = results.recv_timeout(patience) else {
+                    self.0.lock().push((target.path.clone(), reader));
+                    faults.insert(target, Fault::Hangs);
+                    break;
+                };
+                faults.extend(result.err().map(|fault| (target, fault)));
+            }
+        }
+
+        if let Some(first) = left.next() {
+            faults.insert(first, Fault::NotChecked(left.len()));
+        }
+        faults
+    }
+
+    fn start(
+        &self,
+        targets: Vec<Target>,
+        read: impl Fn(&Target) -> Result<(), Fault> + Send + 'static,
+    ) -> Option<(JoinHandle<()>, Results)> {
+        if targets.is_empty() || self.is_full() {
+            return None;
+        }
+
+        let (sender, results) = mpsc::channel();
+        let read_all = move || {
+            for target in &targets {
+                if sender.send(read(target)).is_err() {
+                    break;
+                }
+            }
+        };
+        let reader = thread::Builder::new().name("secret-files".to_owned()).spawn(read_all).ok()?;
+        Some((reader, results))
+    }
+}
+
+type Results = mpsc::Receiver<Result<(), Fault>>;
+
+fn try_to_read(Target { path, is_pem }: &Target) -> Result<(), Fault> {
+    let kind = fs::metadata(path)?.file_type();
+    if kind.is_dir() {
+        return Err(Fault::Directory);
+    }
+    if kind.is_socket() {
+        return Err(Fault::Unreadable("is a socket".to_owned()));
+    }
+
+    // Opening a pipe would wake its writer, and reading it would take the secret away.
+    if !kind.is_file() && !is_null_device(path) {
+        return Ok(rustix::fs::access(path, rustix::fs::Access::READ_OK).map_err(io::Error::from)?);
+    }
+
+    let text = if *is_pem { read_pem_file(path) } else { read_secret_now(&SecretSource::File(path.clone())) };
+    match text {
+        Ok(text) if text.trim().is_empty() => Err(Fault::Empty),
+        Ok(_) => Ok(()),
+        // The reason may begin with the path, which may hold the value of a variable.
+        Err(error) => Err(Fault::Unreadable(error.reason.rsplit(": ").next().unwrap_or_default().to_owned())),
+    }
+}
+
+fn is_null_device(path: &Path) -> bool {
+    fs::canonicalize(path).is_ok_and(|real| real == Path::new("/dev/null"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+
+    #[test]
+    fn a_file_that_hangs_takes_one_thread_and_hides_no_other_fault() {
+        let targets = ["hangs", "good", "empty"].map(|name| Target { path: name.into(), is_pem: false });
+        let mount = Arc::new(Mutex::new(()));
+        let hanging = Hanging::default();
+        let check = |patience| {
+            let mount = Arc::clone(&mount);
+            let read = move |target: &Target| {
+                if target.path.ends_with("hangs") {
+                    drop(mount.lock());
+                }
+                if target.path.ends_with("empty") { Err(Fault::Empty) } else { Ok(()) }
+            };
+            let mut faults = hanging.faults(&targets, patience, read);
+            targets.each_ref().map(|target| faults.remove(target))
+        };
+        let ample = Duration::from_secs(60);
+
+        let outage = mount.lock();
+        assert_eq!(check(Duration::from_millis(10)), [Some(Fault::Hangs), Some(Fault::NotChecked(1)), None]);
+        assert_eq!(check(ample), [Some(Fault::Hangs), None, Some(Fault::Empty)]);
+        assert_eq!(hanging.0.lock().len(), 1);
+
+        drop(outage);
+        while hanging.has(&targets[0].path) {
+            thread::yield_now();
+        }
+        assert_eq!(check(ample), [None, None, Some(Fault::Empty)]);
+    }
+}
