@@ -72,7 +72,7 @@ const ORDERS: &[(&str, &str)] = &[
          template",
     ),
     ("carillonctl/rehearsing", "wording rendered settings destinations renames effects unsendable preview diff test"),
-    ("carillonctl/rehearsing/diff", "space expressions hours pagers compare derived sides"),
+    ("carillonctl/rehearsing/diff", "space expressions inhibitions hours pagers compare derived sides"),
     ("carillonctl/rehearsing/test", "file timeline results junit judge"),
     ("carillonctl/past", "period near_matches why report replay"),
     ("carillonctl/past/replay", "episodes relabel prometheus played comparison"),

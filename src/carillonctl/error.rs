@@ -93,8 +93,8 @@ pub enum CtlError {
     ComeLater(usize),
     #[error("{0} alert(s) have a change that --fail-on names")]
     FailOn(usize),
-    #[error("--pager must match the whole name of a receiver that has an integration; there are {known}")]
-    NoSuchPager { known: String },
+    #[error("{flag} must match the whole name of a receiver that has an integration; there are {known}")]
+    NoSuchPager { flag: String, known: String },
     #[error("couldn't import {failed} out of {all} silences")]
     Import { failed: usize, all: usize },
     #[error(transparent)]

@@ -22,7 +22,8 @@ const NAMED_MAX: usize = 4;
 pub enum Weight {
     /// The alert reached somebody, and now reaches nobody.
     Nobody,
-    /// The alert's quickest pager is gone, or gets it more than --max-delay later.
+    /// The alert's quickest pager is gone, or gets it more than --max-delay later. Or an alert with a pager is newly
+    /// inhibited, or its pager's receiver loses one of two pagers.
     Pager,
     /// The receiver loses the alert, or gets it later. Or it gets no "resolved", a slower heartbeat, or a broken
     /// message.

@@ -28,6 +28,7 @@ use crate::{
 
 /// All pagers together are compared like one receiver of this name.
 const QUICKEST_PAGER: &str = "its quickest pager";
+const LOSES_PAGER: &str = "loses its pager: ";
 
 pub struct Comparison<'c> {
     /// The old and the new one.
@@ -111,8 +112,8 @@ impl<'c> Comparison<'c> {
     /// `routes` are those of an alert to all pagers.
     fn worse_pages(&self, routes: &Routes<'c>) -> Vec<Effect> {
         let lost = routes[0].iter().filter(|route| self.is_lost_pager(route, routes));
-        let lost: Vec<_> =
-            lost.map(|route| Effect::new(Weight::Pager, "loses its pager: ", &route.receiver, "")).collect();
+        let mut lost: Vec<_> = lost.map(|route| Effect::new(Weight::Pager, LOSES_PAGER, &route.receiver, "")).collect();
+        lost.extend(routes[0].iter().flat_map(|route| self.lost_integrations(route, routes)));
         if routes[0].is_empty() || !lost.is_empty() {
             return lost;
         }
@@ -139,6 +140,25 @@ impl<'c> Comparison<'c> {
         let [before, after] = &self.hours;
         let covered = before.open(&quicker).zip(after.open(&stand_ins)).map(|(one, other)| [one, other].concat());
         before.gap(before.open(&[route]).as_deref(), covered.as_deref()).is_some()
+    }
+
+    /// The pagers that the receiver of an old route has lost, if it keeps others and gains none. Nothing tells which of
+    /// its two webhooks wakes somebody, so the one that is left does not stand in.
+    fn lost_integrations(&self, route: &Route, routes: &Routes<'c>) -> Vec<Effect> {
+        let pagers = |side, route: &Route| self.pagers.of_receiver(side, &route.receiver);
+        let own = pagers(0, route);
+        let [before, after] =
+            [0, 1].map(|side| BTreeSet::from_iter(routes[side].iter().flat_map(|route| pagers(side, route))));
+
+        let successors = routes[1].iter().map(|route| pagers(1, route)).filter(|ids| !ids.is_disjoint(&own));
+        let successors: BTreeSet<usize> = successors.flatten().collect();
+        let has_gained = !successors.is_subset(&before);
+        if successors.is_empty() || has_gained {
+            return Vec::new();
+        }
+
+        let gone = own.difference(&after).filter_map(|id| self.destinations.outlet(*id, 0, &route.receiver));
+        gone.map(|outlet| Effect::new(Weight::Pager, LOSES_PAGER, &outlet.name(), "")).collect()
     }
 
     /// What timers and time intervals change for all alerts with these routes.
@@ -319,8 +339,14 @@ impl<'c> Comparison<'c> {
                     let was_notified = self.destinations.reached_by(alert).values().any(|[old, _]| !old.is_empty());
                     let weight = if was_notified { Weight::Worse } else { Weight::Harmless };
                     let source = new.source(source).map(|entry| entry.labels().clone()).unwrap_or_default();
-                    let effect = Effect::new(weight, "", "", format!("inhibited by inhibit_rules[{rule}]"));
-                    effects.add(alert, effect.beside(&source));
+                    let cause = format!("inhibited by inhibit_rules[{rule}]");
+                    effects.add(alert, Effect::new(weight, "", "", &cause).beside(&source));
+
+                    let [paging, _] = self.routes(alert, |side, route| self.pages(side, route));
+                    for route in paging {
+                        let effect = Effect::new(Weight::Pager, LOSES_PAGER, &route.receiver, format!(" ({cause})"));
+                        effects.add(alert, effect.beside(&source));
+                    }
                 }
                 (Some((_, rule)), None) => {
                     let text = format!("no longer inhibited by the old inhibit_rules[{rule}]");

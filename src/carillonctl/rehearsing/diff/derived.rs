@@ -1,7 +1,7 @@
 //! Makes up the alerts that show how two configurations differ.
 //!
 //! For each route it searches an alert that gets there, and one that gets to no route of the other file that is as
-//! good. For each changed inhibition rule it draws pairs of alerts.
+//! good. For each changed inhibition rule it searches pairs of alerts that only this rule inhibits.
 
 use std::{
     cell::Cell,
@@ -13,21 +13,17 @@ use super::{
     compare::Comparison,
     expressions,
     hours::intervals_of,
-    space::{Label, Set, Space},
+    inhibitions::{GaveUp, Pair, Rule},
+    space::{STEPS_MAX, Set, Space},
 };
 use crate::{
     alert::Labels,
-    base::random::Random,
     carillonctl::rehearsing::effects::notifies,
     config::{Config, InhibitRule, Route},
 };
 
 /// Limit of alerts, and of pairs of them.
 const ALERTS_MAX: usize = 50_000;
-/// Sets that one search may look at.
-const STEPS_MAX: usize = 20_000;
-/// Pairs for each value that an inhibition rule names.
-const DRAWS: usize = 24;
 
 #[derive(Default)]
 pub struct Derived {
@@ -57,15 +53,15 @@ struct Search<'c> {
 impl Derived {
     pub fn of(comparison: &Comparison<'_>) -> Self {
         let configs = comparison.configs;
-        let rules = || configs.into_iter().flat_map(|config| &config.inhibit_rules);
+        let compared = compared_labels(configs);
         let matchers = configs.map(|config| {
             let of_routes = config.route.all_routes().into_iter().flat_map(|route| route.matchers.iter());
             let of_rules = config.inhibit_rules.iter().flat_map(|rule| rule.source.iter().chain(rule.target.iter()));
             Vec::from_iter(of_routes.chain(of_rules))
         });
-        let (further, incomparable) = expressions::values(&matchers);
+        let (further, incomparable) = expressions::values(&matchers, &compared);
 
-        let space = Space::of(&matchers.concat(), &further, rules().flat_map(|rule| &rule.equal).map(String::as_str));
+        let space = Space::of(&matchers.concat(), &further, &compared);
         let search = Search { space, gave_up: Cell::new(false) };
         let ways = configs.map(|config| search.ways(&config.route, &Rc::new(search.space.matching(&[])), &[]));
 
@@ -85,9 +81,12 @@ impl Derived {
         derived.alerts.extend(lost.iter().map(|set| search.space.alert(set)));
 
         let notified: Vec<&Way<'_>> = ways[0].iter().filter(|way| notifies(configs[0], way.route)).collect();
-        for rule in rules().filter(|rule| !configs.iter().all(|config| has_rule(config, rule))) {
-            let room = ALERTS_MAX.saturating_sub(derived.pairs.len());
-            derived.pairs.extend(search.pairs(rule, &rules().collect::<Vec<_>>(), &notified).into_iter().take(room));
+        for (own, other) in [(0, 1), (1, 0)] {
+            let others = Vec::from_iter(configs[other].inhibit_rules.iter().map(|rule| Rule::of(rule, &search.space)));
+            for rule in configs[own].inhibit_rules.iter().filter(|rule| !has_rule(configs[other], rule)) {
+                let room = ALERTS_MAX.saturating_sub(derived.pairs.len());
+                derived.pairs.extend(search.pairs(rule, &others, &notified).into_iter().take(room));
+            }
         }
 
         derived.is_cut_short = search.gave_up.get() || derived.alerts.len().max(derived.pairs.len()) >= ALERTS_MAX;
@@ -124,6 +123,16 @@ fn counterparts(route: &Route, side: usize, others: &[Way<'_>], comparison: &Com
         lists.insert(indexes(&|other| comparison.pages(1 - side, other)));
     }
     lists
+}
+
+/// The labels that a rule needs to be equal. They do not matter if both files have the same rules.
+fn compared_labels(configs: [&Config; 2]) -> BTreeSet<&str> {
+    let rules = || configs.into_iter().flat_map(|config| &config.inhibit_rules);
+    if rules().all(|rule| configs.iter().all(|config| has_rule(config, rule))) {
+        return BTreeSet::new();
+    }
+
+    rules().flat_map(|rule| &rule.equal).map(String::as_str).collect()
 }
 
 fn has_rule(config: &Config, rule: &InhibitRule) -> bool {
@@ -262,70 +271,23 @@ impl Search<'_> {
         found
     }
 
-    /// The values of labels that may decide whether one of the rules applies.
-    fn choices(&self, rules: &[&InhibitRule]) -> Vec<(&Label<'_>, usize)> {
+    /// For each way, an alert and a source that inhibits it by this rule, and by none of `others`.
+    fn pairs(&self, rule: &InhibitRule, others: &[Rule], ways: &[&Way<'_>]) -> Vec<(Labels, Labels)> {
         let space = &self.space;
+        let rule = Rule::of(rule, space);
 
-        let mut choices = Vec::new();
-        for label in &space.labels {
-            let matchers = rules.iter().flat_map(|rule| rule.source.iter().chain(rule.target.iter()));
-            let mut values: BTreeSet<usize> = matchers.flat_map(|matcher| label.named_by(matcher)).collect();
-
-            let must_be_equal = rules.iter().any(|rule| rule.equal.iter().any(|name| name == label.name));
-            if !values.is_empty() || must_be_equal {
-                values.extend(&label.further);
-                // The last values are those that no matcher names.
-                values.extend(space.matching(&[]).values(label).collect::<Vec<_>>().into_iter().rev().take(2));
-            }
-
-            choices.extend(values.into_iter().map(|value| (label, value)));
+        // One search settles a rule that is only reworded or narrowed.
+        if matches!(rule.find(space, others, &space.matching(&[]), &[]), Ok(None)) {
+            return Vec::new();
         }
-        choices
-    }
 
-    /// Targets of the rule that somebody is notified of, each with a source. Both vary in all that any of `rules` looks
-    /// at.
-    fn pairs(&self, rule: &InhibitRule, rules: &[&InhibitRule], ways: &[&Way<'_>]) -> Vec<(Labels, Labels)> {
-        let space = &self.space;
-        let random = Random::seeded(0);
-        let draw = |count: usize| usize::try_from(random.next_u64() % count.max(1) as u64).unwrap_or_default();
-
-        let equal = || space.labels.iter().filter(|label| rule.equal.iter().any(|name| name == label.name));
-        let sources = space.matching(&rule.source);
-        let targets = equal()
-            .fold(space.matching(&rule.target), |set, label| set.keep(label, |value| sources.allows(label, value)));
-        let ways: Vec<_> = ways.iter().filter(|way| self.find(way, &targets, &[]).is_some()).collect();
-        let choices = self.choices(rules);
-
-        // The set narrowed to the choice `first` and to `more` others, as far as it allows them.
-        let narrowed = |mut set: Set, first: Option<usize>, more: usize| {
-            let drawn =
-                first.into_iter().chain((0..more).map(|_| draw(choices.len()))).filter_map(|at| choices.get(at));
-            for &(label, value) in drawn {
-                if set.allows(label, value) {
-                    set = set.keep(label, |each| each == value);
-                }
-            }
-            set
+        let of_way = |way: &Way<'_>| -> Option<Pair> {
+            rule.find(space, others, &way.matching, &way.taken).unwrap_or_else(|GaveUp| {
+                self.gave_up.set(true);
+                None
+            })
         };
-
-        let pair = |round: usize| {
-            // Each choice has its rounds, and goes to the target and to the source in turn.
-            let choice = round / DRAWS;
-            let turn = round % DRAWS;
-            let is_for_target = turn.is_multiple_of(2);
-
-            let way = ways.get(draw(ways.len()))?;
-            let target = narrowed(targets.and(&way.matching), is_for_target.then_some(choice), turn / 4);
-            let target = self.find(way, &target, &[])?;
-
-            let source =
-                equal().fold(sources.clone(), |set, label| set.keep(label, |value| target.allows(label, value)));
-            let source = narrowed(source, (!is_for_target).then_some(choice), turn / 4);
-            let source = space.first(&source)?;
-            Some((space.alert(&target), space.alert(&source)))
-        };
-
-        (0..(choices.len() + 1) * DRAWS).filter_map(pair).collect()
+        let pairs = ways.iter().copied().filter_map(of_way);
+        pairs.map(|(target, source)| (space.alert(&target), space.alert(&source))).collect()
     }
 }

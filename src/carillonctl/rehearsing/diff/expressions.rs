@@ -4,16 +4,22 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{alert::matcher::Matcher, go::re2};
 
-/// For each label, values that tell its matchers apart. The second part names the changed expressions that are too
-/// large.
-pub fn values<'c>(sides: &[Vec<&'c Matcher>; 2]) -> (BTreeMap<&'c str, Vec<String>>, Vec<String>) {
+/// For each label, values that tell its matchers apart, and for a label that is `compared` between two alerts a second
+/// one like each of them. The second part names the changed expressions that are too large.
+pub fn values<'c>(
+    sides: &[Vec<&'c Matcher>; 2],
+    compared: &BTreeSet<&str>,
+) -> (BTreeMap<&'c str, Vec<String>>, Vec<String>) {
     let names: BTreeSet<&str> = sides.iter().flatten().filter(|it| is_pattern(it)).map(|it| it.name()).collect();
 
     let mut all = BTreeMap::new();
     let mut incomparable = Vec::new();
     for name in names {
         let [old, new] = sides.each_ref().map(|side| patterns(side.iter().copied().filter(|it| it.name() == name)));
-        if let Some(values) = distinguishing(&old, &new) {
+        if let Some(mut values) = distinguishing(&old, &new) {
+            if compared.contains(name) {
+                values.extend(others_like(&values, old, new));
+            }
             all.insert(name, values);
         } else {
             let changed = changed(&old, &new).join(" and ");
@@ -36,6 +42,14 @@ fn distinguishing(old: &BTreeSet<String>, new: &BTreeSet<String>) -> Option<Vec<
     let kept = Vec::from_iter(old.intersection(new).map(|one| format!("(?:{one})"))).join("|");
     let beside_kept = re2::distinguishing(&[&changed[..], &[&*kept]].concat());
     beside_kept.or_else(|| re2::distinguishing(&changed))
+}
+
+/// Further values that match the same patterns as one of `values`.
+fn others_like(values: &[String], mut old: BTreeSet<String>, mut new: BTreeSet<String>) -> Vec<String> {
+    let known = Vec::from_iter(values.iter().map(|value| regex::escape(value))).join("|");
+    old.insert(known.clone());
+    new.insert(known);
+    distinguishing(&old, &new).unwrap_or_default()
 }
 
 fn changed<'p>(old: &'p BTreeSet<String>, new: &'p BTreeSet<String>) -> Vec<&'p str> {

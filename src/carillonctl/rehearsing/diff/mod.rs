@@ -4,6 +4,7 @@ mod compare;
 mod derived;
 mod expressions;
 mod hours;
+mod inhibitions;
 mod pagers;
 mod sides;
 mod space;
@@ -21,7 +22,12 @@ use std::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use self::{compare::Comparison, derived::Derived, pagers::Pagers, sides::Sides};
+use self::{
+    compare::Comparison,
+    derived::Derived,
+    pagers::{Names, Pagers},
+    sides::Sides,
+};
 use super::{
     destinations::Destinations,
     effects::{Effect, Effects, Weight, some_of},
@@ -40,7 +46,6 @@ use crate::{
         terminal::{self, wrapped},
     },
     config::{Config, Loaded, Route},
-    go::re2::Anchored,
     template::Templates,
 };
 
@@ -59,10 +64,13 @@ pub struct DiffArgs {
     /// broken one passes.
     #[arg(long = "fail-on", value_name = "CHANGES", value_delimiter = ',')]
     fail_on: Vec<Weight>,
-    /// The receivers that are pagers. By default those with a pager service, and webhooks and mails with a word like
-    /// pager or on-call in their name.
-    #[arg(long, value_name = "REGEX", value_parser = Anchored::new)]
-    pager: Option<Anchored>,
+    /// Receivers that are pagers too; may be repeated. The default pagers are those with a pager service, and webhooks
+    /// and mails with a word like pager or on-call in their name.
+    #[arg(long = "add-pager", value_name = "REGEX", value_parser = Names::parse)]
+    added_pagers: Vec<Names>,
+    /// The receivers that are pagers, instead of the default ones.
+    #[arg(long, value_name = "REGEX", value_parser = Names::parse)]
+    pager: Option<Names>,
     /// By how much a notification may be later than today.
     #[arg(long = "max-delay", value_name = "DURATION", default_value = "10m", value_parser = duration)]
     delay_max: Duration,
@@ -132,23 +140,38 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
 }
 
 fn pagers<'c>(args: &DiffArgs, destinations: &'c Destinations<'c>) -> Result<Pagers<'c>, CtlError> {
-    let pagers = Pagers::of(destinations, args.pager.as_ref());
-    if !pagers.names().is_empty() {
-        return Ok(pagers);
+    let chosen = args.pager.iter().map(|names| ("--pager".to_owned(), names));
+    let added = args.added_pagers.iter().map(|names| (format!("--add-pager={}", names.text), names));
+    for (flag, names) in chosen.chain(added) {
+        if Pagers::of(destinations, Some(names), &[]).names().is_empty() {
+            let outlets = destinations.all.iter().flatten().flatten();
+            let known: BTreeSet<&str> = outlets.map(|outlet| outlet.receiver).collect();
+            let known = if known.is_empty() { "none".to_owned() } else { some_of(&known) };
+            return Err(CtlError::NoSuchPager { flag, known });
+        }
     }
 
-    if args.pager.is_some() {
-        let outlets = destinations.all.iter().flatten().flatten();
-        let known: BTreeSet<&str> = outlets.map(|outlet| outlet.receiver).collect();
-        return Err(CtlError::NoSuchPager {
-            known: if known.is_empty() { "none".to_owned() } else { some_of(&known) },
-        });
-    }
-
-    if args.fail_on.contains(&Weight::Pager) {
-        terminal::warn("no receiver is known as a pager, so --fail-on=pager checks nothing. Name yours with --pager.");
+    let pagers = Pagers::of(destinations, args.pager.as_ref(), &args.added_pagers);
+    if pagers.names().is_empty() && args.fail_on.contains(&Weight::Pager) {
+        terminal::warn(
+            "no receiver is known as a pager, so --fail-on=pager checks nothing. Name yours with --add-pager.",
+        );
     }
     Ok(pagers)
+}
+
+/// The lines that say which pagers were checked, and which were not.
+fn pager_lines(pagers: &Pagers<'_>) -> String {
+    let names = Vec::from_iter(pagers.names()).join(", ");
+    let names = if names.is_empty() { "none is known; name yours with --add-pager" } else { &names };
+    let mut lines = wrapped(&format!("Pagers: {names}"), "    ");
+
+    let left_out = Vec::from_iter(pagers.left_out()).join(", ");
+    if !left_out.is_empty() {
+        lines +=
+            &wrapped(&format!("Left out by --pager: {left_out}. Use --add-pager instead to check them too."), "    ");
+    }
+    lines
 }
 
 /// A gate must let the commit through that mends a broken file.
@@ -161,7 +184,7 @@ fn pass_mended(
 ) -> Result<(), CtlError> {
     Templates::load(&new.config.templates)?;
     let destinations = Destinations::of_files([new, new], &args.files);
-    let pagers = pagers(args, &destinations)?.names();
+    let pagers = pagers(args, &destinations)?;
 
     let text = format!("Nothing was compared: the new file loads, but the old one does not: {old}");
     if form != Output::Json {
@@ -169,7 +192,8 @@ fn pass_mended(
     }
 
     terminal::warn(&text);
-    let mut all = json!({ "alerts": 0, "sources": [], "changed": [], "settings": {}, "pagers": pagers });
+    let mut all = json!({ "alerts": 0, "sources": [], "changed": [], "settings": {}, "pagers": pagers.names() });
+    all["pagersLeftOut"] = json!(pagers.left_out());
     all["notCompared"] = json!([text]);
     Ok(writeln!(out, "{all}")?)
 }
@@ -192,10 +216,8 @@ impl Findings {
             Output::Extended => write!(out, "{}", self.effects.listed())?,
         }
 
-        if args.pager.is_some() || args.fail_on.contains(&Weight::Pager) {
-            let names = Vec::from_iter(comparison.pagers.names()).join(", ");
-            let names = if names.is_empty() { "none is known; name yours with --pager" } else { &names };
-            write!(out, "{}", wrapped(&format!("Pagers: {names}"), "    "))?;
+        if args.pager.is_some() || !args.added_pagers.is_empty() || args.fail_on.contains(&Weight::Pager) {
+            write!(out, "{}", pager_lines(comparison.pagers))?;
         }
 
         let settings = changed_settings(comparison.destinations);
@@ -215,6 +237,7 @@ impl Findings {
             "changed": changed,
             "settings": changed_settings(comparison.destinations),
             "pagers": comparison.pagers.names(),
+            "pagersLeftOut": comparison.pagers.left_out(),
             "notCompared": self.doubts,
         })
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::{
     carillonctl::rehearsing::destinations::{Destination, Destinations, Outlet},
     config::Config,
-    go::re2::Anchored,
+    go::re2::{Anchored, RegexError},
 };
 
 /// A webhook or a mail may lead to a pager too, and only its receiver's name tells.
@@ -34,18 +34,32 @@ impl Rank {
     }
 }
 
+/// A regular expression for the names of receivers.
+#[derive(Clone, Debug)]
+pub struct Names {
+    pub text: String,
+    regex: Anchored,
+}
+
+impl Names {
+    pub fn parse(text: &str) -> Result<Self, RegexError> {
+        Ok(Names { text: text.to_owned(), regex: Anchored::new(text)? })
+    }
+}
+
 pub struct Pagers<'c> {
     destinations: &'c Destinations<'c>,
     ids: BTreeSet<usize>,
 }
 
 impl<'c> Pagers<'c> {
-    /// `chosen` is `--pager`. A pager of one file is one in the other too, whatever its name there.
-    pub fn of(destinations: &'c Destinations<'c>, chosen: Option<&Anchored>) -> Self {
+    /// `chosen` is `--pager`, and `added` is `--add-pager`. A pager of one file is one in the other too, whatever its
+    /// name there.
+    pub fn of(destinations: &'c Destinations<'c>, chosen: Option<&Names>, added: &[Names]) -> Self {
         let configs = destinations.configs;
-        let is_meant = |side: usize, outlet: &Outlet<'_>| match chosen {
-            Some(names) => names.is_match(outlet.receiver),
-            None => looks_like_pager(configs[side], outlet),
+        let is_meant = |side: usize, outlet: &Outlet<'_>| {
+            let is_default = chosen.is_none() && looks_like_pager(configs[side], outlet);
+            is_default || chosen.into_iter().chain(added).any(|names| names.regex.is_match(outlet.receiver))
         };
 
         let mut ids = BTreeSet::new();
@@ -72,6 +86,13 @@ impl<'c> Pagers<'c> {
     pub fn names(&self) -> BTreeSet<&'c str> {
         let outlets = self.ids.iter().flat_map(|id| self.destinations.all[*id].iter().flatten());
         outlets.map(|outlet| outlet.receiver).collect()
+    }
+
+    /// The receivers that would be pagers by default, and that `--pager` leaves out.
+    pub fn left_out(&self) -> BTreeSet<&'c str> {
+        let mut defaults = Pagers::of(self.destinations, None, &[]);
+        defaults.ids.retain(|id| !self.ids.contains(id));
+        defaults.names()
     }
 }
 

@@ -4,7 +4,7 @@
 //! each label.
 
 use std::{
-    collections::{BTreeMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     ops::Range,
 };
 
@@ -12,6 +12,9 @@ use crate::{
     alert::{Labels, matcher::Matcher},
     go::re2,
 };
+
+/// Sets that one search may look at.
+pub const STEPS_MAX: usize = 20_000;
 
 /// A bit for each value of each label.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -22,8 +25,6 @@ pub struct Label<'c> {
     /// The first is the one that examples should have.
     values: Vec<String>,
     words: Range<usize>,
-    /// The indexes of the values that tell expressions apart.
-    pub further: Vec<usize>,
 }
 
 pub struct Space<'c> {
@@ -67,14 +68,11 @@ impl Label<'_> {
 }
 
 impl<'c> Space<'c> {
-    /// `further` values are taken if no other value meets the same matchers.
-    pub fn of(
-        matchers: &[&'c Matcher],
-        further: &BTreeMap<&str, Vec<String>>,
-        other_names: impl Iterator<Item = &'c str>,
-    ) -> Self {
+    /// `further` values are taken if no other value meets the same matchers. Of the labels that are `compared` between
+    /// two alerts, two such values are taken.
+    pub fn of(matchers: &[&'c Matcher], further: &BTreeMap<&str, Vec<String>>, compared: &BTreeSet<&'c str>) -> Self {
         let mut by_name: BTreeMap<&str, Vec<String>> =
-            other_names.chain(["alertname"]).map(|name| (name, Vec::new())).collect();
+            compared.iter().copied().chain(["alertname"]).map(|name| (name, Vec::new())).collect();
         for matcher in matchers {
             by_name.entry(matcher.name()).or_default().extend(named(matcher));
         }
@@ -83,12 +81,12 @@ impl<'c> Space<'c> {
         let mut words = Vec::new();
         for (name, named) in by_name {
             let further = further.get(name).map(Vec::as_slice).unwrap_or_default();
-            let values = values_of(name, named, further, matchers);
-            let further = (0..values.len()).filter(|at| further.contains(&values[*at])).collect();
+            let alike_max = if compared.contains(name) { 2 } else { 1 };
+            let values = values_of(name, named, further, alike_max, matchers);
 
             let start = words.len();
             words.extend(values.chunks(64).map(|some| u64::MAX >> (64 - some.len())));
-            labels.push(Label { name, values, further, words: start..words.len() });
+            labels.push(Label { name, values, words: start..words.len() });
         }
 
         Space { labels, everything: Set(words) }
@@ -154,9 +152,15 @@ impl<'c> Space<'c> {
     }
 }
 
-/// The values of one label, each once: that for examples, the `named` ones, those of `further` that meet other matchers
-/// than all the rest, and some that no matcher names.
-fn values_of(name: &str, named: Vec<String>, further: &[String], matchers: &[&Matcher]) -> Vec<String> {
+/// The values of one label, each once: that for examples, the `named` ones, some that no matcher names, and those of
+/// `further` until `alike_max` values meet the same matchers.
+fn values_of(
+    name: &str,
+    named: Vec<String>,
+    further: &[String],
+    alike_max: usize,
+    matchers: &[&Matcher],
+) -> Vec<String> {
     let example = if name == "alertname" { "Example" } else { "" };
     let unnamed = ["other", "another", ""].map(str::to_owned);
 
@@ -165,9 +169,15 @@ fn values_of(name: &str, named: Vec<String>, further: &[String], matchers: &[&Ma
     if !further.is_empty() {
         let own = || matchers.iter().filter(|matcher| matcher.name() == name);
         let met = |value: &String| Vec::from_iter(own().map(|matcher| matcher.matches_value(value)));
-        let mut known: HashSet<_> = values.iter().chain(&unnamed).map(met).collect();
+
+        let mut known: HashMap<Vec<bool>, HashSet<String>> = HashMap::new();
+        for value in values.iter().chain(&unnamed) {
+            known.entry(met(value)).or_default().insert(value.clone());
+        }
+
         for value in further {
-            if known.insert(met(value)) {
+            let alike = known.entry(met(value)).or_default();
+            if alike.len() < alike_max && alike.insert(value.clone()) {
                 values.push(value.clone());
             }
         }

@@ -274,7 +274,7 @@ fn only_receiver(name: &str, lists: &str) -> String {
 
 #[test]
 fn the_pagers_are_named_and_a_chat_is_one_only_if_it_is_chosen() {
-    let asks = "Pagers: none is known; name yours with --pager";
+    let asks = "Pagers: none is known; name yours with --add-pager";
 
     for (name, lists, flags, said, wanted) in [
         ("on-call", HOOK, RECIPE, "Pagers: on-call", true),
@@ -284,6 +284,9 @@ fn the_pagers_are_named_and_a_chat_is_one_only_if_it_is_chosen() {
         ("duty", SLACK, "--pager=duty", "Pagers: duty", true),
         ("duty", HOOK, "--pager=dty", "--pager must match", false),
         ("duty", "", "--pager=duty", "--pager must match", false),
+        ("duty", HOOK, "--add-pager=duty", "Pagers: duty", true),
+        ("on-call", HOOK, "--add-pager=dty", "--add-pager=dty must match", false),
+        ("duty", HOOK, "--add-pager=duty --add-pager=gone", "--add-pager=gone must match", false),
     ] {
         let old = only_receiver(name, lists);
         let (text, passes) = diff(flags, &old, &format!("{old}\n"));
@@ -300,6 +303,137 @@ fn a_pager_may_lose_its_chat_or_its_name_but_not_its_webhook() {
             let (text, passes) = diff(flags, &old, &only_receiver(name, lists));
             assert_eq!(passes, wanted, "{flags} {name} {lists}\n{text}");
         }
+    }
+}
+
+#[test]
+fn a_renamed_pager_stays_guarded_with_add_pager_and_is_named_as_left_out_with_pager() {
+    let first = paging(&["duty"]);
+    let renamed = first.replace("duty,", "sre,").replace("duty}", "sre}");
+    let mistyped = renamed.replace("critical", "critcal");
+
+    let adding = format!("{RECIPE} --add-pager=duty|second");
+    let (text, passes) = diff(&adding, &first, &renamed);
+    assert!(passes, "{text}");
+    let (text, passes) = diff(&adding, &renamed, &mistyped);
+    assert!(!passes && text.contains("loses its pager: sre") && !text.contains("Left out"), "{text}");
+
+    let replacing = format!("{RECIPE} --pager=duty|second");
+    let (text, passes) = diff(&replacing, &first, &renamed);
+    assert!(passes && !text.contains("Left out"), "{text}");
+    let (text, passes) = diff(&replacing, &renamed, &mistyped);
+    assert!(passes && text.contains("Pagers: second\nLeft out by --pager: sre."), "{text}");
+    let (text, _) = diff(&format!("{replacing} -o json"), &renamed, &mistyped);
+    assert!(text.contains(r#""pagersLeftOut":["sre"]"#), "{text}");
+
+    let (text, passes) = diff(&format!("{replacing} --add-pager=sre"), &renamed, &mistyped);
+    assert!(!passes && text.contains("Pagers: second, sre\nCompared"), "{text}");
+}
+
+#[test]
+fn a_receiver_may_replace_one_of_its_two_pagers_but_not_just_lose_it() {
+    let old = with_hooks(&["on-call db ab"]);
+    let with = |list: &str| {
+        let mut config: serde_json::Value = with_hooks(&["on-call db b"]).parse().unwrap();
+        config["receivers"][1][list] = match list {
+            "slack_configs" => json!([{ "api_url": "http://x/", "channel": "a" }]),
+            _ => json!([{ "routing_key": "a" }]),
+        };
+        config.to_string()
+    };
+
+    for (new, wanted) in [
+        (with_hooks(&["on-call db b"]), false),
+        (with_hooks(&["sre db b"]), false),
+        (with_hooks(&["on-call db b", "sms web a"]), false),
+        (with("slack_configs"), false),
+        (with("pagerduty_configs"), true),
+        (with_hooks(&["on-call db ba"]), true),
+        (with_hooks(&["on-call db bc"]), true),
+        (with_hooks(&["on-call db abc"]), true),
+        (with_hooks(&["on-call db b", "sms db a"]), true),
+    ] {
+        let (text, passes) = diff(RECIPE, &old, &new);
+        let is_named = text.contains("! loses its pager: on-call webhook[0]\n");
+        assert_eq!((passes, is_named), (wanted, !wanted), "{new}\n{text}");
+    }
+
+    let (text, passes) = diff(RECIPE, &with_hooks(&["tickets db ab"]), &with_hooks(&["tickets db b"]));
+    assert!(passes, "{text}");
+}
+
+/// Each rule is `SOURCE > TARGET > EQUAL`, with the items of these lists.
+fn inhibiting(paged: &str, rules: &[&str]) -> String {
+    let rule = |text: &&str| {
+        let [source, target, equal] = Vec::from_iter(text.split('>'))[..] else { panic!("{text}") };
+        format!("{{source_matchers: [{source}], target_matchers: [{target}], equal: [{equal}]}}")
+    };
+
+    let routes = with_routes(&format!("{{matchers: [{paged}], receiver: pager}}, {{receiver: chat}}"));
+    format!("{routes}\ninhibit_rules: [{}]", Vec::from_iter(rules.iter().map(rule)).join(", "))
+}
+
+const CRITICAL: &str = "severity=critical";
+const USUAL_RULE: &str = "severity=critical > severity=warning > alertname";
+const NODE_RULE: &str = "alertname=NodeDown > severity=critical > cluster, node";
+const INFO_RULE: &str = "alertname=InfoInhibitor > severity=info > namespace";
+
+#[test]
+fn the_recipe_fails_if_an_alert_with_a_pager_is_newly_inhibited() {
+    let in_production = "alertname=Down, cluster=~prod-.+ > job=web, cluster=~prod-.+ >";
+    let cases: [(&str, &[&str], &[&str]); 12] = [
+        (CRITICAL, &[INFO_RULE], &["alertname=InfoInhibitor > >", "> severity=info > namespace"]),
+        (CRITICAL, &[INFO_RULE], &["alertname=InfoInhibitor > > namespace"]),
+        (CRITICAL, &[NODE_RULE], &["alertname=NodeDown > severity=critical >"]),
+        (CRITICAL, &[NODE_RULE], &["alertname=NodeDown > severity=critical > cluster, nod"]),
+        (CRITICAL, &[NODE_RULE], &["alertname=~Node.* > severity=critical > cluster, node"]),
+        (CRITICAL, &[NODE_RULE], &["> severity=critical > cluster, node"]),
+        (CRITICAL, &[USUAL_RULE], &["severity=warning > severity=critical > alertname"]),
+        (CRITICAL, &[USUAL_RULE], &[USUAL_RULE, "alertname=Watchdog > severity=critical >"]),
+        ("severity=~critical|warning", &[], &[USUAL_RULE]),
+        ("team=db", &[], &[USUAL_RULE]),
+        // The two alerts differ only in values that no matcher tells apart.
+        (CRITICAL, &[&format!("{in_production} cluster")], &[in_production]),
+        // Two alerts that both match both sides spare each other, until one side is narrowed.
+        (CRITICAL, &["team=db > team=db >"], &["team=db, env=prod > team=db >"]),
+    ];
+
+    for (paged, old, new) in cases {
+        let (text, passes) = diff(RECIPE, &inhibiting(paged, old), &inhibiting(paged, new));
+        assert!(!passes && text.starts_with("! loses its pager: pager (inhibited by"), "{old:?} to {new:?}:\n{text}");
+    }
+}
+
+#[test]
+fn the_recipe_passes_an_inhibition_that_takes_no_page() {
+    let halves = ["alertname=NodeDown > env=prod >", "alertname=NodeDown > env!=prod >"];
+    let cases: [(&[&str], &[&str]); 9] = [
+        (&[NODE_RULE], &[NODE_RULE, USUAL_RULE]),
+        (&[NODE_RULE, USUAL_RULE], &[USUAL_RULE, NODE_RULE]),
+        (&[NODE_RULE], &["alertname=~NodeDown > severity=~(critical) > node, cluster"]),
+        (&[NODE_RULE], &["alertname=NodeDown > severity=critical > cluster, node, zone"]),
+        (&["severity=fatal > severity=critical >"], &["severity=fatal, team=db > severity=critical, env=dev >"]),
+        (&[NODE_RULE], &[]),
+        (&[INFO_RULE], &["alertname=InfoInhibitor > severity=~info|debug >"]),
+        (&[USUAL_RULE], &["severity=critical > > alertname"]),
+        (&halves, &["alertname=NodeDown > alertname!=NodeDown >"]),
+    ];
+
+    for (old, new) in cases {
+        let (text, passes) = diff(RECIPE, &inhibiting(CRITICAL, old), &inhibiting(CRITICAL, new));
+        assert!(passes, "{old:?} to {new:?}:\n{text}");
+    }
+
+    let old = inhibiting(CRITICAL, &[NODE_RULE]);
+    let (text, passes) = diff(RECIPE, &old, &inhibiting("severity=~critical|page", &[NODE_RULE]));
+    assert!(passes, "{text}");
+}
+
+#[test]
+fn a_new_inhibition_is_worse_with_or_without_a_pager() {
+    for rule in [USUAL_RULE, NODE_RULE] {
+        let (text, passes) = diff("--fail-on=worse", &inhibiting(CRITICAL, &[]), &inhibiting(CRITICAL, &[rule]));
+        assert!(!passes && text.contains("! inhibited by inhibit_rules[0]"), "{rule}:\n{text}");
     }
 }
 
