@@ -5,11 +5,13 @@
 
 mod classic;
 mod parse;
+mod slip;
 mod utf8;
 
 use std::{cmp::Ordering, fmt, sync::Arc};
 
 pub use parse::{Notice, ParseMode, Parsed, parse_matcher, parse_matchers, parse_with_notice, valid_label_name};
+pub use slip::Slip;
 
 use super::Labels;
 use crate::go::{

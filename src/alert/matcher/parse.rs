@@ -26,6 +26,8 @@ pub struct Parsed {
 pub enum Notice {
     /// Only the classic grammar reads it: with UTF-8 mode it will be refused.
     ClassicOnly { input: String, error: MatcherError, suggestion: String },
+    /// Only the classic grammar reads it, and probably not as it was meant.
+    Misread { input: String, read: String, meant: String },
     /// Both read it, as different matchers.
     Disagreement { input: String },
 }
@@ -37,6 +39,9 @@ impl std::fmt::Display for Notice {
                 f,
                 "matcher {input} is read by the classic grammar only ({error}); write it as {suggestion} to be ready for UTF-8 mode"
             ),
+            Notice::Misread { input, read, meant } => {
+                write!(f, "matcher {input} is read as {read}, which is probably not meant; write it as {meant}")
+            }
             Notice::Disagreement { input } => write!(
                 f,
                 "matcher {input} means different things in the classic and the UTF-8 grammar; the classic reading is used, quote the value and escape backslashes to make both agree"
@@ -94,11 +99,23 @@ fn choose(mode: ParseMode, input: &str, utf8: Grammar, classic: Grammar) -> Resu
                 Ok(Parsed { matchers, notice: Some(Notice::Disagreement { input: input.to_owned() }) })
             }
             (Err(error), Ok(matchers)) => {
-                let suggestion = matchers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
-                let notice = Notice::ClassicOnly { input: input.to_owned(), error, suggestion };
+                let notice = classic_only(input, error, &matchers);
                 Ok(Parsed { matchers, notice: Some(notice) })
             }
         },
+    }
+}
+
+fn classic_only(input: &str, error: MatcherError, matchers: &[Matcher]) -> Notice {
+    let text = |matchers: &[Matcher]| matchers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+    let mended = |matcher: &Matcher| matcher.slip().map_or_else(|| matcher.clone(), |(_, meant)| meant);
+    let meant: Vec<Matcher> = matchers.iter().map(mended).collect();
+
+    let input = input.to_owned();
+    if meant == matchers {
+        Notice::ClassicOnly { input, error, suggestion: text(matchers) }
+    } else {
+        Notice::Misread { input, read: text(matchers), meant: text(&meant) }
     }
 }
 

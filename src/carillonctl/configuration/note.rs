@@ -37,6 +37,7 @@ pub enum Kind {
     RepeatInterval,
     GroupInterval,
     Matcher,
+    InhibitRule,
     ExpectedAlert,
     Ambiguous,
     Port,

@@ -1,16 +1,19 @@
 //! Warnings about valid configurations that probably do not do what was meant.
 
+mod contradiction;
+mod earlier_routes;
+mod matchers;
+mod rules;
+
 use std::{collections::HashMap, time::Duration};
 
+use self::{contradiction::Contradiction, earlier_routes::EarlierRoutes};
 use super::{
     heartbeats::is_heartbeat_route,
     note::{Kind, Note},
 };
 use crate::{
-    alert::{
-        matcher::{MatchOp, Matcher},
-        timeinterval::Spec,
-    },
+    alert::{matcher::Matcher, timeinterval::Spec},
     base::durations::POSITION_STEP_MAX,
     config::{
         Config, Route,
@@ -31,7 +34,7 @@ pub struct Cluster {
 pub fn lint(config: &Config, places: &[Place], cluster: Cluster) -> Vec<Note> {
     let mut lint = Lint { config, lines: lines_by_path(places), notes: Vec::new() };
 
-    lint.route(&config.route, None, "route", cluster);
+    lint.route(&config.route, None, Some(&[]), "route", cluster);
     lint.receivers(config);
     lint.rules(config);
     lint.time_intervals(config, places);
@@ -56,9 +59,18 @@ impl Lint<'_> {
         if self.lines.contains_key(&*with_key) { with_key } else { path.to_owned() }
     }
 
-    fn route(&mut self, route: &Route, parent: Option<&Route>, path: &str, cluster: Cluster) {
+    /// `above` has the matchers of all routes above this one, unless they contradict each other.
+    fn route(
+        &mut self,
+        route: &Route,
+        parent: Option<&Route>,
+        above: Option<&[&Matcher]>,
+        path: &str,
+        cluster: Cluster,
+    ) {
         self.intervals(route, parent, path, cluster);
-        self.matchers(route.matchers.iter(), path);
+        self.matchers(&route.matchers, path, "matchers");
+        let in_force = above.and_then(|above| self.reachable(route, above, path));
         if let Some(fault) = RouteFault::of(route) {
             self.add(Kind::ExpectedAlert, &self.at(path, "matchers"), fault.to_string(), fault.advice());
         }
@@ -78,11 +90,32 @@ impl Lint<'_> {
                 );
             }
 
-            self.route(child, Some(route), &below, cluster);
+            self.route(child, Some(route), in_force.as_deref(), &below, cluster);
             if !child.continue_ {
                 earlier_routes.add(index, child);
             }
         }
+    }
+
+    /// The matchers that all alerts of the route match. If no alert can, it warns instead.
+    fn reachable<'m>(&mut self, route: &'m Route, above: &[&'m Matcher], path: &str) -> Option<Vec<&'m Matcher>> {
+        let at = self.at(path, "matchers");
+        if let Some(found) = Contradiction::among(route.matchers.iter()) {
+            if RouteFault::of(route).is_none() {
+                let what = format!("no alert gets here: {found}");
+                self.add(Kind::UnreachableRoute, &at, what, &found.advice("matchers"));
+            }
+            return None;
+        }
+
+        let in_force: Vec<&Matcher> = above.iter().copied().chain(route.matchers.iter()).collect();
+        if let Some(found) = Contradiction::among(in_force.iter().copied()) {
+            let what = format!("no alert gets here: with the matchers of the routes above, {found}");
+            let advice = "a route gets only the alerts of its parent: move it out of there, or widen the matcher above";
+            self.add(Kind::UnreachableRoute, &at, what, advice);
+            return None;
+        }
+        Some(in_force)
     }
 
     /// Checks intervals where they are set, not in each child that inherits them.
@@ -160,40 +193,6 @@ impl Lint<'_> {
         }
     }
 
-    fn matchers<'m>(&mut self, matchers: impl Iterator<Item = &'m Matcher>, path: &str) {
-        for matcher in matchers {
-            self.pattern_as_text(matcher, path);
-            self.wide_expression(matcher, path);
-        }
-    }
-
-    fn pattern_as_text(&mut self, matcher: &Matcher, path: &str) {
-        let is_text = matches!(matcher.op(), MatchOp::Equal | MatchOp::NotEqual);
-        let looks_like_pattern = matcher.value().contains('|') || matcher.value().contains(".*");
-        if !is_text || !looks_like_pattern {
-            return;
-        }
-
-        let at = self.at(path, "matchers");
-        let with = if matcher.op() == MatchOp::Equal { "=~" } else { "!~" };
-        let what = format!("{matcher} compares the whole text: it is no regular expression");
-        self.add(Kind::Matcher, &at, what, &format!("write {with} if alternatives or patterns are meant"));
-    }
-
-    fn wide_expression(&mut self, matcher: &Matcher, path: &str) {
-        if !matches_everything(matcher) {
-            return;
-        }
-
-        let at = self.at(path, "matchers");
-        if matcher.op() == MatchOp::NotRegex {
-            self.add(Kind::Matcher, &at, format!("{matcher} matches nothing"), "remove it, or narrow the expression");
-        } else {
-            let what = format!("{matcher} matches everything, also alerts without this label");
-            self.add(Kind::Matcher, &at, what, "use .+ if the label must be there");
-        }
-    }
-
     fn receivers(&mut self, config: &Config) {
         let used = config.route.used_receivers();
 
@@ -224,103 +223,10 @@ impl Lint<'_> {
             }
         }
     }
-
-    fn rules(&mut self, config: &Config) {
-        for (index, rule) in config.inhibit_rules.iter().enumerate() {
-            self.matchers(rule.source.iter().chain(rule.target.iter()), &format!("inhibit_rules[{index}]"));
-        }
-    }
 }
 
 fn are(names: &[&str]) -> String {
     format!("{} {}", names.join(", "), if names.len() == 1 { "is" } else { "are" })
-}
-
-/// Routes without `continue`: alerts that match them do not reach later ones.
-#[derive(Default)]
-struct EarlierRoutes<'r> {
-    all: Vec<EarlierRoute<'r>>,
-    /// Indices into `all`, ascending. Each route is filed under the clues of its rarest condition.
-    by_clue: HashMap<Clue<'r>, Vec<usize>>,
-}
-
-/// What a later route must have to imply a condition.
-#[derive(PartialEq, Eq, Hash)]
-enum Clue<'r> {
-    Nothing,
-    /// A matcher of this label with this text, or with it among its literals.
-    Text(&'r str, &'r str),
-    /// Any literals for this label.
-    Literals(&'r str),
-}
-
-/// A matcher that implies `condition` has one of these.
-fn clues(condition: &Matcher) -> Vec<Clue<'_>> {
-    let name = condition.name();
-    match condition.literals() {
-        Some(values) => values.iter().map(|value| Clue::Text(name, value)).collect(),
-        None => vec![Clue::Text(name, condition.value()), Clue::Literals(name)],
-    }
-}
-
-struct EarlierRoute<'r> {
-    index: usize,
-    conditions: Vec<&'r Matcher>,
-}
-
-impl<'r> EarlierRoutes<'r> {
-    fn add(&mut self, index: usize, route: &'r Route) {
-        let is_trivial = |matcher: &Matcher| matcher.op() != MatchOp::NotRegex && matches_everything(matcher);
-        let conditions: Vec<&Matcher> = route.matchers.iter().filter(|matcher| !is_trivial(matcher)).collect();
-
-        let rarest = conditions
-            .iter()
-            .copied()
-            .map(clues)
-            .min_by_key(|clues| clues.first().and_then(|clue| self.by_clue.get(clue)).map_or(0, Vec::len));
-        for clue in rarest.unwrap_or_else(|| vec![Clue::Nothing]) {
-            self.by_clue.entry(clue).or_default().push(self.all.len());
-        }
-        self.all.push(EarlierRoute { index, conditions });
-    }
-
-    /// The first route that takes all alerts of `later`: each of its conditions is implied by a matcher of `later`.
-    fn first_for(&self, later: &'r Route) -> Option<usize> {
-        let covers = |candidate: &&EarlierRoute| {
-            let is_implied = |condition: &&Matcher| {
-                later.matchers.iter().any(|given| given.name() == condition.name() && implies(given, condition))
-            };
-            candidate.conditions.iter().all(is_implied)
-        };
-
-        let mut clues = vec![Clue::Nothing];
-        for given in later.matchers.iter() {
-            let name = given.name();
-            if let Some(values) = given.literals() {
-                clues.push(Clue::Literals(name));
-                clues.extend(values.iter().map(|value| Clue::Text(name, value)));
-            } else {
-                clues.push(Clue::Text(name, given.value()));
-            }
-        }
-
-        let filed = clues.iter().filter_map(|clue| self.by_clue.get(clue));
-        let firsts = filed.filter_map(|routes| routes.iter().filter_map(|at| self.all.get(*at)).find(covers));
-        firsts.map(|candidate| candidate.index).min()
-    }
-}
-
-fn implies(given: &Matcher, condition: &Matcher) -> bool {
-    given == condition
-        || given.literals().is_some_and(|values| values.iter().all(|value| condition.matches_value(value)))
-}
-
-/// Whether a regular expression matches all of some very different samples. For `!~` it means that the matcher matches
-/// nothing.
-fn matches_everything(matcher: &Matcher) -> bool {
-    const SAMPLES: [&str; 5] = ["", "a", "0", "zq-7/ü x", "\u{1F514}=\"{}\\"];
-    let wanted = matcher.op() == MatchOp::Regex;
-    matcher.op().is_regex() && SAMPLES.iter().all(|sample| matcher.matches_value(sample) == wanted)
 }
 
 /// Names of ports that the email integration accepts.
@@ -352,14 +258,20 @@ mod tests {
     use super::*;
     use crate::config::{self, LoadOptions, places::places};
 
-    fn warnings(text: &str) -> Vec<String> {
-        let loaded = config::parse(text, Path::new("/"), &LoadOptions::default()).unwrap();
-        let cluster = Cluster { nodes: 3, peer_timeout: Duration::from_secs(15) };
-        let notes = lint(&loaded.config, &places(text), cluster);
-        notes.iter().map(|note| note.text("f").lines().next().unwrap_or_default().to_owned()).collect()
+    pub(super) fn load(text: &str) -> config::Loaded {
+        config::parse(text, Path::new("/"), &LoadOptions::default()).unwrap()
     }
 
-    const END: &str = "receivers: [{name: r}]\n";
+    pub(super) fn notes(text: &str) -> Vec<Note> {
+        let cluster = Cluster { nodes: 3, peer_timeout: Duration::from_secs(15) };
+        lint(&load(text).config, &places(text), cluster)
+    }
+
+    pub(super) fn warnings(text: &str) -> Vec<String> {
+        notes(text).iter().map(|note| note.text("f").lines().next().unwrap_or_default().to_owned()).collect()
+    }
+
+    pub(super) const END: &str = "receivers: [{name: r}]\n";
 
     #[test]
     fn a_plain_file_has_no_warnings() {
@@ -379,6 +291,44 @@ mod tests {
 
         let continued = routes.replace("'a=~\"1|2\"']", "'a=~\"1|2\"'], continue: true").replace("  - {}\n", "");
         assert_eq!(warnings(&format!("{continued}{END}")), Vec::<String>::new());
+    }
+
+    #[test]
+    fn a_route_whose_matchers_contradict_each_other_is_reported() {
+        let with = |route: &str| warnings(&format!("route: {{receiver: r, routes: [{route}]}}\n{END}"));
+
+        assert_eq!(
+            with("{matchers: [a=1, a=2], routes: [{matchers: [a=3]}]}"),
+            [r#"f:1: route.routes[0].matchers: no alert gets here: a label cannot match a="1" and a="2" at once"#]
+        );
+        for matchers in
+            ["a=1, a!=1", "a=~1|2, a=3", "a=~1|2, a!=1, a!=2", "a=~x.+, a!~x.+", "a=~db.+, a=~web.+", "a=, a=~.+"]
+        {
+            assert_eq!(with(&format!("{{matchers: [{matchers}]}}")).len(), 1, "{matchers}");
+        }
+        assert_eq!(with("{match: {a: x}, match_re: {a: y|z}}").len(), 1);
+
+        for matchers in
+            ["a!=1, a!=2", "a=1, a=1", "a=1, b=2", "a=~1|2, a=~2|3", "a=~db.+, a=~d.+", "a=~(?i)db.+, a=~DB.+"]
+        {
+            assert_eq!(with(&format!("{{matchers: [{matchers}]}}")), [""; 0], "{matchers}");
+        }
+    }
+
+    #[test]
+    fn a_route_that_contradicts_one_above_it_is_reported() {
+        let with = |top: &str, low: &str| {
+            let middle = format!("{{matchers: [b=1], routes: [{{{low}, routes: [{{matchers: [c=1]}}]}}]}}");
+            warnings(&format!("route: {{receiver: r, routes: [{{{top}, routes: [{middle}]}}]}}\n{END}"))
+        };
+
+        assert_eq!(
+            with("matchers: [a=1]", "matchers: [a=2]"),
+            ["f:1: route.routes[0].routes[0].routes[0].matchers: no alert gets here: with the matchers of the routes \
+              above, a label cannot match a=\"1\" and a=\"2\" at once"]
+        );
+        assert_eq!(with("match_re: {a: x|y}", "match_re: {a: z|w}").len(), 1);
+        assert_eq!(with("matchers: [a=~1|2]", "matchers: [a=2]"), [""; 0]);
     }
 
     #[test]
@@ -459,26 +409,5 @@ mod tests {
         assert_eq!(with("}, {weekdays: ['monday:friday']").len(), 1);
         assert_eq!(with(", weekdays: ['monday:friday']").len(), 0);
         assert_eq!(with("}, {weekdays: [saturday, sunday]").len(), 0);
-    }
-
-    proptest::proptest! {
-        #[test]
-        fn the_clues_lead_to_the_route_that_trying_each_finds(
-            lists in proptest::collection::vec(r"('[ab](=|!=|=~|!~)(1|2|1\|2|1\.\*)',){0,3}", 1..12),
-        ) {
-            let routes: Vec<String> = lists.iter().map(|list| format!("{{matchers: [{list}]}}")).collect();
-            let text = format!("route: {{receiver: r, routes: [{}]}}\n{END}", routes.join(", "));
-            let loaded = config::parse(&text, Path::new("/"), &LoadOptions::default()).unwrap();
-
-            let mut earlier = EarlierRoutes::default();
-            for (index, route) in loaded.config.route.routes.iter().enumerate() {
-                let is_implied = |condition: &&Matcher| {
-                    route.matchers.iter().any(|given| given.name() == condition.name() && implies(given, condition))
-                };
-                let expected = earlier.all.iter().position(|each| each.conditions.iter().all(is_implied));
-                proptest::prop_assert_eq!(earlier.first_for(route), expected);
-                earlier.add(index, route);
-            }
-        }
     }
 }

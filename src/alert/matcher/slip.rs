@@ -1,0 +1,142 @@
+//! Valid matchers that are probably written wrongly, and what was meant.
+
+use super::{MatchOp, Matcher};
+
+/// A mistake in writing a matcher.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Slip {
+    /// `a==b`: the rest of the operator is in the value.
+    Operator,
+    /// `a='b'`: the quotes are in the value.
+    Quotes,
+    /// `a="b|c"` or `a="*"`.
+    PatternAsText,
+    /// `a=~"disk*"`: a shell's star in a regular expression.
+    Star,
+}
+
+const QUOTES: [(char, char); 5] = [('\'', '\''), ('`', '`'), ('"', '"'), ('“', '”'), ('‘', '’')];
+
+impl Matcher {
+    /// The first slip in this matcher, and the matcher without any.
+    #[must_use]
+    pub fn slip(&self) -> Option<(Slip, Matcher)> {
+        let mut is_regex = self.op.is_regex();
+        let mut value = if is_regex { without_anchors(&self.value) } else { &self.value };
+        let mut slip = None;
+
+        if !is_regex && let Some(rest) = after_operator(value) {
+            is_regex = value.strip_suffix(rest)?.contains('~');
+            value = rest;
+            slip = Some(Slip::Operator);
+        }
+        while let Some(inner) = within_quotes(value) {
+            value = inner;
+            slip.get_or_insert(Slip::Quotes);
+        }
+
+        let is_pattern = if is_regex { ends_like_a_glob(value) } else { looks_like_a_pattern(value) };
+        let op = MatchOp::from_flags(is_regex || is_pattern, self.op.is_equal());
+        if !is_pattern {
+            return Some((slip?, Matcher::new(op, self.name(), value).ok()?));
+        }
+
+        let slip = slip.unwrap_or(if is_regex { Slip::Star } else { Slip::PatternAsText });
+        let meant = Matcher::new(op, self.name(), expression(value, str::to_owned))
+            .or_else(|_| Matcher::new(op, self.name(), expression(value, escape_all_but_wildcards)));
+        Some((slip, meant.ok()?))
+    }
+
+    /// The value as a regular expression.
+    #[must_use]
+    pub fn expression(&self) -> String {
+        if self.op.is_regex() { without_anchors(&self.value).to_owned() } else { escape(&self.value) }
+    }
+}
+
+/// An expression of `match_re` as it was written.
+fn without_anchors(value: &str) -> &str {
+    value.strip_prefix("^(?:").and_then(|rest| rest.strip_suffix(")$")).unwrap_or(value)
+}
+
+/// What follows a `=` or `~` at the start. Values such as `==` and the version `~1.2` are meant as they are.
+fn after_operator(value: &str) -> Option<&str> {
+    let rest = value.trim_start_matches(['=', '~']);
+    let is_version = value.starts_with('~') && rest.starts_with(|c: char| c.is_ascii_digit());
+    if rest == value || is_version {
+        return None;
+    }
+
+    let rest = rest.trim_start();
+    let is_value = rest.starts_with(char::is_alphanumeric) || within_quotes(rest).is_some();
+    (is_value || looks_like_a_pattern(rest)).then_some(rest)
+}
+
+fn within_quotes(value: &str) -> Option<&str> {
+    QUOTES.iter().find_map(|(open, close)| {
+        let inner = value.strip_prefix(*open)?.strip_suffix(*close)?;
+        (!inner.contains(*close)).then_some(inner)
+    })
+}
+
+fn looks_like_a_pattern(value: &str) -> bool {
+    let is_anchored = value.starts_with('^') && value.ends_with('$');
+    // Real values have stars too: `*.example.org`, `/api/*`, `*/5 * * * *`.
+    let is_glob = value.contains('*') && !value.starts_with("*.") && value.chars().all(is_in_glob);
+
+    value.contains('|') || value.contains(".*") || value.contains(".+") || is_anchored || is_glob
+}
+
+/// Whether the expression has only words, of which one ends with a star.
+fn ends_like_a_glob(expression: &str) -> bool {
+    let is_stem = |stem: &str| stem.len() > 2 && !stem.ends_with('.');
+    let mut words = expression.split('|');
+
+    words.clone().all(|word| word.chars().all(is_in_glob))
+        && words.any(|word| word.strip_suffix('*').is_some_and(is_stem))
+}
+
+fn is_in_glob(c: char) -> bool {
+    c.is_alphanumeric() || matches!(c, '*' | '_' | '-' | ':' | '.')
+}
+
+/// The regular expression that a pattern stands for. `prepare` gets each alternative.
+fn expression(pattern: &str, prepare: fn(&str) -> String) -> String {
+    let alternatives: Vec<String> = pattern.split('|').map(|each| prepare(&with_wildcards(each.trim()))).collect();
+    let expression = alternatives.join("|");
+
+    // `.*` would also match alerts without the label.
+    if expression == ".*" { ".+".to_owned() } else { expression }
+}
+
+/// Turns a shell's `*` into `.*`, and leaves a star that repeats a wildcard, a group or a class.
+fn with_wildcards(pattern: &str) -> String {
+    let mut out = String::new();
+    for c in pattern.chars() {
+        if c == '*' && out.ends_with(".*") {
+            continue;
+        }
+
+        let follows_escape = out.chars().rev().take(2).any(|before| before == '\\');
+        if c == '*' && !out.ends_with(['.', ')', ']']) && !follows_escape {
+            out.push('.');
+        }
+        out.push(c);
+    }
+    out
+}
+
+fn escape_all_but_wildcards(text: &str) -> String {
+    text.split(".*").map(escape).collect::<Vec<_>>().join(".*")
+}
+
+fn escape(text: &str) -> String {
+    let mut out = String::new();
+    for c in text.chars() {
+        if r"\.+*?()|[]{}^$".contains(c) {
+            out.push('\\');
+        }
+        out.push(c);
+    }
+    out
+}

@@ -1,0 +1,117 @@
+//! Finds the earlier route that takes all alerts of a later one.
+
+use std::collections::HashMap;
+
+use super::matchers::matches_everything;
+use crate::{
+    alert::matcher::{MatchOp, Matcher},
+    config::Route,
+};
+
+/// Routes without `continue`: alerts that match them do not reach later ones.
+#[derive(Default)]
+pub struct EarlierRoutes<'r> {
+    all: Vec<EarlierRoute<'r>>,
+    /// Indices into `all`, ascending. Each route is filed under the clues of its rarest condition.
+    by_clue: HashMap<Clue<'r>, Vec<usize>>,
+}
+
+/// What a later route must have to imply a condition.
+#[derive(PartialEq, Eq, Hash)]
+enum Clue<'r> {
+    Nothing,
+    /// A matcher of this label with this text, or with it among its literals.
+    Text(&'r str, &'r str),
+    /// Any literals for this label.
+    Literals(&'r str),
+}
+
+/// A matcher that implies `condition` has one of these.
+fn clues(condition: &Matcher) -> Vec<Clue<'_>> {
+    let name = condition.name();
+    match condition.literals() {
+        Some(values) => values.iter().map(|value| Clue::Text(name, value)).collect(),
+        None => vec![Clue::Text(name, condition.value()), Clue::Literals(name)],
+    }
+}
+
+struct EarlierRoute<'r> {
+    index: usize,
+    conditions: Vec<&'r Matcher>,
+}
+
+impl<'r> EarlierRoutes<'r> {
+    pub fn add(&mut self, index: usize, route: &'r Route) {
+        let is_trivial = |matcher: &Matcher| matcher.op() != MatchOp::NotRegex && matches_everything(matcher);
+        let conditions: Vec<&Matcher> = route.matchers.iter().filter(|matcher| !is_trivial(matcher)).collect();
+
+        let rarest = conditions
+            .iter()
+            .copied()
+            .map(clues)
+            .min_by_key(|clues| clues.first().and_then(|clue| self.by_clue.get(clue)).map_or(0, Vec::len));
+        for clue in rarest.unwrap_or_else(|| vec![Clue::Nothing]) {
+            self.by_clue.entry(clue).or_default().push(self.all.len());
+        }
+        self.all.push(EarlierRoute { index, conditions });
+    }
+
+    /// The first route that takes all alerts of `later`: each of its conditions is implied by a matcher of `later`.
+    pub fn first_for(&self, later: &'r Route) -> Option<usize> {
+        let covers = |candidate: &&EarlierRoute| {
+            let is_implied = |condition: &&Matcher| {
+                later.matchers.iter().any(|given| given.name() == condition.name() && implies(given, condition))
+            };
+            candidate.conditions.iter().all(is_implied)
+        };
+
+        let mut clues = vec![Clue::Nothing];
+        for given in later.matchers.iter() {
+            let name = given.name();
+            if let Some(values) = given.literals() {
+                clues.push(Clue::Literals(name));
+                clues.extend(values.iter().map(|value| Clue::Text(name, value)));
+            } else {
+                clues.push(Clue::Text(name, given.value()));
+            }
+        }
+
+        let filed = clues.iter().filter_map(|clue| self.by_clue.get(clue));
+        let firsts = filed.filter_map(|routes| routes.iter().filter_map(|at| self.all.get(*at)).find(covers));
+        firsts.map(|candidate| candidate.index).min()
+    }
+}
+
+fn implies(given: &Matcher, condition: &Matcher) -> bool {
+    given == condition
+        || given.literals().is_some_and(|values| values.iter().all(|value| condition.matches_value(value)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{
+        super::tests::{END, load},
+        *,
+    };
+
+    proptest::proptest! {
+        #[test]
+        fn the_clues_lead_to_the_route_that_trying_each_finds(
+            lists in proptest::collection::vec(r"('[ab](=|!=|=~|!~)(1|2|1\|2|1\.\*)',){0,3}", 1..12),
+        ) {
+            let routes: Vec<String> = lists.iter().map(|list| format!("{{matchers: [{list}]}}")).collect();
+            let text = format!("route: {{receiver: r, routes: [{}]}}\n{END}", routes.join(", "));
+            let loaded = load(&text);
+
+            let mut earlier = EarlierRoutes::default();
+            for (index, route) in loaded.config.route.routes.iter().enumerate() {
+                let is_implied = |condition: &&Matcher| {
+                    route.matchers.iter().any(|given| given.name() == condition.name() && implies(given, condition))
+                };
+                let expected = earlier.all.iter().position(|each| each.conditions.iter().all(is_implied));
+                proptest::prop_assert_eq!(earlier.first_for(route), expected);
+                earlier.add(index, route);
+            }
+        }
+    }
+}
