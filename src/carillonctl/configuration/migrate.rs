@@ -32,6 +32,9 @@ const WAY_BACK: &str = "way back";
 const TEMPLATE: &str = "a template will fail";
 const SAME: &str = "as in Alertmanager";
 
+/// With its defaults, Prometheus posts a firing alert again at every second evaluation, and evaluates once a minute.
+const START_DELAY: Duration = Duration::from_secs(120);
+
 /// Notes on flags. Where the text begins with [`SAME`] the flag has the same meaning as in Alertmanager.
 const FLAG_NOTES: [(&str, &str); 18] = [
     ("web.ui-path", "without effect: the pages are part of the program"),
@@ -110,7 +113,8 @@ struct Finding {
 /// Carillon would not start with these flags and files.
 pub async fn run(args: &MigrateArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let flags: Vec<String> = args.flags.iter().filter(|flag| *flag != "--").cloned().collect();
-    let mut report = Report { findings: Vec::new(), printed: 0, clock: context.clock.clone() };
+    let mut report =
+        Report { findings: Vec::new(), printed: 0, needs_start_delay: false, clock: context.clock.clone() };
 
     writeln!(out, "Flags")?;
     let options = report.flags(&flags);
@@ -143,10 +147,15 @@ fn print_conclusion(report: &Report, out: &mut dyn Write) -> Result<(), CtlError
         )?;
     }
 
-    let has_own_keys = report.mentions(WAY_BACK);
-    let back = if has_own_keys { "To go back, first remove what is named above." } else { "The way back is the same." };
-    writeln!(out, "\nStop Alertmanager, then start carillon with the same flags. {back}")?;
+    let delay = if report.needs_start_delay { format!(", but with {}", start_delay_flag()) } else { String::new() };
+    let first = if report.mentions(WAY_BACK) { "first remove what is named above, then " } else { "" };
+    writeln!(out, "\nStop Alertmanager, then start carillon with the same flags{delay}.")?;
+    writeln!(out, "To go back, {first}follow \"Going back\" in docs/migrate.md.")?;
     Ok(())
+}
+
+fn start_delay_flag() -> String {
+    format!("--dispatch.start-delay={}", format_prometheus_duration(START_DELAY))
 }
 
 fn part_of(error: &StartError) -> &'static str {
@@ -164,6 +173,7 @@ struct Report {
     findings: Vec<Finding>,
     /// How many of them were printed already.
     printed: usize,
+    needs_start_delay: bool,
     clock: Clock,
 }
 
@@ -292,12 +302,32 @@ impl Report {
         }
 
         self.long_repeats(&config.route, options.retention);
+        if !config.inhibit_rules.is_empty() && options.dispatch_start_delay < START_DELAY {
+            self.start_delay(options);
+        }
         self.sections(loaded, options);
         let has_cluster_tls = options.cluster.as_ref().is_some_and(|cluster| cluster.tls_config.is_some());
         if loaded.original.contains("tls_config") || options.web.config_file.is_some() || has_cluster_tls {
             self.add(Severity::Note, "TLS", TLS_PEERS);
         }
         self.add(Severity::Note, "more", "carillonctl check-config looks for likely mistakes in this file");
+    }
+
+    /// Only a node with peers is told to wait: without them, the delay makes real pages late.
+    fn start_delay(&mut self, options: &Options) {
+        self.needs_start_delay = options.cluster.as_ref().is_some_and(|cluster| !cluster.peers.is_empty());
+        let meanwhile = if self.needs_start_delay {
+            "The other nodes notify meanwhile, so replace the next one only after that time"
+        } else {
+            "But without other nodes, every notification waits that long"
+        };
+
+        let text = format!(
+            "the node starts without alerts, and notifies an inhibited alert that is posted before its source. {} \
+             prevents that. {meanwhile}. Later starts do not need the flag",
+            start_delay_flag()
+        );
+        self.add(Severity::Note, "inhibit_rules", text);
     }
 
     /// Alertmanager forgets a notification at the end of the retention, and so repeats it early.
@@ -585,6 +615,40 @@ mod tests {
             let (text, good) = migrate(&flags);
             assert_eq!((good, text.contains(&format!("With {off}"))), (true, is_mentioned), "{text}");
         }
+    }
+
+    #[test]
+    fn a_node_with_peers_and_inhibition_rules_is_advised_the_manuals_start_delay() {
+        let dir = tempfile::tempdir().unwrap();
+        let config = dir.path().join("am.yml");
+        let with = |rules: &str, more: &[&str]| {
+            fs::write(&config, format!("route: {{receiver: r}}\nreceivers: [{{name: r}}]\ninhibit_rules: [{rules}]"))
+                .unwrap();
+            let mut flags = vec![
+                "--cluster.listen-address=127.0.0.1:9094".to_owned(),
+                format!("--config.file={}", config.display()),
+                format!("--storage.path={}", dir.path().display()),
+            ];
+            flags.extend(more.iter().map(ToString::to_string));
+            migrate(&flags).0
+        };
+
+        let rule = "{source_matchers: [a=1], target_matchers: [a=2]}";
+        let peer = "--cluster.peer=127.0.0.1:9094";
+        let delay = start_delay_flag();
+        let advised = format!("with the same flags, but with {delay}.\n");
+        let plain = "with the same flags.\nTo go back, follow \"Going back\" in docs/migrate.md.\n";
+        assert!(include_str!("../../../docs/migrate.md").contains(&format!("inhibition rules, add `{delay}`")));
+
+        for text in [with(rule, &[peer]), with(rule, &[peer, "--dispatch.start-delay=10s"])] {
+            assert!(text.contains(&advised), "{text}");
+        }
+        for text in [with("", &[peer]), with(rule, &[peer, &delay])] {
+            assert!(text.ends_with(plain) && !text.contains("inhibit_rules"), "{text}");
+        }
+
+        let alone = with(rule, &[]);
+        assert!(alone.ends_with(plain) && alone.contains(&format!("{delay} prevents that. But without")), "{alone}");
     }
 
     #[test]

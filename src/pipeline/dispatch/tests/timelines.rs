@@ -211,6 +211,23 @@ async fn the_start_delay_holds_groups_back_and_the_grid_begins_with_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_start_delay_of_a_move_covers_a_source_that_is_posted_long_after_its_target() {
+    let rule = serde_json::json!({"source_matchers": ["alertname=source"], "target_matchers": ["alertname=target"]});
+
+    for (start_delay, is_target_notified) in [(0.0, true), (120.0, false)] {
+        let w = World::new(Setup { start_delay, inhibit: vec![rule.clone()], ..Setup::new(30.0, 300.0, 3600.0) });
+        w.at(1.0).await;
+        w.fire(&["target"]);
+        w.at(119.0).await;
+        w.fire(&["source"]);
+        w.at(400.0).await;
+
+        let sent = w.hook(0).accepted().concat();
+        assert_eq!((sent.contains("source"), sent.contains("target")), (true, is_target_notified), "{sent}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_reload_leaves_an_unchanged_group_its_schedule() {
     let setup = Setup::new(1.0, 6.0, 600.0);
     let mut w = World::new(setup.clone());
