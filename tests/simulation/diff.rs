@@ -4,7 +4,12 @@
 //! `CARILLON_SEEDS` sets their number and `CARILLON_SEED` the first. Alerts start and end on whole hours, as time
 //! intervals do, so that a delay which is allowed cannot turn into a loss.
 
-use std::{collections::BTreeMap, ops::ControlFlow, path::Path, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::ControlFlow,
+    path::Path,
+    sync::Arc,
+};
 
 use carillon::{
     alert::{Labels, matcher::ParseMode},
@@ -50,6 +55,9 @@ const RULE_KEYS: [&str; 7] = [
     "target_match_re",
 ];
 const INTERVAL_KEYS: [&str; 6] = ["times", "weekdays", "days_of_month", "months", "years", "location"];
+
+/// It fires beside all alerts of a life that [`lost_page`] plays.
+const HEARTBEAT: &str = "Watchdog";
 
 const NARROWINGS: [(&str, &str); 6] =
     [("a.*", "a.?"), (".+", "[a-z]+"), (".+", ".{1,2}"), ("x+", "x"), ("(?i)", ""), ("[a-c]", "[b-c]")];
@@ -224,6 +232,122 @@ impl Maker {
     }
 }
 
+/// A small edit that may cost a page, without any change of a route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Slip {
+    DroppedEqual,
+    MistypedEqual,
+    DroppedTarget,
+    StrayDash,
+    SwappedSides,
+    HeartbeatAsSource,
+    WidenedSource,
+    NarrowedSource,
+    NewRule,
+    DroppedWebhook,
+}
+
+const SLIPS: [Slip; 10] = [
+    Slip::DroppedEqual,
+    Slip::MistypedEqual,
+    Slip::DroppedTarget,
+    Slip::StrayDash,
+    Slip::SwappedSides,
+    Slip::HeartbeatAsSource,
+    Slip::WidenedSource,
+    Slip::NarrowedSource,
+    Slip::NewRule,
+    Slip::DroppedWebhook,
+];
+
+impl Maker {
+    /// The file with a complete rule as its first, and with a second webhook for the pager. Some of the rule's targets
+    /// may be paged.
+    fn prone_to_slips(&mut self, config: &Value) -> Value {
+        let mut config = config.clone();
+        let source = format!("{}=a", self.chance.pick(&NAMES));
+        let equal = self.chance.pick(&NAMES);
+        let rule = json!({"source_matchers": [source], "target_matchers": self.value("matchers"), "equal": [equal]});
+        if self.chance.chance(50) {
+            config["inhibit_rules"] = json!([]);
+        }
+        items(&mut config["inhibit_rules"]).insert(0, rule);
+
+        let receiver = self.chance.pick(&PAGERS);
+        let page = json!({"receiver": receiver, "matchers": self.value("matchers"), "continue": true});
+        items(&mut config["route"]["routes"]).insert(0, page);
+
+        items(&mut config["receivers"][0]["webhook_configs"]).push(json!({"url": "http://127.0.0.1:1/to-bridge"}));
+        config
+    }
+
+    /// `config` comes from [`Maker::prone_to_slips`].
+    fn slipped(&mut self, config: &Value, slip: Slip) -> Value {
+        let mut config = config.clone();
+        let rule = &config["inhibit_rules"][0];
+        let [source, target, equal] = ["source_matchers", "target_matchers", "equal"].map(|key| rule[key].clone());
+
+        let rules = items(&mut config["inhibit_rules"]);
+        match slip {
+            Slip::DroppedEqual => rules[0] = json!({"source_matchers": source, "target_matchers": target}),
+            Slip::MistypedEqual => rules[0]["equal"] = json!(["mistyped"]),
+            Slip::DroppedTarget => rules[0] = json!({"source_matchers": source, "equal": equal}),
+            Slip::StrayDash => {
+                rules[0] = json!({"source_matchers": source});
+                rules.insert(1, json!({"target_matchers": target, "equal": equal}));
+            }
+            Slip::SwappedSides => {
+                rules[0] = json!({"source_matchers": target, "target_matchers": source, "equal": equal});
+            }
+            Slip::HeartbeatAsSource => {
+                rules.push(json!({"source_match": {"alertname": HEARTBEAT}, "target_matchers": target}));
+            }
+            Slip::WidenedSource => {
+                let wider = self.chance.pick(&["=~a|b", "=~a.*", "=~.+", "!=c"]);
+                rules[0]["source_matchers"][0] = json!(source[0].as_str().unwrap().replace("=a", wider));
+            }
+            // That may cost a page too, because two alerts that both match both sides spare each other.
+            Slip::NarrowedSource => items(&mut rules[0]["source_matchers"]).push(self.value("matchers")[0].take()),
+            Slip::NewRule => rules.push(self.block(&RULE_KEYS)),
+            Slip::DroppedWebhook => {
+                items(&mut config["receivers"][0]["webhook_configs"]).remove(self.chance.below(2));
+            }
+        }
+        config
+    }
+
+    /// An old and a new file whose rules and webhooks differ in ways that cannot cost a page. `config` comes from
+    /// [`Maker::prone_to_slips`].
+    fn harmless_edits(&mut self, config: &Value) -> [Value; 2] {
+        let mut old = config.clone();
+        items(&mut old["route"]["routes"]).insert(0, json!({"receiver": CHAT, "matchers": ["severity=b"]}));
+        items(&mut old["inhibit_rules"]).insert(0, json!({"source_matchers": ["env=a"], "target_matchers": ["env=b"]}));
+
+        let mut new = old.clone();
+        let rules = items(&mut new["inhibit_rules"]);
+
+        // No alert matches both sides of this rule, so a further matcher only narrows it.
+        let side = self.chance.pick(&["source_matchers", "target_matchers"]);
+        items(&mut rules[0][side]).push(self.value("matchers")[0].take());
+        items(&mut rules[1]["equal"]).push(json!(self.chance.pick(&NAMES)));
+        if self.chance.chance(30) {
+            rules.pop();
+        }
+
+        // This is the usual rule for warnings, which the first route keeps from the pagers.
+        rules.push(
+            json!({"source_matchers": ["severity=a"], "target_matchers": ["severity=b"], "equal": ["alertname"]}),
+        );
+
+        self.reword("", &mut new);
+        [old, new]
+    }
+}
+
+fn items(list: &mut Value) -> &mut Vec<Value> {
+    list.as_array_mut().unwrap()
+}
+
 /// Gives each of the chat's channels a receiver of its own, and lets routes without children send to both.
 fn split_chat(config: &mut Value) {
     fn split(route: &mut Value, inherited: &Value) {
@@ -343,20 +467,20 @@ fn harm(old: &Loaded, new: &Loaded, life: &Script) -> (Harm, String) {
     notified(&by_route(old), life).into_iter().map(of_alert).max().unwrap_or((Harm::None, String::new()))
 }
 
-/// The recipe leaves inhibition to `--fail-on=worse`.
+/// Inhibition is judged apart, by [`lost_page`].
 fn uninhibited(loaded: &Loaded) -> Loaded {
     let mut loaded = loaded.clone();
     Arc::make_mut(&mut loaded.config).inhibit_rules.clear();
     loaded
 }
 
+fn ungrouped(route: &Route) -> Arc<Route> {
+    let routes = route.routes.iter().map(|child| ungrouped(child)).collect();
+    Arc::new(Route { group_by: Vec::new(), group_by_all: true, routes, ..route.clone() })
+}
+
 /// Each alert is notified as if no other fired.
 fn apart(loaded: &Loaded) -> Loaded {
-    fn ungrouped(route: &Route) -> Arc<Route> {
-        let routes = route.routes.iter().map(|child| ungrouped(child)).collect();
-        Arc::new(Route { group_by: Vec::new(), group_by_all: true, routes, ..route.clone() })
-    }
-
     let mut loaded = uninhibited(loaded);
     Arc::make_mut(&mut loaded.config).route = ungrouped(&loaded.config.route);
     loaded
@@ -420,6 +544,50 @@ fn harm_in_a_group(files: [&Loaded; 2], life: &Script) -> Option<String> {
     })
 }
 
+/// Each alert, with each integration of a pager that hears of it.
+fn paged(loaded: &Loaded, life: &Script) -> BTreeSet<(Labels, String, usize)> {
+    let mut all = BTreeSet::new();
+    let played = rehearse(loaded, ParseMode::default(), life, |event| {
+        if let Event::Sent(sent) = event
+            && PAGERS.contains(&&*sent.notification.receiver)
+        {
+            let message = &sent.notification;
+            for alert in message.alerts.iter().filter(|alert| !alert.resolved_at(message.now)) {
+                all.insert((alert.labels.clone(), message.receiver.to_string(), sent.integration.index));
+            }
+        }
+        ControlFlow::Continue(())
+    });
+    played.map(|()| all).unwrap()
+}
+
+/// A page that the new rules and receivers cost, under the old routes. The alerts of an hour start and end together,
+/// between two flushes, so each is inhibited for all its life or not at all.
+fn lost_page([old, new]: [&Loaded; 2], life: &Script) -> Option<String> {
+    let mut life = life.clone();
+    for firing in &mut life.firings {
+        firing.until = Some(firing.from + TimeDelta::minutes(20) + TimeDelta::seconds(45));
+    }
+    life.firings.push(Firing {
+        labels: [("alertname", HEARTBEAT)].into_iter().collect(),
+        annotations: Labels::default(),
+        from: life.start,
+        until: None,
+    });
+
+    let [before, after] = [old, new].map(|file| {
+        let mut mixed = old.clone();
+        let config = Arc::make_mut(&mut mixed.config);
+        config.route = ungrouped(&old.config.route);
+        config.inhibit_rules.clone_from(&file.config.inhibit_rules);
+        config.receivers.clone_from(&file.config.receivers);
+        paged(&mixed, &life)
+    });
+
+    let (alert, receiver, index) = before.difference(&after).next()?;
+    Some(format!("{alert:?} no longer reaches integration {index} of {receiver}"))
+}
+
 /// The `--fail-on` of the manual's recipe for CI.
 fn recipe() -> &'static str {
     let (_, section) = include_str!("../../docs/test-a-configuration.md").split_once("## In CI").unwrap();
@@ -443,12 +611,15 @@ fn passes(flag: &str, old: &Value, new: &Value) -> bool {
     }
 }
 
-/// What `diff` said about one seed's edit and its rewording.
+/// What `diff` said about one seed's edit, its slip and their harmless counterparts.
 struct Verdict {
     harm: Harm,
     has_passed: bool,
     must_fail_recipe: bool,
     has_passed_recipe: bool,
+    slip: Slip,
+    must_fail_slip: bool,
+    has_passed_slip: bool,
     wrong: Vec<String>,
 }
 
@@ -493,13 +664,40 @@ fn verdict_of(seed: u64, start: Time) -> Verdict {
         wrong.push(format!("seed {seed}: missed {example}\n{old}\n{new}"));
     }
 
-    let lost_page = harm_to_a_lone_alert(files, &lives[2]).or_else(|| harm_in_a_group(files, &lives[2]));
+    let harm_to_a_page = harm_to_a_lone_alert(files, &lives[2])
+        .or_else(|| harm_in_a_group(files, &lives[2]))
+        .or_else(|| lost_page(files, &lives[2]));
     let has_passed_recipe = passes(recipe(), &old, &new);
-    if has_passed_recipe && let Some(example) = &lost_page {
+    if has_passed_recipe && let Some(example) = &harm_to_a_page {
         wrong.push(format!("seed {seed}: the recipe missed {example}\n{old}\n{new}"));
     }
 
-    Verdict { harm, has_passed, must_fail_recipe: lost_page.is_some(), has_passed_recipe, wrong }
+    let prone = maker.prone_to_slips(&old);
+    let [before, harmless] = maker.harmless_edits(&prone);
+    let harmless = moved(&harmless);
+    if !passes(recipe(), &before, &harmless) {
+        wrong.push(format!("seed {seed}: a false alarm for rules or webhooks\n{before}\n{harmless}"));
+    }
+
+    let slip = SLIPS[usize::try_from(seed).unwrap() % SLIPS.len()];
+    let slipped = maker.slipped(&prone, slip);
+    let lost = lost_page([&load(&prone).unwrap(), &load(&slipped).unwrap()], &lives[2]);
+    let slipped = moved(&slipped);
+    let has_passed_slip = passes(recipe(), &prone, &slipped);
+    if has_passed_slip && let Some(example) = &lost {
+        wrong.push(format!("seed {seed}: the recipe missed {slip:?}: {example}\n{prone}\n{slipped}"));
+    }
+
+    Verdict {
+        harm,
+        has_passed,
+        must_fail_recipe: harm_to_a_page.is_some(),
+        has_passed_recipe,
+        slip,
+        must_fail_slip: lost.is_some(),
+        has_passed_slip,
+        wrong,
+    }
 }
 
 #[test]
@@ -511,17 +709,21 @@ fn diff_fails_for_every_harmful_edit_and_passes_every_rewording() {
 
     let result = |has_passed| if has_passed { "passed" } else { "failed" };
     let mut counts = BTreeMap::new();
+    let mut slip_counts = BTreeMap::new();
     let mut recipe_counts = BTreeMap::new();
     let mut wrong = Vec::new();
     for verdict in child::on_all_processors(seeds.collect(), |seed| verdict_of(seed, start)) {
         *counts.entry((verdict.harm, result(verdict.has_passed))).or_insert(0) += 1;
         let harm = if verdict.must_fail_recipe { Harm::LostOrLate } else { Harm::None };
         *recipe_counts.entry((harm, result(verdict.has_passed_recipe))).or_insert(0) += 1;
+        let harm = if verdict.must_fail_slip { Harm::LostOrLate } else { Harm::None };
+        *slip_counts.entry((harm, result(verdict.has_passed_slip), verdict.slip)).or_insert(0) += 1;
         wrong.extend(verdict.wrong);
     }
 
-    println!("--exit-code: {counts:?}\n{}: {recipe_counts:?}", recipe());
+    println!("--exit-code: {counts:?}\n{}: {recipe_counts:?}\nslips: {slip_counts:?}", recipe());
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     assert!(counts.contains_key(&(Harm::LostOrLate, "failed")));
     assert!(recipe_counts.contains_key(&(Harm::LostOrLate, "failed")));
+    assert!(slip_counts.keys().any(|(harm, ..)| *harm == Harm::LostOrLate));
 }
