@@ -199,7 +199,7 @@ fn shadows_report(recorded: &str, period: &str) -> (serde_json::Value, [u64; 5])
 #[test]
 fn a_shadows_recorded_firings_are_compared() {
     let (report, sums) = shadows_report("shadow-1", "since=2026-12-29T19:00:00Z&until=2026-12-29T21:00:00Z");
-    assert_eq!(sums, [57, 1, 2, 0, 0], "{report}");
+    assert_eq!(sums, [56, 1, 3, 0, 0], "{report}");
 }
 
 #[test]

@@ -1,10 +1,16 @@
-//! Finds what keeps Carillon from a page that Alertmanager has just sent.
+//! Finds what keeps Carillon from a notification that Alertmanager has just sent, and whether that is deliberate.
 
 use super::{
     firing::Firing,
     routing::{Routing, is_muted, routes_of},
 };
-use crate::{base::clock::Time, config::Route, history::shadow::Cause, web::api::Api};
+use crate::{
+    base::clock::Time,
+    config::Route,
+    history::shadow::{Cause, Deliberate},
+    pipeline::on_call::MISSING_ALERT,
+    web::api::Api,
+};
 
 pub struct Page<'a> {
     pub firing: &'a Firing,
@@ -41,6 +47,26 @@ impl Page<'_> {
         self.suppression(api, now).or(has_longer_timers.then_some(Cause::LongerTimers))
     }
 
+    /// The deliberate difference behind a cause, which mutes an alert that Alertmanager lists as active.
+    pub fn deliberate(&self, cause: Cause, routing: &Routing, api: &Api, now: Time) -> Option<Deliberate> {
+        match cause {
+            Cause::Inhibition => {
+                self.is_inhibited_by_their_rule(routing, api, now).then_some(Deliberate::AllSourcesInhibit)
+            }
+            Cause::Silence => acknowledged_at(self.firing, api, now).map(|_| Deliberate::ExtendedAcknowledgement),
+            _ => None,
+        }
+    }
+
+    /// Whether Alertmanager has both the rule and the source alert.
+    fn is_inhibited_by_their_rule(&self, routing: &Routing, api: &Api, now: Time) -> bool {
+        let inhibitor = api.dispatcher.inhibitor();
+        let Some((source, rule)) = inhibitor.inhibited_by(&self.firing.labels, now) else { return false };
+
+        let is_their_source = inhibitor.source(source).is_some_and(|entry| entry.name() != MISSING_ALERT);
+        is_their_source && inhibitor.rule(rule).is_some_and(|rule| routing.they_share(&rule))
+    }
+
     /// What mutes the alert here, while Alertmanager lists it as active.
     fn suppression(&self, api: &Api, now: Time) -> Option<Cause> {
         let Firing { labels, fingerprint, active_since, .. } = self.firing;
@@ -55,6 +81,12 @@ impl Page<'_> {
             Some(Cause::Silence)
         }
     }
+}
+
+/// Since when the alert is acknowledged, unless another kind of silence mutes it too.
+pub fn acknowledged_at(firing: &Firing, api: &Api, now: Time) -> Option<Time> {
+    let (_, since) = api.silences.silencing(firing.fingerprint, &firing.labels, now);
+    since
 }
 
 fn is_slower(route: &Route, other: &Route) -> bool {

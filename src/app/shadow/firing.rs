@@ -9,7 +9,7 @@ use crate::{
     alert::{Fingerprint, Labels},
     base::clock::{Time, delta},
     config::Route,
-    history::shadow::{Cause, Notices, SeenFiring, TIMER_MARGIN, Timing},
+    history::shadow::{Cause, Deliberate, Notices, SeenFiring, TIMER_MARGIN, Timing},
 };
 
 /// It has lists where [`SeenFiring`] has maps, which take several times the memory.
@@ -55,6 +55,9 @@ pub struct Outlet {
     pub theirs: Side,
     pub ours: Side,
     pub cause: Option<Cause>,
+    pub deliberate: Option<Deliberate>,
+    /// When Alertmanager first repeated its notification after the firing's end.
+    pub stale_repeat: Option<Time>,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -268,10 +271,12 @@ impl Watch {
             ..Notices::default()
         };
 
-        for Outlet { name, theirs, ours, cause } in &self.outlets {
+        for Outlet { name, theirs, ours, cause, deliberate, stale_repeat } in &self.outlets {
             notices.alertmanager.extend(theirs.paged_at.map(|at| (name.clone(), at)));
             notices.carillon.extend(ours.paged_at.map(|at| (name.clone(), at)));
             notices.causes.extend(cause.map(|cause| (name.clone(), cause)));
+            notices.deliberate.extend(deliberate.map(|difference| (name.clone(), difference)));
+            notices.stale_repeats.extend(stale_repeat.map(|at| (name.clone(), at)));
             if theirs.continues {
                 notices.continued_by_alertmanager.insert(name.clone());
             }

@@ -137,6 +137,7 @@ impl Reader {
 
         let mut tracker = self.notes.tracker.lock();
         tracker.note_vanished(&round);
+        tracker.note_acknowledged(&round);
         let unseen = state.log.map(|log| tracker.note_log(log, &round));
         tracker.forget(&round);
 
@@ -229,7 +230,7 @@ impl Reader {
 
 fn log_change(trouble: Option<&Trouble>) {
     match trouble {
-        Some(trouble) => tracing::warn!(component = "shadow", "pages are not being compared: {trouble}"),
+        Some(trouble) => tracing::warn!(component = "shadow", "notifications are not being compared: {trouble}"),
         None => tracing::info!(component = "shadow", "reading Alertmanager's alerts, silences and notification log"),
     }
 }

@@ -109,7 +109,8 @@ impl Remote {
         let after: Status = self.json(STATUS, &mut took).await?;
         let started_at = status.uptime.max(after.uptime);
         let config = after.config.map(|it| it.original).filter(|text| text.len() <= self.bytes_max / CONFIG_SHARE);
-        Ok(State { started_at, config: config.unwrap_or_default(), alerts, silences, log, counters, took })
+        let has_peers = peers.len() > 1;
+        Ok(State { started_at, has_peers, config: config.unwrap_or_default(), alerts, silences, log, counters, took })
     }
 
     /// A proxy may hide the metrics.

@@ -7,7 +7,10 @@ use serde_json::{Map, Value, json};
 use xxhash_rust::xxh64::xxh64;
 
 use crate::{
-    alert::{Labels, fingerprint_of, matcher::ParseMode},
+    alert::{
+        Labels, fingerprint_of,
+        matcher::{Matchers, ParseMode},
+    },
     base::clock::{Time, delta},
     config::{self, Config, InhibitRule, LoadOptions, Route},
     go::yaml,
@@ -77,6 +80,11 @@ impl Routing {
         self.their_integrations.contains(&(receiver.to_owned(), integration.to_owned()))
     }
 
+    /// Whether Alertmanager is known to have this inhibition rule too.
+    pub fn they_share(&self, rule: &InhibitRule) -> bool {
+        self.likeness != Likeness::Unreadable && self.theirs.inhibit_rules.iter().any(|it| terms(it) == terms(rule))
+    }
+
     fn compare(&self) -> Likeness {
         let Routing { ours, theirs, their_integrations, .. } = self;
         let mut our_integrations = Integrations::new();
@@ -85,7 +93,6 @@ impl Routing {
             our_integrations.extend(names.map(|name| (receiver.name.to_string(), name)));
         }
 
-        let terms = |rule: &InhibitRule| (rule.source.clone(), rule.target.clone(), rule.equal.clone());
         let parts = [
             ("routes", self.is_same_route(&ours.route, &theirs.route)),
             ("integrations", our_integrations == *their_integrations),
@@ -111,6 +118,11 @@ impl Routing {
             && ours.routes.len() == theirs.routes.len()
             && ours.routes.iter().zip(&theirs.routes).all(|(ours, theirs)| self.is_same_route(ours, theirs))
     }
+}
+
+/// What decides which alerts a rule inhibits.
+fn terms(rule: &InhibitRule) -> (&Matchers, &Matchers, &[String]) {
+    (&rule.source, &rule.target, &rule.equal)
 }
 
 pub fn integration_name(kind: &str, index: impl std::fmt::Display) -> String {

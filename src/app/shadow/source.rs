@@ -24,6 +24,8 @@ pub trait Source: Send {
 pub struct State {
     /// It tells one process from the next.
     pub started_at: Time,
+    /// Its cluster has other members.
+    pub has_peers: bool,
     /// The configuration as its status shows it. Empty if it is not known.
     pub config: Arc<str>,
     pub alerts: Vec<ListedAlert>,

@@ -8,14 +8,14 @@ use std::{
 use chrono::TimeDelta;
 
 use super::{
-    cause::Page,
+    cause::{Page, acknowledged_at},
     firing::Firing,
     routing::{GroupId, Routing, flush_time, integration_name, routes_of},
     source::{ListedAlert, Log, Logged, State},
 };
 use crate::{
     base::clock::Time,
-    history::shadow::{Cause, Line, SeenFiring, Unseen},
+    history::shadow::{Cause, Deliberate, Line, SeenFiring, Unseen},
     integrations::Notification,
     pipeline::on_call::MISSING_ALERT,
     state::nflog::{AlertHash, LogKey, Nflog},
@@ -24,6 +24,8 @@ use crate::{
 
 /// How long after its flush a slow delivery may appear in Alertmanager's log.
 const DELIVERY_MAX: TimeDelta = TimeDelta::minutes(1);
+/// With a longer lag, a firing of one of Prometheus's usual intervals may fit between two readings.
+const CLOSE_LAG_MAX: TimeDelta = TimeDelta::seconds(20);
 /// A flush that is nearer may come before the reading is copied.
 const COPY_TIME: TimeDelta = TimeDelta::seconds(1);
 
@@ -54,8 +56,17 @@ pub struct Tracker {
     /// The alerts that the log had as firing at that time.
     notified_before: BTreeSet<u64>,
     reloaded_at: Option<Time>,
+    watched: Option<Watched>,
     /// The last reading had firings for which there was no room.
     pub is_full: bool,
+}
+
+/// The time in which one member of a cluster has been read so closely that hardly a firing can have gone unseen.
+#[derive(Clone, Copy)]
+struct Watched {
+    since: Time,
+    /// The start of its process.
+    started_at: Time,
 }
 
 impl Round<'_> {
@@ -106,6 +117,13 @@ impl Tracker {
         if !new.is_empty() {
             self.add_firings(&new, round);
         }
+        self.note_watched(state, round);
+    }
+
+    fn note_watched(&mut self, state: &State, round: &Round<'_>) {
+        let is_close = state.has_peers && round.lag <= CLOSE_LAG_MAX && !self.is_full;
+        let unbroken = self.watched.filter(|watched| watched.started_at == state.started_at && !round.follows_gap);
+        self.watched = is_close.then(|| unbroken.unwrap_or(Watched { since: round.now, started_at: state.started_at }));
     }
 
     /// Takes stock of what has fired before the first reading.
@@ -196,6 +214,20 @@ impl Tracker {
         }
     }
 
+    /// Notes where Carillon has just notified an alert that is acknowledged, which Alertmanager takes for silenced.
+    pub fn note_acknowledged(&mut self, round: &Round<'_>) {
+        let is_muted = |firing: &Firing| firing.until.is_none() && firing.active_since.is_none();
+
+        for firing in self.firings.values_mut().filter(|firing| firing.has_changed && is_muted(firing)) {
+            let Some(since) = acknowledged_at(firing, round.api, round.now) else { continue };
+            for outlet in firing.watches.iter_mut().flat_map(|watch| &mut watch.outlets) {
+                if outlet.theirs.paged_at.is_none() && outlet.ours.paged_at >= Some(since + round.lag) {
+                    outlet.deliberate = Some(Deliberate::NewFiringUnderAcknowledgement);
+                }
+            }
+        }
+    }
+
     /// Notes what Alertmanager has notified since the last reading. Returns the lines for firings that are not
     /// followed.
     pub fn note_log(&mut self, log: Log, round: &Round<'_>) -> Vec<Line> {
@@ -250,12 +282,20 @@ impl Tracker {
 
             let is_old = firing.is_old;
             let is_over = firing.until.is_some_and(|until| until < entry.at);
+            let may_be_stale = self.watched.is_some_and(|watched| may_be_stale(firing, entry, watched));
             let outlet = firing.watch(&key.receiver).outlet(integration);
             if is_repeated && (is_old || outlet.theirs.continues) {
                 continue;
             }
             if !outlet.theirs.notify(entry.at) {
-                if is_over && !is_repeated {
+                if !is_over || is_repeated {
+                    continue;
+                }
+
+                if may_be_stale {
+                    outlet.stale_repeat.get_or_insert(entry.at);
+                    firing.has_changed = true;
+                } else {
                     strangers.push(alert);
                 }
                 continue;
@@ -265,7 +305,11 @@ impl Tracker {
                 outlet.ours.continues |= round.is_left_open(key, AlertHash(alert), reset_at);
                 let page = Page { firing, receiver: &key.receiver, integration, at: entry.at, is_near_reload };
                 let cause = page.cause(round.routing, round.api, round.now);
-                firing.watch(&key.receiver).outlet(integration).cause = cause;
+                let deliberate = cause.and_then(|cause| page.deliberate(cause, round.routing, round.api, round.now));
+
+                let outlet = firing.watch(&key.receiver).outlet(integration);
+                outlet.cause = cause;
+                outlet.deliberate = deliberate;
             }
             firing.has_changed = true;
         }
@@ -280,6 +324,7 @@ impl Tracker {
         for alert in &sent.alerts {
             let hash = AlertHash::of(&alert.labels);
             let Some(firing) = self.firings.get_mut(&hash) else { continue };
+            let starts_at = firing.starts_at;
             let watch = firing.watch(&sent.receiver);
             let has_other_groups = watch.paths.len() > 1;
             let outlet = watch.outlet(&integration);
@@ -288,8 +333,9 @@ impl Tracker {
                 outlet.ours.is_open &= has_other_groups;
             } else if outlet.ours.notify(sent.now) {
                 if outlet.theirs.paged_at.is_none() {
-                    let is_logged = their_entry.is_some_and(|entry| entry.has(hash.0));
-                    outlet.cause = is_logged.then_some(Cause::StillLogged);
+                    let logged = their_entry.filter(|entry| entry.has(hash.0));
+                    outlet.cause = logged.map(|_| Cause::StillLogged);
+                    outlet.deliberate = logged.filter(|entry| entry.at < starts_at).map(|_| Deliberate::NewFiring);
                 }
                 firing.has_changed = true;
             }
@@ -304,6 +350,7 @@ impl Tracker {
 
             if outlet.ours.paged_at.is_none() && outlet.cause != Some(Cause::NoMessage) {
                 outlet.cause = Some(Cause::NoMessage);
+                outlet.deliberate = None;
                 firing.has_changed = true;
             }
         }
@@ -326,6 +373,13 @@ impl Tracker {
         self.replaced.retain(|firing| firing.has_changed);
         self.firings.retain(|_, firing| firing.has_changed || !firing.is_past(long_ago) || round.is_held(firing));
     }
+}
+
+/// A member of a cluster sends what it has flushed only after waiting for those before it, so it may say "firing" after
+/// the end. That explains an entry only if it came soon, and if no other firing can have gone unseen meanwhile.
+fn may_be_stale(firing: &Firing, entry: &Logged, watched: Watched) -> bool {
+    let is_soon = firing.until.is_some_and(|until| entry.at - until <= DELIVERY_MAX);
+    is_soon && watched.since <= firing.listed_at
 }
 
 /// A start after the last reading shows that the alert has ended and fired again in between.

@@ -100,14 +100,14 @@ pub(super) fn print_period(report: &Report, terms: &Terms, out: &mut dyn Write) 
 
 fn print_shadow(shadow: &Comparison, terms: &Terms, form: Output, out: &mut dyn Write) -> Result<(), CtlError> {
     writeln!(out, "\nThis is a shadow of {}. It has sent nothing.\n{}", shadow.of, shadow.headline())?;
-    let trouble = shadow.trouble.as_ref().map(|why| format!("Pages are not being compared now: {why}."));
+    let trouble = shadow.trouble.as_ref().map(|why| format!("Notifications are not being compared now: {why}."));
     for text in trouble.iter().chain(&shadow.remarks(terms)).chain(&shadow.gaps) {
         write!(out, "{}", wrapped(text, "    "))?;
     }
 
     if shadow.compared && !shadow.receivers.is_empty() {
         let mut table = Table::default();
-        table.open_row(&[&["Firings notified to"][..], &Tally::HEADS].concat());
+        table.open_row(&[&["Receiver"][..], &Tally::HEADS].concat());
         for tally in &shadow.receivers {
             let counts = tally.counts().map(|count| count.to_string());
             table.open_row(&Vec::from_iter([&tally.receiver].into_iter().chain(&counts).map(String::as_str)));

@@ -20,9 +20,11 @@ pub struct Comparison {
     pub receivers: Vec<Tally>,
     /// The worst kind first, then the newest.
     pub differences: Vec<Difference>,
-    /// Alertmanager's pages that were not compared. Those that Carillon has not sent come first.
+    /// Alertmanager's notifications that were not compared. Those that Carillon has not sent come first.
     pub uncompared: Vec<Difference>,
-    /// For how many the two lists had no room.
+    /// The firings that Alertmanager has notified again after their end.
+    pub stale_repeats: Vec<Difference>,
+    /// For how many the lists had no room.
     pub unlisted: usize,
     pub fallbacks: Vec<Fallback>,
     /// The notifications of each kind of integration, in the time without a notification log.
@@ -46,6 +48,10 @@ pub struct Tally {
     pub short: usize,
     /// The shadow has not seen all of it, or the other program's flush is still to come.
     pub undecided: usize,
+    /// Those of the different ones that a deliberate difference explains.
+    pub deliberate: usize,
+    /// Alertmanager has notified it again after its end. It is in one of the columns as well.
+    pub stale_repeats: usize,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -64,13 +70,17 @@ pub struct Difference {
 }
 
 impl Tally {
-    pub const HEADS: [&str; 6] =
-        ["Both", "Only Alertmanager", "Only Carillon", "Over a flush apart", "Short", "Undecided"];
+    pub const HEADS: [&str; 5] = ["Same", "Missed", "Late", "Extra", "Not compared"];
 
     /// In the order of [`Tally::HEADS`].
     #[must_use]
-    pub fn counts(&self) -> [usize; 6] {
-        [self.both, self.only_alertmanager, self.only_carillon, self.apart, self.short, self.undecided]
+    pub fn counts(&self) -> [usize; 5] {
+        [self.both, self.only_alertmanager, self.late, self.extra(), self.uncompared()]
+    }
+
+    /// Carillon has notified it, and Alertmanager has not, or only after the flush that was due.
+    fn extra(&self) -> usize {
+        self.only_carillon + self.apart.saturating_sub(self.late)
     }
 
     #[must_use]
@@ -112,44 +122,50 @@ impl Comparison {
         self.receivers.iter().map(column).sum()
     }
 
-    /// The answer to "would Carillon have missed a page?"
+    /// The answer to "would Carillon have missed a notification?"
     #[must_use]
     pub fn headline(&self) -> String {
-        let mut sentences = Vec::new();
-        if self.compared {
-            let same = self.sum(|it| it.both);
-            let different = self.sum(Tally::different);
-            let uncompared = self.sum(Tally::uncompared);
-            sentences.push(format!("Pages: {same} the same, {different} different, {uncompared} not compared."));
-            sentences.push(self.harm());
-        } else {
-            sentences.push("Nothing was compared in this period.".to_owned());
-        }
-
+        let mut sentences =
+            if self.compared { self.results() } else { vec!["Nothing was compared in this period.".to_owned()] };
         sentences.extend(self.configurations.clone());
         sentences.join(" ")
     }
 
-    fn harm(&self) -> String {
-        let all = self.sum(|it| it.only_alertmanager + it.both + it.apart);
-        if all == 0 {
-            return "Alertmanager has sent no page that could be compared.".to_owned();
+    fn results(&self) -> Vec<String> {
+        let same = self.sum(|it| it.both);
+        let missed = self.sum(|it| it.only_alertmanager);
+        let late = self.sum(|it| it.late);
+        let extra = self.sum(Tally::extra);
+        let uncompared = self.sum(Tally::uncompared);
+        let mut sentences = vec![format!(
+            "Carillon's notifications beside Alertmanager's: {same} the same, {missed} missed, {late} late, \
+             {extra} extra, {uncompared} not compared."
+        )];
+
+        if same + missed + self.sum(|it| it.apart) == 0 {
+            sentences.push("Alertmanager has sent none that could be compared.".to_owned());
         }
 
-        let missed = self.sum(|it| it.only_alertmanager);
-        let late = match self.sum(|it| it.late) {
-            0 => String::new(),
-            count => format!(", and sent {count} late"),
-        };
-        format!("Of Alertmanager's compared pages, Carillon would have missed {missed} of {all}{late}.")
+        let deliberate = self.sum(|it| it.deliberate);
+        if deliberate > 0 {
+            let different = self.sum(Tally::different);
+            sentences.push(format!("Deliberate differences: {deliberate} of the {different} missed, late or extra."));
+        }
+
+        let repeats = self.sum(|it| it.stale_repeats);
+        if repeats > 0 {
+            sentences.push(format!("Alertmanager repeated {repeats} of its own after the alert had ended."));
+        }
+        sentences
     }
 
     /// The lists that are not empty, with their titles.
     #[must_use]
     pub fn lists(&self) -> Vec<(&'static str, &[Difference])> {
         let all = [
-            ("Different", self.differences.as_slice()),
-            ("Alertmanager's pages that were not compared", self.uncompared.as_slice()),
+            ("Missed, late or extra", self.differences.as_slice()),
+            ("Alertmanager's notifications that were not compared", self.uncompared.as_slice()),
+            ("Alertmanager's stale repeats", self.stale_repeats.as_slice()),
         ];
         all.into_iter().filter(|(_, list)| !list.is_empty()).collect()
     }
@@ -182,6 +198,6 @@ fn rough_text(by_kind: &BTreeMap<String, Sent>) -> String {
 
     format!(
         "A rough comparison of all notifications in the time without the log, from the metrics of the one node at the \
-         URL: {numbers}. Equal numbers need not mean the same pages."
+         URL: {numbers}. Equal numbers need not mean the same notifications."
     )
 }

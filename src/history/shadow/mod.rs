@@ -18,7 +18,8 @@ use self::coverage::Coverage;
 pub use self::{
     comparison::{Comparison, Difference, Tally},
     record::{
-        Cause, Counts, Fallback, Likeness, Line, Notices, Reading, SeenFiring, Sent, TIMER_MARGIN, Timing, Unseen,
+        Cause, Counts, Deliberate, Fallback, Likeness, Line, Notices, Reading, SeenFiring, Sent, TIMER_MARGIN, Timing,
+        Unseen,
     },
 };
 use super::{

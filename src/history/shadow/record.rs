@@ -1,4 +1,4 @@
-//! The lines of a shadow's record. Fields with a default are missing in the lines of 0.4.0.
+//! The lines of a shadow's record. Fields with a default are missing in the lines of older releases.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -73,6 +73,12 @@ pub struct Notices {
     pub timing: Option<Timing>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub causes: BTreeMap<String, Cause>,
+    /// It is apart from `causes`, because older releases would refuse a line with a cause that they do not know.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub deliberate: BTreeMap<String, Deliberate>,
+    /// When Alertmanager first repeated its notification after the firing's end.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub stale_repeats: BTreeMap<String, Time>,
     /// The integrations for which the program may have missed the short pause before this firing.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub continued_by_alertmanager: BTreeSet<String>,
@@ -125,6 +131,44 @@ impl Cause {
             Cause::LongerTimers => "Carillon's route has a longer group_wait or group_interval",
             Cause::NoMessage => "Carillon could not build the message",
             Cause::StillLogged => "Alertmanager's log still had an earlier firing of it",
+        }
+    }
+}
+
+/// A row of docs/differences.md that has decided on a notification.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Deliberate {
+    AllSourcesInhibit,
+    ExtendedAcknowledgement,
+    NewFiring,
+    NewFiringUnderAcknowledgement,
+}
+
+impl Deliberate {
+    /// Whether Carillon sends less for it. Otherwise it sends more.
+    pub(super) fn holds_back(self) -> bool {
+        matches!(self, Deliberate::AllSourcesInhibit | Deliberate::ExtendedAcknowledgement)
+    }
+
+    pub(super) fn text(self) -> &'static str {
+        match self {
+            Deliberate::AllSourcesInhibit => {
+                "a deliberate difference: an alert that inhibits it still fired, and Alertmanager up to 0.34.0 \
+                 remembers only one of several such alerts"
+            }
+            Deliberate::ExtendedAcknowledgement => {
+                "a deliberate difference: Carillon extends an ACK! silence while its alerts fire; \
+                 --silences.disable-acknowledgements turns that off"
+            }
+            Deliberate::NewFiring => {
+                "a deliberate difference: Carillon notifies an alert that fires again, while Alertmanager's log still \
+                 had an earlier firing of it"
+            }
+            Deliberate::NewFiringUnderAcknowledgement => {
+                "a deliberate difference: Carillon notifies an alert that fires again under an ACK! silence; \
+                 --silences.disable-acknowledgements turns that off"
+            }
         }
     }
 }

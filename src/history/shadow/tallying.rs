@@ -8,7 +8,7 @@ use std::{
 use super::{
     comparison::{Comparison, Difference, Tally},
     coverage::Coverage,
-    record::{Cause, Counts, Fallback, Line, SeenFiring, Sent, Unseen},
+    record::{Cause, Counts, Deliberate, Fallback, Line, Notices, SeenFiring, Sent, Unseen},
     verdict::{Case, Doubt, Verdict},
 };
 use crate::{
@@ -19,6 +19,7 @@ use crate::{
 
 /// The length of each list.
 const LISTED_MAX: usize = 1000;
+const STALE_REPEAT: &str = "the alert had ended, and Alertmanager had already notified this firing";
 
 /// The worst comes first. All doubts are alike, and among them a page that only Alertmanager has sent is the worst.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,6 +62,7 @@ struct Sums {
     tallies: BTreeMap<String, Tally>,
     differences: List,
     uncompared: List,
+    stale_repeats: List,
     fallbacks: BTreeMap<(String, String), Fallback>,
     rough: Option<BTreeMap<String, Sent>>,
 }
@@ -98,9 +100,10 @@ pub(super) fn compare(
         compared: coverage.has_compared || has_verdict,
         configurations: coverage.configurations_text(terms),
         receivers: sums.tallies.into_iter().map(|(receiver, tally)| Tally { receiver, ..tally }).collect(),
-        unlisted: sums.differences.left_out() + sums.uncompared.left_out(),
+        unlisted: sums.differences.left_out() + sums.uncompared.left_out() + sums.stale_repeats.left_out(),
         differences: sums.differences.kept.into_values().collect(),
         uncompared: sums.uncompared.kept.into_values().collect(),
+        stale_repeats: sums.stale_repeats.kept.into_values().collect(),
         fallbacks: sums.fallbacks.into_values().collect(),
         rough: sums.rough,
         gaps: coverage.gap_texts(terms),
@@ -112,32 +115,48 @@ impl Sums {
     /// For each receiver, the worst of its integrations counts.
     fn add_firing(&mut self, firing: &SeenFiring, fingerprint: Fingerprint, coverage: &Coverage, now: Time) {
         for (receiver, notices) in &firing.receivers {
+            let named = |integration: &str| Difference {
+                fingerprint: fingerprint.to_string(),
+                labels: firing.labels.clone(),
+                receiver: receiver.clone(),
+                integration: integration.to_owned(),
+                ..Difference::default()
+            };
+            self.add_stale_repeat(notices, named);
+
             let integrations = notices.alertmanager.keys().chain(notices.carillon.keys());
             let worst = integrations
                 .map(|integration| Case { firing, notices, integration, gaps: &coverage.gaps, now })
                 .filter_map(|case| Some((case.verdict()?, case)))
                 .min_by_key(|(verdict, case)| Rank::new(*verdict, case.theirs(), case.ours()));
             let Some((verdict, case)) = worst else { continue };
+            let deliberate = case.deliberate(verdict);
             self.count(receiver, verdict, 1);
+            self.tally(receiver).deliberate += usize::from(deliberate.is_some());
 
             let (list, reason) = match verdict {
                 Verdict::Same => continue,
                 Verdict::Uncompared(_) if case.theirs().is_none() => continue,
                 Verdict::Uncompared(doubt) => (&mut self.uncompared, Some(doubt.text())),
-                _ => (&mut self.differences, case.cause().map(Cause::text)),
+                _ => (&mut self.differences, deliberate.map(Deliberate::text).or(case.cause().map(Cause::text))),
             };
             let one = Difference {
-                fingerprint: fingerprint.to_string(),
-                labels: firing.labels.clone(),
-                unseen: None,
-                receiver: receiver.clone(),
-                integration: case.integration.to_owned(),
                 alertmanager: case.theirs(),
                 carillon: case.ours(),
                 reason: reason.map(str::to_owned),
+                ..named(case.integration)
             };
             list.offer(verdict, firing.from, one);
         }
+    }
+
+    /// A firing counts once for each receiver, as in the columns.
+    fn add_stale_repeat(&mut self, notices: &Notices, named: impl Fn(&str) -> Difference) {
+        let Some((integration, &at)) = notices.stale_repeats.first_key_value() else { return };
+        let one = Difference { alertmanager: Some(at), reason: Some(STALE_REPEAT.to_owned()), ..named(integration) };
+
+        self.tally(&one.receiver).stale_repeats += 1;
+        self.stale_repeats.offer(Verdict::Same, at, one);
     }
 
     fn add_unseen(&mut self, Unseen { at, group, receiver, integration, count }: Unseen) {
@@ -170,8 +189,12 @@ impl Sums {
         }
     }
 
+    fn tally(&mut self, receiver: &str) -> &mut Tally {
+        self.tallies.entry(receiver.to_owned()).or_default()
+    }
+
     fn count(&mut self, receiver: &str, verdict: Verdict, firings: usize) {
-        let tally = self.tallies.entry(receiver.to_owned()).or_default();
+        let tally = self.tally(receiver);
         if verdict == Verdict::Late {
             tally.late += firings;
         }

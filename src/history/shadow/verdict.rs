@@ -7,9 +7,13 @@ use chrono::TimeDelta;
 
 use super::{
     coverage::Gap,
-    record::{Cause, Notices, SeenFiring, TIMER_MARGIN, Timing},
+    record::{Cause, Deliberate, Notices, SeenFiring, TIMER_MARGIN, Timing},
 };
 use crate::base::clock::Time;
+
+/// In a gap, two notifications are the same only within this time. It is the usual lag: the one that is recorded may be
+/// far longer, because failed readings slow the shadow down.
+const APART_IN_GAP_MAX: TimeDelta = TimeDelta::seconds(4);
 
 /// The worst comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,7 +79,17 @@ impl Case<'_> {
         self.notices.causes.get(self.integration).copied()
     }
 
-    /// `None` if neither program has paged.
+    /// The deliberate difference that explains this verdict.
+    pub fn deliberate(&self, verdict: Verdict) -> Option<Deliberate> {
+        let noted = self.notices.deliberate.get(self.integration).copied();
+        match verdict {
+            Verdict::Missed | Verdict::Late => noted.filter(|it| it.holds_back()),
+            Verdict::Early | Verdict::OnlyCarillon => noted.filter(|it| !it.holds_back()),
+            Verdict::Uncompared(_) | Verdict::Same => None,
+        }
+    }
+
+    /// `None` if neither program has notified.
     pub fn verdict(&self) -> Option<Verdict> {
         let is_reminder = self.firing.is_old || (self.we_continue() && self.they_continue());
 
@@ -91,19 +105,31 @@ impl Case<'_> {
             (Some(theirs), Some(ours)) if theirs > self.flush_after(ours) => {
                 self.alertmanager_behind(ours, Verdict::Early)
             }
+            (Some(theirs), Some(ours)) if self.are_apart_in_gap(theirs, ours) => Verdict::Uncompared(Doubt::Gap),
             (Some(_), Some(_)) => Verdict::Same,
         })
     }
 
-    /// The last moment at which Carillon's page counts as the same.
+    /// In a gap it is not known when a notification was due, or whether the shadow's copy still fired.
+    fn are_apart_in_gap(&self, theirs: Time, ours: Time) -> bool {
+        (ours - theirs).abs() > APART_IN_GAP_MAX && self.has_gap_until(ours.max(theirs))
+    }
+
+    /// The last moment at which Carillon's notification counts as the same.
     fn in_time_until(&self, theirs: Time) -> Time {
         let timing = self.timing();
+        let noticed = after(theirs, timing.lag_seconds);
+        let is_held_back = self.cause().is_some_and(|cause| cause != Cause::StillLogged);
+        if is_held_back {
+            return noticed;
+        }
+
         let next_flush = self.flush_after(theirs);
 
         // Carillon is held only to a time that Alertmanager has kept.
         let mut deadlines = [timing.first_flush, timing.due].into_iter().flatten().map(with_margin);
         let owed_at = deadlines.find(|deadline| theirs <= *deadline).unwrap_or(next_flush);
-        owed_at.min(next_flush).max(after(theirs, timing.lag_seconds))
+        owed_at.min(next_flush).max(noticed)
     }
 
     /// `blame`, unless something excuses Carillon.
@@ -256,6 +282,13 @@ mod tests {
             (Story { gap: Some((50, 100)), ours: Some(111), ..JOINS }, Same),
             (Story { gap: Some((50, 100)), cause: Some(Cause::Inhibition), ..JOINS }, Uncompared(Doubt::Gap)),
             (Story { gap: Some((50, 100)), cause: Some(Cause::NoRoute), ..JOINS }, Missed),
+            (Story { gap: Some((50, 100)), ours: Some(128), ..JOINS }, Uncompared(Doubt::Gap)),
+            (Story { gap: Some((50, 100)), theirs: Some(128), ours: Some(110), ..JOINS }, Uncompared(Doubt::Gap)),
+            (Story { gap: Some((115, 120)), ours: Some(128), ..JOINS }, Uncompared(Doubt::Gap)),
+            (Story { gap: Some((500, 600)), ours: Some(128), ..JOINS }, Same),
+            (Story { cause: Some(Cause::TimeInterval), ours: Some(128), ..JOINS }, Late),
+            (Story { cause: Some(Cause::TimeInterval), ours: Some(114), ..JOINS }, Same),
+            (Story { cause: Some(Cause::StillLogged), ours: Some(128), ..JOINS }, Same),
             (BRIEF, Uncompared(Doubt::ShortFiring)),
             (Story { ours: Some(111), ..BRIEF }, Same),
             (Story { theirs: None, ours: Some(110), ..BRIEF }, Uncompared(Doubt::ShortFiring)),

@@ -32,6 +32,7 @@ impl Alertmanager {
 
         State {
             started_at,
+            has_peers: self.setup.cluster.is_some(),
             config: Arc::clone(config),
             alerts: state.alerts.all().iter().filter(|alert| alert.ends_at > now).map(listed).collect(),
             silences: state.records.listed_silences(),

@@ -6,10 +6,11 @@ use carillon::history::shadow::{Comparison, Tally};
 
 use super::{
     judge::judge,
-    life::{Damage, Firing, Incident, Kind, Life, Silence, inhibition, labels, plain_config},
+    life::{Damage, Firing, Incident, Kind, Life, PAGER, Silence, inhibition, labels, plain_config},
     trial,
 };
 use crate::{
+    process::wall,
     routing::Matcher,
     scenario::{Ms, SECOND},
 };
@@ -54,7 +55,7 @@ fn a_lost_page_is_missed_although_it_ends_or_is_silenced_within_group_interval()
         life.silences.push(Silence { matcher, span: seconds(40..998), is_ended: false });
 
         let report = report(&life);
-        assert_eq!(report.receivers[1].counts(), [0, 2, 0, 0, 0, 0], "{report:?}");
+        assert_eq!(report.receivers[1].counts(), [0, 2, 0, 0, 0], "{report:?}");
         assert!(report.differences.iter().all(|it| it.reason.as_ref().unwrap().contains(reason)), "{report:?}");
     }
 }
@@ -64,8 +65,8 @@ fn the_first_page_of_a_group_is_allowed_only_group_wait() {
     let life = Life { damage: Some(Damage::LongerWait(20 * SECOND)), ..life(&[("Down", 21..999)]) };
     assert_eq!(
         report(&life).headline(),
-        "Pages: 1 the same, 1 different, 0 not compared. Of Alertmanager's compared pages, Carillon would have missed \
-         0 of 2, and sent 1 late. The two configurations differ in their routes."
+        "Carillon's notifications beside Alertmanager's: 1 the same, 0 missed, 1 late, 0 extra, 0 not compared. \
+         The two configurations differ in their routes."
     );
 }
 
@@ -88,7 +89,7 @@ fn an_inhibition_that_may_be_stale_after_a_restart_is_a_gap() {
     life.config.inhibit.push(inhibition("SiteDown", "critical"));
 
     let report = report(&life);
-    assert_eq!(report.receivers[1].counts(), [1, 0, 0, 0, 0, 1], "{report:?}");
+    assert_eq!(report.receivers[1].counts(), [1, 0, 0, 0, 1], "{report:?}");
     assert!(has_gap(&report, "stale"), "{report:?}");
 }
 
@@ -98,7 +99,7 @@ fn a_reminder_is_no_page_after_both_have_restarted() {
     let mut life = Life { alertmanager: restart.clone(), shadow: restart, ..life(&[("Down", 5..999)]) };
     life.config.route.routes[0].repeat_interval = 100 * SECOND;
 
-    assert_eq!(report(&life).receivers[1].counts(), [1, 0, 0, 0, 0, 0]);
+    assert_eq!(report(&life).receivers[1].counts(), [1, 0, 0, 0, 0]);
 }
 
 #[test]
@@ -107,7 +108,7 @@ fn a_page_after_an_end_that_fell_into_an_outage_is_no_reminder() {
     life.alertmanager = incident(Kind::Stop, 27..130);
     life.config.route.routes[0].repeat_interval = 100 * SECOND;
 
-    assert_eq!(report(&life).receivers[1].counts(), [1, 0, 0, 0, 0, 1]);
+    assert_eq!(report(&life).receivers[1].counts(), [1, 0, 0, 0, 1]);
 }
 
 #[test]
@@ -129,11 +130,14 @@ fn a_reload_of_alertmanager_alone_is_in_the_headline_and_its_differences_count()
 
     life.alertmanager = incident(reload.clone(), 11..11);
     let headline = report(&life).headline();
-    assert!(headline.ends_with("missed 1 of 2. The two configurations differ in their routes."), "{headline}");
+    assert!(headline.contains("1 the same, 1 missed") && headline.ends_with("differ in their routes."), "{headline}");
 
     life.shadow = incident(reload, 201..201);
     let headline = report(&life).headline();
-    assert!(headline.contains("missed 1 of 2. The two configurations differed in their routes until"), "{headline}");
+    assert!(
+        headline.contains("1 the same, 1 missed") && headline.contains("differed in their routes until"),
+        "{headline}"
+    );
 }
 
 #[test]
@@ -146,6 +150,126 @@ fn a_storm_is_a_gap_after_which_pages_are_compared_again() {
     assert!(report.differences.is_empty() && has_gap(&report, "more memory"), "{report:?}");
     assert!(report.trouble.is_none() && report.uncompared.iter().all(|it| it.unseen.is_some()), "{report:?}");
     assert_eq!(report.sum(|it| it.both) + report.sum(Tally::uncompared), 2 * 201);
+}
+
+#[test]
+fn in_a_gap_only_a_notification_at_the_same_time_is_the_same() {
+    let mut life = Life { alertmanager: incident(Kind::Stop, 27..28), ..life(&[("Down", 37..999)]) };
+    // The shadow keeps its copy of this one until it is posted again, at 45 s.
+    life.firings.push(Firing { labels: labels("Lost", "warning", 0), span: seconds(5..999) });
+    assert_eq!(report(&life).receivers[1].counts(), [1, 0, 0, 0, 0]);
+
+    let late = report(&Life { damage: Some(Damage::LongerWait(18 * SECOND)), ..life });
+    assert_eq!(late.receivers[1].counts(), [0, 0, 0, 0, 1], "{late:?}");
+    assert_eq!(late.uncompared[0].reason.as_deref(), Some("it fell into a gap"));
+}
+
+/// The second member flushes at 37 s and sends at 52 s. The first has said "resolved" at 43 s.
+fn cluster_with_stale_repeat() -> Life {
+    let mut life = Life { peers: vec![14 * SECOND], ..life(&[("Down", 21..40)]) };
+    life.config.route.routes.iter_mut().for_each(|route| route.group_interval = 20 * SECOND);
+    life
+}
+
+#[test]
+fn a_stale_repeat_of_a_cluster_is_counted_as_that() {
+    let report = report(&cluster_with_stale_repeat());
+    assert_eq!(report.receivers[1].counts(), [1, 0, 0, 0, 0], "{report:?}");
+    assert_eq!(report.stale_repeats[0].labels["alertname"], "Down");
+    assert!(report.headline().ends_with("repeated 2 of its own after the alert had ended."), "{report:?}");
+}
+
+#[test]
+fn a_stale_repeat_hides_no_missed_notification() {
+    let mut life = Life { damage: Some(Damage::Typo), ..cluster_with_stale_repeat() };
+    life.firings.push(Firing { labels: labels("Down", "critical", 0), span: seconds(91..121) });
+
+    let report = report(&life);
+    assert_eq!(report.receivers[1].counts(), [0, 2, 0, 0, 0], "{report:?}");
+    assert!(report.receivers[1].stale_repeats > 0, "{report:?}");
+}
+
+#[test]
+fn a_firing_that_the_shadow_cannot_have_seen_is_no_repeat() {
+    let mut in_stall = Life { peers: vec![0], ..life(&[("Down", 21..25), ("Down", 61..67)]) };
+    in_stall.shadow = incident(Kind::Stall, 59..68);
+    let mut between_readings = life(&[("Down", 21..25), ("Down", 61..62)]);
+    between_readings.firings[1].span.end -= SECOND / 2;
+
+    for mut life in [in_stall, between_readings] {
+        for route in &mut life.config.route.routes {
+            route.group_wait = 0;
+            route.group_interval = 20 * SECOND;
+        }
+
+        let report = report(&life);
+        assert_eq!(report.receivers[1].counts(), [1, 0, 0, 0, 1], "{report:?}");
+        assert!(report.stale_repeats.is_empty(), "{report:?}");
+    }
+}
+
+fn reasons(report: &Comparison) -> Vec<&str> {
+    let of_pager = report.differences.iter().filter(|it| it.receiver == PAGER);
+    of_pager.map(|it| it.reason.as_deref().unwrap_or_default()).collect()
+}
+
+fn acknowledged(firings: &[(&str, Range<u64>)], span: Range<u64>) -> Life {
+    let mut life = Life { has_acknowledgements: true, ..life(firings) };
+    let matcher = Matcher::equal("severity", "critical");
+    life.silences.push(Silence { matcher, span: seconds(span), is_ended: false });
+    life
+}
+
+#[test]
+fn an_acknowledgement_is_a_deliberate_difference_that_its_flag_ends() {
+    let runs_out = acknowledged(&[("Down", 5..999), ("New", 151..999)], 20..120);
+    let fires_again = acknowledged(&[("Down", 5..41), ("Down", 161..999)], 20..998);
+
+    for (life, counts) in [(runs_out, [1, 1, 0, 0, 0]), (fires_again, [1, 0, 0, 1, 0])] {
+        let report = report(&life);
+        assert_eq!(report.receivers[1].counts(), counts, "{report:?}");
+        assert!(report.headline().contains("Deliberate differences: 2 of the 2"), "{report:?}");
+
+        let flag = "--silences.disable-acknowledgements";
+        assert!(reasons(&report)[0].starts_with("a deliberate difference") && reasons(&report)[0].contains(flag));
+        assert!(trial::play(&life, flag).report.differences.is_empty());
+    }
+}
+
+#[test]
+fn an_inhibition_is_deliberate_only_if_alertmanager_has_the_rule() {
+    let mut life = life(&[("Down", 21..999)]);
+    life.firings.push(Firing { labels: labels("Watchdog", "none", 0), span: seconds(5..999) });
+
+    let damaged = report(&Life { damage: Some(Damage::Inhibited), ..life.clone() });
+    assert_eq!(reasons(&damaged), ["it was inhibited in Carillon"]);
+    assert!(!damaged.headline().contains("Deliberate"), "{damaged:?}");
+
+    life.config.inhibit.push(inhibition("Watchdog", "critical"));
+    let same = report(&Life { forgets_sources: true, ..life });
+    assert_eq!(same.receivers[1].counts(), [0, 1, 0, 0, 0], "{same:?}");
+    assert!(reasons(&same)[0].starts_with("a deliberate difference: an alert that inhibits it"), "{same:?}");
+}
+
+#[test]
+fn a_new_firing_that_alertmanager_has_still_logged_is_a_deliberate_extra() {
+    let mut life = life(&[("Down", 5..41), ("Down", 161..999)]);
+    life.firings.push(Firing { labels: labels("Down", "critical", 1), span: seconds(5..999) });
+    life.config.receivers.get_mut(PAGER).unwrap()[0].send_resolved = false;
+
+    let report = report(&life);
+    assert_eq!(report.receivers[1].counts(), [2, 0, 0, 1, 0], "{report:?}");
+    assert!(reasons(&report)[0].starts_with("a deliberate difference: Carillon notifies an alert that fires again,"));
+}
+
+#[test]
+fn the_judge_finds_a_notification_that_is_called_a_repeat() {
+    let life = cluster_with_stale_repeat();
+    let mut outcome = trial::play(&life, "");
+    assert_eq!(judge(&life, &outcome).faults, Vec::<String>::new());
+
+    outcome.report.stale_repeats[0].alertmanager = Some(wall(outcome.theirs[0].at));
+    assert!(judge(&life, &outcome).faults[0].starts_with("NO REPEAT"));
 }
 
 #[test]

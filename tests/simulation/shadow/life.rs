@@ -13,6 +13,7 @@ pub const TICK: Ms = 2 * SECOND;
 pub const MINUTE: Ms = 60 * SECOND;
 /// The receiver that a [`Damage`] is aimed at.
 pub const PAGER: &str = "pager";
+pub const PEER_TIMEOUT: Ms = 15 * SECOND;
 
 #[derive(Clone, Debug)]
 pub struct Life {
@@ -26,6 +27,13 @@ pub struct Life {
     pub alertmanager: Vec<Incident>,
     pub shadow: Vec<Incident>,
     pub shadow_from: Ms,
+    /// For each further member of Alertmanager's cluster, by how much its groups lag behind those of the first. The
+    /// shadow reads the first, and an incident hits all.
+    pub peers: Vec<Ms>,
+    /// The comments of the silences begin with `ACK!`.
+    pub has_acknowledgements: bool,
+    /// Alertmanager has the inhibition rules but has forgotten their sources, as 0.33 does when one of two resolves.
+    pub forgets_sources: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -135,10 +143,14 @@ impl Life {
             alertmanager: Vec::new(),
             shadow: Vec::new(),
             shadow_from: 0,
+            peers: Vec::new(),
+            has_acknowledgements: false,
+            forgets_sources: false,
         }
     }
 
-    /// All times scale with a `group_interval`, which is the default in some lives. Every third is calm.
+    /// All times scale with a `group_interval`, which is the default in some lives. Every third is calm, and two of
+    /// five have a cluster.
     pub fn drawn(seed: u64, is_damaged: bool) -> Self {
         let rng = &mut Rng::new(seed, 1 + u64::from(is_damaged));
         let interval = if rng.chance(4) { 5 * MINUTE } else { rng.pick(&[30, 40, 60]) * SECOND };
@@ -163,6 +175,9 @@ impl Life {
                 Damage::LongerInterval(more),
             ]));
         }
+
+        let peers = [0, 1, 0, 2, 0][(seed % 5) as usize];
+        life.peers = (0..peers).map(|_| rng.between(0, interval / 3)).collect();
         life
     }
 

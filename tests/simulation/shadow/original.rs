@@ -1,20 +1,21 @@
-//! Plays a life on the model of Alertmanager. A shadow does not change it, so it is played first, and recorded.
+//! Plays a life on one or several models of Alertmanager. A shadow does not change it, so it is played first, and recorded.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use carillon::{
     app::shadow::source::State,
     base::{clock::Clock, storage::MemoryDisk},
+    cluster::sim::SimNet,
 };
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use tokio::{runtime::Runtime, time::sleep};
 
-use super::life::{Incident, Kind, Life, MINUTE, TICK};
+use super::life::{Incident, Kind, Life, MINUTE, PEER_TIMEOUT, TICK};
 use crate::{
-    alertmanager::{Alertmanager, Luck, Message, Post, Refusal, Setup, Timers},
+    alertmanager::{Alertmanager, Cluster, Luck, Message, Post, Refusal, Setup, Timers},
     chance::Rng,
-    process::{wall, wall_of},
+    process::{address_of, wall, wall_of},
     receiver::duration,
     routing::Config,
     scenario::{Ms, SECOND},
@@ -123,7 +124,7 @@ struct Original<'a> {
     life: &'a Life,
     config: Arc<Config>,
     text: Arc<str>,
-    disk: MemoryDisk,
+    disks: Vec<MemoryDisk>,
     mentions: Mentions,
     silence_ids: BTreeMap<usize, String>,
     started_at: Ms,
@@ -137,27 +138,27 @@ pub fn play(life: &Life) -> (Vec<Answer>, Vec<Mention>) {
         life,
         config: Arc::new(life.config.clone()),
         text: life.config.text().into(),
-        disk: MemoryDisk::new(),
+        disks: (0..=life.peers.len()).map(|_| MemoryDisk::new()).collect(),
         mentions: Mentions::default(),
         silence_ids: BTreeMap::new(),
         started_at: 0,
         outage: None,
         answers: Vec::new(),
     };
-    let (mut host, mut model) = original.start(0);
+    let (mut host, mut members) = original.start(0);
 
     for (at, step) in steps(life) {
         match (step, original.outage) {
             (step, None) => {
                 host.run_until(at);
-                host.runtime.block_on(original.take(step, &model));
+                host.runtime.block_on(original.take(step, &members));
             }
             (Step::Return, Some(kind)) => {
                 original.outage = None;
                 if *kind == Kind::Stall {
                     host.stall_until(at);
                 } else {
-                    (host, model) = original.start(at);
+                    (host, members) = original.start(at);
                 }
             }
             (Step::Look, Some(Kind::Stall)) => original.answers.push(Answer::Hangs),
@@ -171,10 +172,29 @@ pub fn play(life: &Life) -> (Vec<Answer>, Vec<Mention>) {
 }
 
 impl<'a> Original<'a> {
-    fn start(&mut self, at: Ms) -> (Host, Arc<Alertmanager>) {
+    fn start(&mut self, at: Ms) -> (Host, Vec<Arc<Alertmanager>>) {
         self.started_at = at;
         let host = Host::new(at);
-        let mut rng = Rng::new(self.life.seed, 100 + at);
+        let net = SimNet::new(self.life.seed);
+        let members = (0..self.disks.len()).map(|place| self.start_member(place, &host, &net)).collect();
+        (host, members)
+    }
+
+    /// `None` for a single Alertmanager.
+    fn cluster(&self, place: usize, net: &SimNet) -> Option<Cluster> {
+        let address = address_of(place);
+        (!self.life.peers.is_empty()).then(|| Cluster {
+            name: format!("am-{place}"),
+            address,
+            advertised: address,
+            peers: (0..self.disks.len()).filter(|other| *other != place).map(address_of).collect(),
+            peer_timeout: PEER_TIMEOUT,
+            network: net.host(address.ip()),
+        })
+    }
+
+    fn start_member(&self, place: usize, host: &Host, net: &SimNet) -> Arc<Alertmanager> {
+        let mut rng = Rng::new(self.life.seed, 100 + self.started_at + place as u64);
 
         let latency = rng.between(1, 300);
         let clock = host.clock.clone();
@@ -196,25 +216,42 @@ impl<'a> Original<'a> {
             })
         };
 
+        let mut config = Arc::clone(&self.config);
+        if self.life.forgets_sources {
+            Arc::make_mut(&mut config).inhibit.clear();
+        }
+        let luck = match place {
+            0 => Luck::Drifting(20),
+            _ => Luck::Shifted { lag: self.life.peers[place - 1], percent: 0 },
+        };
+
         let setup = Setup {
-            config: Arc::clone(&self.config),
-            cluster: None,
+            config,
+            cluster: self.cluster(place, net),
             timers: Timers { maintenance_interval: 2 * MINUTE, ..Timers::default() },
-            luck: Luck::Drifting(20),
+            luck,
             rng,
             clock: host.clock.clone(),
-            disk: self.disk.clone(),
+            disk: self.disks[place].clone(),
             send: Arc::new(send),
         };
-        let model = host.runtime.block_on(async { Alertmanager::start(setup) });
-        (host, model)
+        host.runtime.block_on(async { Alertmanager::start(setup) })
     }
 
-    async fn take(&mut self, step: Step<'a>, model: &Arc<Alertmanager>) {
+    fn look(&self, model: &Alertmanager) -> State {
+        let mut state = model.listing(wall(self.started_at), &self.text);
+        if self.life.has_acknowledgements {
+            state.silences.iter_mut().for_each(|silence| silence.comment.insert_str(0, "ACK! "));
+        }
+        state
+    }
+
+    async fn take(&mut self, step: Step<'a>, members: &[Arc<Alertmanager>]) {
+        let model = &members[0];
         match step {
             Step::Return => {}
-            Step::Look => self.answers.push(Answer::State(model.listing(wall(self.started_at), &self.text))),
-            Step::Post(post) => model.post(&post),
+            Step::Look => self.answers.push(Answer::State(self.look(model))),
+            Step::Post(post) => members.iter().for_each(|member| member.post(&post)),
             Step::Silence(place) => {
                 let silence = &self.life.silences[place];
                 let until = silence.span.end + if silence.is_ended { 60 * MINUTE } else { 0 };
@@ -232,12 +269,12 @@ impl<'a> Original<'a> {
                     self.config = Arc::clone(file);
                     self.text = file.text().into();
                 }
-                model.reload(Arc::clone(&self.config));
+                members.iter().for_each(|member| member.reload(Arc::clone(&self.config)));
             }
             Step::Incident(Incident { kind, .. }) => {
                 self.outage = Some(kind);
                 if *kind == Kind::Stop {
-                    Arc::clone(model).finish().await;
+                    join_all(members.iter().cloned().map(Alertmanager::finish)).await;
                 }
             }
         }
