@@ -1,11 +1,11 @@
 //! Holds a shadow's report against what both programs have really sent.
 
-use std::{collections::BTreeSet, ops::Range};
+use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
 use carillon::history::shadow::Difference;
 
 use super::{
-    life::{Damage, Firing, Kind, Life, MINUTE, PAGER, TICK},
+    life::{Damage, Firing, Kind, Life, MINUTE, PAGER, PEER_TIMEOUT, TICK},
     original::Mention,
     trial::Outcome,
 };
@@ -43,6 +43,16 @@ pub fn judge(life: &Life, outcome: &Outcome) -> Judgement {
     for one in report.differences.iter().filter(|one| judge.is_false_alarm(one)) {
         judgement.faults.push(format!("FALSE ALARM: {one:?}"));
     }
+    for one in report.differences.iter().filter(|one| judge.is_falsely_excused(one)) {
+        judgement.faults.push(format!("NOT DELIBERATE: {one:?}"));
+    }
+    for one in report.stale_repeats.iter().filter(|one| !judge.is_stale_repeat(one)) {
+        judgement.faults.push(format!("NO REPEAT: {one:?}"));
+    }
+    if life.is_calm() && life.outages().next().is_none() && !life.peers.is_empty() {
+        let unseen = report.uncompared.iter().filter(|one| one.unseen.is_some());
+        judgement.faults.extend(unseen.map(|one| format!("WAS FOLLOWED: {one:?}")));
+    }
     if report.headline().contains("configurations") != life.damage.is_some() {
         judgement.faults.push(format!("HEADLINE: {}", report.headline()));
     }
@@ -63,6 +73,10 @@ pub fn judge(life: &Life, outcome: &Outcome) -> Judgement {
 
 fn touches(span: &Range<Ms>, from: Ms, until: Ms) -> bool {
     span.start <= until && from <= span.end
+}
+
+fn is_blame(one: &Difference) -> bool {
+    one.alertmanager.is_some_and(|theirs| one.carillon.is_none_or(|ours| ours > theirs))
 }
 
 fn same_outlet(one: &Mention, other: &Mention) -> bool {
@@ -93,13 +107,52 @@ impl<'a> Judge<'a> {
 
     /// Carillon is called late or missing where its file is right.
     fn is_false_alarm(&self, one: &Difference) -> bool {
-        let is_blame = one.alertmanager.is_some_and(|theirs| one.carillon.is_none_or(|ours| ours > theirs));
         let is_damaged = match self.life.damage {
             None => false,
             Some(Damage::Inhibited) => one.labels["severity"] == "critical",
             Some(_) => one.receiver == PAGER,
         };
-        is_blame && !is_damaged
+        is_blame(one) && !is_damaged
+    }
+
+    /// In the drawn lives, no deliberate difference keeps Carillon from a notification.
+    fn is_falsely_excused(&self, one: &Difference) -> bool {
+        let may_be_deliberate = self.life.has_acknowledgements || self.life.forgets_sources;
+        is_blame(one) && !may_be_deliberate && one.reason.as_ref().is_some_and(|it| it.contains("deliberate"))
+    }
+
+    /// A member of a cluster has said "firing" of a firing that was over, and the receiver had heard that before.
+    fn is_stale_repeat(&self, one: &Difference) -> bool {
+        let at = wall_of(one.alertmanager.unwrap()).cast_unsigned();
+        let is_of_alert =
+            |it: &&Mention| it.fires && it.receiver == one.receiver && *self.firing(it).labels == one.labels;
+        let all: Vec<&Mention> = self.outcome.theirs.iter().filter(is_of_alert).collect();
+
+        let is_repeat = |repeat: &Mention| {
+            let span = &self.firing(repeat).span;
+            let is_earlier = |it: &&Mention| it.at <= at && span.start <= it.at + self.gossip_lag();
+            span.end <= at && all.iter().filter(|it| same_outlet(it, repeat) && is_earlier(it)).count() > 1
+        };
+        !self.life.peers.is_empty() && all.iter().any(|it| it.at == at && is_repeat(it))
+    }
+
+    /// In a cluster, how long after a message the shadow may first read of it.
+    fn gossip_lag(&self) -> Ms {
+        if self.life.peers.is_empty() { 0 } else { 2 * TICK }
+    }
+
+    /// In a cluster, another member may replace the message's log entry before any reading.
+    fn was_logged(&self, one: &Mention) -> bool {
+        let entry = (one.at, Arc::clone(&one.group), one.receiver.clone(), one.index);
+        self.life.peers.is_empty() || self.outcome.logged.contains(&entry)
+    }
+
+    /// A member that has waited for the others may send a firing when the alert fires anew. Neither the receiver nor
+    /// the log tells that from a message of the new firing.
+    fn is_overtaken_by(&self, page: &Mention, later: usize) -> bool {
+        let Firing { labels, span } = &self.life.firings[later];
+        let is_later_firing = later > page.firing && *labels == self.firing(page).labels;
+        !self.life.peers.is_empty() && is_later_firing && span.start <= page.at + self.gossip_lag()
     }
 
     /// Alertmanager's first message of each firing, as far as a shadow can have seen it.
@@ -130,16 +183,16 @@ impl<'a> Judge<'a> {
         let last = earlier
             .iter()
             .rfind(|it| same_outlet(it, page) && it.group == page.group && self.firing(it).labels == *labels);
-        let is_closed = last.is_none_or(|last| !last.fires && last.at + TICK < page.at);
+        let is_closed = last.is_none_or(|last| !last.fires && last.at + TICK < page.at && self.was_logged(last));
         is_closed || span.start - before.span.end > self.flush_time(&page.receiver) + 2 * BACK_OFF + LAG
     }
 
     /// The shadow was reading from the firing's start to its page, and no reload has replaced the log entry at once.
     fn is_seen(&self, page: &Mention) -> bool {
-        let next_reading = page.at + TICK;
+        let next_reading = page.at + TICK.max(self.gossip_lag());
         let is_replaced = self.life.alertmanager.iter().any(|it| touches(&it.span, page.at, next_reading));
         let is_read = !self.has_outage(self.firing(page).span.start.saturating_sub(BACK_OFF), next_reading);
-        is_read && !is_replaced && page.at + LAG < self.life.length
+        is_read && !is_replaced && self.was_logged(page) && page.at + LAG < self.life.length
     }
 
     fn is_harmed(&self, page: &Mention) -> bool {
@@ -153,7 +206,8 @@ impl<'a> Judge<'a> {
     fn is_same_firing(&self, page: &Mention, other: &Mention) -> bool {
         let Firing { labels, span } = self.firing(page);
         let is_later_firing = other.firing > page.firing && self.firing(other).labels == *labels;
-        other.firing == page.firing || (is_later_firing && self.has_outage(span.end, span.end))
+        let has_missed_end = is_later_firing && self.has_outage(span.end, span.end);
+        other.firing == page.firing || has_missed_end || self.is_overtaken_by(page, other.firing)
     }
 
     /// Whether it is the first flush of a group of the pager, at a quiet time.
@@ -177,22 +231,30 @@ impl<'a> Judge<'a> {
         let is_calm = self.life.outages().next().is_none();
         let is_decided = page.at + self.flush_time(PAGER) + 2 * LAG < self.life.length;
         let is_first_firing = self.life.firings[..page.firing].iter().all(|it| it.labels != self.firing(page).labels);
+        let is_only_firing = is_first_firing && !self.is_overtaken_by_any(page);
 
         match self.life.damage {
             _ if page.receiver != PAGER => false,
             Some(Damage::Typo) => true,
             Some(Damage::LostIntegration) => page.index + 1 == self.life.config.receivers[PAGER].len(),
             Some(Damage::LongerWait(_) | Damage::LongerInterval(_)) => {
-                is_calm && is_decided && is_first_firing && self.firing(page).span.end < self.life.length - LAG
+                is_calm && is_decided && is_only_firing && self.firing(page).span.end < self.life.length - LAG
             }
             _ => false,
         }
     }
 
+    fn is_overtaken_by_any(&self, page: &Mention) -> bool {
+        (0..self.life.firings.len()).any(|later| self.is_overtaken_by(page, later))
+    }
+
     fn is_about(&self, one: &Difference, page: &Mention) -> bool {
         let Firing { labels, span } = self.firing(page);
         let at = wall_of(one.alertmanager.or(one.carillon).unwrap()).cast_unsigned();
-        let is_of_firing = one.labels == **labels && (span.start..=span.end.max(page.at) + TICK).contains(&at);
+        // The entry may be of another integration, which the last member has notified.
+        let last_sent = span.end + self.life.peers.len() as Ms * PEER_TIMEOUT;
+        let times = span.start.saturating_sub(self.gossip_lag())..=last_sent.max(page.at) + TICK;
+        let is_of_firing = one.labels == **labels && times.contains(&at);
         one.receiver == page.receiver && is_of_firing
     }
 }

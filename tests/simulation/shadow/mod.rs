@@ -18,6 +18,8 @@ use crate::{child, number};
 
 /// Without restarts and stalls, so many percent of the pages must be compared.
 const COMPARED_MIN: usize = 90;
+/// A cluster flushes in several phases, and so notifies more of the short firings, which cannot be compared.
+const COMPARED_IN_CLUSTER_MIN: usize = 80;
 /// The same for the harmed pages of a damaged file, which must count as different.
 const BLAMED_MIN: usize = 80;
 /// The share of fewer pages is partly chance, and may be lower by `1 / sqrt(pages)`.
@@ -26,8 +28,10 @@ const PAGES_MIN: usize = 2000;
 struct Played {
     seed: u64,
     is_calm: bool,
+    is_cluster: bool,
     compared: usize,
     uncompared: usize,
+    stale_repeats: usize,
     judgement: Judgement,
 }
 
@@ -41,14 +45,17 @@ fn play(seed: u64, is_damaged: bool, is_told: bool) -> Played {
     Played {
         seed,
         is_calm: life.is_calm(),
+        is_cluster: !life.peers.is_empty(),
         compared: outcome.report.sum(|tally| tally.both + tally.different()),
         uncompared: outcome.report.sum(Tally::uncompared),
+        stale_repeats: outcome.report.sum(|tally| tally.stale_repeats),
         judgement: judge(&life, &outcome),
     }
 }
 
 fn tell(life: &Life, outcome: &Outcome) {
     println!("{}\n{:?}, the shadow starts at {}", life.config.text(), life.damage, life.shadow_from);
+    println!("peers: {:?}", life.peers);
     println!("{:?}\nAlertmanager: {:?}\nshadow: {:?}", life.silences, life.alertmanager, life.shadow);
 
     for (place, firing) in life.firings.iter().enumerate() {
@@ -65,9 +72,20 @@ fn tell(life: &Life, outcome: &Outcome) {
 
 /// Prints a share. Returns whether it is high enough.
 fn share(what: &str, part: usize, all: usize, percent_min: usize) -> bool {
-    println!("  {what}: {part} of {all} ({:.1} %)", 100.0 * part as f64 / all.max(1) as f64);
+    println!("    {what}: {part} of {all} ({:.1} %)", 100.0 * part as f64 / all.max(1) as f64);
     let chance = if all < PAGES_MIN { all.isqrt() } else { 0 };
     100 * (part + chance) >= percent_min * all
+}
+
+fn has_compared_enough(lives: &[&Played], is_damaged: bool, percent_min: usize) -> bool {
+    let sum = |of: fn(&Played) -> usize| lives.iter().copied().map(of).sum::<usize>();
+    let mut is_enough = share("compared", sum(|it| it.compared), sum(|it| it.compared + it.uncompared), percent_min);
+
+    if is_damaged {
+        let what = "harmed notifications that count as different";
+        is_enough &= share(what, sum(|it| it.judgement.blamed), sum(|it| it.judgement.harmed), BLAMED_MIN);
+    }
+    is_enough
 }
 
 fn sweep(is_damaged: bool) {
@@ -86,18 +104,18 @@ fn sweep(is_damaged: bool) {
     }
     let file = if is_damaged { "a damaged" } else { "the same" };
     println!("shadow with {file} file: {} of {count} lives fail", failed.len());
+    println!("  Alertmanager's stale repeats: {}", lives.iter().map(|life| life.stale_repeats).sum::<usize>());
 
     let mut is_enough = true;
-    for (is_calm, kind) in [(true, "without"), (false, "with")] {
-        let sum = |of: fn(&Played) -> usize| lives.iter().filter(|life| life.is_calm == is_calm).map(of).sum::<usize>();
-        let what = format!("{kind} restarts and stalls, pages compared");
-        is_enough &=
-            share(&what, sum(|it| it.compared), sum(|it| it.compared + it.uncompared), COMPARED_MIN) || !is_calm;
+    for is_cluster in [false, true] {
+        for is_calm in [true, false] {
+            let of_kind: Vec<&Played> =
+                lives.iter().filter(|it| it.is_cluster == is_cluster && it.is_calm == is_calm).collect();
+            let original = if is_cluster { "a cluster" } else { "one Alertmanager" };
+            println!("  {original}, {} restarts and stalls", if is_calm { "without" } else { "with" });
 
-        if is_damaged {
-            let what = format!("{kind} restarts and stalls, harmed pages that count as different");
-            is_enough &=
-                share(&what, sum(|it| it.judgement.blamed), sum(|it| it.judgement.harmed), BLAMED_MIN) || !is_calm;
+            let compared_min = if is_cluster { COMPARED_IN_CLUSTER_MIN } else { COMPARED_MIN };
+            is_enough &= has_compared_enough(&of_kind, is_damaged, compared_min) || !is_calm;
         }
     }
 

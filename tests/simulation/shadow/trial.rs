@@ -1,6 +1,6 @@
 //! Runs the product's shadow on the recorded answers of the model.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use carillon::{
     app::{
@@ -35,6 +35,8 @@ const ANSWER_LIMIT: Ms = 10 * SECOND;
 pub struct Outcome {
     pub theirs: Vec<Mention>,
     pub ours: Vec<Mention>,
+    /// The time, group, receiver and index of each entry that a cluster's log had at some tick.
+    pub logged: BTreeSet<(Ms, Arc<str>, String, usize)>,
     pub report: Comparison,
 }
 
@@ -131,8 +133,21 @@ impl Trial<'_> {
     }
 }
 
+fn logged(answers: &[Answer]) -> BTreeSet<(Ms, Arc<str>, String, usize)> {
+    let mut all = BTreeSet::new();
+    for answer in answers {
+        let Answer::State(State { log: Ok(log), .. }) = answer else { continue };
+        all.extend(log.iter().map(|(key, entry)| {
+            let at = wall_of(entry.at).cast_unsigned();
+            (at, Arc::clone(&key.group_key), key.receiver.to_string(), key.index as usize)
+        }));
+    }
+    all
+}
+
 pub fn play(life: &Life, flags: &str) -> Outcome {
     let (answers, theirs) = original::play(life);
+    let logged = if life.peers.is_empty() { BTreeSet::new() } else { logged(&answers) };
     let trial = Trial {
         life,
         flags,
@@ -172,5 +187,5 @@ pub fn play(life: &Life, flags: &str) -> Outcome {
     let log = running.node.api.shadow.as_ref().unwrap();
     let report = log.compare(&Query::default(), &Terms::default(), wall(life.length + SECOND));
     let ours = trial.mentions.lock().clone();
-    Outcome { theirs, ours, report }
+    Outcome { theirs, ours, logged, report }
 }
