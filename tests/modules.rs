@@ -71,6 +71,7 @@ const ORDERS: &[(&str, &str)] = &[
         "note explain heartbeats lint loading own_functions template_check check_config config_show migrate routes \
          template",
     ),
+    ("carillonctl/configuration/lint", "findings matchers contradiction earlier_routes rules"),
     ("carillonctl/rehearsing", "wording rendered settings destinations renames effects unsendable preview diff test"),
     ("carillonctl/rehearsing/diff", "space expressions inhibitions hours pagers compare derived sides"),
     ("carillonctl/rehearsing/test", "file timeline results junit judge"),

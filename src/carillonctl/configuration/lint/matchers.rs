@@ -1,7 +1,10 @@
 //! Warnings about a single matcher.
 
-use super::{Kind, Lint};
-use crate::alert::matcher::{MatchOp, Matcher, Slip};
+use super::findings::Lint;
+use crate::{
+    alert::matcher::{MatchOp, Matcher, Slip},
+    carillonctl::configuration::note::Kind,
+};
 
 impl Lint<'_> {
     /// `key` is the list of the route or rule in which a matcher is written with its operator.

@@ -2,12 +2,13 @@
 
 mod contradiction;
 mod earlier_routes;
+mod findings;
 mod matchers;
 mod rules;
 
-use std::{collections::HashMap, time::Duration};
+use std::time::Duration;
 
-use self::{contradiction::Contradiction, earlier_routes::EarlierRoutes};
+use self::{contradiction::Contradiction, earlier_routes::EarlierRoutes, findings::Lint};
 use super::{
     heartbeats::is_heartbeat_route,
     note::{Kind, Note},
@@ -41,24 +42,7 @@ pub fn lint(config: &Config, places: &[Place], cluster: Cluster) -> Vec<Note> {
     lint.notes
 }
 
-struct Lint<'a> {
-    config: &'a Config,
-    lines: HashMap<&'a str, u32>,
-    notes: Vec<Note>,
-}
-
 impl Lint<'_> {
-    fn add(&mut self, kind: Kind, path: &str, what: String, advice: &str) {
-        let line = self.lines.get(path).copied();
-        self.notes.push(Note { kind: Some(kind), line, path: path.to_owned(), what, allowed: advice.to_owned() });
-    }
-
-    /// The path of a key of the route if it is set, else that of the route.
-    fn at(&self, path: &str, key: &str) -> String {
-        let with_key = format!("{path}.{key}");
-        if self.lines.contains_key(&*with_key) { with_key } else { path.to_owned() }
-    }
-
     /// `above` has the matchers of all routes above this one, unless they contradict each other.
     fn route(
         &mut self,

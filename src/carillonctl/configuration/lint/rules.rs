@@ -1,7 +1,10 @@
 //! Warnings about inhibition rules that mute every alert, or none.
 
-use super::{Contradiction, Kind, Lint};
-use crate::config::{Config, InhibitRule};
+use super::{contradiction::Contradiction, findings::Lint};
+use crate::{
+    carillonctl::configuration::note::Kind,
+    config::{Config, InhibitRule},
+};
 
 impl Lint<'_> {
     pub(super) fn rules(&mut self, config: &Config) {
