@@ -14,6 +14,7 @@ mod live;
 mod night;
 mod pictures;
 mod receivers;
+mod sample;
 mod sight;
 mod silencing;
 #[path = "../support/mod.rs"]
