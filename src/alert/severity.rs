@@ -4,6 +4,8 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     Critical,
+    /// The second step of scales such as critical, high, medium, low.
+    High,
     Warning,
     /// An unknown word, or none. It may be serious, so it ranks above what is known to be harmless.
     Other,
@@ -12,7 +14,7 @@ pub enum Level {
 
 impl Level {
     /// The worst first.
-    pub const ALL: [Level; 4] = [Level::Critical, Level::Warning, Level::Other, Level::Info];
+    pub const ALL: [Level; 5] = [Level::Critical, Level::High, Level::Warning, Level::Other, Level::Info];
 
     /// Ignores case.
     #[must_use]
@@ -26,10 +28,17 @@ impl Level {
             .unwrap_or(Level::Other)
     }
 
+    /// Whether it ranks above a warning. Where no alert is called critical, `High` is the top of the scale.
+    #[must_use]
+    pub fn is_serious(self) -> bool {
+        self <= Level::High
+    }
+
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Level::Critical => "critical",
+            Level::High => "high",
             Level::Warning => "warning",
             Level::Other => "other",
             Level::Info => "info",
@@ -42,9 +51,9 @@ impl Level {
     pub fn words(self) -> &'static [&'static str] {
         match self {
             Level::Critical => &[
-                "critical", "crit", "page", "error", "fatal", "emergency", "alert", "disaster", "urgent", "high",
-                "major", "p0", "p1", "s0", "s1", "sev0", "sev1",
+                "critical", "crit", "page", "fatal", "emergency", "alert", "disaster", "urgent", "p0", "s0", "sev0",
             ],
+            Level::High => &["high", "major", "error", "p1", "s1", "sev1"],
             Level::Warning => &[
                 "warning", "warn", "medium", "moderate", "average", "minor", "ticket",
                 "p2", "p3", "s2", "s3", "sev2", "sev3",
@@ -64,7 +73,8 @@ mod tests {
 
     #[test]
     fn whole_words_count_whatever_their_case() {
-        assert_eq!(["Critical", "EMERGENCY", "high", "P1"].map(Level::of), [Level::Critical; 4]);
+        assert_eq!(["Critical", "EMERGENCY", "P0"].map(Level::of), [Level::Critical; 3]);
+        assert_eq!(["high", "Major", "error", "P1"].map(Level::of), [Level::High; 4]);
         assert_eq!(["Warning", "P3", "ticket"].map(Level::of), [Level::Warning; 3]);
         assert_eq!(["", "noncritical", "p10", "严重"].map(Level::of), [Level::Other; 4]);
         assert_eq!(["INFO", "none", "Low"].map(Level::of), [Level::Info; 3]);
@@ -74,7 +84,7 @@ mod tests {
     fn each_word_has_one_level_and_the_manual_lists_it() {
         let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/pages.md")).unwrap();
 
-        for level in [Level::Critical, Level::Warning, Level::Info] {
+        for level in [Level::Critical, Level::High, Level::Warning, Level::Info] {
             let row = format!("| {} | `{}` |", level.name(), level.words().join("`, `"));
             assert!(manual.contains(&row), "{row}");
             assert!(level.words().iter().all(|word| Level::of(word) == level));

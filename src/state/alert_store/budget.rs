@@ -49,7 +49,7 @@ impl Newcomer {
     }
 
     fn of(name: &str, bytes: usize, fires: bool, severity: Option<&str>) -> Self {
-        let is_critical = severity.is_some_and(|value| Level::of(value) == Level::Critical);
+        let is_critical = severity.is_some_and(|value| Level::of(value).is_serious());
         Newcomer { name: NameId::new(0, name), bytes, fires, is_critical }
     }
 }

@@ -1,93 +1,160 @@
-//! Severities with their icons and names.
+//! Severities. Each is shown and counted by its own word; its level decides only its icon and its place.
 
-use std::sync::LazyLock;
+use std::{borrow::Cow, collections::BTreeMap};
 
-use super::html::{Html, Icon, named_icon, shown_text};
+use super::html::{Html, Icon, Shown, cut, html, named_icon, number, shown_text};
 use crate::alert::{Labels, severity::Level};
 
-/// From the label `severity`; the worst sorts first.
+/// Characters of a severity in a row or a count.
+const WORD_MAX: usize = 24;
+/// Severities that are counted one by one. The label may have another value on every alert.
+const NAMED_MAX: usize = 8;
+
+/// The label `severity`. The worst sorts first.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Severity {
-    Critical,
-    Warning,
-    /// The label is missing or has another value.
-    None(Option<Box<str>>),
-    Info,
+pub struct Severity {
+    level: Level,
+    /// Empty without the label.
+    value: Cow<'static, str>,
 }
+
+/// How many alerts have each severity.
+#[derive(Default)]
+pub struct SeverityCounts(BTreeMap<Severity, usize>);
 
 impl Severity {
     pub fn of(labels: &Labels) -> Self {
-        let Some(value) = labels.get("severity") else { return Severity::None(None) };
-        match Level::of(value) {
-            Level::Critical => Severity::Critical,
-            Level::Warning => Severity::Warning,
-            Level::Other => Severity::None(Some(value.into())),
-            Level::Info => Severity::Info,
-        }
+        let value = labels.get("severity").unwrap_or_default();
+        let level = Level::of(value);
+
+        // This runs for each alert, and most need no allocation.
+        let value = if value == level.name() { Cow::Borrowed(level.name()) } else { Cow::Owned(value.to_owned()) };
+        Severity { level, value }
     }
 
-    fn level(&self) -> Level {
-        match self {
-            Severity::Critical => Level::Critical,
-            Severity::Warning => Level::Warning,
-            Severity::None(_) => Level::Other,
-            Severity::Info => Level::Info,
-        }
+    pub fn level(&self) -> Level {
+        self.level
     }
 
     /// The place in [`Level::ALL`]: 0 is the worst.
     pub fn rank(&self) -> u8 {
-        self.level() as u8
+        self.level as u8
+    }
+
+    pub fn is_critical(&self) -> bool {
+        self.level == Level::Critical
+    }
+
+    /// Empty without the label.
+    pub fn value(&self) -> &str {
+        &self.value
     }
 
     pub fn word(&self) -> &str {
-        match self {
-            Severity::None(word) => word.as_deref().unwrap_or("no severity"),
-            known => known.level().name(),
-        }
+        if self.value.is_empty() { "no severity" } else { &self.value }
+    }
+
+    /// The word as it follows a number.
+    pub fn counted_word(&self) -> String {
+        if self.value.is_empty() { "without severity".to_owned() } else { shown_text(&cut(&self.value, WORD_MAX)) }
     }
 
     /// The icon, with a name for screen readers.
     pub fn mark(&self) -> Html {
-        let Icon(id, class) = level_icon(self.level());
+        let Icon(id, class) = level_icon(self.level);
         named_icon(id, class, &shown_text(self.word()))
+    }
+
+    /// The word beside a mark. The marks alone stand for `critical`, `warning` and `info`.
+    pub fn tag(&self) -> Html {
+        if matches!(self.value(), "" | "critical" | "warning" | "info") {
+            return Html::default();
+        }
+        html!("<bdi class=\"sev\">{}</bdi> ", Shown(&cut(&self.value, WORD_MAX)))
+    }
+}
+
+impl SeverityCounts {
+    pub fn add(&mut self, severity: &Severity) {
+        if let Some(count) = self.0.get_mut(severity) {
+            *count += 1;
+        } else {
+            self.0.insert(severity.clone(), 1);
+        }
+    }
+
+    pub fn total(&self) -> usize {
+        self.0.values().sum()
+    }
+
+    /// Whether no alert has the label.
+    pub fn are_unlabelled(&self) -> bool {
+        self.0.keys().all(|severity| severity.value.is_empty())
+    }
+
+    /// The worst first.
+    pub fn named(&self) -> impl Iterator<Item = (&Severity, usize)> {
+        self.0.iter().take(NAMED_MAX).map(|(severity, count)| (severity, *count))
+    }
+
+    /// Counts the alerts that [`Self::named`] leaves out.
+    pub fn rest(&self) -> Option<String> {
+        let rest: usize = self.0.values().skip(NAMED_MAX).sum();
+        (rest > 0).then(|| format!("{} of other severities", number(rest)))
+    }
+
+    /// Those above a warning, as in `1 critical, 24 high`. Empty if there are none.
+    pub fn serious(&self) -> String {
+        self.serious_as(|count, word| format!("{count} {word}"))
+    }
+
+    /// As [`Self::serious`], with `phrase` for each count and its word.
+    pub fn serious_as(&self, phrase: impl Fn(&str, &str) -> String) -> String {
+        let serious = self.0.iter().take_while(|(severity, _)| severity.level.is_serious());
+        Vec::from_iter(serious.map(|(severity, count)| phrase(&number(*count), severity.value()))).join(", ")
+    }
+}
+
+impl<'s> FromIterator<&'s Severity> for SeverityCounts {
+    fn from_iter<I: IntoIterator<Item = &'s Severity>>(severities: I) -> Self {
+        let mut counts = SeverityCounts::default();
+        for severity in severities {
+            counts.add(severity);
+        }
+        counts
     }
 }
 
 pub fn level_icon(level: Level) -> Icon {
     match level {
         Level::Critical => Icon("crit", "f crit"),
+        Level::High => Icon("crit", "high"),
         Level::Warning => Icon("warn", "f warn"),
         Level::Other => Icon("none", "dim"),
         Level::Info => Icon("info", "f info"),
     }
 }
 
-/// The matcher that selects each severity, by rank.
-pub static SEVERITY_FILTERS: LazyLock<[&str; 4]> = LazyLock::new(|| Level::ALL.map(|level| &*filter_of(level).leak()));
-
-fn filter_of(level: Level) -> String {
-    if level == Level::Other {
-        format!("severity!~\"(?i){}\"", Level::ALL.map(Level::words).concat().join("|"))
-    } else {
-        format!("severity=~\"(?i){}\"", level.words().join("|"))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::alert::matcher::{ParseMode, parse_matcher};
+
+    fn counts(values: &[&str]) -> SeverityCounts {
+        let severity = |value: &&str| Severity::of(&Labels::from_pairs([("severity", *value)]));
+        Vec::from_iter(values.iter().map(severity)).iter().collect()
+    }
 
     #[test]
-    fn each_severity_is_selected_by_its_filter_and_no_other() {
-        for value in ["critical", "page", "warn", "warning", "none", "notice", "S1", "", "Error", "LOW", "p10", "odd"] {
-            let labels: Labels = [("severity", value)].into_iter().filter(|(_, value)| !value.is_empty()).collect();
-            let rank = usize::from(Severity::of(&labels).rank());
-            for (index, filter) in SEVERITY_FILTERS.iter().enumerate() {
-                let matcher = parse_matcher(ParseMode::Fallback, filter).unwrap();
-                assert_eq!(matcher.matches(&labels), index == rank, "{value} {filter}");
-            }
-        }
+    fn each_word_is_counted_apart_and_the_worst_comes_first() {
+        let counts = counts(&["warning", "high", "P1", "critical", "high", "P0", "odd"]);
+        assert_eq!(counts.serious(), "1 P0, 1 critical, 1 P1, 2 high");
+        assert_eq!((counts.total(), counts.named().count(), counts.rest()), (7, 6, None));
+    }
+
+    #[test]
+    fn very_many_words_share_a_count() {
+        let counts = counts(&["a", "b", "c", "d", "e", "f", "g", "h", "i", "i", "critical"]);
+        assert_eq!(counts.named().next().unwrap().0.word(), "critical");
+        assert_eq!(counts.rest().unwrap(), "3 of other severities");
     }
 }

@@ -16,6 +16,7 @@ use crate::{
                 list_query::{ListQuery, View},
                 writer::RowWriter,
             },
+            severities::SeverityCounts,
             shared::{
                 filter::{Item, unfinished_pattern},
                 waits::settles_by,
@@ -109,10 +110,8 @@ pub fn catching_up(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) 
 /// The headline when there is no filter and all of its alerts are suppressed.
 pub fn all_suppressed(writer: &RowWriter<'_>, layout: &Layout, members: &[Member<'_>]) -> Html {
     let time = &writer.request.time;
-    let critical = match members.iter().filter(|member| member.alert.severity.rank() == 0).count() {
-        0 => Html::default(),
-        n => html!(" ({} critical)", number(n)),
-    };
+    let serious = members.iter().map(|member| &member.alert.severity).collect::<SeverityCounts>().serious();
+    let serious = (!serious.is_empty()).then(|| format!(" ({serious})"));
 
     let end = |member: &Member<'_>| writer.snapshot.silences_of(member.alert).map(|silence| silence.ends_at).max();
     let mut ends = members.iter().map(end);
@@ -122,7 +121,7 @@ pub fn all_suppressed(writer: &RowWriter<'_>, layout: &Layout, members: &[Member
     };
 
     let alerts = count(members.len(), "alert fires", "alerts fire");
-    let title = html!("{}{}, {}. Nothing else{}.", alerts, critical, state, scope(&writer.cx, layout, writer.query));
+    let title = html!("{}{}, {}. Nothing else{}.", alerts, serious, state, scope(&writer.cx, layout, writer.query));
     verdict(" q", Icon("silenced", "suppressed"), title, &grounds(writer, layout, writer.snapshot.last_update))
 }
 

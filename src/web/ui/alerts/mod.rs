@@ -31,7 +31,6 @@ use super::{
         writer::RowWriter,
     },
     response::{plain, render},
-    severities::Severity,
     shared::{filter::Filter, filter_field::FilterField, held, receivers::Receivers},
     snapshot::AlertState,
 };
@@ -247,7 +246,7 @@ fn open_groups(query: &ListQuery, page: &GroupPage<'_>) -> Vec<bool> {
     let mut are_open = Vec::new();
     let mut room = CRITICAL_ROWS_MAX;
     for group in &page.main.items {
-        let is_critical = |member: &Member<'_>| member.alert.severity == Severity::Critical;
+        let is_critical = |member: &Member<'_>| member.alert.severity.is_critical();
         let fits = (2..=room).contains(&group.members.len()) && group.members.iter().all(is_critical);
         if fits {
             room -= group.members.len();

@@ -15,7 +15,7 @@ use crate::{
             list_query::ListQuery,
         },
         request::PageRequest,
-        severities::{SEVERITY_FILTERS, Severity, level_icon},
+        severities::{SeverityCounts, level_icon},
         shared::held,
         snapshot::AlertState,
     },
@@ -31,8 +31,8 @@ const FACET_WIDTH: usize = 64;
 const SAMPLE: usize = 500;
 /// Labels that people filter by, best first.
 const PREFERRED: [&str; 7] = ["team", "cluster", "env", "environment", "namespace", "service", "alertname"];
-/// Critical alerts that the script compares to find new ones.
-const CRITICAL_MAX: usize = 50;
+/// Alerts of each serious level that the script compares to find new ones.
+const NEWEST_MAX: usize = 50;
 
 /// For `sum.html`, `facets.html` and `critical.html`.
 pub struct Overview {
@@ -41,14 +41,14 @@ pub struct Overview {
     /// What a count of zero covers, unless that is everything.
     pub scope: &'static str,
     pub severities: Vec<CountLink>,
+    /// Counts the alerts whose severities are too many to name.
+    pub other_severities: Option<String>,
     /// Among those that fire.
     pub acknowledged: Option<CountLink>,
     pub suppressed: Vec<CountLink>,
     pub facets: Vec<Facet>,
-    /// The newest active ones.
-    pub critical: Vec<CriticalAlert>,
-    /// If critical alerts were left out, the start of the newest of those, in milliseconds.
-    pub critical_cutoff: Option<i64>,
+    /// Each level has its own list, so that a storm of high alerts hides no critical one.
+    pub serious: [Newest; 2],
 }
 
 /// A number of alerts, and the list of them.
@@ -66,9 +66,17 @@ pub struct Facet {
     pub more: usize,
 }
 
-pub struct CriticalAlert {
+/// The newest active alerts of one level.
+pub struct Newest {
+    pub alerts: Vec<SeriousAlert>,
+    /// If alerts were left out, the start of the newest of those, in milliseconds.
+    pub cutoff: Option<i64>,
+}
+
+pub struct SeriousAlert {
     pub id: String,
     pub name: String,
+    pub severity: String,
     /// In milliseconds.
     pub since: i64,
 }
@@ -85,7 +93,7 @@ impl Overview {
         let request = cx.request;
         let mut counts = Counts::of(matching);
         for member in matching.iter().filter(|member| member.alert.is_acknowledged) {
-            counts.by_severity[usize::from(member.alert.severity.rank())] += 1;
+            counts.by_severity.add(&member.alert.severity);
         }
 
         let is_counted = |member: &Member<'_>| {
@@ -109,7 +117,6 @@ impl Overview {
         };
         let (acknowledged, suppressed): (Vec<_>, Vec<_>) =
             counts.states().partition(|(state, _)| *state == AlertState::Acknowledged);
-        let (critical, critical_cutoff) = newest_critical(&counted);
 
         let mut headlines = full::headline(cx.memory(), cx.snapshot.now);
         headlines.push(failing::headline(request, &cx.snapshot.failing));
@@ -119,12 +126,12 @@ impl Overview {
             failing: headlines,
             title,
             scope: if counted.is_empty() { scope(cx, layout, query) } else { "" },
-            severities: severity_links(request, query, &counts),
+            severities: severity_links(request, query, &counts.by_severity),
+            other_severities: counts.by_severity.rest(),
             acknowledged: acknowledged.into_iter().next().map(link),
             suppressed: suppressed.into_iter().map(link).collect(),
             facets: if with_facets { facets(request, query, &counted) } else { Vec::new() },
-            critical,
-            critical_cutoff,
+            serious: [Level::Critical, Level::High].map(|level| newest(&counted, level)),
         }
     }
 }
@@ -140,32 +147,32 @@ pub fn scope(cx: &Context<'_>, layout: &Layout, query: &ListQuery) -> &'static s
     }
 }
 
-fn severity_links(request: &PageRequest, query: &ListQuery, counts: &Counts) -> Vec<CountLink> {
-    // Where no alert has a severity, "1 other" beside "1 firing" would read as two.
-    if counts.by_severity[Level::Other as usize] == counts.active() {
+fn severity_links(request: &PageRequest, query: &ListQuery, counts: &SeverityCounts) -> Vec<CountLink> {
+    if counts.are_unlabelled() {
         return Vec::new();
     }
 
-    let links = counts.severities().map(|(rank, name, n)| CountLink {
-        href: query.with_filter(request, SEVERITY_FILTERS[rank]),
-        icon: Html::of(level_icon(Level::ALL[rank])),
+    let links = counts.named().map(|(severity, n)| CountLink {
+        href: query.with_label(request, "severity", severity.value()),
+        icon: Html::of(level_icon(severity.level())),
         count: number(n),
-        text: name.to_owned(),
+        text: severity.counted_word(),
     });
     links.collect()
 }
 
-fn newest_critical(members: &[Member<'_>]) -> (Vec<CriticalAlert>, Option<i64>) {
-    let mut critical: Vec<_> =
-        members.iter().filter(|member| member.alert.severity == Severity::Critical && member.is_active()).collect();
-    critical.sort_by_cached_key(|member| (Reverse(member.since()), member.id()));
+fn newest(members: &[Member<'_>], level: Level) -> Newest {
+    let mut active: Vec<_> =
+        members.iter().filter(|member| member.alert.severity.level() == level && member.is_active()).collect();
+    active.sort_by_cached_key(|member| (Reverse(member.since()), member.id()));
 
-    let newest = critical.iter().take(CRITICAL_MAX).map(|member| CriticalAlert {
+    let alerts = active.iter().take(NEWEST_MAX).map(|member| SeriousAlert {
         id: member.id().to_string(),
         name: shown_text(&cut(member.alert.name(), 60)),
+        severity: member.alert.severity.counted_word(),
         since: member.since(),
     });
-    (newest.collect(), critical.get(CRITICAL_MAX).map(|member| member.since()))
+    Newest { alerts: alerts.collect(), cutoff: active.get(NEWEST_MAX).map(|member| member.since()) }
 }
 
 /// Labels that split the alerts well: most alerts have them, no value covers nearly all, and values repeat.

@@ -8,7 +8,7 @@ use crate::{
     web::ui::{
         html::{Html, cut, number, shown_text},
         list::grouping::Member,
-        shared::{filter::Filter, filter_field},
+        shared::filter::Filter,
         times::span,
     },
 };
@@ -73,7 +73,7 @@ pub struct Line {
 }
 
 pub fn filter_text(filter: &Filter) -> String {
-    let items = filter.items.iter().map(|(text, _)| filter_field::shown(text));
+    let items = filter.items.iter().map(|(text, _)| text.clone());
     let receiver = filter.receiver.iter().map(|(text, _)| format!("receiver: {text}"));
     shown_text(&Vec::from_iter(items.chain(receiver)).join(" · "))
 }

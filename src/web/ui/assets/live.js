@@ -130,7 +130,7 @@ function updateHead(group, now) {
   const isOfRows = now.hasAttribute('data-of-rows') && $$('[data-a]', now).every(row => ids.includes(row.dataset.a));
   if (ids.length && !isOfRows) return;
   $('.since span', head).textContent = ageText($('.since time', head).dateTime);
-  for (const part of ['.mark', 'h2', '.gx', '.since']) putContent($(part, line), $(part, head));
+  for (const part of ['.mark', 'h2', '.word', '.gx', '.since']) putContent($(part, line), $(part, head));
   putActions($('.g-acts .actions', group), $('.actions', group.matches('.one') ? $('[data-a]', now) : head));
   $('.g-acts > .btn', group).setAttribute('href', head.dataset.why);
   $('.g-acts', group).ariaLabel = 'Group ' + $('h2', head).textContent;
@@ -183,16 +183,27 @@ async function renewCalmList() {
   return true;
 }
 
-/** Names the critical alerts of `now` that `before` lacks. Both list only the newest, down to a cutoff. */
-function newCriticalText(before, now) {
+/** The alerts of one level that `now` has and `before` lacks. Both list only the newest, down to a cutoff. */
+function addedAlerts(before, now) {
   const known = new Set($$('data', before).map(alert => alert.value));
   const cutoff = Number(before.dataset.cutoff ?? -Infinity);
-  const added = $$('data', now).filter(alert => !known.has(alert.value) && Number(alert.dataset.since) > cutoff);
-  if (!added.length) return '';
-  const names = [...new Set(added.map(alert => alert.textContent || 'no name'))];
-  const atLeast = now.dataset.cutoff && added.length === now.children.length ? '+' : '';
+  return $$('data', now).filter(alert => !known.has(alert.value) && Number(alert.dataset.since) > cutoff);
+}
+
+/** Counts the new alerts above a warning by their severities, and names the worst. */
+function newCriticalText(before, now) {
+  const counts = [], all = [];
+  for (const [index, level] of [...now.children].entries()) {
+    const added = addedAlerts(before.children[index], level), words = added.map(alert => alert.dataset.severity);
+    const atLeast = level.dataset.cutoff && added.length === level.children.length ? '+' : '';
+    for (const word of new Set(words)) counts.push(`${words.filter(other => other === word).length}${atLeast} new ${word}`);
+    all.push(...added);
+  }
+  if (!all.length) return '';
+
+  const names = [...new Set(all.map(alert => alert.textContent || 'no name'))];
   const more = names.length > 2 ? ` and ${names.length - 2} more` : '';
-  return `${added.length}${atLeast} new critical: ${names.slice(0, 2).join(', ')}${more}`;
+  return `${counts.join(', ')}: ${names.slice(0, 2).join(', ')}${more}`;
 }
 
 function showNews(critical = '', changes = '') {

@@ -6,7 +6,6 @@ use crate::{
     alert::{
         Labels,
         matcher::{MatchOp, Matcher, ParseMode},
-        severity::Level,
     },
     base::clock::Time,
     pipeline::dispatch::Dispatcher,
@@ -17,7 +16,7 @@ use crate::{
         context::Context,
         html::{Breakable, Html, Shown, count, cut, html, join, label, number},
         request::PageRequest,
-        severities::level_icon,
+        severities::{SeverityCounts, level_icon},
         shared::{distinct, forecast::Forecast, receivers, silence_text::silence_summary},
         snapshot::{ShownAlert, Snapshot},
     },
@@ -127,17 +126,11 @@ impl Preview {
             format!("Silences {} now", count(n, "alert", "alerts"))
         };
 
-        let mut by_rank = [0usize; 4];
-        for alert in &tally.matching {
-            if let Some(slot) = by_rank.get_mut(usize::from(alert.severity.rank())) {
-                *slot += 1;
-            }
-        }
-
-        let present = Level::ALL.into_iter().zip(by_rank).filter(|(_, n)| *n > 0);
-        self.severities = present
-            .map(|(level, n)| (Html::of(level_icon(level)), format!("{} {}", number(n), level.name())))
-            .collect();
+        let counts: SeverityCounts = tally.matching.iter().map(|alert| &alert.severity).collect();
+        let named = counts.named().map(|(severity, n)| {
+            (Html::of(level_icon(severity.level())), format!("{} {}", number(n), severity.counted_word()))
+        });
+        self.severities = named.chain(counts.rest().map(|rest| (Html::default(), rest))).collect();
 
         let others = |alert: &&&ShownAlert| alert.silenced_by.iter().find(|id| Some(*id) != own).cloned();
         let already: Vec<SilenceId> = tally.matching.iter().filter_map(|alert| others(&alert)).collect();

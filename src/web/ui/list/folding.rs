@@ -30,7 +30,7 @@ impl<'s> Folding<'s> {
 
         let separates = group.members.first().is_some_and(Member::is_firing) && query.filter.states.is_empty();
         let (main, mut suppressed): (Vec<_>, Vec<_>) = rows.partition(|member| !separates || member.is_firing());
-        let (mut shown, rest) = split(main, few, |member| is_pinned(member) || member.alert.severity.rank() == 0);
+        let (mut shown, rest) = split(main, few, |member| is_pinned(member) || member.alert.severity.is_critical());
 
         // Folding a single silenced row would save no line, and hide its buttons.
         let is_lone_silence = suppressed.iter().map(Member::state).eq([AlertState::Silenced]);

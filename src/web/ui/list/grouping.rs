@@ -8,6 +8,7 @@ use super::list_query::{ListQuery, Sort, SortKey, View, page_of};
 use crate::{
     alert::{Fingerprint, FingerprintMap, Labels, fingerprint_of, severity::Level},
     web::ui::{
+        severities::SeverityCounts,
         shared::filter::Filter,
         snapshot::{AlertState, Group, ShownAlert, Snapshot},
     },
@@ -42,7 +43,7 @@ impl Member<'_> {
 
     /// It is critical, and nobody is on it.
     pub fn is_urgent(&self) -> bool {
-        self.alert.severity.rank() == 0 && self.is_active()
+        self.alert.severity.is_critical() && self.is_active()
     }
 
     /// An alert that somebody works on still fires.
@@ -116,9 +117,9 @@ impl<'s> ListGroup<'s> {
     }
 }
 
-/// Among critical alerts, those that nobody is on come first. The others keep their place when they are acknowledged.
+/// Among alerts above a warning, those that nobody is on come first. The others keep their place when they are acknowledged.
 fn urgency(rank: u8, state: AlertState) -> u8 {
-    2 * rank + u8::from(rank == 0 && state == AlertState::Acknowledged)
+    2 * rank + u8::from(rank <= Level::High as u8 && state == AlertState::Acknowledged)
 }
 
 /// The groups of all pages, in no order. `matching` is the result of [`matching`].
@@ -224,7 +225,7 @@ pub fn table<'s>(query: &ListQuery, matching: &[Member<'s>]) -> Section<Member<'
 /// Active alerts by severity, and the others by state.
 #[derive(Default)]
 pub struct Counts {
-    pub by_severity: [usize; 4],
+    pub by_severity: SeverityCounts,
     /// In the order of [`AlertState::SUPPRESSED`].
     by_state: [usize; 4],
 }
@@ -236,20 +237,10 @@ impl Counts {
             let state = member.state();
             match AlertState::SUPPRESSED.iter().position(|other| *other == state) {
                 Some(index) => counts.by_state[index] += 1,
-                None => counts.by_severity[usize::from(member.alert.severity.rank())] += 1,
+                None => counts.by_severity.add(&member.alert.severity),
             }
         }
         counts
-    }
-
-    pub fn active(&self) -> usize {
-        self.by_severity.iter().sum()
-    }
-
-    /// Rank, name and count of the severities that occur.
-    pub fn severities(&self) -> impl Iterator<Item = (usize, &'static str, usize)> {
-        let named = Level::ALL.map(Level::name).into_iter().zip(self.by_severity);
-        named.enumerate().map(|(rank, (name, n))| (rank, name, n)).filter(|(.., n)| *n > 0)
     }
 
     /// The suppressed states that occur.

@@ -42,6 +42,8 @@ pub struct Line {
     /// It is critical, and nobody is on it.
     pub is_critical: bool,
     pub mark: Html,
+    /// The word of the severity, unless the mark says it.
+    pub severity: Html,
     /// The alert name, unless the group above shows it.
     pub name: Option<Html>,
     pub text: Html,
@@ -59,6 +61,7 @@ impl Line {
         Line {
             is_critical: member.is_urgent(),
             mark: member.alert.severity.mark(),
+            severity: member.alert.severity.tag(),
             text: Html::of(Prose(&cut(&summary(&member.alert.entry.lock().annotations), SUMMARY_MAX))),
             ..Line::default()
         }
@@ -100,13 +103,15 @@ struct GroupStatus {
 
 impl GroupStatus {
     fn severities(&self) -> impl Iterator<Item = String> {
-        self.counts.severities().map(|(_, name, n)| {
-            if name == "other" && n == self.counts.active() {
+        let counts = &self.counts.by_severity;
+        let named = counts.named().map(|(severity, n)| {
+            if counts.are_unlabelled() {
                 count(n, "alert", "alerts")
             } else {
-                format!("{} {name}", number(n))
+                format!("{} {}", number(n), severity.counted_word())
             }
-        })
+        });
+        named.chain(counts.rest())
     }
 
     fn states(&self) -> impl Iterator<Item = (String, &'static str)> {

@@ -143,7 +143,7 @@ pub fn group_name(group: &ListGroup<'_>) -> Html {
 
 /// Whether the head of a group, which is named after `first`, stands for this member too.
 pub fn is_like(first: Member<'_>, member: &Member<'_>) -> bool {
-    member.alert.severity.rank() == first.alert.severity.rank()
+    member.alert.severity == first.alert.severity
         && member.state() == first.state()
         && member.alert.name() == first.alert.name()
 }

@@ -21,7 +21,7 @@ use crate::{
 };
 
 pub const SHIFT: TimeDelta = TimeDelta::hours(12);
-/// Critical alerts are listed beyond this.
+/// Alerts above a warning are listed beyond this.
 const LINES_MAX: usize = 10;
 
 pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, silences: &[Arc<Silence>]) -> String {
@@ -76,7 +76,7 @@ fn firing_alerts(out: &mut String, snapshot: &Snapshot, alerts: &[&ShownAlert], 
     let mut open = BTreeMap::new();
     let mut taken = BTreeMap::new();
     for &alert in alerts {
-        let kind = (alert.severity.rank(), alert.name(), alert.labels().get(EXPECTED_LABEL));
+        let kind = (&alert.severity, alert.name(), alert.labels().get(EXPECTED_LABEL));
         match snapshot.acknowledgement(alert) {
             Some(silence) => taken.entry((kind, &silence.created_by)).or_insert((alert, silence, 0)).2 += 1,
             None if alert.state() == AlertState::Active => open.entry(kind).or_insert((alert, 0)).1 += 1,
@@ -89,8 +89,8 @@ fn firing_alerts(out: &mut String, snapshot: &Snapshot, alerts: &[&ShownAlert], 
         let name = names.of(alert.labels());
         if count > 1 { format!("{name} and {} more", count - 1) } else { name }
     };
-    let open_max = open.keys().filter(|(rank, ..)| *rank == 0).count().max(LINES_MAX);
-    let taken_max = taken.keys().filter(|((rank, ..), _)| *rank == 0).count().max(LINES_MAX);
+    let open_max = open.keys().filter(|(severity, ..)| severity.level().is_serious()).count().max(LINES_MAX);
+    let taken_max = taken.keys().filter(|((severity, ..), _)| severity.level().is_serious()).count().max(LINES_MAX);
 
     let open = open.into_values().map(|(alert, n)| {
         format!("{} ({}), since {}", named(alert, n), alert.severity.word(), terms.time(alert.starts_at))

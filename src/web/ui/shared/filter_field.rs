@@ -4,14 +4,10 @@ use super::{
     filter::{Filter, Item, names_a_firing_value},
     terms,
 };
-use crate::{
-    alert::severity::Level,
-    web::ui::{
-        address::Address,
-        context::Context,
-        html::{Html, Shown, html, shown_text},
-        severities::SEVERITY_FILTERS,
-    },
+use crate::web::ui::{
+    address::Address,
+    context::Context,
+    html::{Html, Shown, html, shown_text},
 };
 
 /// The links of a chip repeat all other terms, so later terms share the last chip.
@@ -42,7 +38,7 @@ impl FilterField {
             let end = if index + 1 == CHIPS_MAX { terms.len() } else { index + 1 };
             let text = terms[index..end].join(" ");
             let without = with_terms(page, terms[..index].iter().chain(&terms[end..]).copied());
-            Chip { shown: shown(&text), remove: without.clone().done(), edit: without.with("edit", &text).done() }
+            Chip { shown: shown_text(&text), remove: without.clone().done(), edit: without.with("edit", &text).done() }
         });
 
         let draft = cx.request.query.text("edit").unwrap_or_default().to_owned();
@@ -70,12 +66,4 @@ impl FilterField {
 
 pub fn with_terms<'t>(page: &Address, terms: impl Iterator<Item = &'t str>) -> Address {
     terms.fold(page.clone(), |to, term| to.with("filter", term))
-}
-
-/// The matcher of a level lists all of its words, which is too long to read.
-pub fn shown(term: &str) -> String {
-    match SEVERITY_FILTERS.iter().position(|filter| *filter == term) {
-        Some(rank) => format!("severity: {}", Level::ALL[rank].name()),
-        None => shown_text(term),
-    }
 }

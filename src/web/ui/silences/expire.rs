@@ -27,6 +27,7 @@ use crate::{
             html::{self, Html, Shown, bdi, count, html, listing, number},
             layout::{Layout, Tab},
             response::{render, see_other},
+            severities::SeverityCounts,
             shared::{acknowledgements::is_of_colleague, forecast::Forecast, naming::alert_summary},
             snapshot::ShownAlert,
         },
@@ -203,11 +204,12 @@ fn effect_of_expiry(cx: &Context<'_>, dispatcher: &Dispatcher, chosen: &Chosen) 
         return html!("No alert becomes active now. {}", forecast);
     }
 
-    let critical = active.iter().filter(|alert| alert.severity.rank() == 0).count();
-    let worst = match (critical, active.len()) {
-        (0, _) => String::new(),
-        (_, 1) => "; it is critical".to_owned(),
-        _ => format!(", {critical} of them critical"),
+    let severities: SeverityCounts = active.iter().map(|alert| &alert.severity).collect();
+    let serious = severities.serious_as(|count, word| format!("{count} of them {word}"));
+    let worst = match active.as_slice() {
+        _ if serious.is_empty() => String::new(),
+        [only] => format!("; it is {}", only.severity.word()),
+        _ => format!(", {serious}"),
     };
     html!("{} active{}. {}", count(active.len(), "alert becomes", "alerts become"), worst, forecast)
 }

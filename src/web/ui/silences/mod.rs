@@ -111,7 +111,7 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
     all.retain(|(_, each)| *each == state);
     match sort {
         "new" => all.sort_by_key(|(silence, _)| std::cmp::Reverse(silence.updated_at)),
-        "most" => all.sort_by_key(|(silence, _)| std::cmp::Reverse(effects.get(&silence.id).0)),
+        "most" => all.sort_by_cached_key(|(silence, _)| std::cmp::Reverse(effects.get(&silence.id).0)),
         _ => {}
     }
 

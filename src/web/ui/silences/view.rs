@@ -9,6 +9,7 @@ use crate::{
         address::{Address, escaped},
         html::{Html, Icon, Linked, Shown, bdi, cut, html, number, shown_text},
         request::PageRequest,
+        severities::SeverityCounts,
         shared::{forecast, silence_text::matchers},
         snapshot::{ShownAlert, Snapshot},
         times::LocalTime,
@@ -45,24 +46,23 @@ pub struct SilenceView {
     pub is_alone: bool,
 }
 
-/// The number of alerts of each silence, and of critical ones among them.
-pub struct Effects(HashMap<SilenceId, (usize, usize)>);
+/// The number of alerts of each silence, by severity.
+pub struct Effects(HashMap<SilenceId, SeverityCounts>);
 
 impl Effects {
     pub fn of(snapshot: &Snapshot) -> Self {
-        let mut effects: HashMap<SilenceId, (usize, usize)> = HashMap::new();
+        let mut effects: HashMap<SilenceId, SeverityCounts> = HashMap::new();
         for alert in &snapshot.alerts {
             for id in &alert.silenced_by {
-                let effect = effects.entry(id.clone()).or_default();
-                effect.0 += 1;
-                effect.1 += usize::from(alert.severity.rank() == 0);
+                effects.entry(id.clone()).or_default().add(&alert.severity);
             }
         }
         Effects(effects)
     }
 
-    pub fn get(&self, id: &SilenceId) -> (usize, usize) {
-        self.0.get(id).copied().unwrap_or_default()
+    /// The number of its alerts, and the serious ones among them in words.
+    pub fn get(&self, id: &SilenceId) -> (usize, String) {
+        self.0.get(id).map(|counts| (counts.total(), counts.serious())).unwrap_or_default()
     }
 }
 
@@ -190,8 +190,7 @@ fn effect(
         let to = if is_exact { request.to(&format!("silences/{}", escaped(silence.id.as_str()))).done() } else { to };
         if n == 0 || silence.matchers().is_none() { words } else { html!("<a href=\"{}\">{}</a>", to, words) }
     };
-    let critical =
-        |n: usize| if n == 0 { Html::default() } else { html!(", <b class=\"crit\">{} critical</b>", number(n)) };
+    let serious = |words: String| (!words.is_empty()).then(|| html!(", <b class=\"crit\">{}</b>", words));
 
     match state {
         State::Active => {
@@ -207,7 +206,7 @@ fn effect(
             } else {
                 Html::default()
             };
-            html!("<span class=\"suppressed\">{} {}</span>{}{}", Icon("silenced", ""), words, critical(worst), soon)
+            html!("<span class=\"suppressed\">{} {}</span>{}{}", Icon("silenced", ""), words, serious(worst), soon)
         }
         State::Pending => {
             let n = matching(snapshot, silence).len();

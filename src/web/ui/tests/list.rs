@@ -150,7 +150,7 @@ async fn acknowledged_groups_count_as_firing_and_keep_their_place() {
     }
 
     let page = browser.page("/alerts").await;
-    assert_eq!(texts(&page, "sum", "</div>"), ["2 firing 1 critical 1 other of them 2 acknowledgedand 1 silenced"]);
+    assert_eq!(texts(&page, "sum", "</div>"), ["2 firing 1 critical 1 without severity of them 2 acknowledgedand 1 silenced"]);
 
     let reasons = texts(&page, "delivery", "</summary>");
     assert!(

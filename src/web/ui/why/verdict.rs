@@ -13,7 +13,6 @@ use crate::{
     pipeline::dispatch::IntegrationStatus,
     web::ui::{
         html::{Html, Icon, Shown, bdi, count, cut, html, join, listing},
-        severities::Severity,
         shared::{
             cause::Cause,
             forecast::{self, Forecast},
@@ -176,7 +175,7 @@ impl Explanation<'_> {
         let (class, icon) = match failing {
             Some(_) => (" c", Icon("fail", "crit")),
             None if !sending.is_empty() || !waiting.is_empty() => (" w", Icon("wait", "warn")),
-            None if shown.severity == Severity::Critical => (" c", Icon("bell", "crit")),
+            None if shown.severity.level().is_serious() => (" c", Icon("bell", "crit")),
             None => (" w", Icon("bell", "warn")),
         };
 
