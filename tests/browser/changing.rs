@@ -77,8 +77,12 @@ fn change_and_click(server: &Server, window: &Window<'_>, seed: u64) {
         let script = "return [...document.querySelectorAll('.a:not([data-gone])')].map(row => row.dataset.a)";
         Some(strings(&window.run(script, &[]))).filter(|rows| rows.len() == before.intersection(&after).count())
     });
-    let title = window.text(&window.see(".g h2"));
-    assert!(before.intersection(&after).any(|n| title.starts_with(&format!("Alert{n}"))), "{title}");
+    if before.len() == 1 {
+        window.see_text(".g h2", &format!("Alert{}", before.first().unwrap()));
+    } else {
+        window.see_text(".g h2", &format!("namespace={namespace}"));
+        window.see_text(".g .size", &format!("{} alert", rows.len()));
+    }
     if seed.is_multiple_of(2) {
         window.click_on(".g-acts button");
     } else {
@@ -163,7 +167,7 @@ fn what_matters_is_on_the_first_screen_of_desk_wall_and_phone() {
     desk.screenshot("shift");
     assert_eq!(in_sight(&desk, ".a[data-crit]"), 4);
     let head = desk.text(&desk.see(".g summary"));
-    assert!(head.contains("CheckoutErrorBudgetBurn") && head.contains("2 min"), "{head}");
+    assert!(head.contains("namespace=shop 6 alerts") && head.contains("2 min"), "{head}");
     assert_eq!(
         desk.run(
             "return [...document.querySelectorAll('.g > [open] > summary')].every(head => head.offsetHeight < 40)",

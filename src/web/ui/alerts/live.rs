@@ -24,7 +24,8 @@ use crate::{
                 actions,
                 grouping::{self, GroupPage, ListGroup, Member},
                 list_query::{ListQuery, View},
-                rows::Line,
+                rows::{Line, beyond_rows},
+                texts::RowText,
                 title,
                 writer::RowWriter,
             },
@@ -45,10 +46,20 @@ const FACETS_ALERTS_MAX: usize = 2_000;
 #[template(path = "live.html")]
 struct LiveFragment {
     overview: Overview,
+    /// The counts by label were left out, though the list may have some.
+    keeps_facets: bool,
     layout: Layout,
+    list: LiveList,
+}
+
+#[derive(Default)]
+struct LiveList {
     groups: Vec<LiveGroup>,
     /// Of the table.
     rows: Vec<LiveAlert>,
+    /// The counts below the list.
+    size: String,
+    more_suppressed: String,
 }
 
 struct LiveGroup {
@@ -69,6 +80,8 @@ struct LiveHead {
     line: Line,
     is_firing: bool,
     since: Moment,
+    /// Counts the alerts of the group that have no row.
+    beyond: String,
     actions: Html,
     why: String,
 }
@@ -110,15 +123,18 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     let writer = RowWriter::new(cx, dispatcher, &query);
     let layout = cx.layout(Tab::Alerts, "");
     let mut matching = grouping::matching(&query.filter, snapshot);
-    heartbeats::take(cx, &query, &mut matching);
+    heartbeats::take(&query, &mut matching);
     let shown = Shown::read(request);
 
-    let is_table = query.view == View::Flat;
+    let keeps_facets = matching.len() > FACETS_ALERTS_MAX;
     let fragment = LiveFragment {
-        overview: Overview::of(cx, &layout, &query, &matching, matching.len() <= FACETS_ALERTS_MAX),
+        overview: Overview::of(cx, &layout, &query, &matching, !keeps_facets),
+        keeps_facets,
         layout,
-        groups: if is_table { Vec::new() } else { groups(&writer, &shown, &matching) },
-        rows: if is_table { table(&writer, &shown, &matching) } else { Vec::new() },
+        list: match query.view {
+            View::Flat => table(&writer, &shown, &matching),
+            _ => groups(&writer, &shown, &matching),
+        },
     };
     let Ok(text) = fragment.render() else { return plain(StatusCode::INTERNAL_SERVER_ERROR, "Not written.") };
 
@@ -134,7 +150,7 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
 }
 
 /// The groups of the page, and those that have moved off it.
-fn groups<'s>(writer: &RowWriter<'s>, shown: &Shown, matching: &[Member<'s>]) -> Vec<LiveGroup> {
+fn groups<'s>(writer: &RowWriter<'s>, shown: &Shown, matching: &[Member<'s>]) -> LiveList {
     let all = grouping::groups(writer.query, writer.snapshot, matching);
     let mut off_page: Vec<_> = all.iter().filter(|group| shown.groups.contains(&group.id)).cloned().collect();
     let page = GroupPage::of(writer.query, all);
@@ -143,9 +159,13 @@ fn groups<'s>(writer: &RowWriter<'s>, shown: &Shown, matching: &[Member<'s>]) ->
         moved.sort();
     }
 
-    let writer = &writer.among(page.iter().chain(&off_page).flat_map(ListGroup::rows));
     let listed = page.iter().map(|listed| group(writer, shown, listed, true));
-    listed.chain(off_page.iter().map(|moved| group(writer, shown, moved, false))).collect()
+    LiveList {
+        groups: listed.chain(off_page.iter().map(|moved| group(writer, shown, moved, false))).collect(),
+        size: page.main.size("group", "groups"),
+        more_suppressed: page.more_suppressed(),
+        ..LiveList::default()
+    }
 }
 
 fn group(writer: &RowWriter<'_>, shown: &Shown, group: &ListGroup<'_>, is_listed: bool) -> LiveGroup {
@@ -157,9 +177,10 @@ fn group(writer: &RowWriter<'_>, shown: &Shown, group: &ListGroup<'_>, is_listed
     let described = if is_of_rows { &rows } else { group };
     let first = if shown.groups.contains(&group.id) { described.members.first() } else { None };
     let head = first.map(|first| LiveHead {
-        line: writer.head(described, Line::of(*first)),
+        line: writer.head(described, *first),
         is_firing: first.is_firing(),
         since: writer.request.time.short(title::since(*first, &described.members)),
+        beyond: beyond_rows(group.members.len() - rows.members.len()),
         actions: actions::of_group(writer, described, is_of_rows).unwrap_or_default(),
         why: writer.why(first.alert),
     });
@@ -175,27 +196,32 @@ fn group(writer: &RowWriter<'_>, shown: &Shown, group: &ListGroup<'_>, is_listed
 }
 
 /// The rows of the page, and those that have moved off it.
-fn table(writer: &RowWriter<'_>, shown: &Shown, matching: &[Member<'_>]) -> Vec<LiveAlert> {
-    let listed = grouping::table(writer.query, matching).items;
+fn table(writer: &RowWriter<'_>, shown: &Shown, matching: &[Member<'_>]) -> LiveList {
+    let page = grouping::table(writer.query, matching);
+    let listed = &page.items;
     let off_page = matching.iter().filter(|member| {
         shown.alerts.contains(&member.id())
             && member.is_wanted(&writer.query.filter)
             && listed.iter().all(|other| other.id() != member.id())
     });
 
-    let writer = &writer.among(listed.iter().copied());
     let rows = listed.iter().map(|member| alert(writer, *member, true));
-    rows.chain(off_page.map(|member| alert(writer, *member, false))).collect()
+    LiveList {
+        rows: rows.chain(off_page.map(|member| alert(writer, *member, false))).collect(),
+        size: page.size("alert", "alerts"),
+        ..LiveList::default()
+    }
 }
 
 fn alert(writer: &RowWriter<'_>, member: Member<'_>, is_listed: bool) -> LiveAlert {
     let all = member.alert.entry.lock().annotations.clone();
+    let text = RowText::of(member.alert.labels(), &all);
     LiveAlert {
         id: member.id().to_string(),
         is_firing: member.is_firing(),
         is_urgent: member.is_urgent(),
-        text: writer.texts.line(&all),
-        annotations: if writer.query.view == View::Flat { Vec::new() } else { annotations(&writer.texts.body(&all).1) },
+        text: text.html(),
+        annotations: if writer.query.view == View::Flat { Vec::new() } else { annotations(&text.body(&all).1) },
         is_listed,
         by: if writer.query.view == View::Flat { writer.status_cell(member) } else { Html::of(writer.reason(member)) },
         actions: actions::of_alert(writer, member).unwrap_or_default(),

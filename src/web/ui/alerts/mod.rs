@@ -20,13 +20,14 @@ use http::StatusCode;
 use self::overview::Overview;
 use super::{
     context::Context,
-    html::{self, Html, bdi, count, cut_link, listing, number},
+    html::{self, Html, bdi, cut_link, listing},
     layout::{Layout, Tab},
     list::{
         folding,
-        grouping::{self, GroupPage, ListGroup, Member},
+        grouping::{self, GroupPage, Member},
         list_query::{ListQuery, Sort, SortKey, View},
         rows::{GroupView, RowView},
+        texts::RowText,
         title::Title,
         writer::RowWriter,
     },
@@ -89,7 +90,8 @@ struct List {
     suppressed: Option<Suppressed>,
     table: Option<Table>,
     tiles: wall::Limited<wall::Tile>,
-    foot: String,
+    /// How many groups or rows there are, and their order.
+    foot: Option<(String, &'static str)>,
     next: Option<SortKey>,
 }
 
@@ -121,24 +123,25 @@ pub fn page(
     external_url: Option<&str>,
 ) -> Answer {
     let Context { request, snapshot, .. } = *cx;
-    let mut query = ListQuery::read(request, cx.mode);
-    query.filter.settle(cx);
+    let query = ListQuery::read(request, cx.mode);
     let writer = RowWriter::new(cx, dispatcher, &query);
     let layout = cx.layout(Tab::Alerts, "");
     let mut matching = grouping::matching(&query.filter, snapshot);
-    let heartbeats = heartbeats::take(cx, &query, &mut matching);
+    let heartbeats = heartbeats::take(&query, &mut matching);
 
     let mut notes = empty_lists::mistakes(&query);
     notes.extend(empty_lists::catching_up(&cx.cluster(), &request.time, cx.started_at));
     notes.extend(empty_lists::unknown_labels(&query, &matching));
 
     let list = match query.view {
-        _ if query.is_wall => List { tiles: wall::tiles(&matching, snapshot.now), ..List::default() },
+        _ if query.is_wall => List { tiles: wall::tiles(cx, &query, &matching), ..List::default() },
         View::Flat => table(&writer, &matching),
         _ => groups(&writer, &matching),
     };
 
-    if held::matching(cx, &query.filter).is_empty() {
+    if let Some(warning) = empty_lists::heartbeats_ran_out(&writer, &layout, &matching) {
+        notes.push(warning);
+    } else if held::matching(cx, &query.filter).is_empty() {
         let is_empty = list.groups.is_empty() && !matching.iter().any(|member| member.is_wanted(&query.filter));
         let is_all_suppressed = query.filter.is_empty() && !matching.iter().any(Member::is_firing);
 
@@ -191,7 +194,7 @@ pub fn group_rows(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     };
 
     group.sort();
-    let writer = RowWriter::new(cx, dispatcher, &query).among(group.rows());
+    let writer = RowWriter::new(cx, dispatcher, &query);
     let group = writer.group(&group, true, folding::FEW, &Title::of(&group));
     render(StatusCode::OK, &RowsFragment { group })
 }
@@ -211,7 +214,7 @@ fn filter_bar(cx: &Context<'_>, query: &ListQuery) -> Bar {
     let silence = filter.matchers().fold(request.to("silences/new"), |to, m| to.with("filter", &m.to_string()));
 
     Bar {
-        field: FilterField::for_alerts(cx, filter, &without_terms),
+        field: FilterField::new(cx, filter, &without_terms),
         receivers: Receivers::of(cx.config, request, filter.receiver.as_ref().map_or("", |(text, _)| text)),
         kept,
         views: views.into_iter().map(|(name, view)| (name, query.in_view(request, view), query.view == view)).collect(),
@@ -268,7 +271,6 @@ fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
     let page = GroupPage::of(query, grouping::groups(query, snapshot, matching));
     let mut list = List::default();
     let heads = Title::among_groups(page.iter());
-    let writer = writer.among(page.iter().flat_map(ListGroup::rows));
 
     let are_open = open_groups(query, &page);
     let plan = folding::plan(query, &page.main.items, &are_open);
@@ -284,19 +286,17 @@ fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
             .map(|group| writer.group(group, query.open.contains(&group.id), folding::FEW, &heads))
             .collect(),
         more: section.next.is_some().then(|| {
-            let more = count(section.total - section.items.len(), "more group", "more groups");
-            (query.in_states(writer.request, &[AlertState::Silenced, AlertState::Inhibited, AlertState::Muted]), more)
+            let states = [AlertState::Silenced, AlertState::Inhibited, AlertState::Muted];
+            (query.in_states(writer.request, &states), page.more_suppressed())
         }),
     });
 
     let order = match query.sort {
-        Sort::Severity => "most severe first, then newest",
-        Sort::Since => "newest first",
-        Sort::Name => "by name",
+        Sort::Severity => ", most severe first, then newest",
+        Sort::Since => ", newest first",
+        Sort::Name => ", by name",
     };
-    if page.main.total > 0 {
-        list.foot = format!("{} of {}, {order}.", number(list.groups.len()), count(page.main.total, "group", "groups"));
-    }
+    list.foot = (page.main.total > 0).then(|| (page.main.size("group", "groups"), order));
     list.next = page.main.next;
     list
 }
@@ -310,10 +310,9 @@ fn table(writer: &RowWriter<'_>, matching: &[Member<'_>]) -> List {
     }
 
     let title = Title::among(&page.items);
-    let writer = writer.among(page.items.iter().copied());
     let rows = page.items.iter().map(|member| {
         let mut row = writer.row(member.alert, member.group, member.state(), &title);
-        let (labels, more) = title.fitting(member.alert.labels(), TABLE_LABELS_WIDTH);
+        let (labels, more) = title.fitting(member.alert.labels(), &RowText::default(), TABLE_LABELS_WIDTH);
         row.line.more_labels = more;
         row.line.labels =
             labels.iter().map(|(name, value)| cut_link(name, value, &query.with_label(request, name, value))).collect();
@@ -326,6 +325,6 @@ fn table(writer: &RowWriter<'_>, matching: &[Member<'_>]) -> List {
         by_name: query.sorted(request, Sort::Name),
         by_since: query.sorted(request, Sort::Since),
     };
-    let foot = format!("{} of {}.", number(page.items.len()), count(page.total, "alert", "alerts"));
+    let foot = Some((page.size("alert", "alerts"), ""));
     List { table: Some(table), foot, next: page.next, ..List::default() }
 }

@@ -46,6 +46,8 @@ pub struct Overview {
     /// Among those that fire.
     pub acknowledged: Option<CountLink>,
     pub suppressed: Vec<CountLink>,
+    /// They have rows, and do not count as firing.
+    pub heartbeats: Option<String>,
     pub facets: Vec<Facet>,
     /// Each level has its own list, so that a storm of high alerts hides no critical one.
     pub serious: [Newest; 2],
@@ -91,15 +93,16 @@ impl Overview {
         with_facets: bool,
     ) -> Self {
         let request = cx.request;
-        let mut counts = Counts::of(matching);
+        let mut counts = Counts::of(matching.iter().filter(|member| !member.is_heartbeat()));
         for member in matching.iter().filter(|member| member.alert.is_acknowledged) {
             counts.by_severity.add(&member.alert.severity);
         }
 
-        let is_counted = |member: &Member<'_>| {
+        let is_listed = |member: &Member<'_>| {
             if query.filter.states.is_empty() { member.is_firing() } else { member.is_wanted(&query.filter) }
         };
-        let counted: Vec<Member<'_>> = matching.iter().copied().filter(is_counted).collect();
+        let (heartbeats, counted): (Vec<_>, Vec<_>) =
+            matching.iter().copied().filter(is_listed).partition(Member::is_heartbeat);
 
         let held = held::matching(cx, &query.filter);
         let title = match *query.filter.states {
@@ -130,6 +133,7 @@ impl Overview {
             other_severities: counts.by_severity.rest(),
             acknowledged: acknowledged.into_iter().next().map(link),
             suppressed: suppressed.into_iter().map(link).collect(),
+            heartbeats: (!heartbeats.is_empty()).then(|| count(heartbeats.len(), "heartbeat", "heartbeats")),
             facets: if with_facets { facets(request, query, &counted) } else { Vec::new() },
             serious: [Level::Critical, Level::High].map(|level| newest(&counted, level)),
         }

@@ -7,6 +7,8 @@ const isWall = !!alertList?.hasAttribute('data-wall');
 const WALL_NEWS_MS = 300000;
 /** The server sends an event every 5 s. Without one, a page asks by itself, and then says that it is out of date. */
 const QUIET_MS = 7000, STALE_MS = 10000;
+/** A button that has moved further than this asks before it acts, for this long or until the pointer moves. */
+const MOVE_PX = 4, REACTION_MS = 2000;
 let wallNewsTimer;
 
 /** The ids of <details> that the user has opened (true) or closed (false). */
@@ -44,7 +46,11 @@ function ageText(since) {
 function markGone(el, isGone) {
   if (isGone === el.hasAttribute('data-gone')) return;
   el.toggleAttribute('data-gone', isGone);
-  if (isGone) $('.meta, .c-by', el)?.replaceChildren(make('b', { className: 'gone-word' }, 'not here any more'));
+
+  // The word lies above the line, whose content keeps its room.
+  const line = $('summary, .c-act', el);
+  if (isGone) line?.append(make('b', { className: 'gone-word' }, 'not here any more'));
+  else if (line) $('.gone-word', line)?.remove();
 }
 
 /** Calls `update` for each shown element that still exists. Returns how many of `current` are new. */
@@ -65,6 +71,26 @@ function putActions(old, next) {
   putContent(old, next);
 }
 
+/** When each set of buttons was last moved by the page itself, and when the reader last moved the pointer. */
+const movedAt = new WeakMap();
+let pointedAt = 0;
+
+/** Runs `change`, and notes the buttons that it has moved. */
+function notingMoves(change) {
+  const top = el => el.getBoundingClientRect().top;
+  const before = $$('.actions').filter(el => el.checkVisibility?.() ?? true).map(el => [el, top(el)]);
+  const result = change();
+  for (const [el, was] of before) if (Math.abs(top(el) - was) > MOVE_PX) movedAt.set(el, performance.now());
+  return result;
+}
+
+/** Whether the reader may have aimed at what was in this place before. A key goes to the focus, which moves along. */
+function hasJustMoved(button, click) {
+  const at = movedAt.get(button.closest('.actions'));
+  if (at === undefined || !click.detail) return false;
+  return performance.now() - at < REACTION_MS || (click.pointerType !== 'touch' && pointedAt < at);
+}
+
 /** Whether the row is on the screen: not closed, folded, scrolled away or covered. */
 function isInSight(row) {
   const box = row && $('.mark', row)?.getBoundingClientRect();
@@ -72,9 +98,9 @@ function isInSight(row) {
 }
 
 /** A button named `ask` leads to a page that asks (changes/sight.rs). */
-function decideQuestion(button) {
+function decideQuestion(button, click) {
   const rows = button.dataset.rows?.split('.').map(id => $(`[data-a="${id}"]`, button.closest('.g'))) ?? [];
-  const isPlain = rows.every(isInSight) && !button.closest('[data-changed]');
+  const isPlain = rows.every(isInSight) && !button.closest('[data-changed]') && !hasJustMoved(button, click);
   button.name = isPlain ? '' : 'ask';
 }
 
@@ -96,12 +122,24 @@ function showUnsuppressed() {
   return total;
 }
 
+/** Counts again what a fold of a long group holds. */
+function countFolded(fold) {
+  const rows = $$('.a:not([data-gone])', fold), gone = $$('.a', fold).length - rows.length, counts = new Map();
+  if (gone === Number(fold.dataset.goneRows ?? 0)) return;
+  fold.dataset.goneRows = gone;
+  for (const { dataset: { name } } of rows) if (name) counts.set(name, (counts.get(name) ?? 0) + 1);
+
+  const names = [...counts].sort((a, b) => b[1] - a[1]).map(([name, n]) => n > 1 ? `${name} ×${n}` : name);
+  $('summary > b', fold).textContent = [rows.length && `${rows.length} more`, gone && `${gone} gone`].filter(Boolean).join(', ');
+  $('summary > span', fold).textContent = names.join(', ');
+}
+
 function copyState(el, now) {
   for (const name of ['data-crit', 'data-fires']) el.toggleAttribute(name, now.hasAttribute(name));
 }
 
 function updateRow(row, now) {
-  putContent($('.gx, .c-txt', row), $('.gx', now));
+  putContent($('.gx', row), $('.gx', now));
   putContent($('.kv', row), $('.kv', now));
   if (!row.closest('.one')) copyState(row, now);
   for (const actions of $$('.actions', row)) putActions(actions, $('.actions', now));
@@ -120,20 +158,21 @@ function trackedRows() {
 /** Whether `rows` has all rows of the group, and these stood for all of its alerts. */
 const hasAllRows = (group, rows) => rows.includes($('.a', group)) && !$('.more', group);
 
-/** Title, summary and buttons change together, and never stand for an alert that a group with rows does not show. */
+/** Mark, text and buttons change together, and never stand for an alert that a group with rows does not show. */
 function updateHead(group, now) {
   const head = $('.head', now), line = $('summary', group), ids = $$('.a', group).map(row => row.dataset.a);
   markGone(group, !head);
   if (!head) return;
-  putContent($('.meta', line), $('.meta', head));
+  for (const part of ['.meta', '.size']) putContent($(part, line), $(part, head));
   copyState(group, head);
   const isOfRows = now.hasAttribute('data-of-rows') && $$('[data-a]', now).every(row => ids.includes(row.dataset.a));
   if (ids.length && !isOfRows) return;
   $('.since span', head).textContent = ageText($('.since time', head).dateTime);
-  for (const part of ['.mark', 'h2', '.word', '.gx', '.since']) putContent($(part, line), $(part, head));
-  putActions($('.g-acts .actions', group), $('.actions', group.matches('.one') ? $('[data-a]', now) : head));
+  for (const part of ['.mark', '.since']) putContent($(part, line), $(part, head));
+  const source = group.matches('.one') ? $('[data-a]', now) : head;
+  putContent($('.gx', line), $('.gx', source));
+  putActions($('.g-acts .actions', group), $('.actions', source));
   $('.g-acts > .btn', group).setAttribute('href', head.dataset.why);
-  $('.g-acts', group).ariaLabel = 'Group ' + $('h2', head).textContent;
 }
 
 /** Returns a text for what is new and gone. */
@@ -143,11 +182,13 @@ function updateInPlace(update, rows) {
     updateHead(group, now);
     const shown = rows.filter(row => group.contains(row));
     reconcile('a', shown, $$('[data-a]', now), updateRow);
+    if (shown.length) putContent($('.more a', group), $('.beyond', now));
     // New alerts can be counted only in a group that shows all its rows.
     if (hasAllRows(group, rows)) alerts += now.dataset.size - shown.filter(row => !row.hasAttribute('data-gone')).length;
   });
   const gone = $$('[data-gone]:not(.one[data-gone] *)').length, added = (n, noun) => n && `${n} new ${noun}${n > 1 ? 's' : ''}`;
   const back = showUnsuppressed();
+  $$('.rest').forEach(countFolded);
   return [added(groups, 'group'), added(alerts, 'alert'), back && `${back} no longer suppressed`, gone && `${gone} gone`].filter(Boolean).join(', ');
 }
 
@@ -171,7 +212,7 @@ const isCalm = page => !hasRows(page) || !!$('#notes .verdict', page);
 async function renewCalmList() {
   const page = await currentPage(), hadRows = hasRows(document);
   const staysSuppressed = hadRows && hasRows(page) && isCalm(page);
-  putResults(staysSuppressed ? '#notes' : '#results', page);
+  notingMoves(() => putResults(staysSuppressed ? '#notes' : '#results', page));
   if (staysSuppressed) return false;
 
   alertList.toggleAttribute('data-changed', hadRows);
@@ -216,12 +257,13 @@ function showNews(critical = '', changes = '') {
 }
 
 async function applyUpdate(update, rows) {
-  for (const part of ['#standing', '#failing', '#sum', '#facets', '[data-firing]', '#health']) putContent($(part), $(part, update));
+  const parts = ['#standing', '#failing', '#sum', '#facets', '#size', '#more-suppressed', '[data-firing]', '[data-silences]', '#health'];
+  notingMoves(() => parts.forEach(part => putContent($(part), $(part, update))));
   document.title = document.title.replace(/^.*? ·/, $$('#sum h1, #sum .scope').map(part => part.textContent).join('') + ' ·');
   if (!isWall && isCalm(document) && await renewCalmList()) return;
 
   const critical = newCriticalText($('#critical'), $('#critical', update));
-  if (!isWall) return showNews(critical, updateInPlace(update, rows));
+  if (!isWall) return showNews(critical, notingMoves(() => updateInPlace(update, rows)));
   $('#critical').replaceWith($('#critical', update));
   if (critical) {
     showNews(critical);
@@ -240,7 +282,7 @@ function followServer() {
   function showFresh() {
     freshAt = Date.now();
     failure = null;
-    lost.hidden = true;
+    if (!lost.hidden) notingMoves(() => { lost.hidden = true; });
     $('[data-live-at]').textContent = 'live, ' + new Date().toLocaleTimeString([], { hourCycle: 'h23' });
   }
 
@@ -249,7 +291,7 @@ function followServer() {
     const isStuck = failure || (isRunning && Date.now() - askedAt > 3000);
     if (!failure?.isSignedOut && !(isStuck && Date.now() - freshAt > STALE_MS)) return;
     if (lost.hidden && isWall) soundAlarm('The wall screen is out of date');
-    lost.hidden = false;
+    if (lost.hidden) notingMoves(() => { lost.hidden = false; });
     $('[data-age]', lost).textContent = ageText(freshAt);
     $('[data-signed-out]', lost).hidden = !failure?.isSignedOut;
     $('[data-no-answer]', lost).hidden = !!failure?.isSignedOut;
@@ -320,7 +362,10 @@ if (alertList) {
     if (details) toggledByUser.set(detailsId(details), !details.open);
 
     const button = event.target.closest('.actions button');
-    if (button) decideQuestion(button);
+    if (button) decideQuestion(button, event);
+  });
+  document.addEventListener('pointermove', event => {
+    if (event.movementX || event.movementY) pointedAt = performance.now();
   });
   newsButton.addEventListener('click', () => {
     // Critical alerts are at the top of the first page.

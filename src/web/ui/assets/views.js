@@ -71,10 +71,10 @@ function recentFilters() {
   });
 }
 
-// The table cuts long texts; a tooltip has the rest.
+// A row cuts long texts; a tooltip has the rest.
 document.addEventListener('mouseover', event => {
-  const cell = event.target.closest?.('.c-name a, .c-txt, .c-lab a');
-  if (cell && cell.scrollWidth > cell.clientWidth) cell.title = cell.textContent;
+  const cell = event.target.closest?.('.c-name a, .c-txt .gx, .c-lab a, summary > .x');
+  if (cell && (cell.scrollWidth > cell.clientWidth || cell.scrollHeight > cell.clientHeight + 2)) cell.title = cell.textContent;
 });
 
 if (tools) {

@@ -22,7 +22,7 @@ struct HelpPage {
     layout: Layout,
     /// The input, if it is not a time zone.
     unknown_zone: Option<String>,
-    levels: [(Icon, Level); 4],
+    levels: [(Icon, Level); 5],
 }
 
 pub fn page(cx: &Context<'_>) -> Answer {

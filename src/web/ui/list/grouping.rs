@@ -8,6 +8,7 @@ use super::list_query::{ListQuery, Sort, SortKey, View, page_of};
 use crate::{
     alert::{Fingerprint, FingerprintMap, Labels, fingerprint_of, severity::Level},
     web::ui::{
+        html::{count, number},
         severities::SeverityCounts,
         shared::filter::Filter,
         snapshot::{AlertState, Group, ShownAlert, Snapshot},
@@ -44,6 +45,11 @@ impl Member<'_> {
     /// It is critical, and nobody is on it.
     pub fn is_urgent(&self) -> bool {
         self.alert.severity.is_critical() && self.is_active()
+    }
+
+    /// It fires because all is well.
+    pub fn is_heartbeat(&self) -> bool {
+        self.alert.is_heartbeat && self.is_active()
     }
 
     /// An alert that somebody works on still fires.
@@ -171,11 +177,17 @@ pub struct Section<T> {
 }
 
 impl<T> Section<T> {
-    fn of(mut items: Vec<(SortKey, T)>, after: Option<&SortKey>, count: usize) -> Self {
+    fn of(mut items: Vec<(SortKey, T)>, after: Option<&SortKey>, room: usize) -> Self {
         let total = items.len();
-        let has_more = page_of(&mut items, after, count);
+        let has_more = page_of(&mut items, after, room);
         let next = if has_more { items.last().map(|(key, _)| key.clone()) } else { None };
         Section { items: items.into_iter().map(|(_, item)| item).collect(), total, next }
+    }
+
+    /// `3 groups`, or `50 of 70 groups` if they have several pages.
+    pub fn size(&self, one: &str, many: &str) -> String {
+        let total = count(self.total, one, many);
+        if self.items.len() == self.total { total } else { format!("{} of {total}", number(self.items.len())) }
     }
 }
 
@@ -205,6 +217,11 @@ impl<'s> GroupPage<'s> {
         page
     }
 
+    /// Counts the suppressed groups that find no room.
+    pub fn more_suppressed(&self) -> String {
+        count(self.suppressed.total - self.suppressed.items.len(), "more group", "more groups")
+    }
+
     pub fn iter(&self) -> impl Iterator<Item = &ListGroup<'s>> {
         self.main.items.iter().chain(&self.suppressed.items)
     }
@@ -231,7 +248,7 @@ pub struct Counts {
 }
 
 impl Counts {
-    pub fn of(members: &[Member<'_>]) -> Self {
+    pub fn of<'m, 's: 'm>(members: impl IntoIterator<Item = &'m Member<'s>>) -> Self {
         let mut counts = Counts::default();
         for member in members {
             let state = member.state();

@@ -7,6 +7,6 @@ pub(super) mod folding;
 pub(super) mod grouping;
 pub(super) mod list_query;
 pub(super) mod rows;
-mod texts;
+pub(super) mod texts;
 pub(super) mod title;
 pub(super) mod writer;

@@ -2,7 +2,7 @@
 
 use std::{
     cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, HashSet},
 };
 
 use askama::Template;
@@ -11,6 +11,7 @@ use super::{
     actions, deliveries,
     folding::Folding,
     grouping::{Counts, ListGroup, Member, ROWS_MAX},
+    texts::RowText,
     title::{self, Title},
     writer::RowWriter,
 };
@@ -18,8 +19,8 @@ use crate::{
     alert::matcher::MatchOp,
     web::ui::{
         html::{
-            Breakable, Html, Icon, LabelLink, Prose, bdi, count, cut, html, is_web_url, label, listing, matcher_text,
-            number, push_html, shown_text,
+            Breakable, Html, Icon, LabelLink, Prose, bdi, count, cut, html, is_web_url, join, label, listing,
+            matcher_text, number, push_html, shown_text,
         },
         shared::{
             annotation_text::{SUMMARY_MAX, annotations, summary},
@@ -44,8 +45,10 @@ pub struct Line {
     pub mark: Html,
     /// The word of the severity, unless the mark says it.
     pub severity: Html,
-    /// The alert name, unless the group above shows it.
+    /// The alert name, unless the group above shows it. A group's head has its labels here.
     pub name: Option<Html>,
+    /// How many alerts a group has.
+    pub size: String,
     pub text: Html,
     /// The labels that distinguish it, and how many others it has.
     pub labels: Vec<Html>,
@@ -56,13 +59,11 @@ pub struct Line {
 }
 
 impl Line {
-    /// The alert's mark and summary.
-    pub fn of(member: Member<'_>) -> Self {
+    fn of(member: Member<'_>) -> Self {
         Line {
             is_critical: member.is_urgent(),
             mark: member.alert.severity.mark(),
             severity: member.alert.severity.tag(),
-            text: Html::of(Prose(&cut(&summary(&member.alert.entry.lock().annotations), SUMMARY_MAX))),
             ..Line::default()
         }
     }
@@ -104,14 +105,8 @@ struct GroupStatus {
 impl GroupStatus {
     fn severities(&self) -> impl Iterator<Item = String> {
         let counts = &self.counts.by_severity;
-        let named = counts.named().map(|(severity, n)| {
-            if counts.are_unlabelled() {
-                count(n, "alert", "alerts")
-            } else {
-                format!("{} {}", number(n), severity.counted_word())
-            }
-        });
-        named.chain(counts.rest())
+        let named = counts.named().filter(|_| !counts.are_unlabelled());
+        named.map(|(severity, n)| format!("{} {}", number(n), severity.counted_word())).chain(counts.rest())
     }
 
     fn states(&self) -> impl Iterator<Item = (String, &'static str)> {
@@ -125,6 +120,8 @@ pub struct RowView {
     pub line: Line,
     /// Without tags.
     pub plain_title: String,
+    /// For the script, which counts the folded rows by name.
+    pub name: String,
     pub since: Moment,
     /// Why the alert is suppressed, with links.
     pub by_linked: Option<Html>,
@@ -164,13 +161,10 @@ impl RowWriter<'_> {
         let has_rows = open && only.is_none();
         let folding = if has_rows { Folding::of(self.query, group, few) } else { Folding::default() };
         let title = if has_rows { Title::of(group) } else { Title::without(&[]) };
-        let more = (open && total > ROWS_MAX).then(|| self.link_to_table(group));
+        let more = (open && total > ROWS_MAX).then(|| (self.link_to_table(group), beyond_rows(total - ROWS_MAX)));
 
         let here = self.query.after.iter().fold(self.query.here(self.request), |to, key| to.with("after", &key.text()));
-        let line = first
-            .map(|first| self.line(*first, &group.members, heads.of_head(group, LABELS_WIDTH)))
-            .unwrap_or_default();
-        let line = self.head(group, line);
+        let line = first.map(|first| self.first_line(group, *first, heads)).unwrap_or_default();
 
         GroupView {
             is_open: open,
@@ -198,38 +192,54 @@ impl RowWriter<'_> {
         members.iter().map(|member| self.row(member.alert, member.group, member.state(), title)).collect()
     }
 
-    /// URL and text, for a group with more than [`ROWS_MAX`] members.
-    fn link_to_table(&self, group: &ListGroup<'_>) -> (String, String) {
+    /// For a group with more than [`ROWS_MAX`] members.
+    fn link_to_table(&self, group: &ListGroup<'_>) -> String {
         let mut address = self.query.here(self.request).with("view", "flat");
         for (name, value) in group.labels.iter() {
             address = address.with("filter", &matcher_text(MatchOp::Equal, name, value));
         }
-
-        (address.done(), format!("and {} more, as a table", number(group.members.len() - ROWS_MAX)))
+        address.done()
     }
 
-    /// Completes the `line` of a group's first member. A closed group hides no name of an urgent alert.
-    pub fn head(&self, group: &ListGroup<'_>, line: Line) -> Line {
-        let urgent = group.members.iter().take(ROWS_MAX).filter(|member| member.is_urgent());
-        let mut names: BTreeSet<&str> = urgent.map(|member| member.alert.name()).collect();
-        names.remove(group.members.first().map_or("", |first| first.alert.name()));
+    /// The first line of a group: its head, or the row of its only alert.
+    fn first_line(&self, group: &ListGroup<'_>, first: Member<'_>, heads: &Title<'_>) -> Line {
+        let time = self.past(first, &group.members);
+        if group.members.len() > 1 {
+            return Line { name: Some(group_name(group, heads)), time, ..self.head(group, first) };
+        }
 
-        let others = listing(names.iter().map(|name| html!("<bdi>{}</bdi>", Breakable(name))));
-        let text = match *group.members {
-            [only] => self.texts.line(&only.alert.entry.lock().annotations),
-            _ if names.is_empty() => line.text,
-            _ => html!("<b class=\"crit\">also {}</b>", others),
+        let text = RowText::of(first.alert.labels(), &first.alert.entry.lock().annotations);
+        let (pairs, more_labels) = heads.of_head(group, &text, LABELS_WIDTH);
+        Line {
+            name: Some(alert_name(first.alert.name())),
+            text: text.html(),
+            more_labels: if pairs.is_empty() { 0 } else { more_labels },
+            labels: pairs.into_iter().map(tinted_label).collect(),
+            time,
+            status: self.meta(group),
+            ..Line::of(first)
+        }
+    }
+
+    /// The parts of a group's head that change with its members. `first` is the most urgent of them.
+    pub fn head(&self, group: &ListGroup<'_>, first: Member<'_>) -> Line {
+        let text = if group.labels.get("alertname").is_some() {
+            Html::of(Prose(&cut(&summary(&first.alert.entry.lock().annotations), SUMMARY_MAX)))
+        } else {
+            member_names(group)
         };
-        Line { name: Some(title::group_name(group)), status: self.meta(group), text, ..line }
+
+        Line {
+            severity: Html::default(),
+            size: count(group.members.len(), "alert", "alerts"),
+            text,
+            status: self.meta(group),
+            ..Line::of(first)
+        }
     }
 
-    /// The line of `members`, without name and status. `first` is the most urgent of them.
-    fn line(
-        &self,
-        first: Member<'_>,
-        members: &[Member<'_>],
-        (pairs, more_labels): (Vec<(&str, &str)>, usize),
-    ) -> Line {
+    /// The strip and the age of `members`. `first` is the most urgent of them.
+    fn past(&self, first: Member<'_>, members: &[Member<'_>]) -> Html {
         let time = self.time();
         let firings = members
             .iter()
@@ -240,8 +250,7 @@ impl RowWriter<'_> {
         let since = title::since(first, members);
         let mut past = strip::of_row(time.now, firings);
         push_html!(past, "<span class=\"since\">{} <span>{}</span></span>", time.short(since), time.ago(since));
-
-        Line { labels: pairs.into_iter().map(tinted_label).collect(), more_labels, time: past, ..Line::of(first) }
+        past
     }
 
     pub fn why(&self, alert: &ShownAlert) -> String {
@@ -285,15 +294,16 @@ impl RowWriter<'_> {
     pub fn row(&self, alert: &ShownAlert, group: &Group, state: AlertState, title: &Title<'_>) -> RowView {
         let content = alert.entry.alert();
         let member = Member { alert, group };
-        let text = self.texts.line(&content.annotations);
-        let (pairs, more_labels) = title.fitting(alert.labels(), LABELS_WIDTH);
+        let text = RowText::of(alert.labels(), &content.annotations);
+        let (pairs, more_labels) = title.fitting(alert.labels(), &text, LABELS_WIDTH);
 
         // A row is never empty.
         let name = title.name(alert.labels()).or((text.is_empty() && pairs.is_empty()).then(|| alert.name()));
-        let plain_title = format!("{} {}", alert.name(), pairs.first().map_or("", |(_, value)| value));
+        let values = text.stressed().chain(pairs.first().map(|(_, value)| *value));
+        let plain_title = values.fold(alert.name().to_owned(), |title, value| format!("{title} {value}"));
         let reason = if state == AlertState::Active { None } else { self.reason(member) };
 
-        let (mut links, others) = self.texts.body(&content.annotations);
+        let (mut links, others) = text.body(&content.annotations);
         if is_web_url(&content.generator_url) {
             links.push(("Source", content.generator_url.to_string()));
         }
@@ -303,9 +313,13 @@ impl RowWriter<'_> {
             line: Line {
                 name: name.map(|name| html!("<bdi>{}</bdi>", Breakable(name))),
                 status: reason.as_ref().map(Cause::without_link).unwrap_or_default(),
-                text,
-                ..self.line(member, &[member], (pairs, more_labels))
+                text: text.html(),
+                more_labels: if pairs.is_empty() && text.names_subject() { 0 } else { more_labels },
+                labels: pairs.into_iter().map(tinted_label).collect(),
+                time: self.past(member, &[member]),
+                ..Line::of(member)
             },
+            name: shown_text(&cut(alert.name(), 60)),
             plain_title: shown_text(&cut(plain_title.trim(), 120)),
             since: self.time().short(alert.starts_at),
             by_linked: reason.map(Html::of),
@@ -322,6 +336,40 @@ impl RowWriter<'_> {
             links,
         }
     }
+}
+
+/// The text of the link to the alerts of a group that have no row.
+pub fn beyond_rows(alerts: usize) -> String {
+    if alerts == 0 { "as a table".to_owned() } else { format!("and {} more, as a table", number(alerts)) }
+}
+
+fn alert_name(name: &str) -> Html {
+    match name {
+        "" => html!("<span class=\"dim\">no alertname</span>"),
+        name => html!("<bdi>{}</bdi>", Breakable(name)),
+    }
+}
+
+/// The alert name if it is a group label, then the other group labels, of which `heads` may choose some.
+pub fn group_name(group: &ListGroup<'_>, heads: &Title<'_>) -> Html {
+    if group.labels.is_empty() {
+        return html!("<span class=\"dim\">No group labels</span>");
+    }
+
+    let (pairs, more) = heads.of_head(group, &RowText::default(), LABELS_WIDTH);
+    let name = group.labels.get("alertname").map(alert_name);
+    let more = (more > 0).then(|| html!("<small title=\"more labels\">+{}</small>", more));
+    join(name.into_iter().chain(pairs.into_iter().map(tinted_label)).chain(more), " ")
+}
+
+/// The names of a group's first members, the most urgent first, so that a closed group hides none of those.
+fn member_names(group: &ListGroup<'_>) -> Html {
+    let mut seen = HashSet::new();
+    let firsts = group.rows().filter(|member| seen.insert(member.alert.name()));
+    listing(firsts.map(|member| {
+        let name = alert_name(member.alert.name());
+        if member.is_urgent() { html!("<b class=\"crit\">{}</b>", name) } else { name }
+    }))
 }
 
 /// The most frequent comes first.

@@ -1,59 +1,98 @@
-//! The text of a row: its summary, or its description where rows have the same summary and differ in that.
+//! The text of a row. It depends on the row's alert alone, so it stays while other alerts come and go.
 
-use std::collections::{HashMap, HashSet};
+use std::ops::Range;
 
-use xxhash_rust::xxh64::xxh64;
-
-use super::grouping::Member;
 use crate::{
     alert::Labels,
     web::ui::{
-        html::{Html, Prose, cut},
-        shared::annotation_text::{SUMMARY_MAX, split_annotations, summary},
+        html::{Html, Prose, cut, push_html},
+        shared::{
+            annotation_text::{SUMMARY_MAX, split_annotations, summary},
+            naming::is_subject,
+        },
     },
 };
 
-#[derive(Clone, Default)]
-pub struct RowTexts {
-    /// Hashes of the summaries that do not tell their rows apart.
-    generic: HashSet<u64>,
+/// Bytes of a text that the narrowest closed row shows. A value after them may be cut off.
+const IN_SIGHT: usize = 100;
+/// A shorter value may be in a text by chance.
+const VALUE_MIN: usize = 4;
+
+/// The description, or the summary if that names the affected thing or there is no description.
+#[derive(Default)]
+pub struct RowText {
+    text: String,
+    /// Where the text has the values that name the affected thing, in order.
+    subjects: Vec<Range<usize>>,
 }
 
-impl RowTexts {
-    pub fn among<'s>(rows: impl Iterator<Item = Member<'s>>) -> Self {
-        let mut first_descriptions = HashMap::new();
-        let mut generic = HashSet::new();
-        for member in rows {
-            let alert = member.alert.entry.lock();
-            let Some(summary) = alert.annotations.get("summary").map(hash) else { continue };
-
-            let own = description(&alert.annotations).map(hash);
-            if *first_descriptions.entry(summary).or_insert(own) != own {
-                generic.insert(summary);
-            }
+impl RowText {
+    pub fn of(labels: &Labels, annotations: &Labels) -> Self {
+        let summary = RowText::new(labels, &summary(annotations));
+        match description(annotations) {
+            Some(description) if !summary.names_subject() => RowText::new(labels, description),
+            _ => summary,
         }
-        RowTexts { generic }
     }
 
-    pub fn line(&self, annotations: &Labels) -> Html {
-        let text = self.replacement(annotations).map_or_else(|| summary(annotations), str::to_owned);
-        Html::of(Prose(&cut(&text, SUMMARY_MAX)))
+    fn new(labels: &Labels, text: &str) -> Self {
+        let text = cut(text, SUMMARY_MAX);
+        let values = labels.iter().filter(|pair| is_subject(labels, *pair));
+        let mut subjects: Vec<_> = values.filter_map(|(_, value)| find_word(&text, value)).collect();
+
+        subjects.retain(|place| place.end <= IN_SIGHT);
+        subjects.sort_by_key(|place| (place.start, std::cmp::Reverse(place.end)));
+        subjects.dedup_by(|next, kept| next.start < kept.end);
+        RowText { text, subjects }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.text.is_empty()
+    }
+
+    pub fn names_subject(&self) -> bool {
+        !self.subjects.is_empty()
+    }
+
+    /// The values that stand out in the text, so that no label beside it has to repeat them.
+    pub fn stressed(&self) -> impl Iterator<Item = &str> {
+        self.subjects.iter().filter_map(|place| self.text.get(place.clone()))
+    }
+
+    pub fn stresses(&self, value: &str) -> bool {
+        self.stressed().any(|stressed| stressed == value)
+    }
+
+    pub fn has(&self, value: &str) -> bool {
+        find_word(&self.text, value).is_some()
+    }
+
+    pub fn html(&self) -> Html {
+        let part = |range: Range<usize>| Prose(self.text.get(range).unwrap_or_default());
+
+        let mut html = Html::default();
+        let mut done = 0;
+        for place in &self.subjects {
+            push_html!(html, "{}<b>{}</b>", part(done..place.start), part(place.clone()));
+            done = place.end;
+        }
+        html.push(part(done..self.text.len()));
+        html
     }
 
     /// For the opened row: the annotations that become buttons, and those that its line does not show.
     pub fn body(&self, annotations: &Labels) -> (Vec<(&'static str, String)>, Labels) {
         let (links, others) = split_annotations(annotations);
-        let Some(line) = self.replacement(annotations) else { return (links, others) };
+        let summary = summary(annotations);
 
-        let is_whole = line.len() <= SUMMARY_MAX && !line.contains("://") && !line.contains('\n');
-        let is_repeated = |value: &str| is_whole && value.trim() == line;
-        let is_kept = |name: &str| name == "summary" || others.get(name).is_some_and(|value| !is_repeated(value));
+        // The line has neither links nor line breaks.
+        let is_whole = !self.text.contains("://") && !self.text.contains('\n');
+        let is_kept = |name: &str| {
+            let value = annotations.get(name).unwrap_or_default().trim();
+            let is_text = others.get(name).is_some() || (value == summary && value != self.text);
+            is_text && !(is_whole && value == self.text)
+        };
         (links, annotations.restricted(is_kept))
-    }
-
-    fn replacement<'a>(&self, annotations: &'a Labels) -> Option<&'a str> {
-        let is_generic = self.generic.contains(&hash(annotations.get("summary")?));
-        if is_generic { description(annotations) } else { None }
     }
 }
 
@@ -62,6 +101,54 @@ fn description(annotations: &Labels) -> Option<&str> {
     texts.map(str::trim).find(|text| !text.is_empty())
 }
 
-fn hash(text: &str) -> u64 {
-    xxh64(text.as_bytes(), 0)
+/// The first place where `value` is not a part of a longer name or number, as `db-1` is of `db-12` and `db-1.example`.
+fn find_word(text: &str, value: &str) -> Option<Range<usize>> {
+    if value.len() < VALUE_MIN {
+        return None;
+    }
+
+    let is_whole = |place: &Range<usize>| {
+        let before = text.get(..place.start).unwrap_or_default().chars().rev();
+        let after = text.get(place.end..).unwrap_or_default().chars();
+        !continues(before) && !continues(after) && !(value.starts_with('/') && continues_path(text, place.end))
+    };
+    text.match_indices(value).map(|(start, _)| start..start + value.len()).find(is_whole)
+}
+
+/// Whether these characters beside a word make it a longer one.
+fn continues(mut beside: impl Iterator<Item = char>) -> bool {
+    match beside.next() {
+        Some('-' | '_' | '.' | ':') => beside.next().is_some_and(char::is_alphanumeric),
+        next => next.is_some_and(char::is_alphanumeric),
+    }
+}
+
+fn continues_path(text: &str, end: usize) -> bool {
+    text.get(end..).is_some_and(|rest| rest.starts_with('/'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_whole_value_is_found() {
+        for text in ["db-1 is down", "On db-1.", "pod shop/db-1: full", "db-12 and (db-1)", "ü db-1 ü"] {
+            assert!(find_word(text, "db-1").is_some(), "{text}");
+        }
+        for text in ["db-12", "db-1.example", "old-db-1", "db-1:9100", "üdb-1", ""] {
+            assert_eq!(find_word(text, "db-1"), None, "{text}");
+        }
+        assert_eq!([find_word("/var/log is full", "/var"), find_word("1 of 3", "1")], [None, None]);
+    }
+
+    #[test]
+    fn a_value_that_may_be_cut_off_does_not_stand_for_its_label() {
+        let labels = Labels::from_pairs([("pod", "<db-1>")]);
+        let early = RowText::new(&labels, "<db-1> is down");
+        let late = RowText::new(&labels, &format!("{}<db-1>", "word ".repeat(20)));
+
+        assert_eq!(early.html().to_string(), "<b>&lt;db-1&gt;</b> is down");
+        assert!(early.stresses("<db-1>") && !late.stresses("<db-1>"));
+    }
 }

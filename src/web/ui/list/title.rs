@@ -1,18 +1,15 @@
-//! The title of a group, and the labels that distinguish its alerts in their rows.
-//!
-//! The title is the alert name, even if the route does not group by it. If there are several names, each row begins
-//! with its own.
+//! The labels in the head of a group, and those that distinguish its alerts in their rows.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
-use super::grouping::{ListGroup, Member, ROWS_MAX};
+use super::{
+    grouping::{ListGroup, Member, ROWS_MAX},
+    texts::RowText,
+};
 use crate::{
     alert::Labels,
     base::clock::Time,
-    web::ui::{
-        html::{Breakable, Html, html, number},
-        shared::naming::{identifying, is_technical},
-    },
+    web::ui::shared::naming::{identifying, is_subject, is_technical},
 };
 
 /// Labels in a closed row.
@@ -51,26 +48,30 @@ impl<'s> Title<'s> {
         Title { hidden: Vec::new(), counts, rows }
     }
 
-    /// The labels of a group's head, and how many more it has. A group of one also names the affected thing.
-    pub fn of_head<'l>(&self, group: &'l ListGroup<'_>, width: usize) -> (Vec<(&'l str, &'l str)>, usize) {
+    /// The labels of a group's head, and how many more it has. A group of one also names the affected thing, unless
+    /// its `text` does.
+    pub fn of_head<'l>(
+        &self,
+        group: &'l ListGroup<'_>,
+        text: &RowText,
+        width: usize,
+    ) -> (Vec<(&'l str, &'l str)>, usize) {
         let mut pairs: Vec<_> = group.labels.iter().filter(|(name, _)| *name != "alertname").collect();
         if pairs.len() > ROW_LABELS {
-            return self.fitting(&group.labels, width);
+            return self.fitting(&group.labels, text, width);
         }
 
         let mut own = if let [only] = group.members.as_slice() { identifying(only.alert.labels()) } else { Vec::new() };
         own.retain(|pair| !pairs.contains(pair));
-        pairs.extend(own.first());
-        (pairs, own.len().saturating_sub(1))
+        let subject = own.first().filter(|(_, value)| !text.stresses(value));
+        pairs.extend(subject);
+        (pairs, own.len() - usize::from(subject.is_some()))
     }
 
     /// Also leaves out what the head of the group shows.
     pub fn of(group: &'s ListGroup<'s>) -> Self {
         let mut title = Title::among(group.members.get(..ROWS_MAX).unwrap_or(&group.members));
         title.hidden.extend(group.labels.names());
-        if name_count(group) == 1 {
-            title.hidden.push("alertname");
-        }
         title
     }
 
@@ -79,10 +80,16 @@ impl<'s> Title<'s> {
         if self.hidden.contains(&"alertname") { None } else { labels.get("alertname") }
     }
 
-    /// The labels that fit into `width` characters, and how many more the alert has. Those that tell it from the other
-    /// rows are shown even if they do not fit.
-    pub fn fitting<'l>(&self, labels: &'l Labels, width: usize) -> (Vec<(&'l str, &'l str)>, usize) {
-        let mut pairs = self.labels(labels);
+    /// The labels that fit into `width` characters beside `text`, and how many more the alert has. Those that tell it
+    /// from the other rows are shown even if they do not fit.
+    pub fn fitting<'l>(&self, labels: &'l Labels, text: &RowText, width: usize) -> (Vec<(&'l str, &'l str)>, usize) {
+        let mut alike = self.rows.clone();
+        alike.retain(|other| other.get("alertname") == labels.get("alertname"));
+
+        let (stressed, mut pairs): (Vec<_>, Vec<_>) =
+            self.labels(labels).into_iter().partition(|(_, value)| text.stresses(value));
+        alike.retain(|other| stressed.iter().all(|(name, value)| other.get(name) == Some(value)));
+
         let mut used = 0;
         let fit = pairs
             .iter()
@@ -92,14 +99,18 @@ impl<'s> Title<'s> {
             })
             .count();
 
-        let mut alike = self.rows.clone();
+        // Beside a text that names the affected thing, only a label by which all rows compare adds to it, such as `cluster`.
+        let is_idle = |pair: (&str, &str)| {
+            let compares = || self.rows.iter().all(|row| row.get(pair.0).is_some());
+            text.names_subject()
+                && (text.has(pair.1) || is_subject(labels, pair) || is_technical(labels, pair) || !compares())
+        };
         let mut index = 0;
-        alike.retain(|other| other.get("alertname") == labels.get("alertname"));
-        pairs.retain(|(name, value)| {
+        pairs.retain(|&(name, value)| {
             let before = alike.len();
             alike.retain(|other| other.get(name) == Some(value));
             index += 1;
-            index <= fit.clamp(1, ROW_LABELS) || alike.len() < before
+            (index <= fit.clamp(1, ROW_LABELS) && !is_idle((name, value))) || alike.len() < before
         });
 
         let is_shown = |name: &str| {
@@ -128,20 +139,7 @@ impl<'s> Title<'s> {
     }
 }
 
-/// The name of the group's first member, which is its most severe one. If names differ, it counts the other alerts.
-pub fn group_name(group: &ListGroup<'_>) -> Html {
-    let name = match group.members.first().map_or("", |first| first.alert.name()) {
-        "" => html!("<span class=\"dim\">no alertname</span>"),
-        name => html!("<bdi>{}</bdi>", Breakable(name)),
-    };
-
-    match name_count(group) {
-        0 | 1 => name,
-        _ => html!("{} <span class=\"dim\">and {} more</span>", name, number(group.members.len() - 1)),
-    }
-}
-
-/// Whether the head of a group, which is named after `first`, stands for this member too.
+/// Whether the mark and the age in the head of a group, which are those of `first`, stand for this member too.
 pub fn is_like(first: Member<'_>, member: &Member<'_>) -> bool {
     member.alert.severity == first.alert.severity
         && member.state() == first.state()
@@ -153,11 +151,4 @@ pub fn since(first: Member<'_>, members: &[Member<'_>]) -> Time {
     members.iter().fold(first.alert.starts_at, |since, member| {
         if member.alert.starts_at < since && is_like(first, member) { member.alert.starts_at } else { since }
     })
-}
-
-fn name_count(group: &ListGroup<'_>) -> usize {
-    if group.labels.get("alertname").is_some() {
-        return 1;
-    }
-    group.members.iter().map(|member| member.alert.name()).collect::<HashSet<_>>().len()
 }

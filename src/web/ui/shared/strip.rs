@@ -60,17 +60,21 @@ struct Strip {
     most: usize,
 }
 
-/// For a row of a list. Each alert is given by its ended firings and the start of its current one.
+/// For a row of a list. Each alert is given by its ended firings and the start of its current one. If each
+/// fired once, the age beside the strip says it all, and there is none.
 pub fn of_row(now: Time, alerts: impl Iterator<Item = (Vec<(Time, Time)>, Time)>) -> Html {
     const WIDTH: i64 = 192;
     let mut spans = Vec::new();
     let mut most = 0;
     for (mut firings, since) in alerts {
-        firings.retain(|(start, _)| start.timestamp() < since.timestamp());
+        firings.retain(|(start, end)| start.timestamp() < since.timestamp() && now - *end < RECENT);
         most = most.max(firings.len() + 1);
         spans.extend(firings.into_iter().chain([(since, now)]));
     }
 
+    if most <= 1 {
+        return Html::default();
+    }
     Html::render(&Strip { width: WIDTH, path: bars(now, spans, WIDTH, 2, (0, 1)), most })
 }
 
@@ -87,5 +91,7 @@ mod tests {
 
         let row = |firings: &[_]| of_row(noon(), [(firings.to_vec(), ago(5))].into_iter()).to_string();
         assert!(row(&firings[1..]).ends_with("flapping, 3×</b>") && !row(&firings[2..]).contains("flapping"));
+        assert!(row(&firings[2..]).contains("<svg"));
+        assert_eq!([row(&[]), row(&firings[..1])], ["", ""], "it fired once in the strip's time");
     }
 }

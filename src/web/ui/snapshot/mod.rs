@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use arc_swap::ArcSwap;
 use chrono::TimeDelta;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
@@ -21,9 +22,10 @@ use self::failing::FailingReceiver;
 pub use self::shown::{AlertState, Group, ShownAlert};
 use super::severities::Severity;
 use crate::{
-    alert::{Entry, Fingerprint, FingerprintMap},
+    alert::{Entry, Fingerprint, FingerprintMap, Labels, has_heartbeat_name},
     base::clock::{Clock, Time},
-    pipeline::dispatch::Dispatcher,
+    config::Loaded,
+    pipeline::{dispatch::Dispatcher, on_call::Expectations},
     state::{
         alert_store::Alerts,
         silence::{Silence, SilenceId, Silences},
@@ -36,6 +38,8 @@ const CACHE_FROM: usize = 5_000;
 const CACHE_AGE_MAX: Duration = Duration::from_secs(2);
 /// The oldest snapshot that suggestions use.
 const STALE_AGE_MAX: Duration = Duration::from_secs(300);
+/// kube-prometheus fires it only to inhibit other alerts.
+const INFO_INHIBITOR: &str = "InfoInhibitor";
 
 /// All unresolved alerts, each once, and their groups.
 pub struct Snapshot {
@@ -61,6 +65,7 @@ impl Snapshot {
     fn of(sources: &Sources) -> Self {
         let now = sources.clock.now();
         let inhibitor = sources.dispatcher.inhibitor();
+        let expected = Expectations::of(&sources.config.load().config.route);
         let mut snapshot = Snapshot {
             now,
             may_acknowledge: sources.silences.may_acknowledge(),
@@ -112,6 +117,7 @@ impl Snapshot {
                 snapshot.by_fingerprint.insert(fingerprint, snapshot.alerts.len());
                 snapshot.alerts.push(ShownAlert {
                     severity: Severity::of(entry.labels()),
+                    is_heartbeat: is_heartbeat(entry.labels(), &expected),
                     starts_at,
                     unconfirmed_until: entry.unconfirmed_until().filter(|until| *until > now),
                     silenced_by: sources.silences.silenced_by(fingerprint, entry.labels(), now),
@@ -134,8 +140,10 @@ impl Snapshot {
 
         snapshot.find_silences(&sources.silences);
         snapshot.failing = failing::find(&sources.dispatcher, &mut snapshot.groups, &snapshot.alerts);
-        snapshot.firing =
-            snapshot.alerts.iter().filter(|alert| alert.is_acknowledged || alert.state() == AlertState::Active).count();
+
+        let is_counted =
+            |alert: &&ShownAlert| alert.is_acknowledged || (alert.state() == AlertState::Active && !alert.is_heartbeat);
+        snapshot.firing = snapshot.alerts.iter().filter(is_counted).count();
         snapshot
     }
 
@@ -180,10 +188,16 @@ impl Snapshot {
         self.groups.iter().find(|group| group.id == id)
     }
 
-    /// The number of alerts that are active or acknowledged.
+    /// The number of alerts that are active or acknowledged, without heartbeats.
     pub fn firing(&self) -> usize {
         self.firing
     }
+}
+
+/// The receiver's name does not count: a real alert that is routed there by mistake must not vanish.
+fn is_heartbeat(labels: &Labels, expected: &Expectations) -> bool {
+    let name = labels.get("alertname").unwrap_or_default();
+    has_heartbeat_name(name) || name == INFO_INHIBITOR || expected.names().any(|other| other == name)
 }
 
 /// Takes snapshots, and caches large ones.
@@ -198,6 +212,7 @@ pub struct SnapshotCache {
 /// What snapshots are taken from.
 struct Sources {
     clock: Clock,
+    config: Arc<ArcSwap<Loaded>>,
     alerts: Arc<Alerts>,
     silences: Arc<Silences>,
     dispatcher: Dispatcher,
@@ -223,6 +238,7 @@ impl SnapshotCache {
     pub fn new(handles: &Handles) -> Self {
         let sources = Sources {
             clock: handles.clock.clone(),
+            config: Arc::clone(&handles.config),
             alerts: Arc::clone(&handles.alerts),
             silences: Arc::clone(&handles.silences),
             dispatcher: handles.dispatcher.clone(),

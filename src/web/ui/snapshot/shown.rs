@@ -21,6 +21,8 @@ use crate::{
 pub struct ShownAlert {
     pub entry: Arc<Entry>,
     pub severity: Severity,
+    /// It is meant to fire, so it is not counted as firing while it is active.
+    pub is_heartbeat: bool,
     pub starts_at: Time,
     /// After a restart or a pause, it causes no notification before this time unless it is posted again.
     pub unconfirmed_until: Option<Time>,

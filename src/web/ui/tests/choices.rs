@@ -227,14 +227,12 @@ async fn alert_names_are_shown_when_grouping_by_other_labels() {
         .await;
 
     let page = browser.page("/alerts").await;
-    let heads: Vec<&str> = page.split("<h2>").skip(1).map(|rest| rest.split("</h2>").next().unwrap()).collect();
-    assert!(heads[0].starts_with("<bdi>DiskFull</bdi> <span class=\"dim\">and 1 more</span>"), "{heads:?}");
-    assert_eq!(heads[1], "<bdi>JobLate</bdi>");
+    assert_eq!(super::list::texts(&page, "x", "</div>")[0], "cluster=a 2 alerts DiskFull, HostDown");
 
     let lines = page.split("<div class=\"x\">").skip(1).map(|rest| rest.split("<span class=\"time").next().unwrap());
     let rows: Vec<&str> = lines.filter(|line| !line.starts_with("<h2>")).collect();
     assert!(rows[0].starts_with("<b><bdi>DiskFull</bdi></b>") && rows[1].starts_with("<b><bdi>HostDown</bdi></b>"));
-    assert!(!rows[2].contains("JobLate"), "said once: {rows:?}");
+    assert!(rows[2].contains("JobLate"), "also where its neighbours have the same name: {rows:?}");
     assert!(page.contains("notifies nobody: it has no integration"));
     assert!(browser.page("/cluster").await.contains("Nobody: its receiver has no integration."));
 }

@@ -27,34 +27,7 @@ async fn a_long_group_shows_its_critical_rows_and_a_few_different_others() {
     let (shown, rest) = page.split_once("folded rest").unwrap();
     assert_eq!([shown, rest].map(|part| part.matches("<li class=\"a\"").count()), [10, 9]);
     assert_eq!(texts(&page, "folded rest", "</summary>"), ["9 more Crash ×9"]);
-    assert_eq!(texts(&page, "x", "</h2>")[0], "Down and 18 more");
-}
-
-#[tokio::test]
-async fn a_row_has_its_description_if_only_that_tells_it_apart() {
-    for (notes, expected) in [
-        ([("s", "one"), ("s", "two")], ["one", "two"]),
-        ([("s", "one"), ("t", "two")], ["s", "t"]),
-        ([("s", "one"), ("s", "one")], ["s", "s"]),
-        ([("s", "one"), ("s", " ")], ["one", "s"]),
-    ] {
-        let browser = Browser::new();
-        for (dc, (summary, description)) in ["a", "b"].into_iter().zip(notes) {
-            let annotations = json!({"summary": summary, "description": description});
-            browser
-                .post_alerts(&json!([{"labels": {"alertname": "A", "dc": dc}, "annotations": annotations}]).to_string())
-                .await;
-        }
-
-        for (path, class, heads) in
-            [("/", "gx", 0), ("/?view=custom", "gx", 1), ("/?view=flat", "c-txt", 1), ("/ui/live?view=flat", "gx", 0)]
-        {
-            let mut rows = texts(&browser.page(path).await, class, "</").split_off(heads);
-            rows.sort();
-            assert_eq!(rows, expected, "{path}");
-        }
-        assert_eq!(browser.page("/").await.contains("<dt>summary</dt>"), expected[0] == "one");
-    }
+    assert_eq!(texts(&page, "x", "<span class=\"gx")[0].trim_end(), "No group labels 19 alerts");
 }
 
 #[tokio::test]
@@ -64,7 +37,7 @@ async fn heartbeats_leave_the_wall_all_clear_and_their_absence_does_not() {
     assert_eq!(texts(&wall, "verdict", "</h2>"), ["Nothing is firing, except heartbeats."]);
     assert!(texts(&wall, "heartbeats two", "</p>")[0].ends_with("DeadMansSwitch, InfoInhibitor, Watchdog"));
     assert!(browser.page("/ui/live?wall=1").await.contains("<h1>0 firing</h1>"));
-    assert!(browser.page("/alerts").await.contains("<h1>3 firing</h1>"));
+    assert_eq!(texts(&browser.page("/alerts").await, "sum", "</div>"), ["0 firing 3 heartbeats"]);
 
     browser.post_labels(&[&[("alertname", "WatchdogMissing"), ("severity", "critical")]]).await;
     let wall = browser.page("/alerts?wall=1").await;

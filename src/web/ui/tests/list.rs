@@ -150,7 +150,10 @@ async fn acknowledged_groups_count_as_firing_and_keep_their_place() {
     }
 
     let page = browser.page("/alerts").await;
-    assert_eq!(texts(&page, "sum", "</div>"), ["2 firing 1 critical 1 without severity of them 2 acknowledgedand 1 silenced"]);
+    assert_eq!(
+        texts(&page, "sum", "</div>"),
+        ["2 firing 1 critical 1 without severity of them 2 acknowledgedand 1 silenced"]
+    );
 
     let reasons = texts(&page, "delivery", "</summary>");
     assert!(
@@ -222,7 +225,7 @@ async fn why_names_the_matcher_that_keeps_an_alert_from_the_pager() {
 
 #[tokio::test]
 async fn a_group_without_severities_counts_alerts() {
-    assert_eq!(texts(&with_alerts(&["A n=1", "A n=2"]).await.page("/alerts").await, "cnt", "</span>"), ["2 alerts"]);
+    assert_eq!(texts(&with_alerts(&["A n=1", "A n=2"]).await.page("/alerts").await, "size", "</span>"), ["2 alerts"]);
 }
 
 #[tokio::test]

@@ -1,0 +1,129 @@
+//! What the heads, rows and counts of the list say: only what their own alerts have.
+
+use serde_json::json;
+
+use super::{
+    list::{parts, silence, texts, with_alerts},
+    *,
+};
+use crate::web::{api::testing::api, ui::testing::post_many};
+
+async fn with_sample() -> Browser {
+    let config = include_str!("../../../../tests/browser/kube-prometheus-stack.yml");
+    let config = config.replace("webhook_configs:", "# webhook_configs:");
+    let browser = Browser::of(api(&config), &WebOptions::default(), "");
+
+    browser.post_alerts(include_str!("../../../../tests/browser/kube-prometheus-stack.json")).await;
+    browser
+}
+
+#[tokio::test]
+async fn a_lesser_severity_keeps_its_word_and_stays_below_the_top_one() {
+    for (top, lesser) in [("critical", "high"), ("critical", "major"), ("Critical", "error"), ("P0", "P1")] {
+        let mut alerts = vec![format!("DatabaseDown severity={top}")];
+        alerts.extend((0..8).map(|n| format!("Backlog pod={n} severity={lesser}")));
+        let browser = with_alerts(&Vec::from_iter(alerts.iter().map(String::as_str))).await;
+
+        let page = browser.page("/alerts").await;
+        assert_eq!(texts(&page, "sum", "</div>"), [format!("9 firing 1 {top} 8 {lesser}")]);
+        assert_eq!(texts(&page, "x", "</h2>")[0], "DatabaseDown");
+        assert_eq!(texts(&page, "folded rest", "</summary>"), ["4 more Backlog ×4"]);
+
+        for path in ["/alerts", "/alerts?view=flat"] {
+            let words = texts(&browser.page(path).await, "sev", "</bdi>");
+            assert_eq!(words.iter().filter(|word| *word == lesser).count(), 8, "{path}");
+        }
+        assert!(browser.page("/alerts?wall=1").await.contains(&format!("<b>8</b> {lesser}<")));
+        assert!(browser.page("/silences/new?filter=alertname%3DBacklog").await.contains(&format!("8 {lesser}<")));
+
+        // Where the lesser word is the top of the scale, its alerts are announced too.
+        assert_eq!(page.matches(&format!("data-severity=\"{lesser}\"")).count(), 8);
+
+        let narrowed = browser.page(&resolved("/alerts", &links(parts(&page, "sum", "</div>")[0])[1])).await;
+        assert_eq!(texts(&narrowed, "sum", "</div>"), [format!("8 firing 8 {lesser}")]);
+
+        let why = links(parts(&narrowed, "a-acts", "</li>")[0]).pop().unwrap();
+        assert!(browser.page(&resolved("/alerts", &why)).await.contains(&format!("</b>, {lesser}.")));
+
+        silence(&browser, "alertname", "Backlog", "known").await;
+        assert!(browser.page("/silences").await.contains(&format!(">8 {lesser}</b>")));
+    }
+}
+
+#[tokio::test]
+async fn the_count_of_alerts_without_a_severity_leads_to_them() {
+    let browser = with_alerts(&["A severity=odd", "B", "C"]).await;
+    let page = browser.page("/alerts").await;
+    assert_eq!(texts(&page, "sum", "</div>"), ["3 firing 2 without severity 1 odd"]);
+
+    let narrowed = browser.page(&resolved("/alerts", &links(parts(&page, "sum", "</div>")[0])[0])).await;
+    assert!(narrowed.contains("<h1>2 firing</h1>"));
+}
+
+#[tokio::test]
+async fn the_text_of_a_row_does_not_depend_on_its_neighbours() {
+    for (summary, description, expected, in_body) in [
+        ("It fills up.", "2% is free.", "2% is free.", "summary"),
+        ("db-1 fills up.", "LABELS = map[pod:db-1]", "db-1 fills up.", "description"),
+        ("It fills up.", " ", "It fills up.", "description"),
+    ] {
+        let browser = Browser::new();
+        for (pod, description) in [("db-1", description), ("db-2", "another")] {
+            let annotations = json!({"summary": summary, "description": description});
+            let alert = json!({"labels": {"alertname": "A", "pod": pod}, "annotations": annotations});
+            browser.post_alerts(&json!([alert]).to_string()).await;
+
+            for path in ["/", "/?view=custom", "/?view=flat", "/ui/live?view=flat"] {
+                let rows = texts(&browser.page(path).await.replace("</div>", "</span>"), "gx", "</span>");
+                assert!(rows.iter().any(|row| row == expected), "{path}: {rows:?}");
+            }
+        }
+
+        let page = browser.page("/?filter=pod%3Ddb-1").await;
+        assert_eq!(page.matches("<dt>").count(), 1);
+        assert!(page.contains(&format!("<dt>{in_body}</dt>")));
+    }
+}
+
+#[tokio::test]
+async fn a_label_is_not_repeated_beside_a_text_that_names_it() {
+    let page = with_sample().await.page("/alerts?filter=namespace%3Ddb").await;
+    let row = parts(&page, "a", "</summary>")[0];
+
+    assert!(row.contains("<b>data-postgres-0</b>") && row.contains("only 1.92% free"), "{row}");
+    assert!(!row.contains("persistentvolumeclaim"), "{row}");
+}
+
+#[tokio::test]
+async fn a_head_leads_with_its_group_labels_and_its_count() {
+    let page = with_sample().await.page("/alerts?filter=namespace%3Ddb").await;
+    let head = &texts(&page, "x", "</div>")[0];
+    assert!(head.starts_with("namespace=db 5 alerts KubePersistentVolumeFillingUp, "), "{head}");
+
+    let page = with_alerts(&["A dc=x pod=1", "A dc=x pod=2"]).await.page("/alerts").await;
+    assert_eq!(texts(&page, "x", "</div>")[0], "A dc=x 2 alerts something is wrong");
+}
+
+#[tokio::test]
+async fn list_wall_and_tab_count_the_same_alerts() {
+    let browser = with_sample().await;
+    let list = browser.page("/alerts").await;
+    let firing = texts(&list, "sum", "</h1>");
+
+    assert_eq!(texts(&browser.page("/alerts?wall=1").await, "sum", "</h1>"), firing);
+    assert_eq!(format!("{} firing", texts(&list, "n", "</span>")[0]), firing[0]);
+    assert!(texts(&list, "sum", "</div>")[0].ends_with(" 1 heartbeat"));
+    assert!(list.contains("data-name=\"Watchdog\""), "it keeps its row");
+}
+
+#[tokio::test]
+async fn an_update_has_the_counts_around_the_list() {
+    let browser = with_alerts(&["A"]).await;
+    post_many(&browser.api, "B", 3).await;
+    silence(&browser, "alertname", "A", "known").await;
+
+    let update = browser.page("/ui/live").await;
+    for part in ["<b data-silences>1</b>", "<b id=\"size\">1 group</b>", "<nav id=\"facets\"></nav>"] {
+        assert!(update.contains(part), "{part}: {update}");
+    }
+}

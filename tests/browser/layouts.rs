@@ -1,0 +1,122 @@
+//! The list of the sample on screens of each size, and under a pointer while it changes.
+
+use serde_json::{Value, json};
+
+use crate::{
+    DESKTOP,
+    changing::many,
+    driver::{Driver, Window, checker},
+    sample,
+    support::{Server, dir_with, hook::Hook},
+};
+
+fn eval(window: &Window<'_>, expression: &str) -> Value {
+    window.run(&format!("const all = css => [...document.querySelectorAll(css)]; return {expression}"), &[])
+}
+
+fn ended(mut alerts: Value) -> Value {
+    for alert in alerts.as_array_mut().unwrap() {
+        alert["endsAt"] = chrono::Utc::now().to_rfc3339().into();
+    }
+    alerts
+}
+
+#[test]
+fn the_sample_is_readable_at_every_width() {
+    let Some(driver) = Driver::shared() else { return };
+    let hook = Hook::start();
+    let dir = dir_with(&sample::config(&hook));
+    let server = Server::start(dir.path(), &[]);
+    server.post_alerts(&sample::alerts());
+
+    let window = driver.open(DESKTOP);
+    window.go(&format!("http://{}/alerts", server.address));
+
+    for (width, rows_min) in [(390, 3), (800, 6), (1024, 8), (1440, 12)] {
+        window.set_size(width, 768);
+        window.screenshot(&format!("sample-{width}"));
+        assert_eq!(window.overflow(), 0, "{width}");
+
+        let in_sight =
+            "all('li.a').filter(row => row.checkVisibility() && row.getBoundingClientRect().bottom <= innerHeight)";
+        let rows = eval(&window, &format!("{in_sight}.length"));
+        assert!(rows.as_u64() >= Some(rows_min), "{rows} rows at {width}");
+
+        let cut =
+            "all('li.a .x').filter(text => text.scrollHeight > text.clientHeight + 2).map(text => text.textContent)";
+        assert_eq!(eval(&window, cut), json!([]), "{width}");
+
+        let outside_their_head = "all('.g:not(.one)').filter(group => {
+            const [head, buttons] = ['summary', '.g-acts'].map(css => group.querySelector(css).getBoundingClientRect());
+            return buttons.top < head.top || buttons.bottom > head.bottom + 1;
+        }).length";
+        assert_eq!(eval(&window, outside_their_head), 0, "{width}");
+    }
+
+    window.set_size(900, 768);
+    assert_eq!(checker().map(|checker| window.violations(checker)).unwrap_or_default(), [""; 0]);
+}
+
+#[test]
+fn a_resolved_neighbour_moves_no_row_and_a_button_that_has_moved_asks() {
+    let Some(driver) = Driver::shared() else { return };
+    let hook = Hook::start();
+    let dir = dir_with(&sample::config(&hook).replace("group_wait: 1s", "group_wait: 0s"));
+    let server = Server::start(dir.path(), &[]);
+    let alerts = sample::alerts();
+    server.post_alerts(&alerts);
+    hook.wait("all groups are notified", |received| (received.len() >= 9).then_some(()));
+
+    let window = driver.open(DESKTOP);
+    window.go(&format!("http://{}/alerts?filter=namespace%3Ddb", server.address));
+    window.run("document.cookie = 'carillon_author=on-call'", &[]);
+
+    let rows = "all('li.a').map(row => [row.getBoundingClientRect().top, row.querySelector('.x').textContent])";
+    let before = eval(&window, rows);
+    let is_first = |alert: &&Value| alert["labels"]["persistentvolumeclaim"] == "data-postgres-0";
+    server.post_alerts(&ended(alerts.as_array().unwrap().iter().filter(is_first).cloned().collect()));
+    window.see_text(".a[data-gone]", "not here any more");
+    assert_eq!(eval(&window, rows), before);
+
+    // The banner of a failing receiver pushes the list down. The clock stands still, so the click follows at once.
+    window.run("const now = performance.now(); performance.now = () => now", &[]);
+    hook.answer(500);
+    server.post_alerts(&many("Elsewhere", "other", "warning", 1));
+    window.see_text("#failing", "Not delivered");
+    window.click_on(".a:not([data-gone]) .a-acts button");
+    window.see(".lead h1");
+    assert_eq!(server.get("/api/v2/silences"), json!([]));
+}
+
+#[test]
+fn the_counts_of_a_live_list_stay_current() {
+    let Some(driver) = Driver::shared() else { return };
+    let hook = Hook::start();
+    let dir = dir_with(&sample::config(&hook));
+    let server = Server::start(dir.path(), &[]);
+    server.post_alerts(&many("CrashLoop", "shop", "warning", 12));
+    server.post_alerts(&many("Slow", "db", "warning", 4));
+
+    let window = driver.open(DESKTOP);
+    window.go(&format!("http://{}/alerts", server.address));
+    window.see_text(".rest summary", "8 more CrashLoop ×8");
+    window.see("#facets a");
+
+    server.post_alerts(&ended(many("CrashLoop", "shop", "warning", 10)));
+    server.post_alerts(&ended(many("Slow", "db", "warning", 4)));
+    crate::sight::silence(&server, "elsewhere", ".+", "colleague", "known");
+
+    window.see_text("h1", "2 firing");
+    window.see_text("[data-silences]", "1");
+    window.see_text("#size", "1 group");
+    window.see_text(".g:not([data-gone]) .size", "2 alerts");
+    assert_eq!(eval(&window, "all('#facets a').length"), 0);
+
+    let folded = eval(&window, "all('.rest .a[data-gone]').length").as_u64().unwrap();
+    window.see_text(".rest summary", &format!("{folded} gone"));
+    assert!(window.find(".rest summary", "×8").is_none());
+
+    server.post_alerts(&many("Backlog", "search", "high", 2));
+    server.post_alerts(&many("Down", "search", "P0", 1));
+    window.see_text(".pill.critical", "1 new P0, 2 new high: Down, Backlog");
+}
