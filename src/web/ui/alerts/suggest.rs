@@ -80,19 +80,6 @@ fn completions(cx: &Context<'_>, query: &mut ListQuery, mut terms: Vec<&str>) ->
     query.filter.items.extend(terms.iter().flat_map(|term| items_of(term, cx.mode)));
     let mut found = offered(cx.snapshot, query, &Typed::of(last));
 
-    // What follows a space may be the beginning of the next matcher.
-    let apart = match Typed::of(last) {
-        Typed::Word(_) => last.rsplit_once(' '),
-        Typed::Value(..) => terms::words_apart(last),
-    };
-    if found.is_empty()
-        && let Some((finished, begun)) = apart
-    {
-        terms.push(finished);
-        query.filter.items.extend(items_of(finished, cx.mode));
-        found = offered(cx.snapshot, query, &Typed::Word(begun));
-    }
-
     if !terms.is_empty() {
         for (text, ..) in &mut found {
             *text = format!("{} {text}", terms.join(" "));
@@ -317,10 +304,8 @@ fn mistake(text: &str, typed: &Typed<'_>, mode: ParseMode) -> Option<String> {
     let whole = if are_quotes_closed { text.to_owned() } else { format!("{text}\"") };
     let Item::Bad(error) = Item::parse(&whole, mode) else { return None };
 
-    // An error from here keeps the form from being sent. Two kinds of input must reach the page all the same: it
-    // explains karma's filters, and it can read `team=db disk` as a matcher and a word.
-    let is_left_to_page = karma_hint(text).is_some() || terms::words_apart(text).is_some();
-    if !looks_finished || is_left_to_page {
+    // An error from here keeps the form from being sent, but karma's filters must reach the page, which explains them.
+    if !looks_finished || karma_hint(text).is_some() {
         return None;
     }
 

@@ -9,10 +9,7 @@ use crate::{
         matcher::{Matcher, MatcherError, ParseMode, parse_matcher, parse_matchers},
     },
     go::re2::Anchored,
-    web::ui::{
-        context::Context,
-        snapshot::{AlertState, Group, ShownAlert},
-    },
+    web::ui::snapshot::{AlertState, Group, ShownAlert},
 };
 
 /// One item of the filter as the user wrote it.
@@ -47,19 +44,6 @@ impl Filter {
         let states: Vec<AlertState> = states.filter_map(|word| all().find(|state| state.id() == word)).collect();
         let receiver = receiver.map(|text| (text.to_owned(), Anchored::new(text).map_err(MatcherError::Regex)));
         Filter { items, receiver, states }
-    }
-
-    /// Where a text of the request has two readings, lets the firing alerts decide. The items then have only one, so
-    /// the links and updates of a page need not do this again.
-    pub fn settle(&mut self, cx: &Context<'_>) {
-        self.items.clear();
-        for text in cx.request.query.all("filter") {
-            let items = items_of(text, cx.mode);
-            match as_one_label(cx, text.trim(), &items) {
-                Some(matcher) => self.items.push(printed(matcher)),
-                None => self.items.extend(items.into_iter().flat_map(|item| with_words_apart(cx, item))),
-            }
-        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -161,47 +145,19 @@ pub fn items_of(text: &str, mode: ParseMode) -> Vec<(String, Item)> {
         && let Ok(matchers) = parse_matchers(mode, text)
         && matchers.len() == terms.len()
     {
-        return matchers.into_iter().map(printed).collect();
+        return matchers.into_iter().map(|matcher| (matcher.to_string(), Item::Matcher(matcher))).collect();
     }
 
     terms.into_iter().map(|term| (term.to_owned(), Item::parse(term, mode))).collect()
 }
 
-fn printed(matcher: Matcher) -> (String, Item) {
-    (terms::unambiguous(&matcher), Item::Matcher(matcher))
-}
-
-/// All of `text` as one matcher, if `items` read it otherwise although an alert has that label: `subject=CN=a, O=b`.
-fn as_one_label(cx: &Context<'_>, text: &str, items: &[(String, Item)]) -> Option<Matcher> {
-    let inner = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}'));
-    let whole = parse_matcher(cx.mode, inner.unwrap_or(text)).ok()?;
-
-    let is_read_so = matches!(items, [(_, Item::Matcher(only))] if *only == whole);
-    (!is_read_so && names_a_firing_value(cx, &whole)).then_some(whole)
-}
-
-/// Whether an alert has the matcher's value, letter for letter.
-pub fn names_a_firing_value(cx: &Context<'_>, matcher: &Matcher) -> bool {
-    cx.snapshot.alerts.iter().any(|alert| alert.labels().get(matcher.name()) == Some(matcher.value()))
-}
-
-/// Makes two items of `team=db disk`, if only that finds an alert.
-fn with_words_apart(cx: &Context<'_>, (term, item): (String, Item)) -> Vec<(String, Item)> {
-    let Some((matcher, words)) = terms::words_apart(&term) else { return vec![(term, item)] };
-    let apart = [matcher, words].map(|part| (part.to_owned(), Item::parse(part, cx.mode)));
-
-    let alerts = &cx.snapshot.alerts;
-    let is_meant = match item {
-        Item::Bad(_) => matches!(apart[0].1, Item::Matcher(_)) || karma_hint(matcher).is_some(),
-        _ if apart.iter().any(|(_, part)| matches!(part, Item::Bad(_))) => false,
-        _ if alerts.iter().any(|alert| item.matches(alert)) => false,
-        _ => alerts.iter().any(|alert| apart.iter().all(|(_, part)| part.matches(alert))),
-    };
-    if is_meant { apart.into() } else { vec![(term, item)] }
-}
-
-/// What to do instead, if the term is one of karma's special filters.
+/// What to do instead, if the term is one of karma's special filters. Those have no quotes, so `@cluster="a"` is a
+/// matcher.
 pub fn karma_hint(term: &str) -> Option<String> {
+    if terms::has_quoted_value(term) {
+        return None;
+    }
+
     let (name, _) = term.strip_prefix('@')?.split_once(['=', '!', '<', '>'])?;
     let name = name.trim_end();
 
@@ -275,7 +231,10 @@ fn has_bytes(text: &[u8], word: &[u8]) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use proptest::{prelude::*, test_runner::RngSeed};
+
     use super::*;
+    use crate::alert::matcher::MatchOp;
 
     fn items(texts: &[&str]) -> Vec<String> {
         let filter = Filter::parse(texts.iter().copied(), None, [].into_iter(), ParseMode::Fallback);
@@ -293,9 +252,32 @@ mod tests {
     #[test]
     fn items_parse_as_matchers_words_or_errors() {
         assert_eq!(
-            items(&["a=b", "Disk Full", "{x=\"1\", y=~\"2\"}", "a=~\"(\"", " ", "=x"]),
+            items(&["a=b", "\"Disk Full\"", "{x=\"1\", y=~\"2\"}", "a=~\"(\"", " ", "=x"]),
             ["matcher a=\"b\"", "words disk+full", "matcher x=\"1\"", "matcher y=~\"2\"", "bad a=~\"(\"", "bad =x"]
         );
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn a_matcher_as_links_have_it_is_read_as_itself(
+            name in r#"@state|@cluster|ALERTS|[aü@1 ={"']{1,3}"#,
+            value in r#"[aü ,=!~{}"'`\\\n\t]{0,8}"#,
+            is_equal: bool,
+        ) {
+            let matcher = Matcher::new(if is_equal { MatchOp::Equal } else { MatchOp::NotEqual }, name, value).unwrap();
+
+            prop_assert_eq!(items(&[&matcher.to_string()]), [format!("matcher {matcher}")]);
+        }
+
+        /// The links of a page repeat each term in a parameter of its own.
+        #[test]
+        fn a_term_means_the_same_in_the_next_link(text in r#"(a|b|1| | |,|=|=|!=|=~|"a b"|'a b'){0,10}"#) {
+            let terms: Vec<String> = items_of(&text, ParseMode::Fallback).into_iter().map(|(term, _)| term).collect();
+
+            prop_assert_eq!(items(&terms.iter().map(String::as_str).collect::<Vec<_>>()), items(&[&text]));
+        }
     }
 
     #[test]

@@ -1,14 +1,7 @@
 //! The filter's terms as chips that can be edited or removed, and the field for one more.
 
-use super::{
-    filter::{Filter, Item, names_a_firing_value},
-    terms,
-};
-use crate::web::ui::{
-    address::Address,
-    context::Context,
-    html::{Html, Shown, html, shown_text},
-};
+use super::filter::Filter;
+use crate::web::ui::{address::Address, context::Context, html::shown_text};
 
 /// The links of a chip repeat all other terms, so later terms share the last chip.
 const CHIPS_MAX: usize = 32;
@@ -18,8 +11,6 @@ pub struct FilterField {
     pub chips: Vec<Chip>,
     /// The term that is being edited.
     pub draft: String,
-    /// How doubtful terms were read.
-    pub hints: Vec<Html>,
 }
 
 pub struct Chip {
@@ -42,25 +33,7 @@ impl FilterField {
         });
 
         let draft = cx.request.query.text("edit").unwrap_or_default().to_owned();
-        FilterField { chips: chips.collect(), draft, hints: Vec::new() }
-    }
-
-    /// Also says if words became part of a value that no firing alert has.
-    pub fn for_alerts(cx: &Context<'_>, filter: &Filter, page: &Address) -> Self {
-        let hints = filter.items.iter().take(CHIPS_MAX).filter_map(|(term, item)| {
-            let Item::Matcher(whole) = item else { return None };
-            let (matcher, words) = terms::words_apart(term)?;
-            if names_a_firing_value(cx, whole) {
-                return None;
-            }
-
-            let others = filter.items.iter().map(|(other, _)| other.as_str()).filter(|other| *other != term.as_str());
-            let href = with_terms(page, others.chain([matcher, words])).done();
-            let link = html!("<a href=\"{}\">Look for {} and “{}”</a>", href, Shown(matcher), Shown(words));
-            Some(html!("“{}” is read as one value. {}", Shown(whole.value()), link))
-        });
-
-        FilterField { hints: hints.collect(), ..FilterField::new(cx, filter, page) }
+        FilterField { chips: chips.collect(), draft }
     }
 }
 

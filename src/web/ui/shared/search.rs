@@ -50,9 +50,8 @@ impl<'r> Search<'r> {
     pub fn read(cx: &Context<'r>, path: &'static str, span: &str) -> Self {
         let request = cx.request;
         let field = |name: &str| request.query.text(name).unwrap_or_default();
-        let mut filter =
+        let filter =
             Filter::parse(request.query.all("filter"), request.query.text("receiver"), [].into_iter(), cx.mode);
-        filter.settle(cx);
         let mut errors: Vec<String> = filter.bad().map(|(text, error)| format!("{text}: {error}")).collect();
 
         let named = |wanted: &str| SPANS.into_iter().find(|(value, ..)| *value == wanted);
@@ -69,7 +68,7 @@ impl<'r> Search<'r> {
         };
 
         Search {
-            field: FilterField::for_alerts(cx, &filter, &address(request, path, |(name, _)| name != "filter")),
+            field: FilterField::new(cx, &filter, &address(request, path, |(name, _)| name != "filter")),
             receivers: Receivers::of(cx.config, request, field("receiver")),
             spans: SPANS.map(|(value, text, _)| (value, text, value == span)).into(),
             from: field("from"),

@@ -1,9 +1,9 @@
-//! Cuts the text of a filter into terms. A term is one matcher, or the words between two matchers.
+//! Cuts the text of a filter into terms. A term is one matcher, one word, or words in quotes.
 //!
-//! Spaces, commas and braces separate terms. As in Alertmanager, a value needs no quotes even if it has spaces or
-//! commas, so such a value runs up to the next matcher.
+//! Spaces outside quotes separate terms, unless they stand around an operator. Braces do too, and so does a comma after
+//! a closing quotation mark or before a matcher. Only the text decides, so a link means the same whatever fires.
 
-use crate::alert::matcher::{MatchOp, Matcher};
+use crate::alert::matcher::MatchOp;
 
 const QUOTES: [char; 3] = ['"', '\'', '`'];
 
@@ -32,15 +32,9 @@ pub fn split(text: &str) -> Vec<&str> {
     terms
 }
 
-/// The other reading of `team=db disk`: a matcher, and words.
-pub fn words_apart(term: &str) -> Option<(&str, &str)> {
-    let value = value_of(term)?.trim_start();
-    if value.starts_with(QUOTES) {
-        return None;
-    }
-
-    let (_, words) = value.split_once(char::is_whitespace)?;
-    Some((term.strip_suffix(words)?.trim_end_matches(is_separator), words.trim_start_matches(is_separator)))
+/// Whether the term is a matcher with its value in double quotes, as links have it.
+pub fn has_quoted_value(term: &str) -> bool {
+    value_of(term).is_some_and(|value| value.trim_start().starts_with('"'))
 }
 
 /// The matcher with double quotes, if it has one of the other two kinds that Prometheus allows.
@@ -57,15 +51,6 @@ pub fn double_quoted(term: &str) -> Option<String> {
         inner.split(r"\\").map(|part| part.replace(r"\'", "'")).collect::<Vec<_>>().join(r"\")
     };
     Some(format!("{}\"{}\"", term.strip_suffix(value)?, plain.replace('\\', r"\\").replace('"', "\\\"")))
-}
-
-/// A term that can be read only as this matcher.
-pub fn unambiguous(matcher: &Matcher) -> String {
-    let text = matcher.to_string();
-    match text.strip_prefix(matcher.name()) {
-        Some(rest) if text.starts_with('@') => format!("\"{}\"{rest}", matcher.name()),
-        _ => text,
-    }
 }
 
 fn is_separator(c: char) -> bool {
@@ -100,8 +85,8 @@ fn after_quoted(text: &str) -> Option<&str> {
     None
 }
 
-/// Whether a new term begins here. The `>=` of `summary=load >= 5` begins none.
-fn begins_term(text: &str) -> bool {
+/// Whether a matcher begins here. The `>=` of `a=x,>=5` begins none.
+fn begins_matcher(text: &str) -> bool {
     let text = text.strip_prefix('{').map_or(text, str::trim_start);
     let has_name = text.starts_with(|c: char| c.is_alphabetic() || matches!(c, '_' | '@' | '"'));
     has_name && value_of(text).is_some()
@@ -109,7 +94,7 @@ fn begins_term(text: &str) -> bool {
 
 /// Never 0, because `text` begins with neither a separator nor the brace that is due.
 fn term_length(text: &str, in_braces: bool) -> usize {
-    let Some(value) = value_of(text) else { return words_length(text, in_braces) };
+    let Some(value) = value_of(text) else { return word_length(text, in_braces) };
 
     let rest = match after_quoted(value.trim_start()) {
         // What sticks to the closing mark is part of the term, which is then refused.
@@ -120,21 +105,28 @@ fn term_length(text: &str, in_braces: bool) -> usize {
     text.len() - rest.len()
 }
 
-fn words_length(text: &str, in_braces: bool) -> usize {
+fn word_length(text: &str, in_braces: bool) -> usize {
     let brace = if in_braces { '}' } else { '{' };
-    let is_end =
-        |&(at, c): &(usize, char)| c == brace || (text[..at].ends_with(is_separator) && begins_term(&text[at..]));
-    text.char_indices().find(is_end).map_or(text.len(), |(at, _)| at)
+    // An apostrophe quotes nothing here, because words have them.
+    let rest = after_quoted(text).filter(|_| text.starts_with('"')).unwrap_or(text);
+
+    let is_end = |&(at, c): &(usize, char)| {
+        c == brace || c.is_whitespace() || (rest[..at].ends_with(',') && begins_matcher(&rest[at..]))
+    };
+    let end = rest.char_indices().find(is_end).map_or(rest.len(), |(at, _)| at);
+    text.len() - rest.len() + end
 }
 
 fn after_bare_value(value: &str, in_braces: bool) -> &str {
     // A pattern has braces of its own.
     let mut depth = 0_usize;
+    let start = value.len() - value.trim_start().len();
 
     for (at, c) in value.char_indices() {
         let (before, rest) = value.split_at(at);
         match c {
-            _ if before.ends_with(is_separator) && begins_term(rest) => return rest,
+            _ if at > start && c.is_whitespace() => return rest,
+            _ if before.ends_with(is_separator) && begins_matcher(rest) => return rest,
             '{' => depth += 1,
             '}' if depth > 0 => depth -= 1,
             '}' if in_braces => return rest,
@@ -149,21 +141,26 @@ mod tests {
     use proptest::{prelude::*, test_runner::RngSeed};
 
     use super::*;
+    use crate::alert::matcher::Matcher;
 
     #[test]
-    fn a_term_ends_where_the_next_matcher_begins() {
+    fn spaces_outside_quotes_separate_terms() {
         for (text, expected) in [
-            ("disk full team=db", "disk full¦team=db"),
+            ("disk full team=db", "disk¦full¦team=db"),
+            ("a=db disk b!=web disk c=~x|y\u{a0}disk", "a=db¦disk¦b!=web¦disk¦c=~x|y¦disk"),
+            ("a = db disk, full,b=1,c=2", "a = db¦disk¦full¦b=1¦c=2"),
+            (r#""disk full" it's Bob's "open end"#, r#""disk full"¦it's¦Bob's¦"open¦end"#),
+            ("{a=db disk}", "a=db¦disk"),
             ("a!=1 b!~2,c = 3 ,", "a!=1¦b!~2¦c = 3"),
             (r#"a="x, b=y" disk "c d"='z w=1'"#, r#"a="x, b=y"¦disk¦"c d"='z w=1'"#),
             ("Down{a=~x{1,2} b=} disk {c=1}", "Down¦a=~x{1,2}¦b=¦disk¦c=1"),
             (r#"ALERTS{a="1", alertstate="firing"}"#, r#"a="1""#),
-            ("a= b=two words, c=1", "a=¦b=two words¦c=1"),
+            ("a= b=two words, c=1", "a=¦b=two¦words¦c=1"),
         ] {
             assert_eq!(split(text).join("¦"), expected);
         }
         for one in
-            ["a=Disk Full", "a=x,y", "a=load >= 5", "a=http://x/?b=1&c=2", "a=it's", "a=\"x b=1", "a=\"x\"y", "a=b}"]
+            ["a='Disk Full'", "a=x,y", "a=x,>=5", "a=http://x/?b=1&c=2", "a=it's", "a=\"x b=1", "a=\"x\"y", "a=b}"]
         {
             assert_eq!(split(one), [one]);
         }
@@ -187,7 +184,6 @@ mod tests {
             prop_assert_eq!(content(&terms.concat()), content(&text));
             for term in terms {
                 prop_assert!(!term.is_empty());
-                prop_assert!(words_apart(term).and(double_quoted(term)).is_none());
             }
         }
 
@@ -198,7 +194,7 @@ mod tests {
             has_braces: bool,
         ) {
             let matchers = pairs.into_iter().map(|(name, value)| Matcher::new(MatchOp::Equal, name, value).unwrap());
-            let terms: Vec<String> = matchers.map(|matcher| unambiguous(&matcher)).collect();
+            let terms: Vec<String> = matchers.map(|matcher| matcher.to_string()).collect();
             let list = terms.join(&separator);
             let text = if has_braces { format!("{{{list}}}") } else { list };
 

@@ -50,6 +50,7 @@ struct SilencesPage {
     states: Vec<(String, String, &'static str, bool)>,
     state: &'static str,
     field: FilterField,
+    hints: Vec<Html>,
     kept: Vec<(&'static str, String)>,
     sorts: Vec<(&'static str, &'static str, bool)>,
     /// Schedules, shown below the active silences.
@@ -96,7 +97,7 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
 
     let effects = Effects::of(snapshot);
     let mut all = silences.query(&silence::Query::default());
-    search::retain(&mut all, &filter, cx.mode);
+    search::retain(&mut all, &filter);
 
     let of = |wanted: State| all.iter().filter(|(_, state)| *state == wanted).count();
     let states = [(State::Active, "active"), (State::Pending, "pending"), (State::Expired, "expired")];
@@ -144,7 +145,8 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
         layout: cx.layout(Tab::Silences, "Silences"),
         states,
         state: state.as_str(),
-        field: FilterField { hints: search::hints(&filter), ..FilterField::new(cx, &filter, &unfiltered(state)) },
+        field: FilterField::new(cx, &filter, &unfiltered(state)),
+        hints: search::hints(&filter),
         kept,
         sorts: [("", "Ending soonest"), ("new", "Newest"), ("most", "Silences most")]
             .map(|(value, word)| (value, word, value == sort))

@@ -3,28 +3,19 @@
 use std::sync::Arc;
 
 use crate::{
-    alert::matcher::{MatchOp, Matcher, ParseMode},
+    alert::matcher::{MatchOp, Matcher},
     state::silence::{Silence, State},
     web::ui::{
         html::{Html, Shown, html},
-        shared::{
-            filter::{Filter, Item, contains},
-            terms,
-        },
+        shared::filter::{Filter, Item, contains},
     },
 };
 
 /// Keeps the silences that each term fits. Every term also counts as text, because a comment may quote anything.
-pub fn retain(all: &mut Vec<(Arc<Silence>, State)>, filter: &Filter, mode: ParseMode) {
+pub fn retain(all: &mut Vec<(Arc<Silence>, State)>, filter: &Filter) {
     for (term, item) in &filter.items {
         let text = term.to_lowercase();
-        let apart =
-            terms::words_apart(term).map(|(matcher, words)| [matcher, words].map(|part| Item::parse(part, mode)));
-
-        all.retain(|(silence, _)| {
-            let fits_apart = apart.as_ref().is_some_and(|parts| parts.iter().all(|part| fits(silence, part)));
-            fits_apart || fits(silence, item) || has_text(silence, &text)
-        });
+        all.retain(|(silence, _)| fits(silence, item) || has_text(silence, &text));
     }
 }
 

@@ -35,10 +35,15 @@ async fn the_filter_reads_several_terms_and_links_keep_their_meaning() {
         ("team=~db|web severity=warning", "Latency"),
         ("team!=db team!=web", "Expiry"),
         ("team=db severity=warning", ""),
-        ("team=db wrong", "Expiry"),
-        ("team!=db wrong", "Diskfull Latency"),
-        ("team!=not firing", "Diskfull Latency Expiry"),
-        ("subject=CN=a, O=b", "Expiry"),
+        // Every summary has the word "wrong".
+        ("team=db wrong", "Diskfull"),
+        ("team=\"db wrong\"", "Expiry"),
+        ("team!=db wrong", "Latency Expiry"),
+        ("team!=web disk", "Diskfull"),
+        ("team=~web|db disk", "Diskfull"),
+        ("team!=not firing", ""),
+        ("subject=CN=a, O=b", ""),
+        ("subject=\"CN=a, O=b\"", "Expiry"),
         ("@cluster=\"x\"", "Expiry"),
     ] {
         let page = browser.page(&format!("/alerts?filter={}", escaped(text))).await;
@@ -51,13 +56,12 @@ async fn the_filter_reads_several_terms_and_links_keep_their_meaning() {
 }
 
 #[tokio::test]
-async fn the_filter_says_what_it_cannot_read_or_doubts() {
+async fn the_filter_says_what_it_cannot_read() {
     let browser = with_three_alerts().await;
 
     for (text, said) in [
         ("@state=active team=db", "@state is a filter of karma"),
         ("@age>1h", "@age is a filter of karma"),
-        ("team!=web disk", "“web disk” is read as one value"),
         ("team=db a=\"b", "unescaped double quote"),
     ] {
         for path in ["alerts", "why", "report"] {
@@ -169,10 +173,10 @@ async fn serious_and_unknown_severities_are_not_lost_among_notes() {
     }
 
     let list = browser.page("/alerts").await;
-    let counts: Vec<String> = links(&list).into_iter().filter(|link| link.contains("%28%3Fi%29")).collect();
-    for (index, (level, n)) in [("critical", 2), ("other", 1), ("info", 40)].into_iter().enumerate() {
+    let counts: Vec<String> = links(&list).into_iter().filter(|link| link.contains("filter=severity")).collect();
+    for (index, (word, n)) in [("Critical", 1), ("P1", 1), ("odd", 1), ("Info", 40)].into_iter().enumerate() {
         let page = browser.page(&resolved("/alerts", &counts[index])).await;
-        assert!(page.contains(&format!("<h1>{n} firing")) && page.contains(&format!("severity: {level}")), "{level}");
-        assert!(list.contains(&format!("{n}</b> {level}")), "{list}");
+        assert!(page.contains(&format!("<h1>{n} firing")) && page.contains(&format!("{n}</b> {word}")), "{word}");
+        assert!(list.contains(&format!("{n}</b> {word}")), "{list}");
     }
 }

@@ -1,0 +1,77 @@
+//! A filter has one reading, in every view and whatever fires.
+
+use super::*;
+use crate::web::ui::address::Pairs;
+
+const VIEWS: [&str; 5] = ["/alerts?", "/alerts?wall=1&", "/silences?", "/why?", "/report?"];
+
+/// The terms that the page passes on to the next one.
+fn terms(page: &str) -> Vec<String> {
+    let filters = |link: String| {
+        let pairs = Pairs::parse(link.split_once('?').unwrap_or_default().1.as_bytes());
+        pairs.all("filter").map(str::to_owned).collect::<Vec<_>>()
+    };
+    if !page.contains("role=\"search\"") {
+        return links(page).into_iter().map(filters).find(|terms| !terms.is_empty()).unwrap();
+    }
+
+    let (_, form) = fields(page, "role=\"search\"");
+    form.into_iter().filter(|(name, term)| name == "filter" && !term.is_empty()).map(|(_, term)| term).collect()
+}
+
+#[tokio::test]
+async fn the_reading_does_not_depend_on_what_fires() {
+    let browser = Browser::new();
+
+    for firing in [None, Some("db disk"), Some("db")] {
+        if let Some(team) = firing {
+            browser.post_labels(&[&[("alertname", "DiskFull"), ("team", team)]]).await;
+        }
+
+        for (text, expected) in [
+            ("team=db disk", "team=db¦disk"),
+            ("team!=db disk", "team!=db¦disk"),
+            ("team=~web|db disk", "team=~web|db¦disk"),
+            ("team=\"db disk\"", "team=\"db disk\""),
+        ] {
+            for view in VIEWS {
+                let page = browser.page(&format!("{view}filter={}", escaped(text))).await;
+                assert_eq!(terms(&page).join("¦"), expected, "{view} {firing:?}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn links_and_suggestions_quote_their_values() {
+    let browser = Browser::new();
+    let labels = |pod| [("alertname", "Disk Full"), ("team", "db disk"), ("@state", "a b=c"), ("pod", pod)];
+    browser.post_labels(&[&labels("p 1"), &labels("p 2"), &[("alertname", "Other one"), ("severity", "a b")]]).await;
+
+    let (_, mut form) = fields(&browser.page("/silences/new?filter=pod%3Dp+1").await, "id=\"ed\"");
+    set(&mut form, "author", "mira");
+    set(&mut form, "comment", "x");
+    assert_eq!(browser.post("/silences/new", &form).await.status, 303);
+    assert_eq!(browser.silences(State::Active), ["pod=\"p 1\""], "the link of a notification has one matcher");
+
+    let silence = format!("/silences/{}", browser.api.silences.all()[0].id);
+    let why = format!("/why/{}", crate::alert::Labels::from_pairs(labels("p 2")).fingerprint());
+    for path in ["/alerts", "/alerts?view=flat", "/alerts?view=routes", "/silences", &silence, &why] {
+        let page = browser.page(path).await;
+        let queries = links(&page).into_iter().filter_map(|link| Some(link.split_once('?')?.1.to_owned()));
+        let written: BTreeSet<String> = queries
+            .flat_map(|query| Pairs::parse(query.as_bytes()).all("filter").map(str::to_owned).collect::<Vec<_>>())
+            .collect();
+
+        assert!(!written.is_empty(), "{path}");
+        for term in written {
+            let next = browser.page(&format!("/alerts?filter={}", escaped(&term))).await;
+            assert!(term.ends_with('"') && !next.contains("No alert matches"), "{path}: {term}");
+            assert!(!next.contains("Cannot be read"), "{path}: {term}");
+            assert_eq!(terms(&next), [term], "{path}");
+        }
+    }
+
+    let offered = browser.page("/ui/suggest?q=team%3Ddb").await;
+    assert_eq!(attribute(&offered, "data-filter").unwrap(), "team=\"db disk\"");
+}
