@@ -76,7 +76,7 @@ fn silence_a_deployment(night: &Night<'_>) {
 
     night.go("/");
     night.click_in_row("cart-1", "Silence");
-    night.click(".scopes a", "any replica of cart");
+    night.click(".scopes a", "This alert on any pod");
     night.create_silence();
     assert_eq!(night.clicks(), 3, "from a row");
     night.server.post_alerts(&json!(["cart-2", "redis-1"].map(|pod| pod_alert("CrashLooping", "cart", pod))));

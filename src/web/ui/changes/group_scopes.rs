@@ -4,15 +4,16 @@ use std::collections::BTreeSet;
 
 use super::{
     lines::{Lines, alternatives},
-    selection::{REPLICA_LABELS, SELECTED_MAX, Scope, limit_to_rights, matched, value},
+    selection::{PLACE_LABELS, SELECTED_MAX, Scope, limit_to_rights, matched, on_any, value},
 };
 use crate::web::ui::{
     context::Context,
-    html::{Html, count, html, push_html},
+    html::{Html, count, html, push_html, shown_text},
     list::{
         grouping::{self, ListGroup, Member},
         list_query::ListQuery,
-        title,
+        rows::group_name,
+        title::Title,
     },
     snapshot::ShownAlert,
 };
@@ -46,13 +47,15 @@ impl<'s> GroupScopes<'s> {
         limit_to_rights(cx, &mut similar);
         limit_to_rights(cx, &mut whole);
         let similar_count = matched(cx, similar.chosen());
+        let dropped = on_any(&similar, &alerts).map(|dropped| format!(", {}", shown_text(&dropped)));
+        let similar_text = format!("Also later ones like them{}", dropped.unwrap_or_default());
 
         let mut choices = Vec::new();
         if alerts.len() <= SELECTED_MAX {
             choices.push(("alerts", "Only these alerts", alerts.len(), None));
         }
         let is_wider = whole.chosen().next().is_some() && whole != similar;
-        choices.push(("similar", "Also later ones like them", similar_count, Some(similar)));
+        choices.push(("similar", &similar_text, similar_count, Some(similar)));
         if is_wider {
             choices.push(("group", "Everything with the group’s labels", matched(cx, whole.chosen()), Some(whole)));
         }
@@ -71,7 +74,7 @@ impl<'s> GroupScopes<'s> {
         });
         let scopes = scopes.collect();
 
-        let mut lead = html!("From the group <b>{}</b>.", title::group_name(&group));
+        let mut lead = html!("From the group <b>{}</b>.", group_name(&group, &Title::without(&[])));
         let Some((.., n, lines)) = chosen.and_then(|index| choices.into_iter().nth(index)) else {
             push_html!(
                 lead,
@@ -124,7 +127,7 @@ fn wider_lines(query: &ListQuery, group: &ListGroup<'_>, alerts: &[&ShownAlert])
         let values = Vec::from_iter(alerts.iter().map(|alert| value(alert, name)).collect::<BTreeSet<_>>());
         let gets_line = values.len() <= VALUES_MAX || name == "alertname";
         if gets_line && !whole.0.contains(&alternatives(true, name, &values)) {
-            similar.0.push(alternatives(values.len() == 1 || !REPLICA_LABELS.contains(&name), name, &values));
+            similar.0.push(alternatives(values.len() == 1 || !PLACE_LABELS.contains(&name), name, &values));
             whole.0.push(alternatives(false, name, &values));
         }
     }

@@ -3,6 +3,7 @@
 pub(super) mod done;
 pub(super) mod former;
 pub(super) mod group_scopes;
+pub(super) mod heartbeats;
 pub(super) mod lines;
 pub(super) mod reschedule;
 pub(super) mod saving;

@@ -15,12 +15,12 @@ use crate::{
 
 /// Selected alerts that are read from a URL or a form.
 pub const SELECTED_MAX: usize = 200;
-/// Labels that name a workload.
-const SERVICE_LABELS: [&str; 5] = ["deployment", "statefulset", "daemonset", "service", "app"];
-/// Labels that differ between the replicas of a workload.
-pub const REPLICA_LABELS: [&str; 6] = ["pod", "pod_ip", "uid", "container_id", "instance", "node"];
+/// Labels that say where an alert fires. A wider scope drops them.
+pub const PLACE_LABELS: [&str; 6] = ["pod", "pod_ip", "uid", "container_id", "instance", "node"];
 /// Labels that stay ticked for "everything named …".
 const NAME_LABELS: [&str; 3] = ["alertname", "cluster", "namespace"];
+/// Dropped labels that the name of a scope lists.
+const DROPPED_MAX: usize = 10;
 
 /// A choice of how much a silence covers.
 pub struct Scope {
@@ -79,11 +79,11 @@ pub fn allowed_exact_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Option
 }
 
 /// Lines for `selected` and for later alerts like them: of the same names, severities and owners, with the labels that
-/// all of them share. A single alert is like itself on another replica.
+/// all of them share. A single alert is like itself in another place.
 pub fn later_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Lines {
     const KEPT: [&str; 7] = ["alertname", "severity", "team", "cluster", "namespace", "env", "environment"];
     let is_shared = |name: &str, values: &BTreeSet<&str>| {
-        values.len() == 1 && (selected.len() > 1 || !REPLICA_LABELS.contains(&name))
+        values.len() == 1 && (selected.len() > 1 || !PLACE_LABELS.contains(&name))
     };
 
     let mut values = values_by_name(selected);
@@ -148,7 +148,7 @@ pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option
         let is_on = |line: &Line| {
             values.contains_key(&*line.name) && (keeps(&line.name) || request.user.rights.depend_on(&line.name))
         };
-        Some(Lines(all.0.iter().map(|line| Line { on: is_on(line), ..line.clone() }).collect()))
+        Lines(all.0.iter().map(|line| Line { on: is_on(line), ..line.clone() }).collect())
     };
     // The values of a label that all alerts have.
     let listed = |name: &str| {
@@ -158,22 +158,23 @@ pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option
 
     let (alone, subject) =
         if selected.len() == 1 { ("Only this alert", "This alert") } else { ("Only these alerts", "These alerts") };
-    let mut choices = vec![("alert", alone.to_owned(), exact.clone())];
-    if let Some(service) = SERVICE_LABELS.into_iter().find_map(listed)
-        && !mixes_services(selected)
-    {
-        choices.push((
-            "service",
-            format!("{subject} on any replica of {service}"),
-            only(|name| !REPLICA_LABELS.contains(&name)),
-        ));
-    }
-    if let Some(name) = listed("alertname") {
+    let named = listed("alertname").map(|name| {
         let place = |word, label| listed(label).map(|values| format!(" {word} {values}")).unwrap_or_default();
         let text = format!("Everything named {name}{}{}", place("in", "namespace"), place("on", "cluster"));
-        choices.push(("name", text, only(|name| NAME_LABELS.contains(&name))));
+        (text, only(|name| NAME_LABELS.contains(&name)))
+    });
+    let anywhere = only(|name| !PLACE_LABELS.contains(&name));
+    let is_narrower = anywhere.chosen().next().is_some() && named.as_ref().is_none_or(|(_, lines)| *lines != anywhere);
+
+    let mut choices = vec![("alert", alone.to_owned(), exact.clone())];
+    if let Some(dropped) = on_any(&anywhere, selected)
+        && is_narrower
+        && !mixes_values(selected)
+    {
+        // Links of earlier releases call this scope `service`.
+        choices.push(("service", format!("{subject} {dropped}"), Some(anywhere)));
     }
-    choices.dedup_by(|a, b| a.2 == b.2);
+    choices.extend(named.map(|(text, lines)| ("name", text, Some(lines))));
 
     let chosen = choices.iter().position(|(id, ..)| request.query.text("scope") == Some(id)).unwrap_or(0);
     let ids = selected.iter().map(|alert| alert.entry.fingerprint().to_string());
@@ -193,10 +194,29 @@ pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option
     (scopes.collect(), choices.into_iter().nth(chosen).and_then(|(.., lines)| lines))
 }
 
-/// Whether one silence without the labels of replicas would also match one service's alert for another service.
-fn mixes_services(selected: &[&ShownAlert]) -> bool {
+/// Names the labels of `alerts` that have no ticked line: `on any node or pod`.
+pub fn on_any(lines: &Lines, alerts: &[&ShownAlert]) -> Option<String> {
+    let mut dropped = BTreeSet::new();
+    for alert in alerts {
+        dropped.extend(alert.labels().names());
+    }
+    for line in lines.chosen() {
+        dropped.remove(line.name.as_str());
+    }
+
+    let mut names: Vec<String> = dropped.iter().take(DROPPED_MAX).map(|name| cut(name, 40)).collect();
+    if dropped.len() > DROPPED_MAX {
+        names.push(format!("{} more", dropped.len() - DROPPED_MAX));
+    }
+
+    let last = names.pop()?;
+    Some(if names.is_empty() { format!("on any {last}") } else { format!("on any {} or {last}", names.join(", ")) })
+}
+
+/// Whether one silence without [`PLACE_LABELS`] would match a combination of other values that was not selected.
+fn mixes_values(selected: &[&ShownAlert]) -> bool {
     let mut values = values_by_name(selected);
-    values.retain(|name, _| !REPLICA_LABELS.contains(name));
+    values.retain(|name, _| !PLACE_LABELS.contains(name));
 
     let kinds: BTreeSet<Vec<&str>> =
         selected.iter().map(|alert| values.keys().map(|name| value(alert, name)).collect()).collect();

@@ -12,7 +12,10 @@ use crate::{
     state::silence::{self, Schedule, SilenceId, Window},
     web::ui::{
         address::escaped,
-        changes::lines::{Line, Lines},
+        changes::{
+            heartbeats,
+            lines::{Line, Lines},
+        },
         context::Context,
         html::{Breakable, Html, Shown, count, cut, html, join, label, number},
         request::PageRequest,
@@ -37,6 +40,7 @@ pub struct Preview {
     pub more: Option<String>,
     pub receivers: Html,
     pub end: Html,
+    /// What stands beside the button that saves.
     pub end_short: Html,
     /// The end as its field shows it, for the script.
     pub end_field: String,
@@ -102,7 +106,7 @@ impl Preview {
         tally.record_effects(request, lines);
 
         preview.effects = lines.0.iter().map(|line| line.effect.clone()).collect();
-        preview.count(snapshot, request, &tally, own);
+        preview.count(cx, &tally, own);
         preview.predict(cx, dispatcher, &tally, times, own);
         preview.warn(snapshot, &tally, lines, &compiled);
         preview
@@ -113,12 +117,13 @@ impl Preview {
         let tally = Tally { matching: alerts, by_line: Vec::new() };
         let mut preview = Preview::default();
         preview.describe_times(cx.request, times);
-        preview.count(cx.snapshot, cx.request, &tally, None);
+        preview.count(cx, &tally, None);
         preview.predict(cx, dispatcher, &tally, times, None);
         preview
     }
 
-    fn count(&mut self, snapshot: &Snapshot, request: &PageRequest, tally: &Tally<'_>, own: Option<&SilenceId>) {
+    fn count(&mut self, cx: &Context<'_>, tally: &Tally<'_>, own: Option<&SilenceId>) {
+        let Context { request, snapshot, .. } = *cx;
         let n = tally.matching.len();
         self.headline = if n == 0 {
             "Silences nothing now".to_owned()
@@ -152,6 +157,12 @@ impl Preview {
 
         if let Some(names) = receivers::of_alerts(snapshot, &tally.matching) {
             self.receivers = html!("No longer notified: {}.", names);
+        }
+
+        if let Some(warning) = heartbeats::warning(cx, &tally.matching, "This silence") {
+            self.warnings.push(warning);
+            // On a phone the preview is below the form, and may not have been seen.
+            self.end_short.push(html!("<br><a class=\"warn\" href=\"#preview\">Covers a heartbeat</a>"));
         }
     }
 

@@ -10,8 +10,7 @@ use http::StatusCode;
 
 use super::linked::Linked;
 use crate::{
-    alert::{Answered, has_heartbeat_name},
-    pipeline::on_call::Expectations,
+    alert::Answered,
     state::silence::{Draft, SilenceId, Silences},
     web::{
         api::Answer,
@@ -20,13 +19,14 @@ use crate::{
             changes::{
                 done::{self, Change},
                 group_scopes::GroupScopes,
+                heartbeats,
                 lines::Lines,
                 saving, selection, sight,
             },
             context::Context,
             html::{self, Html, Shown, bdi, count, cut, html, label, listing, push_html},
             layout::{Layout, Tab, reached},
-            list::title::Title,
+            list::{texts::RowText, title::Title},
             request::PageRequest,
             response::{render, see_other},
             shared::{
@@ -57,6 +57,8 @@ struct AcknowledgePage {
     /// The matchers of "and later ones like them", and how many other alerts they match now.
     later: Vec<Html>,
     others: usize,
+    /// The labels that those matchers leave out.
+    dropped: Option<String>,
     is_later: bool,
     needs_later: bool,
     needs_name: bool,
@@ -250,6 +252,7 @@ fn question(cx: &Context<'_>, target: &Pairs, selected: &[&ShownAlert], is_uncer
         taken: first().filter(|alert| is_taken(request, snapshot, alert)).count(),
         others: selection::matched(cx, later.chosen()).saturating_sub(shown.len()),
         later: later.chosen().map(|line| line.shown(&later)).collect(),
+        dropped: selection::on_any(&later, shown),
         is_later: target.has("later"),
         needs_later,
         needs_name: author(request).is_none(),
@@ -260,8 +263,8 @@ fn question(cx: &Context<'_>, target: &Pairs, selected: &[&ShownAlert], is_uncer
 }
 
 fn listed(snapshot: &Snapshot, alert: &ShownAlert, among: &Title<'_>) -> Listed {
-    let mut title = html!("{} <b>{}</b>", alert.severity.mark(), bdi(alert.name()));
-    let (labels, _) = among.fitting(alert.labels(), 60);
+    let mut title = html!("{} {}<b>{}</b>", alert.severity.mark(), alert.severity.tag(), bdi(alert.name()));
+    let (labels, _) = among.fitting(alert.labels(), &RowText::default(), 60);
     for (name, value) in labels {
         push_html!(title, " {}", label(name, &cut(value, 256)));
     }
@@ -295,8 +298,6 @@ fn selected<'s>(cx: &Context<'s>, target: &Pairs) -> Option<Linked<'s>> {
 /// The reasons to ask first, other than the number of alerts.
 fn warnings(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Html> {
     let named = |names: BTreeSet<&str>| listing(names.into_iter().map(|name| bdi(&cut(name, 40))));
-    let receiver =
-        |alert: &ShownAlert| cx.snapshot.groups_of(alert).first().map_or("", |group| &*group.info.receiver.name);
 
     let mut warnings = Vec::new();
     let teams: BTreeSet<&str> = selected.iter().filter_map(|alert| alert.labels().get("team")).collect();
@@ -311,20 +312,7 @@ fn warnings(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Html> {
         warnings.push(html!("<b>These alerts go to different receivers:</b> {}.", named(receivers)));
     }
 
-    let expected = Expectations::of(&cx.config.route);
-    let is_heartbeat = |alert: &&&ShownAlert| {
-        has_heartbeat_name(alert.name())
-            || has_heartbeat_name(receiver(alert))
-            || expected.names().any(|name| name == alert.name())
-    };
-    let heartbeats: BTreeSet<&str> = selected.iter().filter(is_heartbeat).map(|alert| alert.name()).collect();
-    if !heartbeats.is_empty() {
-        warnings.push(html!(
-            "<b>{} is a heartbeat:</b> it is meant to fire always. Acknowledging stops its notifications for \
-             24 h, and a dead man’s switch that waits for them will page.",
-            named(heartbeats)
-        ));
-    }
+    warnings.extend(heartbeats::warning(cx, selected, "For up to 24 h, acknowledging"));
     warnings
 }
 

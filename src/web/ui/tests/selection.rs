@@ -39,8 +39,7 @@ async fn one_alert_is_silenced_alone_unless_the_user_widens_it() {
 
         browser.post_labels(&[&replica, &database]).await;
         let page = browser.page(&path).await;
-        for text in ["Only this alert (1 alert)", "any replica of api (2 alerts)", "named CrashLoop in cart (3 alerts)"]
-        {
+        for text in ["Only this alert (1 alert)", "on any pod (2 alerts)", "named CrashLoop in cart (3 alerts)"] {
             assert!(page.contains(text), "{text}");
         }
     }
@@ -51,7 +50,7 @@ async fn several_alerts_have_the_same_scopes() {
     let pod = |deployment, pod| [("alertname", "CrashLoop"), ("deployment", deployment), ("pod", pod), ("node", pod)];
     let all = [pod("api", "1"), pod("api", "2"), pod("api", "3"), pod("db", "4")];
     for (text, silenced) in
-        [("Only these alerts", 2), ("These alerts on any replica of api", 3), ("Everything named CrashLoop", 4)]
+        [("Only these alerts", 2), ("These alerts on any node or pod", 3), ("Everything named CrashLoop", 4)]
     {
         let browser = Browser::new();
         browser.post_labels(&[&all[0], &all[1], &all[2], &all[3], &[("alertname", "Other")]]).await;

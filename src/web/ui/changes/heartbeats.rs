@@ -1,0 +1,44 @@
+//! Warns before a change stops the notifications of a heartbeat.
+
+use std::collections::BTreeSet;
+
+use crate::{
+    alert::has_heartbeat_name,
+    pipeline::on_call::Expectations,
+    web::ui::{
+        context::Context,
+        html::{Html, bdi, cut, html, listing},
+        snapshot::ShownAlert,
+    },
+};
+
+/// Names the heartbeats among `alerts`. `change` is the subject of a sentence, such as "This silence".
+pub fn warning(cx: &Context<'_>, alerts: &[&ShownAlert], change: &str) -> Option<Html> {
+    let expected = Expectations::of(&cx.config.route);
+    let expected: BTreeSet<&str> = expected.names().collect();
+    let is_heartbeat = |alert: &&&ShownAlert| {
+        let groups = alert.group_indices().filter_map(|index| cx.snapshot.groups.get(index));
+        let first = groups.min_by_key(|group| group.info.route_index);
+        let name = alert.name();
+
+        has_heartbeat_name(name)
+            || expected.contains(name)
+            || first.is_some_and(|group| has_heartbeat_name(&group.info.receiver.name))
+    };
+
+    let names: BTreeSet<&str> = alerts.iter().filter(is_heartbeat).map(|alert| alert.name()).collect();
+    let (are, they_are, their) = match names.len() {
+        0 => return None,
+        1 => ("is a heartbeat", "it is", "its"),
+        _ => ("are heartbeats", "they are", "their"),
+    };
+
+    let names = listing(names.into_iter().map(|name| bdi(&cut(name, 40))));
+    let what = html!("<b>{} {}:</b> {} meant to fire always.", names, are, they_are);
+    Some(html!(
+        "{} {} stops {} notifications, and a dead man’s switch that waits for them will raise the alarm.",
+        what,
+        change,
+        their
+    ))
+}
