@@ -17,9 +17,10 @@ use crate::{
     integrations::IntegrationConfig,
 };
 
-/// These keys say what is sent, not where.
-const CONTENT: [&str; 13] = [
+/// These keys say what is sent or how, not where.
+const CONTENT: [&str; 14] = [
     "send_resolved",
+    "timeout",
     "max_alerts",
     "title",
     "title_link",
@@ -58,6 +59,10 @@ impl Outlet<'_> {
         self.receiver == other.receiver && self.integration.kind == other.integration.kind
     }
 
+    fn is_twin_of(&self, other: &Self) -> bool {
+        self.is_in_same_list(other) && self.has_same_address(other)
+    }
+
     fn has_same_address(&self, other: &Self) -> bool {
         if self.integration.kind != other.integration.kind || self.address != other.address {
             return false;
@@ -77,6 +82,8 @@ pub struct Destinations<'c> {
     /// A destination's id is its index.
     pub all: Vec<Destination<'c>>,
     by_receiver: [HashMap<&'c str, Vec<usize>>; 2],
+    /// A server's masks make all secrets look equal.
+    is_masked: bool,
 }
 
 impl<'c> Destinations<'c> {
@@ -84,11 +91,10 @@ impl<'c> Destinations<'c> {
         let mut pairing = Pairing::of(files, files.map(|file| settings::of_file(file, paths)));
 
         pairing.pair(|old, new| old.is_in_same_list(new) && old.keys == new.keys);
-        pairing.pair(|old, new| old.is_in_same_list(new) && old.has_same_address(new));
+        pairing.pair(Outlet::is_twin_of);
         pairing.pair(|old, new| old.has_same_address(new) && old.keys == new.keys);
         pairing.pair(Outlet::has_same_address);
-        // What is left in both lists has a new address, as when a key is replaced.
-        pairing.pair(Outlet::is_in_same_list);
+        pairing.pair_new_addresses();
         pairing.join_copies();
 
         pairing.finish(files)
@@ -98,10 +104,10 @@ impl<'c> Destinations<'c> {
     pub fn as_shown(files: [&'c Loaded; 2]) -> Self {
         let mut pairing = Pairing::of(files, files.map(settings::as_shown));
 
-        pairing.pair(|old, new| old.is_in_same_list(new) && old.has_same_address(new));
+        pairing.pair(Outlet::is_twin_of);
         pairing.pair(Outlet::is_in_same_list);
 
-        pairing.finish(files)
+        Destinations { is_masked: true, ..pairing.finish(files) }
     }
 
     /// The ids of a receiver's destinations.
@@ -138,6 +144,18 @@ impl<'c> Destinations<'c> {
         found
     }
 
+    /// For a destination that only the new file has: another integration of its receiver that sends there already.
+    pub fn repeated_by(&self, id: usize) -> Option<&Outlet<'c>> {
+        let [old, new] = &self.all[id];
+        if self.is_masked || !old.is_empty() {
+            return None;
+        }
+
+        let added = new.first()?;
+        let earlier = self.of_receiver(1, added.receiver).iter().filter(|other| **other < id);
+        earlier.filter_map(|other| self.outlet(*other, 1, added.receiver)).find(|other| other.is_twin_of(added))
+    }
+
     /// The name in the new file of a receiver that is gone, if a new receiver has just its destinations.
     pub fn new_name(&self, old: &str) -> Option<&'c str> {
         if self.configs[1].receiver(old).is_some() {
@@ -168,6 +186,22 @@ impl<'c> Pairing<'c> {
     fn pair(&mut self, fits: impl Fn(&Outlet<'c>, &Outlet<'c>) -> bool) {
         for old in std::mem::take(&mut self.left[0]) {
             match self.left[1].iter().position(|new| fits(&old, new)) {
+                Some(at) => self.paired.push([vec![old], vec![self.left[1].remove(at)]]),
+                None => self.left[0].push(old),
+            }
+        }
+    }
+
+    /// What is left in both lists has a new address, as when a key is replaced. But two places that have become one
+    /// are a loss.
+    fn pair_new_addresses(&mut self) {
+        for old in std::mem::take(&mut self.left[0]) {
+            let is_merged = |new: &Outlet<'c>| {
+                let mut twins = self.paired.iter().filter(|[_, after]| after.iter().any(|it| it.is_twin_of(new)));
+                twins.any(|[before, _]| !before.iter().any(|it| it.is_twin_of(&old)))
+            };
+
+            match self.left[1].iter().position(|new| old.is_in_same_list(new) && !is_merged(new)) {
                 Some(at) => self.paired.push([vec![old], vec![self.left[1].remove(at)]]),
                 None => self.left[0].push(old),
             }
@@ -215,7 +249,7 @@ impl<'c> Pairing<'c> {
             ids
         });
 
-        Destinations { configs: files.map(|file| &*file.config), all, by_receiver }
+        Destinations { configs: files.map(|file| &*file.config), all, by_receiver, is_masked: false }
     }
 }
 

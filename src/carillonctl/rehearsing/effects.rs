@@ -49,6 +49,8 @@ pub struct Effect {
     receiver: String,
     /// Another alert that must fire for this to happen.
     beside: Option<Labels>,
+    /// Sentences below the example that say why, and what to do.
+    explanation: String,
     /// It gets a line of its own for each receiver, with an example of that receiver.
     is_apart: bool,
     /// The alert still goes to this receiver, at other times.
@@ -63,6 +65,7 @@ impl Effect {
             after: after.into(),
             receiver: receiver.to_owned(),
             beside: None,
+            explanation: String::new(),
             is_apart: false,
             is_timing: false,
         }
@@ -70,6 +73,10 @@ impl Effect {
 
     pub fn beside(self, other: &Labels) -> Self {
         Effect { beside: Some(other.clone()), ..self }
+    }
+
+    pub fn explained(self, explanation: String) -> Self {
+        Effect { explanation, ..self }
     }
 
     pub fn apart(self) -> Self {
@@ -96,6 +103,10 @@ impl Effect {
             Weight::Harmless => '-',
         };
         wrapped(&format!("{mark} {}", self.text_for(receivers)), "  ")
+    }
+
+    fn explanation_lines(&self) -> String {
+        self.explanation.lines().map(|line| format!("    {}", wrapped(line, "    "))).collect()
     }
 }
 
@@ -145,7 +156,7 @@ impl Effects {
         let mut text = String::new();
         for (alert, effects) in &self.0 {
             text += &wrapped(&label_set(alert), "    ");
-            text.extend(effects.iter().map(|effect| effect.line_for(&effect.receiver)));
+            text.extend(effects.iter().map(|effect| effect.line_for(&effect.receiver) + &effect.explanation_lines()));
         }
         text
     }
@@ -201,7 +212,7 @@ fn folded_lines(cases: &[(&Labels, &Effect)]) -> Option<String> {
         count => format!("for {count} alerts, such as {}", label_set(example)),
     };
 
-    Some(format!("{}    {}", effect.line_for(&receivers), wrapped(&which, "    ")))
+    Some(format!("{}    {}{}", effect.line_for(&receivers), wrapped(&which, "    "), effect.explanation_lines()))
 }
 
 /// `a`, `a and b`, or `a, b, c, d and 7 more`.

@@ -8,6 +8,7 @@ use std::{
 };
 
 use super::{
+    explanations,
     hours::{Gap, Hours, intervals_of},
     pagers::Pagers,
 };
@@ -152,7 +153,7 @@ impl<'c> Comparison<'c> {
 
         let successors = routes[1].iter().map(|route| pagers(1, route)).filter(|ids| !ids.is_disjoint(&own));
         let successors: BTreeSet<usize> = successors.flatten().collect();
-        let has_gained = !successors.is_subset(&before);
+        let has_gained = successors.difference(&before).any(|id| self.destinations.repeated_by(*id).is_none());
         if successors.is_empty() || has_gained {
             return Vec::new();
         }
@@ -197,7 +198,9 @@ impl<'c> Comparison<'c> {
     /// Whether a destination loses the alert, gains it, or gets it from another place in the file.
     fn outlets(&self, id: usize, routes: &Routes<'c>, alert: &Labels) -> Vec<Effect> {
         let [old, new] = self.destinations.outlets(id, routes);
-        let Some(former) = old.first() else { return new.iter().map(|outlet| self.gained(outlet, alert)).collect() };
+        let Some(former) = old.first() else {
+            return new.iter().map(|outlet| self.gained(id, outlet, alert)).collect();
+        };
         if new.is_empty() {
             let names = old.iter().map(|outlet| outlet.name());
             return names.map(|name| Effect::new(Weight::Worse, "no longer sent to ", &name, "").apart()).collect();
@@ -208,13 +211,14 @@ impl<'c> Comparison<'c> {
     }
 
     /// A further integration of a receiver is harmless.
-    fn gained(&self, outlet: &Outlet<'_>, alert: &Labels) -> Effect {
+    fn gained(&self, id: usize, outlet: &Outlet<'_>, alert: &Labels) -> Effect {
         let old = self.configs[0];
         let was_routed = targets(&old.route, alert).iter().any(|route| *route.receiver == *outlet.receiver);
         let was_silent = old.receiver(outlet.receiver).is_some_and(|known| known.integrations.is_empty());
 
         let weight = if was_routed || was_silent { Weight::Harmless } else { Weight::Rerouted };
-        Effect::new(weight, "now sent to ", &outlet.name(), "").apart()
+        let twin = self.destinations.repeated_by(id).map(|twin| format!(", at the same address as {}", twin.name()));
+        Effect::new(weight, "now sent to ", &outlet.name(), twin.unwrap_or_default()).apart()
     }
 
     /// The notification log knows an integration by its receiver and its index.
@@ -340,12 +344,16 @@ impl<'c> Comparison<'c> {
                     let weight = if was_notified { Weight::Worse } else { Weight::Harmless };
                     let source = new.source(source).map(|entry| entry.labels().clone()).unwrap_or_default();
                     let cause = format!("inhibited by inhibit_rules[{rule}]");
-                    effects.add(alert, Effect::new(weight, "", "", &cause).beside(&source));
-
+                    let exemption = explanations::lost_exemption(self.configs[0], alert, &source);
                     let [paging, _] = self.routes(alert, |side, route| self.pages(side, route));
+
+                    let unless_paged = if paging.is_empty() { exemption.clone() } else { String::new() };
+                    effects.add(alert, Effect::new(weight, "", "", &cause).beside(&source).explained(unless_paged));
+
                     for route in paging {
+                        let explanation = exemption.clone() + &explanations::paging_route(self.configs[0], route);
                         let effect = Effect::new(Weight::Pager, LOSES_PAGER, &route.receiver, format!(" ({cause})"));
-                        effects.add(alert, effect.beside(&source));
+                        effects.add(alert, effect.beside(&source).explained(explanation));
                     }
                 }
                 (Some((_, rule)), None) => {

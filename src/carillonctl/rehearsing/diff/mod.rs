@@ -2,6 +2,7 @@
 
 mod compare;
 mod derived;
+mod explanations;
 mod expressions;
 mod hours;
 mod inhibitions;
@@ -60,7 +61,7 @@ pub struct DiffArgs {
     /// Fail if an alert goes to other receivers, if a receiver is worse off, or if nothing was compared.
     #[arg(long = "exit-code")]
     exit_code: bool,
-    /// Fail only for these changes, separated by commas, or if the files cannot be compared. A file that mends a
+    /// Fail only for these changes, separated by commas, or if the files cannot be compared. A file that fixes a
     /// broken one passes.
     #[arg(long = "fail-on", value_name = "CHANGES", value_delimiter = ',')]
     fail_on: Vec<Weight>,

@@ -345,6 +345,9 @@ fn a_receiver_may_replace_one_of_its_two_pagers_but_not_just_lose_it() {
     for (new, wanted) in [
         (with_hooks(&["on-call db b"]), false),
         (with_hooks(&["sre db b"]), false),
+        (with_hooks(&["on-call db bb"]), false),
+        (with_hooks(&["on-call db Bb"]), false),
+        (with_hooks(&["sms db bb"]), false),
         (with_hooks(&["on-call db b", "sms web a"]), false),
         (with("slack_configs"), false),
         (with("pagerduty_configs"), true),
@@ -360,6 +363,31 @@ fn a_receiver_may_replace_one_of_its_two_pagers_but_not_just_lose_it() {
 
     let (text, passes) = diff(RECIPE, &with_hooks(&["tickets db ab"]), &with_hooks(&["tickets db b"]));
     assert!(passes, "{text}");
+}
+
+#[test]
+fn two_addresses_that_become_one_are_a_loss() {
+    let hooks = |letters: &str| with_hooks(&[&format!("on-call db {letters}")]);
+
+    for (old, new, wanted) in [
+        ("ab", "aa", false),
+        ("ab", "cc", false),
+        ("abc", "abb", false),
+        ("ab", "ac", true),
+        ("ab", "aac", true),
+        ("ab", "aab", true),
+        ("aa", "cc", true),
+        ("aa", "ab", true),
+    ] {
+        for flags in [RECIPE, "--exit-code"] {
+            let (text, passes) = diff(flags, &hooks(old), &hooks(new));
+            assert_eq!(passes, wanted, "{old} to {new} with {flags}:\n{text}");
+        }
+    }
+
+    let with_timeout = hooks("aa").replacen(r#""url""#, r#""timeout":"5s","url""#, 1);
+    let (text, passes) = diff(RECIPE, &hooks("ab"), &with_timeout);
+    assert!(!passes && text.contains("webhook[0], at the same address as on-call webhook[1]"), "{text}");
 }
 
 /// Each rule is `SOURCE > TARGET > EQUAL`, with the items of these lists.
@@ -402,6 +430,35 @@ fn the_recipe_fails_if_an_alert_with_a_pager_is_newly_inhibited() {
         let (text, passes) = diff(RECIPE, &inhibiting(paged, old), &inhibiting(paged, new));
         assert!(!passes && text.starts_with("! loses its pager: pager (inhibited by"), "{old:?} to {new:?}:\n{text}");
     }
+}
+
+#[test]
+fn a_surprising_inhibition_is_explained_and_passes_once_the_alert_is_excluded() {
+    let run = |paged: &str, old: &[&str], new: &[&str]| {
+        let (text, passes) = diff(RECIPE, &inhibiting(paged, old), &inhibiting(paged, new));
+        (Vec::from_iter(text.split_whitespace()).join(" "), passes)
+    };
+
+    let narrower = "alertname=NodeDown, env=prod > severity=critical > cluster, node";
+    let further = "alertname=NodeDown > severity=critical, team=db > cluster, node";
+    let cases: [(&[&str], &str); 2] = [
+        (&[narrower], r#"{alertname="NodeDown", env="prod", severity="critical"}"#),
+        (&[NODE_RULE, further], r#"{alertname="NodeDown", severity="critical"}"#),
+    ];
+    for (new, source) in cases {
+        let (text, passes) = run(CRITICAL, &[NODE_RULE], new);
+        let said = format!("{source} now inhibits it. The old inhibit_rules[0] spared it, because both");
+        assert!(!passes && text.contains(&said), "{text}");
+    }
+    let (text, passes) = run(CRITICAL, &[NODE_RULE], &[&narrower.replace("critical", "critical, alertname!=NodeDown")]);
+    assert!(passes, "{text}");
+
+    let watchdog = "alertname=Watchdog";
+    let (text, passes) = run(watchdog, &[], &[USUAL_RULE]);
+    let said = r#"It was paged by route.routes[0] {alertname="Watchdog"}. To keep that page, exclude"#;
+    assert!(!passes && text.contains(said) && !text.contains("spared"), "{text}");
+    let (text, passes) = run(watchdog, &[], &[&USUAL_RULE.replace("warning", "warning, alertname!=Watchdog")]);
+    assert!(passes, "{text}");
 }
 
 #[test]
