@@ -1,6 +1,6 @@
 //! Valid matchers that are probably written wrongly, and what was meant.
 
-use super::{MatchOp, Matcher};
+use super::{MatchOp, Matcher, Matchers};
 
 /// A mistake in writing a matcher.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,15 +42,47 @@ impl Matcher {
         }
 
         let slip = slip.unwrap_or(if is_regex { Slip::Star } else { Slip::PatternAsText });
-        let meant = Matcher::new(op, self.name(), expression(value, str::to_owned))
+        if slip == Slip::Star {
+            return Some((slip, Matcher::new(op, self.name(), with_any_ending(value)).ok()?));
+        }
+
+        let has_only_words = value.chars().all(|c| is_in_glob(c) || matches!(c, '|' | ' '));
+        let prepare: fn(&str) -> String = if has_only_words && !is_regex { escape_inner_dots } else { str::to_owned };
+        let meant = Matcher::new(op, self.name(), expression(value, prepare))
             .or_else(|_| Matcher::new(op, self.name(), expression(value, escape_all_but_wildcards)));
         Some((slip, meant.ok()?))
+    }
+
+    /// A matcher for the very same values that is not taken for a slip.
+    #[must_use]
+    pub fn deliberate(&self) -> Option<Matcher> {
+        let op = MatchOp::from_flags(true, self.op.is_equal());
+        let expression = self.expression();
+        let grouped = format!("({expression})");
+
+        let mut spellings = [expression, grouped].into_iter().filter_map(|it| Matcher::new(op, self.name(), it).ok());
+        spellings.find(|matcher| matcher.slip().is_none())
+    }
+
+    /// The matcher without the anchors that loading adds to an expression of `match_re`.
+    #[must_use]
+    pub fn as_written(&self) -> Matcher {
+        let value = if self.op.is_regex() { without_anchors(&self.value) } else { &self.value };
+        Matcher::new(self.op, self.name(), value).unwrap_or_else(|_| self.clone())
     }
 
     /// The value as a regular expression.
     #[must_use]
     pub fn expression(&self) -> String {
         if self.op.is_regex() { without_anchors(&self.value).to_owned() } else { escape(&self.value) }
+    }
+}
+
+impl Matchers {
+    /// See [`Matcher::as_written`].
+    #[must_use]
+    pub fn as_written(&self) -> Matchers {
+        self.iter().map(Matcher::as_written).collect()
     }
 }
 
@@ -89,11 +121,17 @@ fn looks_like_a_pattern(value: &str) -> bool {
 
 /// Whether the expression has only words, of which one ends with a star.
 fn ends_like_a_glob(expression: &str) -> bool {
-    let is_stem = |stem: &str| stem.len() > 2 && !stem.ends_with('.');
+    let is_stem = |stem: &str| stem.len() > 2 && !stem.ends_with('.') && !may_repeat_its_end(stem);
     let mut words = expression.split('|');
 
     words.clone().all(|word| word.chars().all(is_in_glob))
         && words.any(|word| word.strip_suffix('*').is_some_and(is_stem))
+}
+
+/// `https*`, `errors*` and `100*` work as they are. A name such as `Prometheus*` has no optional last letter.
+fn may_repeat_its_end(stem: &str) -> bool {
+    let has_one_case = !stem.contains(char::is_uppercase) || !stem.contains(char::is_lowercase);
+    (has_one_case && stem.ends_with(['s', 'S'])) || stem.chars().all(|c| c.is_ascii_digit())
 }
 
 fn is_in_glob(c: char) -> bool {
@@ -120,6 +158,35 @@ fn with_wildcards(pattern: &str) -> String {
         let follows_escape = out.chars().rev().take(2).any(|before| before == '\\');
         if c == '*' && !out.ends_with(['.', ')', ']']) && !follows_escape {
             out.push('.');
+        }
+        out.push(c);
+    }
+    out
+}
+
+/// Turns `mysqld*` into `mysql(d.*)?`. The plainer `mysqld.*` would lose `mysql`, which matches today.
+fn with_any_ending(expression: &str) -> String {
+    let mut out = String::new();
+    let mut chars = expression.chars().peekable();
+    while let Some(c) = chars.next() {
+        if c != '.' && chars.next_if_eq(&'*').is_some() {
+            out.extend(['(', c]);
+            out.push_str(".*)?");
+        } else {
+            out.push(c);
+        }
+    }
+    out
+}
+
+/// Escapes the dots of a name such as `db.prod`, and leaves those of `db.*` and `5..`.
+fn escape_inner_dots(text: &str) -> String {
+    let mut out = String::new();
+    let mut chars = text.chars().peekable();
+    while let Some(c) = chars.next() {
+        let is_inner = !out.ends_with('.') && chars.peek().is_some_and(|next| !matches!(next, '.' | '*'));
+        if c == '.' && is_inner {
+            out.push('\\');
         }
         out.push(c);
     }

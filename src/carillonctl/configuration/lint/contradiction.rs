@@ -41,7 +41,7 @@ impl<'m> Contradiction<'m> {
 
 impl fmt::Display for Contradiction<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let texts: Vec<String> = self.0.iter().map(ToString::to_string).collect();
+        let texts: Vec<String> = self.0.iter().map(|matcher| matcher.as_written().to_string()).collect();
         write!(f, "a label cannot match {} at once", texts.join(" and "))
     }
 }

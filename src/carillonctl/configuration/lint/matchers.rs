@@ -25,8 +25,9 @@ impl Lint<'_> {
             Slip::Star => "has a * that only repeats the character before it",
         };
 
-        let advice = format!("unless that is meant, write {meant} in {key} instead");
-        self.add(Kind::Matcher, at, format!("{matcher} {what}"), &advice);
+        let otherwise = matcher.deliberate().map(|same| format!(". If it is meant, write {same}")).unwrap_or_default();
+        let advice = format!("unless that is meant, write {meant} in {key} instead{otherwise}");
+        self.add(Kind::Matcher, at, format!("{} {what}", matcher.as_written()), &advice);
     }
 
     fn wide_expression(&mut self, matcher: &Matcher, at: &str) {
@@ -34,11 +35,12 @@ impl Lint<'_> {
             return;
         }
 
+        let matcher = matcher.as_written();
         if matcher.op() == MatchOp::NotRegex {
             self.add(Kind::Matcher, at, format!("{matcher} matches nothing"), "remove it, or narrow the expression");
         } else {
             let what = format!("{matcher} matches everything, also alerts without this label");
-            self.add(Kind::Matcher, at, what, "use .+ if the label must be there");
+            self.add(Kind::Matcher, at, what, "use .+ if the label must be there, or else remove it");
         }
     }
 }
@@ -98,17 +100,25 @@ mod tests {
             (list(r#"a="*Down|*Full""#), "DiskFull", "Slow"),
             (list(r#"a="db[0-9]*|web""#), "db12", "dbx"),
             (list(r#"a="f(|g""#), "f(", "f"),
-            (list(r#"a=~"Disk*""#), "DiskFull", "Dis"),
+            (list(r#"a="db.prod-*""#), "db.prod-1", "db-prod-1"),
+            (list(r#"a="*.b.org|*.c.org""#), "x.c.org", "xc.org"),
+            (list(r#"a="1.5|2.5""#), "2.5", "215"),
+            (list(r#"a="4..|5..""#), "503", "200"),
+            (list(r#"a=~"Disk*""#), "DiskFull", "Discord"),
+            (list(r#"a=~"Prometheus*""#), "PrometheusDown", "Prom"),
+            (list(r#"a=~"mysqld*""#), "mysql", "mysqlx"),
+            (list(r#"a=~"db.prod-*|web""#), "db-prod", "db-production"),
+            (list(r#"a!~"mysqld*""#), "web", "mysql"),
             (list("a=critical,a=page"), "page", "info"),
             (list("a=1.5,a=c++"), "c++", "125"),
             (list("a=~db.+,a=~web.+"), "web1", "dns"),
             ("match: {a: '*'}".to_owned(), "x", ""),
-            ("match_re: {a: Disk*}".to_owned(), "DiskFull", "Dis"),
+            ("match_re: {a: Disk*}".to_owned(), "DiskFull", "Discord"),
         ] {
             let text = file(&route);
             let [note] = &notes(&text)[..] else { panic!("{route}: {:?}", warnings(&text)) };
             let (_, advice) = note.allowed.split_once("write ").unwrap();
-            follow(advice.strip_suffix(" in matchers instead").unwrap(), wanted, unwanted);
+            follow(advice.split_once(" in matchers instead").unwrap().0, wanted, unwanted);
 
             for logged in &load(&text).warnings {
                 follow(logged.split_once("write it as ").unwrap().1, wanted, unwanted);
@@ -117,11 +127,45 @@ mod tests {
     }
 
     #[test]
+    fn the_advice_says_how_to_keep_the_meaning_without_a_warning() {
+        for (route, wanted, unwanted) in [
+            (list(r#"verb="*""#), "*", "get"),
+            (list(r#"verb!="*""#), "get", "*"),
+            (list(r#"a="db|web""#), "db|web", "db"),
+            (list(r#"a="db.prod-*""#), "db.prod-*", "db.prod-"),
+            (list(r#"a="^(?:db)$""#), "^(?:db)$", "db"),
+            (list(r#"a="'db'""#), "'db'", "db"),
+            (list(r#"a="\"db\"""#), "\"db\"", "db"),
+            (list(r#"a="=db""#), "=db", "db"),
+            (list(r#"a=~"'db|web'""#), "'db", "db"),
+            (list(r#"a=~"mysqld*""#), "mysql", "mysqld1"),
+            ("match_re: {a: Disk*}".to_owned(), "Diskk", "DiskFull"),
+        ] {
+            let [note] = &notes(&file(&route))[..] else { panic!("{route}") };
+            follow(note.allowed.split_once("If it is meant, write ").unwrap().1, wanted, unwanted);
+        }
+    }
+
+    #[test]
+    fn an_expression_of_match_re_is_quoted_as_it_was_written() {
+        let rule = "inhibit_rules: [{source_match_re: {a: x|y}}]";
+        for (text, quoted) in [
+            (file("match_re: {a: Disk*}"), r#"a=~"Disk*" has"#),
+            (file("match_re: {a: .*}"), r#"a=~".*" matches"#),
+            (file("{match: {a: x}, match_re: {a: y|z}}"), r#"a=~"y|z""#),
+            (file("match: {a: x}") + rule, r#"while {a=~"x|y"} fires"#),
+        ] {
+            let [warning] = &warnings(&text)[..] else { panic!("{text}") };
+            assert!(warning.contains(quoted), "{warning}");
+        }
+    }
+
+    #[test]
     fn values_that_only_resemble_a_slip_pass() {
         for value in ["*.example.org", "/api/*", "*/5 * * * *", "==", "~1.2", "it's", "'a' or 'b'", "c++"] {
             assert_eq!(warnings(&file(&list(&format!("a=\"{value}\"")))), [""; 0], "{value}");
         }
-        for expression in ["Disk.*", "db[0-9]*", "(ab)*c", "10*", "[*]"] {
+        for expression in ["Disk.*", "db[0-9]*", "(ab)*c", "10*", "100*", "[*]", "https*", "HTTPS*", "errors*|fatal"] {
             assert_eq!(warnings(&file(&list(&format!("a=~\"{expression}\"")))), [""; 0], "{expression}");
         }
     }

@@ -31,7 +31,7 @@ impl Lint<'_> {
         } else if rule.equal.is_empty() {
             let what = format!(
                 "while {} fires, every other alert is inhibited: the rule has no target and no equal",
-                rule.source
+                rule.source.as_written()
             );
             let advice = "remove the dash between source and target, or add target_matchers or equal. \
                           If all alerts are meant, write alertname=~\".+\" in target_matchers";
