@@ -4,6 +4,9 @@ use super::record::{Likeness, Reading};
 use crate::{base::clock::Time, history::account::report::Terms};
 
 const GAPS_MAX: usize = 10;
+/// Each start is like the first: it takes stock of what fires, and counts nothing that was sent before.
+const DID_NOT_RUN: &str =
+    "the shadow did not run. Firings that began or were first notified then are not compared, and may be in no column";
 
 /// A time in which the shadow's knowledge is in doubt.
 pub(super) struct Gap {
@@ -102,7 +105,7 @@ impl Coverage {
         }
 
         for gap in gaps.iter().skip(older) {
-            let trouble = gap.trouble.as_deref().unwrap_or("the shadow did not run");
+            let trouble = gap.trouble.as_deref().unwrap_or(DID_NOT_RUN);
             texts.push(format!("From {} to {}, {trouble}.", terms.time(gap.from), terms.time(gap.until)));
         }
         texts

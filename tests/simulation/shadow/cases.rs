@@ -71,6 +71,15 @@ fn the_first_page_of_a_group_is_allowed_only_group_wait() {
 }
 
 #[test]
+fn the_report_says_that_what_fired_while_the_shadow_was_stopped_is_in_no_column() {
+    let firings = [("Lasting", 61..999), ("Over", 61..81), ("After", 201..999)];
+    let report = report(&Life { shadow: incident(Kind::Stop, 41..150), ..life(&firings) });
+
+    assert_eq!(report.receivers[1].counts(), [1, 0, 0, 0, 0], "{report:?}");
+    assert!(has_gap(&report, "did not run. Firings that began or were first notified then are not"), "{report:?}");
+}
+
+#[test]
 fn a_pause_that_only_one_programs_flush_sees_is_listed_but_not_missed() {
     let mut life = Life { shadow_from: 30 * SECOND, ..life(&[("Old", 0..999), ("Flap", 41..101), ("Flap", 131..999)]) };
     life.config.route.routes[0].group_interval = 4 * SECOND;
