@@ -30,7 +30,7 @@ const PARTS: [(&str, &str); 6] = [
 
 /// The files on an alert's way through `pipeline`, each importing only from those before it.
 const FILES: [(&str, &str); 5] = [
-    ("routing", "tree plan"),
+    ("routing", "tree misses plan"),
     ("grouping", "schedule members group timers finished groups target logs observer joining placement follow sweep"),
     ("stages", "mute content retried"),
     ("delivery", "attempt state episodes refusals queue pending permit wait send"),
@@ -53,7 +53,7 @@ const ORDERS: &[(&str, &str)] = &[
     ),
     ("web/ui/shared/forecast", "flushes"),
     ("web/ui/list", "list_query grouping folding texts title writer actions deliveries rows"),
-    ("web/ui/changes", "lines selection group_scopes former done saving sight reschedule"),
+    ("web/ui/changes", "heartbeats lines selection group_scopes former done saving sight reschedule"),
     ("web/ui/alerts", "failing full doubt heartbeats overview empty_lists wall live stream suggest"),
     ("web/ui/silences", "last_silenced search view expire linked acknowledge"),
     ("web/ui/editor", "untouched duration repeat preview editor_form mod undo"),
@@ -73,10 +73,11 @@ const ORDERS: &[(&str, &str)] = &[
     ),
     ("carillonctl/configuration/lint", "findings matchers contradiction earlier_routes rules"),
     ("carillonctl/rehearsing", "wording rendered settings destinations renames effects unsendable preview diff test"),
-    ("carillonctl/rehearsing/diff", "space expressions inhibitions hours pagers compare derived sides"),
+    ("carillonctl/rehearsing/diff", "space expressions explanations inhibitions hours pagers compare derived sides"),
     ("carillonctl/rehearsing/test", "file timeline results junit judge"),
     ("carillonctl/past", "period near_matches why report replay"),
     ("carillonctl/past/replay", "episodes relabel prometheus played comparison"),
+    ("carillonctl/alert", "differing overview muted"),
     ("carillonctl/help", "tree examples page suggest"),
     ("carillonctl/silence", "query unmatched add update import"),
     ("carillonctl/doctor", "answers examine coverage show"),

@@ -57,7 +57,7 @@ pub use super::{
     delivery::{attempt::HeldEnds, state::DeliveryStatus},
     grouping::members::AlertState,
     parts::DispatcherParts,
-    routing::plan::Plan,
+    routing::{misses::Miss, plan::Plan},
     views::{GroupSnapshot, GroupView, IntegrationLog, IntegrationStatus, Selection},
 };
 
@@ -362,6 +362,13 @@ impl Dispatcher {
     #[must_use]
     pub fn routes_of(&self, labels: &Labels) -> Vec<usize> {
         blocking::read(&self.0.epoch).router.walk(labels).into_iter().map(|index| index.0 as usize).collect()
+    }
+
+    /// What keeps these labels from up to `limit` further receivers, the nearest first.
+    #[must_use]
+    pub fn misses_of(&self, labels: &Labels, limit: usize) -> Vec<Miss> {
+        let router = Arc::clone(&blocking::read(&self.0.epoch).router);
+        router.misses(labels, limit)
     }
 
     /// Frees unused capacity; call it every `--dispatch.maintenance-interval`. Empty groups are removed without it.

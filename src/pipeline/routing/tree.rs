@@ -29,12 +29,23 @@ const INDEX_FROM: usize = 8;
 pub struct RouteIndex(pub u32);
 
 #[derive(Debug)]
-struct Node {
-    index: RouteIndex,
-    matchers: Matchers,
+pub(super) struct Node {
+    pub index: RouteIndex,
+    pub matchers: Matchers,
     continue_: bool,
-    children: Vec<Node>,
+    pub children: Vec<Node>,
     by_value: Option<ChildrenByValue>,
+}
+
+/// What walks the tree: an alert's labels, or a trial of what would happen after an edit.
+pub(super) trait Walker {
+    /// Empty if the label is absent, and `None` if its value is open.
+    fn value_of(&self, label: &str) -> Option<&str>;
+
+    fn matches(&self, node: &Node) -> bool;
+
+    /// Asked when `child` has matched and has no `continue`.
+    fn stops_at(&mut self, parent: &Node, child: &Node) -> bool;
 }
 
 /// Children that can only match one of a few values of one label, by value.
@@ -85,6 +96,10 @@ impl Router {
         &self.routes
     }
 
+    pub(super) fn root(&self) -> &Node {
+        &self.root
+    }
+
     /// Where a known or new alert goes.
     pub fn paths_of(&self, fingerprint: Fingerprint, labels: &Labels) -> Arc<Paths> {
         if let Some(paths) = self.lock().by_alert.get(&fingerprint) {
@@ -127,9 +142,9 @@ impl Router {
 
     /// Walks the tree, bypassing the cache.
     #[must_use]
-    pub fn walk(&self, labels: &Labels) -> Vec<RouteIndex> {
+    pub fn walk(&self, mut labels: &Labels) -> Vec<RouteIndex> {
         let mut found = Vec::new();
-        if !self.root.walk(labels, &mut found) {
+        if !self.root.walk(&mut labels, &mut found) {
             // Only a fallback: the configuration rejects a root with matchers.
             found.push(self.root.index);
         }
@@ -168,23 +183,24 @@ impl Node {
     }
 
     /// Appends the routes below and including this node; returns whether there is any.
-    fn walk(&self, labels: &Labels, found: &mut Vec<RouteIndex>) -> bool {
-        if !self.matchers.matches(labels) {
+    pub fn walk(&self, walker: &mut impl Walker, found: &mut Vec<RouteIndex>) -> bool {
+        if !walker.matches(self) {
             return false;
         }
 
         let before = found.len();
-        match &self.by_value {
+        let places = self.by_value.as_ref().and_then(|index| Some(index.candidates(walker.value_of(&index.label)?)));
+        match places {
             None => {
                 for child in &self.children {
-                    if child.walk(labels, found) && !child.continue_ {
+                    if child.walk(walker, found) && !child.continue_ && walker.stops_at(self, child) {
                         break;
                     }
                 }
             }
-            Some(index) => {
-                for child in index.candidates(labels).filter_map(|place| self.children.get(place)) {
-                    if child.walk(labels, found) && !child.continue_ {
+            Some(places) => {
+                for child in places.filter_map(|place| self.children.get(place)) {
+                    if child.walk(walker, found) && !child.continue_ && walker.stops_at(self, child) {
                         break;
                     }
                 }
@@ -194,6 +210,20 @@ impl Node {
         if found.len() == before {
             found.push(self.index);
         }
+        true
+    }
+}
+
+impl Walker for &Labels {
+    fn value_of(&self, label: &str) -> Option<&str> {
+        Some(self.get(label).unwrap_or(""))
+    }
+
+    fn matches(&self, node: &Node) -> bool {
+        node.matchers.matches(self)
+    }
+
+    fn stops_at(&mut self, _: &Node, _: &Node) -> bool {
         true
     }
 }
@@ -240,8 +270,7 @@ impl ChildrenByValue {
     }
 
     /// Indices of the children that may match, ascending.
-    fn candidates(&self, labels: &Labels) -> impl Iterator<Item = usize> {
-        let value = labels.get(&self.label).unwrap_or("");
+    fn candidates<'s>(&'s self, value: &str) -> impl Iterator<Item = usize> + use<'s> {
         let named: &[usize] = self.places.get(value).map_or(&[], Vec::as_slice);
 
         let mut named = named.iter().copied().peekable();

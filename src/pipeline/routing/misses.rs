@@ -1,0 +1,327 @@
+//! Why an alert does not reach a receiver: the label that its route needs, and the earlier routes without `continue`.
+//!
+//! Each answer is tried by the router's own walk, so the alert does reach the receiver once all of it is mended.
+
+use std::{collections::HashSet, sync::Arc};
+
+use super::tree::{Node, RouteIndex, Router, Walker};
+use crate::{
+    alert::{
+        Labels,
+        matcher::{MatchOp, Matcher},
+    },
+    config::model::Route,
+};
+
+/// Each trial walks the tree, which may have thousands of routes.
+const TRIALS_MAX: usize = 64;
+
+/// All that keeps an alert from ending at a route.
+#[derive(Debug)]
+pub struct Miss {
+    pub receiver: Arc<str>,
+    /// One label has to fulfil this, with whichever value. `None`: the route matches.
+    pub needs: Option<Matcher>,
+    /// These come first and have no `continue`. They take the alert, or can once it fulfils `needs`.
+    pub taken_by: Vec<Arc<Route>>,
+}
+
+/// A route that matches together with all above it, but for one label at most.
+struct NearRoute<'r> {
+    index: RouteIndex,
+    needs: Option<&'r Matcher>,
+}
+
+/// A walk as if the alert fulfilled `needs`, and the routes before those of `path` had `continue`.
+struct Trial<'a> {
+    labels: &'a Labels,
+    needs: Option<&'a Matcher>,
+    /// From the root to the route that is tried.
+    path: Vec<RouteIndex>,
+    taken_by: Vec<RouteIndex>,
+}
+
+impl Router {
+    /// The nearest miss of up to `limit` receivers that the alert does not reach, nearest first.
+    #[must_use]
+    pub fn misses(&self, labels: &Labels, limit: usize) -> Vec<Miss> {
+        let mut candidates = Vec::new();
+        collect(self.root(), labels, &mut Vec::new(), &mut candidates);
+        candidates.sort_by_key(|candidate| distance(candidate.needs, labels));
+
+        let reached = self.walk(labels).into_iter().filter_map(|index| self.route(index));
+        let mut settled: HashSet<Arc<str>> = reached.map(|route| Arc::clone(&route.receiver)).collect();
+        let mut single = Vec::new();
+        let mut double = Vec::new();
+        let mut trials = 0;
+        for candidate in &candidates {
+            if single.len() == limit || trials == TRIALS_MAX {
+                break;
+            }
+            if self.route(candidate.index).is_none_or(|route| settled.contains(&route.receiver)) {
+                continue;
+            }
+
+            trials += 1;
+            let Some(miss) = self.try_out(candidate, labels) else { continue };
+            if miss.needs.is_some() && !miss.taken_by.is_empty() {
+                double.push(miss);
+            } else {
+                settled.insert(Arc::clone(&miss.receiver));
+                single.push(miss);
+            }
+        }
+
+        // A miss with two causes is named only if its receiver has no simpler one.
+        double.retain(|miss| settled.insert(Arc::clone(&miss.receiver)));
+        single.into_iter().chain(double).take(limit).collect()
+    }
+
+    /// `None` if a route below it can take the alert.
+    fn try_out(&self, candidate: &NearRoute<'_>, labels: &Labels) -> Option<Miss> {
+        let path = path_to(self.root(), candidate.index);
+        let mut trial = Trial { labels, needs: candidate.needs, path, taken_by: Vec::new() };
+
+        let mut ends = Vec::new();
+        self.root().walk(&mut trial, &mut ends);
+        if !ends.contains(&candidate.index) {
+            return None;
+        }
+
+        Some(Miss {
+            receiver: Arc::clone(&self.route(candidate.index)?.receiver),
+            needs: candidate.needs.cloned(),
+            taken_by: trial.taken_by.into_iter().filter_map(|index| self.route(index).cloned()).collect(),
+        })
+    }
+
+    fn route(&self, index: RouteIndex) -> Option<&Arc<Route>> {
+        self.routes().get(index.0 as usize)
+    }
+}
+
+impl Walker for Trial<'_> {
+    fn value_of(&self, label: &str) -> Option<&str> {
+        let is_supposed = self.needs.is_some_and(|needs| needs.name() == label);
+        (!is_supposed).then(|| self.labels.get(label).unwrap_or_default())
+    }
+
+    /// A route that only some of the values would match counts as matching, so that the answer holds for all of them.
+    fn matches(&self, node: &Node) -> bool {
+        node.matchers.iter().all(|matcher| match self.needs {
+            Some(needs) if needs.name() == matcher.name() => !excludes(needs, matcher),
+            _ => matcher.matches(self.labels),
+        })
+    }
+
+    fn stops_at(&mut self, parent: &Node, child: &Node) -> bool {
+        let is_in_the_way = self.path.windows(2).any(|step| step[0] == parent.index && child.index < step[1]);
+        if is_in_the_way {
+            self.taken_by.push(child.index);
+        }
+        !is_in_the_way
+    }
+}
+
+/// Adds the candidates from `node` down. `matchers` are those of the routes above it.
+fn collect<'r>(node: &'r Node, labels: &Labels, matchers: &mut Vec<&'r Matcher>, found: &mut Vec<NearRoute<'r>>) {
+    let inherited = matchers.len();
+    matchers.extend(node.matchers.iter());
+
+    let failing: Vec<&Matcher> = matchers.iter().copied().filter(|matcher| !matcher.matches(labels)).collect();
+    // With another name it would be another alert.
+    let is_near = failing.iter().all(|matcher| matcher.name() == failing[0].name() && matcher.name() != "alertname");
+    if is_near {
+        let is_enough = |needs: &&Matcher| {
+            let mut of_its_label = matchers.iter().filter(|matcher| matcher.name() == needs.name());
+            of_its_label.all(|matcher| implies(needs, matcher))
+        };
+        let needs = failing.iter().copied().find(is_enough);
+        if failing.is_empty() || needs.is_some() {
+            found.push(NearRoute { index: node.index, needs });
+        }
+
+        for child in &node.children {
+            collect(child, labels, matchers, found);
+        }
+    }
+
+    matchers.truncate(inherited);
+}
+
+fn path_to(root: &Node, wanted: RouteIndex) -> Vec<RouteIndex> {
+    let path = std::iter::successors(Some(root), |node| {
+        let up_to_it = node.children.partition_point(|child| child.index <= wanted);
+        node.children.get(up_to_it.checked_sub(1)?)
+    });
+    path.map(|node| node.index).collect()
+}
+
+/// A value that is wrong only in its letter case is nearest, and then comes a route that matches.
+fn distance(needs: Option<&Matcher>, labels: &Labels) -> u8 {
+    let Some(needs) = needs else { return 1 };
+
+    let value = labels.get(needs.name()).unwrap_or_default();
+    let is_wrong_case = needs.literals().is_some_and(|all| all.iter().any(|one| one.eq_ignore_ascii_case(value)));
+    if is_wrong_case { 0 } else { 2 }
+}
+
+/// Whether all values of `needs` are known to match `other`.
+fn implies(needs: &Matcher, other: &Matcher) -> bool {
+    match needs.literals() {
+        Some(values) => values.iter().all(|value| other.matches_value(value)),
+        None if other.op() == MatchOp::NotEqual => !needs.matches_value(other.value()),
+        None => needs == other,
+    }
+}
+
+/// Whether no value of `needs` is known to match `other`.
+fn excludes(needs: &Matcher, other: &Matcher) -> bool {
+    if let Some(values) = needs.literals() {
+        return !values.iter().any(|value| other.matches_value(value));
+    }
+    if let Some(values) = other.literals() {
+        return !values.iter().any(|value| needs.matches_value(value));
+    }
+
+    let are_expressions = needs.op().is_regex() && other.op().is_regex();
+    let is_negation = are_expressions && needs.op() != other.op() && needs.value() == other.value();
+    let begin_differently = !needs.start().starts_with(other.start()) && !other.start().starts_with(needs.start());
+    is_negation || begin_differently
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{collections::BTreeMap, time::Duration};
+
+    use proptest::{collection::vec, prelude::*, sample::select, test_runner::RngSeed};
+
+    use super::*;
+    use crate::alert::matcher::{Matchers, ParseMode, parse_matchers};
+
+    const VALUES: [&str; 6] = ["", "1", "2", "3", "x1", "y1"];
+    const CONDITIONS: [&str; 12] = [
+        r#"="1""#,
+        r#"="1""#,
+        r#"="2""#,
+        r#"="3""#,
+        r#"="""#,
+        r#"!="1""#,
+        r#"!="""#,
+        r#"=~"1|3""#,
+        r#"=~"x.*""#,
+        r#"=~"y.*""#,
+        r#"=~".*1""#,
+        r#"!~"x.*""#,
+    ];
+
+    fn route(matchers: &str, receiver: &str, continue_: bool, routes: Vec<Arc<Route>>) -> Arc<Route> {
+        Arc::new(Route {
+            receiver: receiver.into(),
+            group_by: Vec::new(),
+            group_by_all: false,
+            matchers: Matchers::new(parse_matchers(ParseMode::Utf8, matchers).unwrap()),
+            continue_,
+            group_wait: Duration::ZERO,
+            group_interval: Duration::ZERO,
+            repeat_interval: Duration::ZERO,
+            mute_time_intervals: Vec::new(),
+            active_time_intervals: Vec::new(),
+            labels: BTreeMap::new(),
+            routes,
+            key: "".into(),
+            id: "".into(),
+        })
+    }
+
+    /// Up to four levels. Some roots have enough children to look them up by value.
+    fn trees() -> impl Strategy<Value = Arc<Route>> {
+        let matcher = (select(&["a", "a", "a", "b", "c"][..]), select(&CONDITIONS[..]));
+        let matchers = vec(matcher.prop_map(|(name, condition)| format!("{name}{condition}")), 0..3);
+        let parts = (matchers, "[p-w]", prop::bool::weighted(0.3));
+        let build = |((matchers, receiver, continue_), routes): ((Vec<String>, String, bool), _)| {
+            route(&matchers.join(","), &receiver, continue_, routes)
+        };
+
+        let leaf = (parts.clone(), Just(Vec::new())).prop_map(build);
+        let child = leaf.prop_recursive(2, 8, 3, move |below| (parts.clone(), vec(below, 0..4)).prop_map(build));
+        vec(child, 1..20).prop_map(|routes| route("", "root", false, routes))
+    }
+
+    fn alert(values: [&str; 3]) -> Labels {
+        ["a", "b", "c"].into_iter().zip(values).filter(|(_, value)| !value.is_empty()).collect()
+    }
+
+    fn with_continue(old: &Arc<Route>, gets_it: &dyn Fn(&Arc<Route>) -> bool) -> Arc<Route> {
+        let routes = old.routes.iter().map(|child| with_continue(child, gets_it)).collect();
+        Arc::new(Route { continue_: old.continue_ || gets_it(old), routes, ..Route::clone(old) })
+    }
+
+    fn receivers(tree: &Arc<Route>, labels: &Labels) -> Vec<Arc<str>> {
+        Router::new(tree).paths_of(labels.fingerprint(), labels).receivers.to_vec()
+    }
+
+    /// The alert with each value that fulfils `needs`.
+    fn mended(values: [&str; 3], needs: Option<&Matcher>) -> Vec<Labels> {
+        let Some(needs) = needs else { return vec![alert(values)] };
+
+        let place = ["a", "b", "c"].iter().position(|name| *name == needs.name()).unwrap();
+        let with = |value| {
+            let mut values = values;
+            values[place] = value;
+            alert(values)
+        };
+        VALUES.into_iter().filter(|value| needs.matches_value(value)).map(with).collect()
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn doing_what_a_miss_says_reaches_its_receiver(
+            tree in trees(),
+            values in prop::array::uniform3(select(&VALUES[..])),
+        ) {
+            let labels = alert(values);
+            let reached = receivers(&tree, &labels);
+
+            for miss in Router::new(&tree).misses(&labels, usize::MAX) {
+                let is_named = |route: &Arc<Route>| miss.taken_by.iter().any(|named| Arc::ptr_eq(named, route));
+                let edited = with_continue(&tree, &is_named);
+                let alerts = mended(values, miss.needs.as_ref());
+
+                prop_assert!(!reached.contains(&miss.receiver) && !alerts.is_empty(), "{:?}", miss);
+                prop_assert!(miss.taken_by.iter().all(|route| !route.continue_), "{:?}", miss);
+                for alert in &alerts {
+                    prop_assert!(receivers(&edited, alert).contains(&miss.receiver), "{:?} for {:?}", miss, alert);
+                }
+            }
+        }
+
+        #[test]
+        fn a_receiver_that_lacks_only_continue_is_named_without_a_label(
+            tree in trees(),
+            values in prop::array::uniform3(select(&VALUES[..])),
+        ) {
+            let labels = alert(values);
+            let reached = receivers(&tree, &labels);
+            let mut expected: HashSet<_> = receivers(&with_continue(&tree, &|_| true), &labels).into_iter().collect();
+            expected.retain(|receiver| !reached.contains(receiver));
+
+            let mut misses = Router::new(&tree).misses(&labels, usize::MAX);
+            misses.retain(|miss| miss.needs.is_none());
+
+            prop_assert!(misses.iter().flat_map(|miss| &miss.taken_by).all(|route| route.matchers.matches(&labels)));
+            prop_assert_eq!(misses.into_iter().map(|miss| miss.receiver).collect::<HashSet<_>>(), expected);
+        }
+    }
+
+    #[test]
+    fn a_wrong_letter_case_is_found_among_thousands_of_routes() {
+        let teams = (0..2000).map(|n| route(&format!("team=t{n}"), &format!("r{n}"), false, Vec::new()));
+        let router = Router::new(&route("", "root", false, teams.collect()));
+
+        let misses = router.misses(&Labels::from_pairs([("team", "T1900")]), 3);
+        assert_eq!(misses.iter().map(|miss| &*miss.receiver).collect::<Vec<_>>(), ["r1900", "r0", "r1"]);
+    }
+}
