@@ -52,7 +52,7 @@ fn see_both_notified(server: &Server, path: &str) {
     wait_for("both receivers in the verdict", LIMIT, || {
         let page = without_tags(&server.text(path));
         let sentence = page.split_once("Notified at ")?.1.split_once('.')?.0;
-        (sentence.contains("pager (webhook[0])") && sentence.contains("mail (webhook[0])")).then_some(())
+        (sentence.contains("pager") && sentence.contains("mail")).then_some(())
     });
 }
 
@@ -75,14 +75,14 @@ fn names_all_receivers(status_of_mail: u16) {
     let dir = dir_with(&config(&pager, &mail));
     let server = Server::start(dir.path(), &[]);
     let alert = fire(&server);
-    see(&server, &format!("/why/{alert}"), ": pager (webhook[0]). Not delivered to mail.");
+    see(&server, &format!("/why/{alert}"), ": pager. Not delivered to mail.");
     see(&server, &format!("/silences/new?from={alert}"), "No longer notified: pager, mail.");
     see(&server, &format!("/silences/new?from={alert}"), "but currently fails");
     see(&server, "/alerts?view=flat", "pager  notified");
     assert!(!see(&server, "/alerts?view=flat", "mail  not delivered").contains("notifies nobody"));
     server.post_alerts(&json!([{"labels": {"alertname": "DiskFull"}, "endsAt": Utc::now().to_rfc3339()}]));
-    see(&server, &format!("/why/{alert}"), "mail webhook[0]: not delivered");
-    see(&server, &format!("/why/{alert}"), "pager webhook[0]: notified");
+    see(&server, &format!("/why/{alert}"), "mail webhook: not delivered");
+    see(&server, &format!("/why/{alert}"), "pager webhook: notified");
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn an_undelivered_alert_stays_in_the_headline_after_a_restart() {
     let dir = dir_with(&config(&pager, &mail));
     let server = Server::start(dir.path(), &[]);
     let why = format!("/why/{}", fire(&server));
-    see(&server, &why, ": pager (webhook[0]). Not delivered to mail.");
+    see(&server, &why, ": pager. Not delivered to mail.");
     server.stop();
 
     let server = Server::start(dir.path(), &[]);
@@ -115,7 +115,7 @@ fn an_alert_that_fires_again_is_not_shown_as_notified() {
     mail.wait("the resolution", |received| (received.len() == 2).then_some(()));
     mail.answer(500);
     fire(&server);
-    see(&server, &why, ": pager (webhook[0]). Not delivered to mail.");
+    see(&server, &why, ": pager. Not delivered to mail.");
 }
 
 #[test]

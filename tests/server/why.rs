@@ -109,3 +109,31 @@ fn a_resolution_is_said_to_wait_for_a_silence_only_if_it_does() {
         wait_for_answer(&server, "DiskFull", words);
     }
 }
+
+#[test]
+fn the_headline_names_integrations_only_of_a_receiver_that_was_notified_in_part() {
+    let (good, bad) = (Hook::start(), Hook::start());
+    bad.answer(500);
+    let dir = dir_with(&format!(
+        "route: {{receiver: team, group_wait: 1s, routes: [{{continue: true}}, {{receiver: pager}}]}}
+receivers:
+- {{name: team, webhook_configs: [{{url: '{0}'}}]}}
+- {{name: pager, webhook_configs: [{{url: '{0}'}}, {{url: '{1}'}}]}}",
+        good.url(),
+        bad.url()
+    ));
+    let server = Server::start(dir.path(), &[]);
+    server.post_alerts(&alerts(1));
+    for words in ["Delivered to team (webhook)", "Delivered to pager (webhook[0])", "Not delivered to pager."] {
+        wait_for_answer(&server, "DiskFull", words);
+    }
+
+    let answers: Value = serde_json::from_str(&why(&server, &["-o", "json", "DiskFull"]).1).unwrap();
+    let verdict = answers[0]["verdict"].as_str().unwrap();
+    assert!(verdict.contains("team") && !verdict.contains("team ("), "{verdict}");
+    assert!(verdict.contains("pager (webhook[0])"), "{verdict}");
+
+    let firings = answers[0]["firings"].as_array().unwrap();
+    assert!(firings.iter().any(|it| it["receiver"] == "team" && it["integration"] == "webhook[0]"), "{firings:?}");
+    assert!(server.text("/report").contains(">webhook<"));
+}

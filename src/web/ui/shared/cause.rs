@@ -64,13 +64,13 @@ impl Cause {
         })
     }
 
-    /// Names the source by the labels that the rule compares, and the rule by its name if it has one.
+    /// Names the source by the labels that tell it apart, and the rule by its name if it has one.
     fn inhibition(cx: &Context<'_>, alert: &ShownAlert) -> Option<Self> {
         let (source, rule_index) = alert.inhibited_by?;
         let rule = cx.config.inhibit_rules.get(rule_index);
 
         let name = match cx.snapshot.find(source) {
-            Some(source) => Html::of(Shown(&inhibition_source(source.labels(), rule))),
+            Some(source) => Html::of(Shown(&inhibition_source(source.labels(), alert.labels(), rule))),
             None => html!("an alert"),
         };
         let after = match rule {

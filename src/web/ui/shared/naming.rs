@@ -2,7 +2,7 @@
 
 use crate::{alert::Labels, config::InhibitRule, web::ui::html::cut};
 
-/// Labels that name an inhibiting alert, if none of them says what is affected.
+/// Labels that name an inhibiting alert.
 const SOURCE_LABELS_MAX: usize = 3;
 
 /// Labels that usually name the affected thing, best first.
@@ -53,19 +53,35 @@ pub fn is_technical(labels: &Labels, (name, value): (&str, &str)) -> bool {
     }
 }
 
-/// Names an inhibiting alert by the labels that the rule compares: one that names the affected thing, or else several.
-pub fn inhibition_source(labels: &Labels, rule: Option<&InhibitRule>) -> String {
-    let mut pairs = identifying(labels);
-    let is_compared = |pair: &(&str, &str)| rule.is_some_and(|rule| rule.equal.iter().any(|name| name == pair.0));
-    if pairs.iter().any(is_compared) {
-        pairs.retain(is_compared);
+/// Names an inhibiting alert so that it cannot be taken for `target`, the alert that it inhibits. Other alerts play no
+/// part, so the name stays while they come and go.
+pub fn inhibition_source(source: &Labels, target: &Labels, rule: Option<&InhibitRule>) -> String {
+    let is_namesake = source.get("alertname") == target.get("alertname");
+    let is_compared = |name: &str| rule.is_some_and(|rule| rule.equal.iter().any(|equal| equal == name));
+    let mut pairs = identifying(source);
+
+    // The NodeDown that inhibits the alerts of one node needs no more than that node.
+    if !is_namesake && pairs.first().is_some_and(|pair| is_subject(source, *pair) && is_compared(pair.0)) {
+        return name_with(source, leading(&pairs));
     }
 
-    let is_specific = pairs.first().is_some_and(|(name, _)| IDENTIFYING.contains(name));
-    pairs.truncate(if is_specific { 1 } else { SOURCE_LABELS_MAX });
+    if is_namesake && let Some(severity) = source.get("severity") {
+        pairs.insert(0, ("severity", severity));
+    }
+    pairs.retain(|(name, value)| target.get(name) != Some(*value) || (!is_namesake && is_compared(name)));
+    if pairs.iter().any(|pair| !is_technical(source, *pair)) {
+        pairs.retain(|pair| !is_technical(source, *pair));
+    }
+    pairs.truncate(SOURCE_LABELS_MAX);
 
-    let alertname = cut(labels.get("alertname").unwrap_or("an alert"), 60);
-    pairs.iter().fold(alertname, |text, (name, value)| format!("{text} {name}={}", cut(value, 60)))
+    // A source may differ only by the labels that it lacks.
+    if is_namesake && pairs.is_empty() {
+        let lacking: Vec<&str> = target.names().filter(|name| source.get(name).is_none()).collect();
+        if !lacking.is_empty() {
+            return format!("{} without {}", name_with(source, &[]), cut(&lacking.join(", "), 60));
+        }
+    }
+    name_with(source, &pairs)
 }
 
 /// Whether the label usually names the affected thing.

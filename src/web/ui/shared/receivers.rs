@@ -51,6 +51,16 @@ pub fn of_alerts(snapshot: &Snapshot, alerts: &[&ShownAlert]) -> Option<Html> {
     (!routes.is_empty()).then(|| listing(names.map(|(_, name)| html!("<b><bdi>{}</bdi></b>", Shown(name)))))
 }
 
+/// Makes `webhook` of `webhook[0]` if the receiver has no other integration of that kind.
+pub fn integration_name(config: &Config, receiver: &str, indexed: &str) -> String {
+    let is_sole = |kind: &&str| {
+        let all = config.receiver(receiver).into_iter().flat_map(|receiver| &receiver.integrations);
+        all.filter(|integration| integration.kind == *kind).count() == 1
+    };
+
+    indexed.strip_suffix("[0]").filter(is_sole).unwrap_or(indexed).to_owned()
+}
+
 pub fn sorted_names(config: &Config) -> Vec<String> {
     let mut names: Vec<String> = config.receivers.iter().map(|receiver| (*receiver.name).to_owned()).collect();
     names.sort();

@@ -16,7 +16,10 @@ use crate::{
         context::Context,
         html::{Html, Shown, cut, html, number, tag},
         request::PageRequest,
-        shared::paging::{Find, Paging},
+        shared::{
+            paging::{Find, Paging},
+            receivers::integration_name,
+        },
         snapshot::failing::plain_error,
         times::{LocalTime, took},
     },
@@ -216,6 +219,7 @@ pub fn table(cx: &Context<'_>, account: &Account, dispatcher: &Dispatcher) -> Ta
         for integration in &receiver.integrations {
             let name = format!("{}[{}]", integration.kind, integration.index);
             let attempts = attempts.get(&(receiver.name.clone(), name.clone())).unwrap_or(&nothing);
+            let name = integration_name(cx.config, &receiver.name, &name);
             listed.push(Listed { receiver: &receiver.name, name, attempts });
         }
     }

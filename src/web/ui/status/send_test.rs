@@ -13,6 +13,7 @@ use crate::web::{
         html::{self, Shown, html},
         layout::{Layout, Tab},
         response::render,
+        shared::receivers::integration_name,
         snapshot::failing::plain_error,
     },
 };
@@ -22,8 +23,8 @@ use crate::web::{
 struct ResultPage {
     layout: Layout,
     receiver: String,
-    /// The last attempt of each integration.
-    attempts: Vec<TestAttempt>,
+    /// The name and the last attempt of each integration.
+    attempts: Vec<(String, TestAttempt)>,
     is_resolved: bool,
     any_sent: bool,
     is_partial: bool,
@@ -55,13 +56,17 @@ pub async fn submit(cx: &Context<'_>, tester: Option<&TestReceiver>) -> Answer {
     let any = |outcome| attempts.iter().any(|attempt| attempt.outcome == outcome);
     let has_fault = attempts.iter().any(|attempt| attempt.outcome == TestOutcome::Sent && !attempt.message.is_empty());
 
+    let named = |attempt: &TestAttempt| {
+        let indexed = format!("{}[{}]", attempt.integration, attempt.index);
+        (integration_name(cx.config, &report.receiver, &indexed), attempt.clone())
+    };
     let page = ResultPage {
         layout: cx.layout(Tab::Status, "Test notification"),
-        receiver: report.receiver,
+        receiver: report.receiver.clone(),
         is_resolved,
         any_sent: any(TestOutcome::Sent),
         is_partial: any(TestOutcome::Failed) || has_fault,
-        attempts,
+        attempts: attempts.iter().map(named).collect(),
     };
     render(StatusCode::OK, &page)
 }

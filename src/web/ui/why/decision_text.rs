@@ -1,15 +1,16 @@
 //! Formats what each node decided, one line each.
 
 use crate::{
-    alert::Fingerprint,
+    alert::{Fingerprint, Labels},
     base::clock::{Time, delta},
-    history::decision_log::{Alert, Answered, Decision, Muted, Outcome, Page, Phase, Status, Why},
+    config::Config,
+    history::decision_log::{Alert, Answered, Decision, Muted, Outcome, Page, Phase, Slot, Status, Why},
     web::ui::{
         address::escaped,
         context::Context,
         html::{Html, Icon, Shown, bdi, count, cut, html, join, number},
         node_names::node_name,
-        shared::{naming::inhibition_source, silence_text::silence_summary},
+        shared::{naming::inhibition_source, receivers::integration_name, silence_text::silence_summary},
         snapshot::failing::plain_error,
         times::{Moment, took},
     },
@@ -112,12 +113,16 @@ fn error(decision: &Decision) -> Option<&str> {
     decision.attempt.as_ref()?.error.as_deref()
 }
 
-/// The receiver and integration, as HTML.
-fn target(decision: &Decision) -> Html {
-    match &decision.integration {
-        Some(slot) => html!("<bdi>{}</bdi> {}[{}]", Shown(&decision.receiver), Shown(&slot.kind), slot.index),
-        None => bdi(&decision.receiver),
+/// The receiver, and its integration unless all of them are meant.
+pub fn addressed(config: &Config, receiver: &str, integration: Option<&Slot>) -> Html {
+    match integration {
+        Some(slot) => html!("{} {}", bdi(receiver), slot_name(config, receiver, slot)),
+        None => bdi(receiver),
     }
+}
+
+pub fn slot_name(config: &Config, receiver: &str, slot: &Slot) -> Html {
+    Html::of(Shown(&integration_name(config, receiver, &slot.to_string())))
 }
 
 fn totals(decision: &Decision) -> Html {
@@ -132,7 +137,7 @@ fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: boo
     let request = cx.request;
     let alert = listed(decision, about);
     let time = &request.time;
-    let to = target(decision);
+    let to = addressed(cx.config, &decision.receiver, decision.integration.as_ref());
 
     let until =
         |words: &str| decision.until.filter(|at| *at > time.now).map(|at| html!("{} {}", words, time.clock(at)));
@@ -181,9 +186,10 @@ fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: boo
         }
         Outcome::Muted => {
             small.push(totals(decision));
+            let labels = alert.and_then(|alert| alert.labels.as_ref()).unwrap_or(&decision.group.labels);
             let (icon, by) = alert
                 .and_then(|alert| alert.muted.as_deref())
-                .map_or(("silenced", Html::default()), |muted| muted_by(cx, muted, decision.at));
+                .map_or(("silenced", Html::default()), |muted| muted_by(cx, labels, muted, decision.at));
             (Icon(icon, "suppressed"), html!("Not sent to {}{}", to, by))
         }
         Outcome::Deferred => deferred(cx, decision, &to, &mut small),
@@ -267,8 +273,8 @@ pub fn are_acknowledgements(cx: &Context<'_>, ids: &[std::sync::Arc<str>]) -> bo
     ids.iter().all(|id| cx.silence(id).is_some_and(|it| it.acknowledgement().is_some()))
 }
 
-/// The icon and the words for what has muted an alert `at` that time.
-pub fn muted_by(cx: &Context<'_>, muted: &Muted, at: Time) -> (&'static str, Html) {
+/// The icon and the words for what has muted the alert `target` `at` that time.
+pub fn muted_by(cx: &Context<'_>, target: &Labels, muted: &Muted, at: Time) -> (&'static str, Html) {
     match muted {
         Muted::Silences(ids) => {
             let links: Vec<Html> = ids.iter().take(3).map(|id| silence(cx, id)).collect();
@@ -283,8 +289,9 @@ pub fn muted_by(cx: &Context<'_>, muted: &Muted, at: Time) -> (&'static str, Htm
                 cx.loaded_at() <= at && labels.as_ref().is_some_and(is_source)
             });
 
-            let name =
-                labels.as_ref().map_or_else(|| "an alert".to_owned(), |labels| inhibition_source(labels, current));
+            let name = labels
+                .as_ref()
+                .map_or_else(|| "an alert".to_owned(), |labels| inhibition_source(labels, target, current));
             let rule = current
                 .filter(|rule| !rule.name.is_empty())
                 .map_or_else(|| Html::of(u64::from(*rule) + 1), |rule| Html::of(Shown(&rule.name)));

@@ -75,7 +75,10 @@ impl Explanation<'_> {
     /// Why integrations did not get the last firing.
     fn missing_pages(&self) -> Vec<Html> {
         if let Some(fate) = self.last_fates().next() {
-            return story::reasons(self.fates, &fate.firing).iter().map(|reason| html!("{}.", reason)).collect();
+            return story::reasons(self.cx, self.fates, &fate.firing)
+                .iter()
+                .map(|reason| html!("{}.", reason))
+                .collect();
         }
 
         let mut receivers = self.routes.iter().filter_map(|route| self.cx.config.receiver(&route.receiver));
@@ -131,7 +134,7 @@ impl Explanation<'_> {
 
             let (class, icon) = if has_failed { ("crit", "fail") } else { ("good", "ok") };
             let outcome = tag(class, icon, html!("{} {}", words, self.request.time.short(event.at)));
-            last.insert(story::target(target), (has_failed, outcome));
+            last.insert(story::target(self.cx, target), (has_failed, outcome));
         }
         last
     }

@@ -8,19 +8,19 @@ use chrono::TimeDelta;
 
 use super::{
     checks::{Check, Checks, Found},
-    decision_text::{CUT_BY, muted_by},
+    decision_text::{CUT_BY, addressed, muted_by},
 };
 use crate::{
     alert::Alert,
     base::clock::{Time, delta},
-    config::Route,
+    config::{Config, Route},
     history::{
         account::{Account, Firing, Gap, Notified, Past},
         decision_log::Slot,
     },
     web::ui::{
         context::Context,
-        html::{Html, Shown, bdi, cut, html},
+        html::{Html, Shown, cut, html},
         snapshot::failing::plain_error,
         times::length,
     },
@@ -53,16 +53,13 @@ impl Addressee {
         sent.target.receiver == self.receiver && Some(&sent.target.integration) == self.integration.as_ref()
     }
 
-    /// Like `webhook[0]`, or empty.
+    /// For scripts: like `webhook[0]`, or empty.
     pub fn slot(&self) -> String {
         self.integration.as_ref().map(ToString::to_string).unwrap_or_default()
     }
 
-    pub fn name(&self) -> Html {
-        match self.integration {
-            Some(_) => html!("{} {}", bdi(&self.receiver), Shown(&self.slot())),
-            None => bdi(&self.receiver),
-        }
+    pub fn name(&self, config: &Config) -> Html {
+        addressed(config, &self.receiver, self.integration.as_ref())
     }
 }
 
@@ -217,7 +214,7 @@ impl Record<'_> {
         Some(match &check.found {
             Found::Failed(error) => html!("the delivery failed: {}", Shown(&cut(&plain_error(error), 200))),
             Found::GivenUp => html!("it ended before the receiver accepted it"),
-            Found::Muted(by) => html!("it was suppressed{}", muted_by(self.cx, by, check.at).1),
+            Found::Muted(by) => html!("it was suppressed{}", muted_by(self.cx, &self.past.labels, by, check.at).1),
             Found::Interrupted => html!("the node was stopped at {}, before it had an answer", time.clock(check.at)),
             Found::BackOff => html!("it waited for the receiver’s back-off or rate limit"),
             Found::LeftToPeer => html!("it was left to another node"),

@@ -24,7 +24,7 @@ use crate::{
     web::ui::{
         html::{Html, Shown, html},
         node_names::node_name,
-        shared::naming::alert_summary,
+        shared::naming::inhibition_source,
     },
 };
 
@@ -95,7 +95,7 @@ impl Explanation<'_> {
 
             html!(
                 "{} {} it at {} in the group <code>{}</code>. This node’s configuration now {}. The old group {}.",
-                story::target(&last.target),
+                story::target(self.cx, &last.target),
                 self.cx.or_shadow("got", "would have got"),
                 self.request.time.clock(last.at),
                 Shown(&last.target.group_key),
@@ -114,7 +114,7 @@ impl Explanation<'_> {
     pub(super) fn unsent_ends(&self) -> Vec<(Html, UnsentEnd)> {
         let text = |last: &Notified| {
             let (reason, kind) = self.unsent_end(&last.target);
-            (html!("The “resolved” for {} {}.", story::target(&last.target), reason), kind)
+            (html!("The “resolved” for {} {}.", story::target(self.cx, &last.target), reason), kind)
         };
 
         self.open().filter(|last| !self.is_left_by_edit(&last.target)).map(text).collect()
@@ -167,9 +167,11 @@ impl Explanation<'_> {
                 decision_text::silence(self.cx, silence.id.as_str()),
                 time.short(silence.ends_at)
             )
-        } else if let Some((source, _)) = dispatcher.inhibitor().inhibited_by(self.labels, time.now) {
-            let name =
-                self.cx.snapshot.find(source).map_or("another alert".to_owned(), |alert| alert_summary(alert.labels()));
+        } else if let Some((source, rule)) = dispatcher.inhibitor().inhibited_by(self.labels, time.now) {
+            let name = match self.cx.snapshot.find(source) {
+                Some(source) => inhibition_source(source.labels(), self.labels, self.cx.config.inhibit_rules.get(rule)),
+                None => "another alert".to_owned(),
+            };
             html!("waits while the alert is inhibited by {}", Shown(&name))
         } else if let Some((_, intervals)) = &group.muted_by {
             html!("waits while its route is muted by time ({})", Shown(&intervals.join(", ")))
@@ -187,14 +189,15 @@ impl Explanation<'_> {
             for (first, second) in sent.iter().zip(sent.iter().skip(1)).rev() {
                 let route = if self.cx.loaded_at() <= first.at { self.route_of(&first.target) } else { None };
                 let flush = route.map_or(TimeDelta::zero(), |route| delta(route.group_interval));
-                let is_again = second.why == Why::FirstNotification
-                    || (second.why == first.why && second.at - first.at < flush / 2);
+                let has_same_reason = second.why == first.why && second.why != Why::NotifiedElsewhere;
+                let is_again =
+                    second.why == Why::FirstNotification || (has_same_reason && second.at - first.at < flush / 2);
                 let is_duplicate = first.node != second.node && first.firing == second.firing && is_again;
 
                 if is_duplicate && texts.len() < DUPLICATES_MAX {
                     texts.push(html!(
                         "{} got a duplicate from {} at {}, after the message from {} at {}.",
-                        story::target(&first.target),
+                        story::target(self.cx, &first.target),
                         node_name(&cluster, &second.node),
                         time.clock(second.at),
                         node_name(&cluster, &first.node),
@@ -242,7 +245,7 @@ impl Explanation<'_> {
                  {} sent the message at {}, so it may have come twice.",
                 node_name(&cluster, &request.node),
                 did,
-                story::target(&request.target),
+                story::target(self.cx, &request.target),
                 time.clock(request.at),
                 node_name(&cluster, &again.node),
                 time.clock(again.at)

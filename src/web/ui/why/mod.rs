@@ -33,13 +33,13 @@ use self::{
 use super::{
     address::escaped,
     context::Context,
-    html::{self, Html, LabelLink, Prose, Shown, bdi, count, cut, html, is_web_url},
+    html::{self, Breakable, Html, LabelLink, Prose, Shown, count, cut, html, is_web_url},
     layout::{Layout, Tab},
     response::{json, render},
     shared::{
         acknowledgements::is_taken,
         annotation_text::{annotations, split_annotations, summary},
-        distinct,
+        naming::{identifying, leading},
         search::{gaps, name_missing_nodes},
     },
     snapshot::{AlertState, Group, ShownAlert},
@@ -258,6 +258,14 @@ fn requested_events(explanation: &Explanation<'_>) -> (Vec<Line>, Option<Time>) 
     (events, older.filter(|at| Some(*at) >= since))
 }
 
+/// The labels beside the alert's name.
+fn identity(labels: &Labels) -> Html {
+    let pairs = identifying(labels);
+    let shown = leading(&pairs).iter().map(|(name, value)| Html::of(html::label(name, &cut(value, 60))));
+
+    html::join(shown, " ")
+}
+
 /// A label that leads to the list of all alerts that have it.
 fn label_link(cx: &Context<'_>, name: &str, value: &str) -> Html {
     let filter = html::matcher_text(MatchOp::Equal, name, value);
@@ -289,8 +297,8 @@ impl WhyPage {
         let here = || request.to(&format!("why/{fingerprint}"));
         WhyPage {
             layout: cx.layout(Tab::Why, format!("Why: {}", html::shown_text(&cut(name, 60)))),
-            name: bdi(name),
-            identity: distinct::labels(labels, &[]),
+            name: html!("<bdi>{}</bdi>", Breakable(name)),
+            identity: identity(labels),
             labels: labels.iter().map(|(name, value)| label_link(cx, name, value)).collect(),
             actions: explanation.actions(may_test),
             state: shown.map(|shown| state(time, shown)),

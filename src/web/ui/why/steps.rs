@@ -1,6 +1,6 @@
 //! How far an alert got: one step for each stage of the pipeline.
 
-use std::{collections::HashSet, sync::Arc};
+use std::sync::Arc;
 
 use super::{
     decision_text,
@@ -11,15 +11,18 @@ use crate::{
     base::clock::delta,
     config::Route,
     history::decision_log::Status,
-    pipeline::dispatch::IntegrationStatus,
+    pipeline::dispatch::{IntegrationStatus, Miss},
     web::ui::{
-        html::{Html, Shown, bdi, count, cut, html, join, matcher},
+        html::{Html, Shown, bdi, count, cut, html, join, listing, matcher},
         node_names::node_name,
         shared::cause::Cause,
         snapshot::{AlertState, Group, ShownAlert, failing::plain_error},
         times::length,
     },
 };
+
+/// Receivers that are named although the alert does not reach them.
+const MISSES_MAX: usize = 3;
 
 /// A stage of the pipeline. The one that stopped the alert is marked.
 pub struct Step {
@@ -82,7 +85,7 @@ impl Explanation<'_> {
 
     fn routed(&self, labels: &Labels, paths: &[Vec<Arc<Route>>]) -> Step {
         let mut texts: Vec<Html> = paths.iter().take(GROUPS_MAX).map(|path| path_text(path)).collect();
-        texts.extend(missed_routes(labels, paths));
+        texts.extend(self.dispatcher.misses_of(labels, MISSES_MAX).iter().map(miss_text));
 
         let is_certain = self.shown.is_some() || self.had_this_config();
         if !is_certain {
@@ -207,7 +210,8 @@ impl Explanation<'_> {
                 let got = self.got(group, integration);
                 notified += usize::from(matches!(got, Got::Page(_)));
                 failed |= got == Got::Cut || integration.delivery.as_ref().is_some_and(|one| one.failures > 0);
-                texts.push(html!("{}: {}", addressee(group, integration).name(), self.state_of(group, integration)));
+                let name = addressee(group, integration).name(self.cx.config);
+                texts.push(html!("{}: {}", name, self.state_of(group, integration)));
             }
         }
 
@@ -270,26 +274,22 @@ fn capital(word: &str) -> String {
     chars.next().map(|first| first.to_uppercase().collect::<String>() + chars.as_str()).unwrap_or_default()
 }
 
-/// The first routes beside an alert's `paths` that one matcher keeps it from, those with a wrong letter case first.
-fn missed_routes(labels: &Labels, paths: &[Vec<Arc<Route>>]) -> Vec<Html> {
-    const SHOWN: usize = 3;
-    let mut named: HashSet<&str> = paths.iter().filter_map(|path| Some(&*path.last()?.receiver)).collect();
-    let mut missed = Vec::new();
-    for route in paths.iter().flatten().flat_map(|route| &route.routes) {
-        let mut failing = route.matchers.iter().filter(|matcher| !matcher.matches(labels));
-        if let Some(needed) = failing.next()
-            && failing.next().is_none()
-            && needed.name() != "alertname"
-            && named.insert(&route.receiver)
-        {
-            missed.push((route, needed));
-        }
-    }
+fn miss_text(miss: &Miss) -> Html {
+    let to = bdi(&miss.receiver);
+    let earlier = listing(miss.taken_by.iter().map(|route| route_name(route)));
+    let verbs = if miss.taken_by.len() == 1 { "comes first and has" } else { "come first and have" };
+    let order = html!("{} {} no <code>continue</code>", earlier, verbs);
 
-    missed
-        .sort_by_key(|(_, needed)| !labels.get(needed.name()).unwrap_or_default().eq_ignore_ascii_case(needed.value()));
-    let texts = missed.into_iter().take(SHOWN).map(|(route, needed)| {
-        html!("Not to <bdi>{}</bdi>: its route needs {}.", Shown(&route.receiver), matcher(needed))
-    });
-    texts.collect()
+    match miss.needs.as_ref().map(matcher) {
+        None => html!("Not to {}: its route matches, but {}.", to, order),
+        Some(needs) if miss.taken_by.is_empty() => html!("Not to {}: its route needs {}.", to, needs),
+        Some(needs) => html!("Not to {}: its route needs {}. Even then, {}.", to, needs, order),
+    }
+}
+
+fn route_name(route: &Route) -> Html {
+    if route.matchers.is_empty() {
+        return html!("the route to {} without matchers", bdi(&route.receiver));
+    }
+    join(route.matchers.iter().map(matcher), " ")
 }

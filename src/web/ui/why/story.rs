@@ -1,6 +1,6 @@
 //! The past of one alert in words: a line for each event, and its last 24 hours as a picture.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 use chrono::TimeDelta;
 
@@ -12,10 +12,10 @@ use crate::{
     alert::Fingerprint,
     base::clock::Time,
     history::{
-        account::{Account, Event, FLAPPING_FROM, Failure, Firing, Notified, Target, What},
+        account::{Account, Event, FLAPPING_FROM, Failure, Firing, Notified, Past, Target, What},
         decision_log::{RECENT, Status, Why},
     },
-    state::silence::{Act, Silence},
+    state::silence::Act,
     web::ui::{
         context::Context,
         html::{Html, Icon, Shown, bdi, count, cut, html, join, listing},
@@ -36,10 +36,6 @@ pub struct Picture {
     pub layers: Vec<(&'static str, &'static str, String)>,
 }
 
-fn silences(cx: &Context<'_>, account: &Account, alert: Fingerprint) -> Vec<Arc<Silence>> {
-    account.alerts.get(&alert).map(|past| cx.silences_ever_matching(&past.labels)).unwrap_or_default()
-}
-
 /// Up to `limit` lines, newest first, and the time of the next older event.
 pub fn lines(
     cx: &Context<'_>,
@@ -49,7 +45,8 @@ pub fn lines(
     receiver: Option<&str>,
     limit: usize,
 ) -> (Vec<Line>, Option<Time>) {
-    let silences = silences(cx, account, alert);
+    let Some(past) = account.alerts.get(&alert) else { return (Vec::new(), None) };
+    let silences = cx.silences_ever_matching(&past.labels);
     let mut events = account.events(alert, &silences);
     events.retain(|event| {
         event.at <= account.until && receiver.zip(receiver_of(event)).is_none_or(|(wanted, its)| wanted == its)
@@ -65,13 +62,16 @@ pub fn lines(
         match same {
             Some(index) => folded[index].push(event),
             None if folded.len() == limit => {
-                return (folded.iter().map(|same| line(cx, alert, same, fates, is_cluster)).collect(), Some(event.at));
+                return (
+                    folded.iter().map(|same| line(cx, alert, past, same, fates, is_cluster)).collect(),
+                    Some(event.at),
+                );
             }
             None => folded.push(vec![event]),
         }
     }
 
-    (folded.iter().map(|same| line(cx, alert, same, fates, is_cluster)).collect(), None)
+    (folded.iter().map(|same| line(cx, alert, past, same, fates, is_cluster)).collect(), None)
 }
 
 fn receiver_of<'a>(event: &Event<'a>) -> Option<&'a str> {
@@ -97,8 +97,8 @@ fn is_one(a: &Event<'_>, b: &Event<'_>) -> bool {
     }
 }
 
-pub fn target(target: &Target) -> Html {
-    html!("<bdi>{}</bdi> {}[{}]", Shown(&target.receiver), Shown(&target.integration.kind), target.integration.index)
+pub fn target(cx: &Context<'_>, target: &Target) -> Html {
+    decision_text::addressed(cx.config, &target.receiver, Some(&target.integration))
 }
 
 fn error(failure: &Failure) -> Html {
@@ -109,7 +109,14 @@ fn attempts(failure: &Failure) -> Html {
     Html::of(count(usize::try_from(failure.attempts).unwrap_or(usize::MAX), "failed attempt", "failed attempts"))
 }
 
-fn line(cx: &Context<'_>, alert: Fingerprint, same: &[&Event<'_>], fates: &[Fate], is_cluster: bool) -> Line {
+fn line(
+    cx: &Context<'_>,
+    alert: Fingerprint,
+    past: &Past,
+    same: &[&Event<'_>],
+    fates: &[Fate],
+    is_cluster: bool,
+) -> Line {
     let time = &cx.request.time;
     let event = same[0];
     let mut last = None;
@@ -117,7 +124,7 @@ fn line(cx: &Context<'_>, alert: Fingerprint, same: &[&Event<'_>], fates: &[Fate
 
     let (icon, text) = match event.what {
         What::Fired(firing) => {
-            small.extend(reasons(fates, firing));
+            small.extend(reasons(cx, fates, firing));
             (Icon("bell", "crit"), if firing.is_exact { html!("<b>Fired</b>") } else { html!("<b>Seen firing</b>") })
         }
         What::Resolved(firing) => {
@@ -143,7 +150,7 @@ fn line(cx: &Context<'_>, alert: Fingerprint, same: &[&Event<'_>], fates: &[Fate
             (Icon("bell", "warn"), html!("<b>{}</b>{}: {}", what, user, silence(cx, by.id.as_str())))
         }
         What::Muted(mute) => {
-            let (icon, by) = muted_by(cx, &mute.by, mute.from);
+            let (icon, by) = muted_by(cx, &past.labels, &mute.by, mute.from);
             let receivers = same.iter().rev().filter_map(|event| receiver_of(event)).map(bdi);
             last = Some(mute.last);
             (Icon(icon, "suppressed"), html!("Not sent to {}{}", listing(receivers), by))
@@ -151,16 +158,16 @@ fn line(cx: &Context<'_>, alert: Fingerprint, same: &[&Event<'_>], fates: &[Fate
         What::Failed(failure) => {
             last = Some(failure.last);
             small.push(attempts(failure));
-            (Icon("fail", "crit"), html!("<b>Not delivered to {}</b>: {}", target(&failure.target), error(failure)))
+            (Icon("fail", "crit"), html!("<b>Not delivered to {}</b>: {}", target(cx, &failure.target), error(failure)))
         }
         What::NeverDelivered(lost) => {
             small.push(html!("it ended before the receiver accepted it"));
-            (Icon("fail", "crit"), html!("<b>The firing was never delivered to {}</b>", target(&lost.target)))
+            (Icon("fail", "crit"), html!("<b>The firing was never delivered to {}</b>", target(cx, &lost.target)))
         }
         What::Notified(notified, status, retried) => {
             let integrations = same.iter().rev().filter_map(|event| match event.what {
                 What::Notified(Notified { target, .. }, ..) => {
-                    Some(html!("{}[{}]", Shown(&target.integration.kind), target.integration.index))
+                    Some(decision_text::slot_name(cx.config, &target.receiver, &target.integration))
                 }
                 _ => None,
             });
@@ -199,11 +206,11 @@ fn delivery_remarks(cx: &Context<'_>, notified: &Notified, retried: Option<&Fail
 }
 
 /// Each reason for which integrations did not get this firing, with their names.
-pub fn reasons(fates: &[Fate], firing: &Firing) -> Vec<Html> {
+pub fn reasons(cx: &Context<'_>, fates: &[Fate], firing: &Firing) -> Vec<Html> {
     let mut by_reason: BTreeMap<&Html, Vec<Html>> = BTreeMap::new();
     for fate in fates.iter().filter(|fate| fate.firing == *firing) {
         if let Err(reason) = &fate.outcome {
-            by_reason.entry(reason).or_default().push(fate.to.name());
+            by_reason.entry(reason).or_default().push(fate.to.name(cx.config));
         }
     }
 

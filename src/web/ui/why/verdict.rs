@@ -1,6 +1,6 @@
 //! The answer at the top of the Why page: which receivers were notified, which were not, and what comes next.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     decision_text,
@@ -60,7 +60,7 @@ impl Explanation<'_> {
             let fault = cut(sent.fault.as_deref()?, 200);
             Some(html!(
                 "The message to {} {} sent as configured: {}.",
-                story::target(&sent.target),
+                story::target(self.cx, &sent.target),
                 was_not,
                 Shown(&fault)
             ))
@@ -89,22 +89,40 @@ impl Explanation<'_> {
         pages.collect()
     }
 
-    /// As HTML: `at 02:40:02: pager (webhook[0]); at 02:49:52: second (email[0])`.
+    /// As HTML: `at 02:40: pager, chat; at 02:49: second`. The steps and the events have the seconds.
     fn times(&self, pages: impl IntoIterator<Item = (Addressee, Time)>) -> Option<Html> {
-        let mut by_second: BTreeMap<i64, (Time, Vec<Html>)> = BTreeMap::new();
+        let mut by_minute: BTreeMap<i64, (Time, Vec<Addressee>)> = BTreeMap::new();
         for (to, at) in pages {
-            let name = html!("{} ({})", bdi(&to.receiver), Shown(&to.slot()));
-            let (_, names) = by_second.entry(at.timestamp()).or_insert((at, Vec::new()));
-            if !names.contains(&name) {
-                names.push(name);
+            let (_, all) = by_minute.entry(at.timestamp().div_euclid(60)).or_insert((at, Vec::new()));
+            if !all.contains(&to) {
+                all.push(to);
             }
         }
 
-        let parts: Vec<Html> = by_second
+        let parts: Vec<Html> = by_minute
             .into_values()
-            .map(|(at, names)| html!("at {}: {}", self.request.time.clock(at), listing(names.into_iter())))
+            .map(|(at, all)| html!("at {}: {}", self.request.time.short(at), self.receivers_among(&all)))
             .collect();
         (!parts.is_empty()).then(|| join(parts, "; "))
+    }
+
+    /// Names each receiver once, and its integrations only if `all` lacks one of them.
+    fn receivers_among(&self, all: &[Addressee]) -> Html {
+        let config = self.cx.config;
+        let name = |to: &Addressee| {
+            let configured = config.receiver(&to.receiver).into_iter().flat_map(|receiver| &receiver.integrations);
+            let mut configured = configured.map(|one| Addressee::new(&to.receiver, one.kind, one.index));
+            if configured.all(|one| all.contains(&one)) {
+                return bdi(&to.receiver);
+            }
+
+            let slots = all.iter().filter(|one| one.receiver == to.receiver).filter_map(|one| one.integration.as_ref());
+            let slots = slots.map(|slot| decision_text::slot_name(config, &to.receiver, slot));
+            html!("{} ({})", bdi(&to.receiver), listing(slots))
+        };
+
+        let mut named = BTreeSet::new();
+        listing(all.iter().filter(|to| named.insert(&to.receiver)).map(name))
     }
 
     fn integrations(&self) -> impl Iterator<Item = (&Group, &IntegrationStatus)> {
@@ -255,7 +273,9 @@ impl Explanation<'_> {
             };
             texts.push(html!("Once nothing suppresses it, {} {}.", next, names));
         }
-        Verdict { class: " q", icon: Icon(state.id(), "suppressed"), title: html!("{} {}.", title, by), texts }
+
+        let title = html!("{} <span class=\"cause\">{}.</span>", title, by);
+        Verdict { class: " q", icon: Icon(state.id(), "suppressed"), title, texts }
     }
 }
 

@@ -1,0 +1,123 @@
+//! What Why says of routes and inhibitions, and how the web UI names an integration.
+
+use serde_json::Value;
+
+use super::*;
+use crate::{alert::Labels, web::api::testing::api};
+
+const RECEIVERS: &str = "receivers: [{name: chat}, {name: pager}, {name: mail}]";
+
+/// An alert is written as `Name label=value ...`.
+fn pairs(alert: &str) -> Vec<(&str, &str)> {
+    alert.split(' ').map(|pair| pair.split_once('=').unwrap_or(("alertname", pair))).collect()
+}
+
+fn path_of(alert: &str) -> String {
+    format!("/why/{}", Labels::from_pairs(pairs(alert)).fingerprint())
+}
+
+async fn site(config: &str, alerts: &[&str]) -> Browser {
+    let browser = Browser::of(api(config), &WebOptions::default(), "");
+    for alert in alerts {
+        browser.post_labels(&[&pairs(alert)]).await;
+    }
+    browser
+}
+
+/// What `carillonctl why` gets.
+async fn answer(browser: &Browser, alert: &str) -> Value {
+    serde_json::from_str(&browser.page(&format!("{}?format=json", path_of(alert))).await).unwrap()
+}
+
+async fn misses(routes: &str, alert: &str) -> Vec<String> {
+    let browser = site(&format!("route: {{receiver: chat, routes: [{routes}]}}\n{RECEIVERS}"), &[alert]).await;
+    let answer = answer(&browser, alert).await;
+
+    let lines = answer["steps"][1]["texts"].as_array().unwrap().iter().filter_map(Value::as_str);
+    lines.filter(|line| line.starts_with("Not to")).map(str::to_owned).collect()
+}
+
+#[tokio::test]
+async fn a_forgotten_continue_is_named_and_no_label_is_blamed_for_it() {
+    let routes = "{matchers: [team=db]}, {matchers: [severity=critical], receiver: pager}, \
+                  {matchers: [tier=payments], receiver: pager}";
+
+    assert_eq!(
+        misses(routes, "A team=db severity=critical").await,
+        ["Not to pager: its route matches, but team=db comes first and has no continue."]
+    );
+    assert_eq!(
+        misses(routes, "A team=db severity=warning").await,
+        ["Not to pager: its route needs severity=critical. Even then, team=db comes first and has no continue."]
+    );
+    assert_eq!(misses(routes, "A severity=warning").await, ["Not to pager: its route needs severity=critical."]);
+}
+
+#[tokio::test]
+async fn each_route_in_the_way_is_named_at_any_depth() {
+    let routes = "{matchers: [team=db]}, {matchers: [dc=x], routes: [{receiver: mail}, {receiver: pager}]}";
+
+    assert_eq!(
+        misses(routes, "A team=db dc=x").await,
+        [
+            "Not to mail: its route matches, but team=db comes first and has no continue.",
+            "Not to pager: its route matches, but team=db, the route to mail without matchers come first and have no \
+             continue."
+        ]
+    );
+}
+
+#[tokio::test]
+async fn a_route_that_the_new_label_would_leave_is_not_in_the_way() {
+    let routes = "{matchers: [team=db]}, {matchers: [team=web], receiver: mail}";
+
+    assert_eq!(misses(routes, "A team=db").await, ["Not to mail: its route needs team=web."]);
+}
+
+#[tokio::test]
+async fn an_inhibition_names_what_tells_its_source_from_the_alert() {
+    let rule = "{source_matchers: [severity=critical], target_matchers: [severity=warning], equal: [namespace]}";
+    let config = format!("route: {{receiver: chat}}\ninhibit_rules: [{rule}]\n{RECEIVERS}");
+    let target = "Disk namespace=m severity=warning instance=a mountpoint=/ pod=node-exporter-1";
+
+    for (source, name) in [
+        ("Disk instance=b mountpoint=/ pod=node-exporter-2", "Disk severity=critical instance=b"),
+        ("Disk instance=b mountpoint=/var pod=node-exporter-2", "Disk severity=critical mountpoint=/var instance=b"),
+        ("Disk instance=a mountpoint=/ pod=node-exporter-1", "Disk severity=critical"),
+        ("Crash pod=db-0 job=kube-state-metrics", "Crash pod=db-0 namespace=m"),
+    ] {
+        let browser = site(&config, &[&format!("{source} namespace=m severity=critical"), target]).await;
+
+        let verdict = format!("Not notified: inhibited by {name}, rule 1.");
+        assert_eq!(answer(&browser, target).await["verdict"], verdict.as_str());
+        assert!(browser.page("/alerts?state=inhibited").await.contains(&format!("{name}, rule 1")), "{name}");
+    }
+}
+
+#[tokio::test]
+async fn a_source_that_only_lacks_a_label_is_named_by_that() {
+    let rule = r#"{source_matchers: ['zone=""'], target_matchers: ['zone!=""']}"#;
+    let config = format!("route: {{receiver: chat}}\ninhibit_rules: [{rule}]\n{RECEIVERS}");
+    let browser = site(&config, &["Down dc=x", "Down dc=x zone=1"]).await;
+
+    let answer = answer(&browser, "Down dc=x zone=1").await;
+    assert_eq!(answer["verdict"], "Not notified: inhibited by Down without zone, rule 1.");
+}
+
+#[tokio::test]
+async fn an_integration_has_an_index_only_beside_another_of_its_kind() {
+    let config = "
+route: {receiver: chat}
+receivers:
+  - name: chat
+    slack_configs: [{api_url: 'http://127.0.0.1/'}]
+    webhook_configs: [{url: 'http://127.0.0.1/a'}, {url: 'http://127.0.0.1/b'}]
+";
+    let browser = site(config, &["A"]).await;
+
+    for path in [path_of("A").as_str(), "/status", "/routes?labels=alertname%3DA"] {
+        let page = browser.page(path).await;
+        assert!(page.contains("webhook[0]") && page.contains("webhook[1]"), "{path}: {page}");
+        assert!(page.contains("slack") && !page.contains("slack[0]"), "{path}: {page}");
+    }
+}
