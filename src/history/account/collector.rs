@@ -201,15 +201,19 @@ impl Collector {
         let is_unfiltered =
             self.query.fingerprint.is_none() && self.query.matchers.is_empty() && self.query.words.is_empty();
         let unlisted_may_fire = is_unfiltered && decision.omitted() > 0 && decision.totals.firing > 0;
+        let mut cut: Box<[Fingerprint]> =
+            alerts.iter().map(|alert| alert.fingerprint).filter(|alert| decision.cut.contains(alert)).collect();
+        cut.sort_unstable();
+
         let notified = Notified {
             at,
             target,
             node: Arc::clone(sender.unwrap_or(&decision.node)),
             why: decision.why,
-            is_firing: !firing.is_empty() || unlisted_may_fire,
+            is_firing: firing.iter().any(|alert| cut.binary_search(alert).is_err()) || unlisted_may_fire,
             firing,
             resolved,
-            cut: alerts.iter().map(|alert| alert.fingerprint).filter(|alert| decision.cut.contains(alert)).collect(),
+            cut,
             took: decision.attempt.as_ref().map(|attempt| attempt.took),
             fault: error,
             silence_ended: decision.silence_ended.clone(),
@@ -290,15 +294,8 @@ impl Collector {
         }
 
         let mut by_target: HashMap<*const Target, Vec<usize>> = HashMap::new();
-        for index in 0..account.notifications.len() {
-            let notified = &account.notifications[index];
-            let earlier = by_target.entry(Arc::as_ptr(&notified.target)).or_default();
-            if let Some(&before) = earlier.last()
-                && notified.repeats(&account.notifications[before], &account)
-            {
-                account.notifications[index].why = Why::RepeatIntervalElapsed;
-            }
-            earlier.push(index);
+        for (index, notified) in account.notifications.iter().enumerate() {
+            by_target.entry(Arc::as_ptr(&notified.target)).or_default().push(index);
         }
 
         account.failures = runs(std::mem::take(&mut account.failures), &account.notifications, &by_target);
@@ -318,15 +315,6 @@ impl Notified {
     fn order(&self) -> impl Ord {
         let size = (self.firing.len(), self.resolved.len());
         (self.target.order(), self.is_witnessed, Reverse(size), &self.node, &self.firing, &self.resolved)
-    }
-
-    /// For a notification whose sender's record is missing.
-    fn repeats(&self, before: &Notified, account: &Account) -> bool {
-        let is_same_firing = |past: &Past| past.firing_at(self.at) == past.firing_at(before.at);
-        let was_sent_before =
-            |alert: &Fingerprint| before.firing.contains(alert) && account.alerts.get(alert).is_none_or(is_same_firing);
-
-        self.why == Why::NotifiedElsewhere && self.resolved.is_empty() && self.firing.iter().all(was_sent_before)
     }
 }
 

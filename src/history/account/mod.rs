@@ -11,7 +11,7 @@ pub mod report;
 #[cfg(test)]
 mod tests;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use chrono::TimeDelta;
 
@@ -71,13 +71,13 @@ pub struct Notified {
     pub target: Arc<Target>,
     /// The node that sent it.
     pub node: Arc<str>,
-    /// [`Why::NotifiedElsewhere`] if only other nodes have a record, and it was no repeat.
+    /// [`Why::NotifiedElsewhere`] if only other nodes have a record: they do not know the sender's reason.
     pub why: Why,
     pub firing: Box<[Fingerprint]>,
     pub resolved: Box<[Fingerprint]>,
-    /// Those of them that a limit has kept out of the message, if its sender has a record.
+    /// Those of them that a limit has kept out of the message, if its sender has a record. Sorted.
     pub cut: Box<[Fingerprint]>,
-    /// Also if only alerts fire that are not listed.
+    /// The message had a firing alert, if only one that is not listed.
     pub is_firing: bool,
     /// The request, if its sender has a record.
     pub took: Option<Duration>,
@@ -223,6 +223,20 @@ impl Account {
 
         let missing = nodes.iter().filter(|node| node.state != Answered::Yes);
         self.gaps.extend(missing.map(|node| Gap::Node(Arc::clone(&node.node), node.state)));
+
+        // A node that has left the cluster is not asked, and its record is missing all the same.
+        let witnessed = self.notifications.iter().filter(|sent| sent.is_witnessed && sent.at >= self.from);
+        let mut gone: BTreeSet<&Arc<str>> = witnessed.map(|sent| &sent.node).collect();
+        gone.retain(|sender| !nodes.is_empty() && nodes.iter().all(|node| node.node != **sender));
+        self.gaps.extend(gone.into_iter().map(|sender| Gap::Node(Arc::clone(sender), Answered::No)));
+    }
+}
+
+impl Notified {
+    /// Whether a limit has kept this alert out of the message.
+    #[must_use]
+    pub fn has_cut(&self, alert: Fingerprint) -> bool {
+        self.cut.binary_search(&alert).is_ok()
     }
 }
 
@@ -244,7 +258,7 @@ impl Gap {
                     Answered::Off => "keeps no record",
                 };
                 format!(
-                    "{node} {state}: what it sent is counted as the other nodes saw it, and its failed attempts are missing."
+                    "{node} {state}: what it sent is counted as the other nodes saw it, and its reasons and failed attempts are missing."
                 )
             }
             Gap::Unlisted => {

@@ -101,15 +101,30 @@ fn each_notification_counts_once_with_or_without_its_sender_in_any_order() {
     let seen: Vec<_> = own.iter().flat_map(|decision| ["b", "c"].map(|node| seen_by(node, decision))).collect();
     let all = [&own[..], &seen].concat();
 
-    for decisions in [all.clone(), all.into_iter().rev().collect(), seen, own.to_vec()] {
+    // Only its sender knows that a notification was a repeat.
+    for (decisions, repeats) in [(all.clone(), 1), (all.into_iter().rev().collect(), 1), (seen, 0), (own.to_vec(), 1)] {
         let account = account(&decisions, &[]);
         assert_eq!(
             story(&account, "A"),
             ["0 fired", "1 a sent firing", "480 a sent firing", "488 resolved", "490 a sent resolved"]
         );
         let total = report(&account).total;
-        assert_eq!((total.firing, total.at_night, total.repeats, total.resolved, total.firings), (2, 1, 1, 1, 1));
+        assert_eq!((total.firing, total.at_night, total.repeats, total.resolved, total.firings), (2, 1, repeats, 1, 1));
     }
+}
+
+#[test]
+fn a_sender_that_has_left_the_cluster_leaves_a_gap_and_no_reason() {
+    let joined = Decision { why: Why::NewAlertsAdded, ..sent("a", 2, "A", 0, None) };
+    let seen = [sent("a", 1, "A", 0, None), joined].map(|decision| seen_by("b", &decision));
+    let nodes = [NodeAnswer { node: "b".into(), state: Answered::Yes, oldest: Some(at(-5)), newest: None }];
+
+    let without_sender = account(&seen, &nodes);
+    let reasons: Vec<Why> = without_sender.notifications.iter().map(|sent| sent.why).collect();
+    assert_eq!(reasons, [Why::NotifiedElsewhere; 2]);
+    assert_eq!(without_sender.gaps, [Gap::Node("a".into(), Answered::No)]);
+
+    assert_eq!(account(&[sent("b", 1, "A", 0, None)], &nodes).gaps, []);
 }
 
 #[test]
@@ -280,4 +295,25 @@ async fn too_many_rows_leave_the_busiest_and_whole_totals() {
     let cut = report(&account);
     assert_eq!(cut.gaps, ["Only the 3460 busiest of 5000 rows fit into one answer. The totals count all."]);
     assert!(cut.subjects == whole.subjects[..3460] && cut.total == whole.total);
+}
+
+#[test]
+fn a_report_does_not_count_what_was_cut_from_a_message() {
+    let mut decision = sent("a", 10, "Kept", 0, None);
+    decision.alerts.extend(sent("a", 10, "Cut", 0, None).alerts);
+    decision.alerts.extend(sent("a", 10, "CutEnd", 0, Some(5)).alerts);
+    decision.cut = decision.alerts[1..].iter().map(|alert| alert.fingerprint).collect();
+
+    let whole = report(&account(std::slice::from_ref(&decision), &[]));
+    assert_eq!((whole.total.firing, whole.total.firings, whole.total.resolved), (1, 1, 0));
+    assert_eq!(Vec::from_iter(whole.subjects.iter().map(|row| row.value.as_deref())), [Some("Kept")]);
+
+    for &alert in &decision.cut {
+        let query = Query { since: Some(at(0)), fingerprint: Some(alert), ..Query::default() };
+        let mut collector = Collector::new(&query, at(1440));
+        collector.add(&decision);
+
+        let filtered = report(&collector.finish(&[]));
+        assert_eq!((filtered.total.firing, filtered.total.resolved, filtered.receivers.len()), (0, 0, 0));
+    }
 }

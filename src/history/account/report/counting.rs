@@ -92,13 +92,16 @@ impl<'a> Event<'a> {
             Event::Failed(failure) => [&failure.alerts, &[]],
             Event::Lost(lost) => [std::slice::from_ref(&lost.alert), &[]],
         };
-        lists.into_iter().flatten().copied()
+        let is_cut = move |alert| matches!(self, Event::Sent { notified, .. } if notified.has_cut(alert));
+        lists.into_iter().flatten().copied().filter(move |alert| !is_cut(*alert))
     }
 }
 
 impl<'a> Counter<'a> {
     pub fn new(account: &'a Account, from: Time, terms: &'a Terms, silences: &'a [Arc<Silence>]) -> Self {
-        let sent = account.notifications.iter().filter(|notified| notified.at >= from);
+        // A filter may leave only alerts that were cut from the message.
+        let has_alerts = |sent: &&Notified| sent.is_firing || sent.resolved.iter().any(|alert| !sent.has_cut(*alert));
+        let sent = account.notifications.iter().filter(|notified| notified.at >= from).filter(has_alerts);
         let sent =
             sent.map(|notified| (&notified.target, Event::Sent { notified, is_night: terms.is_night(notified.at) }));
         let failed = account.failures.iter().filter(|failure| failure.last >= from);
@@ -201,7 +204,7 @@ impl<'a> Counter<'a> {
             Event::Sent { notified, is_night } => {
                 let is_own = |alert: &&Fingerprint| only.is_none_or(|(all, subject)| all.of(**alert) == subject);
                 let mut is_firing = only.is_none() && notified.is_firing;
-                for alert in notified.firing.iter().filter(is_own) {
+                for alert in notified.firing.iter().filter(is_own).filter(|alert| !notified.has_cut(**alert)) {
                     let firing = self.account.alerts.get(alert).and_then(|past| past.firing_at(notified.at));
                     let Some(firing) = firing else { continue };
 

@@ -20,6 +20,7 @@ use super::{
         distinct,
         naming::alert_summary,
         paging::{ITEMS_MAX, Paging},
+        receivers::integration_name,
         search::{Choice, Search},
     },
     times::{Moment, span},
@@ -148,7 +149,7 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         };
     }
 
-    let report = report_from(search.since, &terms);
+    let mut report = report_from(search.since, &terms);
     let shift = search.query.until.is_none().then(|| shift(search.since.max(now - SHIFT)));
     let chart = Chart::of(&account, &search, &request.time, &terms);
 
@@ -180,7 +181,8 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         Report::of(&before, before.from, &terms, &all, silences.kept_from(now))
     });
 
-    let shadow = cx.shadow().map(|log| log.compare(&search.query, &terms, now));
+    let mut shadow = cx.shadow().map(|log| log.compare(&search.query, &terms, now));
+    shorten_integrations(cx, &mut report, shadow.as_mut());
     let tallies = shadow.as_ref().map_or(&[][..], |shadow| shadow.receivers.as_slice());
     let paging = |id, items| Paging { request: cx.request, path: "report", id, items };
 
@@ -210,6 +212,22 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         search,
     };
     render(StatusCode::OK, &page)
+}
+
+/// The API and the exports keep each index.
+fn shorten_integrations(cx: &Context<'_>, report: &mut Report, shadow: Option<&mut Comparison>) {
+    let shorten = |receiver: &str, name: &mut String| *name = integration_name(cx.config, receiver, name);
+    for row in &mut report.receivers {
+        shorten(&row.receiver, &mut row.integration);
+    }
+
+    let Some(shadow) = shadow else { return };
+    for difference in shadow.differences.iter_mut().chain(&mut shadow.uncompared).chain(&mut shadow.stale_repeats) {
+        shorten(&difference.receiver, &mut difference.integration);
+    }
+    for fallback in &mut shadow.fallbacks {
+        shorten(&fallback.receiver, &mut fallback.integration);
+    }
 }
 
 fn name_of(difference: &Difference) -> String {
@@ -308,7 +326,8 @@ fn subjects<'r>(search: &Search<'_>, report: &'r Report) -> Vec<Subject<'r>> {
 fn pages(cx: &Context<'_>, account: &Account, wanted: impl Fn(Time) -> bool) -> (Vec<Page>, bool) {
     let mut listed: HashMap<(&str, &str), &Notified> = HashMap::new();
     let mut pages = account.notifications.iter().rev().filter(|sent| wanted(sent.at)).filter_map(|sent| {
-        let pasts = sent.firing.iter().filter_map(|alert| Some((*alert, account.alerts.get(alert)?)));
+        let firing: Vec<_> = sent.firing.iter().filter(|alert| !sent.has_cut(**alert)).collect();
+        let pasts = firing.iter().filter_map(|&alert| Some((*alert, account.alerts.get(alert)?)));
         // The likely cause is an alert whose silence has ended, or else the one that joined last.
         let ended = sent.silence_ended.as_ref().and_then(|id| cx.silence(id));
         let (alert, past) = pasts.max_by_key(|(_, past)| {
@@ -326,7 +345,7 @@ fn pages(cx: &Context<'_>, account: &Account, wanted: impl Fn(Time) -> bool) -> 
             return None;
         }
 
-        let others = (sent.firing.len() > 1).then(|| format!("and {} more", number(sent.firing.len() - 1)));
+        let others = (firing.len() > 1).then(|| format!("and {} more", number(firing.len() - 1)));
         let repeat = (sent.why == Why::RepeatIntervalElapsed).then(|| "repeat".to_owned());
         let before = cx.request.to(&format!("why/{alert}"));
         let is_old = past.firings.iter().filter(|firing| firing.start > sent.at).count() > FLAPPING_FROM;
