@@ -142,18 +142,24 @@ pub struct LocalCluster {
 impl LocalCluster {
     /// `count` nodes with the configuration `config`, not started; `flags` go to each.
     pub fn new(count: usize, config: &str, flags: &[&str]) -> LocalCluster {
+        Self::named("n", count, config, flags)
+    }
+
+    /// The same, with names that are `prefix` and a number.
+    pub fn named(prefix: &str, count: usize, config: &str, flags: &[&str]) -> LocalCluster {
         let dir = tempfile::tempdir().unwrap();
         let ports = free_ports(2 * count);
         let (web, mesh) = ports.split_at(count);
         let nodes = (0..count)
             .map(|i| {
-                let home = dir.path().join(format!("n{i}"));
-                let mut command = command(&home, &format!("n{i}"), &format!("127.0.0.1:{}", web[i]));
+                let name = format!("{prefix}{i}");
+                let home = dir.path().join(&name);
+                let mut command = command(&home, &name, &format!("127.0.0.1:{}", web[i]));
                 command.push(format!("--cluster.listen-address=127.0.0.1:{}", mesh[i]));
                 command.extend(mesh.iter().map(|port| format!("--cluster.peer=127.0.0.1:{port}")));
                 command.extend(flags.iter().map(|flag| (*flag).to_owned()));
                 prepare(&home, config);
-                Node::new(&format!("n{i}"), &format!("127.0.0.1:{}", web[i]), &home, command)
+                Node::new(&name, &format!("127.0.0.1:{}", web[i]), &home, command)
             })
             .collect();
         LocalCluster { nodes, _dir: dir }

@@ -6,7 +6,7 @@ use askama::Template;
 use http::StatusCode;
 
 use super::{
-    html::{self, number},
+    html::{self, Html, html, number},
     layout::{Done, Health, Layout, Tab, failing_badge, reached},
     node_names::node_text,
     request::PageRequest,
@@ -14,7 +14,7 @@ use super::{
     snapshot::Snapshot,
 };
 use crate::{
-    alert::{Absence, Answered, Entry, Labels, Phase, matcher::ParseMode},
+    alert::{Absence, Answered, Entry, Fingerprint, Labels, Phase, matcher::ParseMode},
     base::clock::Time,
     config::Config,
     history::{decision_log::Reader, shadow::ShadowLog},
@@ -97,6 +97,15 @@ impl<'a> Context<'a> {
         self.snapshot.expired.values().map(Arc::as_ref).filter(is_held).collect()
     }
 
+    /// All alerts, also ended ones until they are collected.
+    pub fn stored_alerts(&self) -> Vec<Arc<Entry>> {
+        self.handles.alerts.snapshot()
+    }
+
+    pub fn stored_alert(&self, fingerprint: Fingerprint) -> Option<Arc<Entry>> {
+        self.handles.alerts.get(fingerprint)
+    }
+
     /// A silence in any state, as long as it is retained.
     pub fn silence(&self, id: &str) -> Option<Arc<Silence>> {
         self.handles.silences.get(id).map(|(silence, _)| silence)
@@ -117,6 +126,21 @@ impl<'a> Context<'a> {
         let mut all = self.handles.silences.all();
         all.retain(|silence| silence.is_usable() && silence.matches(labels));
         all
+    }
+
+    pub fn reload_failed(&self) -> bool {
+        self.handles.metrics.config_last_reload_successful.get() == 0
+    }
+
+    /// For the views that show the configuration, or compare it.
+    pub fn failed_reload_note(&self) -> Option<Html> {
+        self.reload_failed().then(|| {
+            html!(
+                "<b>The last reload failed on this node.</b> It still runs the configuration that it loaded at {}. \
+                 Its log says why.",
+                self.request.time.short(self.loaded_at())
+            )
+        })
     }
 
     /// Whether writes to the disk fail.
@@ -142,6 +166,7 @@ impl<'a> Context<'a> {
             done: (self.confirm)(self, &self.handles.silences, &self.handles.dispatcher),
             assets: assets_version(),
             failing: failing_badge(&snapshot.failing),
+            reload_failed: self.reload_failed(),
             firing: number(snapshot.firing()),
             silences: number(self.handles.silences.counts(snapshot.now).active),
             health: if self.turns_alerts_away() {

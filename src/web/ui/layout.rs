@@ -33,6 +33,7 @@ pub struct Layout {
     pub silences: String,
     /// Empty if all receivers work.
     pub failing: String,
+    pub reload_failed: bool,
     pub health: Health,
     /// This node reaches at most half of its cluster.
     pub is_cut_off: bool,

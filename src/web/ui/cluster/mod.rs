@@ -19,6 +19,7 @@ use super::{
     layout::{Layout, Tab},
     node_names::{node_name, node_text},
     response::render,
+    shared::receivers::integration_name,
     snapshot::{Group, failing::plain_error},
     times::{LocalTime, span},
 };
@@ -98,6 +99,7 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, reports: &[ReachabilityRe
     let differing = differing(&cluster, reports);
     let matrix = Matrix::of(reports, &cluster, cluster.members.len() >= TABLE_FROM);
     let troubles = [
+        cx.failed_reload_note(),
         foreign_note(&cluster, &differing),
         failing_note(cx),
         discovery_note(&cluster),
@@ -152,7 +154,7 @@ fn agreement(cluster: &ClusterStatus, reports: &[ReachabilityReport]) -> Html {
     let has_reported =
         |member: &MemberStatus| reports.iter().any(|report| report.node == member.name && report.config_hash.is_some());
     let configuration = if cluster.members.iter().all(has_reported) {
-        "All have the same configuration"
+        "All run the same configuration"
     } else {
         "Not every node says which configuration it has"
     };
@@ -177,6 +179,7 @@ fn orders(cx: &Context<'_>, dispatcher: &Dispatcher, group: &Group) -> Vec<(Stri
     integrations
         .iter()
         .map(|integration| (format!("{}[{}]", integration.kind, integration.index), order(cx, integration)))
+        .map(|(name, order)| (integration_name(cx.config, &group.info.receiver.name, &name), order))
         .collect()
 }
 

@@ -44,10 +44,10 @@ pub fn readiness(
 }
 
 fn state(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> Html {
-    let ready = html!("{} the configuration is loaded", tag("good", "ok", "ready"));
+    let ready = tag("good", "ok", "ready");
     match (&cluster.name, cluster.settled) {
         (None, _) => ready,
-        (Some(_), true) => html!("{}, and it no longer waits for the state of other nodes", ready),
+        (Some(_), true) => html!("{} it no longer waits for the state of other nodes", ready),
         (Some(_), false) => html!(
             "{} state has not been exchanged with every node in reach; nothing is sent until then{}",
             tag("warn", "wait", "not ready"),

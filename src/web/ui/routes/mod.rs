@@ -15,6 +15,7 @@ use super::{
     response::render,
     shared::{
         paging::{Find, ITEMS_MAX, Paging},
+        receivers::integration_name,
         waits::next_change,
     },
     times::{LocalTime, length},
@@ -35,6 +36,7 @@ const ENDS_MAX: usize = 20;
 #[template(path = "routes.html")]
 struct RoutesPage {
     layout: Layout,
+    failed_reload: Option<Html>,
     labels: String,
     error: Option<String>,
     tree: Html,
@@ -174,6 +176,7 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
 
     let page = RoutesPage {
         layout: cx.layout(Tab::Routes, "Routes"),
+        failed_reload: cx.failed_reload_note(),
         labels: text,
         error,
         tree: out,
@@ -331,7 +334,7 @@ fn end(route: &Route, labels: Option<&Labels>, cx: &Context<'_>) -> End {
     let integrations = cx.config.receiver(&route.receiver).map(|receiver| {
         let names =
             receiver.integrations.iter().map(|integration| format!("{}[{}]", integration.kind, integration.index));
-        names.collect::<Vec<_>>().join(", ")
+        names.map(|name| integration_name(cx.config, &receiver.name, &name)).collect::<Vec<_>>().join(", ")
     });
     let integrations = integrations
         .filter(|names| !names.is_empty())
