@@ -10,10 +10,10 @@ use super::{
     memory::{self, Memory},
 };
 use crate::{
-    alert::Entry,
+    alert::{Entry, has_heartbeat_name},
     base::{
         allocator,
-        clock::Clock,
+        clock::{Clock, delta},
         storage::WriterMode,
         tasks::{Vital, lasting},
     },
@@ -62,6 +62,7 @@ struct Janitor {
     writer: WriterMode,
     peer: Peer,
     has_copies: bool,
+    retention: Duration,
     /// Snapshots are written one at a time.
     snapshots: Mutex<()>,
 }
@@ -89,6 +90,7 @@ impl Maintenance {
             sweeper,
             peer,
             has_copies: opened.has_copies,
+            retention: opened.env.options.retention,
             writer: opened.env.machine.writer,
             snapshots: Mutex::default(),
         });
@@ -223,18 +225,26 @@ impl Janitor {
         }
     }
 
-    /// Drops resolved alerts that neither a notification, nor the sweep, nor a peer needs.
+    /// Drops resolved alerts that no notification, sweep, peer or wall screen needs.
     fn collect_alerts(&self) {
         let now = self.clock.now();
         // While room is short, firing alerts come before the ends that a returning node may lack.
-        let keeps_ends = self.has_copies && !self.alerts.is_crowded(now);
+        let has_room = !self.alerts.is_crowded(now);
+        let keeps_ends = self.has_copies && has_room;
         let ends_a_copy = |entry: &Entry| keeps_ends && copies_fire_until(&entry.lock()) > Some(now);
         // Peers would send back an alert that the digest still counts.
         let has_peers = self.peer.position().others > 0;
         let is_shared = |entry: &Entry| keeps_ends && has_peers && shared_until(&entry.lock()) >= now;
+        // Without it, the wall screen would turn green while the sender is still dead.
+        let is_lost_heartbeat = |entry: &Entry| {
+            let alert = entry.lock();
+            let is_recent = alert.ends_at.is_some_and(|end| now - end < delta(self.retention));
+            has_room && !alert.explicit && is_recent && has_heartbeat_name(alert.name())
+        };
 
         let is_needed = |entry: &Entry| {
             entry.may_fire(now)
+                || is_lost_heartbeat(entry)
                 || ends_a_copy(entry)
                 || is_shared(entry)
                 || self.intake.dispatcher.holds(entry)

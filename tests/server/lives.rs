@@ -163,3 +163,21 @@ fn the_receiver_ends_with_the_true_state_after_random_alerts_and_restarts() {
         lives.iter().enumerate().all(is_known).then_some(())
     });
 }
+
+#[test]
+fn the_wall_remembers_a_heartbeat_that_has_run_out_until_it_is_resolved() {
+    let hook = Hook::start();
+    let dir = dir_with(&configuration(&hook));
+    let server = Server::start(dir.path(), FORGETS_AT_ONCE);
+    let since = Utc::now();
+    let ends = |end| json!([{"labels": {"alertname": "Watchdog"}, "startsAt": since, "endsAt": end}]);
+    let is_warning = || server.text("/alerts?wall=1").contains("Watchdog has run out");
+
+    server.post_alerts(&ends(since + TimeDelta::seconds(1)));
+    wait_for("it runs out", LIMIT, || is_warning().then_some(()));
+    pass(3 * FORGOTTEN);
+    assert!(is_warning());
+
+    server.post_alerts(&ends(Utc::now()));
+    assert!(!is_warning());
+}

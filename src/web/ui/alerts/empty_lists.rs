@@ -2,9 +2,12 @@
 
 use askama::Template;
 
-use super::{doubt, overview::scope};
+use super::{doubt, heartbeats, overview::scope};
 use crate::{
-    alert::matcher::{MatchOp, MatcherError},
+    alert::{
+        Labels,
+        matcher::{MatchOp, MatcherError},
+    },
     base::{clock::Time, spelling::distance},
     web::{
         api::ClusterStatus,
@@ -19,6 +22,7 @@ use crate::{
             severities::SeverityCounts,
             shared::{
                 filter::{Item, unfinished_pattern},
+                naming::name_with,
                 waits::settles_by,
             },
             snapshot::{AlertState, ShownAlert},
@@ -29,6 +33,8 @@ use crate::{
 
 /// Values compared to correct a typo.
 const VALUES_MAX: usize = 2_000;
+/// Heartbeats that get a line when they have run out.
+const HEARTBEATS_MAX: usize = 3;
 
 #[derive(Template)]
 #[template(path = "first_alert.html")]
@@ -137,11 +143,46 @@ pub fn all_clear(writer: &RowWriter<'_>, layout: &Layout, last_received_at: Opti
     verdict("", Icon("ok", "good"), title, &body)
 }
 
+/// The headline of a wall screen, or of a quiet list without a filter, after a heartbeat has run out.
+pub fn heartbeats_ran_out(writer: &RowWriter<'_>, layout: &Layout, members: &[Member<'_>]) -> Option<Html> {
+    let RowWriter { query, request, .. } = *writer;
+    let is_quiet = query.filter.is_empty() && !members.iter().any(Member::is_firing);
+    if !query.is_wall && !is_quiet {
+        return None;
+    }
+
+    let ended = heartbeats::ran_out(&writer.cx, &query.filter);
+    let title = match &*ended {
+        [] => return None,
+        [(_, labels)] => format!("{} has run out.", name_with(labels, &[])),
+        _ => format!("{} heartbeats have run out.", number(ended.len())),
+    };
+
+    let line = |(end, labels): &(Time, Labels)| {
+        let sender: Vec<_> = labels.iter().filter(|(name, _)| !["alertname", "severity"].contains(name)).collect();
+        let name = name_with(labels, &sender);
+        html!(
+            "<p><bdi>{}</bdi> ended {} ago, at {}.</p>",
+            Shown(&name),
+            request.time.ago(*end),
+            request.time.short(*end)
+        )
+    };
+    let lines = html::join(ended.iter().take(HEARTBEATS_MAX).map(line), "");
+    let doubt = doubt_line(writer, layout);
+
+    let body = html!("{}{}", lines, doubt);
+    Some(verdict(" w", Icon("wait", "warn"), html!("{} Alerts may be missing.", Shown(&title)), &body))
+}
+
+fn doubt_line(writer: &RowWriter<'_>, layout: &Layout) -> Option<Html> {
+    doubt::reason(&writer.cx, layout).map(|why| html!("<p>This node may lack alerts: {}.</p>", Shown(&why)))
+}
+
 /// How far a quiet list can be trusted.
 fn grounds(writer: &RowWriter<'_>, layout: &Layout, last_received_at: Option<Time>) -> Html {
     let time = &writer.request.time;
-    let doubt =
-        doubt::reason(&writer.cx, layout).map(|why| html!("<p>This node may lack alerts: {}.</p>", Shown(&why)));
+    let doubt = doubt_line(writer, layout);
     let received = last_received_at
         .map(|at| html!("<p>Alerts were received last {} ago, at {}.</p>", time.ago(at), time.clock(at)));
     html!("{}{}", doubt, received)
@@ -195,9 +236,13 @@ fn unmatched(writer: &RowWriter<'_>, index: usize) -> Unmatched {
         (text, Item::Words(_) | Item::Bad(_)) => html!("<span class=\"m\">{}</span>", Shown(text)),
     };
 
+    if filter.items.len() > 8 {
+        return Unmatched { shown, without: None, meant: None };
+    }
+
     let others: Vec<&ShownAlert> =
         writer.snapshot.alerts.iter().filter(|alert| filter.matches_without(alert, Some(index))).collect();
-    if others.is_empty() || filter.items.len() > 8 {
+    if others.is_empty() {
         return Unmatched { shown, without: None, meant: None };
     }
 

@@ -3,34 +3,64 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    alert::has_heartbeat_name,
+    alert::{Labels, has_heartbeat_name},
+    base::clock::Time,
     pipeline::on_call::Expectations,
+    state::silence::State,
     web::ui::{
         context::Context,
         list::{grouping::Member, list_query::ListQuery},
+        shared::filter::Filter,
     },
 };
 
-/// kube-prometheus fires it only to inhibit other alerts.
-const INFO_INHIBITOR: &str = "InfoInhibitor";
-
 /// On the wall screen, takes the active heartbeats out of `members`, and returns their names.
-///
-/// The receiver's name does not count: a real alert that is routed there by mistake must not vanish.
-pub fn take<'s>(cx: &Context<'_>, query: &ListQuery, members: &mut Vec<Member<'s>>) -> BTreeSet<&'s str> {
+pub fn take<'s>(query: &ListQuery, members: &mut Vec<Member<'s>>) -> BTreeSet<&'s str> {
     if !query.is_wall {
         return BTreeSet::new();
     }
 
+    let names = members.iter().filter(|member| member.is_heartbeat()).map(|member| member.alert.name()).collect();
+    members.retain(|member| !member.is_heartbeat());
+    names
+}
+
+/// The heartbeats that are no longer posted and that nobody has silenced, each with its end, the oldest first.
+///
+/// A dead Prometheus concerns every team's screen. So the filter leaves a heartbeat out only by a label that tells its
+/// sender, such as `cluster`.
+pub fn ran_out(cx: &Context<'_>, filter: &Filter) -> Vec<(Time, Labels)> {
     let expected = Expectations::of(&cx.config.route);
-    let is_heartbeat = |member: &Member<'_>| {
-        let name = member.alert.name();
-        let is_meant_to_fire =
-            has_heartbeat_name(name) || name == INFO_INHIBITOR || expected.names().any(|other| other == name);
-        is_meant_to_fire && member.is_active()
+    let held = cx.held();
+    let now = cx.snapshot.now;
+
+    let is_heartbeat = |labels: &Labels| match expected.alarm_labels(labels) {
+        // Once it is raised, `ExpectedAlertMissing` speaks for the heartbeat.
+        Some(alarm) => cx.stored_alert(alarm.fingerprint()).is_none(),
+        None => labels.get("alertname").is_some_and(has_heartbeat_name),
+    };
+    let is_wanted = |labels: &Labels| {
+        filter.matchers().all(|matcher| {
+            let name = matcher.name();
+            ["alertname", "severity"].contains(&name) || labels.get(name).is_none() || matcher.matches(labels)
+        })
     };
 
-    let names = members.iter().copied().filter(is_heartbeat).map(|member| member.alert.name()).collect();
-    members.retain(|member| !is_heartbeat(member));
-    names
+    let mut ended = Vec::new();
+    for entry in cx.stored_alerts() {
+        let labels = entry.labels();
+        if !is_heartbeat(labels) || !is_wanted(labels) {
+            continue;
+        }
+
+        let alert = entry.alert();
+        let is_in_doubt = held.iter().any(|other| other.fingerprint() == entry.fingerprint());
+        let is_silenced = cx.matching_silences(labels).iter().any(|silence| silence.state(now) == State::Active);
+        if alert.has_expired(now) && !is_in_doubt && !is_silenced {
+            ended.extend(alert.ends_at.map(|end| (end, labels.clone())));
+        }
+    }
+
+    ended.sort();
+    ended
 }

@@ -1,20 +1,24 @@
-//! The wall screen: a large tile for each team, or for each value of the label that is most like one.
+//! The wall screen: a large tile for each group of the chosen grouping, or else of the root route's `group_by`.
 
 use std::collections::BTreeMap;
 
 use crate::{
+    alert::{Labels, fingerprint_of},
     base::clock::Time,
     pipeline::on_call::{EXPECTED_LABEL, MISSING_ALERT},
     web::ui::{
-        html::{Html, cut, number, shown_text},
-        list::grouping::Member,
+        context::Context,
+        html::{Html, cut, html, number, shown_text},
+        list::{
+            grouping::Member,
+            list_query::{ListQuery, View},
+        },
+        severities::Severity,
         shared::filter::Filter,
         times::span,
     },
 };
 
-/// The first of these that at least half of the alerts have, with more than one value, decides.
-const LABELS: [&str; 4] = ["team", "service", "cluster", "namespace"];
 /// Tiles that are shown without the script.
 const USUAL_TILES: usize = 12;
 /// Tiles, and lines of a tile, that are sent. The script shows as many as fit.
@@ -40,13 +44,13 @@ impl<T> Default for Limited<T> {
 
 impl<T> Limited<T> {
     /// `room` is the usual number of items.
-    fn of(parts: &[(&str, Vec<&Member<'_>>)], room: usize, item: impl Fn(&str, &[&Member<'_>]) -> T) -> Self {
-        let urgent = parts.iter().filter(|(_, members)| members[0].is_urgent()).count();
+    fn of(parts: &[Vec<&Member<'_>>], room: usize, item: impl Fn(&[&Member<'_>]) -> T) -> Self {
+        let urgent = parts.iter().filter(|members| members[0].is_urgent()).count();
         Limited {
-            items: parts.iter().take(SENT_MAX).map(|(key, members)| (item(key, members), members.len())).collect(),
+            items: parts.iter().take(SENT_MAX).map(|members| (item(members), members.len())).collect(),
             urgent,
             shown: urgent.max(room),
-            total: parts.iter().map(|(_, members)| members.len()).sum(),
+            total: parts.iter().map(Vec::len).sum(),
         }
     }
 
@@ -59,12 +63,13 @@ impl<T> Limited<T> {
 /// For `wall.html`.
 pub struct Tile {
     pub class: String,
-    pub title: String,
+    /// The values of the grouping's labels.
+    pub title: Vec<String>,
     pub count: String,
     pub lines: Limited<Line>,
 }
 
-/// The alerts of one name.
+/// The alerts of one name and severity. If the name is the tile's title, the line has the severity in its place.
 pub struct Line {
     pub mark: Html,
     pub name: String,
@@ -79,22 +84,24 @@ pub fn filter_text(filter: &Filter) -> String {
 }
 
 /// The tiles of the firing alerts, the worst first.
-pub fn tiles(members: &[Member<'_>], now: Time) -> Limited<Tile> {
+pub fn tiles(cx: &Context<'_>, query: &ListQuery, members: &[Member<'_>]) -> Limited<Tile> {
+    // With `group_by: ['...']` the list is empty too, and all alerts share one tile.
+    let grouping = if query.view == View::Custom { &query.group_by } else { &cx.config.route.group_by };
+
     let mut firing: Vec<&Member<'_>> = members.iter().filter(|member| member.is_firing()).collect();
     firing.sort_by_key(|member| {
         (!member.is_active(), member.alert.severity.rank(), std::cmp::Reverse(member.since()), member.id())
     });
 
-    // Suppressed alerts count too, so that the end of a silence does not change the layout.
-    let is_common = |name: &&str| {
-        let values: Vec<&str> = members.iter().filter_map(|member| member.alert.labels().get(name)).collect();
-        values.len() * 2 >= members.len() && values.windows(2).any(|pair| pair[0] != pair[1])
-    };
-    let label = LABELS.into_iter().find(is_common).unwrap_or("severity");
-
-    let mut parts = in_parts(&firing, |member| member.alert.labels().get(label).unwrap_or_default());
+    let is_grouping = |name: &str| grouping.iter().any(|other| other == name);
+    let mut parts =
+        in_parts(&firing, |member| fingerprint_of(member.alert.labels().iter().filter(|(name, _)| is_grouping(name))));
     // Tiles keep their places for as long as they are equally bad.
-    parts.sort_by_key(|(value, members)| (!members[0].is_active(), members[0].alert.severity.rank(), *value));
+    parts.sort_by_cached_key(|members| {
+        let worst = *members[0];
+        let values: Vec<&str> = values(grouping, worst.alert.labels()).collect();
+        (!worst.is_active(), worst.alert.severity.rank(), values.is_empty(), values)
+    });
 
     // Wide tiles have several columns.
     let room = match parts.len() {
@@ -105,15 +112,17 @@ pub fn tiles(members: &[Member<'_>], now: Time) -> Limited<Tile> {
         _ => 1,
     };
 
-    Limited::of(&parts, USUAL_TILES, |value, members| tile(label, value, members, room, now))
+    Limited::of(&parts, USUAL_TILES, |members| tile(grouping, members, room, cx.snapshot.now))
 }
 
 /// `room` is the usual number of lines.
-fn tile(label: &str, value: &str, members: &[&Member<'_>], room: usize, now: Time) -> Tile {
-    let names = in_parts(members, |member| missing(member).unwrap_or(member.alert.name()));
-    let line = |name: &str, same: &[&Member<'_>]| Line {
-        mark: same[0].alert.severity.mark(),
-        name: cut(name, 60) + missing(same[0]).map_or("", |_| " is missing"),
+fn tile(grouping: &[String], members: &[&Member<'_>], room: usize, now: Time) -> Tile {
+    let has_name_in_title = grouping.iter().any(|name| name == "alertname");
+    let lines = in_parts(members, |member| (subject(member, has_name_in_title), &member.alert.severity));
+    let mark = |severity: &Severity| html!("{}{}", severity.mark(), (!has_name_in_title).then(|| severity.tag()));
+    let line = |same: &[&Member<'_>]| Line {
+        mark: mark(&same[0].alert.severity),
+        name: cut(subject(same[0], has_name_in_title), 60) + missing(same[0]).map_or("", |_| " is missing"),
         count: same.len(),
         remark: if same[0].is_active() { span(now - same[0].alert.starts_at) } else { "acknowledged".to_owned() },
     };
@@ -124,10 +133,31 @@ fn tile(label: &str, value: &str, members: &[&Member<'_>], room: usize, now: Tim
         } else {
             "taken".to_owned()
         },
-        title: if value.is_empty() { format!("no {label}") } else { cut(value, 40) },
+        title: title(grouping, members[0].alert.labels()),
         count: number(members.len()),
-        lines: Limited::of(&names, room, line),
+        lines: Limited::of(&lines, room, line),
     }
+}
+
+fn title(grouping: &[String], labels: &Labels) -> Vec<String> {
+    let values: Vec<String> = values(grouping, labels).map(|value| cut(value, 60)).collect();
+    if grouping.is_empty() {
+        vec!["all alerts".to_owned()]
+    } else if values.is_empty() {
+        vec![cut(&format!("no {}", grouping.join(" or ")), 60)]
+    } else {
+        values
+    }
+}
+
+fn values<'l>(grouping: &[String], labels: &'l Labels) -> impl Iterator<Item = &'l str> {
+    grouping.iter().filter_map(|name| labels.get(name))
+}
+
+/// What the alerts of one line have in common.
+fn subject<'s>(member: &Member<'s>, has_name_in_title: bool) -> &'s str {
+    let alert = member.alert;
+    missing(member).unwrap_or(if has_name_in_title { alert.severity.word() } else { alert.name() })
 }
 
 /// The expected alert whose absence this one reports.
@@ -136,18 +166,15 @@ fn missing<'s>(member: &Member<'s>) -> Option<&'s str> {
 }
 
 /// By `key`, in the order of their first members.
-fn in_parts<'m, 's>(
-    members: &[&'m Member<'s>],
-    key: impl Fn(&Member<'s>) -> &'s str,
-) -> Vec<(&'s str, Vec<&'m Member<'s>>)> {
-    let mut parts = Vec::<(&str, Vec<_>)>::new();
+fn in_parts<'m, 's, K: Ord>(members: &[&'m Member<'s>], key: impl Fn(&Member<'s>) -> K) -> Vec<Vec<&'m Member<'s>>> {
+    let mut parts = Vec::<Vec<_>>::new();
     let mut places = BTreeMap::new();
     for member in members {
         let place = *places.entry(key(member)).or_insert(parts.len());
         if place == parts.len() {
-            parts.push((key(member), Vec::new()));
+            parts.push(Vec::new());
         }
-        parts[place].1.push(*member);
+        parts[place].push(*member);
     }
     parts
 }

@@ -41,8 +41,8 @@ async function startAudio() {
   await audio.resume();
 }
 
-/** Steps by which the tiles shrink for any alert, and for a critical one. */
-const SHRUNK_USUAL = 2, SHRUNK_MAX = 6;
+/** Sizes of the tiles, in percent: the largest, the smallest for any alert, and the smallest for a critical one. */
+const SCALE_MAX = 250, SCALE_USUAL_MIN = 80, SCALE_MIN = 43;
 
 /** Shows the urgent tiles or lines of `list`, and others up to `room`. Its last child counts the remaining alerts. */
 function limitItems(list, room) {
@@ -57,9 +57,8 @@ function limitItems(list, room) {
   more.firstChild.textContent = `and ${left} more`;
 }
 
-/** Calls `apply` with the largest number from 1 to `most` at which the wall fits. */
-function applyLargest(most, apply, fits) {
-  let least = 1;
+/** Calls `apply` with the largest number from `least` to `most` at which the wall fits. */
+function applyLargest(least, most, apply, fits) {
   while (least < most) {
     const middle = Math.ceil((least + most) / 2);
     apply(middle);
@@ -69,25 +68,39 @@ function applyLargest(most, apply, fits) {
   apply(least);
 }
 
-/** Nobody scrolls a wall screen. It shrinks a little, then counts lines and tiles, and shrinks more only for critical alerts. */
+/** Makes every tile wide enough for the longest name. Returns that width in pixels. */
+function widenTiles(tiles) {
+  tiles.classList.add('measured');
+  // Text does not scale exactly with its font.
+  const width = 1.03 * Math.max(...$$('.tile', tiles).map(tile => tile.offsetWidth));
+  tiles.classList.remove('measured');
+
+  tiles.style.setProperty('--tile', width / parseFloat(getComputedStyle(tiles).fontSize) + 'em');
+  return width;
+}
+
+/** Nobody scrolls a wall screen. It takes the largest size that fits, then counts lines and tiles, and gets small only for critical alerts. */
 function fitTiles() {
   const tiles = $('.tiles'), lists = $$('ul', tiles);
-  const fits = () => $('main').getBoundingClientRect().bottom + scrollY <= innerHeight;
-  const shrink = most => { while (!fits() && tiles.dataset.shrunk < most) tiles.dataset.shrunk++; };
+  if (!lists.length) return;
+
+  const fits = () => $('main').getBoundingClientRect().bottom + scrollY < innerHeight + 0.5;
+  const scale = percent => tiles.style.setProperty('--scale', percent / 100);
   const limitTiles = room => limitItems(tiles, room);
   const limitLines = room => lists.forEach(list => limitItems(list, room));
 
-  tiles.dataset.shrunk = 0;
+  scale(100);
   limitTiles(Infinity);
   limitLines(Infinity);
-  shrink(SHRUNK_USUAL);
+  const widest = Math.floor(100 * tiles.offsetWidth / widenTiles(tiles));
+  applyLargest(SCALE_USUAL_MIN, Math.min(widest, SCALE_MAX), scale, fits);
   if (fits()) return;
 
   limitTiles(1);
   limitLines(1);
-  shrink(SHRUNK_MAX);
-  applyLargest(lists.length, limitTiles, fits);
-  applyLargest(Math.max(...lists.map(list => list.children.length)), limitLines, fits);
+  applyLargest(SCALE_MIN, SCALE_USUAL_MIN, scale, fits);
+  applyLargest(1, lists.length, limitTiles, fits);
+  applyLargest(1, Math.max(...lists.map(list => list.children.length)), limitLines, fits);
 }
 
 if (alarm) {

@@ -1,0 +1,129 @@
+//! The tiles of the wall screen, and the trouble that it and the header must not hide.
+
+use serde_json::json;
+
+use super::{
+    list::{parts, silence, texts},
+    *,
+};
+use crate::web::api::testing::api;
+
+const SAMPLE: &str = include_str!("../../../../tests/browser/kube-prometheus-stack.json");
+
+fn with_route(route: &str) -> Browser {
+    let config = format!("route: {{receiver: r, {route}}}\nreceivers: [{{name: r}}]");
+    Browser::of(api(&config), &WebOptions::default(), "")
+}
+
+async fn titles(browser: &Browser, query: &str) -> Vec<String> {
+    let wall = browser.page(&format!("/alerts?wall=1{query}")).await;
+    let plain = |html: &str| html.replace("<bdi>", "").replace("</bdi>", "").trim().to_owned();
+    wall.split("<header><h2>").skip(1).map(|rest| plain(rest.split("</h2>").next().unwrap())).collect()
+}
+
+/// Posts an alert that runs out at once.
+async fn run_out(browser: &Browser, labels: serde_json::Value) {
+    let end = browser.api.clock.now() + chrono::TimeDelta::milliseconds(200);
+    browser.post_alerts(&json!([{"labels": labels, "endsAt": end}]).to_string()).await;
+    while browser.api.clock.now() <= end {
+        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+    }
+}
+
+#[tokio::test]
+async fn tiles_follow_the_chosen_grouping_or_else_the_root_route() {
+    let browser = with_route("group_by: [namespace]");
+    browser.post_alerts(SAMPLE).await;
+
+    let namespaces = ["db", "monitoring", "shop", "batch", "kube-system", "no namespace", "search"];
+    assert_eq!(titles(&browser, "").await, namespaces);
+    assert_eq!(titles(&browser, "&filter=namespace%3Ddb").await, ["db"]);
+    assert_eq!(titles(&browser, "&view=custom&group=team").await, ["payments", "no team"]);
+    assert_eq!(titles(&browser, "&view=custom&group=team,cluster").await, ["payments prod-eu", "prod-eu"]);
+    assert_eq!(titles(&browser, "&view=custom&group=").await, ["all alerts"]);
+}
+
+#[tokio::test]
+async fn a_root_without_grouping_labels_gives_one_tile() {
+    for route in ["group_by: []", "group_by: ['...']"] {
+        let browser = with_route(route);
+        browser.post_alerts(SAMPLE).await;
+        assert_eq!(titles(&browser, "").await, ["all alerts"], "{route}");
+    }
+}
+
+#[tokio::test]
+async fn a_tile_of_one_name_has_a_line_for_each_severity() {
+    let browser = with_route("group_by: [alertname]");
+    browser.post_alerts(SAMPLE).await;
+
+    let wall = browser.page("/alerts?wall=1&filter=alertname%3DKubePersistentVolumeFillingUp").await;
+    let tile = parts(&wall, "tile r0", "</section>")[0];
+    assert!(tile.contains("<bdi>critical</bdi> <b>×2</b>") && tile.contains("<bdi>warning</bdi> <span>"), "{tile}");
+}
+
+#[tokio::test]
+async fn no_all_clear_follows_a_heartbeat_that_has_run_out() {
+    let browser = with_route("group_by: [namespace]");
+    let warnings = async |path: &str| texts(&browser.page(path).await, "verdict w", "</h2>");
+    let warning = ["Watchdog has run out. Alerts may be missing."];
+
+    run_out(&browser, json!({"alertname": "InfoInhibitor"})).await;
+    assert!(warnings("/alerts?wall=1").await.is_empty(), "it comes and goes with info alerts");
+
+    run_out(&browser, json!({"alertname": "Watchdog", "cluster": "eu", "severity": "none"})).await;
+    for path in ["/alerts", "/alerts?wall=1", "/alerts?wall=1&filter=team%3Ddb&filter=severity%3Dcritical"] {
+        assert_eq!(warnings(path).await, warning, "{path}");
+        assert!(!browser.page(path).await.contains("Nothing is firing"), "{path}");
+    }
+    assert!(warnings("/alerts?wall=1&filter=cluster%3Dus").await.is_empty());
+
+    // Another cluster's heartbeat and alerts do not make up for it.
+    browser.post_labels(&[&[("alertname", "Watchdog"), ("cluster", "us")]]).await;
+    assert_eq!(warnings("/alerts?wall=1").await, warning);
+    browser.post_labels(&[&[("alertname", "DiskFull"), ("cluster", "us")]]).await;
+    assert!(browser.page("/alerts?wall=1").await.contains("<bdi>Watchdog cluster=eu</bdi> ended"));
+
+    browser.post_labels(&[&[("alertname", "Watchdog"), ("cluster", "eu"), ("severity", "none")]]).await;
+    assert!(warnings("/alerts?wall=1").await.is_empty(), "it is back");
+}
+
+#[tokio::test]
+async fn a_silence_dismisses_a_heartbeat_that_has_run_out() {
+    let browser = with_route("group_by: [namespace]");
+    run_out(&browser, json!({"alertname": "Watchdog", "cluster": "old"})).await;
+    silence(&browser, "cluster", "old", "taken down").await;
+
+    assert_eq!(texts(&browser.page("/alerts?wall=1").await, "verdict", "</h2>"), ["Nothing is firing."]);
+}
+
+#[tokio::test]
+async fn an_expected_alert_that_has_run_out_is_named_until_its_alarm_is() {
+    let browser = with_route("routes: [{matchers: [alertname=ExpectedAlertMissing, expected=Backup]}]");
+    run_out(&browser, json!({"alertname": "Backup"})).await;
+    assert!(browser.page("/alerts?wall=1").await.contains("Backup has run out."));
+
+    let alarm = [("alertname", "ExpectedAlertMissing"), ("expected", "Backup"), ("severity", "critical")];
+    browser.post_labels(&[&alarm]).await;
+    let wall = browser.page("/alerts?wall=1").await;
+    assert!(wall.contains("Backup is missing") && !wall.contains("has run out"), "{wall}");
+}
+
+#[tokio::test]
+async fn a_failed_reload_is_in_the_header_of_every_view() {
+    let browser = Browser::new();
+    let views =
+        ["/alerts", "/alerts?wall=1", "/ui/live", "/silences", "/why", "/report", "/cluster", "/routes", "/status"];
+
+    for has_failed in [true, false] {
+        browser.api.metrics.config_last_reload_successful.set(i64::from(!has_failed));
+        for path in views {
+            let page = browser.page(path).await;
+            assert_eq!(page.contains("<b>reload failed</b>"), has_failed, "{path}");
+
+            let shows_configuration = ["/cluster", "/routes"].contains(&path);
+            assert_eq!(page.contains("It still runs the configuration"), has_failed && shows_configuration, "{path}");
+        }
+        assert_eq!(browser.page("/cluster").await.contains("class=\"verdict w\""), has_failed);
+    }
+}
