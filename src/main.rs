@@ -2,7 +2,14 @@
 
 #![forbid(unsafe_code)]
 
-use std::{process::ExitCode, sync::atomic::Ordering, time::Duration};
+use std::{
+    ffi::OsString,
+    io::{self, Write as _},
+    path::Path,
+    process::ExitCode,
+    sync::atomic::Ordering,
+    time::Duration,
+};
 
 use carillon::{
     app::{self, demo},
@@ -21,7 +28,11 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 fn main() -> ExitCode {
-    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let Ok(arguments) = std::env::args_os().skip(1).map(OsString::into_string).collect::<Result<Vec<_>, _>>() else {
+        eprintln!("alertmanager: error: an argument is not valid UTF-8, try --help");
+        return ExitCode::FAILURE;
+    };
+
     match arguments.as_slice() {
         [first] if first == "demo" => demonstrate(),
         [first, process, flags @ ..] if first == demo::NODE => match process.parse() {
@@ -32,15 +43,21 @@ fn main() -> ExitCode {
     }
 }
 
+/// Packages also install the program as `alertmanager`.
+fn name_called() -> String {
+    let path = std::env::args_os().next().unwrap_or_default();
+    Path::new(&path).file_name().map_or_else(|| "carillon".to_owned(), |name| name.to_string_lossy().into_owned())
+}
+
 fn run(arguments: Vec<String>) -> ExitCode {
-    let options = match server_flags::parse(arguments, &app::version_text()) {
-        Ok(Command::Print(text)) => {
-            print!("{text}");
-            return ExitCode::SUCCESS;
-        }
+    let options = match server_flags::parse_as(&name_called(), arguments, &app::version_text()) {
+        Ok(Command::Print(text)) => return print(&text),
         Ok(Command::Run(options)) => *options,
         Err(error) => {
             eprintln!("alertmanager: error: {error}, try --help");
+            if let Some(hint) = error.hint() {
+                eprintln!("Hint: {hint}");
+            }
             return ExitCode::FAILURE;
         }
     };
@@ -53,6 +70,17 @@ fn run(arguments: Vec<String>) -> ExitCode {
     let code = serve(options);
     logging::finish();
     code
+}
+
+fn print(text: &str) -> ExitCode {
+    match io::stdout().write_all(text.as_bytes()) {
+        // `--help | grep -q FLAG` stops reading at the flag.
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+            eprintln!("alertmanager: error: cannot write: {error}");
+            ExitCode::FAILURE
+        }
+        _ => ExitCode::SUCCESS,
+    }
 }
 
 fn serve(options: Options) -> ExitCode {
@@ -76,7 +104,7 @@ fn serve(options: Options) -> ExitCode {
     }
 }
 
-fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
+fn runtime() -> io::Result<tokio::runtime::Runtime> {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().on_thread_park(allocator::purge_if_asked).build()?;
     clock::timers_begin();

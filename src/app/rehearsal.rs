@@ -330,7 +330,7 @@ fn open(
         ParseMode::Fallback => "",
     };
     let flags = format!("--cluster.listen-address= --data.maintenance-interval=12h --enable-feature={feature}");
-    let mut options = Options::of_line(&flags).map_err(|error| RehearsalError::Other(error.0))?;
+    let mut options = Options::of_line(&flags).map_err(|error| RehearsalError::Other(error.to_string()))?;
     options.silences_send_resolved = script.silences_send_resolved;
 
     let sent = outlet.clone();

@@ -50,6 +50,12 @@ pub struct Globals {
     /// The long names of the flags on the command line.
     #[arg(skip)]
     pub given: Vec<String>,
+    /// The long names of the flags that a settings file has set.
+    #[arg(skip)]
+    pub from_settings: Vec<String>,
+    /// The width of the terminal, if a person reads the output.
+    #[arg(skip)]
+    pub columns: Option<usize>,
     /// For a first argument that is taken as an alertname, but looks like a command: `alert list`.
     #[arg(skip)]
     pub command_hint: Option<String>,
@@ -68,6 +74,9 @@ pub enum AlertCommand {
     ///
     /// Each argument is a matcher: name=value, name!=value, name=~regex, name!~regex; all must match. If the first
     /// argument is no matcher it is the alertname.
+    ///
+    /// On a terminal the list shows the severity and the labels that differ, the worst alerts first. A pipe, or
+    /// `-o simple`, gets amtool's table.
     Query(AlertQueryArgs),
     /// Post an alert.
     ///
@@ -144,7 +153,7 @@ pub struct SilenceAddArgs {
     /// A comment is required; best set in a file.
     #[arg(long = "require-comment", hide = true)]
     pub require_comment: bool,
-    /// How long it lasts.
+    /// How long it lasts, such as 90m, 1h30m or 2d.
     #[arg(short, long, value_name = "DURATION", default_value = "1h")]
     pub duration: String,
     /// When it starts, in the form 2006-01-02T15:04:05-07:00; by default now.
@@ -211,7 +220,7 @@ pub struct SilenceUpdateArgs {
     /// Show ids alone.
     #[arg(short, long)]
     pub quiet: bool,
-    /// How long it lasts from its start.
+    /// How long it lasts from its start, such as 90m, 1h30m or 2d.
     #[arg(short, long, value_name = "DURATION", default_value = "")]
     pub duration: String,
     /// When it starts, in the form 2006-01-02T15:04:05-07:00.
@@ -272,7 +281,7 @@ pub enum DrillFailOn {
 
 #[derive(Debug, Args)]
 pub struct DoctorArgs {
-    /// Have each node send a test notification to this receiver, and resolve it. These are real messages.
+    /// Have each node send a test notification to this receiver, and resolve it. These are real notifications.
     #[arg(long, value_name = "NAME")]
     pub receiver: Option<String>,
     /// URLs of the nodes, if possible of all; by default --alertmanager.url.

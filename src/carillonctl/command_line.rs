@@ -13,7 +13,7 @@ use super::{
     commands::Cli,
     complete,
     error::LineError,
-    help::{page, tree::path},
+    help::{page, suggest, tree::path},
     settings,
     walk::Walk,
 };
@@ -39,7 +39,7 @@ pub fn read(
     load: impl FnOnce() -> Result<BTreeMap<String, String>, settings::SettingsError>,
 ) -> Result<Action, LineError> {
     let tree = tree();
-    let args = crate::config::server_flags::expand_files(args).map_err(|error| LineError::Wrong(error.0))?;
+    let args = crate::config::server_flags::expand_files(args).map_err(|error| LineError::Wrong(error.to_string()))?;
     if let Some(text) = text_to_print(&tree, &args) {
         return Ok(Action::Print(text));
     }
@@ -57,11 +57,12 @@ pub fn read(
     let matches = match tree.clone().try_get_matches_from(line.words) {
         Ok(matches) => matches,
         Err(error) if error.kind() == ErrorKind::DisplayHelp => return Ok(Action::Print(page::text(&tree, topic))),
-        Err(error) => return Err(amtool_error(&error).with_hint(&hint)),
+        Err(error) => return Err(amtool_error(&error).with_hint(&suggest::duration(&error).unwrap_or(hint))),
     };
 
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| amtool_error(&error))?;
     cli.globals.given = line.given;
+    cli.globals.from_settings = line.from_settings;
     cli.globals.command_hint = command_hint;
     Ok(Action::Run(Box::new(cli)))
 }
@@ -169,12 +170,14 @@ fn amtool_error(error: &clap::Error) -> LineError {
             let source = std::error::Error::source(error).map(ToString::to_string);
             source.unwrap_or_else(|| error.kind().to_string())
         }
-        _ => crate::config::server_flags::alertmanager_error(error).0,
+        _ => crate::config::server_flags::alertmanager_error(error).to_string(),
     })
 }
 
 #[cfg(test)]
 mod tests {
+    use std::{any::TypeId, time::Duration};
+
     use super::*;
     use crate::{
         base::random::Random,
@@ -186,6 +189,7 @@ mod tests {
                 tree::{below, leaves},
             },
         },
+        config::server_flags::duration_hint,
     };
 
     fn with(args: &[&str], defaults: &[(&str, &str)]) -> Result<Cli, String> {
@@ -382,6 +386,20 @@ mod tests {
 
         assert_eq!(hint("--silenced alert").unwrap(), "`--silenced` goes after `alert query`.");
         assert_eq!(hint("silence cpu -c why").unwrap(), "`-c` goes after `silence add` or `silence update`.");
+    }
+
+    #[test]
+    fn every_flag_with_a_wrong_duration_is_named_with_an_example() {
+        let tree = tree();
+        let mut checked = 0;
+        for command in leaves(&tree).filter(|command| command.get_name() != "migrate") {
+            let takes_duration = |flag: &&clap::Arg| flag.get_value_parser().type_id() == TypeId::of::<Duration>();
+            for name in command.get_arguments().filter(takes_duration).filter_map(clap::Arg::get_long) {
+                assert_eq!(hint(&format!("{} --{name}=5", path(command))), Some(duration_hint(name)));
+                checked += usize::from(name != "timeout");
+            }
+        }
+        assert!(checked >= 7, "{checked}");
     }
 
     #[test]

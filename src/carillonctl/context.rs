@@ -39,6 +39,11 @@ impl Context {
         self.globals.given.iter().any(|given| given == flag)
     }
 
+    /// Whether the flag is on the command line or in a settings file.
+    pub fn is_set(&self, flag: &str) -> bool {
+        self.is_given(flag) || self.globals.from_settings.iter().any(|set| set == flag)
+    }
+
     /// What is left of a `--timeout` on the command line. The default limits only requests.
     pub fn time_left(&self) -> Option<std::time::Duration> {
         if !self.is_given("timeout") {

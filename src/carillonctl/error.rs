@@ -2,11 +2,14 @@
 
 use std::{io, path::PathBuf};
 
+use chrono::{FixedOffset, Offset as _, SecondsFormat, Utc};
+
 use super::settings::SettingsError;
 use crate::{
     alert::matcher::MatcherError,
+    base::{clock::Clock, time_zones::local_seconds},
     config::{ConfigError, server_flags::CliError},
-    go::text::DurationError,
+    go::text::{DurationError, format_prometheus_duration, parse_flag_duration},
     template::TemplateError,
 };
 
@@ -69,14 +72,15 @@ pub enum CtlError {
     NoIds,
     #[error("comment required by config")]
     NoComment,
-    #[error(transparent)]
-    Duration(#[from] DurationError),
+    /// Of a silence.
+    #[error("{why}")]
+    Duration { text: String, why: DurationError },
     #[error("silence duration must be greater than 0")]
     NoDuration,
     #[error("silence cannot start after it ends")]
     StartsAfterEnd,
-    #[error("{0}")]
-    Time(String),
+    #[error("{why}")]
+    Time { flag: &'static str, why: String },
     #[error("couldn't unmarshal input data, is it JSON?: {0}")]
     NotJson(serde_json::Error),
     #[error("{}: neither a list of label sets nor one of alerts: {source}", path.display())]
@@ -113,10 +117,14 @@ pub enum CtlError {
 impl CtlError {
     /// What to try instead. It is no part of the message, which scripts may compare with amtool's.
     #[must_use]
-    pub fn hint(&self) -> Option<&str> {
-        Some(match self {
+    pub fn hint(&self) -> Option<String> {
+        let text = match self {
             CtlError::Line(LineError::Mistyped { hint, .. }) => hint.as_str(),
+            CtlError::Features(error) => error.hint()?,
             CtlError::NoAlert { hint, .. } => hint.as_deref()?,
+            CtlError::Duration { text, .. } => return Some(duration_hint(text)),
+            CtlError::Time { flag, .. } => return Some(time_hint(flag)),
+            CtlError::NoDuration => DURATIONS,
             CtlError::NoComment => "give the reason with `-c TEXT`.",
             CtlError::NoIds => "`silence query` lists the ids.",
             CtlError::NoMatchers => "say what to silence, as in `silence add DiskFull instance=db-1`.",
@@ -124,8 +132,28 @@ impl CtlError {
                 "to set it once, write `alertmanager.url: http://HOST:9093` into ~/.config/amtool/config.yml."
             }
             _ => return None,
-        })
+        };
+        Some(text.to_owned())
     }
+}
+
+const DURATIONS: &str = "`--duration` takes whole numbers with units, the largest first, such as 90m, 1h30m or 2d.";
+
+/// Other flags take `1.5h` and `30m1h`, but a silence's duration does not.
+fn duration_hint(text: &str) -> String {
+    let meant = parse_flag_duration(text).ok().and_then(|meant| meant.to_std().ok());
+    match meant.filter(|meant| meant.as_secs() > 0) {
+        Some(meant) => format!("{DURATIONS} Did you mean {}?", format_prometheus_duration(meant)),
+        None => DURATIONS.to_owned(),
+    }
+}
+
+/// The example is the present in this machine's zone, so that only the hour is left to change.
+fn time_hint(flag: &str) -> String {
+    let now = Clock::system().now();
+    let zone = FixedOffset::east_opt(local_seconds(now)).unwrap_or(Utc.fix());
+    let example = now.with_timezone(&zone).to_rfc3339_opts(SecondsFormat::Secs, true);
+    format!("`--{flag}` takes a date, a time and a zone, such as {example} (now).")
 }
 
 /// Why a request to the server failed.

@@ -64,8 +64,10 @@ pub fn main(name: &str, arguments: impl IntoIterator<Item = String>) -> ExitCode
     let mut command_hint = None;
     let result = match read_command_line(arguments.clone(), || settings::load(home.as_deref())) {
         Ok(Action::Print(text)) => out.write_all(text.as_bytes()).map_err(CtlError::from),
-        Ok(Action::Run(cli)) => {
+        Ok(Action::Run(mut cli)) => {
             command_hint.clone_from(&cli.globals.command_hint);
+            // Scripts for amtool may have a terminal too, as under `kubectl exec -t`.
+            cli.globals.columns = terminal::columns().filter(|_| name != "amtool");
             run(*cli, &mut out)
         }
         Err(error) => Err(error.into()),
@@ -84,8 +86,8 @@ pub fn main(name: &str, arguments: impl IntoIterator<Item = String>) -> ExitCode
         Err(CtlError::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::FAILURE,
         Err(error) => {
             terminal::print_to_stderr(&format!("{name}: error: {error}\n"));
-            for hint in command_hint.as_deref().into_iter().chain(error.hint()) {
-                terminal::hint(hint);
+            for hint in command_hint.into_iter().chain(error.hint()) {
+                terminal::hint(&hint);
             }
             if command_line::topic(&arguments) == "cluster drill" {
                 drill::NO_VERDICT.into()

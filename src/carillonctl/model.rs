@@ -60,9 +60,29 @@ pub struct Alert {
     pub fingerprint: String,
 }
 
+impl Alert {
+    /// Empty if the alert does not have this label.
+    pub fn label(&self, name: &str) -> &str {
+        self.labels.get(name).map_or("", String::as_str)
+    }
+}
+
 #[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct AlertStatus {
     pub state: String,
+    pub silenced_by: Option<Vec<String>>,
+    pub inhibited_by: Option<Vec<String>>,
+}
+
+impl AlertStatus {
+    pub fn is_silenced(&self) -> bool {
+        self.silenced_by.as_ref().is_some_and(|ids| !ids.is_empty())
+    }
+
+    pub fn is_inhibited(&self) -> bool {
+        self.inhibited_by.as_ref().is_some_and(|fingerprints| !fingerprints.is_empty())
+    }
 }
 
 #[derive(Clone, Debug, Deserialize)]

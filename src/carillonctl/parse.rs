@@ -68,16 +68,16 @@ pub fn pairs(mode: ParseMode, args: &[String]) -> Result<BTreeMap<String, String
     Ok(pairs)
 }
 
-/// A time on the command line; `None` for an empty text.
+/// The time that is given for `flag`; `None` for an empty text.
 ///
 /// # Errors
 /// The text is no RFC 3339.
-pub fn time(text: &str) -> Result<Option<DateTime<FixedOffset>>, CtlError> {
+pub fn time(flag: &'static str, text: &str) -> Result<Option<DateTime<FixedOffset>>, CtlError> {
     if text.is_empty() {
         return Ok(None);
     }
 
-    let moment = layout::parse(RFC3339, text).map_err(CtlError::Time)?;
+    let moment = layout::parse(RFC3339, text).map_err(|why| CtlError::Time { flag, why })?;
     Ok(Some(moment.local().0))
 }
 
@@ -91,7 +91,7 @@ pub fn time_text(at: DateTime<FixedOffset>) -> String {
 /// # Errors
 /// The text is no duration, or it is zero.
 pub fn silence_duration(text: &str) -> Result<TimeDelta, CtlError> {
-    let duration = parse_prometheus_duration(text)?;
+    let duration = parse_prometheus_duration(text).map_err(|why| CtlError::Duration { text: text.to_owned(), why })?;
     if duration.is_zero() { Err(CtlError::NoDuration) } else { Ok(delta(duration)) }
 }
 
@@ -134,8 +134,20 @@ mod tests {
     }
 
     #[test]
+    fn a_wrong_time_or_duration_gets_an_example_that_is_valid() {
+        let hint = time("end", "08:00").unwrap_err().hint().unwrap();
+        let example = hint.split(' ').rev().nth(1).unwrap();
+        assert!(hint.starts_with("`--end` takes") && time("end", example).unwrap().is_some(), "{hint}");
+
+        for (text, end) in [("1.5h", "mean 1h30m?"), ("30m1h", "mean 1h30m?"), ("2", "or 2d."), ("0s", "or 2d.")] {
+            let hint = silence_duration(text).unwrap_err().hint().unwrap();
+            assert!(hint.ends_with(end), "{text}: {hint}");
+        }
+    }
+
+    #[test]
     fn a_time_keeps_its_zone() {
-        let text = |text| time(text).map(|at| at.map(time_text)).map_err(|error| error.to_string());
+        let text = |text| time("end", text).map(|at| at.map(time_text)).map_err(|error| error.to_string());
         assert_eq!(text("2027-01-01T00:00:00+01:00").unwrap().unwrap(), "2027-01-01T00:00:00.000+01:00");
         assert_eq!(text("").unwrap(), None);
         assert_eq!(

@@ -68,6 +68,63 @@ impl<W: Write> Write for Screen<W> {
     }
 }
 
+/// The width of the terminal, if standard output is one.
+pub fn columns() -> Option<usize> {
+    let size = rustix::termios::tcgetwinsize(io::stdout()).ok()?;
+
+    // A serial line, or a container's terminal in its first moment, has no size.
+    Some(if size.ws_col == 0 { 80 } else { size.ws_col.into() })
+}
+
+/// The columns that a text without control characters takes.
+pub fn width(text: &str) -> usize {
+    text.chars().map(char_width).sum()
+}
+
+/// East Asian scripts and emoji take two columns.
+fn char_width(c: char) -> usize {
+    match u32::from(c) {
+        0x1100..=0x115F
+        | 0x2E80..=0xA4CF
+        | 0xAC00..=0xD7A3
+        | 0xF900..=0xFAFF
+        | 0xFF00..=0xFF60
+        | 0x1_F300..=0x1_FAFF
+        | 0x2_0000..=0x3_FFFD => 2,
+        _ => 1,
+    }
+}
+
+/// The text, or as much of it as fits into `room` columns with an ellipsis.
+pub fn cut(text: &str, room: usize) -> String {
+    if width(text) <= room {
+        return text.to_owned();
+    }
+    if room == 0 {
+        return String::new();
+    }
+
+    let mut used = 0;
+    let start = text.chars().take_while(|c| {
+        used += char_width(*c);
+        used < room
+    });
+    format!("{}…", start.collect::<String>().trim_end())
+}
+
+/// Escapes all control characters, so that the text is one line whose width is known.
+pub fn escaped(text: &str) -> String {
+    let mut shown = String::with_capacity(text.len());
+    for c in text.chars() {
+        if c.is_control() {
+            shown.extend(c.escape_debug());
+        } else {
+            shown.push(c);
+        }
+    }
+    shown
+}
+
 /// Lines of at most 100 columns, unless a word is longer. All but the first begin with `indent`.
 pub fn wrapped(text: &str, indent: &str) -> String {
     const COLUMNS: usize = 100;

@@ -43,6 +43,7 @@ pub struct Line<'t> {
     pub words: Vec<String>,
     end_of_commands: usize,
     pub given: Vec<String>,
+    pub from_settings: Vec<String>,
     pub asks_for_help: bool,
 }
 
@@ -282,7 +283,7 @@ impl<'t> Walk<'t> {
         }
 
         let Walk { command, words, end_of_commands, given, asks_for_help, .. } = self;
-        Ok(Line { command, words, end_of_commands, given, asks_for_help })
+        Ok(Line { command, words, end_of_commands, given, from_settings: Vec::new(), asks_for_help })
     }
 }
 
@@ -298,6 +299,7 @@ impl Line<'_> {
 
             let value = if is_boolean(flag) { boolean_setting(name, value)? } else { value };
             self.words.insert(self.end_of_commands, format!("--{name}={value}"));
+            self.from_settings.push(name.clone());
         }
         Ok(())
     }

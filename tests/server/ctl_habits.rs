@@ -44,6 +44,39 @@ fn list_stays_an_alertname_and_gets_a_hint_unless_it_finds_something() {
 }
 
 #[test]
+fn a_query_whose_alerts_are_all_muted_says_so() {
+    let rules = "inhibit_rules: [{source_matchers: [alertname=Source], target_matchers: [inhibit=me]}]";
+    let dir = dir_with(&format!("{{route: {{receiver: r}}, receivers: [{{name: r}}], {rules}}}"));
+    let server = Server::start(dir.path(), &[]);
+    let run = |line: &str| ctl(&server.address, line, &[]);
+
+    server.post_alerts(&json!([
+        {"labels": {"alertname": "Source"}},
+        {"labels": {"alertname": "Disk", "n": "1", "inhibit": "me"}},
+        {"labels": {"alertname": "Disk", "n": "2", "silence": "me"}},
+        {"labels": {"alertname": "Disk", "n": "3", "silence": "me", "inhibit": "me"}},
+    ]));
+    assert_eq!(run("silence add silence=me -c why").0, 0);
+
+    for (matchers, hint) in [
+        ("Disk n=1", "1 alert matches, but it is inhibited; `--inhibited` lists it."),
+        ("Disk n=2 --inhibited", "1 alert matches, but it is silenced; `--silenced` lists it."),
+        ("n=3", "1 alert matches, but it is silenced and inhibited; `--silenced --inhibited` lists it."),
+        ("Disk", "3 alerts match, but they are silenced or inhibited; `--silenced --inhibited` lists them."),
+    ] {
+        assert_eq!(run(&format!("alert query -o json {matchers}")), (0, "[]\n".to_owned(), format!("Hint: {hint}\n")));
+
+        let (flags, matchers) = (hint.split('`').nth(1).unwrap(), matchers.trim_end_matches(" --inhibited"));
+        let (_, table, errors) = run(&format!("alert query {flags} {matchers}"));
+        assert_eq!((table.matches("\nDisk ").count().to_string(), &*errors), (hint[..1].to_owned(), ""));
+    }
+
+    for line in ["alert Other", "alert Source --silenced", "alert Disk -r other", "alert alertname=~.+"] {
+        assert_eq!(run(line).2, "", "{line}");
+    }
+}
+
+#[test]
 fn a_hint_follows_the_error() {
     let dir = dir_with(CONFIG);
     let server = Server::start(dir.path(), &[]);

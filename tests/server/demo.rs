@@ -70,7 +70,7 @@ fn the_demo_keeps_samples_firing_and_names_pages_that_show_them() {
         assert_eq!(names(node, "active=false&silenced=false"), ["ReplicaLag"]);
     }
 
-    let pages = column(&output, "Open these pages", 0);
+    let pages = column(&output, "Open the web UI", 0);
     assert_eq!(pages.len(), 4);
     for (page, text) in pages.into_iter().zip(["CheckoutErrors", "HostDown", "retired next month", "node-2"]) {
         assert!(get(page).contains(text), "{page} lacks {text}");

@@ -183,8 +183,10 @@ fn all_command_lines_are_valid() {
             let args: Vec<String> = words.lines().map(str::to_owned).collect();
             let error = match (program, args[0].as_str()) {
                 ("carillon", "demo") => None,
-                ("carillon", _) => server_flags::parse(args, "").err().map(|error| error.0),
-                (_, "migrate") => server_flags::parse(args.into_iter().skip(1), "").err().map(|error| error.0),
+                ("carillon", _) => server_flags::parse(args, "").err().map(|error| error.to_string()),
+                (_, "migrate") => {
+                    server_flags::parse(args.into_iter().skip(1), "").err().map(|error| error.to_string())
+                }
                 _ => read_command_line(args, || Ok(BTreeMap::new())).err().map(|error| format!("{error:?}")),
             };
             assert_eq!(error, None, "{page}: {line}");

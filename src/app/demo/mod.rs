@@ -187,7 +187,7 @@ fn print_invitation(url: &str) {
         ("the three nodes".to_owned(), "/cluster".to_owned()),
     ];
 
-    println!("\nOpen these pages:");
+    println!("\nOpen the web UI:");
     for (what, path) in pages {
         println!("  {what:34}{url}{path}");
     }

@@ -26,8 +26,10 @@ pub(super) fn warnings(asked: &[Asked]) -> Vec<String> {
         }
 
         if !node.failing.is_empty() {
-            warnings
-                .push(format!("Notifications fail on {name}: {}. Its Status page says why", node.failing.join(", ")));
+            warnings.push(format!(
+                "Notifications fail on {name}: {}. Status in its web UI says why",
+                node.failing.join(", ")
+            ));
         }
         if !node.degraded.is_empty() {
             let which = node.degraded.join(", ");

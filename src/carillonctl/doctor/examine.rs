@@ -136,7 +136,7 @@ impl Found {
         for part in &node.ignored_parts {
             self.add(
                 format!("{} ignores a part of its configuration: {part}", named(url, node)),
-                "Notifications may be missing. Mend the files until carillonctl check-config --strict passes, and reload.",
+                "Notifications may be missing. Fix the files until carillonctl check-config --strict passes, and reload.",
             );
         }
 
@@ -146,7 +146,7 @@ impl Found {
                     "the last reload failed on {}: it runs an older file, and may not start again",
                     named(url, node)
                 ),
-                "Its log has the reason, as has carillonctl check-config. Mend the file, and reload.",
+                "Its log has the reason, as has carillonctl check-config. Fix the file, and reload.",
             );
         }
     }
@@ -339,7 +339,7 @@ impl Found {
             let has_carillon = nodes.iter().any(|(_, node)| node.program != ALERTMANAGER);
             if has_alertmanager && has_carillon {
                 self.add(
-                    "Carillon and Alertmanager share a cluster but not their file, which can swallow real pages",
+                    "Carillon and Alertmanager share a cluster but not their file, which can swallow real notifications",
                     "Each node skips what another has notified, even if that went to a test URL. For a trial, stop \
                      the Carillon node and start it with --shadow.of instead.",
                 );
@@ -348,7 +348,7 @@ impl Found {
             let groups: Vec<String> = hashes.values().map(list).collect();
             self.add(
                 format!("the nodes have different configurations ({})", groups.join(" / ")),
-                "Give all nodes the same file and reload. If more than comments, spacing or values from the environment differ (the Cluster page tells), each node notifies only the alerts that are posted to it.",
+                "Give all nodes the same file and reload. If more than comments, spacing or values from the environment differ (Cluster in the web UI tells), each node notifies only the alerts that are posted to it.",
             );
         }
     }

@@ -36,7 +36,10 @@ pub const ALL: &[Example] = &[
     ("Fail for warnings too, except for one kind", "check-config --strict --ignore=unused-receiver alertmanager.yml"),
     ("Show the peers of a node", "cluster show -o extended"),
     ("Look for problems between three nodes", "cluster doctor http://am-1:9093 http://am-2:9093 http://am-3:9093"),
-    ("Have each node send a real test message", "cluster doctor --receiver=chat http://am-1:9093 http://am-2:9093"),
+    (
+        "Have each node send a real test notification",
+        "cluster doctor --receiver=chat http://am-1:9093 http://am-2:9093",
+    ),
     (
         "Test three nodes for five minutes, while you kill them",
         "cluster drill --listen=:9099 http://am-1:9093 http://am-2:9093 http://am-3:9093",
@@ -63,12 +66,15 @@ pub const ALL: &[Example] = &[
     ("Run some of them, and write the results for CI", "test --run=night --junit=results.xml routing.test.yml"),
     ("Fail if a change loses, reroutes or delays a notification", "diff --exit-code old.yml alertmanager.yml"),
     ("Compare a file with the running configuration", "diff alertmanager.yml"),
-    ("Show the messages for an alert", "preview --config.file=alertmanager.yml DiskFull team=db severity=critical"),
+    (
+        "Show the notifications for an alert",
+        "preview --config.file=alertmanager.yml DiskFull team=db severity=critical",
+    ),
     (
         "Write a receiver's mails into a directory, as HTML",
         "preview --config.file=alertmanager.yml --receiver=mail --html=out DiskFull",
     ),
-    ("Find out whether somebody was paged, and why", "why DiskFull instance=db-1"),
+    ("Find out whether somebody was notified, and why", "why DiskFull instance=db-1"),
     ("Show all its events of the last two days", "why DiskFull instance=db-1 --since=2d"),
     ("Count the last week's notifications by team", "report --by=team"),
     ("Print the last 12 hours as text to hand over", "report --shift"),

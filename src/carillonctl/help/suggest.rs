@@ -1,9 +1,12 @@
-//! Hints for a word that is no command, and for a flag that the command does not have.
+//! Hints for a word that is no command, a flag that the command does not have, and a wrong duration.
 
-use clap::{Arg, Command};
+use clap::{
+    Arg, Command,
+    error::{ContextKind, ErrorKind},
+};
 
 use super::tree::{below, leaves, path};
-use crate::base::spelling::nearest;
+use crate::{base::spelling::nearest, config::server_flags::duration_hint};
 
 /// Our name of a command, and what other tools call it.
 const OTHER_NAMES: [(&str, &[&str]); 7] = [
@@ -86,6 +89,13 @@ fn owners(tree: &Command, typed: &str, fits: impl Fn(&Arg) -> bool) -> Option<St
         return None;
     }
     Some(format!("`{typed}` goes after {}.", listed(&owners)))
+}
+
+/// `None` unless the error is about the value of a flag that takes a duration.
+pub fn duration(error: &clap::Error) -> Option<String> {
+    let usage = error.get(ContextKind::InvalidArg)?.to_string();
+    let name = usage.strip_prefix("--")?.strip_suffix(" <DURATION>")?;
+    (error.kind() == ErrorKind::ValueValidation).then(|| duration_hint(name))
 }
 
 /// For a mistake that has no better hint.

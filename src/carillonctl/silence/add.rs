@@ -13,8 +13,8 @@ pub async fn run(args: &SilenceAddArgs, context: &Context, out: &mut dyn Write) 
         return Err(CtlError::NoMatchers);
     }
 
-    let starts = parse::time(&args.start)?.unwrap_or_else(|| context.clock.now().into());
-    let ends = match parse::time(&args.end)? {
+    let starts = parse::time("start", &args.start)?.unwrap_or_else(|| context.clock.now().into());
+    let ends = match parse::time("end", &args.end)? {
         Some(ends) => ends,
         None => starts.checked_add_signed(parse::silence_duration(&args.duration)?).ok_or(CtlError::StartsAfterEnd)?,
     };

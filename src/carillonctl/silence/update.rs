@@ -62,8 +62,8 @@ async fn update(server: &Server, id: &str, args: &SilenceUpdateArgs) -> Result<I
 fn changed(silence: &Item<Silence>, args: &SilenceUpdateArgs) -> Result<Fields, CtlError> {
     let mut fields: Fields = serde_json::from_str(silence.raw.get()).map_err(CtlError::NotJson)?;
 
-    let starts = parse::time(&args.start)?.unwrap_or(silence.value.starts_at.0);
-    let ends = match (parse::time(&args.end)?, args.duration.as_str()) {
+    let starts = parse::time("start", &args.start)?.unwrap_or(silence.value.starts_at.0);
+    let ends = match (parse::time("end", &args.end)?, args.duration.as_str()) {
         (Some(ends), _) => ends,
         (None, "") => silence.value.ends_at.0,
         (None, duration) => {

@@ -61,7 +61,7 @@ impl AccessOptions {
             let name = |text: &str| text.parse().map_err(|_| "it is no name of a header".to_owned());
             each(values.optional(flag), flag, name).map(|mut names: Vec<HeaderName>| names.pop())
         };
-        let needs = |flag: &str, other: &str| Err(CliError(format!("--{flag} needs --{other}")));
+        let needs = |flag: &str, other: &str| Err(CliError::new(format!("--{flag} needs --{other}")));
 
         let proxy = match (header("web.user-header")?, header("web.groups-header")?, networks.is_empty()) {
             (Some(user_header), groups_header, false) => Some(TrustedProxy { networks, user_header, groups_header }),
@@ -85,7 +85,7 @@ fn each<T>(
     flag: &str,
     parse: impl Fn(&str) -> Result<T, String>,
 ) -> Result<Vec<T>, CliError> {
-    let invalid = |text: &str, why: String| CliError(format!("invalid value for --{flag}: {text}: {why}"));
+    let invalid = |text: &str, why: String| CliError::new(format!("invalid value for --{flag}: {text}: {why}"));
     texts.into_iter().map(|text| parse(text.trim()).map_err(|why| invalid(&text, why))).collect()
 }
 

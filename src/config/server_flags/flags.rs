@@ -1,6 +1,4 @@
-//! The table of flags, and the help, manual page and shell completion made from it.
-
-use std::fmt::Write;
+//! The table of flags.
 
 /// How a flag's value is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +26,7 @@ use Kind::{Bool, Duration, Number, Repeated, Text};
 
 const NO_COLLECTOR: &str = "Accepted for compatibility; without effect, since there is no garbage collector.";
 
-/// In the order of `--help`.
+/// Each section of `--help` keeps this order.
 pub(super) const FLAGS: &[Flag] = &[
     flag("config.file", Text, "alertmanager.yml", "Configuration file."),
     flag(
@@ -96,7 +94,7 @@ pub(super) const FLAGS: &[Flag] = &[
     ),
     flag("decisions.max-age", Duration, "360h", "How long decisions are kept. 0: none."),
     flag("web.systemd-socket", Bool("no-web.systemd-socket"), "", "Take listening sockets from systemd (Linux only)."),
-    flag("web.listen-address", Repeated, ":9093", "Address to serve on, host:port. May be repeated."),
+    flag("web.listen-address", Repeated, ":9093", "Address of the web UI and the API, host:port. May be repeated."),
     flag("web.config.file", Text, "", "File that enables TLS, authentication, headers."),
     flag(
         "web.external-url",
@@ -109,7 +107,7 @@ pub(super) const FLAGS: &[Flag] = &[
         "web.cors.origin",
         Text,
         "",
-        "Regular expression, fully anchored, for the origins whose pages may use /api/v2; empty: none. Cookies and stored logins are allowed only if it has no wildcards (escape the dots).",
+        "Regular expression, fully anchored, for the origins that may use /api/v2 from a browser; empty: none. Cookies and stored logins are allowed only if it has no wildcards (escape the dots).",
     ),
     flag(
         "web.get-concurrency",
@@ -149,7 +147,12 @@ pub(super) const FLAGS: &[Flag] = &[
         "",
         "A user or group and the alerts that it may silence, as in db-oncall{team=\"db\"} or sre{}. May be repeated. Without it, everybody may silence everything.",
     ),
-    flag("web.ui-path", Text, "", "Accepted for distributions that pass it; without effect."),
+    flag(
+        "web.ui-path",
+        Text,
+        "",
+        "Accepted for distributions that pass it; without effect, since the web UI is built in.",
+    ),
     flag("auto-gomemlimit", Bool("no-auto-gomemlimit"), "", NO_COLLECTOR),
     flag("auto-gomemlimit.refresh-interval", Duration, "0s", NO_COLLECTOR),
     flag("auto-gomemlimit.ratio", Text, "0.9", NO_COLLECTOR),
@@ -185,7 +188,7 @@ pub(super) const FLAGS: &[Flag] = &[
         "shadow.of",
         Text,
         "",
-        "URL of an Alertmanager. Read its alerts and silences, send nothing, and compare the notifications in the Report.",
+        "URL of an Alertmanager. Read its alerts and silences, send nothing, and compare the notifications in the web UI's Report.",
     ),
     flag("shadow.http.config.file", Text, "", "How to connect to --shadow.of: a file in the form of http_config."),
     flag(
@@ -197,134 +200,3 @@ pub(super) const FLAGS: &[Flag] = &[
     flag("log.level", Text, "info", "Lowest level that is logged: debug, info, warn, error."),
     flag("log.format", Text, "logfmt", "Form of log lines: logfmt, json."),
 ];
-
-const WIDTH: usize = 80;
-const COLUMN: usize = 33;
-
-/// `--help`.
-pub(super) fn help() -> String {
-    let mut text = String::from(
-        "usage: alertmanager [<flags>]\n\nTo try a cluster of three on this machine, run `carillon demo`.\n\nFlags:\n",
-    );
-
-    entry(&mut text, "  -h, --[no-]help", "Show this help.");
-    for flag in FLAGS {
-        entry(&mut text, &format!("      {}", form(flag)), flag.help);
-    }
-    entry(&mut text, "      --[no-]version", "Show the version.");
-    text
-}
-
-fn form(flag: &Flag) -> String {
-    match flag.kind {
-        Bool(_) => format!("--[no-]{}", flag.name),
-        Repeated if flag.default.is_empty() => format!("--{}={} ...", flag.name, flag.name.to_uppercase()),
-        Repeated => format!("--{}={} ...", flag.name, flag.default),
-        Text if !matches!(flag.name, "log.level" | "log.format" | "auto-gomemlimit.ratio") => {
-            format!("--{}={:?}", flag.name, flag.default)
-        }
-        _ => format!("--{}={}", flag.name, flag.default),
-    }
-}
-
-fn entry(text: &mut String, left: &str, help: &str) {
-    text.push_str(left);
-    let mut column = left.len();
-    if column + 2 > COLUMN {
-        text.push('\n');
-        column = 0;
-    }
-    text.push_str(&" ".repeat(COLUMN - column));
-    column = COLUMN;
-
-    for (i, word) in help.split(' ').enumerate() {
-        if i > 0 && column + 1 + word.len() > WIDTH {
-            text.push('\n');
-            text.push_str(&" ".repeat(COLUMN));
-            column = COLUMN;
-        } else if i > 0 {
-            text.push(' ');
-            column += 1;
-        }
-        text.push_str(word);
-        column += word.len();
-    }
-
-    text.push('\n');
-}
-
-const MAN_PAGE_HEAD: &str = r".TH carillon 1
-.SH NAME
-carillon \- highly available replacement for Prometheus Alertmanager
-.SH SYNOPSIS
-\fBcarillon\fR [<flags>]
-.br
-\fBcarillon demo\fR
-.SH DESCRIPTION
-Groups, routes and silences alerts, and notifies receivers.
-SIGHUP reloads the configuration, and SIGTERM stops the server.
-\fBcarillon demo\fR runs a cluster of three nodes on this machine.
-.SH OPTIONS
-";
-
-const MAN_PAGE_END: &str = r#".SH "EXIT STATUS"
-.TP
-0
-The server was asked to stop.
-.TP
-1
-The server could not start, or could not go on. The last line of its log says why.
-.SH EXAMPLES
-Run one node:
-.IP
-carillon \-\-config.file=alertmanager.yml \-\-cluster.listen\-address=
-.PP
-Run one of three nodes:
-.IP
-carillon \-\-config.file=alertmanager.yml \-\-cluster.peer=b:9094 \-\-cluster.peer=c:9094
-.SH "SEE ALSO"
-\fBcarillonctl\fR(1). Packages install the manual in /usr/share/doc/carillon.
-"#;
-
-/// `--help-man`: a troff page.
-pub(super) fn man_page() -> String {
-    let mut text = String::from(MAN_PAGE_HEAD);
-    for flag in FLAGS {
-        // Writing to a String cannot fail.
-        let _ = write!(text, ".TP\n\\fB{}\\fR\n{}\n", form(flag).replace('-', "\\-"), flag.help);
-    }
-    text + MAN_PAGE_END
-}
-
-/// `--completion-bash`: all long flags, a line each.
-pub(super) fn names_for_completion() -> String {
-    let mut text = String::from("--help\n--version\n");
-    for flag in FLAGS {
-        let _ = writeln!(text, "--{}", flag.name);
-    }
-    text
-}
-
-pub(super) const COMPLETION_BASH: &str = r#"_alertmanager_flags() {
-    COMPREPLY=( $(compgen -W "$("${COMP_WORDS[0]}" --completion-bash)" -- "${COMP_WORDS[COMP_CWORD]}") )
-    return 0
-}
-complete -F _alertmanager_flags -o default alertmanager carillon
-"#;
-
-pub(super) const COMPLETION_ZSH: &str = r#"#compdef alertmanager carillon
-_carillon() {
-    if compset -P '--*='; then
-        _files
-    else
-        compadd -- $("${words[1]}" --completion-bash) || _files
-    fi
-}
-if [[ $funcstack[1] == _carillon ]]; then
-    _carillon "$@"
-else
-    compdef _carillon alertmanager carillon
-fi
-"#;
-
-pub(super) const COMPLETION_FISH: &str = include_str!("completion.fish");

@@ -2,21 +2,27 @@
 //! own (tests/alertmanager/server.md, tests/alertmanager/deployers.md).
 //!
 //! [`parse`] turns arguments into a [`Command`]: run with checked [`Options`], or print a text and exit. The table of
-//! flags is in `flags`. `clap` splits the arguments, and this module gives its errors the texts that operators and
-//! scripts know from Alertmanager.
+//! flags is in `flags`, and `help` prints it. `clap` splits the arguments, `error` gives its errors the texts that
+//! operators and scripts know from Alertmanager, and `suggest` adds a hint.
 
 mod access;
+mod error;
 mod flags;
+mod help;
 mod shadow;
+mod suggest;
 mod switches;
 mod values;
 
 use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 pub use access::{AccessOptions, SilenceRule, TrustedProxy};
-use clap::{Arg, ArgAction, error::ErrorKind};
+use clap::{Arg, ArgAction};
+pub use error::CliError;
+pub(crate) use error::alertmanager_error;
 use flags::{FLAGS, Kind};
 pub use shadow::ShadowOptions;
+pub(crate) use suggest::duration as duration_hint;
 use values::Values;
 
 use crate::{
@@ -25,8 +31,9 @@ use crate::{
         files,
         host_port::HostPort,
         logging::{LogFormat, LogLevel},
+        spelling::nearest,
     },
-    go::{re2::Anchored, text::parse_flag_duration},
+    go::re2::Anchored,
 };
 
 /// What the arguments ask for.
@@ -36,11 +43,6 @@ pub enum Command {
     /// Text for standard output; exit status 0.
     Print(String),
 }
-
-/// An invalid command line. Printed as `alertmanager: error: …, try --help`, with exit status 1.
-#[derive(Debug, thiserror::Error, PartialEq)]
-#[error("{0}")]
-pub struct CliError(pub String);
 
 /// All flags, checked.
 #[derive(Clone, Debug)]
@@ -75,7 +77,7 @@ pub struct Options {
     pub cluster: Option<ClusterOptions>,
     pub shadow: Option<ShadowOptions>,
     pub features: Features,
-    /// All flags with their values, in the order of `--help`.
+    /// All flags with their values.
     pub flags: Vec<ShownFlag>,
     pub log_level: LogLevel,
     pub log_format: LogFormat,
@@ -122,6 +124,17 @@ pub struct ClusterOptions {
     pub allow_public_address_discovery: bool,
     pub label: String,
 }
+
+/// The features that are suggested for an unknown one.
+const FEATURES: [&str; 7] = [
+    "alert-names-in-metrics",
+    "receiver-name-in-metrics",
+    "group-key-in-metrics",
+    "classic-mode",
+    "utf8-strict-mode",
+    "auto-gomemlimit",
+    "event-recorder",
+];
 
 /// `--enable-feature`.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -178,15 +191,20 @@ impl Features {
                 "auto-gomemlimit" => &mut features.auto_gomemlimit,
                 "event-recorder" => &mut features.event_recorder,
                 _ if Features::why_without_effect(name).is_some() => continue,
-                _ => return Err(CliError(format!("unknown option '{name}' for --enable-feature"))),
+                _ => return Err(Features::unknown(name)),
             };
             *flag = true;
         }
 
         if features.classic_mode && features.utf8_strict_mode {
-            return Err(CliError("cannot have both classic and UTF-8 modes enabled".to_owned()));
+            return Err(CliError::new("cannot have both classic and UTF-8 modes enabled".to_owned()));
         }
         Ok(features)
+    }
+
+    fn unknown(name: &str) -> CliError {
+        let hint = nearest(name, FEATURES).map(|meant| format!("did you mean `{meant}`?"));
+        CliError::new(format!("unknown option '{name}' for --enable-feature")).with_hint(hint)
     }
 }
 
@@ -195,23 +213,39 @@ impl Features {
 /// # Errors
 /// What Alertmanager rejects, with its error text.
 pub fn parse(args: impl IntoIterator<Item = String>, version: &str) -> Result<Command, CliError> {
+    parse_as("carillon", args, version)
+}
+
+/// As [`parse`], with the name by which the program was called, for its help.
+///
+/// # Errors
+/// Those of [`parse`].
+pub fn parse_as(program: &str, args: impl IntoIterator<Item = String>, version: &str) -> Result<Command, CliError> {
     let args = expand_files(args)?;
+    let is_demo = args.first().is_some_and(|first| first == "demo");
+
     for arg in &args {
         match arg.as_str() {
             "--" => break,
-            "-h" | "--help" | "--help-long" => return Ok(Command::Print(flags::help())),
-            "--help-man" => return Ok(Command::Print(flags::man_page())),
-            "--completion-bash" => return Ok(Command::Print(flags::names_for_completion())),
-            "--completion-script-bash" => return Ok(Command::Print(flags::COMPLETION_BASH.to_owned())),
-            "--completion-script-zsh" => return Ok(Command::Print(flags::COMPLETION_ZSH.to_owned())),
-            "--completion-script-fish" => return Ok(Command::Print(flags::COMPLETION_FISH.to_owned())),
+            "-h" | "--help" | "--help-long" if is_demo => return Ok(Command::Print(help::of_demo(program))),
+            "-h" | "--help" | "--help-long" => return Ok(Command::Print(help::of_server(program))),
+            "--help-man" => return Ok(Command::Print(help::man_page())),
+            "--completion-bash" => return Ok(Command::Print(help::names_for_completion())),
+            "--completion-script-bash" => return Ok(Command::Print(help::COMPLETION_BASH.to_owned())),
+            "--completion-script-zsh" => return Ok(Command::Print(help::COMPLETION_ZSH.to_owned())),
+            "--completion-script-fish" => return Ok(Command::Print(help::COMPLETION_FISH.to_owned())),
             "--version" => return Ok(Command::Print(version.to_owned())),
             _ => {}
         }
     }
 
+    if is_demo && let Some(extra) = args.get(1) {
+        return Err(CliError::new(error::unknown(extra)).with_hint(suggest::in_demo(program)));
+    }
+
     let args = switches::without_values(args)?;
-    let matches = command().try_get_matches_from(args).map_err(|error| alertmanager_error(&error))?;
+    let refusal = |error: clap::Error| alertmanager_error(&error).with_hint(suggest::after(&error, &args));
+    let matches = command().try_get_matches_from(&args).map_err(refusal)?;
     Ok(Command::Run(Box::new(Options::from_matches(&Values(&matches))?)))
 }
 
@@ -223,7 +257,7 @@ impl Options {
     pub fn of_line(line: &str) -> Result<Self, CliError> {
         match parse(line.split_whitespace().map(str::to_owned), "")? {
             Command::Run(options) => Ok(*options),
-            Command::Print(_) => Err(CliError(format!("{line} does not run the server"))),
+            Command::Print(_) => Err(CliError::new(format!("{line} does not run the server"))),
         }
     }
 }
@@ -237,7 +271,8 @@ pub(crate) fn expand_files(args: impl IntoIterator<Item = String>) -> Result<Vec
         literal |= arg == "--";
         match arg.strip_prefix('@') {
             Some(path) if !literal => {
-                let text = files::read_config_text(path).map_err(|error| CliError(format!("open {path}: {error}")))?;
+                let text =
+                    files::read_config_text(path).map_err(|error| CliError::new(format!("open {path}: {error}")))?;
                 let lines = text.lines().filter(|line| !line.trim().is_empty() && !line.starts_with('#'));
                 expanded.extend(lines.map(str::to_owned));
             }
@@ -270,33 +305,6 @@ fn command() -> clap::Command {
     command
 }
 
-/// Alertmanager's text for an error of `clap`.
-pub(crate) fn alertmanager_error(error: &clap::Error) -> CliError {
-    use clap::error::{ContextKind, ContextValue};
-
-    let text = |kind| match error.get(kind) {
-        Some(ContextValue::String(text)) => text.clone(),
-        Some(ContextValue::Strings(texts)) => texts.first().cloned().unwrap_or_default(),
-        _ => String::new(),
-    };
-    let arg = text(ContextKind::InvalidArg);
-    let flag = arg.split([' ', '=']).next().unwrap_or_default();
-
-    let message = match error.kind() {
-        ErrorKind::UnknownArgument if arg.starts_with("--") => format!("unknown long flag '{flag}'"),
-        ErrorKind::UnknownArgument if arg.starts_with('-') => format!("unknown short flag '{flag}'"),
-        ErrorKind::UnknownArgument => format!("unexpected {arg}"),
-        ErrorKind::ArgumentConflict => format!("flag '{}' cannot be repeated", flag.trim_start_matches('-')),
-        ErrorKind::TooManyValues => format!("unexpected {}", text(ContextKind::InvalidValue)),
-        ErrorKind::InvalidValue | ErrorKind::NoEquals | ErrorKind::TooFewValues | ErrorKind::WrongNumberOfValues => {
-            format!("expected argument for flag '{flag}'")
-        }
-        ErrorKind::InvalidUtf8 => "an argument is not valid UTF-8".to_owned(),
-        _ => error.kind().to_string(),
-    };
-    CliError(message)
-}
-
 /// A flag as it was given, or its default.
 #[derive(Clone, Debug)]
 pub struct ShownFlag {
@@ -307,19 +315,18 @@ pub struct ShownFlag {
 
 /// The flags for Go's memory limit have no effect, but values that Alertmanager rejects are rejected.
 fn check_memory_limit(values: &Values<'_>, features: &Features) -> Result<(), CliError> {
-    let ratio = values.text("auto-gomemlimit.ratio");
-    let ratio: f64 =
-        ratio.parse().map_err(|_| CliError(format!("strconv.ParseFloat: parsing \"{ratio}\": invalid syntax")))?;
+    let ratio = values.number("auto-gomemlimit.ratio")?;
     let is_enabled = features.auto_gomemlimit || values.bool("auto-gomemlimit");
     let is_in_range = ratio > 0.0 && ratio <= 1.0;
     if is_enabled && !is_in_range {
-        return Err(CliError("--auto-gomemlimit.ratio must be greater than 0 and less than or equal to 1.".to_owned()));
+        return Err(CliError::new(
+            "--auto-gomemlimit.ratio must be greater than 0 and less than or equal to 1.".to_owned(),
+        ));
     }
 
-    let interval = parse_flag_duration(&values.text("auto-gomemlimit.refresh-interval"));
-    let interval = interval.map_err(|error| CliError(error.to_string()))?;
+    let interval = values.signed_duration("auto-gomemlimit.refresh-interval")?;
     if interval < chrono::TimeDelta::zero() {
-        return Err(CliError("--auto-gomemlimit.refresh-interval must not be negative".to_owned()));
+        return Err(CliError::new("--auto-gomemlimit.refresh-interval must not be negative".to_owned()));
     }
     Ok(())
 }
@@ -359,19 +366,33 @@ impl Options {
             shadow,
             features,
             flags: values.shown(),
-            log_level: match values.text("log.level").to_ascii_lowercase().as_str() {
-                "debug" => LogLevel::Debug,
-                "info" => LogLevel::Info,
-                "warn" => LogLevel::Warn,
-                "error" => LogLevel::Error,
-                other => return Err(CliError(format!("unrecognized log level {other}"))),
-            },
-            log_format: match values.text("log.format").as_str() {
-                "logfmt" => LogFormat::Logfmt,
-                "json" => LogFormat::Json,
-                other => return Err(CliError(format!("unrecognized log format {other}"))),
-            },
+            log_level: log_level(values)?,
+            log_format: log_format(values)?,
         })
+    }
+}
+
+fn log_level(values: &Values<'_>) -> Result<LogLevel, CliError> {
+    match values.text("log.level").to_ascii_lowercase().as_str() {
+        "debug" => Ok(LogLevel::Debug),
+        "info" => Ok(LogLevel::Info),
+        "warn" => Ok(LogLevel::Warn),
+        "error" => Ok(LogLevel::Error),
+        other => {
+            let hint = "`--log.level` takes debug, info, warn or error.".to_owned();
+            Err(CliError::new(format!("unrecognized log level {other}")).with_hint(hint))
+        }
+    }
+}
+
+fn log_format(values: &Values<'_>) -> Result<LogFormat, CliError> {
+    match values.text("log.format").as_str() {
+        "logfmt" => Ok(LogFormat::Logfmt),
+        "json" => Ok(LogFormat::Json),
+        other => {
+            let hint = "`--log.format` takes logfmt or json.".to_owned();
+            Err(CliError::new(format!("unrecognized log format {other}")).with_hint(hint))
+        }
     }
 }
 
@@ -449,7 +470,7 @@ impl ClusterOptions {
 }
 
 fn address(name: &str, text: &str) -> Result<HostPort, CliError> {
-    text.parse::<HostPort>().map_err(|error| CliError(format!("invalid value for --{name}: {error}")))
+    text.parse::<HostPort>().map_err(|error| CliError::new(format!("invalid value for --{name}: {error}")))
 }
 
 fn advertise_address(values: &Values<'_>) -> Result<Option<(IpAddr, u16)>, CliError> {
@@ -461,7 +482,7 @@ fn advertise_address(values: &Values<'_>) -> Result<Option<(IpAddr, u16)>, CliEr
         return Ok(None);
     }
 
-    let no_ip = || CliError(format!("invalid value for --cluster.advertise-address: {text:?} is not <ip>:<port>"));
+    let no_ip = || CliError::new(format!("invalid value for --cluster.advertise-address: {text:?} is not <ip>:<port>"));
     let ip = parsed.ip().ok_or_else(no_ip)?;
     Ok(Some((ip, parsed.port)))
 }
@@ -551,6 +572,14 @@ mod tests {
             assert!(run(&[switch, "--auto-gomemlimit.ratio=2"]).unwrap_err().contains("less than or equal to 1"));
         }
         assert!(run(&["--auto-gomemlimit.refresh-interval=-1s"]).unwrap_err().contains("must not be negative"));
+    }
+
+    #[test]
+    fn the_features_that_are_suggested_are_valid_and_those_of_the_help() {
+        assert!(FEATURES.iter().all(|name| Features::parse(name).is_ok()));
+
+        let flag = FLAGS.iter().find(|flag| flag.name == "enable-feature").unwrap();
+        assert!(flag.help.ends_with(&format!(": {}.", FEATURES.join(", "))));
     }
 
     #[test]

@@ -17,7 +17,7 @@ pub struct ShadowOptions {
 
 impl ShadowOptions {
     pub(super) fn from_matches(values: &Values<'_>) -> Result<Option<Self>, CliError> {
-        let refuse = |text: &str| Err(CliError(text.to_owned()));
+        let refuse = |text: &str| Err(CliError::new(text.to_owned()));
         let http_config_file = values.optional("shadow.http.config.file").map(PathBuf::from);
 
         // An empty value, as from an unset variable, must not start a node that notifies.

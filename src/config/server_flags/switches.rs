@@ -30,7 +30,7 @@ fn plain_form(name: &str, value: &str) -> Result<String, CliError> {
     match value.to_ascii_lowercase().as_str() {
         "true" => Ok(format!("--{name}")),
         "false" => Ok(format!("--no-{name}")),
-        _ => Err(CliError(format!("--{name} takes true or false, not {value:?}"))),
+        _ => Err(CliError::new(format!("--{name} takes true or false, not {value:?}"))),
     }
 }
 
@@ -42,7 +42,7 @@ mod tests {
     };
 
     fn is_on(name: &str, line: &str) -> Result<bool, String> {
-        let options = Options::of_line(line).map_err(|error| error.0)?;
+        let options = Options::of_line(line).map_err(|error| error.to_string())?;
         Ok(options.flags.iter().any(|flag| flag.name == name && flag.value == "true"))
     }
 

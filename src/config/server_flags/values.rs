@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use chrono::TimeDelta;
 use clap::ArgMatches;
 
 use super::{
     CliError, ShownFlag,
     flags::{FLAGS, Flag, Kind},
+    suggest,
 };
 use crate::go::{re2::Anchored, text::parse_flag_duration, url::Url};
 
@@ -78,7 +80,7 @@ impl Values<'_> {
     pub fn cluster_label(&self) -> Result<String, CliError> {
         let label = self.text("cluster.label");
         if label.len() > 255 {
-            return Err(CliError("--cluster.label must not be longer than 255 bytes".to_owned()));
+            return Err(CliError::new("--cluster.label must not be longer than 255 bytes".to_owned()));
         }
         Ok(label)
     }
@@ -90,12 +92,16 @@ impl Values<'_> {
     /// `None` if the value is empty.
     pub fn regex(&self, name: &str) -> Result<Option<Anchored>, CliError> {
         let regex = self.optional(name).map(|pattern| Anchored::new(&pattern)).transpose();
-        regex.map_err(|error| CliError(format!("invalid value for --{name}: {error}")))
+        regex.map_err(|error| CliError::new(format!("invalid value for --{name}: {error}")))
+    }
+
+    pub fn signed_duration(&self, name: &str) -> Result<TimeDelta, CliError> {
+        let duration = parse_flag_duration(&self.text(name));
+        duration.map_err(|error| CliError::new(error.to_string()).with_hint(suggest::duration(name)))
     }
 
     pub fn duration(&self, name: &str) -> Result<Duration, CliError> {
-        let text = self.text(name);
-        let duration = parse_flag_duration(&text).map_err(|error| CliError(error.to_string()))?;
+        let duration = self.signed_duration(name)?;
         // A negative duration means "none" for every flag, like zero.
         Ok(duration.to_std().unwrap_or_default())
     }
@@ -104,7 +110,7 @@ impl Values<'_> {
     pub fn positive(&self, name: &str) -> Result<Duration, CliError> {
         let duration = self.duration(name)?;
         if duration.is_zero() {
-            return Err(CliError(format!("--{name} must be greater than 0")));
+            return Err(CliError::new(format!("--{name} must be greater than 0")));
         }
         Ok(duration)
     }
@@ -113,10 +119,10 @@ impl Values<'_> {
     pub fn bytes(&self, name: &str) -> Result<u64, CliError> {
         let text = self.text(name);
         let bytes = parse_bytes(&text)
-            .ok_or_else(|| CliError(format!("--{name}: {text:?} is no size like 64MB or 1000000")))?;
+            .ok_or_else(|| CliError::new(format!("--{name}: {text:?} is no size like 64MB or 1000000")))?;
 
         if bytes > 0 && bytes < BYTES_MIN {
-            return Err(CliError(format!("--{name} must be 0 or at least {}MB", BYTES_MIN >> 20)));
+            return Err(CliError::new(format!("--{name} must be 0 or at least {}MB", BYTES_MIN >> 20)));
         }
         Ok(bytes)
     }
@@ -136,9 +142,14 @@ impl Values<'_> {
         reason = "not negative, and a limit may saturate"
     )]
     pub fn limit(&self, name: &str) -> Result<usize, CliError> {
+        Ok(self.number(name)?.max(0.0) as usize)
+    }
+
+    pub fn number(&self, name: &str) -> Result<f64, CliError> {
         let text = self.text(name);
-        let number: f64 =
-            text.parse().map_err(|_| CliError(format!("strconv.ParseFloat: parsing \"{text}\": invalid syntax")))?;
-        Ok(number.max(0.0) as usize)
+        text.parse().map_err(|_| {
+            let hint = format!("`--{name}` takes a number without a unit.");
+            CliError::new(format!("strconv.ParseFloat: parsing \"{text}\": invalid syntax")).with_hint(hint)
+        })
     }
 }

@@ -1,9 +1,14 @@
-//! `alert query` and `alert add`.
+//! `alert query` and `alert add`. Scripts get amtool's tables, and a person at a terminal gets the `overview`.
+
+mod differing;
+mod muted;
+mod overview;
 
 use std::{collections::BTreeMap, io::Write};
 
 use serde_json::json;
 
+use self::overview::View;
 use super::{
     args::{AlertAddArgs, AlertQueryArgs, Output},
     context::Context,
@@ -12,6 +17,7 @@ use super::{
     output, parse,
     server::AlertFilter,
     table::Table,
+    terminal::{self, Paint},
 };
 
 /// # Errors
@@ -30,11 +36,17 @@ pub async fn query(args: &AlertQueryArgs, context: &Context, out: &mut dyn Write
 
     let server = context.server().await?;
     let alerts = server.alerts(&filter).await?;
-    if alerts.is_empty() {
-        context.hint_at_command(&args.matchers);
-    }
+    let found_none = alerts.is_empty();
+    print(alerts, context, out)?;
 
-    print(alerts, context, out)
+    if found_none && !args.matchers.is_empty() {
+        out.flush()?;
+        match muted::hint(&server.for_hints(), filter).await {
+            Some(hint) => terminal::hint(&hint),
+            None => context.hint_at_command(&args.matchers),
+        }
+    }
+    Ok(())
 }
 
 fn print(mut alerts: Vec<Item<Alert>>, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
@@ -45,6 +57,15 @@ fn print(mut alerts: Vec<Item<Alert>>, context: &Context, out: &mut dyn Write) -
     alerts.sort_by_key(|alert| alert.value.starts_at.0);
 
     let layout = &context.globals.date_format;
+    if let Some(columns) = context.globals.columns
+        && !context.is_set("output")
+    {
+        let date_format = context.is_set("date.format").then_some(layout.as_str());
+        let view = View { columns, now: context.clock.now(), date_format, paint: Paint::of_output() };
+        let alerts = alerts.iter().map(|alert| &alert.value).collect();
+        return Ok(write!(out, "{}", overview::text(alerts, &view))?);
+    }
+
     let table = if context.globals.output == Output::Simple {
         simple_table(&alerts, layout)
     } else {
@@ -96,8 +117,8 @@ fn all(labels: &BTreeMap<String, String>) -> String {
 pub async fn add(args: &AlertAddArgs, context: &Context) -> Result<(), CtlError> {
     let labels = parse::pairs(context.mode, &parse::with_alertname(context.mode, &args.labels))?;
     let annotations = parse::pairs(context.mode, &args.annotation)?;
-    let start = parse::time(&args.start)?;
-    let end = parse::time(&args.end)?;
+    let start = parse::time("start", &args.start)?;
+    let end = parse::time("end", &args.end)?;
 
     let mut alert = json!({ "labels": labels, "annotations": annotations, "generatorURL": args.generator_url });
     for (key, at) in [("startsAt", start), ("endsAt", end)] {

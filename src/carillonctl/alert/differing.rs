@@ -1,0 +1,90 @@
+//! Finds the labels in which the alerts of a list differ. It only counts, and gives no label a meaning.
+
+use std::collections::{BTreeMap, HashMap};
+
+use crate::carillonctl::model::Alert;
+
+/// A name and a value.
+pub type Label<'a> = (&'a str, &'a str);
+
+/// These have columns of their own.
+const IN_COLUMNS: [&str; 2] = ["alertname", "severity"];
+/// A row with fewer labels also gets those that are rarest in the list.
+const LABELS_MIN: usize = 2;
+
+/// How often each label occurs, in the list and among the alerts of each name.
+#[derive(Default)]
+pub struct Differences<'a> {
+    all: Counts<'a>,
+    by_name: HashMap<&'a str, Counts<'a>>,
+}
+
+#[derive(Default)]
+struct Counts<'a> {
+    alerts: usize,
+    /// The number of alerts with each value of each label.
+    values: BTreeMap<&'a str, HashMap<&'a str, usize>>,
+}
+
+impl<'a> Differences<'a> {
+    pub fn among(alerts: &[&'a Alert]) -> Self {
+        let mut differences = Differences::default();
+        for &alert in alerts {
+            differences.all.add(alert);
+            differences.by_name.entry(alert.label("alertname")).or_default().add(alert);
+        }
+        differences
+    }
+
+    /// The labels in which the alerts of its name differ, and those that no alert of another name has. An alert that is
+    /// listed alone gets all its labels.
+    pub fn of(&self, alert: &'a Alert) -> Vec<Label<'a>> {
+        let namesakes = self.by_name.get(alert.label("alertname"));
+        let Some(namesakes) = namesakes.filter(|_| self.all.alerts > 1) else { return labels(alert).collect() };
+
+        let varying = labels(alert).filter(|label| !self.all.all_have(*label));
+        let (mut others, mut shown): (Vec<_>, Vec<_>) = varying.partition(|label| namesakes.all_have(*label));
+
+        // This puts a namespace before its pods.
+        shown.sort_by_key(|(name, _)| namesakes.values.get(name).map(HashMap::len));
+
+        // Among labels that are equally rare, any choice would be a guess.
+        others.sort_by_key(|label| self.all.count(*label));
+        for equally_rare in others.chunk_by(|a, b| self.all.count(*a) == self.all.count(*b)) {
+            let is_of_this_name = equally_rare.iter().all(|label| self.all.count(*label) == namesakes.alerts);
+            if is_of_this_name || shown.len() < LABELS_MIN {
+                shown.extend_from_slice(equally_rare);
+            }
+        }
+        shown
+    }
+
+    /// The labels that all of several alerts have.
+    pub fn shared(&self) -> Vec<Label<'a>> {
+        let all = self.all.values.iter().flat_map(|(name, values)| values.keys().map(|value| (*name, *value)));
+        all.filter(|label| self.all.alerts > 1 && self.all.all_have(*label)).collect()
+    }
+}
+
+impl<'a> Counts<'a> {
+    fn add(&mut self, alert: &'a Alert) {
+        self.alerts += 1;
+        for (name, value) in labels(alert) {
+            *self.values.entry(name).or_default().entry(value).or_default() += 1;
+        }
+    }
+
+    fn count(&self, (name, value): Label<'_>) -> usize {
+        self.values.get(name).and_then(|values| values.get(value)).copied().unwrap_or(0)
+    }
+
+    fn all_have(&self, label: Label<'_>) -> bool {
+        self.count(label) == self.alerts
+    }
+}
+
+/// The labels that have no column of their own.
+pub fn labels(alert: &Alert) -> impl Iterator<Item = Label<'_>> {
+    let all = alert.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    all.filter(|(name, _)| !IN_COLUMNS.contains(name))
+}

@@ -1,0 +1,348 @@
+//! The list of alerts for a person at a terminal: the worst first, with the labels that tell them apart.
+//!
+//! Labels continue on further lines and are never cut. Where they have no room beside the summary, they go below it.
+
+use std::time::Duration;
+
+use super::differing::{self, Differences, Label};
+use crate::{
+    alert::severity::Level,
+    base::clock::Time,
+    carillonctl::{
+        model::{Alert, AlertStatus},
+        terminal::{Paint, cut, escaped, width},
+    },
+    go::text::{format_prometheus_duration, quote},
+};
+
+const GAP: &str = "  ";
+/// Labels below their row are indented so far.
+const INDENT: usize = 4;
+/// A narrower column would have a line for each label.
+const LABELS_WIDTH_MIN: usize = 45;
+const SUMMARY_WIDTH_MIN: usize = 24;
+
+/// How the list is shown.
+pub struct View<'v> {
+    pub columns: usize,
+    pub now: Time,
+    /// With a layout, the start is shown instead of the age.
+    pub date_format: Option<&'v str>,
+    pub paint: Paint,
+}
+
+/// The texts of an alert or of the head, escaped.
+struct Row {
+    /// Severity, name, age and state.
+    cells: [String; 4],
+    labels: Vec<String>,
+    summary: String,
+    level: Option<Level>,
+}
+
+/// The widths of the columns. One that no alert fills has none.
+struct Widths {
+    cells: [usize; 4],
+    /// `None`: the labels go below their row.
+    labels: Option<usize>,
+    summary: usize,
+}
+
+pub fn text(mut alerts: Vec<&Alert>, view: &View<'_>) -> String {
+    if alerts.is_empty() {
+        return "No alerts to list.\n".to_owned();
+    }
+    alerts.sort_by_cached_key(|&alert| (Level::of(alert.label("severity")), alert.label("alertname")));
+
+    let differences = Differences::among(&alerts);
+    let rows: Vec<Row> = alerts.iter().map(|alert| Row::of(alert, &differences.of(alert), view)).collect();
+    let mut head = Row::head(view);
+    let widths = Widths::of(&head, &rows, view.columns);
+    if widths.labels.is_none() {
+        head.labels.clear();
+    }
+
+    let mut lines: Vec<String> = head.lines(&widths, view).iter().map(|line| view.paint.strong(line)).collect();
+    lines.extend(rows.iter().flat_map(|row| row.lines(&widths, view)));
+
+    let shared = differences.shared();
+    let is_whole = |(alert, row): (&&Alert, &Row)| differing::labels(alert).count() == row.labels.len() + shared.len();
+    let shows_all = alerts.iter().zip(&rows).all(is_whole);
+    lines.extend(foot(&shared, shows_all, view.columns));
+
+    lines.join("\n") + "\n"
+}
+
+/// Says what the rows leave out.
+fn foot(shared: &[Label<'_>], shows_all: bool, columns: usize) -> Vec<String> {
+    let mut lines = Vec::new();
+    if !shared.is_empty() {
+        let words: Vec<String> = ["All have:".to_owned()].into_iter().chain(shared.iter().map(label_text)).collect();
+        let filled = fill(&words, columns.saturating_sub(INDENT));
+        lines.push(filled.join(&format!("\n{}", " ".repeat(INDENT))));
+    }
+    if !shows_all {
+        lines.push("`-o extended` shows all labels.".to_owned());
+    }
+
+    if !lines.is_empty() {
+        lines.insert(0, String::new());
+    }
+    lines
+}
+
+impl Row {
+    fn head(view: &View<'_>) -> Self {
+        let start = if view.date_format.is_some() { "Starts At" } else { "Age" };
+        let cells = ["Severity", "Alertname", start, "State"].map(str::to_owned);
+        Row { cells, labels: vec!["Labels".to_owned()], summary: "Summary".to_owned(), level: None }
+    }
+
+    fn of(alert: &Alert, labels: &[Label<'_>], view: &View<'_>) -> Self {
+        let start = match view.date_format {
+            Some(layout) => alert.starts_at.format(layout),
+            None => age((view.now - alert.starts_at.0.to_utc()).to_std().unwrap_or_default()),
+        };
+        let severity = alert.label("severity");
+
+        Row {
+            cells: [severity, alert.label("alertname"), &start, state(&alert.status)].map(escaped),
+            labels: labels.iter().map(label_text).collect(),
+            summary: escaped(alert.annotations.get("summary").map_or("", |summary| summary.trim())),
+            level: Some(Level::of(severity)),
+        }
+    }
+
+    fn lines(&self, widths: &Widths, view: &View<'_>) -> Vec<String> {
+        let mut first = String::new();
+        for (index, (cell, room)) in self.cells.iter().zip(widths.cells).enumerate() {
+            let is_severity = index == 0;
+            let shown = if is_severity { self.painted(cell, view.paint) } else { cell.clone() };
+            first += &padded(&shown, width(cell), room);
+        }
+
+        let (indent, room) = match widths.labels {
+            Some(room) => (widths.of_cells(), room),
+            None => (INDENT, view.columns.saturating_sub(INDENT)),
+        };
+        let mut labels = fill(&self.labels, room).into_iter();
+        if widths.labels.is_some() {
+            let beside = labels.next().unwrap_or_default();
+            first += &padded(&beside, width(&beside), room);
+        }
+
+        // A very long name has shifted the rest of its row.
+        let filled = self.cells.iter().zip(widths.cells).filter(|(_, room)| *room > 0);
+        let shift: usize = filled.map(|(cell, room)| width(cell).saturating_sub(room)).sum();
+        first += &cut(&self.summary, widths.summary.saturating_sub(shift));
+
+        let below = labels.map(|line| " ".repeat(indent) + &line);
+        [first.trim_end().to_owned()].into_iter().chain(below).collect()
+    }
+
+    fn painted(&self, severity: &str, paint: Paint) -> String {
+        match self.level {
+            Some(level) if level.is_serious() => paint.bad(severity),
+            Some(Level::Warning) => paint.warning(severity),
+            _ => severity.to_owned(),
+        }
+    }
+}
+
+impl Widths {
+    fn of(head: &Row, rows: &[Row], columns: usize) -> Self {
+        let widest = |of: &dyn Fn(&Row) -> usize| match rows.iter().map(of).max() {
+            None | Some(0) => 0,
+            Some(widest) => widest.max(of(head)),
+        };
+
+        // One very long name shifts only its own row.
+        let mut cells = [0, 1, 2, 3].map(|index| widest(&|row| width(&row.cells[index])).min(columns / 2));
+        if rows.iter().all(|row| row.cells[3] == "active") {
+            cells[3] = 0;
+        }
+
+        let labels = widest(&|row| width(&row.labels.join(" ")));
+        let longest_label = widest(&|row| row.labels.iter().map(|label| width(label)).max().unwrap_or(0));
+        let summary = widest(&|row| width(&row.summary));
+
+        let mut widths = Widths { cells, labels: None, summary: 0 };
+        let room = columns.saturating_sub(widths.of_cells());
+        let room_for_both = room.saturating_sub(GAP.len());
+
+        // If both do not fit, the summary gets two fifths.
+        let summary_beside = summary.min(room_for_both.saturating_sub(labels).max(room_for_both * 2 / 5));
+        let labels_beside = labels.min(room_for_both - summary_beside);
+        let labels_fit = labels_beside >= labels.min(LABELS_WIDTH_MIN).max(longest_label);
+
+        if labels_fit && summary_beside >= summary.min(SUMMARY_WIDTH_MIN) {
+            widths.labels = Some(labels_beside);
+            widths.summary = summary_beside;
+        } else {
+            widths.summary = summary.min(room);
+        }
+        widths
+    }
+
+    fn of_cells(&self) -> usize {
+        self.cells.iter().filter(|room| **room > 0).map(|room| room + GAP.len()).sum()
+    }
+}
+
+/// A cell that takes `used` of its column's `room`, with the gap after it.
+fn padded(text: &str, used: usize, room: usize) -> String {
+    if room == 0 {
+        return String::new();
+    }
+    format!("{text}{}{GAP}", " ".repeat(room.saturating_sub(used)))
+}
+
+/// Lines no wider than `room`, unless a word is.
+fn fill(words: &[String], room: usize) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in words {
+        match lines.last_mut() {
+            Some(line) if width(line) + 1 + width(word) <= room => line.extend([" ", word]),
+            _ => lines.push(word.clone()),
+        }
+    }
+    lines
+}
+
+/// `name=value`, with quotes where a text could be taken for several labels.
+fn label_text((name, value): &Label<'_>) -> String {
+    let shown = |text: &str| {
+        let is_plain = !text.contains(|c: char| c.is_whitespace() || c.is_control() || c == '"');
+        if is_plain { text.to_owned() } else { quote(text) }
+    };
+    format!("{}={}", shown(name), shown(value))
+}
+
+fn state(status: &AlertStatus) -> &str {
+    match (status.is_silenced(), status.is_inhibited()) {
+        (true, true) => "silenced, inhibited",
+        (true, false) => "silenced",
+        (false, true) => "inhibited",
+        (false, false) => &status.state,
+    }
+}
+
+/// In at most two units: `45s`, `12m`, `3h12m`, `2d4h`.
+fn age(age: Duration) -> String {
+    let seconds = age.as_secs();
+    let step = match seconds {
+        0..60 => 1,
+        60..86_400 => 60,
+        _ => 3600,
+    };
+    format_prometheus_duration(Duration::from_secs(seconds - seconds % step))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    const START: &str = "2026-01-02T03:00:00Z";
+
+    fn posted(mut alert: Value) -> Alert {
+        alert["startsAt"] = json!(START);
+        alert["endsAt"] = json!(START);
+        alert["status"] = json!({"state": "active"});
+        serde_json::from_value(alert).unwrap()
+    }
+
+    fn alert(labels: &str, summary: &str) -> Alert {
+        let labels = labels.split(',').filter_map(|label| label.split_once('='));
+        let labels: serde_json::Map<_, _> = labels.map(|(name, value)| (name.to_owned(), json!(value))).collect();
+        posted(json!({"labels": labels, "annotations": {"summary": summary}}))
+    }
+
+    fn shown(alerts: &[Alert], columns: usize) -> String {
+        let now = "2026-01-02T06:12:30Z".parse().unwrap();
+        text(alerts.iter().collect(), &View { columns, now, date_format: None, paint: Paint::PLAIN })
+    }
+
+    #[test]
+    fn labels_stand_beside_the_summary_or_below_it() {
+        let alerts = [
+            alert("alertname=Crash,severity=warning,env=prod,pod=checkout-1", "A pod keeps crashing."),
+            alert("alertname=Crash,severity=warning,env=prod,pod=checkout-2", "A pod keeps crashing."),
+            alert("alertname=Disk,severity=P0,env=prod,path=/my files", "Full."),
+        ];
+
+        let wide = "\
+Severity  Alertname  Age    Labels            Summary
+P0        Disk       3h12m  path=\"/my files\"  Full.
+warning   Crash      3h12m  pod=checkout-1    A pod keeps crashing.
+warning   Crash      3h12m  pod=checkout-2    A pod keeps crashing.
+
+All have: env=prod
+";
+        assert_eq!(shown(&alerts, 80), wide);
+
+        let narrow = "\
+Severity  Alertname  Age    Summary
+P0        Disk       3h12m  Full.
+    path=\"/my files\"
+warning   Crash      3h12m  A pod keeps…
+    pod=checkout-1
+warning   Crash      3h12m  A pod keeps…
+    pod=checkout-2
+
+All have: env=prod
+";
+        assert_eq!(shown(&alerts, 40), narrow);
+    }
+
+    #[test]
+    fn at_any_width_the_sample_fits_and_no_label_that_differs_is_lost() {
+        let sample = include_str!("../../../tests/browser/kube-prometheus-stack.json");
+        let alerts: Vec<Alert> = serde_json::from_str::<Vec<Value>>(sample).unwrap().into_iter().map(posted).collect();
+
+        for columns in [0, 1, 20, 60, 80, 100, 120, 160, 300] {
+            let text = shown(&alerts, columns);
+            assert!(columns < 60 || text.lines().all(|line| width(line) <= columns), "{columns}\n{text}");
+
+            for alert in &alerts {
+                let namesakes = || alerts.iter().filter(|other| other.label("alertname") == alert.label("alertname"));
+                let differs = |(name, value): &Label<'_>| namesakes().any(|other| other.label(name) != *value);
+                for label in differing::labels(alert).filter(differs) {
+                    assert!(text.contains(&label_text(&label)), "{label:?}\n{text}");
+                }
+            }
+
+            // These alerts have no namesake.
+            for label in ["statefulset=postgres", "node=worker-4", "pod=postgres-2", "team=payments"] {
+                assert!(text.contains(label), "{label}\n{text}");
+            }
+            assert!(text.ends_with("shows all labels.\n"), "{text}");
+        }
+    }
+
+    #[test]
+    fn an_alert_alone_has_all_labels_and_only_the_columns_that_it_fills() {
+        let mut alone = alert("alertname=A,a=1,b=2,c=3,d=4", "");
+        assert_eq!(shown(&[alone.clone()], 80), "Alertname  Age    Labels\nA          3h12m  a=1 b=2 c=3 d=4\n");
+
+        alone.status.inhibited_by = Some(vec!["f".to_owned()]);
+        assert!(shown(&[alone], 80).ends_with("State      Labels\nA          3h12m  inhibited  a=1 b=2 c=3 d=4\n"));
+    }
+
+    #[test]
+    fn texts_cannot_fake_a_row_or_a_colour_and_wide_letters_fit() {
+        let evil = "x\n\x1b[31m\t";
+        let text = shown(&[alert(&format!("alertname={evil},severity={evil},{evil}={evil}"), evil)], 200);
+        assert_eq!(text.matches(char::is_control).collect::<String>(), "\n\n", "{text}");
+
+        let text = shown(&[alert("alertname=A", &"語".repeat(50))], 41);
+        assert!(text.ends_with(&format!("A          3h12m  {}…\n", "語".repeat(11))), "{text}");
+    }
+
+    #[test]
+    fn an_age_has_at_most_two_units() {
+        let ages = [0, 59, 119, 3725, 2 * 86_400 + 4 * 3600 + 61].map(|seconds| age(Duration::from_secs(seconds)));
+        assert_eq!(ages, ["0s", "59s", "1m", "1h2m", "2d4h"]);
+    }
+}

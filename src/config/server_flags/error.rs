@@ -1,0 +1,65 @@
+//! The error of a command line: Alertmanager's text, and a hint that is no part of it.
+
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+
+/// An invalid command line. Printed as `alertmanager: error: …, try --help`, with exit status 1.
+#[derive(Debug, thiserror::Error, PartialEq)]
+#[error("{message}")]
+pub struct CliError {
+    message: String,
+    hint: Option<String>,
+}
+
+impl CliError {
+    pub(super) fn new(message: String) -> Self {
+        CliError { message, hint: None }
+    }
+
+    pub(super) fn with_hint(self, hint: impl Into<Option<String>>) -> Self {
+        CliError { hint: hint.into(), ..self }
+    }
+
+    /// What to try instead. Scripts may compare the message with Alertmanager's, so this gets a line of its own.
+    #[must_use]
+    pub fn hint(&self) -> Option<&str> {
+        self.hint.as_deref()
+    }
+}
+
+/// Alertmanager's text for an error of `clap`.
+pub(crate) fn alertmanager_error(error: &clap::Error) -> CliError {
+    let arg = context(error, ContextKind::InvalidArg);
+    let flag = arg.split([' ', '=']).next().unwrap_or_default();
+
+    CliError::new(match error.kind() {
+        ErrorKind::UnknownArgument => unknown(arg),
+        ErrorKind::ArgumentConflict => format!("flag '{}' cannot be repeated", flag.trim_start_matches('-')),
+        ErrorKind::TooManyValues => format!("unexpected {}", context(error, ContextKind::InvalidValue)),
+        ErrorKind::InvalidValue | ErrorKind::NoEquals | ErrorKind::TooFewValues | ErrorKind::WrongNumberOfValues => {
+            format!("expected argument for flag '{flag}'")
+        }
+        ErrorKind::InvalidUtf8 => "an argument is not valid UTF-8".to_owned(),
+        _ => error.kind().to_string(),
+    })
+}
+
+/// Alertmanager's text for an argument that it does not know.
+pub(super) fn unknown(arg: &str) -> String {
+    let flag = arg.split([' ', '=']).next().unwrap_or_default();
+    if arg.starts_with("--") {
+        format!("unknown long flag '{flag}'")
+    } else if arg.starts_with('-') {
+        format!("unknown short flag '{flag}'")
+    } else {
+        format!("unexpected {arg}")
+    }
+}
+
+/// What the error says of this kind, or an empty text.
+pub(super) fn context(error: &clap::Error, kind: ContextKind) -> &str {
+    match error.get(kind) {
+        Some(ContextValue::String(text)) => text,
+        Some(ContextValue::Strings(texts)) => texts.first().map_or("", String::as_str),
+        _ => "",
+    }
+}
