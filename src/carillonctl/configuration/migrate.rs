@@ -37,7 +37,7 @@ const START_DELAY: Duration = Duration::from_secs(120);
 
 /// Notes on flags. Where the text begins with [`SAME`] the flag has the same meaning as in Alertmanager.
 const FLAG_NOTES: [(&str, &str); 18] = [
-    ("web.ui-path", "without effect: the pages are part of the program"),
+    ("web.ui-path", "without effect: the web UI is part of the program"),
     ("auto-gomemlimit", "without effect: there is no garbage collector"),
     ("auto-gomemlimit.refresh-interval", "without effect: there is no garbage collector"),
     ("auto-gomemlimit.ratio", "without effect: there is no garbage collector"),
@@ -114,7 +114,7 @@ struct Finding {
 pub async fn run(args: &MigrateArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let flags: Vec<String> = args.flags.iter().filter(|flag| *flag != "--").cloned().collect();
     let mut report =
-        Report { findings: Vec::new(), printed: 0, needs_start_delay: false, clock: context.clock.clone() };
+        Report { findings: Vec::new(), printed: 0, start_delay_advice: None, clock: context.clock.clone() };
 
     writeln!(out, "Flags")?;
     let options = report.flags(&flags);
@@ -141,13 +141,10 @@ fn print_conclusion(report: &Report, out: &mut dyn Write) -> Result<(), CtlError
     }
 
     if report.mentions(TEMPLATE) {
-        writeln!(
-            out,
-            "\nFirst mend the templates named above. Their receivers would get a fallback text, or nothing."
-        )?;
+        writeln!(out, "\nFirst fix the templates named above. Their receivers would get a fallback text, or nothing.")?;
     }
 
-    let delay = if report.needs_start_delay { format!(", but with {}", start_delay_flag()) } else { String::new() };
+    let delay = report.start_delay_advice.as_ref().map(|advice| format!(", but with {advice}")).unwrap_or_default();
     let first = if report.mentions(WAY_BACK) { "first remove what is named above, then " } else { "" };
     writeln!(out, "\nStop Alertmanager, then start carillon with the same flags{delay}.")?;
     writeln!(out, "To go back, {first}follow \"Going back\" in docs/migrate.md.")?;
@@ -173,7 +170,7 @@ struct Report {
     findings: Vec<Finding>,
     /// How many of them were printed already.
     printed: usize,
-    needs_start_delay: bool,
+    start_delay_advice: Option<String>,
     clock: Clock,
 }
 
@@ -226,7 +223,8 @@ impl Report {
                 None
             }
             Err(error) => {
-                self.add(Severity::Bad, "refused", format!("{error}"));
+                let hint = error.hint().map(|hint| format!("; {hint}")).unwrap_or_default();
+                self.add(Severity::Bad, "refused", format!("{error}{hint}"));
                 None
             }
         }
@@ -315,19 +313,23 @@ impl Report {
 
     /// Only a node with peers is told to wait: without them, the delay makes real pages late.
     fn start_delay(&mut self, options: &Options) {
-        self.needs_start_delay = options.cluster.as_ref().is_some_and(|cluster| !cluster.peers.is_empty());
-        let meanwhile = if self.needs_start_delay {
+        let given = options.flags.iter().find(|flag| flag.name == "dispatch.start-delay" && !flag.is_default);
+        let instead = given.map(|flag| format!(" instead of {}", flag.value)).unwrap_or_default();
+        let advice = start_delay_flag() + &instead;
+
+        let has_peers = options.cluster.as_ref().is_some_and(|cluster| !cluster.peers.is_empty());
+        let meanwhile = if has_peers {
             "The other nodes notify meanwhile, so replace the next one only after that time"
         } else {
             "But without other nodes, every notification waits that long"
         };
 
         let text = format!(
-            "the node starts without alerts, and notifies an inhibited alert that is posted before its source. {} \
-             prevents that. {meanwhile}. Later starts do not need the flag",
-            start_delay_flag()
+            "the node starts without alerts, and notifies an inhibited alert that is posted before its source. {advice} \
+             prevents that. {meanwhile}. Later starts do not need the flag"
         );
         self.add(Severity::Note, "inhibit_rules", text);
+        self.start_delay_advice = has_peers.then_some(advice);
     }
 
     /// Alertmanager forgets a notification at the end of the retention, and so repeats it early.
@@ -640,9 +642,12 @@ mod tests {
         let plain = "with the same flags.\nTo go back, follow \"Going back\" in docs/migrate.md.\n";
         assert!(include_str!("../../../docs/migrate.md").contains(&format!("inhibition rules, add `{delay}`")));
 
-        for text in [with(rule, &[peer]), with(rule, &[peer, "--dispatch.start-delay=10s"])] {
-            assert!(text.contains(&advised), "{text}");
-        }
+        let text = with(rule, &[peer]);
+        assert!(text.contains(&advised), "{text}");
+        let text = with(rule, &[peer, "--dispatch.start-delay=10s"]);
+        assert!(text.contains(&format!("but with {delay} instead of 10s.\n")), "{text}");
+        assert!(text.contains(&format!("{delay} instead of 10s prevents that")), "{text}");
+
         for text in [with("", &[peer]), with(rule, &[peer, &delay])] {
             assert!(text.ends_with(plain) && !text.contains("inhibit_rules"), "{text}");
         }
