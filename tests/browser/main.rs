@@ -9,6 +9,7 @@ mod clicks;
 mod cross_origin;
 mod driver;
 mod history;
+mod layouts;
 mod list;
 mod live;
 mod night;
@@ -20,6 +21,7 @@ mod silencing;
 #[path = "../support/mod.rs"]
 mod support;
 mod tasks;
+mod wall;
 mod week;
 
 use std::time::Duration;

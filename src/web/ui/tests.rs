@@ -2,12 +2,17 @@
 
 mod buttons;
 mod choices;
+mod filters;
 mod glance;
 mod habits;
 mod list;
 mod live;
+mod scopes;
+mod rows;
 mod selection;
 mod sight;
+mod why;
+mod wall;
 
 use std::collections::BTreeSet;
 
