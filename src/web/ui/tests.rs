@@ -7,12 +7,12 @@ mod glance;
 mod habits;
 mod list;
 mod live;
-mod scopes;
 mod rows;
+mod scopes;
 mod selection;
 mod sight;
-mod why;
 mod wall;
+mod why;
 
 use std::collections::BTreeSet;
 
