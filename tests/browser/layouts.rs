@@ -42,8 +42,7 @@ fn the_sample_is_readable_at_every_width() {
         let rows = eval(&window, &format!("{in_sight}.length"));
         assert!(rows.as_u64() >= Some(rows_min), "{rows} rows at {width}");
 
-        let cut =
-            "all('li.a .x').filter(text => text.scrollHeight > text.clientHeight + 2).map(text => text.textContent)";
+        let cut = "all('li.a .x').filter(text => text.checkVisibility() && text.scrollHeight > text.clientHeight + 2).map(text => text.textContent)";
         assert_eq!(eval(&window, cut), json!([]), "{width}");
 
         let outside_their_head = "all('.g:not(.one)').filter(group => {

@@ -113,7 +113,7 @@ async fn list_wall_and_tab_count_the_same_alerts() {
     assert_eq!(texts(&browser.page("/alerts?wall=1").await, "sum", "</h1>"), firing);
     assert_eq!(format!("{} firing", texts(&list, "n", "</span>")[0]), firing[0]);
     assert!(texts(&list, "sum", "</div>")[0].ends_with(" 1 heartbeat"));
-    assert!(list.contains("data-name=\"Watchdog\""), "it keeps its row");
+    assert!(list.contains("<h2><bdi>Watchdog</bdi></h2>"), "it keeps its row");
 }
 
 #[tokio::test]
