@@ -215,7 +215,7 @@ def operation(system):
 
     # A login.
     system.run("apt install apache2-utils")
-    system.run(manual("configure.md", "htpasswd"), stdin="secret\nsecret\n")
+    system.run(manual("access.md", "htpasswd"), stdin="secret\nsecret\n")
     system.run("""sed -i 's|ARGS="|&--web.config.file=/etc/alertmanager/web.yml |' /etc/default/carillon
                   systemctl restart carillon""")
     system.run("curl -s localhost:9093/api/v2/status", "Unauthorized")
@@ -224,7 +224,7 @@ def operation(system):
     # TLS.
     system.run("""cd /etc/alertmanager
                   openssl req -x509 -noenc -subj /CN=localhost -keyout web.key -out web.crt; chown alertmanager web.key""")
-    system.run(manual("configure.md", "tls_server_config") + "\nsystemctl restart carillon")
+    system.run(manual("access.md", "tls_server_config") + "\nsystemctl restart carillon")
     system.run("curl -su alice:secret --cacert /etc/alertmanager/web.crt https://localhost:9093/api/v2/status", "versionInfo")
 
 
