@@ -53,7 +53,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "At least half of the nodes of {{ $labels.job }} start again and again"
-          description: Notifications may be late or missing. Look for what these nodes share, such as a new version, a memory limit or a storm of alerts.
+          description: Notifications may be late or missing. Look for what these nodes share, such as a new version, a memory limit or an alert storm.
           manual: docs/troubleshooting.md#a-node-is-in-trouble
 
       # A refused notification is tried again only at the next flush, by default after 5 minutes.
@@ -90,7 +90,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Some alerts were never delivered
-          description: Alerts fired and ended before a receiver accepted them, and they are not sent any more. The Report page and the log name them. Check whether they need attention, and mend the receiver.
+          description: Alerts fired and ended before a receiver accepted them, and they are not sent any more. The Report page and the log name them. Check whether they need attention, and fix the receiver.
           manual: docs/troubleshooting.md#no-page-came
 
       - alert: CarillonResolutionsDropped
@@ -131,7 +131,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has no room for all alerts"
-          description: The memory for alerts is full, so some alerts are not notified. The Alerts page and the log name the alertname that takes the most. Mend its rule, or raise the memory limit or --alerts.max-memory.
+          description: The memory for alerts is full, so some alerts are not notified. The Alerts page and the log name the alertname that takes the most. Fix its rule, or raise the memory limit or --alerts.max-memory.
           manual: docs/troubleshooting.md#alerts-are-refused
 
       # With the feature alert-names-in-metrics a series begins with its first drop, which `increase` cannot see.
@@ -142,7 +142,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} drops alerts at its limit per alertname"
-          description: They are not notified, and their sender gets no error. The log names the alertname. Mend its rule, or raise --alerts.per-alertname-limit.
+          description: They are not notified, and their sender gets no error. The log names the alertname. Fix its rule, or raise --alerts.per-alertname-limit.
           manual: docs/troubleshooting.md#alerts-are-refused
 
       # Nodes of 0.4.0 have only the second counter.
@@ -171,7 +171,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot write to its disk"
-          description: Notifications go on, but new silences are answered with an error and a crash would lose what was not written. Free space, or mend the volume.
+          description: Notifications go on, but new silences are answered with an error and a crash would lose what was not written. Free space, or fix the volume.
           manual: docs/troubleshooting.md#a-node-is-in-trouble
 
       - alert: CarillonStoreFallsBehind
@@ -190,7 +190,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} could not write Alertmanager's snapshot files"
-          description: Nothing is lost, but going back to Alertmanager would find old state.
+          description: Nothing is lost, but a rollback to Alertmanager would find old state.
           manual: docs/troubleshooting.md#a-node-is-in-trouble
 
       - alert: CarillonMembersMissing
@@ -257,7 +257,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clock of {{ $labels.instance }} is off"
-          description: "By {{ $value }} s against the majority of the nodes. It works with their time; mend its time synchronisation."
+          description: "By {{ $value }} s against the majority of the nodes. It works with their time; fix its time synchronisation."
           manual: docs/troubleshooting.md#a-page-came-twice
 
       - alert: CarillonClocksDisagree
@@ -266,7 +266,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clocks of {{ $labels.instance }} and a peer differ"
-          description: "By {{ $value }} s, and no majority says which is right. Notifications may be false or come twice; mend the time synchronisation."
+          description: "By {{ $value }} s, and no majority says which is right. Notifications may be false or come twice; fix the time synchronisation."
           manual: docs/troubleshooting.md#a-page-came-twice
 
       - alert: CarillonStrangers

@@ -17,7 +17,7 @@ tests:
           - exp_labels: {severity: critical, job: am, instance: a}
             exp_annotations:
               summary: a cannot write to its disk
-              description: Notifications go on, but new silences are answered with an error and a crash would lose what was not written. Free space, or mend the volume.
+              description: Notifications go on, but new silences are answered with an error and a crash would lose what was not written. Free space, or fix the volume.
               manual: docs/troubleshooting.md#a-node-is-in-trouble
 
   - name: a node that sees two of three is reported, those of a whole cluster are not
@@ -111,7 +111,7 @@ tests:
           - exp_labels: {severity: critical, job: am, instance: a}
             exp_annotations:
               summary: a has no room for all alerts
-              description: The memory for alerts is full, so some alerts are not notified. The Alerts page and the log name the alertname that takes the most. Mend its rule, or raise the memory limit or --alerts.max-memory.
+              description: The memory for alerts is full, so some alerts are not notified. The Alerts page and the log name the alertname that takes the most. Fix its rule, or raise the memory limit or --alerts.max-memory.
               manual: docs/troubleshooting.md#alerts-are-refused
       - eval_time: 16m
         alertname: CarillonAlertMemoryNearlyFull
@@ -178,7 +178,7 @@ tests:
           - exp_labels: {severity: warning, job: am}
             exp_annotations:
               summary: Some alerts were never delivered
-              description: Alerts fired and ended before a receiver accepted them, and they are not sent any more. The Report page and the log name them. Check whether they need attention, and mend the receiver.
+              description: Alerts fired and ended before a receiver accepted them, and they are not sent any more. The Report page and the log name them. Check whether they need attention, and fix the receiver.
               manual: docs/troubleshooting.md#no-page-came
       - eval_time: 66m
         alertname: CarillonAlertsNeverDelivered
@@ -199,7 +199,7 @@ tests:
           - exp_labels: {severity: warning, job: pair, instance: a}
             exp_annotations:
               summary: The clocks of a and a peer differ
-              description: By 45 s, and no majority says which is right. Notifications may be false or come twice; mend the time synchronisation.
+              description: By 45 s, and no majority says which is right. Notifications may be false or come twice; fix the time synchronisation.
               manual: docs/troubleshooting.md#a-page-came-twice
 
   - name: half of a cluster down is critical, one node of three or another program is not

@@ -167,7 +167,8 @@ impl Handover {
                     component = "cluster",
                     peer = peer.name,
                     "this Alertmanager has another configuration file, so its alerts will not be taken over. It skips what \
-                     this node has notified, so test receivers here swallow real pages; for a trial, use --shadow.of"
+                     this node has notified, so test receivers here swallow real notifications; for a trial, use \
+                     --shadow.of"
                 );
             }
         }

@@ -28,7 +28,7 @@ use crate::{
     template::Templates,
 };
 
-const WAY_BACK: &str = "way back";
+const WAY_BACK: &str = "rollback";
 const TEMPLATE: &str = "a template will fail";
 const SAME: &str = "as in Alertmanager";
 
@@ -59,7 +59,7 @@ const FLAG_NOTES: [(&str, &str); 18] = [
     ("cluster.tls-config", "as in Alertmanager: the same file"),
     ("web.systemd-socket", "needs a socket unit for Carillon's service, which is not checked here"),
     ("web.config.file", "as in Alertmanager: the same file"),
-    ("storage.path", "read at the start, and written in Alertmanager's format too, for the way back; see below"),
+    ("storage.path", "read at the start, and written in Alertmanager's format too, for a rollback; see below"),
     ("config.file", "read as in Alertmanager; see below"),
 ];
 
@@ -147,7 +147,7 @@ fn print_conclusion(report: &Report, out: &mut dyn Write) -> Result<(), CtlError
     let delay = report.start_delay_advice.as_ref().map(|advice| format!(", but with {advice}")).unwrap_or_default();
     let first = if report.mentions(WAY_BACK) { "first remove what is named above, then " } else { "" };
     writeln!(out, "\nStop Alertmanager, then start carillon with the same flags{delay}.")?;
-    writeln!(out, "To go back, {first}follow \"Going back\" in docs/migrate.md.")?;
+    writeln!(out, "For a rollback, {first}follow \"Going back\" in docs/migrate.md.")?;
     Ok(())
 }
 
@@ -639,7 +639,7 @@ mod tests {
         let peer = "--cluster.peer=127.0.0.1:9094";
         let delay = start_delay_flag();
         let advised = format!("with the same flags, but with {delay}.\n");
-        let plain = "with the same flags.\nTo go back, follow \"Going back\" in docs/migrate.md.\n";
+        let plain = "with the same flags.\nFor a rollback, follow \"Going back\" in docs/migrate.md.\n";
         assert!(include_str!("../../../docs/migrate.md").contains(&format!("inhibition rules, add `{delay}`")));
 
         let text = with(rule, &[peer]);

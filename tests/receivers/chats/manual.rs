@@ -77,7 +77,7 @@ fn check_config_and_migrate_say_when_alertmanager_will_not_load_a_file() {
             let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
             let says_so = text.contains("Alertmanager will not load this file: it does not know dingtalk_configs\n");
             assert!(output.status.success() && says_so == is_refused, "{text}");
-            assert_eq!(text.contains("To go back, first remove"), is_refused && args[0] == "migrate", "{text}");
+            assert_eq!(text.contains("For a rollback, first remove"), is_refused && args[0] == "migrate", "{text}");
         }
         if let Some(amtool) = peer("amtool") {
             let output = Command::new(amtool).args(["check-config", "am.yml"]).current_dir(&dir).output().unwrap();
@@ -104,7 +104,7 @@ fn check_config_and_migrate_name_the_functions_that_alertmanager_lacks() {
         let inline = "[0].payload: Alertmanager cannot render this template: it does not know the function trunc\n";
         assert!(text.contains(inline), "{text}");
         assert!(!text.contains("plain.tmpl"), "{text}");
-        assert_eq!(text.contains("To go back, first remove"), args[0] == "migrate", "{text}");
+        assert_eq!(text.contains("For a rollback, first remove"), args[0] == "migrate", "{text}");
     }
 }
 

@@ -289,8 +289,8 @@ impl Truth<'_> {
             ("back-off", was_retried),
             ("left to another node", was_retried && self.life.nodes() > 1),
             ("had not got through", was_retried),
-            ("before its group was checked", only_timers),
-            ("first check on record", flushes.is_empty() && is_routed_later),
+            ("before its group was flushed", only_timers),
+            ("first flush on record", flushes.is_empty() && is_routed_later),
             ("still had it", still_had_it && !flushes.is_empty()),
         ];
         kinds.into_iter().find(|(words, _)| reason.contains(*words))

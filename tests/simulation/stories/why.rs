@@ -46,7 +46,7 @@ fn an_edit_changes_nothing_that_is_said_of_an_earlier_firing(nodes: usize) {
         assert_says(
             &why(&mut site, nodes, "a"),
             &[GREEN, "Delivered to <bdi>on-call", "may not be that of this firing"],
-            &["No page", "notifies nobody"],
+            &["No notification", "notifies nobody"],
         );
     }
 }
@@ -61,7 +61,7 @@ fn a_null_route_is_named_only_while_it_is_known_to_have_applied(nodes: usize) {
 
     site.reload(PLAIN);
     site.until(40);
-    assert_says(&why(&mut site, nodes, "a"), &["No page"], &[GREEN, "group_wait", "group_interval"]);
+    assert_says(&why(&mut site, nodes, "a"), &["No notification"], &[GREEN, "group_wait", "group_interval"]);
 }
 
 fn a_short_firing_is_not_blamed_on_one_timer_or_on_later_ones(nodes: usize) {
@@ -74,7 +74,7 @@ fn a_short_firing_is_not_blamed_on_one_timer_or_on_later_ones(nodes: usize) {
 
     site.reload(&PLAIN.replace("30s", "40s"));
     site.until(105);
-    assert_says(&why(&mut site, nodes, "b"), &["had ended by the first check on record"], &[GREEN, "group_wait"]);
+    assert_says(&why(&mut site, nodes, "b"), &["had ended by the first flush on record"], &[GREEN, "group_wait"]);
 }
 
 fn no_timer_is_blamed_for_a_receiver_that_hangs(nodes: usize) {
@@ -86,7 +86,7 @@ fn no_timer_is_blamed_for_a_receiver_that_hangs(nodes: usize) {
 
     for second in [35, 100, 200] {
         site.until(second);
-        assert_says(&why(&mut site, nodes, "a"), &["No page"], &[GREEN, "group_wait", "first check"]);
+        assert_says(&why(&mut site, nodes, "a"), &["No notification"], &[GREEN, "group_wait", "first flush"]);
     }
 }
 

@@ -26,7 +26,8 @@ pub fn paging_route(old: &Config, route: &Route) -> String {
     let path = path_to(route, &old.route).unwrap_or_default();
     let matchers = if route.matchers.is_empty() { String::new() } else { format!(" {}", route.matchers.as_written()) };
     format!(
-        "It was paged by route{path}{matchers}. To keep that page, exclude the alert in the rule's target_matchers.\n"
+        "It reached a pager by route{path}{matchers}. To keep that notification, exclude the alert in the rule's \
+         target_matchers.\n"
     )
 }
 

@@ -134,7 +134,7 @@ fn details(writer: &RowWriter<'_>, delivery: &Delivery) -> Html {
     match &delivery.kind {
         DeliveryState::Notified { by, .. } => {
             let by = by.as_ref().map(|node| html!(" by {}", node_name(&writer.cx.cluster(), node))).unwrap_or_default();
-            html!("{} <span class=\"dim\">· next check {}</span>", by, time.clock(delivery.next_flush))
+            html!("{} <span class=\"dim\">· next flush {}</span>", by, time.clock(delivery.next_flush))
         }
         DeliveryState::Failing { error, tries, next, .. } => {
             let tries = if *tries == 0 { "queued".to_owned() } else { count(*tries as usize, "try", "tries") };

@@ -164,7 +164,7 @@ pub fn karma_hint(term: &str) -> Option<String> {
     let advice = match name {
         "state" | "inhibited" | "inhibited_by" => "Here, click the count of a state above the list of alerts",
         "receiver" => "Here, choose the receiver beside the filter",
-        "silenced_by" | "silence_id" | "silence_author" | "silence_ticket" => "Here, search on the page Silences",
+        "silenced_by" | "silence_id" | "silence_author" | "silence_ticket" => "Here, search on the Silences page",
         "age" => "Here, sort the view Flat by time",
         "alertmanager" | "cluster" | "fingerprint" | "limit" => "There is none like it here",
         _ => return None,

@@ -50,7 +50,7 @@ impl LastSilenced {
         let mut words = match (self.0.get(silence.id.as_str()), self.0.since) {
             (Some(last), _) => {
                 let meaning =
-                    "The latest check of a group, on any node, that left firing alerts out because of this silence.";
+                    "The latest flush of a group, on any node, that left firing alerts out because of this silence.";
                 let when = html!("{}, {} ago", time.clock(last.at), time.ago(last.at));
                 html!("{}: {} of one group. <span class=\"two\">{}</span>", when, alerts(last), meaning)
             }

@@ -205,7 +205,7 @@ fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: boo
                 Why::NoLongerDue => "no longer due",
                 _ => "nothing new",
             };
-            (Icon("wait", "dim"), html!("Checked {}: {}", to, words))
+            (Icon("wait", "dim"), html!("Flush for {}: {}", to, words))
         }
         Outcome::Stopped => (Icon("fail", "warn"), html!("Sending to {} was interrupted by a restart", to)),
     };

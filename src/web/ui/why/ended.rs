@@ -85,9 +85,9 @@ impl Explanation<'_> {
         let text = if self.had_this_config() && receivers.all(|receiver| receiver.integrations.is_empty()) {
             html!("Its route ends at a receiver that notifies nobody.")
         } else if self.last_checks().is_empty() {
-            html!("No page is recorded, and neither is the route that it took at that time.")
+            html!("No notification is recorded, and neither is the route that it took at that time.")
         } else {
-            html!("No page is recorded.")
+            html!("No notification is recorded.")
         };
         vec![text]
     }

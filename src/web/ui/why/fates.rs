@@ -264,7 +264,7 @@ impl Record<'_> {
         let was_checked_for_others = all.iter().any(|check| check.receiver == to.receiver && !check.saw_end());
         if !was_checked_for_others && let Some((wait, interval)) = self.timers(firing, end, to) {
             return html!(
-                "it ended before its group was checked, which takes group_wait ({}) in a new group, and up to \
+                "it ended before its group was flushed, which takes group_wait ({}) in a new group, and up to \
                  group_interval ({}) in a running one",
                 length(wait),
                 length(interval)
@@ -272,7 +272,7 @@ impl Record<'_> {
         }
         match checks.first() {
             Some(first) => {
-                html!("it had ended by the first check on record, at {}", self.cx.request.time.clock(first.at))
+                html!("it had ended by the first flush on record, at {}", self.cx.request.time.clock(first.at))
             }
             None => html!("the reason is not recorded"),
         }

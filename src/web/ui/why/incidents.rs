@@ -176,7 +176,7 @@ impl Explanation<'_> {
         } else if let Some((_, intervals)) = &group.muted_by {
             html!("waits while its route is muted by time ({})", Shown(&intervals.join(", ")))
         } else {
-            html!("is due by the next check, at {}", time.clock(group.next_flush))
+            html!("is due by the next flush, at {}", time.clock(group.next_flush))
         })
     }
 

@@ -114,7 +114,7 @@ impl Explanation<'_> {
             };
 
             html!(
-                "For <bdi>{}</bdi>: {}, grouped by {}. Wait {}, then every {}; repeat after {}. Next check at {}.",
+                "For <bdi>{}</bdi>: {}, grouped by {}. Wait {}, then every {}; repeat after {}. Next flush at {}.",
                 Shown(&group.info.receiver.name),
                 count(group.members.len(), "alert", "alerts"),
                 Shown(&by),

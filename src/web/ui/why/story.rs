@@ -216,7 +216,7 @@ pub fn reasons(cx: &Context<'_>, fates: &[Fate], firing: &Firing) -> Vec<Html> {
 
     by_reason
         .into_iter()
-        .map(|(reason, names)| html!("No page to {} is recorded: {}", listing(names.into_iter()), reason))
+        .map(|(reason, names)| html!("No notification to {} is recorded: {}", listing(names.into_iter()), reason))
         .collect()
 }
 

@@ -267,7 +267,7 @@ impl Explanation<'_> {
             texts.push(Forecast::new(self.cx, self.dispatcher).text(&[shown], self.request.time.now));
         } else if let Some(names) = receivers::of_alerts(self.cx.snapshot, &[shown]) {
             let next = if self.present_pages().is_empty() {
-                self.cx.or_shadow("the next check notifies", "the next check would notify")
+                self.cx.or_shadow("the next flush notifies", "the next flush would notify")
             } else {
                 self.cx.or_shadow("it is in the next notification to", "it would be in the next notification to")
             };

@@ -257,7 +257,7 @@ fn row(cx: &Context<'_>, finding: &Finding<'_>, listed: &[&Labels], account: &Ac
         .collect();
     outcomes.sort_unstable();
     if outcomes.is_empty() {
-        outcomes.push((finding.checked, "wait", "dim", "no message recorded; checked"));
+        outcomes.push((finding.checked, "wait", "dim", "no message recorded; last flush"));
     }
 
     let tagged = |(at, icon, class, text)| tag(class, icon, html!("{} {}", text, cx.request.time.short(at)));
