@@ -82,7 +82,7 @@ mod tests {
 
     #[test]
     fn each_word_has_one_level_and_the_manual_lists_it() {
-        let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/pages.md")).unwrap();
+        let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/web-ui.md")).unwrap();
 
         for level in [Level::Critical, Level::High, Level::Warning, Level::Info] {
             let row = format!("| {} | `{}` |", level.name(), level.words().join("`, `"));
