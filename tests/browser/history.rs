@@ -49,7 +49,7 @@ fn a_week_answers_its_questions_in_two_clicks() {
 }
 
 #[test]
-#[ignore = "writes the directory CARILLON_WEEK, for docs/performance.md"]
+#[ignore = "writes the directory CARILLON_WEEK, for tests/bench/results.md"]
 fn write_a_week_of_50_000_notifications() {
     let directory =
         std::path::PathBuf::from(std::env::var_os("CARILLON_WEEK").expect("CARILLON_WEEK names a directory"));

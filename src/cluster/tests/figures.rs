@@ -1,4 +1,4 @@
-//! The table in docs/performance.md, in virtual time: `cargo test figures -- --ignored --nocapture`.
+//! The table in tests/bench/results.md, in virtual time: `cargo test figures -- --ignored --nocapture`.
 //!
 //! Datagrams and segments take 1 to 3 ms each way. Bytes are what nodes hand to their sockets, without the heads of IP,
 //! UDP and TCP. The burst: 1,000 new records of 300 bytes at once on one node. The stream: 100 such records a second.

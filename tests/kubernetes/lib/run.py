@@ -31,7 +31,7 @@ from .namespace import HUB, Namespace, Object
 from .prometheus import Prometheus
 
 SHORTEST, LONGEST = 50, 80  # How long an alert lasts.
-HOLD = 15 * 60  # How long Carillon may hold an expiry: docs/cluster.md, "Delayed resolutions".
+HOLD = 15 * 60  # How long Carillon may hold an expiry: docs/known-limits.md, "Delayed resolutions".
 
 
 @dataclass(frozen=True)
