@@ -98,7 +98,7 @@ fn a_first_node_notifies_and_explains_it() {
     let step = |text| localize(block_with("docs/getting-started.md", text));
     let start = |command: String| Background(shell(dir, &format!("exec {command}")).spawn().unwrap());
     run(dir, "mkdir config target");
-    std::os::unix::fs::symlink(binaries(), dir.join("target/release")).unwrap();
+    std::os::unix::fs::symlink(binaries(), dir.join("target/debug")).unwrap();
     fs::write(dir.join("config/first-steps.yml"), localize(read("config/first-steps.yml"))).unwrap();
 
     let _node = start(format!("{} --web.listen-address={address} 2> log", step("first-steps.yml")));
@@ -205,10 +205,13 @@ fn the_reference_lists_every_flag() {
 }
 
 #[test]
-fn the_readme_links_every_page() {
-    let readme = read("README.md");
-    for page in pages() {
-        assert!(readme.contains(&format!("]({page})")), "{page}");
+fn the_index_links_every_page() {
+    assert!(read("README.md").contains("](docs/README.md)"));
+
+    let index = read("docs/README.md");
+    for page in pages().filter(|page| page != "docs/README.md") {
+        let link = page.strip_prefix("docs/").unwrap();
+        assert!(index.contains(&format!("]({link})")), "{page}");
     }
 }
 

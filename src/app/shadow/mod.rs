@@ -1,4 +1,4 @@
-//! `--shadow.of`: a node beside an Alertmanager that only reads (docs/migrate.md).
+//! `--shadow.of`: a node beside an Alertmanager that only reads (docs/shadow.md).
 //!
 //! It is an ordinary [`Node`] without a cluster, on a [`Machine`] whose integrations cannot send (`notifier`). The
 //! `reader` asks a [`Source`], which outside the simulation is `remote` with its `cluster_port`. `copy` feeds the node

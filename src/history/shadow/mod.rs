@@ -1,4 +1,4 @@
-//! What a shadow has seen (docs/migrate.md): each firing, and when Alertmanager and Carillon first notified it.
+//! What a shadow has seen (docs/developing/shadow-comparison.md): each firing, and when Alertmanager and Carillon first notified it.
 //!
 //! The `record` is a file of JSON lines for each hour, or several in a storm. For a report, `coverage` finds the gaps,
 //! `verdict` judges each firing, and `tallying` sums that up as a `comparison`.

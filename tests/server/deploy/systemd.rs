@@ -1,4 +1,4 @@
-//! The unit, its environment files, and the three machines.
+//! The units, their environment files, and the three machines.
 
 use std::collections::BTreeMap;
 
@@ -6,6 +6,7 @@ use super::{deploy, loads, options, output, read, texts, tool, yaml};
 
 pub const FILES: &[&str] = &[
     "systemd/carillon.service",
+    "systemd/carillon-shadow.service",
     "systemd/carillon.env",
     "systemd/three-nodes/carillon.env",
     "systemd/three-nodes/alertmanager.yml",
@@ -58,6 +59,18 @@ fn the_units_command_line_is_accepted_with_both_environment_files() {
     assert_eq!(options.config_file.to_str(), Some("/etc/alertmanager/alertmanager.yml"));
     assert_eq!(options.storage_path.to_str(), Some("/var/lib/alertmanager"));
     assert_eq!(options.cluster.unwrap().peers.len(), 3);
+}
+
+#[test]
+fn the_shadows_unit_starts_a_shadow_in_a_directory_of_its_own() {
+    let text = read("systemd/carillon-shadow.service").replace("\\\n", "");
+    let line = text.lines().find_map(|line| line.strip_prefix("ExecStart=")).unwrap();
+    let args: Vec<String> = line.split_whitespace().skip(1).map(str::to_owned).collect();
+
+    let options = options(&args);
+    assert!(options.shadow.is_some());
+    assert_eq!(options.storage_path.to_str(), Some("/var/lib/carillon-shadow"));
+    assert!(text.contains("\nStateDirectory=carillon-shadow\n"));
 }
 
 #[test]
