@@ -1,13 +1,13 @@
 # Values for a new release of the community chart `alertmanager`. For a running one, see docs/kubernetes.md.
 image:
   repository: registry.example.org/carillon
-  tag: v0.35.1-carillon.0.5.0
+  tag: v0.35.1-carillon.0.6.0
 
 replicaCount: 3
 podAntiAffinity: soft
 podDisruptionBudget:
   maxUnavailable: 1
-# Prometheus posts its alerts again within a minute, so an update leaves time for that between two pods.
+# An update leaves time between two pods for Prometheus to post its alerts again. A move from Alertmanager needs 120.
 minReadySeconds: 60
 
 extraArgs:
