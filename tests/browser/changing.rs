@@ -167,7 +167,7 @@ fn what_matters_is_on_the_first_screen_of_desk_wall_and_phone() {
     desk.screenshot("shift");
     assert_eq!(in_sight(&desk, ".a[data-crit]"), 4);
     let head = desk.text(&desk.see(".g summary"));
-    assert!(head.contains("namespace=shop 6 alerts") && head.contains("2 min"), "{head}");
+    assert!(head.contains("namespace=shop 5 firing, 1 inhibited") && head.contains("2 min"), "{head}");
     assert_eq!(
         desk.run(
             "return [...document.querySelectorAll('.g > [open] > summary')].every(head => head.offsetHeight < 40)",

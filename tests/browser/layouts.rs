@@ -57,6 +57,41 @@ fn the_sample_is_readable_at_every_width() {
 }
 
 #[test]
+fn a_row_keeps_what_tells_it_apart_at_every_width() {
+    let Some(driver) = Driver::shared() else { return };
+    let hook = Hook::start();
+    let dir = dir_with(&sample::config(&hook).replace("group_by: [namespace]", "group_by: ['...']"));
+    let server = Server::start(dir.path(), &[]);
+    server.post_alerts(&sample::alerts());
+    server.post_alerts(&json!(["a", "b"].map(|node| json!({"labels": {"alertname": "Bare", "node": node}}))));
+
+    let window = driver.open(DESKTOP);
+    window.go(&format!("http://{}/alerts", server.address));
+    window.see_text(".one .deliveries", "db-team");
+
+    for width in [390, 800, 820, 1024, 1100, 1440] {
+        window.set_size(width, 768);
+        window.screenshot(&format!("ungrouped-{width}"));
+
+        let cut = "all('.one .gx b').filter(value => value.getBoundingClientRect().bottom > value.closest('.x').getBoundingClientRect().bottom + 2).map(value => value.textContent)";
+        assert_eq!(eval(&window, cut), json!([]), "{width}");
+    }
+
+    window.set_size(820, 768);
+    let narrowest = eval(&window, "Math.min(...all('.active .one .x').map(text => text.offsetWidth))");
+    assert!(narrowest.as_u64() >= Some(280), "{narrowest}");
+
+    window.go(&format!("http://{}/alerts?view=custom&filter=alertname%3DBare", server.address));
+    for width in [390, 900, 1440] {
+        window.set_size(width, 768);
+        window.screenshot(&format!("bare-{width}"));
+
+        let is_on_first_line = "all('li.a').map(row => row.querySelector('.t').getBoundingClientRect().top < row.querySelector('.mark').getBoundingClientRect().bottom)";
+        assert_eq!(eval(&window, is_on_first_line), json!([true, true]), "{width}");
+    }
+}
+
+#[test]
 fn a_resolved_neighbour_moves_no_row_and_a_button_that_has_moved_asks() {
     let Some(driver) = Driver::shared() else { return };
     let hook = Hook::start();

@@ -21,7 +21,7 @@ use crate::{
             },
             severities::SeverityCounts,
             shared::{
-                filter::{Item, unfinished_pattern},
+                filter::{Item, unfinished_pattern, with_words_quoted},
                 naming::name_with,
                 waits::settles_by,
             },
@@ -173,6 +173,31 @@ pub fn heartbeats_ran_out(writer: &RowWriter<'_>, layout: &Layout, members: &[Me
 
     let body = html!("{}{}", lines, doubt);
     Some(verdict(" w", Icon("wait", "warn"), html!("{} Alerts may be missing.", Shown(&title)), &body))
+}
+
+/// For a filter that matches nothing, if a bare word follows a value without quotes. Only its text decides.
+pub fn quoting_hint(writer: &RowWriter<'_>) -> Option<Html> {
+    let RowWriter { query, request, .. } = *writer;
+    if query.filter.words().is_empty() {
+        return None;
+    }
+
+    let terms = with_words_quoted(request.query.all("filter"), writer.cx.mode);
+    let is_new = |term: &&String| query.filter.items.iter().all(|(typed, _)| typed != *term);
+    let quoted: Vec<&str> =
+        terms.iter().filter(is_new).filter(|term| term.ends_with('"')).map(String::as_str).collect();
+    if quoted.is_empty() {
+        return None;
+    }
+
+    let href = query.with_terms(request, &terms);
+    let body = html!(
+        "<p>A space ends a value, and what follows is searched as a word. With quotes it is one value: \
+         <a href=\"{}\"><code>{}</code></a></p>",
+        href.as_str(),
+        Shown(&quoted.join(" "))
+    );
+    Some(verdict(" w", Icon("warn", "warn"), "This filter may need quotes.", &body))
 }
 
 fn doubt_line(writer: &RowWriter<'_>, layout: &Layout) -> Option<Html> {

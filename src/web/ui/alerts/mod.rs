@@ -139,13 +139,17 @@ pub fn page(
         _ => groups(&writer, &matching),
     };
 
+    let quoting_hint = if matching.is_empty() { empty_lists::quoting_hint(&writer) } else { None };
+    let may_need_quotes = quoting_hint.is_some();
+    notes.extend(quoting_hint);
+
     if let Some(warning) = empty_lists::heartbeats_ran_out(&writer, &layout, &matching) {
         notes.push(warning);
     } else if held::matching(cx, &query.filter).is_empty() {
         let is_empty = list.groups.is_empty() && !matching.iter().any(|member| member.is_wanted(&query.filter));
         let is_all_suppressed = query.filter.is_empty() && !matching.iter().any(Member::is_firing);
 
-        if matching.is_empty() && !heartbeats.is_empty() {
+        if matching.is_empty() && !heartbeats.is_empty() && !may_need_quotes {
             notes.push(empty_lists::all_clear(&writer, &layout, snapshot.last_update));
         } else if is_empty {
             notes.push(empty_lists::nothing(

@@ -13,8 +13,7 @@ use crate::{
             grouping::Member,
             list_query::{ListQuery, View},
         },
-        severities::Severity,
-        shared::filter::Filter,
+        shared::{distinct::Names, filter::Filter, naming::is_subject},
         times::span,
     },
 };
@@ -23,6 +22,8 @@ use crate::{
 const USUAL_TILES: usize = 12;
 /// Tiles, and lines of a tile, that are sent. The script shows as many as fit.
 const SENT_MAX: usize = 48;
+/// Characters of a label in a line. The name of a pod fits.
+const LABEL_MAX: usize = 63;
 
 /// Tiles or lines, of which some may find no room.
 pub struct Limited<T> {
@@ -69,7 +70,7 @@ pub struct Tile {
     pub lines: Limited<Line>,
 }
 
-/// The alerts of one name and severity. If the name is the tile's title, the line has the severity in its place.
+/// The alerts of one name and severity, or one alert if the name is the tile's title.
 pub struct Line {
     pub mark: Html,
     pub name: String,
@@ -118,13 +119,10 @@ pub fn tiles(cx: &Context<'_>, query: &ListQuery, members: &[Member<'_>]) -> Lim
 /// `room` is the usual number of lines.
 fn tile(grouping: &[String], members: &[&Member<'_>], room: usize, now: Time) -> Tile {
     let has_name_in_title = grouping.iter().any(|name| name == "alertname");
-    let lines = in_parts(members, |member| (subject(member, has_name_in_title), &member.alert.severity));
-    let mark = |severity: &Severity| html!("{}{}", severity.mark(), (!has_name_in_title).then(|| severity.tag()));
-    let line = |same: &[&Member<'_>]| Line {
-        mark: mark(&same[0].alert.severity),
-        name: cut(subject(same[0], has_name_in_title), 60) + missing(same[0]).map_or("", |_| " is missing"),
-        count: same.len(),
-        remark: if same[0].is_active() { span(now - same[0].alert.starts_at) } else { "acknowledged".to_owned() },
+    let lines = if has_name_in_title && missing(members[0]).is_none() {
+        lines_by_alert(grouping, members, room, now)
+    } else {
+        lines_by_name(members, room, now)
     };
 
     Tile {
@@ -135,7 +133,51 @@ fn tile(grouping: &[String], members: &[&Member<'_>], room: usize, now: Time) ->
         },
         title: title(grouping, members[0].alert.labels()),
         count: number(members.len()),
-        lines: Limited::of(&lines, room, line),
+        lines,
+    }
+}
+
+fn lines_by_name(members: &[&Member<'_>], room: usize, now: Time) -> Limited<Line> {
+    let parts = in_parts(members, |member| (subject(member), &member.alert.severity));
+    Limited::of(&parts, room, |same| {
+        let name = cut(subject(same[0]), 60) + missing(same[0]).map_or("", |_| " is missing");
+        line(same, name, now)
+    })
+}
+
+/// Each line has what tells its alert from the others, or else its severity.
+fn lines_by_alert(grouping: &[String], members: &[&Member<'_>], room: usize, now: Time) -> Limited<Line> {
+    let sent = &members[..members.len().min(SENT_MAX)];
+    let names = Names::among(&Vec::from_iter(sent.iter().map(|member| member.alert.labels())));
+
+    let items = sent.iter().map(|&member| {
+        let labels = member.alert.labels();
+        let mut pairs = names.labels_of(labels);
+        pairs.retain(|(name, _)| !grouping.iter().any(|other| other == name));
+        if pairs.is_empty() {
+            let severity = &member.alert.severity;
+            return Line { mark: severity.mark(), ..line(&[member], cut(severity.word(), 60), now) };
+        }
+
+        let texts = pairs.into_iter().map(|(name, value)| {
+            let text = if is_subject(labels, (name, value)) { value.to_owned() } else { format!("{name}={value}") };
+            cut(&text, LABEL_MAX)
+        });
+        line(&[member], Vec::from_iter(texts).join(" · "), now)
+    });
+
+    // The title names all critical alerts of the tile, so a storm of them need not shrink the wall.
+    let urgent = usize::from(members[0].is_urgent());
+    Limited { items: items.map(|line| (line, 1)).collect(), urgent, shown: room, total: members.len() }
+}
+
+fn line(same: &[&Member<'_>], name: String, now: Time) -> Line {
+    let alert = same[0].alert;
+    Line {
+        mark: html!("{}{}", alert.severity.mark(), alert.severity.tag()),
+        name,
+        count: same.len(),
+        remark: if same[0].is_active() { span(now - alert.starts_at) } else { "acknowledged".to_owned() },
     }
 }
 
@@ -155,9 +197,8 @@ fn values<'l>(grouping: &[String], labels: &'l Labels) -> impl Iterator<Item = &
 }
 
 /// What the alerts of one line have in common.
-fn subject<'s>(member: &Member<'s>, has_name_in_title: bool) -> &'s str {
-    let alert = member.alert;
-    missing(member).unwrap_or(if has_name_in_title { alert.severity.word() } else { alert.name() })
+fn subject<'s>(member: &Member<'s>) -> &'s str {
+    missing(member).unwrap_or(member.alert.name())
 }
 
 /// The expected alert whose absence this one reports.

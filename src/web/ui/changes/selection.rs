@@ -19,8 +19,6 @@ pub const SELECTED_MAX: usize = 200;
 pub const PLACE_LABELS: [&str; 6] = ["pod", "pod_ip", "uid", "container_id", "instance", "node"];
 /// Labels that stay ticked for "everything named …".
 const NAME_LABELS: [&str; 3] = ["alertname", "cluster", "namespace"];
-/// Dropped labels that the name of a scope lists.
-const DROPPED_MAX: usize = 10;
 
 /// A choice of how much a silence covers.
 pub struct Scope {
@@ -204,11 +202,7 @@ pub fn on_any(lines: &Lines, alerts: &[&ShownAlert]) -> Option<String> {
         dropped.remove(line.name.as_str());
     }
 
-    let mut names: Vec<String> = dropped.iter().take(DROPPED_MAX).map(|name| cut(name, 40)).collect();
-    if dropped.len() > DROPPED_MAX {
-        names.push(format!("{} more", dropped.len() - DROPPED_MAX));
-    }
-
+    let mut names = Vec::from_iter(dropped);
     let last = names.pop()?;
     Some(if names.is_empty() { format!("on any {last}") } else { format!("on any {} or {last}", names.join(", ")) })
 }

@@ -65,11 +65,13 @@ fn identity(setup: &ClusterSetup) -> Html {
     };
 
     let protection = match (setup.is_sealed, setup.has_tls) {
-        (true, true) => html!("packets are sealed by a secret, and go by TLS"),
-        (true, false) => html!("packets are sealed by a secret"),
+        (true, true) => html!("packets are encrypted with a secret, and go by TLS"),
+        (true, false) => html!("packets are encrypted with a secret"),
         (false, true) => html!("packets go by TLS"),
         (false, false) => {
-            html!("packets are not sealed: keep the port away from others, or use <code>--cluster.secret-file</code>")
+            html!(
+                "packets are not encrypted: keep the port away from others, or use <code>--cluster.secret-file</code>"
+            )
         }
     };
     html!("{}; {}", label, protection)
@@ -162,7 +164,7 @@ mod tests {
 
         let facts = facts(true, setup, 60);
         assert_eq!(fact(&facts, "name"), "&lt;a&gt;");
-        assert_eq!(fact(&facts, "cluster id"), "label pay-eu; packets are sealed by a secret");
+        assert_eq!(fact(&facts, "cluster id"), "label pay-eu; packets are encrypted with a secret");
         assert_eq!(
             fact(&facts, "discovery"),
             "am.svc: 3 addresses; old.svc: does not resolve now; 2 addresses of before; typo.svc: does not resolve; 2 peers by their addresses"

@@ -201,6 +201,11 @@ impl ListQuery {
         self.replacing(request, "filter", self.filters().filter(|filter| *filter != text).chain([text]))
     }
 
+    /// The list with these terms in place of its own.
+    pub fn with_terms(&self, request: &PageRequest, terms: &[String]) -> String {
+        self.replacing(request, "filter", terms.iter().map(String::as_str))
+    }
+
     pub fn with_label(&self, request: &PageRequest, name: &str, value: &str) -> String {
         self.with_filter(request, &matcher_text(MatchOp::Equal, name, value))
     }

@@ -99,6 +99,8 @@ pub struct GroupView {
 #[template(path = "group_status.html")]
 struct GroupStatus {
     counts: Counts,
+    /// The size in the head already counts those that are suppressed.
+    is_mixed: bool,
     status: Html,
 }
 
@@ -110,7 +112,8 @@ impl GroupStatus {
     }
 
     fn states(&self) -> impl Iterator<Item = (String, &'static str)> {
-        self.counts.states().map(|(state, n)| (number(n), state.word()))
+        let states = self.counts.states().filter(|(state, _)| !self.is_mixed || *state == AlertState::Acknowledged);
+        states.map(|(state, n)| (number(n), state.word()))
     }
 }
 
@@ -231,7 +234,7 @@ impl RowWriter<'_> {
 
         Line {
             severity: Html::default(),
-            size: count(group.members.len(), "alert", "alerts"),
+            size: size(&group.members),
             text,
             status: self.meta(group),
             ..Line::of(first)
@@ -266,7 +269,7 @@ impl RowWriter<'_> {
             None => deliveries::of(self, &group.members),
         };
 
-        Html::render(&GroupStatus { counts, status })
+        Html::render(&GroupStatus { counts, is_mixed: firing_part(&group.members).is_some(), status })
     }
 
     /// The state of a suppressed alert and its cause.
@@ -341,6 +344,27 @@ impl RowWriter<'_> {
 /// The text of the link to the alerts of a group that have no row.
 pub fn beyond_rows(alerts: usize) -> String {
     if alerts == 0 { "as a table".to_owned() } else { format!("and {} more, as a table", number(alerts)) }
+}
+
+/// How many of a group's alerts count as firing above the list, if only some do.
+fn firing_part(members: &[Member<'_>]) -> Option<usize> {
+    let firing = members.iter().filter(|member| member.is_firing() && !member.is_heartbeat()).count();
+    (firing > 0 && firing < members.len()).then_some(firing)
+}
+
+/// `5 alerts`, or `4 firing, 1 inhibited`.
+fn size(members: &[Member<'_>]) -> String {
+    let Some(firing) = firing_part(members) else { return count(members.len(), "alert", "alerts") };
+
+    let mut parts = vec![format!("{} firing", number(firing))];
+    for state in [AlertState::Silenced, AlertState::Inhibited, AlertState::Muted] {
+        let n = members.iter().filter(|member| member.state() == state).count();
+        parts.extend((n > 0).then(|| format!("{} {}", number(n), state.word())));
+    }
+
+    let heartbeats = members.iter().filter(|member| member.is_heartbeat()).count();
+    parts.extend((heartbeats > 0).then(|| count(heartbeats, "heartbeat", "heartbeats")));
+    parts.join(", ")
 }
 
 fn alert_name(name: &str) -> Html {

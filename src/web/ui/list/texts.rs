@@ -13,8 +13,10 @@ use crate::{
     },
 };
 
-/// Bytes of a text that the narrowest closed row shows. A value after them may be cut off.
+/// Bytes of a text within which a value stands for its label. A later one is too hard to find.
 const IN_SIGHT: usize = 100;
+/// Characters of a text with such a value. The style sheet never cuts that text, so it has to be short.
+const UNCUT_MAX: usize = 200;
 /// A shorter value may be in a text by chance.
 const VALUE_MIN: usize = 4;
 
@@ -43,6 +45,8 @@ impl RowText {
         subjects.retain(|place| place.end <= IN_SIGHT);
         subjects.sort_by_key(|place| (place.start, std::cmp::Reverse(place.end)));
         subjects.dedup_by(|next, kept| next.start < kept.end);
+
+        let text = if subjects.is_empty() { text } else { cut(&text, UNCUT_MAX) };
         RowText { text, subjects }
     }
 
@@ -110,7 +114,8 @@ fn find_word(text: &str, value: &str) -> Option<Range<usize>> {
     let is_whole = |place: &Range<usize>| {
         let before = text.get(..place.start).unwrap_or_default().chars().rev();
         let after = text.get(place.end..).unwrap_or_default().chars();
-        !continues(before) && !continues(after) && !(value.starts_with('/') && continues_path(text, place.end))
+        let is_in_longer_path = value.starts_with('/') && continues_path(text, place.end);
+        !continues(before) && !continues(after) && !is_in_longer_path
     };
     text.match_indices(value).map(|(start, _)| start..start + value.len()).find(is_whole)
 }

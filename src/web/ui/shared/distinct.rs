@@ -43,6 +43,11 @@ impl<'l> Names<'l> {
 
     /// The alert's name, the affected thing, and what else tells it from the others.
     pub fn of(&self, alert: &'l Labels) -> String {
+        name_with(alert, &self.labels_of(alert))
+    }
+
+    /// The labels in [`Names::of`].
+    pub fn labels_of(&self, alert: &'l Labels) -> Vec<(&'l str, &'l str)> {
         let count = |pair: &(&'l str, &'l str)| self.counts.get(pair).copied().unwrap_or(0);
         let (mut candidates, mut others): (Vec<_>, Vec<_>) =
             identifying(alert).into_iter().partition(|pair| is_subject(alert, *pair));
@@ -61,7 +66,7 @@ impl<'l> Names<'l> {
                 chosen.push(*pair);
             }
         }
-        name_with(alert, &chosen)
+        chosen
     }
 }
 

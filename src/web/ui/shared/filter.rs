@@ -143,12 +143,45 @@ pub fn items_of(text: &str, mode: ParseMode) -> Vec<(String, Item)> {
     if text.starts_with('{')
         && terms.iter().all(|term| terms::double_quoted(term).is_none() && karma_hint(term).is_none())
         && let Ok(matchers) = parse_matchers(mode, text)
-        && matchers.len() == terms.len()
+        && matchers.len() >= terms.len()
     {
         return matchers.into_iter().map(|matcher| (matcher.to_string(), Item::Matcher(matcher))).collect();
     }
 
-    terms.into_iter().map(|term| (term.to_owned(), Item::parse(term, mode))).collect()
+    let item = |term: String| {
+        let item = Item::parse(&term, mode);
+        (term, item)
+    };
+    terms.into_iter().flat_map(|term| without_braces(term, mode)).map(item).collect()
+}
+
+/// Writes a term so that it needs no braces around it: a value with spaces gets quotes.
+pub fn without_braces(term: &str, mode: ParseMode) -> Vec<String> {
+    let parts = terms::split(term);
+    if parts.len() <= 1 {
+        return vec![term.to_owned()];
+    }
+
+    match Item::parse(term, mode) {
+        Item::Matcher(matcher) => vec![matcher.to_string()],
+        Item::Words(_) | Item::Bad(_) => parts.into_iter().map(str::to_owned).collect(),
+    }
+}
+
+/// The terms of the filter if the bare words behind a value without quotes were part of that value.
+pub fn with_words_quoted<'t>(texts: impl Iterator<Item = &'t str>, mode: ParseMode) -> Vec<String> {
+    // A text stays as it was typed where it can, because its terms lack the commas between them.
+    let piece = |text: &str| {
+        if text.contains('{') {
+            Vec::from_iter(items_of(text, mode).into_iter().map(|(term, _)| term)).join(" ")
+        } else {
+            text.trim().to_owned()
+        }
+    };
+    let whole = Vec::from_iter(texts.map(piece).filter(|piece| !piece.is_empty())).join(" ");
+
+    let terms = terms::split_with_long_values(&whole);
+    terms.into_iter().flat_map(|term| without_braces(term, ParseMode::Fallback)).collect()
 }
 
 /// What to do instead, if the term is one of karma's special filters. Those have no quotes, so `@cluster="a"` is a
@@ -255,6 +288,34 @@ mod tests {
             items(&["a=b", "\"Disk Full\"", "{x=\"1\", y=~\"2\"}", "a=~\"(\"", " ", "=x"]),
             ["matcher a=\"b\"", "words disk+full", "matcher x=\"1\"", "matcher y=~\"2\"", "bad a=~\"(\"", "bad =x"]
         );
+    }
+
+    #[test]
+    fn a_list_in_braces_means_what_it_does_in_alertmanager() {
+        for text in [
+            "{team=db disk}",
+            "{ team = db  disk , a!=x y, b=\"1\" }",
+            "{a=~Disk (full|slow),b!~x{2} y}",
+            "{a=load >= 5}",
+            "{a=it's full}",
+            "{a=x,1b=y}",
+        ] {
+            let matchers = parse_matchers(ParseMode::Fallback, text).unwrap();
+            assert_eq!(items(&[text]), Vec::from_iter(matchers.iter().map(|matcher| format!("matcher {matcher}"))));
+        }
+    }
+
+    #[test]
+    fn a_value_with_spaces_leaves_its_braces_in_quotes() {
+        for (text, expected) in [
+            ("{a=db disk} full", r#"a="db disk"¦full"#),
+            ("{a=db disk, b='x'}", r#"a="db disk"¦b='x'"#),
+            ("{a=db disk b=1}", r#"a="db disk"¦b=1"#),
+            ("{@state=active disk}", "@state=active¦disk"),
+        ] {
+            let terms = items_of(text, ParseMode::Fallback).into_iter().map(|(term, _)| term);
+            assert_eq!(Vec::from_iter(terms).join("¦"), expected);
+        }
     }
 
     proptest! {

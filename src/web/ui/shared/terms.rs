@@ -2,12 +2,23 @@
 //!
 //! Spaces outside quotes separate terms, unless they stand around an operator. Braces do too, and so does a comma after
 //! a closing quotation mark or before a matcher. Only the text decides, so a link means the same whatever fires.
+//!
+//! In braces a value without quotes may have spaces, as in Alertmanager. It runs up to the next matcher.
 
 use crate::alert::matcher::MatchOp;
 
 const QUOTES: [char; 3] = ['"', '\'', '`'];
 
 pub fn split(text: &str) -> Vec<&str> {
+    split_by(text, false)
+}
+
+/// As if each value without quotes went on over the words behind it, as it does in braces.
+pub fn split_with_long_values(text: &str) -> Vec<&str> {
+    split_by(text, true)
+}
+
+fn split_by(text: &str, has_long_values: bool) -> Vec<&str> {
     // Prometheus shows an alert as a series of this name, with a label that it does not send.
     let series = text.strip_prefix("ALERTS{");
     let mut in_braces = series.is_some();
@@ -19,7 +30,7 @@ pub fn split(text: &str) -> Vec<&str> {
             in_braces = !in_braces;
             rest = after;
         } else {
-            let (term, after) = rest.split_at(term_length(rest, in_braces));
+            let (term, after) = rest.split_at(term_length(rest, in_braces, has_long_values || in_braces));
             terms.push(term.trim_end_matches(is_separator));
             rest = after;
         }
@@ -93,14 +104,14 @@ fn begins_matcher(text: &str) -> bool {
 }
 
 /// Never 0, because `text` begins with neither a separator nor the brace that is due.
-fn term_length(text: &str, in_braces: bool) -> usize {
+fn term_length(text: &str, in_braces: bool, has_long_values: bool) -> usize {
     let Some(value) = value_of(text) else { return word_length(text, in_braces) };
 
     let rest = match after_quoted(value.trim_start()) {
         // What sticks to the closing mark is part of the term, which is then refused.
         Some(after) => after.trim_start_matches(|c| !(is_separator(c) || (in_braces && c == '}'))),
         None if value.trim_start().starts_with('"') => "",
-        None => after_bare_value(value, in_braces),
+        None => after_bare_value(value, in_braces, has_long_values),
     };
     text.len() - rest.len()
 }
@@ -117,7 +128,7 @@ fn word_length(text: &str, in_braces: bool) -> usize {
     text.len() - rest.len() + end
 }
 
-fn after_bare_value(value: &str, in_braces: bool) -> &str {
+fn after_bare_value(value: &str, in_braces: bool, may_have_spaces: bool) -> &str {
     // A pattern has braces of its own.
     let mut depth = 0_usize;
     let start = value.len() - value.trim_start().len();
@@ -125,7 +136,7 @@ fn after_bare_value(value: &str, in_braces: bool) -> &str {
     for (at, c) in value.char_indices() {
         let (before, rest) = value.split_at(at);
         match c {
-            _ if at > start && c.is_whitespace() => return rest,
+            _ if !may_have_spaces && at > start && c.is_whitespace() => return rest,
             _ if before.ends_with(is_separator) && begins_matcher(rest) => return rest,
             '{' => depth += 1,
             '}' if depth > 0 => depth -= 1,
@@ -150,7 +161,7 @@ mod tests {
             ("a=db disk b!=web disk c=~x|y\u{a0}disk", "a=db¦disk¦b!=web¦disk¦c=~x|y¦disk"),
             ("a = db disk, full,b=1,c=2", "a = db¦disk¦full¦b=1¦c=2"),
             (r#""disk full" it's Bob's "open end"#, r#""disk full"¦it's¦Bob's¦"open¦end"#),
-            ("{a=db disk}", "a=db¦disk"),
+            ("{a=db disk, b=1 c=x y} d=db disk", "a=db disk¦b=1¦c=x y¦d=db¦disk"),
             ("a!=1 b!~2,c = 3 ,", "a!=1¦b!~2¦c = 3"),
             (r#"a="x, b=y" disk "c d"='z w=1'"#, r#"a="x, b=y"¦disk¦"c d"='z w=1'"#),
             ("Down{a=~x{1,2} b=} disk {c=1}", "Down¦a=~x{1,2}¦b=¦disk¦c=1"),

@@ -98,5 +98,20 @@ fn from_before_restart(dispatcher: &Dispatcher, group: &Group, alerts: &[ShownAl
 
 /// An integration's error as the pages word it. The log and the API keep Alertmanager's text.
 pub fn plain_error(error: &str) -> String {
-    error.replacen("unexpected status code ", "answered ", 1)
+    on_one_line(error).replacen("unexpected status code ", "answered ", 1)
+}
+
+/// An error has the receiver's answer in it, whose line breaks would be shown as escapes.
+pub fn on_one_line(error: &str) -> String {
+    Vec::from_iter(error.split_ascii_whitespace()).join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_has_no_line_breaks() {
+        assert_eq!(plain_error("unexpected status code 500: no\r\n\tdisk\n"), "answered 500: no disk");
+    }
 }

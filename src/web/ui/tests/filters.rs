@@ -75,3 +75,52 @@ async fn links_and_suggestions_quote_their_values() {
     let offered = browser.page("/ui/suggest?q=team%3Ddb").await;
     assert_eq!(attribute(&offered, "data-filter").unwrap(), "team=\"db disk\"");
 }
+
+#[tokio::test]
+async fn a_value_in_braces_may_have_spaces_in_every_view() {
+    let browser = Browser::new();
+    browser.post_labels(&[&[("alertname", "DiskFull"), ("team", "db disk")]]).await;
+
+    for view in VIEWS {
+        let page = browser.page(&format!("{view}filter={}", escaped("{team=db disk}"))).await;
+        assert_eq!(terms(&page), ["team=\"db disk\""], "{view}");
+        assert!(!page.contains("No alert matches"), "{view}");
+    }
+
+    let offered = browser.page(&format!("/ui/suggest?q={}", escaped("{team=db disk, alertname=D"))).await;
+    assert_eq!(attribute(&offered, "data-filter").unwrap(), "team=\"db disk\" alertname=\"DiskFull\"");
+}
+
+#[tokio::test]
+async fn an_empty_list_or_wall_says_how_to_quote_a_value() {
+    let browser = Browser::new();
+    let page = async |view: &str, texts: &[&str]| {
+        let filters = Vec::from_iter(texts.iter().map(|text| format!("filter={}", escaped(text))));
+        browser.page(&format!("{view}{}", filters.join("&"))).await
+    };
+    let heartbeat = [("alertname", "Watchdog"), ("dc", "eu"), ("note", "west")];
+    browser.post_labels(&[&[("alertname", "Disk full"), ("team", "db")], &heartbeat]).await;
+
+    for view in ["/alerts?", "/alerts?wall=1&"] {
+        for (texts, expected) in [
+            (&["alertname=Disk full"][..], r#"alertname="Disk full""#),
+            (&["team=db", "alertname=Disk", "full"], r#"team=db¦alertname="Disk full""#),
+            (&["x a=~<b> c, d b=1"], r#"x¦a=~"<b> c, d"¦b=1"#),
+        ] {
+            let empty = page(view, texts).await;
+            let hint = list::parts(&empty, "verdict w", "</div>")[0];
+            let next = browser.page(&resolved("/alerts", &links(hint)[0])).await;
+
+            assert_eq!(terms(&next).join("¦"), expected, "{view}");
+            assert_eq!(next.contains(" data-wall>"), view.contains("wall"));
+            assert!(!hint.contains("<b>") && !next.contains("may need quotes"), "{hint}");
+        }
+
+        for text in ["team=db disk", "full team=web", "team=\"web\" full", "team=web \"full\"", "{a=b c} full"] {
+            assert!(!page(view, &[text]).await.contains("may need quotes"), "{view} {text}");
+        }
+    }
+
+    let wall = page("/alerts?wall=1&", &["dc=eu west"]).await;
+    assert!(wall.contains("may need quotes") && !wall.contains("Nothing is firing"), "only a heartbeat matches");
+}

@@ -98,10 +98,13 @@ async fn a_label_is_not_repeated_beside_a_text_that_names_it() {
 async fn a_head_leads_with_its_group_labels_and_its_count() {
     let page = with_sample().await.page("/alerts?filter=namespace%3Ddb").await;
     let head = &texts(&page, "x", "</div>")[0];
-    assert!(head.starts_with("namespace=db 5 alerts KubePersistentVolumeFillingUp, "), "{head}");
+    assert!(head.starts_with("namespace=db 4 firing, 1 inhibited KubePersistentVolumeFillingUp, "), "{head}");
 
     let page = with_alerts(&["A dc=x pod=1", "A dc=x pod=2"]).await.page("/alerts").await;
     assert_eq!(texts(&page, "x", "</div>")[0], "A dc=x 2 alerts something is wrong");
+
+    let page = with_alerts(&["A", "Watchdog"]).await.page("/alerts?view=custom&group=").await;
+    assert_eq!(texts(&page, "size", "</span>"), ["1 firing, 1 heartbeat"]);
 }
 
 #[tokio::test]

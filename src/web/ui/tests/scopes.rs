@@ -57,6 +57,23 @@ async fn later_alerts_are_named_by_the_dropped_labels_too() {
 }
 
 #[tokio::test]
+async fn a_scope_names_every_dropped_label_in_full() {
+    let browser = Browser::new();
+    let names = Vec::from_iter((10..25).map(|n| format!("label_app_kubernetes_io_with_a_very_long_name_{n}")));
+    let mut labels = Vec::from_iter(names.iter().map(|name| (name.as_str(), "x")));
+    labels.push(("alertname", "A"));
+    browser.post_labels(&[&labels, &[("alertname", "A")]]).await;
+    // The first alert of the group decides which labels get a line.
+    browser.post_labels(&[&[("alertname", "A"), ("severity", "critical")]]).await;
+
+    let list = browser.page("/alerts?view=custom").await;
+    let group = links(&list).into_iter().find(|link| link.contains("silences/new") && link.contains("from=g-"));
+    let editor = browser.page(&resolved("/alerts", &group.unwrap())).await;
+    let expected = format!("Also later ones like them, on any {} or {}", names[..14].join(", "), names[14]);
+    assert_eq!(scopes(&editor)[1], expected);
+}
+
+#[tokio::test]
 async fn the_editor_names_a_heartbeat_that_its_preview_only_counts() {
     let browser = Browser::new();
     let watchdog = [("alertname", "Watchdog"), ("cluster", "staging"), ("severity", "none")];

@@ -53,13 +53,23 @@ async fn a_root_without_grouping_labels_gives_one_tile() {
 }
 
 #[tokio::test]
-async fn a_tile_of_one_name_has_a_line_for_each_severity() {
+async fn a_tile_of_one_name_says_what_tells_its_alerts_apart() {
     let browser = with_route("group_by: [alertname]");
     browser.post_alerts(SAMPLE).await;
 
     let wall = browser.page("/alerts?wall=1&filter=alertname%3DKubePersistentVolumeFillingUp").await;
     let tile = parts(&wall, "tile r0", "</section>")[0];
-    assert!(tile.contains("<bdi>critical</bdi> <b>×2</b>") && tile.contains("<bdi>warning</bdi> <span>"), "{tile}");
+    assert!(tile.contains("<bdi>data-postgres-0</bdi>") && tile.contains("<bdi>data-postgres-1</bdi>"), "{tile}");
+
+    browser.post_labels(&[&[("alertname", "Bare"), ("severity", "warning")]]).await;
+    assert!(browser.page("/alerts?wall=1&filter=alertname%3DBare").await.contains("<bdi>warning</bdi> <span>"));
+
+    for n in 0..60 {
+        browser.post_labels(&[&[("alertname", "Storm"), ("severity", "critical"), ("shard", &n.to_string())]]).await;
+    }
+    let wall = browser.page("/alerts?wall=1&filter=alertname%3DStorm").await;
+    assert!(wall.contains("<ul data-urgent=\"1\" data-total=\"60\">") && wall.contains("and 24 more"), "{wall}");
+    assert!(wall.contains("<bdi>shard="), "{wall}");
 }
 
 #[tokio::test]

@@ -19,7 +19,7 @@ use crate::{
             receivers,
             silence_text::note_of,
         },
-        snapshot::{AlertState, Group, ShownAlert},
+        snapshot::{AlertState, Group, ShownAlert, failing::on_one_line},
     },
 };
 
@@ -156,7 +156,7 @@ impl Explanation<'_> {
                 here,
                 time.short(delivery.since),
                 cause,
-                Shown(&cut(delivery.error.as_deref().unwrap_or("no answer"), 300)),
+                Shown(&cut(&on_one_line(delivery.error.as_deref().unwrap_or("no answer")), 300)),
                 next
             ));
         }
