@@ -5,8 +5,9 @@
 //! In `format-4` the silence names who extended it. `format-1-88cf9f5` and those from `format-5` on also have their decision logs.
 //! In `format-6` the alerts are in the journal, and there are no notes.
 //!
-//! `tests/stored/record-directory` made `format-6-36bad68` and `format-7`. They also have their snapshot files, and an
-//! alert that `max_alerts` cut. In `format-7` the decision log says so, and the marker is the first record of `nflog`.
+//! `tests/stored/record-directory` made `format-6-36bad68` and the later ones. They also have their snapshot files, and
+//! an alert that `max_alerts` cut. From `format-7` on the decision log says so, and the marker is the first record of
+//! `nflog`.
 //!
 //! `shadow-1` is of another kind: the firings that a shadow of 0.4.0 recorded in `tests/ordinary`. `shadow-2` has each
 //! kind of line, from a shadow whose file lacked a route and had a broken template.
@@ -26,9 +27,9 @@ use carillon::{
 };
 use tempfile::TempDir;
 
-/// The directories of `record-directory`, and when both were left.
-const SCRIPTED: [&str; 2] = ["format-6-36bad68", "format-7"];
-const SCRIPTED_AT: i64 = 1_798_728_554;
+/// The directories of `record-directory`, and when each was left.
+const SCRIPTED: [(&str, i64); 3] =
+    [("format-6-36bad68", 1_798_728_554), ("format-7", 1_798_728_554), ("format-7-b6f6bc94", 1_798_807_708)];
 
 /// The recorded directory, opened at a moment shortly after it was left.
 struct Opened {
@@ -81,7 +82,7 @@ impl Opened {
 
 #[tokio::test(start_paused = true)]
 async fn what_earlier_releases_stored_opens_whole() {
-    for (recorded, at, zone) in [
+    let earlier = [
         ("format-1", 1_797_790_000, 0),
         ("missed", 1_797_790_000, 0),
         ("format-2", 1_798_272_300, 330),
@@ -91,11 +92,13 @@ async fn what_earlier_releases_stored_opens_whole() {
         ("format-5", 1_798_305_240, 330),
         ("format-5-f27c0ab", 1_798_424_200, 330),
         ("format-6", 1_798_424_200, 330),
-        ("format-6-36bad68", SCRIPTED_AT, 330),
-        ("format-7", SCRIPTED_AT, 330),
-    ] {
+    ];
+    let scripted = SCRIPTED.map(|(recorded, at)| (recorded, at, 330));
+
+    for (recorded, at, zone) in earlier.into_iter().chain(scripted) {
+        let is_scripted = SCRIPTED.contains(&(recorded, at));
         let mut alerts = vec!["Firing", "Over", "Refused"];
-        if SCRIPTED.contains(&recorded) {
+        if is_scripted {
             alerts.push("Surplus");
         }
 
@@ -113,24 +116,20 @@ async fn what_earlier_releases_stored_opens_whole() {
         assert!(matches!(status("Firing").last_status(), LastStatus::Fired(_)), "{recorded}");
         assert!(matches!(status("Over").last_status(), LastStatus::Resolved(_)), "{recorded}");
         let missed = opened.history("Refused").and_then(|history| history.missed);
-        assert_eq!(
-            missed.is_some(),
-            !matches!(recorded, "format-1" | "format-6" | "format-6-36bad68" | "format-7"),
-            "{recorded}"
-        );
+        assert_eq!(missed.is_some(), !is_scripted && !matches!(recorded, "format-1" | "format-6"), "{recorded}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn recorded_snapshot_files_are_read_without_the_store() {
-    for recorded in SCRIPTED {
+    for (recorded, at) in SCRIPTED {
         let home = TempDir::new().unwrap();
         copy(recorded, home.path());
         for file in ["carillon.redb", "carillon.journal"] {
             fs::remove_file(home.path().join(file)).unwrap();
         }
 
-        let opened = open_copy(home, SCRIPTED_AT);
+        let opened = open_copy(home, at);
         assert_eq!(opened.silences.query(&carillon::state::silence::Query::default()).len(), 1, "{recorded}");
         assert!(matches!(opened.history("Firing").unwrap().last_status(), LastStatus::Fired(_)), "{recorded}");
         assert!(
@@ -142,7 +141,9 @@ async fn recorded_snapshot_files_are_read_without_the_store() {
 
 #[test]
 fn an_alert_is_shown_as_cut_only_where_that_was_recorded() {
-    for (recorded, cut) in [("format-6-36bad68", None), ("format-7", Some("Surplus"))] {
+    for (recorded, cut) in
+        [("format-6-36bad68", None), ("format-7", Some("Surplus")), ("format-7-b6f6bc94", Some("Surplus"))]
+    {
         let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
         copy(&format!("{recorded}/decisions"), &dir.path().join("data/decisions"));
         let server = crate::support::Server::start(dir.path(), &["--decisions.max-age=876000h"]);
@@ -158,11 +159,12 @@ fn an_alert_is_shown_as_cut_only_where_that_was_recorded() {
 
 #[test]
 fn recorded_decisions_are_counted() {
-    for recorded in ["format-1-88cf9f5", "format-5", "format-5-f27c0ab", "format-6", "format-6-36bad68", "format-7"] {
+    let earlier = ["format-1-88cf9f5", "format-5", "format-5-f27c0ab", "format-6"];
+    for recorded in earlier.into_iter().chain(SCRIPTED.map(|(recorded, _)| recorded)) {
         let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
         copy(recorded, &dir.path().join("data"));
         let server = crate::support::Server::start(dir.path(), &["--decisions.max-age=876000h"]);
-        let period = "since=2026-12-26T00:00:00Z&until=2027-01-01T00:00:00Z";
+        let period = "since=2026-12-26T00:00:00Z&until=2027-01-02T00:00:00Z";
         let total = &server.get(&format!("/api/v2/carillon/report?{period}"))["total"];
         assert_eq!([&total["firing"], &total["resolved"], &total["undelivered"]], [2, 1, 1], "{recorded}: {total}");
         let decisions = server.get(&format!("/api/v2/carillon/decisions?{period}&outcome=told"));
