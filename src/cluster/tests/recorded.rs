@@ -49,7 +49,17 @@ pub const SIXTH: Recording = Recording {
     plain: include_str!("../../../tests/stored/traffic-0.5.0/plain.txt"),
     sealed: include_str!("../../../tests/stored/traffic-0.5.0/sealed.txt"),
 };
-pub const ALL: [Recording; 6] = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH];
+/// Of b6f6bc94.
+pub const SEVENTH: Recording = Recording {
+    plain: include_str!("../../../tests/stored/traffic-b6f6bc94/plain.txt"),
+    sealed: include_str!("../../../tests/stored/traffic-b6f6bc94/sealed.txt"),
+};
+/// Of 0.6.0.
+pub const EIGHTH: Recording = Recording {
+    plain: include_str!("../../../tests/stored/traffic-0.6.0/plain.txt"),
+    sealed: include_str!("../../../tests/stored/traffic-0.6.0/sealed.txt"),
+};
+pub const ALL: [Recording; 8] = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH];
 
 /// A datagram, a preface or a frame.
 pub struct Sent {
@@ -114,12 +124,12 @@ fn read_and_write(recording: &Recording) {
     let mut kinds = BTreeSet::new();
     let mut identities = BTreeSet::new();
     for (bytes, message) in recording.messages() {
-        // Hellos have had an addressee since f27c0ab, and the ages of departures since 0.5.0. No recording has
-        // dropped addresses.
+        // Hellos have had an addressee since f27c0ab, the ages of departures since 0.5.0, and dropped addresses
+        // since 0.6.0.
         let appended: &[u8] = match message {
             Message::Hello(_) if [FIRST.plain, SECOND.plain].contains(&recording.plain) => &[0, 0, 0],
-            Message::Hello(_) if recording.plain != SIXTH.plain => &[0, 0],
-            Message::Hello(_) => &[0],
+            Message::Hello(_) if [THIRD.plain, FOURTH.plain, FIFTH.plain].contains(&recording.plain) => &[0, 0],
+            Message::Hello(_) if [SIXTH.plain, SEVENTH.plain].contains(&recording.plain) => &[0],
             _ => &[],
         };
         assert_eq!(message.encode(), [&bytes, appended].concat(), "{message:?}");
