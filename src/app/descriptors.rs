@@ -4,15 +4,19 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
+/// What to ask for if there is no hard limit. That is so on macOS, which may still refuse more than its `OPEN_MAX`.
+const WITHOUT_HARD_LIMIT: u64 = 10_240;
+
 /// Raises the soft limit to the hard limit. Returns the limit in effect; `None` means unlimited.
 pub(super) fn raise() -> Option<u64> {
     let limit = getrlimit(Resource::Nofile);
-    if limit.current == limit.maximum {
+    let wanted = limit.maximum.unwrap_or(WITHOUT_HARD_LIMIT);
+    if limit.current.is_none_or(|current| current >= wanted) {
         return limit.current;
     }
 
-    match setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, maximum: limit.maximum }) {
-        Ok(()) => limit.maximum,
+    match setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), ..limit }) {
+        Ok(()) => Some(wanted),
         Err(error) => {
             tracing::warn!(limit = limit.current, err = %error, "The limit of open files could not be raised");
             limit.current
@@ -28,6 +32,7 @@ mod tests {
     fn the_limit_is_as_high_as_it_may_be() {
         let raised = raise();
         let limit = getrlimit(Resource::Nofile);
-        assert_eq!((raised, limit.current), (limit.maximum, limit.maximum));
+        assert_eq!(raised, limit.current);
+        assert!(raised.is_none_or(|raised| raised >= limit.maximum.unwrap_or(WITHOUT_HARD_LIMIT)));
     }
 }

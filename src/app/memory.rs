@@ -98,9 +98,15 @@ fn installed() -> Option<u64> {
     u64::try_from(u128::from(system.totalram) * u128::from(system.mem_unit)).ok()
 }
 
+/// Runs the program of macOS once, because the system call would need `unsafe`.
 #[cfg(not(target_os = "linux"))]
 fn installed() -> Option<u64> {
-    None
+    static BYTES: std::sync::OnceLock<Option<u64>> = std::sync::OnceLock::new();
+
+    *BYTES.get_or_init(|| {
+        let output = std::process::Command::new("/usr/sbin/sysctl").args(["-n", "hw.memsize"]).output().ok()?;
+        String::from_utf8_lossy(&output.stdout).trim().parse().ok()
+    })
 }
 
 #[cfg(test)]

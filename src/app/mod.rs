@@ -70,7 +70,7 @@ pub const BUILD: BuildInfo = BuildInfo {
     build_user: "carillon",
     build_date: env!("CARILLON_BUILD_DATE"),
     go_version: "none (Rust)",
-    goos: std::env::consts::OS,
+    goos: if cfg!(target_os = "macos") { "darwin" } else { std::env::consts::OS },
     goarch: if cfg!(target_arch = "x86_64") {
         "amd64"
     } else if cfg!(target_arch = "aarch64") {

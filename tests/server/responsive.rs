@@ -12,7 +12,7 @@ use std::{
 
 use serde_json::{Value, json};
 
-use crate::support::{Server, dir_with, hook::Hook, http, pass, wait_for};
+use crate::support::{Server, dir_with, hook::Hook, http, pass};
 
 const NO_INTEGRATION: &str = "{route: {receiver: r, group_wait: 1h}, receivers: [{name: r}]}";
 
@@ -163,6 +163,8 @@ fn reloading_a_large_configuration_does_not_block_requests() {
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 #[test]
 fn a_stuck_name_look_up_blocks_neither_requests_nor_the_shutdown() {
+    use crate::support::wait_for;
+
     const RESOLVER: &str = r#"
         #include <unistd.h>
         int getaddrinfo() { write(2, "stuck\n", 6); for (;;) pause(); }

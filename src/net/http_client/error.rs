@@ -113,6 +113,6 @@ mod tests {
     #[test]
     fn system_errors_read_as_in_go() {
         assert_eq!(io_text(&io::Error::from_raw_os_error(2)), "no such file or directory");
-        assert_eq!(io_text(&io::Error::from_raw_os_error(111)), "connection refused");
+        assert_eq!(io_text(&rustix::io::Errno::CONNREFUSED.into()), "connection refused");
     }
 }
