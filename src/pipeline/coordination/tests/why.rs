@@ -67,7 +67,7 @@ impl World {
     async fn assert_doubts(&self, index: usize, first: &str, second: &str) {
         let doubts = self.doubts(index).await;
         let [doubt] = &doubts[..] else { panic!("{doubts:?}") };
-        assert!(doubt.starts_with(first) && doubt.contains(" to team webhook[0] at "), "{doubt}");
+        assert!(doubt.starts_with(first) && doubt.contains(" to team webhook at "), "{doubt}");
         assert!(doubt.contains(&format!("{second} sent the message")), "{doubt}");
     }
 }
