@@ -32,7 +32,7 @@ pub(super) struct Newcomer {
     pub name: NameId,
     bytes: usize,
     fires: bool,
-    is_critical: bool,
+    is_serious: bool,
 }
 
 impl Newcomer {
@@ -49,8 +49,8 @@ impl Newcomer {
     }
 
     fn of(name: &str, bytes: usize, fires: bool, severity: Option<&str>) -> Self {
-        let is_critical = severity.is_some_and(|value| Level::of(value).is_serious());
-        Newcomer { name: NameId::new(0, name), bytes, fires, is_critical }
+        let is_serious = severity.is_some_and(|value| Level::of(value).is_serious());
+        Newcomer { name: NameId::new(0, name), bytes, fires, is_serious }
     }
 }
 
@@ -146,7 +146,7 @@ impl Budget {
         self.used() > self.limit / 4 * 3
     }
 
-    /// The limit with the reserve for critical alerts.
+    /// The limit with the reserve for critical and high alerts.
     fn hard_limit(&self) -> usize {
         self.limit.saturating_add(self.limit / 8)
     }
@@ -173,7 +173,7 @@ impl Budget {
             return Admission::Evict(alert);
         }
 
-        let may_use_reserve = new.is_critical && own.is_none();
+        let may_use_reserve = new.is_serious && own.is_none();
         let needed = self.used().saturating_add(new.bytes);
         if may_use_reserve && needed <= self.hard_limit() { Admission::Admit } else { Admission::Refuse }
     }
