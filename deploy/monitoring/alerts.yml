@@ -1,5 +1,6 @@
 # Rules for Prometheus about Carillon itself. Those that Alertmanager's own mixin has work as well: the names are kept.
 # `job` is whatever the scrape configuration calls the nodes; all of one job are taken as one cluster.
+# kube-prometheus scrapes the sidecar `config-reloader` under that job too, so the rules that count nodes leave it out.
 # A window is much shorter than its rule's `for`, so that a short episode cannot fire a rule after it is over. Rules without `for`
 # report a loss at once. The annotation `manual` names the section that says what to do.
 groups:
@@ -25,7 +26,7 @@ groups:
       # Every target of Prometheus has `up`. A job counts if a node has answered in it within a day, and then until it recovers.
       - alert: CarillonClusterDown
         expr: |
-          avg by (job) (avg_over_time(up[5m]) < bool 0.5 and up) >= 0.5
+          avg by (job) (avg_over_time(up{container!="config-reloader"}[5m]) < bool 0.5 and up) >= 0.5
             and on (job) (last_over_time(alertmanager_build_info[1d]) or ALERTS{alertname="CarillonClusterDown"})
         for: 5m
         labels: {severity: critical}
@@ -47,8 +48,8 @@ groups:
 
       - alert: CarillonClusterCrashLoops
         expr: |
-          count by (job) (changes(process_start_time_seconds[30m]) > 4 and changes(process_start_time_seconds[12m]) > 0)
-            >= count by (job) (up) / 2
+          count by (job) (changes(process_start_time_seconds{container!="config-reloader"}[30m]) > 4 and changes(process_start_time_seconds[12m]) > 0)
+            >= count by (job) (up{container!="config-reloader"}) / 2
             and on (job) last_over_time(alertmanager_build_info[30m])
         labels: {severity: critical}
         annotations:

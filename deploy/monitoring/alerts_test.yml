@@ -256,6 +256,33 @@ tests:
     alert_rule_test:
       - {eval_time: 20m, alertname: CarillonClusterCrashLoops}
 
+  - name: the operator's reloader is no node, although it shares the job
+    input_series:
+      - {series: 'up{job="nodes",instance="a:9093",container="alertmanager"}', values: 1x30}
+      - {series: 'up{job="nodes",instance="a:8080",container="config-reloader"}', values: 1x30}
+      - {series: 'up{job="nodes",instance="b:9093",container="alertmanager"}', values: 1x9 0x20}
+      - {series: 'up{job="nodes",instance="b:8080",container="config-reloader"}', values: 1x30}
+      - {series: 'up{job="nodes",instance="c:9093",container="alertmanager"}', values: 1x9 0x20}
+      - {series: 'up{job="nodes",instance="c:8080",container="config-reloader"}', values: 1x30}
+      - {series: 'process_start_time_seconds{job="nodes",instance="b:9093",container="alertmanager"}', values: 0x4 1x4 2x4 3x4 4x4 5x4 6}
+      - {series: 'process_start_time_seconds{job="nodes",instance="c:9093",container="alertmanager"}', values: 0x4 1x4 2x4 3x4 4x4 5x4 6}
+      - {series: 'alertmanager_build_info{job="nodes",instance="a:9093",container="alertmanager"}', values: 1x30}
+      - {series: 'up{job="reloaders",instance="a:9093",container="alertmanager"}', values: 1x30}
+      - {series: 'up{job="reloaders",instance="a:8080",container="config-reloader"}', values: 1x9 0x20}
+      - {series: 'up{job="reloaders",instance="b:9093",container="alertmanager"}', values: 1x30}
+      - {series: 'up{job="reloaders",instance="b:8080",container="config-reloader"}', values: 1x9 0x20}
+      - {series: 'up{job="reloaders",instance="c:9093",container="alertmanager"}', values: 1x30}
+      - {series: 'up{job="reloaders",instance="c:8080",container="config-reloader"}', values: 1x9 0x20}
+      - {series: 'process_start_time_seconds{job="reloaders",instance="b:8080",container="config-reloader"}', values: 0x4 1x4 2x4 3x4 4x4 5x4 6}
+      - {series: 'process_start_time_seconds{job="reloaders",instance="c:8080",container="config-reloader"}', values: 0x4 1x4 2x4 3x4 4x4 5x4 6}
+      - {series: 'alertmanager_build_info{job="reloaders",instance="a:9093",container="alertmanager"}', values: 1x30}
+    promql_expr_test:
+      - eval_time: 28m
+        expr: group by (job, alertname) (ALERTS{alertname=~"CarillonCluster.+", alertstate="firing"})
+        exp_samples:
+          - {labels: '{job="nodes", alertname="CarillonClusterDown"}', value: 1}
+          - {labels: '{job="nodes", alertname="CarillonClusterCrashLoops"}', value: 1}
+
   - name: one drop at the limit per alertname is reported, also in a new series, and not again after a failed scrape
     input_series:
       - {series: 'alertmanager_alerts_limited_total{job="plain",instance="a"}', values: 0x9 3x30}

@@ -30,7 +30,7 @@ spec:
         # Every target of Prometheus has `up`. A job counts if a node has answered in it within a day, and then until it recovers.
         - alert: CarillonClusterDown
           expr: |
-            avg by (job) (avg_over_time(up[5m]) < bool 0.5 and up) >= 0.5
+            avg by (job) (avg_over_time(up{container!="config-reloader"}[5m]) < bool 0.5 and up) >= 0.5
               and on (job) (last_over_time(alertmanager_build_info[1d]) or ALERTS{alertname="CarillonClusterDown"})
           for: 5m
           labels: {severity: critical}
@@ -52,8 +52,8 @@ spec:
 
         - alert: CarillonClusterCrashLoops
           expr: |
-            count by (job) (changes(process_start_time_seconds[30m]) > 4 and changes(process_start_time_seconds[12m]) > 0)
-              >= count by (job) (up) / 2
+            count by (job) (changes(process_start_time_seconds{container!="config-reloader"}[30m]) > 4 and changes(process_start_time_seconds[12m]) > 0)
+              >= count by (job) (up{container!="config-reloader"}) / 2
               and on (job) last_over_time(alertmanager_build_info[30m])
           labels: {severity: critical}
           annotations:
