@@ -4,7 +4,7 @@ import pathlib
 import re
 import tarfile
 
-from system import PEER_TIMEOUT_SECONDS, Skipped, wait_for
+from system import PEER_TIMEOUT_SECONDS, Skipped, System, wait_for
 
 DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs"
 CONFIG = """route: {receiver: team, group_by: [alertname], group_wait: 0s, group_interval: 1s}
@@ -226,6 +226,36 @@ def operation(system):
                   openssl req -x509 -noenc -subj /CN=localhost -keyout web.key -out web.crt; chown alertmanager web.key""")
     system.run(manual("access.md", "tls_server_config") + "\nsystemctl restart carillon")
     system.run("curl -su alice:secret --cacert /etc/alertmanager/web.crt https://localhost:9093/api/v2/status", "versionInfo")
+
+
+@scenario
+def shadow(system: System) -> None:
+    """The shadow's guide, with its unit, beside Debian's Alertmanager and a configuration that only its group can read."""
+    start_alertmanager(system, "--cluster.listen-address=127.0.0.1:9094 --cluster.settle-timeout=1s")
+    system.run("chgrp prometheus /etc/prometheus/alertmanager.yml; chmod 640 /etc/prometheus/alertmanager.yml")
+
+    # The guide's commands are for a clone in which the programs were built.
+    system.write("/srv/carillon-shadow.service", (DOCS.parent / "deploy/systemd/carillon-shadow.service").read_text())
+    system.run("""dpkg -x ./*.deb /srv/unpacked; cd /srv; mkdir -p target deploy/systemd
+                  mv unpacked/usr/bin target/release; mv carillon-shadow.service deploy/systemd""")
+    system.run("cd /srv\n" + manual("shadow.md", "install -m 755"))
+    system.run("""sed -i -e s,/etc/alertmanager/,/etc/prometheus/, -e 's/^#SupplementaryGroups=.*/SupplementaryGroups=prometheus/' \\
+                      /etc/systemd/system/carillon-shadow.service""")
+    system.run(manual("shadow.md", "enable --now"))
+
+    def report() -> str:
+        return system.run(manual("shadow.md", "9095 report"))
+
+    wait_for("the shadow has read the alerts", lambda: system.api("alerts", port=9095))
+    system.check_state()
+    wait_for("the Report has compared a notification", lambda: "1 the same, 0 missed" in report())
+    system.run("systemctl restart carillon-shadow")
+    assert "1 the same, 0 missed" in report(), report()
+
+    system.run(manual("shadow.md", "disable --now"))
+    assert system.run("find /etc/systemd /var/lib -name 'carillon-shadow*'") == ""
+    system.check_service("prometheus-alertmanager")
+    system.check_state()
 
 
 @scenario
