@@ -14,9 +14,7 @@ from lib.judge import judge
 from lib.verdict import RUNS, Run, verdict
 
 ALERTMANAGER, CARILLON = "alertmanager", "carillon"
-ONE_POSITION = (
-    "duplicate by alertmanager: two Alertmanagers had one position while a node joined"
-)
+ONE_POSITION = "duplicate by alertmanager: two Alertmanagers had one position while a node joined or was found dead"
 BASELINE = json.loads(pathlib.Path(__file__).with_name("baseline.json").read_text())
 
 
@@ -26,18 +24,20 @@ def duplicate(
     new: str = CARILLON,
     at: float = 41,
     gap: float = 0.01,
+    kill: bool = False,
 ) -> Run:
     """The counts of a run in which `new` replaces a node at second 40, and the two others send the same message."""
     processes = [
         Process(first, 0, 0, False, 200),
         Process(second, 1, 0, False, 200),
+        Process(ALERTMANAGER, 2, 0, False, 40),
         Process(new, 2, 40, True, 200),
     ]
     sent = [
         Notification(moment, sender, "G", {"a": "firing"}, 0.05)
         for moment, sender in zip((at, at + gap), processes)
     ]
-    options = types.SimpleNamespace(kill=False, peer_timeout=1)
+    options = types.SimpleNamespace(kill=kill, peer_timeout=1)
     with tempfile.TemporaryDirectory() as folder:
         cluster = types.SimpleNamespace(
             options=options,
@@ -78,6 +78,13 @@ class OnePosition(unittest.TestCase):
 
     def test_a_duplicate_long_after_the_replacement_fails(self) -> None:
         self.assertTrue(failures(duplicate(at=50)))
+
+    def test_it_also_comes_when_a_killed_node_is_found_dead(self) -> None:
+        self.assertEqual(duplicate(at=47.2, kill=True)["known"], {ONE_POSITION: 1})
+        self.assertTrue(failures(duplicate(at=47.2)))
+        self.assertTrue(failures(duplicate(at=47.2, kill=True, second=CARILLON)))
+        for at in (45, 49):
+            self.assertTrue(failures(duplicate(at=at, kill=True)))
 
     def test_a_duplicate_that_gossip_had_time_to_prevent_fails(self) -> None:
         self.assertTrue(failures(duplicate(gap=1)))

@@ -1,12 +1,14 @@
 """Counts duplicate, stale and missing notifications. Those with a cause that README.md links to are counted apart."""
 import collections
 
-from .cluster import GROUP_INTERVAL, stamp
+from .cluster import GROUP_INTERVAL, Cluster, stamp
 
 # Alertmanager gossips a log entry within 200 ms; the rest allows for a busy machine.
 GOSSIP_SECONDS = 0.4
 # An Alertmanager settles for 10 s, and has all alerts within another 10.
 STARTING_SECONDS = 20
+# Alertmanagers drop a killed member between these times after its death, and not all in the same instant.
+FOUND_DEAD_SECONDS = (5, 7)
 
 
 def judge(cluster, alerts):
@@ -50,9 +52,8 @@ def duplicate_cause(one, earlier, cluster):
         return "receiver slower than the peer timeout"
     if one.at < logged and any(sender.is_replacement for sender in alertmanagers):
         return "restarted Alertmanager has its own flush times"
-    if one.at < logged and len(alertmanagers) == 2 and any(0 < one.at - process.started < 1 + 3 * options.peer_timeout
-                                                           for process in cluster.processes):
-        return "two Alertmanagers had one position while a node joined"
+    if one.at < logged and len(alertmanagers) == 2 and follows_change_of_members(one.at, cluster):
+        return "two Alertmanagers had one position while a node joined or was found dead"
     if len(earlier) > 1 and last.at < earlier[-2].at + earlier[-2].took and last.alerts != earlier[-2].alerts:
         # The order of two overlapping requests is unknown, so the state is sent once more.
         return duplicate_cause(last, earlier[:-1], cluster)
@@ -62,6 +63,17 @@ def duplicate_cause(one, earlier, cluster):
                                        for process in cluster.processes):
         return "no Carillon node in the cluster"
     return None
+
+
+def follows_change_of_members(at: float, cluster: Cluster) -> bool:
+    """Whether a notification can be of a flush at which two Alertmanagers had different lists of members."""
+    timeout = cluster.options.peer_timeout
+    has_joined = any(0 < at - process.started < 1 + 3 * timeout for process in cluster.processes)
+
+    # The two then both have position 1, so they send one peer timeout after the flush.
+    earliest, latest = FOUND_DEAD_SECONDS
+    is_found_dead = any(earliest < at - timeout - process.stopped < latest for process in cluster.processes)
+    return has_joined or (cluster.options.kill and is_found_dead)
 
 
 def is_from_starting_alertmanager(one, options):
