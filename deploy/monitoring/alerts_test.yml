@@ -282,6 +282,8 @@ tests:
         exp_samples:
           - {labels: '{job="nodes", alertname="CarillonClusterDown"}', value: 1}
           - {labels: '{job="nodes", alertname="CarillonClusterCrashLoops"}', value: 1}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: CarillonClusterDown}
 
   - name: one drop at the limit per alertname is reported, also in a new series, and not again after a failed scrape
     input_series:

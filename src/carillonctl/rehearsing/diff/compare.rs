@@ -1,6 +1,6 @@
 //! Finds what changes for each alert and destination: integrations, timers, grouping, hours and inhibition.
 //!
-//! It reads these off the routes. `tests/simulation/diff.rs` holds the result against rehearsals of the pipeline.
+//! It reads these off the routes. `tests/simulation/diff` holds the result against rehearsals of the pipeline.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
