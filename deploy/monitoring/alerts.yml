@@ -21,7 +21,7 @@ groups:
         annotations:
           summary: Prometheus sees no node
           description: No node answers scrapes. Whether they can notify anybody is not known; check whether the Watchdog arrives.
-          manual: docs/troubleshooting.md#no-page-came
+          manual: docs/troubleshooting.md#an-alert-did-not-notify
 
       # Every target of Prometheus has `up`. A job counts if a node has answered in it within a day, and then until it recovers.
       - alert: CarillonClusterDown
@@ -69,7 +69,7 @@ groups:
         annotations:
           summary: "{{ $labels.integration }} fails on {{ $labels.instance }}"
           description: "Over a tenth of the attempts to deliver by {{ $labels.integration }} fail, or over 1% of the notifications. Undelivered notifications are retried while their alerts fire; the log says why it fails."
-          manual: docs/troubleshooting.md#no-page-came
+          manual: docs/troubleshooting.md#an-alert-did-not-notify
 
       # The counters find many short alerts that all fail. The gauge finds one notification, however rarely it is tried.
       - alert: CarillonNothingDelivered
@@ -83,7 +83,7 @@ groups:
         annotations:
           summary: "Nothing is delivered by {{ $labels.integration }}"
           description: "For 15 minutes, notifications have failed and no node has delivered them. The Status page names the receiver and the error."
-          manual: docs/troubleshooting.md#no-page-came
+          manual: docs/troubleshooting.md#an-alert-did-not-notify
 
       # Every node counts the same firings.
       - alert: CarillonAlertsNeverDelivered
@@ -92,7 +92,7 @@ groups:
         annotations:
           summary: Some alerts were never delivered
           description: Alerts fired and ended before a receiver accepted them, and they are not sent any more. The Report page and the log name them. Check whether they need attention, and fix the receiver.
-          manual: docs/troubleshooting.md#no-page-came
+          manual: docs/troubleshooting.md#an-alert-did-not-notify
 
       - alert: CarillonResolutionsDropped
         expr: max by (job) (increase(alertmanager_limit_reached_total{limit="untold_resolution_age"}[1h])) > 0
@@ -108,7 +108,7 @@ groups:
         annotations:
           summary: "{{ $labels.integration }} does not deliver as configured ({{ $labels.reason }})"
           description: "recipient: a mail server rejects an address. template: a fallback text was sent. plainer: the service refuses the text. shortened: a mail was too large. update: the text of an incident was not updated. The log has the details."
-          manual: docs/troubleshooting.md#no-page-came
+          manual: docs/troubleshooting.md#an-alert-did-not-notify
 
       - alert: CarillonNotificationsWait
         expr: sum by (job, instance) (increase(alertmanager_notifications_in_flight_limit_reached_total[6m])) > 0
@@ -117,7 +117,7 @@ groups:
         annotations:
           summary: "Notifications queue up on {{ $labels.instance }}"
           description: Attempts wait for others to end, because too many are under way. A receiver is slow or hangs.
-          manual: docs/troubleshooting.md#no-page-came
+          manual: docs/troubleshooting.md#an-alert-did-not-notify
 
       - alert: CarillonNotificationsForced
         expr: increase(alertmanager_notifications_forced_total[30m]) > 0
@@ -125,7 +125,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} had to force a notification"
           description: An Alertmanager would have sent it by then, and something in the cluster still said wait. It may have come late or twice. This never happens in a healthy cluster; look at the log and at the other nodes.
-          manual: docs/troubleshooting.md#a-page-came-twice
+          manual: docs/troubleshooting.md#a-notification-came-twice
 
       - alert: CarillonAlertsRefused
         expr: increase(alertmanager_alerts_refused_total[5m]) + increase(alertmanager_alerts_evicted_total[5m]) > 0
@@ -259,7 +259,7 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} is off"
           description: "By {{ $value }} s against the majority of the nodes. It works with their time; fix its time synchronisation."
-          manual: docs/troubleshooting.md#a-page-came-twice
+          manual: docs/troubleshooting.md#a-notification-came-twice
 
       - alert: CarillonClocksDisagree
         expr: max by (job, instance) (abs(alertmanager_cluster_peer_clock_offset_seconds)) > 2 unless on (job) (abs(alertmanager_cluster_clock_correction_seconds) > 2)
@@ -268,7 +268,7 @@ groups:
         annotations:
           summary: "The clocks of {{ $labels.instance }} and a peer differ"
           description: "By {{ $value }} s, and no majority says which is right. Notifications may be false or come twice; fix the time synchronisation."
-          manual: docs/troubleshooting.md#a-page-came-twice
+          manual: docs/troubleshooting.md#a-notification-came-twice
 
       - alert: CarillonStrangers
         expr: sum by (job, instance, reason) (increase(alertmanager_cluster_strangers_total[5m])) > 3
@@ -311,7 +311,7 @@ groups:
         annotations:
           summary: "A part of the configuration of {{ $labels.instance }} has no effect"
           description: Integrations of --config.extra-file have no receiver in the main file, or a file has a second YAML document, so notifications may be missing. The Status page names the part.
-          manual: docs/troubleshooting.md#no-page-came
+          manual: docs/troubleshooting.md#an-alert-did-not-notify
 
       # A warning, because critical alerts go to the pager, whose key may be the file.
       - alert: CarillonSecretFileUnusable
@@ -330,7 +330,7 @@ groups:
         annotations:
           summary: "The nodes of {{ $labels.job }} have different configurations"
           description: Groups of one are not those of another, and notifications may come twice.
-          manual: docs/troubleshooting.md#a-page-came-twice
+          manual: docs/troubleshooting.md#a-notification-came-twice
 
       # Normal for the minute of a rolling change.
       - alert: CarillonAlertsNotShared
@@ -340,7 +340,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not take the alerts of a peer"
           description: The peer has another configuration, so each node notifies only the alerts that are posted to it. The log names the peer. Give both the same file, or separate them with --cluster.label.
-          manual: docs/troubleshooting.md#a-page-came-twice
+          manual: docs/troubleshooting.md#a-notification-came-twice
 
       - alert: CarillonRequestsRefused
         expr: |

@@ -66,7 +66,7 @@ tests:
             exp_annotations:
               summary: Nothing is delivered by email
               description: For 15 minutes, notifications have failed and no node has delivered them. The Status page names the receiver and the error.
-              manual: docs/troubleshooting.md#no-page-came
+              manual: docs/troubleshooting.md#an-alert-did-not-notify
       - eval_time: 45m
         alertname: CarillonNotificationsFail
         exp_alerts:
@@ -74,7 +74,7 @@ tests:
             exp_annotations:
               summary: email fails on a
               description: Over a tenth of the attempts to deliver by email fail, or over 1% of the notifications. Undelivered notifications are retried while their alerts fire; the log says why it fails.
-              manual: docs/troubleshooting.md#no-page-came
+              manual: docs/troubleshooting.md#an-alert-did-not-notify
 
   - name: two configurations in one cluster are reported
     interval: 1m
@@ -91,7 +91,7 @@ tests:
             exp_annotations:
               summary: The nodes of am have different configurations
               description: Groups of one are not those of another, and notifications may come twice.
-              manual: docs/troubleshooting.md#a-page-came-twice
+              manual: docs/troubleshooting.md#a-notification-came-twice
 
   - name: a refusal is reported at once, and memory that stays nearly full if it has a limit
     interval: 1m
@@ -139,7 +139,7 @@ tests:
             exp_annotations:
               summary: a had to force a notification
               description: An Alertmanager would have sent it by then, and something in the cluster still said wait. It may have come late or twice. This never happens in a healthy cluster; look at the log and at the other nodes.
-              manual: docs/troubleshooting.md#a-page-came-twice
+              manual: docs/troubleshooting.md#a-notification-came-twice
       - eval_time: 36m
         alertname: CarillonNotificationsForced
 
@@ -160,7 +160,7 @@ tests:
             exp_annotations:
               summary: a does not take the alerts of a peer
               description: The peer has another configuration, so each node notifies only the alerts that are posted to it. The log names the peer. Give both the same file, or separate them with --cluster.label.
-              manual: docs/troubleshooting.md#a-page-came-twice
+              manual: docs/troubleshooting.md#a-notification-came-twice
 
   - name: a firing that all nodes gave up is reported once, for an hour
     interval: 1m
@@ -179,7 +179,7 @@ tests:
             exp_annotations:
               summary: Some alerts were never delivered
               description: Alerts fired and ended before a receiver accepted them, and they are not sent any more. The Report page and the log name them. Check whether they need attention, and fix the receiver.
-              manual: docs/troubleshooting.md#no-page-came
+              manual: docs/troubleshooting.md#an-alert-did-not-notify
       - eval_time: 66m
         alertname: CarillonAlertsNeverDelivered
 
@@ -200,7 +200,7 @@ tests:
             exp_annotations:
               summary: The clocks of a and a peer differ
               description: By 45 s, and no majority says which is right. Notifications may be false or come twice; fix the time synchronisation.
-              manual: docs/troubleshooting.md#a-page-came-twice
+              manual: docs/troubleshooting.md#a-notification-came-twice
 
   - name: half of a cluster down is critical, one node of three or another program is not
     input_series:

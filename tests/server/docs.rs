@@ -39,9 +39,11 @@ fn prose(page: &str) -> impl Iterator<Item = (usize, &str)> {
     })
 }
 
-/// The anchors that GitHub gives the headings of a page.
+/// The anchors that a page sets itself, and those that GitHub gives its headings.
 fn anchors(page: &str) -> BTreeSet<String> {
-    let mut anchors = BTreeSet::new();
+    let explicit = prose(page).filter_map(|(_, line)| line.strip_prefix("<a id=\"")?.strip_suffix("\"></a>"));
+    let mut anchors: BTreeSet<String> = explicit.map(str::to_owned).collect();
+
     for (_, line) in prose(page).filter(|(_, line)| line.starts_with('#')) {
         let mut name = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
         name.retain(|c| c.is_alphanumeric() || "-_".contains(c));
@@ -118,6 +120,13 @@ fn relative_links_and_anchors_resolve() {
     }
     assert!(broken.is_empty(), "broken links:\n{}", broken.join("\n"));
     assert!(checked > 100, "only {checked} links were found");
+}
+
+#[test]
+fn the_addresses_in_the_alert_rules_of_earlier_releases_resolve() {
+    let page = Path::new(ROOT).join("docs/troubleshooting.md");
+    assert!(link_resolves(&page, "#no-page-came"));
+    assert!(link_resolves(&page, "#a-page-came-twice"));
 }
 
 #[test]
