@@ -1,6 +1,6 @@
 # Rules for Prometheus about Carillon itself. Those that Alertmanager's own mixin has work as well: the names are kept.
 # `job` is whatever the scrape configuration calls the nodes; all of one job are taken as one cluster.
-# kube-prometheus scrapes the sidecar `config-reloader` under that job too, so the rules that count nodes leave it out.
+# kube-prometheus scrapes the sidecar `config-reloader` under that job too, so the rules on `up` and `process_*` leave it out.
 # A window is much shorter than its rule's `for`, so that a short episode cannot fire a rule after it is over. Rules without `for`
 # report a loss at once. The annotation `manual` names the section that says what to do.
 groups:
@@ -38,7 +38,7 @@ groups:
       # The window is long, because Kubernetes waits up to 5 minutes between two starts.
       - alert: CarillonNodeRestarts
         expr: |
-          changes(process_start_time_seconds[30m]) > 4 and changes(process_start_time_seconds[12m]) > 0
+          changes(process_start_time_seconds{container!="config-reloader"}[30m]) > 4 and changes(process_start_time_seconds[12m]) > 0
             and on (job, instance) last_over_time(alertmanager_build_info[30m])
         labels: {severity: warning}
         annotations:
@@ -365,7 +365,7 @@ groups:
           manual: docs/troubleshooting.md#a-node-is-in-trouble
 
       - alert: CarillonDescriptorsRunOut
-        expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) alertmanager_build_info
+        expr: process_open_fds{container!="config-reloader"} / process_max_fds > 0.8 and on (job, instance) alertmanager_build_info
         for: 10m
         labels: {severity: warning}
         annotations:

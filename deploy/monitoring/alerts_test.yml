@@ -285,6 +285,25 @@ tests:
     alert_rule_test:
       - {eval_time: 14m, alertname: CarillonClusterDown}
 
+  - name: the reloader's faults are not the node's, also where both have the pod's name as their instance
+    input_series:
+      - {series: 'alertmanager_build_info{instance="a",container="alertmanager"}', values: 1x30}
+      - {series: 'process_start_time_seconds{instance="a",container="config-reloader"}', values: 0+1x30}
+      - {series: 'process_open_fds{instance="a",container="config-reloader"}', values: 95x30}
+      - {series: 'process_max_fds{instance="a",container="config-reloader"}', values: 100x30}
+      - {series: 'alertmanager_build_info{instance="b",container="alertmanager"}', values: 1x30}
+      - {series: 'process_start_time_seconds{instance="b",container="alertmanager"}', values: 0+1x30}
+      - {series: 'process_open_fds{instance="b",container="alertmanager"}', values: 95x30}
+      - {series: 'process_max_fds{instance="b",container="alertmanager"}', values: 100x30}
+    promql_expr_test:
+      - eval_time: 28m
+        expr: group by (instance, alertname) (ALERTS{alertname=~"Carillon.+", alertstate="firing"})
+        exp_samples:
+          - {labels: '{instance="b", alertname="CarillonNodeRestarts"}', value: 1}
+          - {labels: '{instance="b", alertname="CarillonDescriptorsRunOut"}', value: 1}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CarillonNodeRestarts}
+
   - name: one drop at the limit per alertname is reported, also in a new series, and not again after a failed scrape
     input_series:
       - {series: 'alertmanager_alerts_limited_total{job="plain",instance="a"}', values: 0x9 3x30}

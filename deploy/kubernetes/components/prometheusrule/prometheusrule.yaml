@@ -42,7 +42,7 @@ spec:
         # The window is long, because Kubernetes waits up to 5 minutes between two starts.
         - alert: CarillonNodeRestarts
           expr: |
-            changes(process_start_time_seconds[30m]) > 4 and changes(process_start_time_seconds[12m]) > 0
+            changes(process_start_time_seconds{container!="config-reloader"}[30m]) > 4 and changes(process_start_time_seconds[12m]) > 0
               and on (job, instance) last_over_time(alertmanager_build_info[30m])
           labels: {severity: warning}
           annotations:
@@ -369,7 +369,7 @@ spec:
             manual: docs/troubleshooting.md#a-node-is-in-trouble
 
         - alert: CarillonDescriptorsRunOut
-          expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) alertmanager_build_info
+          expr: process_open_fds{container!="config-reloader"} / process_max_fds > 0.8 and on (job, instance) alertmanager_build_info
           for: 10m
           labels: {severity: warning}
           annotations:
