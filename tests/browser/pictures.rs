@@ -22,7 +22,7 @@ fn take_the_manuals_pictures() {
     let week = Week::until_now(0);
 
     let cluster = LocalCluster::new(3, &week::config(&hook.url()), &[]);
-    week.write(&cluster.nodes[0].dir.join("data"));
+    week.write_as_member(&cluster.nodes[0].dir.join("data"), "n0");
     cluster.start();
     for node in &cluster.nodes {
         assert!(node.post_alerts(&week.alerts()));
@@ -43,5 +43,6 @@ fn take_the_manuals_pictures() {
     let flapping = cluster.nodes[0].get("/api/v2/alerts?filter=alertname%3DReplicaLag").unwrap();
     go(&format!("/why/{}", flapping[0]["fingerprint"].as_str().unwrap()));
     window.see(".strip");
+    window.see_text("main", "sent by n0");
     take(&window, "why", "section:has(> #steps)", 12);
 }

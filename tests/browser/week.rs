@@ -1,6 +1,6 @@
 //! Writes a data directory with a made-up week of a small site, by running a node in virtual time.
 
-use std::{path::Path, sync::Arc};
+use std::{net::Ipv4Addr, path::Path, sync::Arc};
 
 use carillon::{
     alert::{Labels, Posted, Zones, matcher::MatchOp},
@@ -9,6 +9,7 @@ use carillon::{
         clock::{Clock, Time},
         storage::MemoryDisk,
     },
+    cluster::sim::SimNet,
     config::server_flags::Options,
     integrations::{Notification, Notifier, NotifyFuture, Receipt},
     state::silence::{Draft, MatcherText, User},
@@ -101,15 +102,25 @@ impl Week {
         self.firings.iter().filter(|firing| firing.until.is_none()).map(alert).collect()
     }
 
+    pub fn write(&self, directory: &Path) {
+        self.play(directory, "--cluster.listen-address=");
+    }
+
+    /// A node without a cluster would record this machine's name as the sender.
+    pub fn write_as_member(&self, directory: &Path, name: &str) {
+        self.play(directory, &format!("--cluster.listen-address=127.0.0.1:9094 --cluster.peer-name={name}"));
+    }
+
     #[tokio::main(flavor = "current_thread", start_paused = true)]
-    pub async fn write(&self, directory: &Path) {
+    async fn play(&self, directory: &Path, cluster_flags: &str) {
         let clock = Clock::simulated(self.end - TimeDelta::days(8));
         let machine = Machine {
             disk: None,
+            network: SimNet::new(0).host(Ipv4Addr::LOCALHOST.into()),
             notifiers: Arc::new(|_, _, _| Ok(Arc::new(Accepting))),
             ..Machine::in_memory(clock.clone(), 0, MemoryDisk::new(), || config("http://127.0.0.1/"))
         };
-        let options = Options::of_line("--cluster.listen-address= --data.maintenance-interval=12h").unwrap();
+        let options = Options::of_line(&format!("{cluster_flags} --data.maintenance-interval=12h")).unwrap();
         let options = Options { storage_path: directory.into(), ..options };
         let node = Node::open(options, machine, "http://localhost").unwrap().start().await.unwrap();
         let mut steps = Vec::new();
