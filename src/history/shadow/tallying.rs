@@ -112,7 +112,8 @@ pub(super) fn compare(
 }
 
 impl Sums {
-    /// For each receiver, the worst of its integrations counts.
+    /// For each receiver, the worst of its integrations counts. Among equals, that is the one which Alertmanager
+    /// notified first.
     fn add_firing(&mut self, firing: &SeenFiring, fingerprint: Fingerprint, coverage: &Coverage, now: Time) {
         for (receiver, notices) in &firing.receivers {
             let named = |integration: &str| Difference {
@@ -128,7 +129,7 @@ impl Sums {
             let worst = integrations
                 .map(|integration| Case { firing, notices, integration, gaps: &coverage.gaps, now })
                 .filter_map(|case| Some((case.verdict()?, case)))
-                .min_by_key(|(verdict, case)| Rank::new(*verdict, case.theirs(), case.ours()));
+                .min_by_key(|(verdict, case)| (Rank::new(*verdict, case.theirs(), case.ours()), case.theirs()));
             let Some((verdict, case)) = worst else { continue };
             let deliberate = case.deliberate(verdict);
             self.count(receiver, verdict, 1);
@@ -208,5 +209,46 @@ impl Sums {
             Verdict::Uncompared(_) => &mut tally.undecided,
         };
         *column += firings;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(second: i64) -> Time {
+        Time::from_timestamp(second, 0).unwrap()
+    }
+
+    /// The listed difference, for a receiver whose two integrations were notified in these seconds.
+    fn listed(theirs: [i64; 2], ours: &[i64]) -> Difference {
+        let side = |seconds: &[i64]| (0..).zip(seconds).map(|(n, it)| (format!("webhook[{n}]"), at(*it))).collect();
+        let notices =
+            Notices { flush_seconds: 30, alertmanager: side(&theirs), carillon: side(ours), ..Notices::default() };
+        let firing = SeenFiring {
+            from: at(100),
+            active_since: Some(at(100)),
+            receivers: [("pager".to_owned(), notices)].into(),
+            ..SeenFiring::default()
+        };
+
+        let coverage = Coverage::new(std::iter::empty(), at(0), at(1000), at(1000));
+        let mut sums = Sums::default();
+        sums.add_firing(&firing, Labels::from_pairs(&firing.labels).fingerprint(), &coverage, at(1000));
+        sums.differences.kept.into_values().next().unwrap()
+    }
+
+    #[test]
+    fn of_equal_verdicts_alertmanagers_first_notification_is_listed() {
+        for theirs in [[110, 170], [170, 110]] {
+            assert_eq!(listed(theirs, &[]).alertmanager, Some(at(110)));
+            assert_eq!(listed(theirs, &[300, 300]).alertmanager, Some(at(110)));
+        }
+    }
+
+    #[test]
+    fn a_worse_verdict_is_listed_although_its_notification_came_later() {
+        let missed = listed([110, 170], &[300]);
+        assert_eq!((missed.alertmanager, missed.carillon), (Some(at(170)), None));
     }
 }
