@@ -18,6 +18,10 @@ on_one_node_and_three!(
     a_route_without_names_warns_and_expects_nothing,
     other_matchers_narrow_what_is_expected,
     reloads_start_and_stop_the_watch,
+    an_end_long_before_the_watch_raises_nothing_but_the_next_one_does,
+    a_restart_does_not_raise_the_alarm_for_an_end_long_before_the_watch,
+    an_end_shortly_before_the_watch_is_notified,
+    an_end_early_in_a_long_downtime_is_notified,
     an_alert_that_never_came_is_only_logged,
     an_alarm_that_is_posted_as_a_test_runs_out,
     the_alarm_ends_after_the_retention,
@@ -200,6 +204,51 @@ fn reloads_start_and_stop_the_watch(nodes: usize) {
     site.reload(&without);
     site.until(700);
     assert!(alarms(&mut site).is_empty());
+}
+
+/// The watch has just begun, at 30 minutes. The first Watchdog ran out at 300.
+fn watched_late(nodes: usize) -> Site {
+    let mut site = stopped(Site::new(nodes, &CONFIG.replace(LIST, "expected=Other")), 30 * MINUTE);
+    site.reload(CONFIG);
+    site
+}
+
+fn an_end_long_before_the_watch_raises_nothing_but_the_next_one_does(nodes: usize) {
+    let mut site = watched_late(nodes);
+    site.until(33 * MINUTE);
+    assert_sent(&site, &[]);
+    assert!(site.page(0, "/alerts?wall=1").contains("has run out"));
+
+    site.fire("Watchdog/a");
+    site.stop_sending("Watchdog/a");
+    site.until(38 * MINUTE);
+    assert_sent(&site, &[(37 * MINUTE + 30, MISSING)]);
+}
+
+fn a_restart_does_not_raise_the_alarm_for_an_end_long_before_the_watch(nodes: usize) {
+    let mut site = watched_late(nodes);
+    // All alerts are written again after three hours.
+    site.skip_to(3 * HOUR + 5 * MINUTE);
+    site.kill(0);
+    site.start();
+    site.until(3 * HOUR + 10 * MINUTE);
+    assert_sent(&site, &[]);
+}
+
+fn an_end_shortly_before_the_watch_is_notified(nodes: usize) {
+    let mut site = stopped(Site::calm(nodes, &CONFIG.replace(LIST, "expected=Other")), 325);
+    site.reload(CONFIG);
+    site.until(400);
+    site.assert_sent_to("on-call", SWEEP + 30, &[(330, MISSING)]);
+}
+
+fn an_end_early_in_a_long_downtime_is_notified(nodes: usize) {
+    let mut site = stopped(Site::new(nodes, CONFIG), 100);
+    site.kill_all();
+    site.until(2 * HOUR);
+    site.start();
+    site.until(2 * HOUR + 5 * MINUTE);
+    assert_sent(&site, &[(2 * HOUR + 121, MISSING)]);
 }
 
 fn an_alert_that_never_came_is_only_logged(nodes: usize) {

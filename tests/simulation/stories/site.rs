@@ -163,23 +163,29 @@ pub struct Site {
 impl Site {
     /// Nodes with the default timers.
     pub fn new(nodes: usize, config: &str) -> Site {
-        Site::warmed_up(nodes, config, false)
+        Site::warmed_up(nodes, config, false, 1, None)
     }
 
     /// Nodes that idle cheaply, for a long story in which no node or link fails.
     pub fn calm(nodes: usize, config: &str) -> Site {
-        Site::warmed_up(nodes, config, true)
+        Site::warmed_up(nodes, config, true, 1, None)
     }
 
-    fn warmed_up(nodes: usize, config: &str, is_calm: bool) -> Site {
+    /// Nodes with the default timers, whose integrations all send to `notifier`.
+    pub fn with_notifier(nodes: usize, config: &str, seed: u64, notifier: Arc<dyn Notifier>) -> Site {
+        Site::warmed_up(nodes, config, false, seed, Some(notifier))
+    }
+
+    fn warmed_up(nodes: usize, config: &str, is_calm: bool, seed: u64, notifier: Option<Arc<dyn Notifier>>) -> Site {
         let together = if nodes == 1 { Together::Not } else { Together::Cluster };
-        let scenario = Scenario { nodes, gc_interval: 30 * SECOND, ..Scenario::drawn(1, CLASSES[0], together, 10) };
+        let scenario =
+            Scenario { nodes, seed, gc_interval: 30 * SECOND, ..Scenario::drawn(1, CLASSES[0], together, 10) };
         let receivers = Arc::<Receivers>::default();
         let around = Surrounding {
             file: Mutex::new(config.to_owned()),
-            notifier: Some(Arc::clone(&receivers) as _),
+            notifier: Some(notifier.unwrap_or_else(|| Arc::clone(&receivers) as _)),
             is_calm,
-            ..Surrounding::new(&scenario, &Receiver::new(1), &SimNet::new(1))
+            ..Surrounding::new(&scenario, &Receiver::new(1), &SimNet::new(seed))
         };
 
         let log = Arc::<Log>::default();

@@ -1,0 +1,86 @@
+//! Holds the receiver's record against the storm.
+
+use super::{FIRST_FLUSH, GROUPS, Storm, service::Request};
+
+/// After an outage, three Alertmanagers have delivered most groups within so many seconds.
+const BACKLOG_WITHIN: f64 = 15.0;
+/// Carillon may make so many requests for each of Alertmanager's.
+const REQUESTS_FACTOR: f64 = 1.5;
+
+pub fn harms(storm: &Storm, requests: &[Request]) -> Vec<String> {
+    [false_firings, lost_or_repeated, slow_backlog, too_many_requests]
+        .iter()
+        .filter_map(|check| check(storm, requests))
+        .collect()
+}
+
+/// When the service accepted the group as firing.
+fn arrivals(requests: &[Request], group: usize) -> impl Iterator<Item = f64> {
+    requests.iter().filter(move |one| one.group == group && one.is_firing && one.is_accepted).map(|one| one.at)
+}
+
+fn ends_muted(storm: &Storm, group: usize) -> bool {
+    storm.mute.as_ref().is_some_and(|mute| mute.during.contains(&storm.alerts[group].end))
+}
+
+fn false_firings(storm: &Storm, requests: &[Request]) -> Option<String> {
+    let comes_after_end = |group: usize| arrivals(requests, group).any(|at| at > storm.alerts[group].end as f64);
+    let count = (0..GROUPS).filter(|group| ends_muted(storm, *group) && comes_after_end(*group)).count();
+    (count > 0).then(|| format!("FALSE: {count} alerts came as firing after they had ended under the mute"))
+}
+
+fn lost_or_repeated(storm: &Storm, requests: &[Request]) -> Option<String> {
+    let is_wrong = |group: &usize| !ends_muted(storm, *group) && arrivals(requests, *group).count() != 1;
+    let count = (0..GROUPS).filter(is_wrong).count();
+    (count > 0).then(|| format!("NOT ONCE: {count} alerts were lost or repeated"))
+}
+
+/// Only the time counts in which the service is up and nothing is muted.
+fn slow_backlog(storm: &Storm, requests: &[Request]) -> Option<String> {
+    let mut delays = Vec::new();
+    for group in (0..GROUPS).filter(|group| !ends_muted(storm, *group)) {
+        let due = storm.back_at.max(storm.alerts[group].start + FIRST_FLUSH) as f64;
+        let arrived = arrivals(requests, group).next().unwrap_or(f64::INFINITY);
+        let mute = storm.mute.as_ref().map_or(0..0, |mute| mute.during.clone());
+        let muted_for = (arrived.min(mute.end as f64) - due.max(mute.start as f64)).max(0.0);
+        delays.push(arrived - due - muted_for);
+    }
+
+    delays.sort_by(f64::total_cmp);
+    let median = *delays.get(delays.len() / 2)?;
+    let bound = storm.kind.seconds_for(GROUPS) + BACKLOG_WITHIN;
+    (median > bound).then(|| format!("SLOW: half of the backlog took {median:.0} s, and may take {bound:.0} s"))
+}
+
+/// A rate limit counts as an outage for the time that all groups need to pass it.
+fn too_many_requests(storm: &Storm, requests: &[Request]) -> Option<String> {
+    let limited_for = storm.kind.seconds_for(GROUPS);
+    let down_for = (storm.back_at - FIRST_FLUSH) as f64;
+    let ends = requests.iter().filter(|one| one.is_accepted && !one.is_firing).count();
+
+    let of_one_node = GROUPS * attempts_within(down_for + limited_for) + ends * attempts_within(limited_for);
+    let theirs = storm.nodes * of_one_node;
+    let ours = requests.len();
+    (ours as f64 > REQUESTS_FACTOR * theirs as f64)
+        .then(|| format!("MANY: {ours} requests for Alertmanager's {theirs}"))
+}
+
+/// How often one Alertmanager offers a message that is refused for so many seconds, with the attempt that succeeds.
+fn attempts_within(seconds: f64) -> usize {
+    let mut attempts = 1;
+    let mut waited = 0.0;
+    let mut wait: f64 = 0.5;
+    while waited < seconds {
+        attempts += 1;
+        waited += wait;
+        wait = (wait * 1.5).min(60.0);
+    }
+    attempts
+}
+
+#[test]
+fn the_attempts_are_those_that_alertmanager_was_seen_to_make() {
+    // Three Alertmanagers had 38 mails refused in 150 s.
+    let refused = 3 * (attempts_within(150.0) - 1);
+    assert!(refused.abs_diff(38) <= 1, "{refused}");
+}
