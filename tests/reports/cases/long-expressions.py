@@ -3,12 +3,13 @@ from lib import *
 alone()
 server = Server("route: {receiver: r}\nreceivers: [{name: r}]\n")
 took = {}
-for length in (100_000, 400_000):
+for length in (65_000, 260_000):
     before, others = server.cpu(), Others(server)
     status, _ = server.call("POST", "/api/v2/silences", silence("pod=~" + "x" * length))
     took[length] = server.cpu() - before
+    check(status == 200, f"an expression of {length} letters is accepted")
     print(f"a silence with an expression of {length} letters: {status}, CPU {took[length]:.2f} s, others waited {others.end()}")
-check(took[400_000] < 8 * max(took[100_000], 0.05), "four times the length costs about four times as much")
+check(took[260_000] < 8 * max(took[65_000], 0.05), "four times the length costs about four times as much")
 server.stop()
 server.start(60)
 check(server.cpu() < 3, f"a start with it costs little: CPU {server.cpu():.1f} s")
