@@ -90,6 +90,20 @@ fn silences_above_the_limits_are_refused_and_those_that_are_there_can_be_changed
 }
 
 #[test]
+fn a_filter_whose_expression_is_too_large_is_refused_with_the_limit() {
+    let dir = quiet();
+    let server = Server::start(dir.path(), &[]);
+    let pattern = ".%7B1000%7Dx".repeat(60);
+
+    for start in ["alerts?filter=a=~", "alerts?receiver=", "alerts/groups?receiver_matchers=a=~", "silences?filter=a=~"]
+    {
+        let path = format!("/api/v2/{start}{pattern}");
+        let answer = http::request(&server.address, "GET", &path, None).unwrap();
+        assert!(answer.status == 400 && answer.text().contains("limit: 600000 states"), "{start}: {}", answer.text());
+    }
+}
+
+#[test]
 fn a_body_that_is_too_large_is_refused_by_its_length_or_when_it_grows_too_large() {
     let dir = quiet();
     let server = Server::start(dir.path(), &["--web.max-request-size=32MB"]);

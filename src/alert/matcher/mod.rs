@@ -14,6 +14,7 @@ pub use parse::{Notice, ParseMode, Parsed, parse_matcher, parse_matchers, parse_
 pub use slip::Slip;
 
 use super::Labels;
+pub use crate::go::re2::Allowance;
 use crate::go::{
     re2::{self, RegexError},
     text::push_quoted,
@@ -116,12 +117,58 @@ pub struct Matcher {
 
 impl Matcher {
     /// Any name is accepted here; the value must be a valid RE2 expression for the regex operators.
+    ///
+    /// Nothing is compiled yet. A matcher from a request has to pass [`Matcher::count`] before it is used.
     pub fn new(op: MatchOp, name: impl Into<Box<str>>, value: impl Into<Box<str>>) -> Result<Self, MatcherError> {
         let name = name.into();
         let value = value.into();
 
-        let pattern = if op.is_regex() { Some(re2::Anchored::new(&value)?) } else { None };
+        let pattern = if op.is_regex() { Some(re2::Anchored::without_allowance(&value)?) } else { None };
         Ok(Matcher { op, name, value, pattern })
+    }
+
+    /// Like [`Matcher::new`] and [`Matcher::count`], but does not even read an expression that is too long.
+    pub fn within(allowance: &mut Allowance, op: MatchOp, name: &str, value: &str) -> Result<Self, MatcherError> {
+        if op.is_regex() {
+            allowance.take_text(value)?;
+        }
+
+        let matcher = Matcher::new(op, name, value)?;
+        if let Some(pattern) = &matcher.pattern {
+            allowance.take_program(pattern)?;
+        }
+        Ok(matcher)
+    }
+
+    /// Counts its expression against the limits of a silence or filter.
+    pub fn count(&self, allowance: &mut Allowance) -> Result<(), MatcherError> {
+        if let Some(pattern) = &self.pattern {
+            allowance.take_text(&self.value)?;
+            allowance.take_program(pattern)?;
+        }
+        Ok(())
+    }
+
+    /// Frees its compiled expression until the next match.
+    pub fn release(&self) {
+        if let Some(pattern) = &self.pattern {
+            pattern.release();
+        }
+    }
+
+    #[must_use]
+    pub fn is_compiled(&self) -> bool {
+        self.pattern.as_ref().is_some_and(re2::Anchored::is_compiled)
+    }
+
+    /// Runs `test`, and frees what it has compiled. A search through expired silences thus holds one program at a time.
+    pub fn once(&self, test: impl FnOnce(&Self) -> bool) -> bool {
+        let was_compiled = self.is_compiled();
+        let answer = test(self);
+        if !was_compiled {
+            self.release();
+        }
+        answer
     }
 
     #[must_use]

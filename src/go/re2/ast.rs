@@ -2,6 +2,11 @@
 
 use std::collections::HashSet;
 
+/// The states that a dot needs besides its own, for characters of several bytes.
+const UTF8_STATES: u64 = 9;
+/// Folding the case of this many characters of a range is counted as a state.
+const CHARACTERS_PER_STATE: u64 = 500;
+
 /// One construct of a pattern.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Node {
@@ -90,6 +95,16 @@ impl ClassItem {
             ClassItem::Property { .. } => 2_000,
         }
     }
+
+    fn states_beyond_ascii(&self) -> u64 {
+        match self {
+            ClassItem::Range(low, high) if !high.is_ascii() => {
+                UTF8_STATES + u64::from(*high).abs_diff(u64::from(*low)) / CHARACTERS_PER_STATE
+            }
+            ClassItem::Ascii { negated: true, .. } | ClassItem::Nothing { negated: true } => UTF8_STATES,
+            _ => 0,
+        }
+    }
 }
 
 /// The pattern in the syntax of the `regex` crate.
@@ -102,6 +117,13 @@ pub(super) fn print(node: &Node) -> String {
 /// The pattern without capture groups, for callers that only test for a match.
 pub(super) fn print_without_captures(node: &Node) -> String {
     let mut printer = Printer { captures_dropped: true, ..Printer::default() };
+    printer.node(node);
+    printer.out
+}
+
+/// Like [`print_without_captures`], but a dot is one byte. That means the same for an ASCII text.
+pub(super) fn print_for_ascii(node: &Node) -> String {
+    let mut printer = Printer { captures_dropped: true, dot_is_byte: true, ..Printer::default() };
     printer.node(node);
     printer.out
 }
@@ -122,6 +144,30 @@ impl Node {
         }
     }
 
+    /// The approximate size of the NFA, which reads bytes and so has more states than [`Node::steps`].
+    pub(super) fn states(&self) -> u64 {
+        self.steps().saturating_add(self.states_beyond_ascii())
+    }
+
+    fn states_beyond_ascii(&self) -> u64 {
+        match self {
+            Node::Look(_) | Node::Flags(_) => 0,
+            Node::Literal(c) => c.len_utf8() as u64 - 1,
+            Node::Dot => UTF8_STATES,
+            Node::Class(class) => {
+                let of_items: u64 = class.items.iter().map(ClassItem::states_beyond_ascii).sum();
+                if class.negated { of_items + UTF8_STATES } else { of_items }
+            }
+            Node::Group { node, .. } => node.states_beyond_ascii(),
+            Node::Repeat { node, min, max, .. } => {
+                node.states_beyond_ascii().saturating_mul(u64::from(max.unwrap_or(*min).max(1)))
+            }
+            Node::Concat(nodes) | Node::Alternate(nodes) => {
+                nodes.iter().map(Node::states_beyond_ascii).fold(0, u64::saturating_add)
+            }
+        }
+    }
+
     /// The number of capture groups.
     pub(super) fn captures(&self) -> u64 {
         match self {
@@ -137,6 +183,7 @@ impl Node {
 struct Printer {
     out: String,
     captures_dropped: bool,
+    dot_is_byte: bool,
     /// Go allows a group name twice, the crate does not: the first one keeps it.
     names: HashSet<String>,
 }
@@ -145,6 +192,7 @@ impl Printer {
     fn node(&mut self, node: &Node) {
         match node {
             Node::Literal(c) => self.literal(*c),
+            Node::Dot if self.dot_is_byte => self.out.push_str("(?-u:.)"),
             Node::Dot => self.out.push('.'),
             Node::Look(look) => self.out.push_str(match look {
                 Look::Begin => "^",

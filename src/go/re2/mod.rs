@@ -6,6 +6,7 @@
 //! Common simple patterns are matched without compiling them ([`shape`]), and all others by the crate's engines
 //! ([`program`]).
 
+mod allowance;
 mod ast;
 mod distinct;
 mod example;
@@ -18,21 +19,34 @@ use std::sync::Arc;
 
 use regex::{Regex, RegexBuilder};
 
-pub use self::{distinct::distinguishing, example::examples};
+pub use self::{allowance::Allowance, distinct::distinguishing, example::examples};
 use self::{program::Program, shape::Shape};
 use crate::base::blocking;
 
 /// A pattern that Go's RE2 refuses too, or that is too large to run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("error parsing regexp: {problem}: `{fragment}`")]
+#[error("error parsing regexp: {problem}: {detail}")]
 pub struct RegexError {
     problem: &'static str,
-    fragment: Box<str>,
+    detail: Box<str>,
 }
 
 impl RegexError {
     fn new(problem: &'static str, fragment: &str) -> Self {
-        RegexError { problem, fragment: fragment.into() }
+        RegexError { problem, detail: format!("`{fragment}`").into() }
+    }
+
+    fn check_size(size: u64, limit: u64, unit: &str) -> Result<(), Self> {
+        if size <= limit {
+            return Ok(());
+        }
+
+        Err(RegexError { problem: TOO_LARGE, detail: format!("{size} {unit} (limit: {limit} {unit})").into() })
+    }
+
+    #[must_use]
+    pub fn is_too_large(&self) -> bool {
+        self.problem == TOO_LARGE
     }
 
     /// The `)` or `]` that the pattern lacks, if that is what is wrong.
@@ -49,11 +63,20 @@ impl RegexError {
 /// Compiles for a search anywhere in the text (template functions).
 pub fn compile(pattern: &str) -> Result<Regex, RegexError> {
     let node = parse::parse(pattern)?;
-    if node.steps().saturating_mul(node.captures()) > PLACES_MAX {
-        return Err(RegexError::new(TOO_LARGE, pattern));
-    }
+    RegexError::check_size(node.steps(), STEPS_MAX, "instructions")?;
+    RegexError::check_size(node.steps().saturating_mul(node.captures()), PLACES_MAX, "positions of groups")?;
 
-    build(pattern, &node, ast::print, false)
+    let mut builder = RegexBuilder::new(&ast::print(&node));
+    builder.nest_limit(NEST_MAX).size_limit(PROGRAM_BYTES_MAX).dfa_size_limit(CACHE_BYTES_MAX);
+
+    blocking::run_metered(node.steps() * COMPILE_COST, || builder.build())
+        .map_err(|_| RegexError::new(TOO_LARGE, pattern))
+}
+
+/// What is wrong with a pattern as it is written, without anchors around it.
+#[must_use]
+pub fn syntax_error(pattern: &str) -> Option<RegexError> {
+    parse::parse(pattern).err()
 }
 
 const TOO_LARGE: &str = "expression too large";
@@ -66,7 +89,7 @@ const PLACES_MAX: u64 = 4 << 20;
 const NEST_MAX: u32 = 1_000;
 /// Bytes of a compiled program. RE2 allows about as much.
 const PROGRAM_BYTES_MAX: usize = 128 << 20;
-/// Bytes of the states that a thread caches while it matches. Thousands of programs can be alive.
+/// Bytes of the states that a thread caches while it matches.
 const CACHE_BYTES_MAX: usize = 256 << 10;
 
 /// Limit of a program's instructions. Larger programs take seconds to compile.
@@ -74,30 +97,9 @@ const STEPS_MAX: u64 = 2_000_000;
 /// Compiling an instruction takes about as long as running it this often.
 const COMPILE_COST: u64 = 30;
 
-fn build(
-    pattern: &str,
-    node: &ast::Node,
-    print: fn(&ast::Node) -> String,
-    dot_is_any: bool,
-) -> Result<Regex, RegexError> {
-    if node.steps() > STEPS_MAX {
-        return Err(RegexError::new(TOO_LARGE, pattern));
-    }
-
-    let mut builder = RegexBuilder::new(&print(node));
-    builder
-        .dot_matches_new_line(dot_is_any)
-        .nest_limit(NEST_MAX)
-        .size_limit(PROGRAM_BYTES_MAX)
-        .dfa_size_limit(CACHE_BYTES_MAX);
-
-    blocking::run_metered(node.steps() * COMPILE_COST, || builder.build())
-        .map_err(|_| RegexError::new(TOO_LARGE, pattern))
-}
-
 /// A pattern that is matched against whole values, without captures. Cheap to clone.
 ///
-/// Simple forms need no program, and equal patterns share one.
+/// Simple forms need no program, and equal patterns share one. It is compiled when a match first needs it.
 #[derive(Clone, Debug)]
 pub struct Anchored(Test);
 
@@ -108,7 +110,18 @@ enum Test {
 }
 
 impl Anchored {
+    /// A pattern that has an [`Allowance`] to itself.
     pub fn new(pattern: &str) -> Result<Self, RegexError> {
+        let mut allowance = Allowance::default();
+        allowance.take_text(pattern)?;
+
+        let anchored = Self::without_allowance(pattern)?;
+        allowance.take_program(&anchored)?;
+        Ok(anchored)
+    }
+
+    /// For a pattern that is configured or stored, or that the caller counts.
+    pub fn without_allowance(pattern: &str) -> Result<Self, RegexError> {
         let source = format!("^(?:{pattern})$");
         let node = parse::parse(&source)?;
         if let Some(shape) = shape::of(&node) {
@@ -123,6 +136,25 @@ impl Anchored {
         match &self.0 {
             Test::Shape(shape) => shape.is_match(text),
             Test::Program(program) => program.is_match(text),
+        }
+    }
+
+    /// Frees the program, also for equal patterns. The next match compiles it again.
+    pub fn release(&self) {
+        if let Test::Program(program) = &self.0 {
+            program.release();
+        }
+    }
+
+    #[must_use]
+    pub fn is_compiled(&self) -> bool {
+        matches!(&self.0, Test::Program(program) if program.is_compiled())
+    }
+
+    fn states(&self) -> u64 {
+        match &self.0 {
+            Test::Shape(shape) => shape.states(),
+            Test::Program(program) => program.states(),
         }
     }
 

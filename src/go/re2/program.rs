@@ -1,8 +1,7 @@
 //! Compiles and runs a pattern that has no simple shape, with the engines of `regex-automata`.
 //!
-//! A [`Regex`] takes about 8 kB, and as much again for each thread that has used it, which is too much for thousands of
-//! silences. So a pattern of usual size keeps only its NFA. The engine depends on the sizes of the pattern and the text
-//! alone, and all engines take linear time.
+//! A [`regex::Regex`] with its caches takes ten times the memory of an NFA, which is too much for thousands of silences.
+//! So a pattern keeps only its NFA, from its first match until it is released. Both engines take linear time.
 
 use std::{
     cell::RefCell,
@@ -10,7 +9,6 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use regex::Regex;
 use regex_automata::{
     nfa::thompson::{
         Compiler, NFA, WhichCaptures,
@@ -21,28 +19,29 @@ use regex_automata::{
 };
 
 use super::{
-    COMPILE_COST, NEST_MAX, RegexError, TOO_LARGE,
+    COMPILE_COST, NEST_MAX, RegexError, STEPS_MAX,
     ast::{self, Node},
-    build, shape,
+    parse, shape,
     shared::Shared,
 };
 use crate::base::blocking;
 
-/// A pattern beyond either limit, such as a long list of hosts, would be slow without the lazy DFA of a [`Regex`].
-const SMALL_SOURCE_BYTES_MAX: usize = 1_000;
-const SMALL_STEPS_MAX: u64 = 10_000;
+/// The limit for configured and stored patterns. Such an NFA takes over 128 MiB.
+const STATES_MAX: u64 = 5_000_000;
+/// A compiler keeps the space of its largest pattern, so a pattern with more states gets one of its own.
+const SHARED_COMPILER_STATES_MAX: u64 = 50_000;
 
-/// The backtracker needs a bit for each state at each byte of the text. This limit also bounds a thread's cache.
-const VISITED_BYTES_MAX: usize = 32 << 10;
+/// The backtracker needs a bit for each state at each byte of the text. This is enough for a name in a list of 1,000
+/// hosts, and also bounds a thread's cache.
+const VISITED_BYTES_MAX: usize = 128 << 10;
 
 static PROGRAMS: LazyLock<Shared<Program>> = LazyLock::new(Shared::new);
 
 /// Kept because setting up its tables for Unicode takes longer than compiling a small pattern.
-static COMPILER: LazyLock<Mutex<Compiler>> = LazyLock::new(|| {
-    let mut compiler = Compiler::new();
-    compiler.configure(NFA::config().which_captures(WhichCaptures::None));
-    Mutex::new(compiler)
-});
+static COMPILER: LazyLock<Mutex<Compiler>> = LazyLock::new(|| Mutex::new(compiler()));
+
+/// Held while a large pattern is compiled, so that the peaks of memory do not add up.
+static COMPILING_LARGE: Mutex<()> = Mutex::new(());
 
 thread_local! {
     /// Scratch space for all patterns, which is reset before each match.
@@ -51,78 +50,122 @@ thread_local! {
 
 #[derive(Debug)]
 pub(super) struct Program {
+    source: Arc<str>,
     /// See [`shape::leading_text`].
     start: Box<str>,
-    /// See [`Node::steps`].
-    steps: u64,
-    engine: Engine,
-}
-
-#[derive(Debug)]
-enum Engine {
-    Small(Small),
-    Large(Regex),
+    /// See [`Node::states`].
+    states: u64,
+    engines: Mutex<Option<Arc<Engines>>>,
 }
 
 /// Two engines that share one NFA. The backtracker is faster, but refuses long texts.
 #[derive(Debug)]
-struct Small {
+struct Engines {
+    alphabet: Alphabet,
     backtracker: BoundedBacktracker,
     pike_vm: PikeVM,
+}
+
+/// The texts that an NFA can read. With dots for all of Unicode, a list of hosts takes two to four times the memory.
+#[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
+enum Alphabet {
+    Ascii,
+    Unicode,
 }
 
 impl Program {
     /// `node` is `source`, parsed.
     pub fn shared(source: &str, node: &Node) -> Result<Arc<Self>, RegexError> {
-        PROGRAMS.get_or_make(source, || Self::new(source, node))
+        PROGRAMS.get_or_make(source, |source| Self::new(source, node))
     }
 
-    fn new(source: &str, node: &Node) -> Result<Self, RegexError> {
-        let steps = node.steps();
-        let is_small = source.len() <= SMALL_SOURCE_BYTES_MAX && steps <= SMALL_STEPS_MAX;
+    fn new(source: Arc<str>, node: &Node) -> Result<Self, RegexError> {
+        let states = node.states();
+        RegexError::check_size(node.steps(), STEPS_MAX, "instructions")?;
+        RegexError::check_size(states, STATES_MAX, "states")?;
 
-        let engine = if is_small {
-            let small = blocking::run_metered(steps * COMPILE_COST, || Small::new(node));
-            Engine::Small(small.ok_or_else(|| RegexError::new(TOO_LARGE, source))?)
-        } else {
-            Engine::Large(build(source, node, ast::print_without_captures, true)?)
-        };
-
-        Ok(Program { start: shape::leading_text(node).into(), steps, engine })
+        Ok(Program { source, start: shape::leading_text(node).into(), states, engines: Mutex::new(None) })
     }
 
     pub fn is_match(&self, text: &str) -> bool {
-        // At worst every instruction runs for every byte.
-        blocking::run_metered(self.steps * text.len() as u64, || match &self.engine {
-            Engine::Small(small) => small.is_match(text),
-            Engine::Large(regex) => regex.is_match(text),
-        })
+        if !text.starts_with(&*self.start) {
+            return false;
+        }
+
+        let alphabet = if text.is_ascii() { Alphabet::Ascii } else { Alphabet::Unicode };
+        let Some(engines) = self.engines(alphabet) else {
+            // The crate takes all that the parser accepts, so this would be a fault in the translation.
+            tracing::error!(expression = %self.source, "an expression cannot be compiled, and matches nothing");
+            return false;
+        };
+
+        // At worst every state is visited for every byte.
+        blocking::run_metered(self.states * text.len() as u64, || engines.is_match(text))
+    }
+
+    fn engines(&self, alphabet: Alphabet) -> Option<Arc<Engines>> {
+        let mut engines = blocking::lock(&self.engines);
+        if engines.as_ref().is_none_or(|engines| engines.alphabet < alphabet) {
+            let nfa = blocking::run_metered(self.states * COMPILE_COST, || self.compile(alphabet))?;
+            *engines = Engines::new(nfa, alphabet).map(Arc::new);
+        }
+        engines.clone()
+    }
+
+    fn compile(&self, alphabet: Alphabet) -> Option<NFA> {
+        let is_large = self.states > SHARED_COMPILER_STATES_MAX;
+        let _turn = is_large.then(|| blocking::lock(&COMPILING_LARGE));
+
+        let print = match alphabet {
+            Alphabet::Ascii => ast::print_for_ascii,
+            Alphabet::Unicode => ast::print_without_captures,
+        };
+        let translated = print(&parse::parse(&self.source).ok()?);
+        let dialect = syntax::Config::new().dot_matches_new_line(true).utf8(false).nest_limit(NEST_MAX);
+        let parsed = syntax::parse_with(&translated, &dialect).ok()?;
+
+        if is_large {
+            compiler().build_from_hir(&parsed).ok()
+        } else {
+            blocking::lock(&COMPILER).build_from_hir(&parsed).ok()
+        }
+    }
+
+    pub fn release(&self) {
+        *blocking::lock(&self.engines) = None;
+    }
+
+    pub fn is_compiled(&self) -> bool {
+        blocking::lock(&self.engines).is_some()
     }
 
     pub fn start(&self) -> &str {
         &self.start
     }
 
-    /// `None` for a large pattern.
+    pub fn states(&self) -> u64 {
+        self.states
+    }
+
+    /// The one that would run on an ASCII text.
     #[cfg(test)]
-    pub fn backtracker(&self) -> Option<&BoundedBacktracker> {
-        match &self.engine {
-            Engine::Small(small) => Some(&small.backtracker),
-            Engine::Large(_) => None,
-        }
+    pub fn backtracker(&self) -> Option<BoundedBacktracker> {
+        Some(self.engines(Alphabet::Ascii)?.backtracker.clone())
     }
 }
 
-impl Small {
-    fn new(node: &Node) -> Option<Self> {
-        let dialect = syntax::Config::new().dot_matches_new_line(true).nest_limit(NEST_MAX);
-        let parsed = syntax::parse_with(&ast::print_without_captures(node), &dialect).ok()?;
-        let nfa = blocking::lock(&COMPILER).build_from_hir(&parsed).ok()?;
+fn compiler() -> Compiler {
+    let mut compiler = Compiler::new();
+    compiler.configure(NFA::config().which_captures(WhichCaptures::None));
+    compiler
+}
 
+impl Engines {
+    fn new(nfa: NFA, alphabet: Alphabet) -> Option<Self> {
         let limit = BoundedBacktracker::config().visited_capacity(VISITED_BYTES_MAX);
         let backtracker = BoundedBacktracker::builder().configure(limit).build_from_nfa(nfa.clone()).ok()?;
         let pike_vm = PikeVM::new_from_nfa(nfa).ok()?;
-        Some(Small { backtracker, pike_vm })
+        Some(Engines { alphabet, backtracker, pike_vm })
     }
 
     fn is_match(&self, text: &str) -> bool {

@@ -7,6 +7,9 @@ const TEXTS_MAX: usize = 256;
 /// Limit of their total size. Beyond it a compiled program is cheaper.
 const TEXTS_BYTES_MAX: usize = 64 << 10;
 
+/// The size of a state of a compiled program.
+const STATE_BYTES: usize = 24;
+
 /// A simple anchored pattern.
 #[derive(Debug, PartialEq)]
 pub(super) enum Shape {
@@ -35,6 +38,15 @@ impl Shape {
         match self {
             Shape::Texts(_) => "",
             Shape::Gaps { start, .. } => start,
+        }
+    }
+
+    /// The states of a program that would take as much memory.
+    pub(super) fn states(&self) -> u64 {
+        let of_text = |text: &str| 1 + (text.len() / STATE_BYTES) as u64;
+        match self {
+            Shape::Texts(texts) => texts.iter().map(|text| of_text(text)).sum(),
+            Shape::Gaps { start, gaps } => of_text(start) + gaps.iter().map(|gap| of_text(&gap.text)).sum::<u64>(),
         }
     }
 
@@ -142,7 +154,7 @@ fn texts(node: &Node) -> Option<Vec<String>> {
                     node => append(&mut found, &texts(node)?)?,
                 }
 
-                if found.len() > 1 && found.iter().map(String::len).sum::<usize>() > TEXTS_BYTES_MAX {
+                if found.len() > 1 && bytes_of(&found) > TEXTS_BYTES_MAX {
                     return None;
                 }
             }
@@ -152,6 +164,9 @@ fn texts(node: &Node) -> Option<Vec<String>> {
             let mut found = Vec::with_capacity(nodes.len());
             for node in nodes {
                 found.append(&mut texts(node)?);
+                if found.len() > TEXTS_MAX {
+                    return None;
+                }
             }
             found
         }
@@ -161,15 +176,24 @@ fn texts(node: &Node) -> Option<Vec<String>> {
     (found.len() <= TEXTS_MAX).then_some(found)
 }
 
+fn bytes_of(texts: &[String]) -> usize {
+    texts.iter().map(String::len).sum()
+}
+
 /// Replaces `heads` with every combination of a head and a tail. `None` if there are too many.
 fn append(heads: &mut Vec<String>, tails: &[String]) -> Option<()> {
+    let count = heads.len() * tails.len();
+    let bytes = bytes_of(heads) * tails.len() + bytes_of(tails) * heads.len();
+    if count > TEXTS_MAX || (count > 1 && bytes > TEXTS_BYTES_MAX) {
+        return None;
+    }
+
     match tails {
         [tail] => {
             for head in heads {
                 head.push_str(tail);
             }
         }
-        _ if heads.len() * tails.len() > TEXTS_MAX => return None,
         tails => *heads = heads.iter().flat_map(|head| tails.iter().map(move |tail| format!("{head}{tail}"))).collect(),
     }
     Some(())

@@ -14,7 +14,7 @@ const SWEEP_AT_LEAST: usize = 64;
 pub(super) struct Shared<T>(Mutex<Table<T>>);
 
 struct Table<T> {
-    by_source: HashMap<Box<str>, Weak<T>>,
+    by_source: HashMap<Arc<str>, Weak<T>>,
     /// The size at which unused entries are removed.
     sweep_at: usize,
 }
@@ -24,17 +24,18 @@ impl<T> Shared<T> {
         Shared(Mutex::new(Table { by_source: HashMap::new(), sweep_at: SWEEP_AT_LEAST }))
     }
 
-    /// `make` runs without the lock.
+    /// `make` runs without the lock, and gets the table's copy of the source.
     pub fn get_or_make(
         &self,
         source: &str,
-        make: impl FnOnce() -> Result<T, RegexError>,
+        make: impl FnOnce(Arc<str>) -> Result<T, RegexError>,
     ) -> Result<Arc<T>, RegexError> {
         if let Some(known) = self.0.lock().by_source.get(source).and_then(Weak::upgrade) {
             return Ok(known);
         }
 
-        let made = Arc::new(make()?);
+        let source = Arc::from(source);
+        let made = Arc::new(make(Arc::clone(&source))?);
 
         let mut table = self.0.lock();
         if table.by_source.len() >= table.sweep_at {
@@ -42,7 +43,7 @@ impl<T> Shared<T> {
             table.sweep_at = SWEEP_AT_LEAST.max(2 * table.by_source.len());
         }
 
-        table.by_source.insert(source.into(), Arc::downgrade(&made));
+        table.by_source.insert(source, Arc::downgrade(&made));
         Ok(made)
     }
 }

@@ -215,7 +215,7 @@ const REFUSED: &[(&str, &str)] = &[
 #[test]
 fn patterns_that_alertmanager_accepts_are_accepted() {
     for pattern in ACCEPTED {
-        assert!(Anchored::new(pattern).is_ok(), "{pattern}: {:?}", Anchored::new(pattern));
+        assert!(is_runnable(&Anchored::new(pattern).unwrap()), "{pattern}");
         assert!(
             compile_anchored(pattern).is_ok(),
             "{pattern}: {}",
@@ -368,6 +368,9 @@ proptest! {
         if parse::parse(&pattern).is_ok() {
             prop_assert!(compile(&pattern).is_ok(), "{}", ast::print(&parse::parse(&pattern).unwrap()));
         }
+        if let Ok(quick) = Anchored::new(&pattern) {
+            prop_assert!(is_runnable(&quick));
+        }
     }
 
     #[test]
@@ -398,7 +401,11 @@ fn a_pattern_that_would_take_many_seconds_to_build_is_refused_at_once() {
     assert!(Anchored::new(&"\\pL".repeat(20)).is_ok());
 }
 
-fn backtracker(pattern: &Anchored) -> Option<&BoundedBacktracker> {
+fn is_runnable(pattern: &Anchored) -> bool {
+    matches!(pattern.0, Test::Shape(_)) || backtracker(pattern).is_some()
+}
+
+fn backtracker(pattern: &Anchored) -> Option<BoundedBacktracker> {
     match &pattern.0 {
         Test::Program(program) => program.backtracker(),
         Test::Shape(_) => None,
@@ -453,14 +460,55 @@ fn texts_that_are_too_long_for_the_backtracker_get_the_same_answers() {
 }
 
 #[test]
-fn large_patterns_are_matched_without_the_backtracker() {
+fn a_list_of_hosts_takes_little_memory_and_the_faster_engine() {
+    for count in [10, 50, 500] {
+        let hosts: Vec<_> = (0..count).map(|number| format!("web-{number:04}.fra1.example.org:9100")).collect();
+        let list = Anchored::new(&hosts.join("|")).unwrap();
+        assert!(!list.is_compiled());
+        assert!(hosts.iter().all(|host| list.is_match(host) && !list.is_match(&format!("{host}1"))));
+
+        let engine = backtracker(&list).unwrap();
+        assert!(engine.get_nfa().memory_usage() < 1_000 * count, "{count} hosts");
+        assert!(engine.max_haystack_len() > 60, "{count} hosts");
+    }
+}
+
+#[test]
+fn large_patterns_match_before_and_after_a_release() {
     let hosts: Vec<_> = (0..300).map(|number| format!("host{number}.example")).collect();
 
     for (pattern, text) in [(&*hosts.join("|"), "host299\nexample"), (r"(web1-)+\pL{1,63}", "web1-web1-αβ")] {
         let quick = Anchored::new(pattern).unwrap();
-        assert!(backtracker(&quick).is_none());
-        assert!(quick.is_match(text));
-        assert!(!quick.is_match(&format!("{text}1")));
+        for _ in 0..2 {
+            assert!(quick.is_match(text));
+            assert!(!quick.is_match(&format!("{text}1")));
+            quick.release();
+            assert!(!quick.is_compiled());
+        }
+    }
+}
+
+#[test]
+fn a_dot_is_one_character_whatever_was_matched_before() {
+    let quick = Anchored::new("one.x|two..x").unwrap();
+    for _ in 0..2 {
+        for (text, wanted) in [("one-x", true), ("two-x", false), ("oneéx", true), ("twoéx", false)] {
+            assert_eq!(quick.is_match(text), wanted, "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_pattern_beyond_a_limit_is_refused_with_that_limit() {
+    for (pattern, limit) in [
+        ("(".repeat(900_000), "900000 bytes (limit: 262144 bytes)"),
+        (".{1000}".repeat(60), "(limit: 600000 states)"),
+        ("[^a]{1000}".repeat(60), "(limit: 600000 states)"),
+        (r"(?i)[a-\x{10ffff}]".repeat(300), "(limit: 600000 states)"),
+        (".{1000}".repeat(900), "(limit: 5000000 states)"),
+    ] {
+        let error = Anchored::new(&pattern).unwrap_err().to_string();
+        assert!(error.ends_with(limit) && error.len() < 100, "{error}");
     }
 }
 
@@ -542,7 +590,8 @@ proptest! {
         let quick = Anchored::new(&pattern).unwrap();
         let program = matcher_program(&pattern).unwrap();
 
-        for text in [all_texts("akKsS1-éÉſ\u{212a}\n", 2), all_texts("akK\n", 4), all_texts("ak", 6)].concat() {
+        // ASCII texts come first, because they have a program of their own until another text is matched.
+        for text in [all_texts("akK\n", 4), all_texts("ak", 6), all_texts("akKsS1-éÉſ\u{212a}\n", 2)].concat() {
             let is_match = program.is_match(&text);
             prop_assert_eq!(quick.is_match(&text), is_match, "{:?}", text);
             prop_assert!(!is_match || text.starts_with(quick.start()));

@@ -485,7 +485,7 @@ impl Pattern {
 
 impl FromText for Pattern {
     fn from_text(text: &str) -> Result<Self, Stop> {
-        re2::Anchored::new(text).map_err(|error| Stop::new(FaultKind::Regex, error.to_string()))?;
+        re2::Anchored::without_allowance(text).map_err(|error| Stop::new(FaultKind::Regex, error.to_string()))?;
         Ok(Pattern(Some(text.to_owned())))
     }
 }

@@ -35,7 +35,7 @@ impl Silences {
         let is_scheduled = renewal::apply_schedule(&mut draft, old.as_deref(), now)
             .map_err(|error| SetError::Invalid(InvalidSilence::Schedule(error)))?;
 
-        let checked = model::check(draft, self.config.mode, now).map_err(|refusal| match refusal {
+        let checked = model::check(draft, old.as_deref(), self.config.mode, now).map_err(|refusal| match refusal {
             Refusal::StartNotBeforeEnd => SetError::StartNotBeforeEnd,
             Refusal::EndInPast => SetError::EndInPast,
             Refusal::Invalid(problem) => SetError::Invalid(problem),
@@ -166,7 +166,7 @@ impl Silences {
             return Ok(());
         }
 
-        let size = prost::Message::encoded_len(&wire::message(silence));
+        let size = wire::size(silence);
         if size > limit { Err(SetError::TooLarge { size, limit }) } else { Ok(()) }
     }
 

@@ -188,10 +188,11 @@ impl Ledger {
         }
     }
 
-    /// Moves a silence that has ended out of the index.
+    /// Moves a silence that has ended out of the index, and frees its compiled expressions.
     fn retire(&mut self, slot: Slot, now: Time) {
         self.unindex(slot);
         if let Some(entry) = self.records.get(&slot) {
+            entry.silence.release();
             self.ended.insert(slot, &entry.silence, now);
         }
     }
@@ -371,6 +372,11 @@ impl Ledger {
         self.known.retain(|_, known| std::mem::take(&mut known.is_used));
         shrink!(self.known);
         shrink!(self.by_id);
+
+        // Expired silences are compiled again when somebody asks what they matched.
+        for entry in self.records.values().filter(|entry| entry.places.is_none()) {
+            entry.silence.release();
+        }
 
         self.remove_if(|silence| silence.expires_at <= now)
     }

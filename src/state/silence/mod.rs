@@ -68,7 +68,7 @@ pub struct SilencesConfig {
     pub retention: Duration,
     /// `--silences.max-silences`, expired ones included; 0: no limit.
     pub count_max: usize,
-    /// `--silences.max-silence-size-bytes`, as stored; 0: no limit.
+    /// `--silences.max-silence-size-bytes`, counted as in Alertmanager; 0: no limit.
     pub size_bytes_max: usize,
     /// False with `--silences.disable-acknowledgements`.
     pub acknowledgements: bool,

@@ -9,7 +9,7 @@ use super::{label_names, schedule::ScheduleError};
 use crate::{
     alert::{
         Labels,
-        matcher::{MatchOp, Matcher, MatcherError, ParseMode, valid_label_name},
+        matcher::{Allowance, MatchOp, Matcher, MatcherError, ParseMode, valid_label_name},
     },
     base::{
         clock::{Time, delta},
@@ -240,6 +240,18 @@ impl Silence {
         fits(&self.matcher_sets, labels)
     }
 
+    /// Like [`Silence::matches`], but leaves nothing compiled that was not.
+    #[must_use]
+    pub fn matches_once(&self, labels: &Labels) -> bool {
+        let fits = |matcher: &Matcher| matcher.once(|matcher| label_names::matches(matcher, labels));
+        self.matcher_sets.iter().any(|set| set.iter().all(fits))
+    }
+
+    /// Frees its compiled expressions until the next match.
+    pub(super) fn release(&self) {
+        self.matcher_sets.iter().flatten().for_each(Matcher::release);
+    }
+
     /// The matchers, if there is one set of them; `None` cannot be shown by API v2.
     #[must_use]
     pub fn matchers(&self) -> Option<&[Matcher]> {
@@ -345,6 +357,8 @@ pub enum InvalidSilence {
     Name { index: usize, name: String },
     #[error("invalid label matcher {index} in set 0: invalid regular expression {}: {source}", quote(.value))]
     Regex { index: usize, value: String, source: MatcherError },
+    #[error("invalid label matcher {index} in set 0: {source}")]
+    TooLarge { index: usize, source: re2::RegexError },
     #[error("matcher set 0: at least one matcher must not match the empty string")]
     MatchesEverything,
     #[error("comment: {0}")]
@@ -369,8 +383,8 @@ pub(super) enum Refusal {
     Invalid(InvalidSilence),
 }
 
-/// Validates a draft, in Alertmanager's order.
-pub(super) fn check(draft: Draft, mode: ParseMode, now: Time) -> Result<Checked, Refusal> {
+/// Validates a draft, in Alertmanager's order. `old` is the silence that it names.
+pub(super) fn check(draft: Draft, old: Option<&Silence>, mode: ParseMode, now: Time) -> Result<Checked, Refusal> {
     let Some(ends_at) = draft.ends_at else { return Err(Refusal::StartNotBeforeEnd) };
     if draft.starts_at.is_some_and(|starts_at| starts_at >= ends_at) {
         return Err(Refusal::StartNotBeforeEnd);
@@ -381,7 +395,7 @@ pub(super) fn check(draft: Draft, mode: ParseMode, now: Time) -> Result<Checked,
 
     Ok(Checked {
         id: draft.id.filter(|id| !id.is_empty()),
-        matchers: compile(&draft.matchers, mode).map_err(Refusal::Invalid)?,
+        matchers: read_matchers(&draft.matchers, old, mode).map_err(Refusal::Invalid)?,
         starts_at: draft.starts_at.unwrap_or(now),
         ends_at,
         created_by: draft.created_by.into(),
@@ -390,22 +404,29 @@ pub(super) fn check(draft: Draft, mode: ParseMode, now: Time) -> Result<Checked,
     })
 }
 
-fn compile(texts: &[MatcherText], mode: ParseMode) -> Result<Box<[Matcher]>, InvalidSilence> {
+fn read_matchers(
+    texts: &[MatcherText],
+    old: Option<&Silence>,
+    mode: ParseMode,
+) -> Result<Box<[Matcher]>, InvalidSilence> {
     if texts.is_empty() {
         return Err(InvalidSilence::NoMatchers);
     }
 
+    // A stored silence can be extended even if it is beyond the limits for new ones.
+    let unchanged = old.and_then(Silence::matchers).filter(|matchers| are_written_as(matchers, texts));
+
+    let mut allowance = Allowance::default();
     let mut matchers = Vec::with_capacity(texts.len());
     for (index, text) in texts.iter().enumerate() {
         if !valid_label_name(mode, &text.name) {
             return Err(InvalidSilence::Name { index, name: text.name.clone() });
         }
 
-        let matcher = Matcher::new(text.op, text.name.as_str(), text.value.as_str()).map_err(|anchored| {
-            // The error quotes the client's expression, without the added anchors.
-            let source = re2::compile(&text.value).err().map_or(anchored, MatcherError::Regex);
-            InvalidSilence::Regex { index, value: text.value.clone(), source }
-        })?;
+        let matcher = match unchanged.and_then(|matchers| matchers.get(index)) {
+            Some(matcher) => matcher.clone(),
+            None => read_matcher(index, text, &mut allowance)?,
+        };
         matchers.push(matcher);
     }
 
@@ -414,6 +435,22 @@ fn compile(texts: &[MatcherText], mode: ParseMode) -> Result<Box<[Matcher]>, Inv
         return Err(InvalidSilence::MatchesEverything);
     }
     Ok(matchers.into())
+}
+
+fn are_written_as(matchers: &[Matcher], texts: &[MatcherText]) -> bool {
+    let parts = matchers.iter().map(|matcher| (matcher.op(), matcher.name(), matcher.value()));
+    parts.eq(texts.iter().map(|text| (text.op, text.name.as_str(), text.value.as_str())))
+}
+
+fn read_matcher(index: usize, text: &MatcherText, allowance: &mut Allowance) -> Result<Matcher, InvalidSilence> {
+    Matcher::within(allowance, text.op, &text.name, &text.value).map_err(|error| match error {
+        MatcherError::Regex(source) if source.is_too_large() => InvalidSilence::TooLarge { index, source },
+        anchored => {
+            // The error quotes the client's expression, without the added anchors.
+            let source = re2::syntax_error(&text.value).map_or(anchored, MatcherError::Regex);
+            InvalidSilence::Regex { index, value: text.value.clone(), source }
+        }
+    })
 }
 
 /// Whether this edit of `old` may keep the id.

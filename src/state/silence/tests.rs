@@ -164,6 +164,73 @@ async fn limits_refuse_and_change_nothing() {
     assert_eq!(silences.set(Draft { id, ..plain(300) }, &ANYBODY).await.unwrap(), first);
 }
 
+fn with_expression(pattern: &str) -> Draft {
+    draft(&[("a", MatchOp::Regex, pattern)], None, Some(at(2000)))
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_size_of_a_silence_counts_its_matchers_once() {
+    let silences = open_with(&MemoryDisk::new(), SilencesConfig { size_bytes_max: 1024, ..config() }).unwrap();
+    silences.set(with_expression(&"x".repeat(900)), &ANYBODY).await.unwrap();
+
+    let error = silences.set(with_expression(&"x".repeat(1000)), &ANYBODY).await.unwrap_err();
+    assert!(matches!(error, SetError::TooLarge { size: 1025..1124, limit: 1024 }), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_expressions_of_a_silence_share_their_limits() {
+    for (pattern, limit) in [("x".repeat(140_000), "262144 bytes)"), (".{1000}".repeat(30), "600000 states)")] {
+        let two = [("a", MatchOp::Regex, &*pattern), ("b", MatchOp::NotRegex, &*pattern)];
+        let error = refused(draft(&two, None, Some(at(2000)))).await;
+        assert!(error.starts_with("invalid silence: invalid label matcher 1 in set 0"), "{error}");
+        assert!(error.ends_with(limit) && error.len() < 200, "{error}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_peers_silence_beyond_the_limits_is_extended_loaded_and_matched() {
+    for pattern in [format!("b|{}", "x".repeat(270_000)), format!("b|{}", ".{1000}".repeat(60))] {
+        let disk = MemoryDisk::new();
+        let silences = open(&disk);
+        silences.merge(&wire::encode(&silence("large", &format!("a=~\"{pattern}\""), 1000, 1500, 1000))).unwrap();
+
+        let edit = |pattern: &str| Draft { id: Some("large".to_owned()), ..with_expression(pattern) };
+        assert!(silences.set(edit(&format!("{pattern}y")), &ANYBODY).await.is_err());
+        let id = silences.set(edit(&pattern), &ANYBODY).await.unwrap();
+        silences.maintain(at(1000)).unwrap();
+
+        let other_disk = MemoryDisk::new();
+        let snapshot = silences.store.disk().read(SNAPSHOT).unwrap().unwrap();
+        let loaded = open(&other_disk);
+        loaded.store.disk().replace(SNAPSHOT, &mut |out| out.write_all(&snapshot)).unwrap();
+        loaded.load_snapshot(&Stored::default()).unwrap();
+        assert_eq!(loaded.silenced_by(Fingerprint(1), &labels(&[("a", "b")]), at(1800)), [id]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_expired_silence_keeps_no_compiled_expression_and_still_matches() {
+    let silences = open(&MemoryDisk::new());
+    let id = silences.set(with_expression("patched1.org|patched2.org"), &ANYBODY).await.unwrap();
+    let made = silences.find(id.as_str()).unwrap();
+    let is_compiled = |silence: &Silence| silence.matcher_sets[0][0].is_compiled();
+    let host = labels(&[("a", "patched2.org")]);
+
+    assert_eq!(silences.silenced_by(Fingerprint(1), &host, at(1000)).len(), 1);
+    assert!(made.matches_once(&host));
+    silences.maintain(at(1500)).unwrap();
+    assert!(is_compiled(&made), "an active silence is compiled only once");
+
+    assert_eq!(silences.counts(at(2001)).expired, 1);
+    assert!(made.matches_once(&host));
+    assert!(!is_compiled(&made));
+    assert!(!is_compiled(&wire::decode(&wire::encode(&made)).unwrap()));
+
+    assert_eq!(silences.lifted(&host, at(900), Duration::ZERO, at(2002)), Some(id));
+    silences.maintain(at(2003)).unwrap();
+    assert!(!is_compiled(&made));
+}
+
 #[tokio::test(start_paused = true)]
 async fn an_active_silence_keeps_its_id_while_matchers_and_start_stay() {
     let silences = open(&MemoryDisk::new());

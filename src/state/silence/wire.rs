@@ -106,6 +106,16 @@ pub fn encode(silence: &Silence) -> Vec<u8> {
     message(silence).encode_to_vec()
 }
 
+/// The size that Alertmanager compares with its limit, which lacks the copy of the matchers for older releases.
+#[must_use]
+pub fn size(silence: &Silence) -> usize {
+    let mut message = message(silence);
+    if let Some(silence) = &mut message.silence {
+        silence.matchers.clear();
+    }
+    message.encoded_len()
+}
+
 /// Ready to be encoded.
 #[must_use]
 pub fn message(silence: &Silence) -> MeshSilence {

@@ -11,7 +11,7 @@ use super::{
 use crate::{
     alert::{
         Labels,
-        matcher::{Matcher, ParseMode, parse_matcher, parse_matchers},
+        matcher::{Allowance, Matcher, ParseMode, parse_matcher, parse_matchers},
     },
     config::Receiver,
     go::re2::Anchored,
@@ -144,6 +144,11 @@ pub(super) fn matchers(query: &Query<'_>, name: &str, mode: ParseMode) -> Result
         let is_list = text.starts_with('{') && text.ends_with('}');
         let parsed = if is_list { parse_matchers(mode, text) } else { parse_matcher(mode, text).map(|one| vec![one]) };
         all.extend(parsed.map_err(|error| error.to_string())?);
+    }
+
+    let mut allowance = Allowance::default();
+    for matcher in &all {
+        matcher.count(&mut allowance).map_err(|error| error.to_string())?;
     }
     Ok(all)
 }

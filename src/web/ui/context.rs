@@ -121,10 +121,10 @@ impl<'a> Context<'a> {
         self.handles.silences.matching(labels)
     }
 
-    /// The same with ended ones, as long as they are retained.
-    pub fn silences_ever_matching(&self, labels: &Labels) -> Vec<Arc<Silence>> {
+    /// The same with those that ended at `since` or later, as long as they are retained.
+    pub fn silences_matching_since(&self, labels: &Labels, since: Time) -> Vec<Arc<Silence>> {
         let mut all = self.handles.silences.all();
-        all.retain(|silence| silence.is_usable() && silence.matches(labels));
+        all.retain(|silence| silence.is_usable() && silence.ends_at >= since && silence.matches_once(labels));
         all
     }
 

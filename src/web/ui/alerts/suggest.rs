@@ -20,9 +20,7 @@ use crate::{
             list::list_query::ListQuery,
             response::render,
             shared::{
-                filter::{
-                    Item, contains, items_of, karma_hint, may_have_value, quoted, unfinished_pattern, without_braces,
-                },
+                filter::{Item, contains, karma_hint, may_have_value, quoted, unfinished_pattern, without_braces},
                 receivers, terms,
             },
             snapshot::{ShownAlert, Snapshot},
@@ -80,7 +78,7 @@ pub fn fragment(cx: &Context<'_>) -> Answer {
 fn completions(cx: &Context<'_>, query: &mut ListQuery, mut terms: Vec<&str>) -> Vec<(String, String, String)> {
     let last = terms.pop().unwrap_or_default();
     let terms: Vec<String> = terms.into_iter().flat_map(|term| without_braces(term, cx.mode)).collect();
-    query.filter.items.extend(terms.iter().flat_map(|term| items_of(term, cx.mode)));
+    query.filter.extend(terms.iter().map(|term| &**term), cx.mode);
     let mut found = offered(cx.snapshot, query, &Typed::of(last));
 
     if !terms.is_empty() {

@@ -1,7 +1,7 @@
 //! The matchers of the silence editor, one line with a checkbox each, and their defaults for a filter.
 
 use crate::{
-    alert::matcher::{MatchOp, Matcher, ParseMode, valid_label_name},
+    alert::matcher::{Allowance, MatchOp, Matcher, ParseMode, valid_label_name},
     state::silence::{MatcherText, limits_label_names},
     web::ui::{
         address::Pairs,
@@ -86,7 +86,7 @@ impl Line {
     }
 
     /// The matcher, or what is wrong with the line.
-    pub fn compile(&self, mode: ParseMode) -> Result<Matcher, Html> {
+    pub fn compile(&self, mode: ParseMode, allowance: &mut Allowance) -> Result<Matcher, Html> {
         if !valid_label_name(mode, &self.name) {
             return Err(if self.name.is_empty() {
                 html!("A line has no label name.")
@@ -95,7 +95,7 @@ impl Line {
             });
         }
 
-        Matcher::new(self.op, self.name.as_str(), self.value.as_str()).map_err(|error| {
+        Matcher::within(allowance, self.op, &self.name, &self.value).map_err(|error| {
             let why = unfinished_pattern(&error).unwrap_or_else(|| error.to_string());
             html!("{}: {}", Shown(&self.name), Shown(&why))
         })
@@ -217,7 +217,7 @@ mod tests {
     fn a_quoted_value_matches_only_itself() {
         for value in ["a.b:9100", "x|y", "(a)[b]{c}^$*+?\\", "ü"] {
             let line = Line::new(true, MatchOp::Regex, "n", &quoted(value));
-            let matcher = line.compile(ParseMode::Fallback).unwrap();
+            let matcher = line.compile(ParseMode::Fallback, &mut Allowance::default()).unwrap();
             assert!(matcher.matches_value(value) && !matcher.matches_value("axb:9100"), "{value}");
         }
     }

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::lines::{Line, Lines, alternatives};
 use crate::{
-    alert::{Fingerprint, matcher::Matcher},
+    alert::{
+        Fingerprint,
+        matcher::{Allowance, Matcher},
+    },
     state::silence::{self, Forbidden, LABEL_NAMES, User},
     web::ui::{
         context::Context,
@@ -129,7 +132,8 @@ pub fn check_rights(user: &User, selected: &[&ShownAlert]) -> Result<(), Forbidd
 }
 
 fn compiled<'l>(cx: &Context<'_>, lines: impl Iterator<Item = &'l Line>) -> Vec<Matcher> {
-    lines.filter_map(|line| line.compile(cx.mode).ok()).collect()
+    let mut allowance = Allowance::default();
+    lines.filter_map(|line| line.compile(cx.mode, &mut allowance).ok()).collect()
 }
 
 /// The choices for selected alerts, narrowest first, and the lines of the one that the URL's `scope` names. Without

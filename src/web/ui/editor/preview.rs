@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::{
     alert::{
         Labels,
-        matcher::{MatchOp, Matcher, ParseMode},
+        matcher::{Allowance, MatchOp, Matcher, ParseMode},
     },
     base::clock::Time,
     pipeline::dispatch::Dispatcher,
@@ -312,9 +312,10 @@ impl<'s> Tally<'s> {
 
 /// The matcher of each line. A line without one gets its error.
 fn compile(lines: &mut Lines, mode: ParseMode) -> Vec<Option<Matcher>> {
+    let mut allowance = Allowance::default();
     let mut compiled = Vec::with_capacity(lines.0.len());
     for line in &mut lines.0 {
-        match line.compile(mode) {
+        match line.compile(mode, &mut allowance) {
             Ok(matcher) => compiled.push(Some(matcher)),
             Err(error) => {
                 line.error = Some(error);

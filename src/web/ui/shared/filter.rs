@@ -6,7 +6,7 @@ use super::terms;
 use crate::{
     alert::{
         Labels,
-        matcher::{Matcher, MatcherError, ParseMode, parse_matcher, parse_matchers},
+        matcher::{Allowance, Matcher, MatcherError, ParseMode, parse_matcher, parse_matchers},
     },
     go::re2::Anchored,
     web::ui::snapshot::{AlertState, Group, ShownAlert},
@@ -38,12 +38,27 @@ impl Filter {
         states: impl Iterator<Item = &'t str>,
         mode: ParseMode,
     ) -> Self {
-        let items = texts.flat_map(|text| items_of(text, mode)).collect();
-
         let all = || AlertState::SUPPRESSED.into_iter().chain([AlertState::Active]);
         let states: Vec<AlertState> = states.filter_map(|word| all().find(|state| state.id() == word)).collect();
         let receiver = receiver.map(|text| (text.to_owned(), Anchored::new(text).map_err(MatcherError::Regex)));
-        Filter { items, receiver, states }
+
+        let mut filter = Filter { items: Vec::new(), receiver, states };
+        filter.extend(texts, mode);
+        filter
+    }
+
+    /// Adds the terms of these texts. An expression that takes the filter beyond its limits becomes an error.
+    pub fn extend<'t>(&mut self, texts: impl Iterator<Item = &'t str>, mode: ParseMode) {
+        self.items.extend(texts.flat_map(|text| items_of(text, mode)));
+
+        let mut allowance = Allowance::default();
+        for (_, item) in &mut self.items {
+            if let Item::Matcher(matcher) = item
+                && let Err(error) = matcher.count(&mut allowance)
+            {
+                *item = Item::Bad(error);
+            }
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -288,6 +303,12 @@ mod tests {
             items(&["a=b", "\"Disk Full\"", "{x=\"1\", y=~\"2\"}", "a=~\"(\"", " ", "=x"]),
             ["matcher a=\"b\"", "words disk+full", "matcher x=\"1\"", "matcher y=~\"2\"", "bad a=~\"(\"", "bad =x"]
         );
+    }
+
+    #[test]
+    fn the_expressions_of_a_filter_share_one_limit() {
+        let large = format!("a=~\"{}\"", ".{1000}".repeat(30));
+        assert_eq!(items(&[&large, &large]), [format!("matcher {large}"), format!("bad {large}")]);
     }
 
     #[test]

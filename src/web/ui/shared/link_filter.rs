@@ -4,7 +4,7 @@
 //! wins.
 
 use crate::{
-    alert::matcher::{MatchOp, Matcher, ParseMode, parse_matcher, parse_matchers},
+    alert::matcher::{Allowance, MatchOp, Matcher, ParseMode, parse_matcher, parse_matchers},
     go::text::quote,
     web::ui::{address::Pairs, context::Context},
 };
@@ -17,21 +17,30 @@ pub fn matchers<'l>(cx: &Context<'_>, link: &'l Pairs) -> Result<Vec<Matcher>, &
     let mut all = Vec::new();
     for text in link.all("filter").map(str::trim).filter(|text| !text.is_empty()) {
         all.extend(read(cx, text).ok_or(text)?);
-        if all.len() > MATCHERS_MAX {
+        if !are_within_limits(&all) {
             return Err(text);
         }
     }
     Ok(all)
 }
 
+fn are_within_limits(matchers: &[Matcher]) -> bool {
+    let mut allowance = Allowance::default();
+    matchers.len() <= MATCHERS_MAX && matchers.iter().all(|matcher| matcher.count(&mut allowance).is_ok())
+}
+
 fn read(cx: &Context<'_>, text: &str) -> Option<Vec<Matcher>> {
     let parse = |mode, text: &str| -> Option<Vec<Matcher>> {
         let parsed = match (text.starts_with('{'), text.ends_with('}')) {
-            (true, true) => parse_matchers(mode, text).ok().filter(|all| all.len() <= MATCHERS_MAX)?,
+            (true, true) => parse_matchers(mode, text).ok()?,
             // The classic grammar would take a list that is cut off.
             (true, false) => return None,
             (false, _) => vec![parse_matcher(mode, text).ok()?],
         };
+        if !are_within_limits(&parsed) {
+            return None;
+        }
+
         Some(parsed.into_iter().map(|matcher| with_plus_signs(cx, matcher)).collect())
     };
 

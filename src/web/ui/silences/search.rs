@@ -41,7 +41,8 @@ fn agrees(own: &Matcher, wanted: &Matcher) -> bool {
         return false;
     }
 
-    let covers_value = wanted.op() == MatchOp::Equal && own.op().is_equal() && own.matches_value(wanted.value());
+    let covers_value =
+        wanted.op() == MatchOp::Equal && own.op().is_equal() && own.once(|own| own.matches_value(wanted.value()));
     let names_value = own.literals().is_some_and(|values| values.iter().any(|value| wanted.matches_value(value)));
     own == wanted || covers_value || names_value
 }

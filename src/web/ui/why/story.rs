@@ -46,7 +46,11 @@ pub fn lines(
     limit: usize,
 ) -> (Vec<Line>, Option<Time>) {
     let Some(past) = account.alerts.get(&alert) else { return (Vec::new(), None) };
-    let silences = cx.silences_ever_matching(&past.labels);
+
+    // An expired silence has to be compiled to be matched, so those from before the story are left out.
+    let starts = past.firings.iter().map(|firing| firing.start).chain(past.mutes.iter().map(|mute| mute.from));
+    let silences = cx.silences_matching_since(&past.labels, starts.min().unwrap_or(account.until));
+
     let mut events = account.events(alert, &silences);
     events.retain(|event| {
         event.at <= account.until && receiver.zip(receiver_of(event)).is_none_or(|(wanted, its)| wanted == its)
