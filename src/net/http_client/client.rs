@@ -318,7 +318,11 @@ impl Inner {
 
             let sent_before = sent.swap(true, Ordering::Relaxed);
             let mut waiting = InFlight { pool: &self.pool, key: &lease.key, answered: false };
+            let mut awaited = lease.unanswered.begin();
             let outcome = lease.sender.try_send(request).await;
+            awaited.is_answered = outcome.as_ref().err().is_none_or(|error| is_ended_by_server(error.error(), hop));
+            drop(awaited);
+
             // An HTTP/2 server may fail one stream of a sound connection. The pool sees for itself if that has closed.
             waiting.answered = outcome.is_ok() || lease.sender.is_http2();
             drop(waiting);
@@ -391,7 +395,9 @@ impl Inner {
             self.pool.forget_before(tls.generation);
         }
 
-        let mut lease = Lease { key: transport.key.clone(), sender: Sender::open(connection).await?, reused: false };
+        let unanswered = Arc::clone(&connection.unanswered);
+        let sender = Sender::open(connection).await?;
+        let mut lease = Lease { key: transport.key.clone(), sender, unanswered, reused: false };
         lease.sender.ready().await.map_err(|error| connection_failure(&error))?;
         self.pool.share(&lease);
         Ok(lease)
@@ -555,6 +561,11 @@ fn io_source(error: &hyper::Error) -> Option<&io::Error> {
 
 fn http2_source(error: &hyper::Error) -> Option<&h2::Error> {
     error.source().and_then(|source| source.downcast_ref())
+}
+
+/// Whether an HTTP/2 server has ended this request itself, so that it cannot arrive later.
+fn is_ended_by_server(error: &hyper::Error, hop: &Hop) -> bool {
+    http2_source(error).is_some_and(h2::Error::is_remote) || is_unprocessed(error, hop)
 }
 
 /// Whether the server certainly has not acted on this HTTP/2 request (RFC 9113, section 8.7). Servers retire

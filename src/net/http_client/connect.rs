@@ -11,6 +11,7 @@ use std::{
 };
 
 use http::{HeaderName, HeaderValue};
+use parking_lot::Mutex;
 use prometheus::IntCounter;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf},
@@ -26,6 +27,7 @@ use super::{
     target::{Target, join_host_port},
     time_limits::{Progress, Step},
     tls::{CurrentTls, TlsSetup},
+    unanswered::Unanswered,
 };
 use crate::net::tls::{self, ServerName, alpn};
 
@@ -39,6 +41,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
 pub(super) struct Connection {
     pub io: Box<dyn Io>,
     pub http2: bool,
+    pub unanswered: Arc<Unanswered>,
 }
 
 /// Opens the connections of one client.
@@ -88,32 +91,37 @@ impl Connector {
         tls: Option<&CurrentTls>,
         progress: &Progress,
     ) -> Result<Connection, Failure> {
-        let io = match proxy {
+        let tcp = match proxy {
             None => self.dial(&target.host, target.port, progress).await?,
-            Some(proxy) => self.connect_via_proxy(proxy, target, tls, progress).await?,
+            Some(proxy) => self.dial(&proxy.host, proxy.port, progress).await.map_err(as_proxy_failure)?,
+        };
+        let unanswered = Arc::new(Unanswered::new(Arc::downgrade(&tcp.stream)));
+
+        let io: Box<dyn Io> = match proxy {
+            None => Box::new(tcp),
+            Some(proxy) => self.connect_via_proxy(Box::new(tcp), proxy, target, tls, progress).await?,
         };
         if !target.https {
-            return Ok(Connection { io, http2: false });
+            return Ok(Connection { io, http2: false, unanswered });
         }
 
-        handshake(&required(tls)?.config, &self.tls.name_for(&target.host)?, io, progress).await
+        let stream = handshake(&required(tls)?.config, &self.tls.name_for(&target.host)?, io, progress).await?;
+        Ok(Connection { http2: stream.is_http2(), io: Box::new(stream), unanswered })
     }
 
     async fn connect_via_proxy(
         &self,
+        mut io: Box<dyn Io>,
         proxy: &ProxyServer,
         target: &Target,
         tls: Option<&CurrentTls>,
         progress: &Progress,
     ) -> Result<Box<dyn Io>, Failure> {
-        let as_proxy_failure =
-            |failure: Failure| Failure { text: format!("proxyconnect tcp: {}", failure.text), ..failure };
-        let mut io = self.dial(&proxy.host, proxy.port, progress).await.map_err(as_proxy_failure)?;
         if proxy.kind == ProxyKind::Https {
             let config = tls::Client { alpn: alpn::NONE, ..required(tls)?.config.as_ref().clone() };
             let name = self.tls.name_for(&proxy.host)?;
             let secured = handshake(&config, &name, io, progress).await;
-            io = secured.map_err(as_proxy_failure)?.io;
+            io = Box::new(secured.map_err(as_proxy_failure)?);
         }
 
         *progress.lock() = Step::Proxy;
@@ -126,12 +134,12 @@ impl Connector {
         opened.map(|()| io).map_err(|text| Failure::new(ErrorKind::Proxy, text))
     }
 
-    async fn dial(&self, host: &str, port: u16, progress: &Progress) -> Result<Box<dyn Io>, Failure> {
+    async fn dial(&self, host: &str, port: u16, progress: &Progress) -> Result<Counted, Failure> {
         self.dials.attempted.inc();
         match self.dialer.dial(host, port, progress).await {
             Ok(stream) => {
                 self.dials.established.inc();
-                Ok(Box::new(Counted { stream, closed: self.dials.closed.clone() }))
+                Ok(Counted { stream: Arc::new(Mutex::new(stream)), closed: self.dials.closed.clone() })
             }
             Err((reason, text)) => {
                 self.dials.failed(reason).inc();
@@ -190,6 +198,10 @@ impl Connector {
     }
 }
 
+fn as_proxy_failure(failure: Failure) -> Failure {
+    Failure { text: format!("proxyconnect tcp: {}", failure.text), ..failure }
+}
+
 fn required(tls: Option<&CurrentTls>) -> Result<&CurrentTls, Failure> {
     tls.ok_or_else(|| Failure::new(ErrorKind::Tls, "tls: not configured"))
 }
@@ -208,10 +220,9 @@ async fn handshake(
     name: &ServerName,
     io: Box<dyn Io>,
     progress: &Progress,
-) -> Result<Connection, Failure> {
+) -> Result<tls::Stream<Box<dyn Io>>, Failure> {
     *progress.lock() = Step::Handshake;
-    let stream = config.connect(name, io).await.map_err(|error| Failure::new(ErrorKind::Tls, io_text(&error)))?;
-    Ok(Connection { http2: stream.is_http2(), io: Box::new(stream) })
+    config.connect(name, io).await.map_err(|error| Failure::new(ErrorKind::Tls, io_text(&error)))
 }
 
 /// Reads up to the empty line and no further, since later bytes belong to the tunnel.
@@ -254,7 +265,7 @@ impl Dials {
 
 /// A TCP stream that increments `closed` when it is dropped.
 struct Counted {
-    stream: TcpStream,
+    stream: Arc<Mutex<TcpStream>>,
     closed: IntCounter,
 }
 
@@ -265,33 +276,33 @@ impl Drop for Counted {
 }
 
 impl AsyncRead for Counted {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_read(cx, buf)
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut *self.stream.lock()).poll_read(cx, buf)
     }
 }
 
 impl AsyncWrite for Counted {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(cx, buf)
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut *self.stream.lock()).poll_write(cx, buf)
     }
 
     fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         bufs: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(cx, bufs)
+        Pin::new(&mut *self.stream.lock()).poll_write_vectored(cx, bufs)
     }
 
     fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
+        self.stream.lock().is_write_vectored()
     }
 
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(cx)
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut *self.stream.lock()).poll_flush(cx)
     }
 
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(cx)
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut *self.stream.lock()).poll_shutdown(cx)
     }
 }

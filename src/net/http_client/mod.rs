@@ -28,6 +28,7 @@ mod socks;
 mod target;
 mod time_limits;
 mod tls;
+mod unanswered;
 
 #[cfg(test)]
 pub(crate) mod tests;
@@ -51,6 +52,7 @@ pub use proxy::ProxyEnvironment;
 pub use secret::{SecretError, read_pem_file, read_secret, read_secret_now, read_text_file};
 pub(crate) use time_limits::{Doubling, Step};
 pub use tls::client_config;
+pub(crate) use unanswered::set_reset_on_close;
 
 /// What all clients of a process share.
 #[derive(Clone, Debug)]

@@ -26,6 +26,7 @@ use super::{
     lenient_heads::LenientHeads,
     proxy::{ProxyKind, ProxyServer},
     target::Target,
+    unanswered::Unanswered,
 };
 use crate::base::clock::Clock;
 
@@ -133,6 +134,7 @@ impl Sender {
 pub(super) struct Lease {
     pub key: Key,
     pub sender: Sender,
+    pub unanswered: Arc<Unanswered>,
     /// It may have died unnoticed since it was last used.
     pub reused: bool,
 }
@@ -155,7 +157,15 @@ impl Drop for InFlight<'_> {
 struct Idle {
     key: Key,
     sender: Sender,
+    unanswered: Arc<Unanswered>,
     since: Instant,
+}
+
+impl Idle {
+    fn is_usable(&self, now: Instant) -> bool {
+        let is_recent = now.saturating_duration_since(self.since) < IDLE_TIME_MAX;
+        is_recent && !self.sender.is_closed() && !self.unanswered.has_given_up()
+    }
 }
 
 #[derive(Default)]
@@ -183,17 +193,18 @@ impl Pool {
         loop {
             let index = state.idle.iter().rposition(|idle| idle.key == *key)?;
             let found = state.idle.get_mut(index)?;
-            let fresh = !found.sender.is_closed() && now.saturating_duration_since(found.since) < IDLE_TIME_MAX;
+            let fresh = found.is_usable(now);
             match &found.sender {
                 Sender::Http2(sender) if fresh => {
                     let sender = Sender::Http2(sender.clone());
+                    let unanswered = Arc::clone(&found.unanswered);
                     found.since = now;
-                    return Some(Lease { key: key.clone(), sender, reused: true });
+                    return Some(Lease { key: key.clone(), sender, unanswered, reused: true });
                 }
                 _ => {
-                    let Idle { key, sender, .. } = state.idle.remove(index);
+                    let Idle { key, sender, unanswered, .. } = state.idle.remove(index);
                     if fresh {
-                        return Some(Lease { key, sender, reused: true });
+                        return Some(Lease { key, sender, unanswered, reused: true });
                     }
                 }
             }
@@ -202,8 +213,8 @@ impl Pool {
 
     /// Returns an HTTP/1 connection whose response has been read, or adds a new HTTP/2 connection.
     pub(super) fn give_back(self: &Arc<Self>, lease: Lease) {
-        let Lease { key, sender, reused } = lease;
-        if sender.is_closed() || (sender.is_http2() && reused) {
+        let Lease { key, sender, unanswered, reused } = lease;
+        if sender.is_closed() || unanswered.has_given_up() || (sender.is_http2() && reused) {
             return;
         }
 
@@ -214,7 +225,7 @@ impl Pool {
         if state.idle.len() >= IDLE_COUNT_MAX {
             state.idle.remove(0);
         }
-        state.idle.push(Idle { key, sender, since: self.clock.monotonic() });
+        state.idle.push(Idle { key, sender, unanswered, since: self.clock.monotonic() });
 
         if !state.reaping {
             state.reaping = true;
@@ -225,7 +236,9 @@ impl Pool {
     /// Makes a new HTTP/2 connection available to other requests.
     pub(super) fn share(self: &Arc<Self>, lease: &Lease) {
         if let Sender::Http2(sender) = &lease.sender {
-            self.give_back(Lease { key: lease.key.clone(), sender: Sender::Http2(sender.clone()), reused: false });
+            let sender = Sender::Http2(sender.clone());
+            let unanswered = Arc::clone(&lease.unanswered);
+            self.give_back(Lease { key: lease.key.clone(), sender, unanswered, reused: false });
         }
     }
 
@@ -244,7 +257,7 @@ impl Pool {
     fn sweep(&self) -> bool {
         let now = self.clock.monotonic();
         let mut state = self.lock();
-        state.idle.retain(|idle| !idle.sender.is_closed() && now.saturating_duration_since(idle.since) < IDLE_TIME_MAX);
+        state.idle.retain(|idle| idle.is_usable(now));
         state.reaping = !state.idle.is_empty();
         state.reaping
     }

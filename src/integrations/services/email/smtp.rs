@@ -479,6 +479,8 @@ impl<'a> Session<'a> {
         reply.map_err(|cause| Failure::new("send DATA command", cause))?;
         preparation.finish().await;
 
+        // A mail that is given up must not arrive after a later one.
+        self.line.set_reset_on_close(true);
         self.line.sends_message();
         let reply = within(MESSAGE_MAX, async { Ok(self.connection.message(message.text.as_bytes()).await?) }).await;
         let outcome = positive(reply).map(drop);
@@ -492,6 +494,7 @@ impl<'a> Session<'a> {
 
     /// Sends QUIT in the background, so that a slow reply does not delay the outcome.
     fn say_goodbye(mut self) {
+        self.line.set_reset_on_close(false);
         tokio::spawn(async move {
             // The outcome is already known.
             let _ = timeout(QUIT_MAX, self.connection.command(Quit)).await;

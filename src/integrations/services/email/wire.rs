@@ -37,7 +37,10 @@ use tokio::{
 use super::replies::Replies;
 use crate::{
     integrations::HandedOver,
-    net::tls::{self, ServerName},
+    net::{
+        http_client::set_reset_on_close,
+        tls::{self, ServerName},
+    },
 };
 
 /// The greeting and EHLO reply that lettre gets in place of the server's: one entry per read.
@@ -72,6 +75,15 @@ impl Line {
     /// Call before sending the message: the next read then means that all of it was written.
     pub(super) fn sends_message(&self) {
         self.is_last.store(true, Ordering::Relaxed);
+    }
+
+    /// See [`set_reset_on_close`].
+    pub(super) fn set_reset_on_close(&self, resets: bool) {
+        match &*self.socket() {
+            Socket::Clear(stream) => set_reset_on_close(stream, resets),
+            Socket::Encrypted(stream) => set_reset_on_close(stream.get_ref(), resets),
+            Socket::Gone => {}
+        }
     }
 
     fn socket(&self) -> MutexGuard<'_, Socket> {

@@ -1,6 +1,7 @@
 //! The client against servers and proxies in this process, on loopback.
 
 mod auth;
+pub(crate) mod given_up;
 mod http2;
 mod pool;
 mod proxies;

@@ -5,6 +5,7 @@ mod dialogue;
 mod difficult;
 mod failures;
 mod form;
+mod given_up;
 mod server;
 
 use std::sync::Arc;
