@@ -63,6 +63,7 @@ struct Janitor {
     peer: Peer,
     has_copies: bool,
     retention: Duration,
+    gc_interval: Duration,
     /// Snapshots are written one at a time.
     snapshots: Mutex<()>,
 }
@@ -91,6 +92,7 @@ impl Maintenance {
             peer,
             has_copies: opened.has_copies,
             retention: opened.env.options.retention,
+            gc_interval: opened.env.options.alerts_gc_interval,
             writer: opened.env.machine.writer,
             snapshots: Mutex::default(),
         });
@@ -141,7 +143,7 @@ impl Maintenance {
 
         let worker = Arc::clone(janitor);
         tasks.spawn(every(STORED_END_AGE_MAX, move || {
-            worker.intake.keeper.persist_all(&worker.alerts.snapshot());
+            worker.persist_alerts();
             std::future::ready(())
         }));
 
@@ -158,7 +160,7 @@ impl Maintenance {
 
     /// Writes alerts as they are, and both snapshot files.
     pub async fn save(&self) {
-        self.janitor.intake.keeper.persist_all(&self.janitor.alerts.snapshot());
+        self.janitor.persist_alerts();
         Arc::clone(&self.janitor).snapshot().await;
     }
 
@@ -200,6 +202,10 @@ async fn check_secret_files(loaded: Arc<Loaded>) {
 }
 
 impl Janitor {
+    fn persist_alerts(&self) {
+        self.intake.keeper.persist_all(&self.sweeper.without_retired(self.alerts.snapshot()));
+    }
+
     fn follow_limit(&self, memory: Memory) {
         if memory.alerts != self.alerts.memory_max() {
             tracing::info!(bytes = memory.alerts, "the memory limit has changed, and so has the memory for alerts");
@@ -244,16 +250,20 @@ impl Janitor {
 
         let is_needed = |entry: &Entry| {
             entry.may_fire(now)
-                || is_lost_heartbeat(entry)
                 || ends_a_copy(entry)
                 || is_shared(entry)
                 || self.intake.dispatcher.holds(entry)
                 || self.sweeper.holds(entry)
         };
 
-        let gone = self.alerts.gc(now, &is_needed);
+        let gone = self.alerts.gc(now, &|entry| is_needed(entry) || is_lost_heartbeat(entry));
         self.intake.removed(&gone);
         self.intake.keep_budget(now);
+
+        let is_long_over = |entry: &Entry| entry.lock().ends_at.is_some_and(|end| now - end >= delta(self.gc_interval));
+        let mut only_for_wall = self.alerts.snapshot();
+        only_for_wall.retain(|entry| is_long_over(entry) && is_lost_heartbeat(entry) && !is_needed(entry));
+        self.sweeper.retire(&only_for_wall, now);
 
         let memory = Memory { alerts: self.alerts.memory_max(), ..self.memory };
         let bytes_max = memory.past_log_entries(self.alerts.is_crowded(now));

@@ -63,6 +63,8 @@ struct BetweenSweeps {
     released: FingerprintMap<Option<Time>>,
     /// The ends with which expected alerts were last written to disk.
     saved: FingerprintMap<Option<Time>>,
+    /// The ends that raise no alarm. See [`Sweeper::retire`].
+    retired: FingerprintMap<Option<Time>>,
 }
 
 impl Sweeper {
@@ -98,6 +100,35 @@ impl Sweeper {
             && state.released.get(&entry.fingerprint()) != Some(&entry.lock().ends_at)
     }
 
+    /// Takes heartbeats that ran out long ago and that only the wall screen needs. Those that no route expects raise no
+    /// alarm when one does later. They leave the disk, because a start could not tell them from those that ran out
+    /// while the node was down.
+    pub fn retire(&self, heartbeats: &[Arc<Entry>], now: Time) {
+        let intake = &self.parts.intake;
+        let mut state = self.state();
+        state.retired.retain(|fingerprint, _| intake.alerts.get(*fingerprint).is_some());
+
+        let mut retired = Vec::new();
+        for entry in heartbeats {
+            let alert = entry.alert();
+            if alert.has_expired(now) && state.expectations.alarm_labels(entry.labels()).is_none() {
+                state.retired.insert(entry.fingerprint(), alert.ends_at);
+                retired.push(entry.fingerprint());
+            }
+        }
+        drop(state);
+
+        intake.keeper.remove_unless(&retired, |entry| !entry.lock().has_expired(now));
+    }
+
+    /// Leaves out the heartbeats that [`Sweeper::retire`] has taken off the disk.
+    #[must_use]
+    pub fn without_retired(&self, mut entries: Vec<Arc<Entry>>) -> Vec<Arc<Entry>> {
+        let state = self.state();
+        entries.retain(|entry| !state.is_retired(entry, entry.lock().ends_at));
+        entries
+    }
+
     /// The state, brought up to date with the configuration.
     fn state(&self) -> MutexGuard<'_, BetweenSweeps> {
         let mut state = crate::base::blocking::lock(&self.state);
@@ -124,7 +155,10 @@ impl Sweeper {
         state.released.clear();
         let mut posts = Vec::new();
         for heartbeat in &heartbeats {
+            let is_retired =
+                heartbeat.sources.iter().all(|source| state.is_retired(&source.entry, source.alert.ends_at));
             match heartbeat.action(delta(*retention), now) {
+                Some(AlarmPost::Raise(_)) if is_retired => state.release(heartbeat, now),
                 Some(AlarmPost::Raise(_)) if self.is_too_early_for(heartbeat) => {}
                 Some(AlarmPost::Raise(post) | AlarmPost::Refresh(post) | AlarmPost::Resolve(post)) => posts.push(post),
                 None => state.release(heartbeat, now),
@@ -154,6 +188,10 @@ impl BetweenSweeps {
         let warn_at = |name: &str| self.warn_at.get(name).copied().unwrap_or(Some(now + NEVER_RECEIVED_AFTER));
         self.warn_at = expectations.names().map(|name| (name.to_owned(), warn_at(name))).collect();
         self.expectations = expectations;
+    }
+
+    fn is_retired(&self, entry: &Entry, end: Option<Time>) -> bool {
+        self.retired.get(&entry.fingerprint()) == Some(&end)
     }
 
     fn warn_of_unknown(&mut self, heartbeats: &[Heartbeat], now: Instant) {

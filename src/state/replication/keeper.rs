@@ -139,9 +139,14 @@ impl AlertKeeper {
 
     /// Deletes garbage-collected alerts, except those that were posted again meanwhile.
     pub fn remove(&self, fingerprints: &[Fingerprint]) {
+        self.remove_unless(fingerprints, |_| true);
+    }
+
+    /// Deletes alerts from the disk, except those that are in memory and that `stays` accepts.
+    pub fn remove_unless(&self, fingerprints: &[Fingerprint], stays: impl Fn(&Entry) -> bool) {
         let alerts = self.alerts.upgrade();
-        let is_back =
-            |fingerprint: Fingerprint| alerts.as_ref().is_some_and(|alerts| alerts.get(fingerprint).is_some());
+        let in_memory = |fingerprint: Fingerprint| alerts.as_ref()?.get(fingerprint);
+        let is_back = |fingerprint: Fingerprint| in_memory(fingerprint).is_some_and(|entry| stays(&entry));
 
         let mut keys = self.numbers.lock();
         for fingerprint in fingerprints {
