@@ -29,13 +29,13 @@ pub struct Judge<'a> {
 
 /// What one message says of one alert.
 #[derive(Clone, Copy)]
-struct Statement<'a> {
-    at: Ms,
+pub struct Statement<'a> {
+    pub at: Ms,
     url: &'a str,
-    said: Said,
+    pub said: Said,
 }
 
-fn statements(deliveries: &[Delivery]) -> impl DoubleEndedIterator<Item = Statement<'_>> {
+pub fn statements(deliveries: &[Delivery]) -> impl DoubleEndedIterator<Item = Statement<'_>> {
     deliveries
         .iter()
         .flat_map(|one| one.alerts.iter().map(|said| Statement { at: one.sent, url: &one.url, said: *said }))
@@ -43,16 +43,16 @@ fn statements(deliveries: &[Delivery]) -> impl DoubleEndedIterator<Item = Statem
 
 impl Statement<'_> {
     /// The index into [`ALERTS`].
-    fn alert(self) -> usize {
+    pub fn alert(self) -> usize {
         self.said.alert.0
     }
 
-    fn integration(self) -> usize {
+    pub fn integration(self) -> usize {
         usize::from(self.url.ends_with('1'))
     }
 
     /// What these messages say to the same destination of the same alert.
-    fn beside(self, deliveries: &[Delivery]) -> impl DoubleEndedIterator<Item = Statement<'_>> {
+    pub fn beside(self, deliveries: &[Delivery]) -> impl DoubleEndedIterator<Item = Statement<'_>> {
         statements(deliveries).filter(move |other| (other.url, other.said.alert) == (self.url, self.said.alert))
     }
 
@@ -77,15 +77,15 @@ impl Judge<'_> {
         Some((kind, about))
     }
 
-    fn steady(&self) -> &Course {
+    pub fn steady(&self) -> &Course {
         &self.models[0]
     }
 
-    fn steps_until(&self, until: Ms) -> impl DoubleEndedIterator<Item = (Ms, Step)> {
+    pub fn steps_until(&self, until: Ms) -> impl DoubleEndedIterator<Item = (Ms, Step)> {
         self.timeline.steps.iter().copied().filter(move |(at, _)| *at <= until)
     }
 
-    fn has_step(&self, span: Range<Ms>, wanted: impl Fn(Step) -> bool) -> bool {
+    pub fn has_step(&self, span: Range<Ms>, wanted: impl Fn(Step) -> bool) -> bool {
         self.timeline.steps.iter().any(|(at, step)| span.contains(at) && wanted(*step))
     }
 
@@ -115,7 +115,9 @@ impl Judge<'_> {
             return is_owed.then_some("a \"resolved\" is later than in both models");
         }
 
-        if open.is_some_and(|page| self.is_one_firing(page, deadline)) {
+        let has_known_cause = open.is_some_and(|page| self.has_lost_refused_end(page, deadline))
+            || ours.is_some_and(|at| self.waits_for_expired_inhibitor(theirs, at));
+        if has_known_cause || open.is_some_and(|page| self.is_one_firing(page, deadline)) {
             None
         } else if ours.is_some() {
             Some("a page is later than in both models")
@@ -191,7 +193,7 @@ impl Judge<'_> {
     }
 
     /// Whether the integration answers with errors at some time in the span.
-    fn fails(&self, index: usize, span: Range<Ms>) -> bool {
+    pub fn fails(&self, index: usize, span: Range<Ms>) -> bool {
         let answers = |step: Step| matches!(step, Step::Answer(other, _) if other == index);
         let is_error = |step: Step| answers(step) && step != Step::Answer(index, 200);
 
@@ -225,7 +227,7 @@ impl Judge<'_> {
     }
 
     /// Whether one of Carillon's flushes in the span has to find the alert resolved.
-    fn must_see_end(&self, alert: usize, span: Range<Ms>) -> bool {
+    pub fn must_see_end(&self, alert: usize, span: Range<Ms>) -> bool {
         // With flush times of its own, it sees only an end that lasts for a whole `group_interval`.
         let beats_over = self.steady().views_of(alert, span.clone()).filter(|view| !view.is_firing()).count();
         if self.may_have_own_times(span.end) && beats_over as Ms * BEAT <= GROUP_INTERVAL {
@@ -286,7 +288,7 @@ impl Judge<'_> {
         let age_max = if is_retry { GROUP_INTERVAL + TURNS } else { TAKEOVER };
         let span = ours.at.saturating_sub(age_max)..=ours.at + BEAT;
 
-        if self.models.iter().any(|model| self.confirms(model, ours, &span)) {
+        if self.models.iter().any(|model| self.confirms(model, ours, &span)) || self.old_post_behind(ours).is_some() {
             None
         } else if ours.said.fires {
             Some("\"firing\" is said of what fires in neither model")

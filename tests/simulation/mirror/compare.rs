@@ -82,16 +82,27 @@ pub fn compare(life: &Life, player: Player, switches: Differences) -> Option<Mis
         models[0].deliveries = slow::without_leftover_ends(life, &models[0], &models[0].deliveries);
     }
 
-    let equal_until = end_of_equality(&timeline, switches);
-    let early = [&models[0].deliveries, &ours].map(|list| messages_before(list, equal_until.unwrap_or(Ms::MAX)));
-    let mismatch = difference(life, &timeline, early);
+    judge(life, switches, &timeline, &models, &ours)
+}
+
+/// The first difference in a life that has been played.
+pub fn judge(
+    life: &Life,
+    switches: Differences,
+    timeline: &Timeline,
+    models: &[Course],
+    ours: &[Delivery],
+) -> Option<Mismatch> {
+    let judge = Judge { life, switches, timeline, models, ours };
+    let equal_until = end_of_equality(timeline, switches).into_iter().chain(judge.first_old_post()).min();
+    let early = [&models[0].deliveries[..], ours].map(|list| messages_before(list, equal_until.unwrap_or(Ms::MAX)));
+    let mismatch = difference(life, timeline, early);
     if mismatch.is_some() || equal_until.is_none() {
         return mismatch;
     }
 
-    let judge = Judge { life, switches, timeline: &timeline, models: &models, ours: &ours };
     let (kind, about) = judge.fault()?;
-    let story = story_of_all(life, &timeline, &models, &ours);
+    let story = story_of_all(life, timeline, models, ours);
     Some(Mismatch { kind: kind.to_owned(), story: format!("{about}\n{story}") })
 }
 

@@ -3,6 +3,7 @@
 //! messages lie between those of that model and those of one that restarts.
 
 mod between;
+mod causes;
 pub mod compare;
 mod draw;
 mod life;
@@ -113,6 +114,12 @@ fn some_random_lives_and_the_shortest_equal_the_specification() {
 #[test]
 fn lives_that_once_differed_equal_the_specification() {
     let lives = [10133, 10644, 20189, 20592, 20769, 21405, 21565, 31011].map(Life::calm);
+    assert_eq!(findings(0, &lives), Findings::new());
+}
+
+#[test]
+fn lives_that_differ_for_a_known_cause_are_no_findings() {
+    let lives = [Life::drawn(202_701_011_645), Life::drawn_down(202_701_011_002), Life::drawn_down(950_612)];
     assert_eq!(findings(0, &lives), Findings::new());
 }
 

@@ -131,7 +131,7 @@ fn site(life: &Life, nodes: usize) -> twin::life::Life {
 
 /// How often Prometheus posts, and how far ahead its ends lie.
 pub struct Rhythm {
-    posts_every: Ms,
+    pub posts_every: Ms,
     pub ends_after: Ms,
 }
 
