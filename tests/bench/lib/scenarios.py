@@ -10,6 +10,7 @@ from harness import stamp
 
 from . import gen, host, large
 from .host import Load, Sink
+from .host_lists import host_lists
 from .mail import mail
 from .ordinary import ordinary
 from .server import Server, cluster
@@ -659,4 +660,5 @@ ALL = {
     "large-unindexed": large.large_unindexed,
     "large-routes": large.large_routes,
     "large-traffic": large.large_traffic,
+    "host-lists": host_lists,
 }

@@ -1,6 +1,7 @@
 """Starts a program with Alertmanager's command line and measures it."""
 import ctypes
 import http.client
+import json
 import os
 import shutil
 import signal
@@ -46,6 +47,8 @@ class Server(harness.Server):
 
     def req(self, method, path, body=None, headers=None, timeout=300, prefix=True):
         """Over a connection that is kept."""
+        if isinstance(body, dict | list):
+            body = json.dumps(body)
         for attempt in (0, 1):
             try:
                 if self.conn is None:
