@@ -4,6 +4,8 @@ use std::collections::HashSet;
 
 /// The states that a dot needs besides its own, for characters of several bytes.
 const UTF8_STATES: u64 = 9;
+/// Under `(?i)` a letter becomes a class, which takes as much memory as this many further states.
+const FOLDED_STATES: u64 = 6;
 /// Folding the case of this many characters of a range is counted as a state.
 const CHARACTERS_PER_STATE: u64 = 500;
 
@@ -164,6 +166,35 @@ impl Node {
             }
             Node::Concat(nodes) | Node::Alternate(nodes) => {
                 nodes.iter().map(Node::states_beyond_ascii).fold(0, u64::saturating_add)
+            }
+        }
+    }
+
+    /// What `(?i)` adds to [`Node::states`] at most. The flag is taken to apply to the whole pattern.
+    pub(super) fn states_of_folding(&self) -> u64 {
+        if self.folds_case() { self.characters().saturating_mul(FOLDED_STATES) } else { 0 }
+    }
+
+    fn folds_case(&self) -> bool {
+        match self {
+            Node::Flags(flags) | Node::Group { kind: GroupKind::Plain(flags), .. } if flags.on.contains('i') => true,
+            Node::Literal(_) | Node::Dot | Node::Look(_) | Node::Flags(_) | Node::Class(_) => false,
+            Node::Group { node, .. } | Node::Repeat { node, .. } => node.folds_case(),
+            Node::Concat(nodes) | Node::Alternate(nodes) => nodes.iter().any(Node::folds_case),
+        }
+    }
+
+    /// Literals and classes, with their counted repetitions.
+    fn characters(&self) -> u64 {
+        match self {
+            Node::Literal(_) | Node::Class(_) => 1,
+            Node::Dot | Node::Look(_) | Node::Flags(_) => 0,
+            Node::Group { node, .. } => node.characters(),
+            Node::Repeat { node, min, max, .. } => {
+                node.characters().saturating_mul(u64::from(max.unwrap_or(*min).max(1)))
+            }
+            Node::Concat(nodes) | Node::Alternate(nodes) => {
+                nodes.iter().map(Node::characters).fold(0, u64::saturating_add)
             }
         }
     }

@@ -84,6 +84,8 @@ impl Program {
         RegexError::check_size(node.steps(), STEPS_MAX, "instructions")?;
         RegexError::check_size(states, STATES_MAX, "states")?;
 
+        // This estimate is too coarse to refuse a stored pattern by it.
+        let states = states + node.states_of_folding();
         Ok(Program { source, start: shape::leading_text(node).into(), states, engines: Mutex::new(None) })
     }
 

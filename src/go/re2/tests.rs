@@ -503,6 +503,7 @@ fn a_pattern_beyond_a_limit_is_refused_with_that_limit() {
     for (pattern, limit) in [
         ("(".repeat(900_000), "900000 bytes (limit: 262144 bytes)"),
         (".{1000}".repeat(60), "(limit: 600000 states)"),
+        ("(?i:k{1000})".repeat(90), "(limit: 600000 states)"),
         ("[^a]{1000}".repeat(60), "(limit: 600000 states)"),
         (r"(?i)[a-\x{10ffff}]".repeat(300), "(limit: 600000 states)"),
         (".{1000}".repeat(900), "(limit: 5000000 states)"),
