@@ -22,7 +22,7 @@ pub(super) fn around(notifier: Box<dyn Notifier>, integration: &'static str) -> 
 impl Plainer {
     async fn deliver(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let refusal = match self.notifier.notify(notification).await {
-            Err(error) if error.may_be_content => error,
+            Err(error) if error.may_be_content && !notification.has_tried_forms => error,
             outcome => return outcome,
         };
 

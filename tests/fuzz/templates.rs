@@ -593,6 +593,7 @@ pub fn notification() -> Notification {
         log_count: 0,
         logged_at: None,
         form: Default::default(),
+        has_tried_forms: false,
         handed_over: Default::default(),
         memory_budget: usize::MAX,
         faults: Default::default(),

@@ -17,7 +17,7 @@ use crate::{
 pub struct Running {
     service: &'static Service,
     pub vendor: Vendor,
-    notifier: Box<dyn Notifier>,
+    pub notifier: Box<dyn Notifier>,
     taken: Arc<Mutex<Vec<String>>>,
 }
 

@@ -144,3 +144,12 @@ async fn only_the_last_form_of_a_mail_replaces_its_subject() {
         assert!(notification.faults.has(Degradation::Plainer));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_mail_that_was_refused_in_all_forms_is_offered_once_in_each_retry() {
+    let running = Running::new(named("email"), "html: runbook", vec![Answer::status(400)]).await;
+    let retry = Notification { has_tried_forms: true, ..firing() };
+
+    assert!(running.notifier.notify(&retry).await.unwrap_err().retry);
+    assert_eq!(running.vendor.seen().len(), 1);
+}

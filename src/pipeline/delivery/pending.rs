@@ -83,6 +83,8 @@ impl Bookkeeper {
         let awaits_end = integration.send_resolved && entry.as_deref().is_some_and(LogEntry::is_open);
         pending.outlives_group = !has_live && !awaits_end;
         pending.refused_logins = 0;
+        pending.is_suspended = false;
+        pending.has_tried_forms = false;
 
         let given_up = pending.owed.take_given_up(entry.as_deref(), self.clock.monotonic());
         self.observer.never_delivered(group, state, integration, &given_up);
@@ -204,6 +206,7 @@ impl Bookkeeper {
                     None => FailureKind::Refusal { peers_try_until: self.end_of_turns() },
                 };
                 pending.is_shortened &= failure.is_retried();
+                pending.has_tried_forms |= failure.error.may_be_content && failure.error.retry;
                 pending.owed.failed(&request.alerts, request.began, answer)
             }
             // Only a failure ends the retries of a firing, and this node makes no request while a peer retries. So the

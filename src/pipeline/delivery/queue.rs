@@ -38,6 +38,7 @@ use crate::{
         },
         notify::{
             Peer, Progress, Reason,
+            decide::WaitReason,
             floor::Floor,
             lanes::{Lane, Lanes},
             peer::{AttemptEnd, Failing, HandOver},
@@ -293,6 +294,9 @@ impl Deliveries {
             }
             Outcome::NotDue(_) => AttemptEnd::NotDue,
             Outcome::Wait(wait) => {
+                if wait.reason == WaitReason::Muted {
+                    self.handle(jobs, key, Event::Muted);
+                }
                 self.handle(jobs, key, Event::Waits(wait.until));
                 AttemptEnd::SteppedBack
             }

@@ -31,6 +31,8 @@ pub(crate) struct Delivery {
     asked_for: Option<Instant>,
     /// The last request got no answer.
     is_unanswered: bool,
+    /// A mute has suspended it since its last failure.
+    was_muted: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,6 +74,8 @@ pub(crate) enum Event<'a> {
     },
     /// The attempt may not send before this instant.
     Waits(Instant),
+    /// All that it has to send is muted.
+    Muted,
     /// The request has failed, which begins a back-off: see [`Failures::add`].
     Failed {
         failure: &'a Failure,
@@ -116,6 +120,7 @@ impl Delivery {
             urged: None,
             asked_for: None,
             is_unanswered: false,
+            was_muted: false,
         }
     }
 
@@ -143,9 +148,9 @@ impl Delivery {
         self.is_unanswered
     }
 
-    /// A reload resets the count of failures, but not this.
+    /// A reload resets the count of failures, but not this. After a mute, only a new failure counts.
     pub fn has_failed(&self) -> bool {
-        self.failures.last_text().is_some()
+        self.failures.last_text().is_some() && !self.was_muted
     }
 
     /// The only way in which a delivery changes.
@@ -153,6 +158,8 @@ impl Delivery {
         match event {
             Event::Flushed { urged, .. } => self.urged = urged.or(self.urged),
             Event::Reloaded { .. } => self.failures.reset(),
+            Event::ReceiverIsBack => self.failures.shorten_back_off(),
+            Event::Muted => self.was_muted = true,
             Event::Resumed => self.stage = Stage::Queued,
             Event::AttemptBegins => {
                 self.stage = Stage::Asking { is_woken: false };
@@ -170,12 +177,13 @@ impl Delivery {
             }
             Event::Failed { failure, elsewhere, back_off, random } => {
                 self.failures.add(&failure.error, now, elsewhere, back_off, random);
+                self.was_muted = false;
                 self.is_unanswered = failure.error.progress == Progress::Ambiguous;
                 if failure.cut_off == Some(CutOff::Outdated) {
                     self.failures.skip_back_off(now);
                 }
             }
-            Event::Woken | Event::ReceiverIsBack | Event::Waits(_) | Event::Retries { .. } => {}
+            Event::Woken | Event::Waits(_) | Event::Retries { .. } => {}
         }
 
         self.react(event, now)

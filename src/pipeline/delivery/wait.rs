@@ -336,15 +336,10 @@ impl Arbiter {
             return None;
         }
 
-        let mut found = mute::evaluate(state, &self.composer.silences, &absence, self.clock.now());
+        let found = mute::evaluate(state, &self.composer.silences, &absence, self.clock.now());
         let seen = self.nflog.peek(&target.key);
-        let retried = Retried { target, state, entry: seen.as_deref() };
-        let has_suspended = retried.has_suspended(&found, self.clock.monotonic());
-        retried.keep_back(&mut found);
-
-        let mut content = self.composer.content(target, state, &found, seen, outlook.ends_wait_until);
-        content.has_suspended = has_suspended;
-        Some(content)
+        let retried = Retried { target, state, entry: seen, now: self.clock.monotonic() };
+        Some(retried.content(&self.composer, found, outlook.ends_wait_until))
     }
 }
 

@@ -77,6 +77,9 @@ impl Flusher {
         for (member, fact) in state.members.iter_mut().zip(&found.facts) {
             member.note_muting(fact);
         }
+        for pending in &mut state.pending {
+            pending.owed.follow_mutes(&found.facts);
+        }
         self.reporter.evaluated(state, &found);
 
         let candidates = logs::candidates(&self.nflog, group, state, &found.facts, now);

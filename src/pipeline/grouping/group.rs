@@ -62,6 +62,10 @@ pub(crate) struct Pending {
     pub owed: Owed,
     /// The receiver has refused a page with resolved or stored alerts, and the next attempt leaves those out.
     pub is_shortened: bool,
+    /// The last attempt found that something of its flush was muted since.
+    pub is_suspended: bool,
+    /// The receiver has refused the plainer forms too, since the last flush.
+    pub has_tried_forms: bool,
     /// How often the mail server has refused this node's login since the last flush.
     pub refused_logins: u32,
     /// The last flush, by [`GroupState::flushes`], whose ends got an attempt of their own after a delivered message.
@@ -139,6 +143,8 @@ impl GroupState {
                 key: key.clone(),
                 owed: Owed::default(),
                 is_shortened: false,
+                is_suspended: false,
+                has_tried_forms: false,
                 refused_logins: 0,
                 followed_up: 0,
                 outlives_group: false,

@@ -20,18 +20,23 @@ use crate::{
     alert::{Change, Entry, Fingerprint, Source, label_set},
     base::clock::{Clock, Time},
     pipeline::{
+        notify::mute::MuteStages,
         parts::DispatcherParts,
         routing::{
             plan::{Epoch, IntegrationInfo, RouteInfo},
             tree::{self, RouteIndex},
         },
     },
-    state::nflog::{LogEntry, Nflog},
+    state::{
+        nflog::{AlertHash, LogEntry, Nflog},
+        silence::Silences,
+    },
 };
 
 pub(crate) struct Placer {
     clock: Clock,
     nflog: Arc<Nflog>,
+    silences: Arc<Silences>,
     groups: Arc<Groups>,
     observer: Arc<dyn Observer>,
     /// The next [`Group::number`]. Starts at the time in nanoseconds, so that a restart repeats none.
@@ -41,7 +46,14 @@ pub(crate) struct Placer {
 impl Placer {
     pub fn new(parts: &DispatcherParts, groups: Arc<Groups>, observer: Arc<dyn Observer>) -> Self {
         let next_number = AtomicU64::new(parts.clock.now().timestamp_nanos_opt().unwrap_or_default().cast_unsigned());
-        Placer { clock: parts.clock.clone(), nflog: parts.nflog.clone(), groups, observer, next_number }
+        Placer {
+            clock: parts.clock.clone(),
+            nflog: parts.nflog.clone(),
+            silences: parts.silences.clone(),
+            groups,
+            observer,
+            next_number,
+        }
     }
 
     /// Adds the alert to one group for each of its routes.
@@ -201,6 +213,10 @@ impl Placer {
             self.observer.alert_grouped(group, &route, &entry);
         }
 
+        if !state.pending.is_empty() && joining.alert.resolved_at(now) {
+            self.suspend_if_muted(state, &entry, hash, now);
+        }
+
         let arrival = joining.arrival(state, &joined);
         if let Arrival::StartsOver { .. } = arrival {
             for pending in &mut state.pending {
@@ -215,6 +231,16 @@ impl Placer {
         }
         if joined.opens_group || state.schedule.next() != next_before {
             self.groups.set_timer(group, state);
+        }
+    }
+
+    /// A whole mute may fall between two retries, which would then not know that the alert has ended under it.
+    fn suspend_if_muted(&self, state: &mut GroupState, entry: &Entry, hash: AlertHash, now: Time) {
+        let stages = MuteStages { inhibitor: &state.route.inhibitor, silences: &self.silences, interval: None, now };
+        if stages.mute(entry.fingerprint(), entry.labels()).is_some() {
+            for pending in &mut state.pending {
+                pending.owed.suspend(hash);
+            }
         }
     }
 

@@ -63,7 +63,8 @@ pub enum Standing {
     UnknownEnd,
     /// It is listed as resolved, and causes nothing.
     QuietEnd,
-    /// It is left out, and a message that would close its group's incident waits for its grace period.
+    /// It is left out, and a message that would close its group's incident waits: for its grace period, or
+    /// with `--silences.send-resolved` for its end.
     Awaited,
     LeftOut,
 }
@@ -155,6 +156,7 @@ impl<'a> Dedup<'a> {
         let standing = match (fact.muting, fact.phase, told) {
             (Muting::None | Muting::Interval, ..) if is_owed() && !is_closed() => Standing::NewFiring,
             (Muting::UntilResolved, Expired | Ended, Told::Firing | Told::Open) => Standing::End,
+            (Muting::UntilResolved, Firing | Unconfirmed | Awaited, Told::Firing) => Standing::Awaited,
             (Muting::Suppressed | Muting::Interval | Muting::UntilResolved, ..)
             | (_, Awaited | Held | Expired | Ended, Told::Over) => Standing::LeftOut,
 
@@ -199,7 +201,8 @@ impl<'a> Dedup<'a> {
         if !has(Standing::Firing) && !has(Standing::QuietFiring) {
             let has_other_end = has(Standing::UnknownEnd) || has(Standing::QuietEnd);
             let closes = has(Standing::End) || (has_other_end && is_open());
-            return (closes && !has(Standing::Awaited)).then_some(Reason::AllAlertsResolved);
+            let waits = || has(Standing::Awaited) || self.would_close_through_silence(facts);
+            return (closes && !waits()).then_some(Reason::AllAlertsResolved);
         }
 
         if terms.send_resolved && (has(Standing::End) || has(Standing::UnknownEnd)) {
@@ -209,6 +212,16 @@ impl<'a> Dedup<'a> {
         let is_repeat =
             has(Standing::Firing) && made_at.is_none() && self.is_repeat_due(facts, terms, flush.tick, lifted);
         is_repeat.then_some(Reason::RepeatIntervalElapsed)
+    }
+
+    /// Whether only silenced ends would close the incident of a notified alert that still fires. Alertmanager sends
+    /// nothing then.
+    fn would_close_through_silence(&self, facts: &[Fact]) -> bool {
+        let standings = || facts.iter().map(|fact| self.standing(fact));
+        let is_open = |fact: &Fact| !fact.phase.is_over() && matches!(self.told(fact), Told::Firing | Told::Open);
+
+        standings().all(|(standing, fact)| !standing.is_end() || fact.muting == Muting::UntilResolved)
+            && standings().any(|(_, fact)| is_open(&fact))
     }
 
     /// Which standings count for this flush, indexed by [`Standing`]. `made_at` is from [`Dedup::made_at`].

@@ -3,12 +3,13 @@
 //! Alertmanager retries the content of a flush until the next one. So an alert that fires at the flush at 30 and ends
 //! at 40 is still sent as firing when its receiver comes back at 50. Here each attempt has the current content, and
 //! this list keeps such a firing in it. A firing is given up only after a failure: a wait for a peer or a rate limit
-//! loses nothing.
+//! loses nothing. One that is muted meanwhile stays owed only if it still fires when the mute ends.
 
 use std::sync::Arc;
 
 use tokio::time::Instant;
 
+use super::fact::{Fact, Muting};
 use crate::state::nflog::{AlertHash, LogEntry};
 
 #[derive(Debug, Default)]
@@ -43,6 +44,8 @@ struct Firing {
 enum Term {
     /// The retries of its flush end at this instant.
     RetriedUntil(Instant),
+    /// The same, and the alert was silenced or inhibited when it was last seen.
+    Suspended(Instant),
     /// This node has given it up. It counts as never delivered from this instant, when the peers have tried too.
     LostFrom(Instant),
 }
@@ -54,7 +57,7 @@ fn logged(entry: Option<&LogEntry>, alert: AlertHash) -> i64 {
 impl Firing {
     fn retried_until(&self) -> Option<Instant> {
         match *self.term {
-            Term::RetriedUntil(until) => Some(until),
+            Term::RetriedUntil(until) | Term::Suspended(until) => Some(until),
             Term::LostFrom(_) => None,
         }
     }
@@ -89,10 +92,44 @@ impl Owed {
     /// When the retries of this firing end; `None` if it is not owed.
     #[must_use]
     pub fn deadline(&self, alert: AlertHash, entry: Option<&LogEntry>) -> Option<Instant> {
-        let place = self.firings.binary_search_by_key(&alert, |firing| firing.alert).ok()?;
-
-        let firing = &self.firings[place];
+        let firing = &self.firings[self.place(alert)?];
         if firing.is_undelivered(entry) { firing.retried_until() } else { None }
+    }
+
+    fn place(&self, alert: AlertHash) -> Option<usize> {
+        self.firings.binary_search_by_key(&alert, |firing| firing.alert).ok()
+    }
+
+    /// Notes that the alert is silenced or inhibited.
+    pub fn suspend(&mut self, alert: AlertHash) {
+        if let Some(place) = self.place(alert)
+            && let Term::RetriedUntil(until) = *self.firings[place].term
+        {
+            self.firings[place].term = Arc::new(Term::Suspended(until));
+        }
+    }
+
+    /// Suspends the firings that are muted. Of those whose mute has ended, it forgets the ones that are over, and
+    /// returns whether there were any.
+    pub fn follow_mutes(&mut self, facts: &[Fact]) -> bool {
+        let mut over = Vec::new();
+        for fact in facts {
+            if !matches!(fact.muting, Muting::None | Muting::Interval) {
+                self.suspend(fact.hash);
+            } else if let Some(place) = self.place(fact.hash)
+                && let Term::Suspended(until) = *self.firings[place].term
+            {
+                if fact.phase.is_over() {
+                    over.push(fact.hash);
+                } else {
+                    self.firings[place].term = Arc::new(Term::RetriedUntil(until));
+                }
+            }
+        }
+
+        over.sort_unstable();
+        self.firings.retain(|firing| over.binary_search(&firing.alert).is_err());
+        !over.is_empty()
     }
 
     /// When the retries of the oldest undelivered firing end.

@@ -15,6 +15,9 @@ use crate::base::durations::{
 const GROWTH: f64 = 0.5;
 /// Jitter: ± 50 %.
 const SPREAD: f64 = 0.5;
+/// When its receiver is back, a back-off goes on as after so many failures. The shorter waits before that would not
+/// spread a backlog over a rate limit, and would only cost requests.
+const STEPS_AFTER_OUTAGE: u32 = 6;
 
 /// So many answers show how long a receiver usually takes.
 const ANSWERS_MIN: usize = 3;
@@ -63,7 +66,10 @@ impl BackOff {
         let plain = (FIRST_BACK_OFF.as_secs_f64() * factor.powi(steps)).min(BACK_OFF_MAX.as_secs_f64());
 
         let spread = Duration::from_secs_f64(plain * (1.0 - SPREAD + 2.0 * SPREAD * random));
-        spread.min(self.longest / self.senders)
+
+        // The longest wait has jitter too, or all groups that have reached it would retry in step.
+        let jitter = SPREAD / f64::from(self.senders) * (1.0 - random);
+        spread.min((self.longest / self.senders).mul_f64(1.0 - jitter))
     }
 }
 
@@ -85,6 +91,10 @@ pub fn longest_wait(group_interval: Duration) -> Duration {
 pub struct Failures {
     /// Attempts that failed since the last success, over all episodes.
     count: u32,
+    /// How many failures of all nodes count for the back-off.
+    steps: u32,
+    /// How many failures of the peers were added to `steps`.
+    elsewhere: u32,
     /// How long the next attempt may take.
     pub attempt_limit: Duration,
     /// The next attempt is due then.
@@ -94,7 +104,7 @@ pub struct Failures {
 
 impl Default for Failures {
     fn default() -> Self {
-        Failures { count: 0, attempt_limit: ATTEMPT_LIMIT, retry_at: None, last_text: None }
+        Failures { count: 0, steps: 0, elsewhere: 0, attempt_limit: ATTEMPT_LIMIT, retry_at: None, last_text: None }
     }
 }
 
@@ -103,8 +113,10 @@ impl Failures {
     /// failure, however long the attempt took. It grows with the failures `elsewhere` too.
     pub fn add(&mut self, error: &NotifyError, now: Instant, elsewhere: u32, back_off: BackOff, random: f64) {
         self.count = self.count.saturating_add(1);
+        self.steps = self.steps.saturating_add(1).saturating_add(elsewhere.saturating_sub(self.elsewhere));
+        self.elsewhere = self.elsewhere.max(elsewhere);
 
-        let wait = back_off.after(self.count.saturating_add(elsewhere), random);
+        let wait = back_off.after(self.steps, random);
         let believed = if error.reason == FailureReason::RateLimited { RETRY_AFTER_MAX } else { LONGEST_WAIT.start };
         let asked_for = error.retry_after.unwrap_or_default().min(believed);
         self.retry_at = Some(now + wait.max(asked_for));
@@ -122,6 +134,13 @@ impl Failures {
     /// Restarts the back-off from its first step.
     pub fn reset(&mut self) {
         self.count = 0;
+        self.steps = 0;
+        self.elsewhere = 0;
+    }
+
+    /// The outage is over, so its failures say nothing about the next one, which is often a rate limit.
+    pub fn shorten_back_off(&mut self) {
+        self.steps = self.steps.min(STEPS_AFTER_OUTAGE);
     }
 
     /// Attempts that failed since the last success, or since the configuration changed.
@@ -281,7 +300,24 @@ mod tests {
         };
 
         assert_eq!((wait(0, 10), wait(2, 10)), (Some(500), Some(1125)));
-        assert_eq!((wait(50, 1), wait(50, 20), wait(50, 300)), (Some(8_000), Some(16_000), Some(30_000)));
+        assert_eq!((wait(50, 1), wait(50, 20), wait(50, 300)), (Some(6_000), Some(12_000), Some(22_500)));
+    }
+
+    #[test]
+    fn the_longest_wait_has_jitter_below_it() {
+        let waits = [0.0, 1.0].map(|random| alone(LONGEST_WAIT.end).after(100, random).as_secs());
+        assert_eq!(waits, [15, 30]);
+    }
+
+    #[test]
+    fn the_failures_of_an_outage_count_no_longer_when_the_receiver_is_back() {
+        let now = now();
+        let mut failures = Failures::default();
+        failures.add(&error("503", None), now, 40, alone(LONGEST_WAIT.end), 0.5);
+        failures.shorten_back_off();
+        failures.add(&error("429", None), now, 40, alone(LONGEST_WAIT.end), 0.5);
+
+        assert_eq!(failures.retry_at.map(|at| (at - now).as_millis()), Some(5695));
     }
 
     #[test]

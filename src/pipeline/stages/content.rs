@@ -141,6 +141,7 @@ impl Composer {
         };
 
         if reason.is_some() {
+            content.notification.has_tried_forms = pending.is_some_and(|pending| pending.has_tried_forms);
             content.fill(state, found, &dedup, omits_ends, is_shortened && content.is_page());
             content.finish(&state.route, terms);
         }
@@ -173,6 +174,7 @@ impl Composer {
             log_count: seen.map_or(0, |entry| entry.log_count),
             logged_at: seen.filter(|entry| entry.log_count > 0).map(|entry| entry.notified_at),
             form: Default::default(),
+            has_tried_forms: false,
             handed_over: HandedOver::default(),
             memory_budget: self.alerts.memory_max(),
             faults: Default::default(),

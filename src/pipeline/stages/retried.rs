@@ -1,12 +1,21 @@
 //! An attempt between two flushes has the group's alerts of its own moment. These rules tie it to what the last flush
 //! has found.
 
+use std::{mem, sync::Arc};
+
 use tokio::time::Instant;
 
-use super::{content, mute::Evaluation};
+use super::{
+    content::{self, Composer, Content},
+    mute::Evaluation,
+};
 use crate::{
     pipeline::{
-        grouping::{group::GroupState, target::Target},
+        grouping::{
+            group::{GroupState, Pending},
+            members::Member,
+            target::Target,
+        },
         notify::due::{Dedup, Fact, Muting, Standing, Told},
     },
     state::nflog::LogEntry,
@@ -15,16 +24,36 @@ use crate::{
 /// One integration of a group, between two flushes.
 pub(crate) struct Retried<'a> {
     pub target: &'a Target,
-    pub state: &'a GroupState,
-    pub entry: Option<&'a LogEntry>,
+    pub state: &'a mut GroupState,
+    pub entry: Option<Arc<LogEntry>>,
+    pub now: Instant,
 }
 
 impl Retried<'_> {
+    /// The message of this moment. Once a mute has suspended the retries, only what the flush has found makes it due.
+    pub fn content(mut self, composer: &Composer, mut found: Evaluation, ends_wait_until: Option<Instant>) -> Content {
+        let has_dropped = self.pending().is_some_and(|pending| pending.owed.follow_mutes(&found.facts));
+        let has_suspended = self.has_suspended(&found);
+        let was_suspended =
+            self.pending().is_some_and(|pending| mem::replace(&mut pending.is_suspended, has_suspended));
+        self.keep_back(&mut found);
+
+        let mut content = composer.content(self.target, self.state, &found, self.entry.clone(), ends_wait_until);
+        content.has_suspended = has_suspended;
+
+        let has_met_mute = has_suspended || was_suspended || has_dropped;
+        if has_met_mute && !content.log_only && !self.has_unmuted(&found) {
+            content.reason = None;
+            content.ends_wait_until = None;
+        }
+        content
+    }
+
     /// Leaves out what has to wait for the next flush: the alerts that the last flush found muted, and those with
     /// which the group has started over. An alert that the receiver has as firing is exempt: it pages nobody, and a
     /// message without it might close its incident.
-    pub fn keep_back(&self, found: &mut Evaluation) {
-        let dedup = Dedup::new(self.entry, None, found.now);
+    fn keep_back(&self, found: &mut Evaluation) {
+        let dedup = Dedup::new(self.entry.as_deref(), None, found.now);
         let has_started_over = self.state.schedule.flushed_at().is_none();
 
         for (member, fact) in self.state.members.iter().zip(&mut found.facts) {
@@ -36,30 +65,46 @@ impl Retried<'_> {
     }
 
     /// Whether an undelivered firing, end or repeat of the last flush is kept back only by a mute that has begun since.
-    pub fn has_suspended(&self, found: &Evaluation, now: Instant) -> bool {
-        let dedup = Dedup::new(self.entry, None, found.now);
+    fn has_suspended(&self, found: &Evaluation) -> bool {
+        let is_retried = |fact: &Fact| self.owed_until(fact).is_some_and(|until| self.now < until);
+        self.of_flush(found).any(|(_, fact)| fact.muting != Muting::None && is_retried(fact))
+            || self.has_end_or_repeat(found, Fact::is_muted)
+    }
+
+    /// Whether an undelivered firing, end or repeat of the last flush may be sent.
+    fn has_unmuted(&self, found: &Evaluation) -> bool {
+        let may_be_sent = |fact: &Fact| matches!(fact.muting, Muting::None | Muting::Interval);
+        found.facts.iter().any(|fact| may_be_sent(fact) && self.owed_until(fact).is_some())
+            || self.has_end_or_repeat(found, |fact| !fact.is_muted())
+    }
+
+    /// Whether the last flush has found an end or a repeat due among the selected alerts, whatever mutes them now.
+    fn has_end_or_repeat(&self, found: &Evaluation, is_selected: fn(&Fact) -> bool) -> bool {
+        let dedup = Dedup::new(self.entry.as_deref(), None, found.now);
         let terms = content::terms(&self.state.route, &self.target.integration);
 
-        let mut unmuted = Vec::new();
-        for (member, fact) in self.state.members.iter().zip(&found.facts) {
-            if member.muted || fact.muting == Muting::None {
-                continue;
-            }
-            if self.owed_until(fact).is_some_and(|until| now < until) {
-                return true;
-            }
-
+        let mut facts = Vec::new();
+        for (member, fact) in self.of_flush(found).filter(|(_, fact)| is_selected(fact)) {
             let (standing, without_mute) = dedup.standing(&Fact { muting: Muting::None, ..*fact });
             let is_found_end = standing == Standing::End && terms.send_resolved && member.may_leave();
-            if fact.is_muted() && (is_found_end || standing == Standing::Firing) {
-                unmuted.push(without_mute);
+            if is_found_end || standing == Standing::Firing {
+                facts.push(without_mute);
             }
         }
 
-        !unmuted.is_empty() && dedup.reason(&unmuted, terms, self.state.flush(), None).is_some()
+        !facts.is_empty() && dedup.reason(&facts, terms, self.state.flush(), None).is_some()
+    }
+
+    /// The alerts that the last flush has not found muted.
+    fn of_flush<'f>(&'f self, found: &'f Evaluation) -> impl Iterator<Item = (&'f Member, &'f Fact)> {
+        self.state.members.iter().zip(&found.facts).filter(|(member, _)| !member.muted)
+    }
+
+    fn pending(&mut self) -> Option<&mut Pending> {
+        self.state.pending.iter_mut().find(|pending| pending.key == self.target.key)
     }
 
     fn owed_until(&self, fact: &Fact) -> Option<Instant> {
-        self.state.pending(&self.target.key)?.owed.deadline(fact.hash, self.entry)
+        self.state.pending(&self.target.key)?.owed.deadline(fact.hash, self.entry.as_deref())
     }
 }

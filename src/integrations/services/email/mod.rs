@@ -355,7 +355,7 @@ impl Email {
     /// replaces it.
     async fn deliver(&self, message: &message::Message, notification: &Notification) -> Result<(), smtp::Failure> {
         let mailer = self.mailer();
-        if notification.form == Form::Configured {
+        if notification.form == Form::Configured && !notification.has_tried_forms {
             for wait in WAITS_AFTER_REFUSAL {
                 match mailer.deliver(message, &notification.handed_over).await {
                     Err(failure) if failure.may_be_filter() => {

@@ -95,3 +95,66 @@ async fn a_group_that_starts_over_retries_its_end_unless_that_alert_fires_again(
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_firing_that_ends_under_a_mute_is_not_sent_however_short_the_mute_is() {
+    for (from, ends, until) in [(10.0, 50.0, 130.0), (10.0, 129.99, 130.0), (100.0, 100.1, 100.2)] {
+        let w = World::new(Setup::new(0.0, 300.0, 3600.0));
+        w.hook(0).refuse_until(120.0);
+        w.fire(&["a"]);
+        w.at(from).await;
+        silence(&w.silences, "alertname=a", w.time(until)).await;
+        w.at(ends).await;
+        w.resolve(&["a"]);
+
+        w.at(700.0).await;
+        assert_eq!((messages(&w), w.groups()), (vec![], 0), "{from} to {until}");
+        assert_eq!(w.metrics.alerts_undelivered_total.get(), 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_firing_that_ends_after_its_mute_is_still_owed() {
+    let w = World::new(Setup::new(0.0, 300.0, 3600.0));
+    w.hook(0).refuse_until(120.0);
+    w.fire(&["a"]);
+    mute(&w, 10.0, 50.0).await;
+    w.at(60.0).await;
+    w.resolve(&["a"]);
+
+    w.at(700.0).await;
+    assert_eq!(messages(&w), ["a/", "/a"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn suspended_retries_leave_other_changes_to_the_next_flush() {
+    for (muted_until, ended) in [(1000.0, &[][..]), (100.0, &["a"])] {
+        let w = World::new(Setup::new(0.0, 300.0, 3600.0));
+        w.hook(0).refuse_until(11.0);
+        w.fire(&["a"]);
+        w.at(10.0).await;
+        silence(&w.silences, "alertname=a", w.time(muted_until)).await;
+        w.at(50.0).await;
+        w.fire(&["b"]);
+        w.resolve(ended);
+
+        w.at(299.0).await;
+        assert_eq!(messages(&w), [""; 0]);
+        w.at(302.0).await;
+        assert_eq!(messages(&w), [format!("b/{}", ended.concat())]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn suspended_retries_count_as_failing_only_when_they_have_failed_again() {
+    let w = World::new(Setup::new(0.0, 300.0, 3600.0));
+    w.hook(0).refuse_until(200.0);
+    w.fire(&["a"]);
+    w.at(10.0).await;
+    silence(&w.silences, "alertname=a", w.time(100.0)).await;
+
+    for (second, failing) in [(10.0, 1), (30.0, 0), (99.0, 0), (102.0, 1)] {
+        w.at(second).await;
+        assert_eq!(w.dispatcher.failing_deliveries().len(), failing, "at {second}");
+    }
+}

@@ -28,15 +28,52 @@ async fn only_the_end_of_the_notified_firing_passes_a_silence() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silenced_firing_is_not_listed_beside_an_end_and_is_notified_after_the_silence() {
+async fn a_silenced_end_waits_for_the_last_notified_alert_or_for_the_end_of_the_silence() {
+    let cases = [(&["b"][..], "30.0 all alerts resolved:  / a b"), (&[], "40.0 some alerts resolved: b / a")];
+    for (ends_later, second) in cases {
+        let w = world();
+        w.fire(&["a", "b"]);
+        w.at(1.0).await;
+        silence(&w.silences, "alertname=~a|b|c", w.time(35.0)).await;
+        w.resolve(&["a"]);
+        w.at(25.0).await;
+        w.resolve(ends_later);
+
+        w.at(100.0).await;
+        assert_eq!(w.hook(0).accepted()[1..], [second]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silenced_alert_that_was_never_notified_keeps_no_incident_open() {
     let w = world();
-    w.fire(&["a", "b"]);
+    w.fire(&["a"]);
     w.at(1.0).await;
-    silence(&w.silences, "alertname=~a|b", w.time(35.0)).await;
+    silence(&w.silences, "alertname=~a|b", w.time(100.0)).await;
+    w.fire(&["b"]);
     w.resolve(&["a"]);
 
-    w.at(100.0).await;
-    assert_eq!(w.hook(0).accepted()[1..], ["10.0 all alerts resolved:  / a", "40.0 first notification: b"]);
+    w.at(50.0).await;
+    assert_eq!(w.hook(0).accepted()[1..], ["10.0 all alerts resolved:  / a"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silenced_alert_that_the_last_message_lacked_holds_back_only_silenced_ends() {
+    for (silenced_later, last) in
+        [("alertname=b", "10.0 new alerts added: b"), ("x=y", "20.0 all alerts resolved:  / b")]
+    {
+        let w = world();
+        w.fire(&["a"]);
+        w.at(1.0).await;
+        silence(&w.silences, "alertname=a", w.time(100.0)).await;
+        w.fire(&["b"]);
+        w.at(15.0).await;
+        silence(&w.silences, silenced_later, w.time(100.0)).await;
+        w.resolve(&["b"]);
+
+        w.at(50.0).await;
+        assert_eq!(w.hook(0).accepted().last().unwrap(), last);
+    }
 }
 
 #[tokio::test(start_paused = true)]

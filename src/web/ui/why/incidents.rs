@@ -21,6 +21,8 @@ use crate::{
         account::{Notified, Target},
         decision_log::{Status, Why},
     },
+    pipeline::dispatch::GroupSnapshot,
+    state::nflog::AlertHash,
     web::ui::{
         html::{Html, Shown, html},
         node_names::node_name,
@@ -175,9 +177,28 @@ impl Explanation<'_> {
             html!("waits while the alert is inhibited by {}", Shown(&name))
         } else if let Some((_, intervals)) = &group.muted_by {
             html!("waits while its route is muted by time ({})", Shown(&intervals.join(", ")))
+        } else if self.cx.silences_let_ends_pass() && self.has_only_muted_firings(&group) {
+            html!("may wait for the other alerts of its group, which still fire and are muted")
         } else {
             html!("is due by the next flush, at {}", time.clock(group.next_flush))
         })
+    }
+
+    /// Whether all firing alerts of the group are muted, and a receiver still has one of them as firing.
+    fn has_only_muted_firings(&self, group: &GroupSnapshot) -> bool {
+        let now = self.request.time.now;
+        let inhibitor = self.dispatcher.inhibitor();
+        let is_muted = |labels| {
+            let silences = self.cx.matching_silences(labels);
+            silences.iter().any(|one| one.silences_at(now) && one.acknowledgement().is_none())
+                || inhibitor.inhibited_by(labels, now).is_some()
+        };
+
+        let logs: Vec<_> = self.dispatcher.log_entries(group).into_iter().filter_map(|log| log.entry).collect();
+        let is_notified = |labels| logs.iter().any(|log| log.has_as_firing(AlertHash::of(labels)));
+
+        let firing = || group.entries.iter().filter(|entry| !entry.resolved_at(now)).map(|entry| entry.labels());
+        firing().all(is_muted) && firing().any(is_notified)
     }
 
     /// Two nodes have sent the same for the same reason, and no timer explains the second message.

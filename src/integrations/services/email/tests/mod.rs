@@ -86,6 +86,7 @@ fn notification(job: &str) -> Notification {
         log_count: 0,
         logged_at: None,
         form: Default::default(),
+        has_tried_forms: false,
         handed_over: HandedOver::default(),
         memory_budget: usize::MAX,
         faults: Default::default(),

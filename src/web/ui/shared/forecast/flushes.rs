@@ -37,6 +37,8 @@ pub struct Flushes<'a> {
     pub group_interval: TimeDelta,
     pub repeat_interval: TimeDelta,
     pub repeat_at: Time,
+    /// `--silences.send-resolved`.
+    pub silences_let_ends_pass: bool,
     /// The first moment from the given one at which the route is not muted. `None` ends a search.
     pub unmuted_from: &'a dyn Fn(Time) -> Option<Time>,
 }
@@ -54,6 +56,11 @@ impl Flushes<'_> {
             }
 
             let next = members.iter().filter_map(|member| self.caused_by(member)).min()?;
+            if let Some(until) = self.ends_wait_until(&members, next.at) {
+                self.next = self.first_flush(until)?;
+                continue;
+            }
+
             for member in &mut members {
                 let is_sent = member.is_sent_at(next.at);
                 if is_sent && member.is_wanted && next.at >= from {
@@ -67,6 +74,16 @@ impl Flushes<'_> {
             self.repeat_at = next.at.checked_add_signed(self.repeat_interval)?;
         }
         None
+    }
+
+    /// No message closes the incident of a silenced alert. Returns when the next firing alert can be listed.
+    fn ends_wait_until(&self, members: &[Member], at: Time) -> Option<Time> {
+        let firing = || members.iter().filter(|member| !member.is_resolved);
+        let is_open = self.silences_let_ends_pass && firing().any(|member| member.notified.is_some());
+        if !is_open || firing().any(|member| member.is_sent_at(at)) {
+            return None;
+        }
+        firing().filter_map(|member| member.silenced_until(at)).min()
     }
 
     fn caused_by(&self, member: &Member) -> Option<Notification> {
@@ -147,6 +164,7 @@ mod tests {
             group_interval: TimeDelta::minutes(5),
             repeat_interval: TimeDelta::minutes(100),
             repeat_at: at(120),
+            silences_let_ends_pass: false,
             unmuted_from: &Some::<Time>,
         };
         flushes.first_notification(members, at(25)).map(|next| next.at)

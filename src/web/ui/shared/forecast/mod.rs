@@ -207,6 +207,7 @@ impl<'a> Forecast<'a> {
                 group_interval: delta(route.group_interval),
                 repeat_interval: delta(route.repeat_interval),
                 repeat_at: repeat_at.unwrap_or(from),
+                silences_let_ends_pass: self.cx.silences_let_ends_pass(),
                 unmuted_from: &|at| if self.spend(1) { self.unmuted_from(route, at) } else { None },
             };
             flushes.first_notification(members.chain(resolved).collect(), from)
