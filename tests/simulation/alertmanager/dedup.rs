@@ -35,7 +35,7 @@ pub enum Attempt {
 impl Alertmanager {
     /// Compares the batch with the log. `None` if there is nothing to send.
     pub(super) fn dedup(&self, flush: &Flush<'_>, index: usize, batch: Batch, attempt: Attempt) -> Option<Due> {
-        let State { records, told, .. } = &mut *self.state.lock();
+        let State { records, told, groups, alerts, .. } = &mut *self.state.lock();
         let mut comparison = Comparison {
             flush,
             index,
@@ -51,6 +51,15 @@ impl Alertmanager {
             return None;
         }
 
+        if self.differences.has(EndsPassSilences) && batch.iter().all(|(_, fires)| !fires) {
+            let now = self.now();
+            let is_inhibited = |alert: &Alert| alerts.inhibit(&alert.labels, &flush.config.inhibit, now);
+            let mut firing = groups[flush.id].alerts.values().filter(|alert| alert.ends_at > now);
+            if firing.any(|alert| comparison.keeps_incident_open(alert, is_inhibited(alert), &batch)) {
+                return None;
+            }
+        }
+
         let reason = comparison.alertmanagers_reason(&batch).or_else(|| comparison.added_reason(&batch))?;
         Some(Due { reason, batch })
     }
@@ -59,6 +68,11 @@ impl Alertmanager {
         let state = self.state.lock();
         let logged = last_entry(&state.records, flush, index);
         has_as_firing(logged, firing) && !state.told[&flush.destination(index)].is_after_end(firing)
+    }
+
+    pub(super) fn is_repeat_due(&self, flush: &Flush<'_>, index: usize) -> bool {
+        let state = self.state.lock();
+        last_entry(&state.records, flush, index).is_some_and(|logged| is_repeat_due(logged, flush, self.differences))
     }
 
     /// Notes that the integration has accepted the batch.
@@ -119,6 +133,14 @@ impl Comparison<'_> {
         self.differences.has(EndsPassSilences) && self.records.is_silenced(&alert.labels, self.now)
     }
 
+    /// For [`EndsPassSilences`]: whether a muted alert that fires holds back a message with only these `ends`.
+    fn keeps_incident_open(&self, firing: &Alert, is_inhibited: bool, ends: &Batch) -> bool {
+        let is_in_last_message = has_as_firing(self.logged, firing) && !self.told.is_after_end(firing);
+        let is_only_silenced = self.passes_silence(firing) && !is_inhibited;
+        let are_all_silenced = ends.iter().all(|(end, _)| self.passes_silence(end));
+        (is_in_last_message && is_only_silenced) || (self.told.is_open(firing) && are_all_silenced)
+    }
+
     /// A new firing stays one through the retries of its flush, as it does in Alertmanager's fixed content.
     fn keep_owed_firings(&mut self, batch: &mut Batch, attempt: Attempt) {
         for (alert, fires) in batch {
@@ -152,9 +174,7 @@ impl Comparison<'_> {
             return Some("Alertmanager: some resolved");
         }
 
-        let leeway = if self.differences.has(RepeatOnTime) { ON_TIME } else { 0 };
-        let repeat_before = self.flush.tick - self.flush.route.repeat_interval.cast_signed() + leeway;
-        logged.is_older_than(repeat_before).then_some(REPEAT)
+        is_repeat_due(logged, self.flush, self.differences).then_some(REPEAT)
     }
 
     /// Three switches send where Alertmanager does not.
@@ -187,6 +207,11 @@ impl Comparison<'_> {
         let mut silences = self.records.silences_of(&alert.labels);
         silences.any(|(from, until)| since < until && until <= self.now && until - from >= shortest)
     }
+}
+
+fn is_repeat_due(logged: &Entry, flush: &Flush<'_>, differences: Differences) -> bool {
+    let leeway = if differences.has(RepeatOnTime) { ON_TIME } else { 0 };
+    logged.is_older_than(flush.tick - flush.route.repeat_interval.cast_signed() + leeway)
 }
 
 fn last_entry<'a>(records: &'a Records, flush: &Flush<'_>, index: usize) -> Option<&'a Entry> {

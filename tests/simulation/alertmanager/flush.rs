@@ -54,6 +54,11 @@ impl Flush<'_> {
 }
 
 impl State {
+    /// Whether the alert is inhibited or silenced.
+    pub(super) fn mutes(&self, flush: &Flush<'_>, alert: &Alert, now: Wall) -> bool {
+        self.alerts.inhibit(&alert.labels, &flush.config.inhibit, now) || self.records.is_silenced(&alert.labels, now)
+    }
+
     pub(super) fn told_mut(&mut self, flush: &Flush<'_>, index: usize) -> &mut Told {
         self.told.entry(flush.destination(index)).or_default()
     }

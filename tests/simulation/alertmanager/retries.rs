@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use tokio::time::sleep;
 
 use super::{
-    Alertmanager,
+    Alert, Alertmanager,
     Difference::{CurrentContent, Retry429, ShortBackOff},
     Message, Refusal,
     dedup::{Attempt, Due, REPEAT},
@@ -31,6 +31,8 @@ impl Alertmanager {
         let mut owes_repeat = reason == REPEAT;
         let mut has_sent_firing = false;
         let mut back_off = BACK_OFF_FIRST;
+        let mut was_suspended = false;
+        let mut suspended = BTreeSet::new();
 
         loop {
             if let Some(Due { reason, batch }) = &due {
@@ -54,10 +56,17 @@ impl Alertmanager {
             }
 
             if self.differences.has(CurrentContent) {
+                self.forget_muted_ends(flush, index, &mut suspended);
                 let current = self.current_batch(flush, index, muted);
                 due = self.dedup(flush, index, current, Attempt::Retry);
                 // Once the flush has its message, later changes wait for the next one.
                 due.take_if(|due| has_sent_firing && !self.has_change_before(flush, index, &due.batch));
+
+                let is_suspended = self.is_suspended(flush, index, &found, owes_repeat);
+                if is_suspended || was_suspended {
+                    due.take_if(|due| self.has_only_later_changes(flush, index, &found, &due.batch));
+                }
+                was_suspended = is_suspended;
             }
         }
     }
@@ -123,10 +132,37 @@ impl Alertmanager {
             let fires = state.groups[flush.id].alerts[&alert.hash].ends_at > now;
             let is_owed_firing = told.owed.contains(&(flush.tick, alert.hash));
             let is_owed_end = !fired && !fires && flush.sends_resolved(index) && told.is_open(alert);
-            let is_muted = state.alerts.inhibit(&alert.labels, &flush.config.inhibit, now)
-                || state.records.is_silenced(&alert.labels, now);
-            is_muted && (is_owed_firing || is_owed_end || (owes_repeat && fires))
+            state.mutes(flush, alert, now) && (is_owed_firing || is_owed_end || (owes_repeat && fires))
         })
+    }
+
+    /// A firing that is over when its mute ends is no longer owed. `suspended` has the alerts that were last seen muted.
+    fn forget_muted_ends(&self, flush: &Flush<'_>, index: usize, suspended: &mut BTreeSet<u64>) {
+        for (alert, fires) in self.batch(flush.id) {
+            let mut state = self.state.lock();
+            if state.mutes(flush, &alert, self.now()) {
+                suspended.insert(alert.hash);
+            } else if suspended.remove(&alert.hash) && !fires {
+                state.told_mut(flush, index).owed.remove(&(flush.tick, alert.hash));
+            }
+        }
+    }
+
+    /// Whether the batch makes a message with no firing, end or repeat that the flush has `found`.
+    fn has_only_later_changes(&self, flush: &Flush<'_>, index: usize, found: &Batch, batch: &Batch) -> bool {
+        let is_repeat_due = self.is_repeat_due(flush, index);
+        let is_of_flush = |alert: &Alert, fires: bool| {
+            let is_repeated = is_repeat_due && self.is_in_last_message(flush, index, alert);
+            let told = &self.state.lock().told[&flush.destination(index)];
+            if fires {
+                is_repeated || told.owed.contains(&(flush.tick, alert.hash))
+            } else {
+                told.is_open(alert) && found.iter().any(|(end, fired)| end.hash == alert.hash && !fired)
+            }
+        };
+
+        let mut listed = batch.iter().filter(|(_, fires)| *fires || flush.sends_resolved(index)).peekable();
+        listed.peek().is_some() && !listed.any(|(alert, fires)| is_of_flush(alert, *fires))
     }
 
     /// Whether the receiver lacks a firing or an end of the batch that is older than the flush.

@@ -53,7 +53,8 @@ async fn an_outage_ends_an_episode_after_ten_seconds_and_goes_on_with_the_next()
     assert!(failed >= 2 && total == failed + 1, "{total} {failed}");
 
     let waits: Vec<f64> = received.windows(2).map(|pair| pair[1].at - pair[0].at).collect();
-    assert!(waits[9] > waits[0] && waits[9] > 7.9, "the back-off is counted over episodes: {waits:?}");
+    let are_longest = waits[7..].iter().all(|wait| (4.0..=8.0).contains(wait));
+    assert!(waits[9] > waits[0] && are_longest, "the back-off is counted over episodes: {waits:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -138,14 +139,14 @@ async fn the_retry_after_of_a_maintenance_page_is_honoured_briefly() {
 async fn a_retry_says_what_is_true_then() {
     let w = World::new(Setup::new(0.0, 10.0, 3600.0));
     w.hook(0).script([Answer::RetryAfter(5)]);
-    w.fire(&["a"]);
+    w.fire(&["a", "c"]);
     w.at(1.0).await;
     w.fire(&["b"]);
 
     w.at(2.0).await;
     super::fixtures::silence(&w.silences, "alertname=a", w.time(100.0)).await;
     w.at(9.0).await;
-    assert_eq!(w.hook(0).accepted(), ["5.0 first notification: b"]);
+    assert_eq!(w.hook(0).accepted(), ["5.0 first notification: b c"]);
 }
 
 #[tokio::test(start_paused = true)]
