@@ -30,11 +30,11 @@ const PARTS: [(&str, &str); 6] = [
 
 /// The files on an alert's way through `pipeline`, each importing only from those before it.
 const FILES: [(&str, &str); 5] = [
-    ("routing", "tree misses plan"),
+    ("routing", "tree misses watches plan"),
     ("grouping", "schedule members group timers finished groups target logs observer joining placement follow sweep"),
     ("stages", "mute content retried"),
-    ("delivery", "attempt state episodes refusals queue pending permit wait send"),
-    ("dispatch", "catch_up flush attempt runner"),
+    ("delivery", "attempt state episodes refusals missed queue pending permit wait send"),
+    ("dispatch", "catch_up fates flush attempt runner"),
 ];
 
 /// The modules of a folder, each importing only from those before it. Names joined by `|` do not import each other.
@@ -71,7 +71,7 @@ const ORDERS: &[(&str, &str)] = &[
         "note explain heartbeats lint loading own_functions template_check check_config config_show migrate routes \
          template",
     ),
-    ("carillonctl/configuration/lint", "findings matchers contradiction earlier_routes rules"),
+    ("carillonctl/configuration/lint", "findings matchers contradiction earlier_routes fallback rules"),
     ("carillonctl/rehearsing", "wording rendered settings destinations renames effects unsendable preview diff test"),
     ("carillonctl/rehearsing/diff", "space expressions explanations inhibitions hours pagers compare derived sides"),
     ("carillonctl/rehearsing/test", "file timeline results junit judge"),

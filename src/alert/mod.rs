@@ -7,6 +7,7 @@ mod intern;
 mod labels;
 pub mod matcher;
 mod merge;
+pub mod own;
 mod phase;
 mod post;
 mod prefetch;

@@ -69,7 +69,7 @@ struct Janitor {
 }
 
 impl Maintenance {
-    pub fn new(opened: &Opened, api: &Arc<Api>, peer: Peer) -> Self {
+    pub fn new(opened: &Opened, api: &Arc<Api>, peer: Peer, external_url: &str) -> Self {
         let state = &opened.state;
         let sweeper = Sweeper::new(SweeperParts {
             clock: api.clock.clone(),
@@ -77,6 +77,8 @@ impl Maintenance {
             config: Arc::clone(&api.config),
             intake: api.intake.clone(),
             peer: peer.clone(),
+            external_url: external_url.into(),
+            is_shadow: opened.env.options.shadow.is_some(),
             retention: opened.env.options.retention,
         });
 

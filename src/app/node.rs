@@ -81,7 +81,7 @@ impl Node {
         let reloader = Reloader::new(planner, loaded, state, &dispatcher);
         let scrape_hook = refresh_before_scrapes(&env.metrics, state, &dispatcher, &reloader, &env.clock);
         let api = build_api(&opened, &telemetry, &reloader, dispatcher, external_url);
-        let maintenance = Maintenance::new(&opened, &api, peer);
+        let maintenance = Maintenance::new(&opened, &api, peer, external_url);
 
         let external_url = external_url.to_owned();
         Ok(Node { opened, api, telemetry, reloader, maintenance, external_url, _scrape_hook: scrape_hook })

@@ -33,7 +33,7 @@ use crate::{
         dispatch::{Dispatcher, Plan},
         inhibit::Inhibitor,
         notify::Integration,
-        on_call::RouteFault,
+        on_call::{RouteFault, WatchFault},
     },
     state::{alert_store::Alerts, replication::ConfigHashes},
     template::{TemplateError, Templates},
@@ -170,6 +170,9 @@ impl Planner {
             tracing::warn!(component = "configuration", "{place}: {advice}");
         }
         warn_of_routes(&config.route);
+        for (route, fault) in WatchFault::all(config) {
+            tracing::warn!(component = "configuration", %route, "{fault}; {}", fault.advice());
+        }
 
         self.note_success(loaded);
         Ok(Plan::new(config, inhibitor, templates, integrations))

@@ -19,7 +19,7 @@
 //! | [`dispatch`] | the tasks that drive the four, and their interface |
 //! | [`intake`] | the one door: posted alerts, and those of peers, reach the disk, the peers and the dispatcher |
 //! | [`coordination`] | carries questions, claims and records between this node and its peers |
-//! | [`on_call`] | extends acknowledgements, continues recurring silences, watches expected alerts |
+//! | [`on_call`] | extends acknowledgements, continues recurring silences, watches expected alerts and receivers |
 //!
 //! A reason to hold a notification back belongs in `notify::mute` if people ask for it, and in `notify::decide` if the
 //! nodes need it. `notify::floor` bounds the second kind, and `tests/simulation` compares both with a model of

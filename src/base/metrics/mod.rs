@@ -22,7 +22,7 @@ pub const FAILURE_REASONS: [&str; 7] =
     ["other", "clientError", "serverError", "authError", "rateLimited", "contextCanceled", "contextDeadlineExceeded"];
 
 /// Values of `limit` in `alertmanager_limit_reached_total`.
-const LIMITS: [&str; 12] = [
+const LIMITS: [&str; 13] = [
     "claims",
     "decision_runs",
     "decision_size",
@@ -34,6 +34,7 @@ const LIMITS: [&str; 12] = [
     "recent_firings",
     "refusals",
     "shadow",
+    "undelivered_alarms",
     "untold_resolution_age",
 ];
 

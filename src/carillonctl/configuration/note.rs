@@ -39,6 +39,7 @@ pub enum Kind {
     Matcher,
     InhibitRule,
     ExpectedAlert,
+    Fallback,
     Ambiguous,
     Port,
     Template,

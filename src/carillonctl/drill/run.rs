@@ -16,7 +16,7 @@ use crate::{
     go::text::format_api_time,
 };
 
-pub const ALERT_NAME: &str = "CarillonDrill";
+pub const ALERT_NAME: &str = crate::alert::own::DRILL_ALERT;
 /// The label with the run's id.
 pub const RUN_LABEL: &str = "drill";
 pub const NUMBER_LABEL: &str = "number";

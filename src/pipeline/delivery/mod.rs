@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `attempt`, `state` | one attempt as data, and one delivery as a machine |
 //! | `episodes`, `refusals` | what the metrics and the pages need to know of failures |
+//! | `missed` | what a fallback needs to know of them |
 //! | `queue` | says when a delivery gets its next attempt |
 //! | `pending` | notes in the group what is owed, when a delivery begins and when an attempt ends |
 //! | `wait` | the wait stage: asks the peers whether this node may send |
@@ -12,6 +13,7 @@
 
 pub(super) mod attempt;
 mod episodes;
+pub(super) mod missed;
 pub(super) mod pending;
 pub(super) mod permit;
 pub(super) mod queue;

@@ -159,6 +159,12 @@ impl Bookkeeper {
         let Target { group, integration, key, .. } = &attempt.target;
         let state = &mut *group.lock();
         let entry = self.nflog.peek(key);
+        if integration.is_watched
+            && let Outcome::Failed(failure) = outcome
+        {
+            self.deliveries.missed.note(attempt, failure, state, entry.as_deref(), &self.clock);
+        }
+
         let Some(pending) = state.pending.iter_mut().find(|pending| pending.key == *key) else {
             return self.deliveries.finish(attempt, outcome, false);
         };

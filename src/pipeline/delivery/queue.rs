@@ -18,6 +18,7 @@ use tokio::{sync::Notify, time::Instant};
 use super::{
     attempt::{Attempt, CutOff, EpisodeChange, Failure, FollowUp, Outcome},
     episodes::Episodes,
+    missed::MissedFirings,
     refusals::Refusals,
     state::{Action, Delivery, DeliveryStatus, Event, Stage},
 };
@@ -65,6 +66,7 @@ pub(crate) struct Deliveries {
     timers: Arc<Timers>,
     started: Instant,
     jobs: Mutex<Jobs>,
+    pub missed: MissedFirings,
     /// Signalled when the last slot is released.
     idle: Notify,
 }
@@ -133,6 +135,7 @@ impl Deliveries {
                 refusals: Refusals::default(),
                 stopped: false,
             }),
+            missed: MissedFirings::default(),
             idle: Notify::new(),
         }
     }

@@ -2,7 +2,8 @@
 //! or gossip.
 //!
 //! [`Dispatcher`] is the interface, and `runner` has the tasks. `flush` takes a group through one flush, and `attempt`
-//! takes what is due to its receiver. `catch_up` gets the flush times from a peer after a start or a pause.
+//! takes what is due to its receiver. `catch_up` gets the flush times from a peer after a start or a pause. `fates`
+//! answers the questions of the fallback.
 //!
 //! A refresh of an alert passes none of them: groups share the alert's [`Entry`] with the store and read it when they
 //! flush.
@@ -12,6 +13,7 @@
 
 mod attempt;
 mod catch_up;
+pub(super) mod fates;
 mod flush;
 mod runner;
 
@@ -27,7 +29,7 @@ use std::{
 
 use parking_lot::RwLock;
 
-use self::{catch_up::CatchUp, runner::Runner};
+use self::{catch_up::CatchUp, fates::Fates, runner::Runner};
 use crate::{
     alert::{Change, Entry, Fingerprint, Labels},
     base::{
@@ -39,7 +41,7 @@ use crate::{
     config::Receiver,
     net::trace,
     pipeline::{
-        delivery::queue::Deliveries,
+        delivery::{missed::MissedByIntegration, queue::Deliveries},
         grouping::{groups::Groups, placement::Placer, timers::Timers},
         inhibit::Inhibitor,
         notify::{Peer, peer::PeerGroup},
@@ -49,7 +51,8 @@ use crate::{
     },
     state::{
         alert_store::Alerts,
-        nflog::{LogEntry, LogKey},
+        nflog::{LogEntry, LogKey, Nflog},
+        silence::Silences,
     },
 };
 
@@ -70,6 +73,8 @@ struct Inner {
     metrics: Arc<Metrics>,
     peer: Peer,
     alerts: Arc<Alerts>,
+    nflog: Arc<Nflog>,
+    silences: Arc<Silences>,
     epoch: Arc<RwLock<Epoch>>,
     placer: Arc<Placer>,
     catch_up: Arc<CatchUp>,
@@ -104,6 +109,8 @@ impl Dispatcher {
             metrics: parts.metrics,
             peer: parts.peer,
             alerts: parts.alerts,
+            nflog: parts.nflog,
+            silences: parts.silences,
             epoch,
             groups,
             deliveries,
@@ -338,6 +345,21 @@ impl Dispatcher {
     #[must_use]
     pub fn failing_deliveries(&self) -> Vec<(LogKey, DeliveryStatus)> {
         self.0.deliveries.failing()
+    }
+
+    /// Whether any receiver has a fallback.
+    pub(crate) fn has_watches(&self) -> bool {
+        !blocking::read(&self.0.epoch).watches.is_empty()
+    }
+
+    /// The firings that this node has failed to deliver to such receivers since the last call.
+    pub(crate) fn take_missed(&self) -> MissedByIntegration {
+        self.0.deliveries.missed.take()
+    }
+
+    pub(crate) fn fates(&self, now: Time) -> Fates<'_> {
+        let Inner { epoch, groups, nflog, silences, .. } = &*self.0;
+        Fates { epoch: blocking::read(epoch), groups, nflog, silences, now }
     }
 
     /// The log entry of each integration of the group's receiver.

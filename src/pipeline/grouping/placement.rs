@@ -17,7 +17,7 @@ use super::{
     schedule::Arrival,
 };
 use crate::{
-    alert::{Change, Entry, Fingerprint, Source, label_set},
+    alert::{Change, Entry, Fingerprint, Source},
     base::clock::{Clock, Time},
     pipeline::{
         notify::mute::MuteStages,
@@ -183,7 +183,7 @@ impl Placer {
 
     fn new_group(&self, route: &Arc<RouteInfo>, entry: &Entry) -> Arc<Group> {
         let labels = tree::group_labels(&route.route, entry.labels());
-        let key: Arc<str> = format!("{}:{}", route.route.key, label_set(&labels)).into();
+        let key = tree::key_of_group(&route.route, &labels);
         let state = GroupState::new(route.clone(), self.clock.now(), self.clock.monotonic());
         let number = self.next_number.fetch_add(1, Ordering::Relaxed);
         Arc::new(Group::new(tree::group_fingerprint(&route.route, entry.labels()), labels, key, number, state))

@@ -25,7 +25,7 @@ use self::{
     sources::{PASSED_MAX, Place, Slot, Sources},
 };
 use crate::{
-    alert::{Entry, Fingerprint, Labels, Source, matcher::Matchers},
+    alert::{Entry, Fingerprint, Labels, Source, matcher::Matchers, own},
     base::clock::Time,
     config::InhibitRule,
 };
@@ -96,9 +96,9 @@ impl Inhibitor {
         let labels = entry.labels();
         let mut found: Vec<Place> = Vec::new();
         self.by_source.for_each(labels, |index| {
-            if let Some(rule) = self.rules.get(index).filter(|rule| rule.source.matches(labels)) {
+            if let Some(rule) = self.rules.get(index).filter(|rule| takes(&rule.source, labels)) {
                 let equal = self.equal_hash(rule.equal, labels);
-                let is_target = rule.target.matches(labels);
+                let is_target = takes(&rule.target, labels);
                 found.push(Place { rule: index, equal, is_target });
             }
             true
@@ -175,7 +175,7 @@ impl Inhibitor {
 
         let mut found = None;
         self.by_target.for_each(labels, |index| {
-            let Some(rule) = self.rules.get(index).filter(|rule| rule.target.matches(labels)) else { return true };
+            let Some(rule) = self.rules.get(index).filter(|rule| takes(&rule.target, labels)) else { return true };
             found = self.slot(&sources, rule.equal, lookup).and_then(|slot| self.active_source(index, slot, lookup));
             found.is_none()
         });
@@ -196,7 +196,7 @@ impl Inhibitor {
     fn first_in(&self, (hash, slot): (u64, &Slot), lookup: &mut Lookup<'_>) -> Option<(Fingerprint, usize)> {
         let mut from = 0;
         while let Some(index) = slot.rule_from(from) {
-            let is_target = self.rules.get(index).is_some_and(|rule| rule.target.matches(lookup.labels));
+            let is_target = self.rules.get(index).is_some_and(|rule| takes(&rule.target, lookup.labels));
             if is_target && let Some(found) = self.active_source(index, (hash, slot), lookup) {
                 return Some(found);
             }
@@ -243,7 +243,7 @@ impl Inhibitor {
         };
 
         // A source that matches both sides of the rule does not inhibit an alert that does so too.
-        let may_be_of_both = slot.of(index, true).next().is_some() && !rule.source.matches(labels);
+        let may_be_of_both = slot.of(index, true).next().is_some() && !takes(&rule.source, labels);
         let of_one_side = first(false);
         let of_both_sides = if may_be_of_both { first(true) } else { None };
         let found = of_one_side.into_iter().chain(of_both_sides).min();
@@ -271,6 +271,12 @@ impl Inhibitor {
     fn write(&self) -> RwLockWriteGuard<'_, Sources> {
         self.sources.write()
     }
+}
+
+/// Whether one side of a rule applies to an alert. A broad rule must not let an undelivered alert mute its own alarm, or
+/// be muted by it, so only a side that names the alarm applies to that.
+fn takes(side: &Matchers, labels: &Labels) -> bool {
+    side.matches(labels) && (!own::is_undelivered_alarm(labels) || own::name_undelivered_alarm(side))
 }
 
 #[cfg(test)]

@@ -239,3 +239,23 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn only_a_rule_that_names_the_alarm_for_an_undelivered_alert_applies_to_it() {
+    let alarm = "alertname=NotificationUndelivered undelivered_id=1";
+    let inhibits = |rule: InhibitRule, source: &str, target: &str| {
+        let inhibitor = Inhibitor::new(&[rule]);
+        inhibitor.observe(&alert(source, 10));
+        inhibitor.inhibited_by(&labels(target), at(0)).is_some()
+    };
+
+    for (side, applies) in [("alertname!=Down", false), ("alertname=NotificationUndelivered", true)] {
+        assert_eq!(inhibits(rule("alertname=Down", side, &["site"]), "alertname=Down", alarm), applies);
+        assert_eq!(inhibits(rule(side, "alertname=Down", &[]), alarm, "alertname=Down"), applies);
+    }
+    assert!(inhibits(
+        rule("alertname=Down", "alertname!=Down", &[]),
+        "alertname=Down",
+        "alertname=NotificationUndelivered"
+    ));
+}

@@ -3,21 +3,21 @@
 //!
 //! The only state is the alerts themselves, which are on disk and with the peers already.
 
-use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 use chrono::TimeDelta;
 
-use super::routes::{EXPECTED_LABEL, Expectations, MISSING_ALERT};
+use super::{
+    alarm_post::{ALARM_LIFE, ALARM_REFRESH, post},
+    routes::{EXPECTED_LABEL, Expectations, MISSING_ALERT},
+};
 use crate::{
-    alert::{Alert, Entry, Labels, Posted, Zones, label_set},
+    alert::{Alert, Entry, Labels, Posted, label_set},
     base::{clock::Time, durations::GRACE_MAX},
     config::Config,
     state::alert_store::Alerts,
 };
 
-/// The lifetime of each post of an alarm, and the time between posts.
-const ALARM_LIFE: TimeDelta = TimeDelta::minutes(5);
-const ALARM_REFRESH: TimeDelta = TimeDelta::minutes(1);
 /// Part of the summary of every alarm that Carillon raises.
 const NOT_RECEIVED: &str = "has not been received since";
 
@@ -124,7 +124,7 @@ impl Heartbeat {
     }
 
     fn refresh_or_resolve(&self, alarm: &Alert, retention: TimeDelta, now: Time) -> Option<AlarmPost> {
-        let post = |ends_at| self.post(&alarm.annotations, &alarm.generator_url, alarm.starts_at, ends_at);
+        let post = |ends_at| post(&self.labels, &alarm.annotations, &alarm.generator_url, alarm.starts_at, ends_at);
         if self.is_back(alarm, now) || now - alarm.starts_at >= retention {
             return Some(AlarmPost::Resolve(post(now.max(alarm.starts_at))));
         }
@@ -147,7 +147,7 @@ impl Heartbeat {
 
         // A start before the end of the last alarm would count as a late post of that one.
         let starts_at = end(&source.alert).max(resolved.map_or(Time::MIN_UTC, end)).min(now);
-        let post = self.post(&source.annotations(), &source.alert.generator_url, starts_at, now + ALARM_LIFE);
+        let post = post(&self.labels, &source.annotations(), &source.alert.generator_url, starts_at, now + ALARM_LIFE);
         Some(AlarmPost::Raise(post))
     }
 
@@ -164,23 +164,6 @@ impl Heartbeat {
         self.sources.iter().any(|source| {
             source.outlasts_grace(now) || (!source.alert.resolved_at(now) && source.last_post() >= alarm.starts_at)
         })
-    }
-
-    fn post(&self, annotations: &Labels, link: &str, starts_at: Time, ends_at: Time) -> Posted<'static> {
-        let owned = |text: &str| Cow::Owned(text.to_owned());
-        let pairs = |labels: &Labels| labels.iter().map(|(name, value)| (owned(name), owned(value))).collect();
-
-        Posted {
-            fingerprint: self.labels.fingerprint(),
-            labels: pairs(&self.labels),
-            annotations: pairs(annotations),
-            generator_url: owned(link),
-            starts_at,
-            ends_at,
-            timeout: false,
-            start_given: true,
-            zones: Zones::default(),
-        }
     }
 
     fn shown(&self, now: Time) -> Option<ExpectedAlert> {

@@ -1,12 +1,14 @@
-//! The periodic sweep that extends acknowledgements, continues recurring silences and watches expected alerts
-//! (docs/on-call.md).
+//! The periodic sweep that extends acknowledgements, continues recurring silences, and watches expected alerts and
+//! receivers (docs/on-call.md).
 //!
 //! Every node sweeps, and all come to the same result. What a sweep writes are ordinary silences and alerts, which run
 //! out when no node renews them. The rules are in `silence::renewal` and in `expected`; `routes` reads from the
-//! configuration which alerts are expected.
+//! configuration which alerts are expected. `undelivered` has sweeps of its own in between.
 
+mod alarm_post;
 mod expected;
 mod routes;
+mod undelivered;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -14,9 +16,12 @@ use arc_swap::ArcSwap;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
-use self::expected::{AlarmPost, Heartbeat};
+use self::{
+    expected::{AlarmPost, Heartbeat},
+    undelivered::{Watch, WatchParts},
+};
 use crate::{
-    alert::{Change, Entry, FingerprintMap, Labels},
+    alert::{Change, Entry, FingerprintMap, Labels, own::is_undelivered_alarm},
     base::{
         clock::{Clock, Time, delta},
         durations::GRACE_MAX,
@@ -29,10 +34,13 @@ pub use self::{
     expected::{ExpectedAlert, ExpectedState, expected_alerts},
     routes::{EXPECTED_LABEL, Expectations, MISSING_ALERT, RouteFault},
 };
+pub use super::routing::watches::WatchFault;
 
 const INTERVAL: Duration = Duration::from_secs(15);
 /// An expected alert that has not arrived for this long after it was configured is logged.
 const NEVER_RECEIVED_AFTER: Duration = Duration::from_secs(15 * 60);
+/// A resolved `NotificationUndelivered` is kept so long, for a node whose turn at its alerts comes late.
+const ALARM_KEPT: Duration = Duration::from_secs(15 * 60);
 
 /// What a [`Sweeper`] is made from.
 pub struct SweeperParts {
@@ -41,6 +49,9 @@ pub struct SweeperParts {
     pub config: Arc<ArcSwap<Loaded>>,
     pub intake: Intake,
     pub peer: Peer,
+    pub external_url: Arc<str>,
+    /// A shadow delivers nothing, so it reports nothing as undelivered.
+    pub is_shadow: bool,
     /// `--data.retention`: the longest time for which `ExpectedAlertMissing` fires.
     pub retention: Duration,
 }
@@ -75,7 +86,9 @@ impl Sweeper {
 
     /// Sweeps for as long as it is polled, but only while the node has the state of its peers.
     pub async fn run(self: Arc<Self>) {
-        let SweeperParts { clock, intake, peer, .. } = &self.parts;
+        let SweeperParts { clock, intake, peer, external_url, .. } = &self.parts;
+        let watch_parts = WatchParts { clock, started_at: self.parts.started_at, intake, peer, external_url };
+        let mut watch = Watch::default();
         loop {
             if let Some(settling) = peer.settling() {
                 settling.await;
@@ -87,13 +100,23 @@ impl Sweeper {
             self.watch_expected(now);
             intake.silences.renew(now, || self.firing(now));
 
-            tokio::time::sleep_until(clock.coarse(clock.monotonic() + INTERVAL)).await;
+            let next = clock.coarse(clock.monotonic() + INTERVAL);
+            if self.parts.is_shadow {
+                intake.dispatcher.take_missed();
+            } else {
+                watch.sweep_until(next, &watch_parts).await;
+            }
+            tokio::time::sleep_until(next).await;
         }
     }
 
     /// Whether garbage collection has to keep this resolved alert for a later sweep.
     #[must_use]
     pub fn holds(&self, entry: &Entry) -> bool {
+        if is_undelivered_alarm(entry.labels()) {
+            return !entry.resolved_at(self.parts.clock.now() - delta(ALARM_KEPT));
+        }
+
         let state = self.state();
         !state.expectations.is_empty()
             && state.expectations.alarm_labels(entry.labels()).is_some()

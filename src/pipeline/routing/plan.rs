@@ -9,7 +9,10 @@ use std::{
 
 use parking_lot::Mutex;
 
-use super::tree::{RouteIndex, Router};
+use super::{
+    tree::{RouteIndex, Router},
+    watches::Watches,
+};
 use crate::{
     alert::timeinterval::TimeInterval,
     base::metrics::Metrics,
@@ -60,6 +63,7 @@ pub(crate) struct Epoch {
     /// In the order of [`RouteIndex`].
     pub routes: Vec<Arc<RouteInfo>>,
     pub inhibitor: Arc<Inhibitor>,
+    pub watches: Watches,
     /// Indices into `routes`, ascending.
     by_route_name: HashMap<RouteName, Vec<usize>>,
     by_receiver: HashMap<Arc<str>, Arc<[Arc<IntegrationInfo>]>>,
@@ -89,6 +93,8 @@ pub(crate) struct RouteInfo {
 pub(crate) struct IntegrationInfo {
     pub notifier: Arc<dyn Notifier>,
     pub send_resolved: bool,
+    /// A fallback route has to hear of its failures.
+    pub is_watched: bool,
     /// Zero if it has none.
     pub timeout: Duration,
     pub settings_hash: u64,
@@ -127,7 +133,8 @@ impl Epoch {
         let used = used_receivers(plan);
         count(plan, &used, metrics);
 
-        let by_receiver = integrations_by_receiver(plan, &used, metrics);
+        let watches = Watches::new(&plan.route, &router, &used);
+        let by_receiver = integrations_by_receiver(plan, &used, &watches, metrics);
         let by_name: HashMap<&str, &Arc<Receiver>> = used.iter().map(|r| (&*r.name, r)).collect();
         let mut by_route_name: HashMap<RouteName, Vec<usize>> = HashMap::with_capacity(router.routes().len());
         for (index, route) in router.routes().iter().enumerate() {
@@ -151,7 +158,7 @@ impl Epoch {
         };
 
         let routes = router.routes().iter().enumerate().map(info).collect();
-        Epoch { number, router, routes, inhibitor: plan.inhibitor.clone(), by_route_name, by_receiver }
+        Epoch { number, router, routes, inhibitor: plan.inhibitor.clone(), watches, by_route_name, by_receiver }
     }
 
     /// The route at `index`.
@@ -182,6 +189,7 @@ fn used_receivers(plan: &Plan) -> Vec<Arc<Receiver>> {
 fn integrations_by_receiver(
     plan: &Plan,
     used: &[Arc<Receiver>],
+    watches: &Watches,
     metrics: &Metrics,
 ) -> HashMap<Arc<str>, Arc<[Arc<IntegrationInfo>]>> {
     // Without names of receivers in the metrics, all integrations of a kind have the same series.
@@ -194,7 +202,7 @@ fn integrations_by_receiver(
             let counters = series
                 .entry(metrics.integration_labels(integration.kind, &receiver.name))
                 .or_insert_with(|| Arc::new(Counters::new(metrics, integration.kind, &receiver.name)));
-            Arc::new(IntegrationInfo::new(integration, receiver, Arc::clone(counters)))
+            Arc::new(IntegrationInfo::new(integration, receiver, watches, Arc::clone(counters)))
         });
         by_receiver.insert(receiver.name.clone(), made.collect());
     }
@@ -216,7 +224,7 @@ fn empty_receiver(name: &Arc<str>) -> Arc<Receiver> {
 }
 
 impl IntegrationInfo {
-    fn new(integration: &Integration, receiver: &Receiver, counters: Arc<Counters>) -> Self {
+    fn new(integration: &Integration, receiver: &Receiver, watches: &Watches, counters: Arc<Counters>) -> Self {
         let Integration { kind, index, .. } = *integration;
         IntegrationInfo {
             counters,
@@ -224,6 +232,7 @@ impl IntegrationInfo {
             kind: Arc::from(kind),
             notifier: integration.notifier.clone(),
             send_resolved: integration.send_resolved,
+            is_watched: watches.has(&receiver.name, kind),
             timeout: integration.timeout.unwrap_or_default(),
             settings_hash: integration.settings_hash,
             pace: Mutex::default(),

@@ -294,6 +294,17 @@ pub fn group_labels(route: &Route, labels: &Labels) -> Labels {
     if route.group_by_all { labels.clone() } else { labels.restricted(|name| groups_by(route, name)) }
 }
 
+/// The name of that group in the notification log and in payloads.
+#[must_use]
+pub fn group_key(route: &Route, labels: &Labels) -> Arc<str> {
+    key_of_group(route, &group_labels(route, labels))
+}
+
+#[must_use]
+pub fn key_of_group(route: &Route, group_labels: &Labels) -> Arc<str> {
+    format!("{}:{}", route.key, crate::alert::label_set(group_labels)).into()
+}
+
 fn groups_by(route: &Route, name: &str) -> bool {
     route.group_by_all || route.group_by.iter().any(|by| by == name)
 }

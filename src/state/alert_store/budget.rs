@@ -11,7 +11,7 @@ use std::{
 use xxhash_rust::xxh64::xxh64;
 
 use crate::{
-    alert::{Alert, Entry, Fingerprint, Labels, Posted, severity::Level},
+    alert::{Alert, Entry, Fingerprint, Labels, Posted, own::UNDELIVERED_ALERT, severity::Level},
     base::shrink::shrink,
 };
 
@@ -49,7 +49,7 @@ impl Newcomer {
     }
 
     fn of(name: &str, bytes: usize, fires: bool, severity: Option<&str>) -> Self {
-        let is_serious = severity.is_some_and(|value| Level::of(value).is_serious());
+        let is_serious = name == UNDELIVERED_ALERT || severity.is_some_and(|value| Level::of(value).is_serious());
         Newcomer { name: NameId::new(0, name), bytes, fires, is_serious }
     }
 }

@@ -2,6 +2,7 @@
 
 mod contradiction;
 mod earlier_routes;
+mod fallback;
 mod findings;
 mod matchers;
 mod rules;
@@ -36,6 +37,7 @@ pub fn lint(config: &Config, places: &[Place], cluster: Cluster) -> Vec<Note> {
     let mut lint = Lint { config, lines: lines_by_path(places), notes: Vec::new() };
 
     lint.route(&config.route, None, Some(&[]), "route", cluster);
+    lint.fallback_routes();
     lint.receivers(config);
     lint.rules(config);
     lint.time_intervals(config, places);

@@ -1,0 +1,138 @@
+//! What has become of an undelivered alert, and of the alarm that reports it. The answers rest on the configuration,
+//! the alerts, the silences and the notification log, so all nodes give the same.
+
+use std::{sync::Arc, time::Duration};
+
+use parking_lot::RwLockReadGuard;
+
+use crate::{
+    alert::{Alert, Entry, Labels},
+    base::{
+        clock::{Time, delta},
+        durations::{NETWORK_DELAY, ON_TIME},
+    },
+    pipeline::{
+        grouping::groups::Groups,
+        notify::{
+            due::{Dedup, Fact, Told},
+            mute::MuteStages,
+        },
+        routing::{
+            plan::{Epoch, RouteInfo},
+            tree,
+            watches::Watched,
+        },
+    },
+    state::{
+        nflog::{AlertHash, LogEntry, Nflog},
+        silence::Silences,
+    },
+};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Fate {
+    /// It fires, and the receiver still lacks it.
+    Waiting,
+    /// It has ended, and the receiver never had it.
+    Over,
+    /// It was delivered, is muted, or no longer goes to that receiver.
+    Settled,
+}
+
+/// When a new alarm would be sent.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AlarmTimers {
+    pub group_wait: Duration,
+    /// The `group_interval`, if the alarm would join a group that exists.
+    pub joins_interval: Option<Duration>,
+}
+
+/// One moment of the dispatcher. A reload waits until it is dropped.
+pub(crate) struct Fates<'a> {
+    pub(super) epoch: RwLockReadGuard<'a, Epoch>,
+    pub(super) groups: &'a Groups,
+    pub(super) nflog: &'a Nflog,
+    pub(super) silences: &'a Silences,
+    pub now: Time,
+}
+
+impl Fates<'_> {
+    /// Of an alert whose delivery has failed at `failed_at`.
+    pub fn of(&self, entry: &Entry, watched: &Watched, failed_at: Time) -> Fate {
+        let alert = entry.alert();
+        let fires = entry.may_fire(self.now);
+
+        let mut is_wanted = false;
+        let routes = self.epoch.router.walk(&alert.labels).into_iter().filter_map(|index| self.epoch.route(index));
+        for route in routes.filter(|route| route.receiver.name == watched.receiver) {
+            let group_key = tree::group_key(&route.route, &alert.labels);
+            let of_kind = route.integrations.iter().filter(|integration| *integration.kind() == watched.kind);
+            let mut logs = of_kind.map(|integration| self.nflog.peek(&integration.log_key(&group_key)));
+            if logs.all(|log| log.is_some_and(|log| self.has_firing(&log, &alert, failed_at))) {
+                return Fate::Settled;
+            }
+            is_wanted |= !fires || route.intervals.muting(self.now).is_none();
+        }
+
+        if !is_wanted || self.is_muted(&alert.labels) {
+            Fate::Settled
+        } else if fires {
+            Fate::Waiting
+        } else {
+            Fate::Over
+        }
+    }
+
+    /// Whether the receiver has got this firing. A peer may have delivered it before this node has failed.
+    fn has_firing(&self, log: &LogEntry, alert: &Alert, failed_at: Time) -> bool {
+        let hash = AlertHash::of(&alert.labels);
+        let Some(fired) = last_fired(log, hash) else { return false };
+        if fired >= failed_at - NETWORK_DELAY {
+            return true;
+        }
+        if alert.resolved_at(self.now) {
+            return fired >= alert.accepted_at;
+        }
+
+        // The first test spares a pass over the entry for each alert of a storm.
+        fired == log.notified_at
+            && Dedup::new(Some(log), None, self.now).told(&Fact::of(alert, hash, self.now)) == Told::Firing
+    }
+
+    fn is_muted(&self, labels: &Labels) -> bool {
+        let stages =
+            MuteStages { inhibitor: &self.epoch.inhibitor, silences: self.silences, interval: None, now: self.now };
+        stages.mute(labels.fingerprint(), labels).is_some()
+    }
+
+    /// Those of the fallback route that waits least. `None` if no fallback route takes such an alarm.
+    pub fn timers(&self, alarm: &Labels) -> Option<AlarmTimers> {
+        let first = self.fallbacks(alarm).min_by_key(|one| one.route.group_wait)?;
+        let group = self.groups.get((first.index, tree::group_fingerprint(&first.route, alarm)));
+        let joins_interval = group.map(|_| first.route.group_interval);
+        Some(AlarmTimers { group_wait: first.route.group_wait, joins_interval })
+    }
+
+    /// Whether the alarm is muted, or some fallback has got it and each other one has had its turn.
+    pub fn is_reported(&self, alarm: &Alert) -> bool {
+        let hash = AlertHash::of(&alarm.labels);
+        let has_it = |route: &RouteInfo| {
+            let group_key = tree::group_key(&route.route, &alarm.labels);
+            let mut logs = route.integrations.iter().filter_map(|one| self.nflog.peek(&one.log_key(&group_key)));
+            logs.any(|log| last_fired(&log, hash) >= Some(alarm.starts_at))
+        };
+        let had_turn = |route: &RouteInfo| self.now - alarm.accepted_at > delta(route.route.group_wait + ON_TIME);
+
+        let (told, others): (Vec<_>, Vec<_>) = self.fallbacks(&alarm.labels).partition(|route| has_it(route));
+        (!told.is_empty() && others.iter().all(|route| had_turn(route))) || self.is_muted(&alarm.labels)
+    }
+
+    fn fallbacks(&self, alarm: &Labels) -> impl Iterator<Item = &Arc<RouteInfo>> {
+        let routes = self.epoch.watches.routes_of(&self.epoch.router, alarm);
+        routes.into_iter().filter_map(|index| self.epoch.route(index))
+    }
+}
+
+fn last_fired(log: &LogEntry, alert: AlertHash) -> Option<Time> {
+    Some(log.history(alert)?.fired?.done)
+}

@@ -1,0 +1,37 @@
+//! The posts with which a node raises, refreshes and resolves an alert of its own.
+
+use std::borrow::Cow;
+
+use chrono::TimeDelta;
+
+use crate::{
+    alert::{Labels, Posted, Zones},
+    base::clock::Time,
+};
+
+/// The lifetime of each post of an alarm, and the time between posts.
+pub(super) const ALARM_LIFE: TimeDelta = TimeDelta::minutes(5);
+pub(super) const ALARM_REFRESH: TimeDelta = TimeDelta::minutes(1);
+
+pub(super) fn post(
+    labels: &Labels,
+    annotations: &Labels,
+    link: &str,
+    starts_at: Time,
+    ends_at: Time,
+) -> Posted<'static> {
+    let owned = |text: &str| Cow::Owned(text.to_owned());
+    let pairs = |labels: &Labels| labels.iter().map(|(name, value)| (owned(name), owned(value))).collect();
+
+    Posted {
+        fingerprint: labels.fingerprint(),
+        labels: pairs(labels),
+        annotations: pairs(annotations),
+        generator_url: owned(link),
+        starts_at,
+        ends_at,
+        timeout: false,
+        start_given: true,
+        zones: Zones::default(),
+    }
+}

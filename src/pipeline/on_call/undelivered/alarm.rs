@@ -1,0 +1,102 @@
+//! An alarm that some node has raised: which alerts it covers, and when it is refreshed or resolved.
+
+use chrono::TimeDelta;
+
+use super::text;
+use crate::{
+    alert::{Alert, Entry, Fingerprint, Labels, Posted, Source},
+    base::{clock::Time, durations::END_DUE_MAX},
+    pipeline::{
+        delivery::missed::Missed,
+        dispatch::fates::{Fate, Fates},
+        on_call::alarm_post::{ALARM_LIFE, ALARM_REFRESH, post},
+        routing::watches::Watched,
+    },
+    state::alert_store::Alerts,
+};
+
+/// An alarm that has run out while all nodes were down goes on, unless that is longer ago.
+const RESUMED_WITHIN: TimeDelta = TimeDelta::hours(1);
+/// The log entry or the silence for which a peer has resolved an alarm may arrive so much later than that end.
+const REASON_FOLLOWS_WITHIN: TimeDelta = TimeDelta::seconds(10);
+
+pub struct Alarm {
+    pub alert: Alert,
+    /// No node has resolved it.
+    pub is_open: bool,
+    pub is_reported: bool,
+    pub has_unlisted: bool,
+    /// This node knows of an alert that it covers, and that still needs it.
+    pub is_needed: bool,
+    listed: Vec<Fingerprint>,
+    ends_at: Time,
+    is_stored: bool,
+}
+
+impl Alarm {
+    /// `None` if it lists no alert, so that somebody else must have posted it.
+    pub fn read(entry: &Entry, fates: &Fates<'_>) -> Option<Alarm> {
+        let alert = entry.alert();
+        let ends_at = alert.ends_at?;
+        let listed: Vec<Fingerprint> = text::listed(&alert.annotations).collect();
+        if listed.is_empty() {
+            return None;
+        }
+
+        Some(Alarm {
+            is_open: !alert.explicit && fates.now - ends_at < RESUMED_WITHIN,
+            is_reported: fates.is_reported(&alert) || fates.now - alert.starts_at > END_DUE_MAX,
+            has_unlisted: text::has_unlisted(&alert.annotations),
+            is_needed: false,
+            is_stored: entry.source() == Source::Disk,
+            listed,
+            ends_at,
+            alert,
+        })
+    }
+
+    /// Whether the firing needs no further alarm.
+    pub fn covers(&self, missed: &Missed, fate: Fate, now: Time) -> bool {
+        let is_counted = self.has_unlisted && missed.due_at <= self.alert.accepted_at;
+        if !is_counted && !self.listed.contains(&missed.entry.fingerprint()) {
+            return false;
+        }
+
+        let has_just_ended = now - self.ends_at < REASON_FOLLOWS_WITHIN;
+        self.is_open || (missed.due_at <= self.ends_at && (has_just_ended || !self.is_needed_for(fate)))
+    }
+
+    pub fn is_needed_for(&self, fate: Fate) -> bool {
+        match fate {
+            Fate::Waiting => true,
+            Fate::Over => !self.is_reported,
+            Fate::Settled => false,
+        }
+    }
+
+    /// Resolves an open alarm that no alert needs. Otherwise it takes the settled alerts out, and keeps it firing.
+    pub fn next_post(&self, watched: &Watched, alerts: &Alerts, fates: &Fates<'_>) -> Option<Posted<'static>> {
+        let Alert { labels, annotations, generator_url, starts_at, .. } = &self.alert;
+        let post = |annotations: &Labels, ends_at| post(labels, annotations, generator_url, *starts_at, ends_at);
+
+        let mut is_needed = self.is_needed;
+        let mut settled = Vec::new();
+        for alert in &self.listed {
+            let fate = alerts.get(*alert).map_or(Fate::Over, |entry| fates.of(&entry, watched, *starts_at));
+            is_needed |= self.is_needed_for(fate);
+            if fate == Fate::Settled {
+                settled.push(*alert);
+            }
+        }
+
+        if !is_needed || fates.timers(labels).is_none() {
+            return Some(post(annotations, fates.now.max(*starts_at)));
+        }
+        if !settled.is_empty() && settled.len() < self.listed.len() {
+            return Some(post(&text::without(annotations, &settled), fates.now + ALARM_LIFE));
+        }
+
+        let is_due = self.is_stored || self.ends_at - fates.now <= ALARM_LIFE - ALARM_REFRESH;
+        is_due.then(|| post(annotations, fates.now + ALARM_LIFE))
+    }
+}

@@ -1,0 +1,217 @@
+//! Raises `NotificationUndelivered`, the *alarm*, for alerts that a watched receiver has not got
+//! ("The fallback" in docs/developing/notifying.md).
+//!
+//! Any node that has failed raises an alarm. A node resolves one only by facts that all nodes share, and never because
+//! it sees no failure. The alarms themselves are the only state that has to survive a node.
+
+mod alarm;
+mod raising;
+mod text;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use tokio::time::{Instant, sleep_until};
+
+use self::{
+    alarm::Alarm,
+    raising::{ALERT_LABEL, Raising},
+};
+use crate::{
+    alert::{Fingerprint, Posted, own::is_undelivered_alarm},
+    base::clock::{Clock, Time},
+    pipeline::{
+        delivery::missed::Missed,
+        dispatch::fates::{Fate, Fates},
+        intake::Intake,
+        notify::Peer,
+        routing::watches::Watched,
+    },
+};
+
+const INTERVAL_MS: u128 = 3000;
+/// For each watched integration. Further alerts wait until one of these alarms is resolved.
+const OPEN_ALARMS_MAX: usize = 100;
+
+/// What the watch of one node works with.
+pub(super) struct WatchParts<'a> {
+    pub clock: &'a Clock,
+    pub started_at: Time,
+    pub intake: &'a Intake,
+    pub peer: &'a Peer,
+    pub external_url: &'a Arc<str>,
+}
+
+/// What is kept between sweeps.
+#[derive(Default)]
+pub(super) struct Watch {
+    failed: BTreeMap<Watched, Failed>,
+    alarms: Vec<Fingerprint>,
+    /// The dispatcher's count of changes when the store was searched for `alarms`.
+    searched_at: Option<u64>,
+}
+
+/// The firings that this node has failed to deliver to one watched integration.
+type Failed = BTreeMap<Fingerprint, Firing>;
+
+struct Firing {
+    missed: Missed,
+    /// It is over and reported. It is remembered because its retries go on, and may outlast its alarm.
+    is_done: bool,
+}
+
+impl Watch {
+    /// Sweeps until shortly before `end`. Without a fallback route it returns at once.
+    pub async fn sweep_until(&mut self, end: Instant, parts: &WatchParts<'_>) {
+        while parts.intake.dispatcher.has_watches() || !self.alarms.is_empty() || !self.failed.is_empty() {
+            let turn = parts.next_turn();
+            if turn > end {
+                return;
+            }
+
+            sleep_until(turn).await;
+            if parts.peer.settling().is_none() {
+                self.sweep(parts);
+            }
+        }
+    }
+
+    fn sweep(&mut self, parts: &WatchParts<'_>) {
+        let now = parts.clock.now();
+        let fates = parts.intake.dispatcher.fates(now);
+        self.take_failures(parts, &fates);
+
+        let mut alarms = self.read_alarms(parts.intake, &fates);
+        for watched in self.failed.keys() {
+            alarms.entry(watched.clone()).or_default();
+        }
+
+        let mut posts = Vec::new();
+        for (watched, mut alarms) in alarms {
+            let failed = self.failed.entry(watched.clone()).or_default();
+            posts.extend(parts.posts(&watched, failed, &mut alarms, &fates));
+        }
+        self.failed.retain(|_, failed| !failed.is_empty());
+        drop(fates);
+
+        if !posts.is_empty() {
+            // What is refused is counted and logged.
+            parts.intake.accept(&posts, now);
+        }
+    }
+
+    fn take_failures(&mut self, parts: &WatchParts<'_>, fates: &Fates<'_>) {
+        let is_over = |alert: &Fingerprint| parts.intake.alerts.get(*alert).is_some_and(|one| !one.may_fire(fates.now));
+        for failed in self.failed.values_mut() {
+            failed.retain(|alert, firing| !firing.is_done || is_over(alert));
+        }
+
+        for (watched, new) in parts.intake.dispatcher.take_missed() {
+            let failed = self.failed.entry(watched).or_default();
+            for (alert, mut missed) in new {
+                // This node does not know when an alert from before its start was first due.
+                let accepted_at = missed.entry.lock().accepted_at;
+                if accepted_at < parts.started_at {
+                    missed.due_at = accepted_at;
+                }
+                failed.entry(alert).or_insert(Firing { missed, is_done: false });
+            }
+        }
+    }
+
+    /// The oldest come first.
+    fn read_alarms(&mut self, intake: &Intake, fates: &Fates<'_>) -> BTreeMap<Watched, Vec<Alarm>> {
+        let changes = intake.dispatcher.change_count();
+        if self.searched_at.replace(changes) != Some(changes) {
+            let mut found = intake.alerts.snapshot();
+            found.retain(|entry| is_undelivered_alarm(entry.labels()));
+            found.sort_by_cached_key(|entry| (entry.lock().accepted_at, entry.fingerprint()));
+            self.alarms = found.iter().map(|entry| entry.fingerprint()).collect();
+        }
+
+        let mut alarms: BTreeMap<Watched, Vec<Alarm>> = BTreeMap::new();
+        for entry in self.alarms.iter().filter_map(|alarm| intake.alerts.get(*alarm)) {
+            if let Some((watched, alarm)) = Watched::of_alarm(entry.labels()).zip(Alarm::read(&entry, fates)) {
+                alarms.entry(watched).or_default().push(alarm);
+            }
+        }
+        alarms
+    }
+}
+
+impl WatchParts<'_> {
+    /// The nodes sweep one after the other, so that each knows the alarms of the one before.
+    fn next_turn(&self) -> Instant {
+        let position = self.peer.position();
+        let place = position.wait.as_millis().checked_div(position.peer_timeout.as_millis()).unwrap_or(0);
+        let offset = INTERVAL_MS * place / (u128::from(position.others) + 1);
+
+        let now = u128::try_from(self.clock.now().timestamp_millis()).unwrap_or(0);
+        let left = INTERVAL_MS - now.saturating_sub(offset) % INTERVAL_MS;
+        self.clock.monotonic() + Duration::from_millis(left as u64)
+    }
+
+    /// All that one sweep posts for one watched integration.
+    fn posts(
+        &self,
+        watched: &Watched,
+        failed: &mut Failed,
+        alarms: &mut [Alarm],
+        fates: &Fates<'_>,
+    ) -> Vec<Posted<'static>> {
+        let alerts = &self.intake.alerts;
+        let is_full = alarms.iter().filter(|alarm| alarm.is_open).count() >= OPEN_ALARMS_MAX;
+        let uncovered = self.find_uncovered(watched, failed, alarms, fates);
+
+        let open = alarms.iter().filter(|alarm| alarm.is_open);
+        let mut posts: Vec<_> = open.filter_map(|alarm| alarm.next_post(watched, alerts, fates)).collect();
+        if uncovered.is_empty() {
+            return posts;
+        }
+
+        if is_full {
+            self.intake.metrics.limit_reached_total.with_label_values(&["undelivered_alarms"]).inc();
+            failed.retain(|alert, _| alerts.get(*alert).is_some());
+        } else {
+            let has_peers = self.peer.position().others > 0;
+            let raising = Raising { watched, alarms, fates, has_peers, external_url: self.external_url };
+            let firings = uncovered.iter().filter_map(|alert| failed.get(alert));
+            posts.extend(raising.posts(firings.map(|firing| &firing.missed).collect()));
+        }
+        posts
+    }
+
+    /// Forgets the firings that need no alarm, notes in each alarm whether one needs it, and returns the others.
+    fn find_uncovered(
+        &self,
+        watched: &Watched,
+        failed: &mut Failed,
+        alarms: &mut [Alarm],
+        fates: &Fates<'_>,
+    ) -> Vec<Fingerprint> {
+        let mut uncovered = Vec::new();
+        failed.retain(|alert, Firing { missed, is_done }| {
+            if *is_done {
+                return true;
+            }
+
+            let stored = self.intake.alerts.get(*alert);
+            let fate = fates.of(stored.as_ref().unwrap_or(&missed.entry), watched, missed.failed_at);
+            if fate == Fate::Settled {
+                return false;
+            }
+
+            if let Some(alarm) = alarms.iter_mut().find(|alarm| alarm.covers(missed, fate, fates.now)) {
+                *is_done = !alarm.is_needed_for(fate);
+                alarm.is_needed |= !*is_done;
+                return stored.is_some();
+            }
+
+            let has_fallback = fates.timers(&watched.alarm_labels(&[(ALERT_LABEL, missed.entry.name())])).is_some();
+            if has_fallback {
+                uncovered.push(*alert);
+            }
+            has_fallback
+        });
+        uncovered
+    }
+}

@@ -1,0 +1,135 @@
+//! Makes alarms of the undelivered alerts that none covers: how many, and when.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use chrono::TimeDelta;
+use xxhash_rust::xxh64::xxh64;
+
+use super::{alarm::Alarm, text};
+use crate::{
+    alert::{Labels, Posted, own::UNDELIVERED_ID, severity::Level},
+    pipeline::{
+        delivery::missed::Missed,
+        dispatch::fates::{AlarmTimers, Fates},
+        on_call::alarm_post::{ALARM_LIFE, post},
+        routing::watches::Watched,
+    },
+};
+
+/// The label with the name of the undelivered alert.
+pub const ALERT_LABEL: &str = "alert";
+
+/// More alarms than this within [`STORM_WINDOW`] make a storm, in which alerts share an alarm.
+const SINGLE_ALARMS_MAX: usize = 4;
+const STORM_WINDOW: TimeDelta = TimeDelta::minutes(5);
+/// With the default peer timeout, the next node has had its turn at a refused message by then.
+const TAKEOVER: Duration = Duration::from_secs(20);
+/// An alarm may be sent so much later than `group_wait` after the failure.
+const LATENESS_MAX: Duration = Duration::from_secs(15);
+
+pub struct Raising<'a> {
+    pub watched: &'a Watched,
+    /// Those that it has already.
+    pub alarms: &'a [Alarm],
+    pub fates: &'a Fates<'a>,
+    pub has_peers: bool,
+    pub external_url: &'a str,
+}
+
+impl Raising<'_> {
+    /// One alarm for each alert name, or in a storm one for all. The most severe alert comes first.
+    pub fn posts(&self, mut uncovered: Vec<&Missed>) -> Vec<Posted<'static>> {
+        uncovered.sort_by_cached_key(|missed| {
+            let labels = missed.entry.labels();
+            (Level::of(labels.get("severity").unwrap_or_default()), labels.clone())
+        });
+        let mut by_name: BTreeMap<&str, Vec<&Missed>> = BTreeMap::new();
+        for missed in &uncovered {
+            by_name.entry(missed.entry.name()).or_default().push(missed);
+        }
+
+        let room = self.room();
+        if by_name.len() <= room {
+            by_name.values().filter_map(|alerts| self.post(alerts, false)).collect()
+        } else {
+            self.post(&uncovered, room == 0).into_iter().collect()
+        }
+    }
+
+    /// How many more alarms make no storm.
+    fn room(&self) -> usize {
+        let is_recent = |alarm: &&Alarm| alarm.is_open && self.fates.now - alarm.alert.accepted_at < STORM_WINDOW;
+        let weight = |alarm: &Alarm| if alarm.has_unlisted { SINGLE_ALARMS_MAX } else { 1 };
+        SINGLE_ALARMS_MAX.saturating_sub(self.alarms.iter().filter(is_recent).map(weight).sum())
+    }
+
+    /// `None` if it is too early.
+    fn post(&self, alerts: &[&Missed], is_storm: bool) -> Option<Posted<'static>> {
+        let now = self.fates.now;
+        let first = alerts.first()?;
+        let labels = self.new_labels(first, &text::title(alerts))?;
+
+        let failed_at = alerts.iter().map(|missed| missed.failed_at).min()?.min(now);
+        let failed_for = (now - failed_at).to_std().unwrap_or_default();
+        if !is_time(failed_for, self.fates.timers(&labels)?, is_storm, self.has_peers) {
+            return None;
+        }
+
+        let link = format!("{}/why/{}", self.external_url, first.entry.fingerprint());
+        Some(post(&labels, &text::annotations(self.watched, alerts), &link, failed_at, now + ALARM_LIFE))
+    }
+
+    /// Labels that no known alarm has. Two nodes that raise an alarm for the same firing choose the same.
+    fn new_labels(&self, first: &Missed, title: &str) -> Option<Labels> {
+        let firing = xxh64(&first.entry.fingerprint().digits(), first.entry.lock().period);
+        let labels = |number: u64| {
+            let id = format!("{:06x}", firing.wrapping_add(number) & 0xff_ffff);
+            self.watched.alarm_labels(&[(ALERT_LABEL, title), (UNDELIVERED_ID, &id)])
+        };
+
+        let is_new = |labels: &Labels| self.alarms.iter().all(|alarm| alarm.alert.labels != *labels);
+        (0..=self.alarms.len() as u64).map(labels).find(is_new)
+    }
+}
+
+/// Whether an alarm that is raised now is sent about `group_wait` after the failure.
+///
+/// An alarm starts at the failure. So it is flushed at once if it is older than `group_wait`, and otherwise waits for all
+/// of that. It is raised early where it can be, because only a raised alarm survives this node.
+fn is_time(failed_for: Duration, timers: AlarmTimers, is_storm: bool, has_peers: bool) -> bool {
+    let AlarmTimers { group_wait, joins_interval } = timers;
+    let least = if has_peers || is_storm { TAKEOVER } else { Duration::ZERO };
+    if failed_for > group_wait.max(least) {
+        return true;
+    }
+    if is_storm || group_wait < TAKEOVER {
+        return false;
+    }
+
+    match joins_interval {
+        Some(interval) => failed_for + interval >= group_wait + LATENESS_MAX,
+        None => failed_for <= LATENESS_MAX,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_alarm_is_raised_as_early_as_its_group_wait_allows() {
+        let secs = Duration::from_secs;
+        let first_time = |from, wait, interval: Option<u64>, is_storm, has_peers| {
+            let timers = AlarmTimers { group_wait: secs(wait), joins_interval: interval.map(secs) };
+            (from..1000).find(|second| is_time(secs(*second), timers, is_storm, has_peers)).unwrap()
+        };
+
+        assert_eq!(first_time(0, 60, None, false, true), 0);
+        assert_eq!(first_time(40, 60, None, false, true), 61, "it must not wait twice");
+        assert_eq!(first_time(0, 60, None, true, true), 61, "a storm is gathered");
+        assert_eq!(first_time(0, 60, Some(300), false, true), 0, "the flush after the next would be too late");
+        assert_eq!(first_time(0, 60, Some(30), false, true), 45);
+        assert_eq!(first_time(0, 5, None, false, true), 21, "a peer may take over");
+        assert_eq!(first_time(0, 5, None, false, false), 6);
+    }
+}

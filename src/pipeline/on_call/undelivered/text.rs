@@ -1,0 +1,121 @@
+//! What an alarm says. Its description has a line for each alert, which ends with that alert's fingerprint. So any node
+//! can read from the alarm which alerts it is about, also after a restart. Pure.
+
+use crate::{
+    alert::{Alert, Fingerprint, Labels, label_set},
+    pipeline::{delivery::missed::Missed, routing::watches::Watched},
+};
+
+/// Further alerts are only counted.
+const LISTED_MAX: usize = 10;
+const NAME_CHARS_MAX: usize = 100;
+const LABELS_CHARS_MAX: usize = 600;
+const TEXT_CHARS_MAX: usize = 300;
+
+const DESCRIPTION: &str = "description";
+
+/// The value of the label `alert`, which is what a default title shows.
+pub fn title(alerts: &[&Missed]) -> String {
+    let name = alerts.first().map_or("", |first| first.entry.name());
+    let shown = if name.is_empty() { "unnamed".to_owned() } else { one_line(name, NAME_CHARS_MAX) };
+
+    match alerts.iter().filter(|other| other.entry.name() != name).count() {
+        0 => shown,
+        others => format!("{shown} and {others} more"),
+    }
+}
+
+pub fn annotations(watched: &Watched, alerts: &[&Missed]) -> Labels {
+    let mut lines: Vec<String> = alerts.iter().take(LISTED_MAX).map(|one| line(&one.entry.alert())).collect();
+    if alerts.len() > LISTED_MAX {
+        lines.push(format!("and at least {} more", alerts.len() - LISTED_MAX));
+    }
+
+    let cause = one_line(alerts.first().map_or("", |first| &first.error), TEXT_CHARS_MAX);
+    let summary = format!("{} could not be delivered to {}", title(alerts), watched.receiver);
+    // Default templates sort by name, so a text that is cut keeps the cause.
+    Labels::from_sorted(&[("cause", cause), (DESCRIPTION, lines.join("\n")), ("summary", summary)])
+}
+
+fn line(alert: &Alert) -> String {
+    let name = one_line(alert.name(), NAME_CHARS_MAX);
+    let labels = one_line(&label_set(&alert.labels.restricted(|name| name != "alertname")), LABELS_CHARS_MAX);
+    let text = ["summary", DESCRIPTION, "message"].iter().find_map(|name| alert.annotations.get(name));
+    let text = text.map(|text| format!(": {}", one_line(text, TEXT_CHARS_MAX))).unwrap_or_default();
+    format!("{name}{text} {labels} [{}]", alert.fingerprint())
+}
+
+fn one_line(text: &str, chars_max: usize) -> String {
+    let mut chars = text.trim().chars().map(|c| if c.is_control() { ' ' } else { c });
+    let mut line: String = chars.by_ref().take(chars_max).collect();
+    if chars.next().is_some() {
+        line.push('…');
+    }
+    line
+}
+
+fn lines(annotations: &Labels) -> impl Iterator<Item = &str> {
+    annotations.get(DESCRIPTION).unwrap_or_default().lines().take(LISTED_MAX + 1)
+}
+
+fn fingerprint_in(line: &str) -> Option<Fingerprint> {
+    let (_, digits) = line.strip_suffix(']')?.rsplit_once('[')?;
+    u64::from_str_radix(digits, 16).ok().map(Fingerprint)
+}
+
+pub fn listed(annotations: &Labels) -> impl Iterator<Item = Fingerprint> {
+    lines(annotations).filter_map(fingerprint_in)
+}
+
+/// Whether the alarm is also about alerts that it only counts.
+pub fn has_unlisted(annotations: &Labels) -> bool {
+    lines(annotations).any(|line| fingerprint_in(line).is_none())
+}
+
+/// The annotations without the lines of these alerts.
+pub fn without(annotations: &Labels, alerts: &[Fingerprint]) -> Labels {
+    let is_kept = |line: &&str| fingerprint_in(line).is_none_or(|alert| !alerts.contains(&alert));
+    let description = lines(annotations).filter(is_kept).collect::<Vec<_>>().join("\n");
+    Labels::from_pairs(annotations.iter().chain([(DESCRIPTION, &*description)]))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::{
+        alert::{Entry, Interner, accept},
+        base::clock::Time,
+        pipeline::on_call::alarm_post::post,
+    };
+
+    fn missed(number: usize, text: &str) -> Missed {
+        let at = Time::UNIX_EPOCH;
+        let labels = Labels::from_pairs([("alertname", text), (text, text), ("number", &number.to_string())]);
+        let posted = post(&labels, &Labels::from_pairs([("summary", text)]), "", at, at);
+        let entry = Arc::new(Entry::new(accept(&posted, 1, at, &mut Interner::default())));
+        Missed { entry, due_at: at, failed_at: at, error: text.into() }
+    }
+
+    proptest! {
+        #[test]
+        fn the_alerts_are_read_back_whatever_their_texts_are(
+            texts in prop::collection::vec(r"(\n|\r|\[0a\]|\]|é|x{400}| ){1,6}", 1..14),
+        ) {
+            let alerts: Vec<Missed> = texts.iter().enumerate().map(|(number, text)| missed(number, text)).collect();
+            let watched = Watched { receiver: "pager".into(), kind: "webhook".into() };
+            let written = annotations(&watched, &alerts.iter().collect::<Vec<_>>());
+
+            let first: Vec<_> = alerts.iter().take(LISTED_MAX).map(|one| one.entry.fingerprint()).collect();
+            prop_assert_eq!(&listed(&written).collect::<Vec<_>>(), &first);
+            prop_assert!(written.size() < 12_000);
+
+            let shorter = without(&written, &first[..1]);
+            prop_assert_eq!(&listed(&shorter).collect::<Vec<_>>(), &first[1..]);
+            prop_assert_eq!(has_unlisted(&shorter), alerts.len() > LISTED_MAX);
+        }
+    }
+}

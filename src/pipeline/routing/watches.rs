@@ -1,0 +1,154 @@
+//! Which receivers have a fallback. A *fallback route* names `NotificationUndelivered`, or lies below one that does. A
+//! receiver is *watched* if that alert would reach an integration by such a route.
+
+use std::{
+    collections::{BTreeSet, HashSet},
+    sync::Arc,
+};
+
+use super::tree::{RouteIndex, Router};
+use crate::{
+    alert::{
+        Labels,
+        own::{UNDELIVERED_ALERT, name_undelivered_alarm},
+    },
+    config::{Config, Receiver, Route},
+};
+
+/// The integrations of one kind in one receiver.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Watched {
+    pub receiver: Arc<str>,
+    pub kind: Arc<str>,
+}
+
+/// The fallback routes of one configuration.
+#[derive(Default)]
+pub(crate) struct Watches {
+    /// The ids of those whose receiver has an integration.
+    routes: HashSet<Arc<str>>,
+    watched: BTreeSet<Watched>,
+}
+
+/// Why a route that names `NotificationUndelivered` wakes nobody.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum WatchFault {
+    #[error("this route for {UNDELIVERED_ALERT} watches no receiver")]
+    NoReceiver,
+    #[error("{UNDELIVERED_ALERT} never gets to this route, so it watches no receiver")]
+    NotReached,
+    #[error("this route for {UNDELIVERED_ALERT} leads only to the receiver that it watches, {0:?}")]
+    SameReceiver(Arc<str>),
+}
+
+impl Watched {
+    /// Of an alarm with these labels.
+    pub fn of_alarm(labels: &Labels) -> Option<Self> {
+        Some(Watched { receiver: labels.get("receiver")?.into(), kind: labels.get("integration")?.into() })
+    }
+
+    /// The labels that all its alarms have, and `more`.
+    pub fn alarm_labels(&self, more: &[(&str, &str)]) -> Labels {
+        let common = [("alertname", UNDELIVERED_ALERT), ("integration", &*self.kind), ("receiver", &*self.receiver)];
+        Labels::from_pairs(common.into_iter().chain(more.iter().copied()))
+    }
+
+    fn candidates(root: &Route, receivers: &[Arc<Receiver>]) -> BTreeSet<Watched> {
+        let used = root.used_receivers();
+        let mut all = BTreeSet::new();
+        for receiver in receivers.iter().filter(|receiver| used.contains(&*receiver.name)) {
+            let kinds = receiver.integrations.iter().map(|integration| integration.kind);
+            all.extend(kinds.map(|kind| Watched { receiver: receiver.name.clone(), kind: kind.into() }));
+        }
+        all
+    }
+}
+
+impl Watches {
+    pub fn new(root: &Route, router: &Router, receivers: &[Arc<Receiver>]) -> Self {
+        let routes: Vec<&Route> = naming_routes(root).flat_map(Route::all_routes).collect();
+        if routes.is_empty() {
+            return Watches::default();
+        }
+
+        let candidates = Watched::candidates(root, receivers);
+        let notified: HashSet<&str> = candidates.iter().map(|one| &*one.receiver).collect();
+        let routes = routes.into_iter().filter(|route| notified.contains(&*route.receiver));
+        let watches = Watches { routes: routes.map(|route| route.id.clone()).collect(), watched: BTreeSet::new() };
+
+        let has_fallback = |one: &Watched| !watches.routes_of(router, &one.alarm_labels(&[])).is_empty();
+        Watches { watched: candidates.into_iter().filter(has_fallback).collect(), ..watches }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.watched.is_empty()
+    }
+
+    pub fn has(&self, receiver: &Arc<str>, kind: &str) -> bool {
+        !self.is_empty() && self.watched.contains(&Watched { receiver: receiver.clone(), kind: kind.into() })
+    }
+
+    /// The fallback routes that take an alarm with these labels.
+    pub fn routes_of(&self, router: &Router, alarm: &Labels) -> Vec<RouteIndex> {
+        let mut found = router.walk(alarm);
+        found.retain(|index| route_at(router, *index).is_some_and(|route| self.routes.contains(&route.id)));
+        found
+    }
+}
+
+impl WatchFault {
+    /// The faulty routes, each by its id.
+    #[must_use]
+    pub fn all(config: &Config) -> Vec<(Arc<str>, WatchFault)> {
+        let routes: Vec<&Route> = naming_routes(&config.route).collect();
+        if routes.is_empty() {
+            return Vec::new();
+        }
+
+        let router = Router::new(&config.route);
+        let candidates = Watched::candidates(&config.route, &config.receivers);
+        let alarms: Vec<Labels> = candidates.iter().map(|one| one.alarm_labels(&[])).collect();
+        let fault = |route: &Route| Some((route.id.clone(), WatchFault::of(route, &router, &alarms)?));
+        routes.into_iter().filter_map(fault).collect()
+    }
+
+    fn of(route: &Route, router: &Router, alarms: &[Labels]) -> Option<WatchFault> {
+        let matching: Vec<&Labels> = alarms.iter().filter(|alarm| route.matchers.matches(alarm)).collect();
+        if matching.is_empty() {
+            return Some(WatchFault::NoReceiver);
+        }
+
+        let own: HashSet<&str> = route.all_routes().into_iter().map(|below| &*below.id).collect();
+        let mut fault = WatchFault::NotReached;
+        for alarm in matching {
+            let taken = router.walk(alarm).into_iter().filter_map(|index| route_at(router, index));
+            for end in taken.filter(|end| own.contains(&*end.id)) {
+                if alarm.get("receiver") != Some(&end.receiver) {
+                    return None;
+                }
+                fault = WatchFault::SameReceiver(end.receiver.clone());
+            }
+        }
+        Some(fault)
+    }
+
+    /// How to correct the route.
+    #[must_use]
+    pub fn advice(&self) -> &'static str {
+        match self {
+            WatchFault::NoReceiver => {
+                "match only receiver and integration, and name a receiver that is in use and has an integration"
+            }
+            WatchFault::NotReached => "make it the first route below the top one",
+            WatchFault::SameReceiver(_) => "give it another receiver, which still works when that one fails",
+        }
+    }
+}
+
+fn naming_routes(root: &Route) -> impl Iterator<Item = &Route> {
+    root.all_routes().into_iter().filter(|route| name_undelivered_alarm(&route.matchers))
+}
+
+fn route_at(router: &Router, index: RouteIndex) -> Option<&Arc<Route>> {
+    router.routes().get(index.0 as usize)
+}
