@@ -91,7 +91,7 @@ pub struct Notification {
     /// When the last of them was.
     pub logged_at: Option<Time>,
     pub form: Form,
-    /// An earlier attempt of this flush was refused in all forms. The text is not the cause then, so it is sent once.
+    /// An earlier attempt of this flush was refused in all forms.
     pub has_tried_forms: bool,
     /// `--alerts.max-memory`, which bounds the size of a mail.
     pub memory_budget: usize,

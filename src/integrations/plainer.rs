@@ -1,8 +1,10 @@
 //! Sends a notification in plainer forms while the service refuses its content.
 //!
-//! If the content was not the cause, that costs two more requests, and the attempt fails as it would have.
+//! If the content was not the cause, that costs two more requests, and the attempt fails as it would have. Its
+//! retries get the plainer forms only when the refusal changes.
 
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::{Degradation, Form, Notification, Notifier, NotifyError, NotifyFuture, Receipt};
@@ -10,24 +12,32 @@ use super::{Degradation, Form, Notification, Notifier, NotifyError, NotifyFuture
 struct Plainer {
     notifier: Box<dyn Notifier>,
     integration: &'static str,
+    /// The [`gist`] of the last refusal that even the plainest form has got.
+    refusal_of_all: Mutex<String>,
 }
 
 pub(super) fn around(notifier: Box<dyn Notifier>, integration: &'static str) -> Box<dyn Notifier> {
     if !notifier.has_forms() {
         return notifier;
     }
-    Box::new(Plainer { notifier, integration })
+    Box::new(Plainer { notifier, integration, refusal_of_all: Mutex::default() })
 }
 
 impl Plainer {
     async fn deliver(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let refusal = match self.notifier.notify(notification).await {
-            Err(error) if error.may_be_content && !notification.has_tried_forms => error,
+            Err(error) if error.may_be_content => error,
             outcome => return outcome,
         };
+        if notification.has_tried_forms && gist(&refusal) == *self.refusal_of_all.lock() {
+            return Err(refusal);
+        }
 
         for form in [Form::Plain, Form::Subject] {
             match self.notifier.notify(&Notification { form, ..notification.clone() }).await {
+                Err(error) if error.may_be_content && form == Form::Subject => {
+                    *self.refusal_of_all.lock() = gist(&error);
+                }
                 Err(error) if error.may_be_content => {}
                 Err(error) => return Err(error),
                 Ok(receipt) => {
@@ -43,6 +53,11 @@ impl Plainer {
 
         Err(refusal)
     }
+}
+
+/// The step and the codes of a refusal, as in `delivery failure: 550 5.4.5`. The rest often has an id of the session.
+fn gist(error: &NotifyError) -> String {
+    error.message.split_inclusive(' ').take(4).collect()
 }
 
 impl Notifier for Plainer {

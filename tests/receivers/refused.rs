@@ -147,9 +147,22 @@ async fn only_the_last_form_of_a_mail_replaces_its_subject() {
 
 #[tokio::test(start_paused = true)]
 async fn a_mail_that_was_refused_in_all_forms_is_offered_once_in_each_retry() {
-    let running = Running::new(named("email"), "html: runbook", vec![Answer::status(400)]).await;
+    let running = Running::new(named("email"), "html: runbook", vec![Answer::status(400); 6]).await;
     let retry = Notification { has_tried_forms: true, ..firing() };
 
-    assert!(running.notifier.notify(&retry).await.unwrap_err().retry);
-    assert_eq!(running.vendor.seen().len(), 1);
+    for (notification, mails) in [(firing(), 5), (retry, 6)] {
+        assert!(running.notifier.notify(&notification).await.unwrap_err().retry);
+        assert_eq!(running.vendor.seen().len(), mails);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retry_gets_the_plainer_forms_if_its_refusal_is_another_one() {
+    let statuses = [400, 400, 400, 413].map(Answer::status);
+    let running = Running::new(named("discord"), "message: runbook", statuses.to_vec()).await;
+    running.notifier.notify(&firing()).await.unwrap_err();
+
+    let retry = Notification { has_tried_forms: true, ..firing() };
+    running.notifier.notify(&retry).await.unwrap();
+    assert!(retry.faults.has(Degradation::Plainer));
 }
