@@ -28,6 +28,7 @@ use crate::{
     },
     config::Loaded,
     pipeline::{intake::Intake, notify::Peer},
+    state::replication::LONG_AGO,
 };
 
 pub use self::{
@@ -60,6 +61,8 @@ pub struct SweeperParts {
 pub struct Sweeper {
     parts: SweeperParts,
     started: Instant,
+    /// The last post of any alert that this node has read from its disk.
+    last_stored_post: Option<Time>,
     state: Mutex<BetweenSweeps>,
 }
 
@@ -81,7 +84,9 @@ struct BetweenSweeps {
 impl Sweeper {
     #[must_use]
     pub fn new(parts: SweeperParts) -> Arc<Self> {
-        Arc::new(Sweeper { started: parts.clock.monotonic(), parts, state: Mutex::default() })
+        let posts = parts.intake.alerts.snapshot().into_iter().map(|entry| entry.lock().updated_at);
+        let last_stored_post = posts.filter(|at| *at <= parts.started_at).max();
+        Arc::new(Sweeper { started: parts.clock.monotonic(), last_stored_post, parts, state: Mutex::default() })
     }
 
     /// Sweeps for as long as it is polled, but only while the node has the state of its peers.
@@ -124,31 +129,24 @@ impl Sweeper {
     }
 
     /// Takes heartbeats that ran out long ago and that only the wall screen needs. Those that no route expects raise no
-    /// alarm when one does later. They leave the disk, because a start could not tell them from those that ran out
-    /// while the node was down.
+    /// alarm when one does later. They leave the disk then, so that they raise none after a restart either.
     pub fn retire(&self, heartbeats: &[Arc<Entry>], now: Time) {
-        let intake = &self.parts.intake;
         let mut state = self.state();
-        state.retired.retain(|fingerprint, _| intake.alerts.get(*fingerprint).is_some());
+        state.retired.retain(|fingerprint, _| self.parts.intake.alerts.get(*fingerprint).is_some());
 
-        let mut retired = Vec::new();
         for entry in heartbeats {
             let alert = entry.alert();
-            if alert.has_expired(now) && state.expectations.alarm_labels(entry.labels()).is_none() {
+            if alert.has_expired(now) && !state.expects(entry) {
                 state.retired.insert(entry.fingerprint(), alert.ends_at);
-                retired.push(entry.fingerprint());
             }
         }
-        drop(state);
-
-        intake.keeper.remove_unless(&retired, |entry| !entry.lock().has_expired(now));
     }
 
-    /// Leaves out the heartbeats that [`Sweeper::retire`] has taken off the disk.
+    /// Leaves out the retired heartbeats that have left the disk.
     #[must_use]
     pub fn without_retired(&self, mut entries: Vec<Arc<Entry>>) -> Vec<Arc<Entry>> {
         let state = self.state();
-        entries.retain(|entry| !state.is_retired(entry, entry.lock().ends_at));
+        entries.retain(|entry| !(state.is_retired(entry, entry.lock().ends_at) && state.expects(entry)));
         entries
     }
 
@@ -177,11 +175,13 @@ impl Sweeper {
 
         state.released.clear();
         let mut posts = Vec::new();
+        let mut unwatched = Vec::new();
         for heartbeat in &heartbeats {
-            let is_retired =
-                heartbeat.sources.iter().all(|source| state.is_retired(&source.entry, source.alert.ends_at));
             match heartbeat.action(delta(*retention), now) {
-                Some(AlarmPost::Raise(_)) if is_retired => state.release(heartbeat, now),
+                Some(AlarmPost::Raise(_)) if self.ended_unwatched(heartbeat, &state) => {
+                    state.release(heartbeat, now);
+                    unwatched.extend(heartbeat.sources.iter().map(|source| source.entry.fingerprint()));
+                }
                 Some(AlarmPost::Raise(_)) if self.is_too_early_for(heartbeat) => {}
                 Some(AlarmPost::Raise(post) | AlarmPost::Refresh(post) | AlarmPost::Resolve(post)) => posts.push(post),
                 None => state.release(heartbeat, now),
@@ -189,6 +189,9 @@ impl Sweeper {
         }
         drop(state);
 
+        if !unwatched.is_empty() {
+            intake.keeper.remove_unless(&unwatched, |entry| !entry.lock().has_expired(now));
+        }
         if !unsaved.is_empty() {
             intake.keeper.persist_changes(&unsaved);
         }
@@ -196,6 +199,16 @@ impl Sweeper {
             // What is refused is counted and logged.
             intake.accept(&posts, now);
         }
+    }
+
+    /// Whether it had long run out when its watch began. A start knows that only if the node took posts long after the
+    /// end, and raised no alarm.
+    fn ended_unwatched(&self, heartbeat: &Heartbeat, state: &BetweenSweeps) -> bool {
+        let long_before = self.last_stored_post.and_then(|at| at.checked_sub_signed(delta(LONG_AGO)));
+        heartbeat.sources.iter().all(|source| {
+            let end = source.alert.ends_at;
+            state.is_retired(&source.entry, end) || (heartbeat.alarm.is_none() && end < long_before)
+        })
     }
 
     /// A sender that is known only from before this node's start gets time to post again.
@@ -211,6 +224,10 @@ impl BetweenSweeps {
         let warn_at = |name: &str| self.warn_at.get(name).copied().unwrap_or(Some(now + NEVER_RECEIVED_AFTER));
         self.warn_at = expectations.names().map(|name| (name.to_owned(), warn_at(name))).collect();
         self.expectations = expectations;
+    }
+
+    fn expects(&self, entry: &Entry) -> bool {
+        self.expectations.alarm_labels(entry.labels()).is_some()
     }
 
     fn is_retired(&self, entry: &Entry, end: Option<Time>) -> bool {
