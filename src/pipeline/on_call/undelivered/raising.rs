@@ -24,6 +24,8 @@ const SINGLE_ALARMS_MAX: usize = 4;
 const STORM_WINDOW: TimeDelta = TimeDelta::minutes(5);
 /// With the default peer timeout, the next node has had its turn at a refused message by then.
 const TAKEOVER: Duration = Duration::from_secs(20);
+/// The groups of one flush have all failed by then, so that an alarm lists the most severe alerts of all.
+const GATHERED: Duration = Duration::from_secs(1);
 /// An alarm may be sent so much later than `group_wait` after the failure.
 const LATENESS_MAX: Duration = Duration::from_secs(15);
 
@@ -98,11 +100,11 @@ impl Raising<'_> {
 /// of that. It is raised early where it can be, because only a raised alarm survives this node.
 fn is_time(failed_for: Duration, timers: AlarmTimers, is_storm: bool, has_peers: bool) -> bool {
     let AlarmTimers { group_wait, joins_interval } = timers;
-    let least = if has_peers || is_storm { TAKEOVER } else { Duration::ZERO };
+    let least = if has_peers || is_storm { TAKEOVER } else { GATHERED };
     if failed_for > group_wait.max(least) {
         return true;
     }
-    if is_storm || group_wait < TAKEOVER {
+    if is_storm || group_wait < TAKEOVER || failed_for < GATHERED {
         return false;
     }
 
@@ -124,10 +126,10 @@ mod tests {
             (from..1000).find(|second| is_time(secs(*second), timers, is_storm, has_peers)).unwrap()
         };
 
-        assert_eq!(first_time(0, 60, None, false, true), 0);
+        assert_eq!(first_time(0, 60, None, false, true), 1);
         assert_eq!(first_time(40, 60, None, false, true), 61, "it must not wait twice");
         assert_eq!(first_time(0, 60, None, true, true), 61, "a storm is gathered");
-        assert_eq!(first_time(0, 60, Some(300), false, true), 0, "the flush after the next would be too late");
+        assert_eq!(first_time(0, 60, Some(300), false, true), 1, "the flush after the next would be too late");
         assert_eq!(first_time(0, 60, Some(30), false, true), 45);
         assert_eq!(first_time(0, 5, None, false, true), 21, "a peer may take over");
         assert_eq!(first_time(0, 5, None, false, false), 6);
