@@ -27,6 +27,9 @@ pub const PEER_TIMEOUT: Duration = Duration::from_secs(15);
 /// More than a step of the stories, so that an idle node sleeps through the next.
 const CALM_AHEAD_MAX: Ms = 120;
 
+/// The notifier of a node's integrations of one kind.
+pub type NotifierOf = Box<dyn Fn(usize, &'static str) -> Arc<dyn Notifier> + Send + Sync>;
+
 /// What all nodes have in common.
 pub struct Surrounding {
     pub scenario: Scenario,
@@ -35,7 +38,7 @@ pub struct Surrounding {
     /// Carillon's configuration file.
     pub file: Mutex<String>,
     /// If set, it takes the place of `receiver`, for all integrations.
-    pub notifier: Option<Arc<dyn Notifier>>,
+    pub notifier: Option<NotifierOf>,
     /// No node or link will fail, so the nodes need not spend their idle time probing each other.
     pub is_calm: bool,
 }
@@ -131,7 +134,10 @@ impl Node {
             notifiers: Arc::new(move |_, config, context| {
                 let (receiver, clock) = (outside.receiver.clone(), context.clock.clone());
                 let hook = Hook { receiver, node, life, integration: config.index, clock, base, born };
-                Ok(outside.notifier.clone().unwrap_or_else(|| Arc::new(hook)))
+                Ok(match &outside.notifier {
+                    Some(notifier) => notifier(node, config.kind),
+                    None => Arc::new(hook),
+                })
             }),
             peer: Arc::new(move |coordinator| coordinator.map_or_else(Peer::alone, |found| peer(found, together))),
             ..Machine::in_memory(clock, seed, self.disk.clone(), move || files.file.lock().clone())

@@ -16,6 +16,7 @@ mod acknowledgements;
 mod different_files;
 mod escalation;
 mod expected_alerts;
+mod fallback;
 mod karma;
 mod large_organisation;
 mod long_repeats;

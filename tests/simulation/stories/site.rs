@@ -27,7 +27,7 @@ use tracing::subscriber::DefaultGuard;
 
 use crate::{
     chance::Rng,
-    node::{Node, Surrounding},
+    node::{Node, NotifierOf, Surrounding},
     process::wall,
     receiver::Receiver,
     scenario::{CLASSES, Ms, SECOND, Scenario, Together},
@@ -120,7 +120,7 @@ impl Notifier for Receivers {
 impl Sent {
     pub fn of(n: &Notification) -> Sent {
         let text = |alert: &Alert| {
-            let instance = alert.labels.get("instance").or(alert.labels.get("from_site")).unwrap();
+            let instance = ["instance", "from_site", "alert"].iter().find_map(|name| alert.labels.get(name)).unwrap();
             format!("{}/{instance}{}", alert.name(), if alert.resolved_at(n.now) { " resolved" } else { "" })
         };
         Sent {
@@ -172,18 +172,19 @@ impl Site {
     }
 
     /// Nodes with the default timers, whose integrations all send to `notifier`.
-    pub fn with_notifier(nodes: usize, config: &str, seed: u64, notifier: Arc<dyn Notifier>) -> Site {
+    pub fn with_notifier(nodes: usize, config: &str, seed: u64, notifier: NotifierOf) -> Site {
         Site::warmed_up(nodes, config, false, seed, Some(notifier))
     }
 
-    fn warmed_up(nodes: usize, config: &str, is_calm: bool, seed: u64, notifier: Option<Arc<dyn Notifier>>) -> Site {
+    fn warmed_up(nodes: usize, config: &str, is_calm: bool, seed: u64, notifier: Option<NotifierOf>) -> Site {
         let together = if nodes == 1 { Together::Not } else { Together::Cluster };
         let scenario =
             Scenario { nodes, seed, gc_interval: 30 * SECOND, ..Scenario::drawn(1, CLASSES[0], together, 10) };
         let receivers = Arc::<Receivers>::default();
+        let shared = Arc::clone(&receivers);
         let around = Surrounding {
             file: Mutex::new(config.to_owned()),
-            notifier: Some(notifier.unwrap_or_else(|| Arc::clone(&receivers) as _)),
+            notifier: Some(notifier.unwrap_or_else(|| Box::new(move |_, _| shared.clone()))),
             is_calm,
             ..Surrounding::new(&scenario, &Receiver::new(1), &SimNet::new(seed))
         };

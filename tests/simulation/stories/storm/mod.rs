@@ -71,7 +71,8 @@ impl Storm {
 
     fn play(&self, seed: u64) -> Vec<Request> {
         let service = Arc::new(Service::new(self.kind, self.back_at));
-        let mut site = Site::with_notifier(self.nodes, CONFIG, seed, service.clone());
+        let shared = service.clone();
+        let mut site = Site::with_notifier(self.nodes, CONFIG, seed, Box::new(move |_, _| shared.clone()));
 
         for second in 0..END {
             site.until(second);

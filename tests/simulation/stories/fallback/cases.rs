@@ -1,0 +1,132 @@
+//! Scripted lives of the fallback.
+
+use serde_json::{Value, json};
+
+use crate::stories::site::{Failure, MINUTE, Site, labels, time};
+
+const CONFIG: &str = "
+route:
+  receiver: on-call
+  group_by: [alertname]
+  group_interval: 1m
+  routes: [{matchers: [alertname=NotificationUndelivered], receiver: sms, group_wait: 1m, group_by: ['...']}]
+receivers:
+- {name: on-call, webhook_configs: [{url: 'http://127.0.0.1/'}]}
+- {name: sms, webhook_configs: [{url: 'http://127.0.0.1/'}]}
+";
+const ALARM: &str = "NotificationUndelivered/Disk";
+const ALARM_ENDS: &str = "NotificationUndelivered/Disk resolved";
+
+on_one_node_and_three!(
+    a_failed_reminder_or_resolution_or_drill_raises_no_alarm,
+    a_further_alert_of_the_group_and_a_further_firing_are_reported,
+    an_alarm_outlasts_a_failing_fallback_and_raises_no_other,
+    a_storm_costs_few_messages_and_hides_no_later_alert,
+);
+
+fn failing(nodes: usize, config: &str) -> Site {
+    let site = Site::new(nodes, config);
+    site.fail("on-call", Failure::Status500);
+    site
+}
+
+fn alarms(site: &mut Site) -> Vec<Value> {
+    site.get(0, "/alerts?filter=alertname%3DNotificationUndelivered")
+}
+
+fn a_failed_reminder_or_resolution_or_drill_raises_no_alarm(nodes: usize) {
+    let mut site = Site::new(nodes, &CONFIG.replace("  routes:", "  repeat_interval: 1m\n  routes:"));
+    site.fire("Disk/a");
+    site.fire("Load/a");
+    site.until(MINUTE);
+    site.fail("on-call", Failure::Status500);
+    site.resolve("Load/a");
+    site.fire("CarillonDrill/a");
+
+    site.until(4 * MINUTE);
+    site.assert_sent_to("sms", 0, &[]);
+}
+
+fn a_further_alert_of_the_group_and_a_further_firing_are_reported(nodes: usize) {
+    let mut site = Site::new(nodes, CONFIG);
+    site.fail("on-call", Failure::Status401);
+    site.fire("Disk/a");
+    site.until(80);
+    site.fire("Disk/b");
+    site.until(170);
+    site.resolve("Disk/a");
+    site.until(260);
+    site.fire("Disk/a");
+
+    site.until(6 * MINUTE);
+    site.assert_sent_to("sms", 10, &[(90, ALARM), (150, ALARM), (210, ALARM_ENDS), (330, ALARM)]);
+}
+
+fn an_alarm_outlasts_a_failing_fallback_and_raises_no_other(nodes: usize) {
+    let mut site = failing(nodes, CONFIG);
+    site.fail("sms", Failure::Status500);
+    site.fire("Disk/a");
+    site.until(40);
+    site.resolve("Disk/a");
+    site.until(400);
+    assert_eq!(alarms(&mut site).len(), 1);
+
+    site.recover("sms");
+    site.until(9 * MINUTE);
+    site.assert_sent_to("sms", 30, &[(400, ALARM), (450, ALARM_ENDS)]);
+}
+
+fn a_storm_costs_few_messages_and_hides_no_later_alert(nodes: usize) {
+    let mut site = failing(nodes, CONFIG);
+    let alert = |number: usize| json!({"labels": labels(&format!("Kind{}/{number}", number % 6)), "endsAt": time(900)});
+    site.post_alerts(&(0..120).map(alert).collect());
+    site.until(100);
+    site.restart_all();
+    site.until(120);
+    site.fire("Disk/a");
+    site.until(230);
+
+    let storm = "NotificationUndelivered/Kind0 and 100 more";
+    site.assert_sent_to("sms", 10, &[(90, storm), (210, ALARM)]);
+
+    site.recover("on-call");
+    site.until(280);
+    assert_eq!(alarms(&mut site).len(), 0);
+}
+
+#[test]
+fn nothing_is_raised_without_a_route_that_the_alarm_reaches() {
+    for (from, to) in
+        [("Undelivered]", "Other]"), ("Undelivered]", "Undelivered, receiver=sms]"), ("routes: [", "routes: [{}, ")]
+    {
+        let mut site = failing(1, &CONFIG.replace(from, to));
+        site.fire("Disk/a");
+        site.until(2 * MINUTE);
+        assert_eq!(alarms(&mut site).len(), 0, "{to}");
+    }
+}
+
+#[test]
+fn a_reload_turns_the_watch_on_and_off() {
+    let without = CONFIG.replace("Undelivered", "Other");
+    let mut site = failing(1, &without);
+    site.fire("Disk/a");
+    site.until(100);
+    site.reload(CONFIG);
+    site.until(200);
+    site.assert_sent_to("sms", 20, &[(160, ALARM)]);
+
+    site.reload(&without);
+    site.until(205);
+    assert_eq!(alarms(&mut site).len(), 0);
+}
+
+#[test]
+fn an_alarm_that_somebody_posts_to_try_the_route_is_an_ordinary_alert() {
+    let mut site = Site::new(1, CONFIG);
+    let labels = json!({"alertname": "NotificationUndelivered", "receiver": "on-call", "integration": "webhook", "alert": "Disk"});
+    site.post_alerts(&json!([{"labels": labels, "startsAt": time(0), "endsAt": time(100)}]));
+
+    site.until(3 * MINUTE);
+    site.assert_sent_to("sms", 0, &[(60, ALARM), (120, ALARM_ENDS)]);
+}
