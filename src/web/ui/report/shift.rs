@@ -23,6 +23,8 @@ use crate::{
 pub const SHIFT: TimeDelta = TimeDelta::hours(12);
 /// Alerts above a warning are listed beyond this.
 const LINES_MAX: usize = 10;
+/// The next shift may hear of these alerts nowhere else.
+const NEVER_DELIVERED_MAX: usize = 50;
 
 pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, silences: &[Arc<Silence>]) -> String {
     let mut out =
@@ -38,6 +40,7 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
 
     let alerts = alerts_for_people(cx.snapshot, filter);
     failing_receivers(&mut out, cx.snapshot, filter);
+    never_delivered(&mut out, report);
     firing_alerts(&mut out, cx.snapshot, &alerts, terms);
     coming_silences(&mut out, cx, filter, &alerts, terms, silences);
     notifications(&mut out, report);
@@ -56,6 +59,23 @@ fn failing_receivers(out: &mut String, snapshot: &Snapshot, filter: &Filter) {
     if !failing.is_empty() {
         section(out, "Receivers that fail", failing, LINES_MAX);
     }
+}
+
+fn never_delivered(out: &mut String, report: &Report) {
+    if report.total.never_delivered == 0 {
+        return;
+    }
+
+    let line = |row: &Row| {
+        format!("{}× {} to {}", row.never_delivered, cut(row.value.as_deref().unwrap_or_default(), 80), row.receiver)
+    };
+    let mut lines: Vec<String> = report.subjects.iter().filter(|row| row.never_delivered > 0).map(line).collect();
+    if report.subjects_left_out > 0 {
+        lines.push("any among the rows that did not fit".to_owned());
+    }
+
+    let title = format!("{} never delivered", count(report.total.never_delivered, "firing", "firings"));
+    section(out, &title, lines, NEVER_DELIVERED_MAX);
 }
 
 /// The alerts of the filter that notify somebody and are no heartbeats, the most severe first.
@@ -171,5 +191,32 @@ fn section(out: &mut String, title: &str, lines: Vec<String>, most: usize) {
     }
     if lines.len() > most {
         let _ = writeln!(out, "- and {} more", lines.len() - most);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn firings_that_were_never_delivered_are_listed_if_there_are_any() {
+        let row = |name: &str, firing, never_delivered| Row {
+            value: Some(name.to_owned()),
+            receiver: "pager".into(),
+            firing,
+            never_delivered,
+            ..Row::default()
+        };
+        let listed = |total, subjects| {
+            let mut out = String::new();
+            never_delivered(&mut out, &Report { total, subjects, ..Report::default() });
+            out
+        };
+
+        assert_eq!(listed(row("", 4, 0), vec![row("Sent", 4, 0)]), "");
+        assert_eq!(
+            listed(row("", 5, 3), vec![row("Sent", 4, 0), row("Both", 1, 2), row("Lost", 0, 1)]),
+            "\n3 firings never delivered:\n- 2× Both to pager\n- 1× Lost to pager\n"
+        );
     }
 }
