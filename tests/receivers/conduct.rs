@@ -49,6 +49,7 @@ impl Conduct {
     /// All of it.
     pub async fn check(&self) {
         self.statuses_decide().await;
+        self.a_reason_of_any_form_is_quoted().await;
         self.a_server_error_is_followed_by_success().await;
         self.no_answer_is_no_verdict().await;
         self.secrets_never_show().await;
@@ -87,6 +88,19 @@ impl Conduct {
             assert_eq!((error.retry, error.reason, error.progress), (again, reason, Progress::Refused), "{status}");
             assert!(error.message.contains(&format!("unexpected status code {status}")), "{error}");
             assert_eq!(error.retry_after, Some(Duration::from_secs(17)));
+        }
+    }
+
+    async fn a_reason_of_any_form_is_quoted(&self) {
+        for status in [400, 403, 503] {
+            let plain = Answer::status(status).body("Invalid key");
+            let of_gateway = Answer::status(status).json(serde_json::json!({"fault": "Invalid key"}));
+
+            for answer in [plain, of_gateway] {
+                let (_vendor, notifier) = self.vendor(answer).await;
+                let error = notifier.notify(&firing()).await.unwrap_err();
+                assert!(error.message.contains("Invalid key"), "{status}: {error}");
+            }
         }
     }
 

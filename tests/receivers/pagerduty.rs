@@ -79,11 +79,11 @@ async fn an_event_that_is_too_large_loses_its_details() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_a_bad_request_is_explained() {
+async fn a_refusal_is_explained_whatever_its_status() {
     let explanation = json!({"message": "Event object is invalid", "errors": ["no such key", "too long"]});
     for (status, says) in [
         (400, "unexpected status code 400: Event object is invalid: no such key,too long"),
-        (403, "unexpected status code 403"),
+        (403, "unexpected status code 403: Event object is invalid: no such key,too long"),
     ] {
         let explanation = explanation.clone();
         let vendor = Vendor::start(move |_| Answer::status(status).json(explanation.clone())).await;

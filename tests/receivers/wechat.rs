@@ -104,7 +104,7 @@ async fn what_the_vendor_says_decides() {
         (said(40014, "invalid access_token"), false, FailureReason::Other, "invalid access_token"),
         (Answer::status(200).body("<html>"), true, FailureReason::Other, "could not read the answer"),
         (Answer::status(404), true, FailureReason::ClientError, "unexpected status code 404"),
-        (Answer::status(503), true, FailureReason::ServerError, "unexpected status code 503"),
+        (Answer::status(503).body("busy"), true, FailureReason::ServerError, "unexpected status code 503: busy"),
     ] {
         let vendor = vendor(move |_| answer.clone()).await;
         let error = build(&config(&vendor.address.to_string())).notify(&firing()).await.unwrap_err();
@@ -117,7 +117,7 @@ async fn what_the_vendor_says_decides() {
 async fn without_a_token_nothing_is_sent() {
     for (answer, says) in [
         (Answer::status(200).json(json!({"errcode": 40001})), "invalid APISecret for CorpID: corp 1"),
-        (Answer::status(502).body("<html>"), "could not read the answer to gettoken (status 502)"),
+        (Answer::status(502).body("<html>"), "could not read the answer to gettoken (status 502): <html>"),
     ] {
         let vendor = Vendor::start(move |_| answer.clone()).await;
         is_unsendable(&*build(&config(&vendor.address.to_string())), &firing(), says).await;

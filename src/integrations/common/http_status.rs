@@ -25,10 +25,10 @@ const RATE_LIMIT_WAIT_MIN: Duration = Duration::from_secs(2);
 /// # Errors
 /// `unexpected status code N: <body>`.
 pub fn check(response: &Response, retry_codes: &[u16], now: Time) -> Result<(), NotifyError> {
-    check_with(response, retry_codes, now, |response| String::from_utf8_lossy(&response.body).into_owned())
+    check_with(response, retry_codes, now, |_| String::new())
 }
 
-/// As [`check`]; `detail` extracts the vendor's error message.
+/// As [`check`]; `detail` extracts the vendor's error message. If it finds none, the body is quoted.
 ///
 /// # Errors
 /// `unexpected status code N`, and `: <detail>` if there is any.
@@ -46,13 +46,6 @@ pub fn check_with(
         )));
     }
 
-    let mut message = format!("unexpected status code {status}");
-    let detail = detail(response);
-    if !detail.is_empty() {
-        message.push_str(": ");
-        message.push_str(shortened(&detail));
-    }
-
     let is_rate_limited = status == 429;
     let mut wait = retry_after(response, now);
     if is_rate_limited {
@@ -60,7 +53,7 @@ pub fn check_with(
     }
 
     Err(NotifyError {
-        message,
+        message: unexpected_status(response, &detail(response)),
         retry: (500..600).contains(&status) || is_rate_limited || retry_codes.contains(&status),
         reason: FailureReason::from_status(status),
         progress: Progress::Refused,
@@ -69,6 +62,23 @@ pub fn check_with(
         may_be_content: matches!(status, 400 | 413 | 422),
         is_of_template: false,
     })
+}
+
+/// The status with the vendor's reason, or with the body if the reason is empty.
+#[must_use]
+pub fn unexpected_status(response: &Response, reason: &str) -> String {
+    let status = response.status;
+    match reason_or_body(response, reason).as_str() {
+        "" => format!("unexpected status code {status}"),
+        detail => format!("unexpected status code {status}: {detail}"),
+    }
+}
+
+/// A gateway in front of a service does not put its reason where the service does.
+#[must_use]
+pub fn reason_or_body(response: &Response, reason: &str) -> String {
+    let body = String::from_utf8_lossy(&response.body);
+    shortened(if reason.is_empty() { &body } else { reason }).to_owned()
 }
 
 /// Truncates to [`DETAIL_BYTES_MAX`].

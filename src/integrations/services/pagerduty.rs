@@ -378,7 +378,7 @@ async fn key_of(render: &mut Render<'_>, what: &str, source: &SecretSource) -> R
     Ok(key)
 }
 
-/// The error details of a response; only status 400 has them.
+/// The reason in a response of JSON. A wrong key is refused in plain text.
 fn error_detail(response: &Response) -> String {
     #[derive(Deserialize)]
     struct ErrorBody {
@@ -388,11 +388,7 @@ fn error_detail(response: &Response) -> String {
         errors: Vec<String>,
     }
 
-    if response.status != 400 {
-        return String::new();
-    }
-    match serde_json::from_slice::<ErrorBody>(&response.body) {
-        Ok(body) => format!("{}: {}", body.message, body.errors.join(",")),
-        Err(_) => String::new(),
-    }
+    let Ok(body) = serde_json::from_slice::<ErrorBody>(&response.body) else { return String::new() };
+    let parts = [body.message, body.errors.join(",")];
+    Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty())).join(": ")
 }

@@ -253,7 +253,10 @@ fn push_action(render: &Render<'_>, action: &RocketChatAction, mut out: Object<'
 fn check_response(response: &Response) -> Result<(), NotifyError> {
     match serde_json::from_slice::<Reply>(&response.body) {
         Ok(reply) if reply.success => Ok(()),
-        Ok(reply) => Err(http_status::refused_content(&format!("error response from Rocket.Chat: {}", reply.error))),
+        Ok(reply) => {
+            let reason = http_status::reason_or_body(response, &reply.error);
+            Err(http_status::refused_content(&format!("error response from Rocket.Chat: {reason}")))
+        }
         Err(error) => Err(http_status::unreadable(&format!("could not read the answer of Rocket.Chat: {error}"))),
     }
 }

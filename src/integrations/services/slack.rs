@@ -544,7 +544,7 @@ fn json_reply(response: &Response) -> Result<Reply, Refusal> {
     let error = NotifyError {
         retry: TRANSIENT.contains(&code),
         may_be_content: BAD_CONTENT.contains(&code) || TOO_LONG.contains(&code),
-        ..http_status::refused(&format!("error response from Slack: {code}"))
+        ..http_status::refused(&format!("error response from Slack: {}", http_status::reason_or_body(response, code)))
     };
     Err(Refusal { is_first_lost: MESSAGE_LOST.contains(&code), ..Refusal::of(error, code) })
 }

@@ -265,7 +265,10 @@ impl Telegram {
         // Flood control is recognised by its wait, whatever the code.
         let code = if wait.is_zero() { u16::try_from(reply.error_code).unwrap_or_default() } else { 429 };
 
-        let refused = http_status::refused(&format!("telegram: {} ({})", reply.description, reply.error_code));
+        let refused = http_status::refused(&match reply.description.as_str() {
+            "" => http_status::unexpected_status(response, ""),
+            description => format!("telegram: {description} ({})", reply.error_code),
+        });
         let error = NotifyError {
             reason: FailureReason::from_status(code),
             retry_after: if wait.is_zero() { None } else { Some(wait) },

@@ -230,10 +230,10 @@ impl WeChat {
         let not_sent = |error: NotifyError| NotifyError { progress: Progress::NotSent, ..error };
         let response = self.sender.exchange(Request::get(url)).await.map_err(not_sent)?;
         let reply: Reply = serde_json::from_slice(&response.body).map_err(|error| {
-            http_status::unsendable(format!(
-                "could not read the answer to gettoken (status {}): {error}",
-                response.status
-            ))
+            let status = response.status;
+            // The body of a success may hold a token, which is not yet known as a secret.
+            let reason = if status < 300 { error.to_string() } else { http_status::reason_or_body(&response, "") };
+            http_status::unsendable(format!("could not read the answer to gettoken (status {status}): {reason}"))
         })?;
 
         if reply.access_token.is_empty() {
@@ -287,7 +287,7 @@ impl WeChat {
     fn read(&self, response: &Response) -> Result<Reply, NotifyError> {
         if response.status != 200 {
             return Err(NotifyError {
-                message: format!("unexpected status code {}", response.status),
+                message: http_status::unexpected_status(response, ""),
                 retry: true,
                 reason: FailureReason::from_status(response.status),
                 progress: Progress::Refused,
