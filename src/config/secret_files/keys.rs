@@ -3,7 +3,10 @@
 
 use std::{collections::HashSet, path::Path};
 
-use super::{SecretFile, SecretFiles, probe::Target};
+use super::{
+    SecretFile, SecretFiles,
+    probe::{Content, Target},
+};
 use crate::{
     config::{
         environment::Expansion,
@@ -105,7 +108,7 @@ impl<'e> Finder<'e> {
                 }
                 (key, Doc::Text(file)) if key.ends_with("_file") && !file.is_empty() => {
                     let mut found = self.file(format!("{path}.{key}"), file, owner);
-                    found.target.is_pem = matches!(key, "ca_file" | "cert_file" | "key_file");
+                    found.target.content = content_of(key);
                     found.is_used &= block.reads(key);
                     found.may_be_empty = block.may_be_empty(key);
                     found.is_read_at_load = block.reads_at_load(key);
@@ -142,12 +145,20 @@ impl<'e> Finder<'e> {
             extra_file: owner.extra_file.map(Path::to_owned),
             shown_path,
             receiver: owner.receiver.map(|name| quote(&self.expansion.hide(name))),
-            target: Target { path: path.into(), is_pem: false },
+            target: Target { path: path.into(), content: Content::Text },
             is_used: owner.is_used,
             may_be_empty: false,
             is_read_at_load: false,
             was_loaded_empty: false,
         }
+    }
+}
+
+fn content_of(key: &str) -> Content {
+    match key {
+        "ca_file" | "cert_file" | "key_file" => Content::Pem,
+        _ if key.ends_with("url_file") => Content::Url,
+        _ => Content::Text,
     }
 }
 

@@ -160,6 +160,8 @@ fn unusable<'f>(files: impl Iterator<Item = &'f SecretFile>) -> Vec<Unusable<'f>
         let fault = faults.remove(target).unwrap_or(Fault::LoadedEmpty);
         match fault {
             Fault::Empty => affected.retain(|file| !file.may_be_empty),
+            // Only a webhook renders its URL, and what comes of that depends on the alerts.
+            Fault::NoUrl { is_template: true } => affected.retain(|file| !file.key.contains(".webhook_configs[")),
             Fault::LoadedEmpty => affected.retain(|file| file.was_loaded_empty),
             _ => {}
         }

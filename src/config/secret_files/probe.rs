@@ -13,7 +13,7 @@ use std::{
 use parking_lot::Mutex;
 
 use crate::net::{
-    http_client::{read_pem_file, read_secret_now},
+    http_client::{is_valid_url, read_pem_file, read_secret_now},
     settings::SecretSource,
 };
 
@@ -27,8 +27,16 @@ static HANGING: Hanging = Hanging(Mutex::new(Vec::new()));
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Target {
     pub path: PathBuf,
-    /// A PEM file may have any encoding.
-    pub is_pem: bool,
+    pub content: Content,
+}
+
+/// What a file should hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Content {
+    Text,
+    /// It may have any encoding.
+    Pem,
+    Url,
 }
 
 /// What is wrong with a file. No text has its path or its content.
@@ -40,6 +48,8 @@ pub(super) enum Fault {
     Directory,
     #[error("is empty")]
     Empty,
+    #[error("holds no valid http or https URL")]
+    NoUrl { is_template: bool },
     #[error("was empty at the last load, and is read only at a reload")]
     LoadedEmpty,
     #[error("reading it hangs")]
@@ -132,7 +142,7 @@ impl Hanging {
 
 type Results = mpsc::Receiver<Result<(), Fault>>;
 
-fn try_to_read(Target { path, is_pem }: &Target) -> Result<(), Fault> {
+fn try_to_read(Target { path, content }: &Target) -> Result<(), Fault> {
     let kind = fs::metadata(path)?.file_type();
     if kind.is_dir() {
         return Err(Fault::Directory);
@@ -146,9 +156,15 @@ fn try_to_read(Target { path, is_pem }: &Target) -> Result<(), Fault> {
         return Ok(rustix::fs::access(path, rustix::fs::Access::READ_OK).map_err(io::Error::from)?);
     }
 
-    let text = if *is_pem { read_pem_file(path) } else { read_secret_now(&SecretSource::File(path.clone())) };
+    let text = match content {
+        Content::Pem => read_pem_file(path),
+        Content::Text | Content::Url => read_secret_now(&SecretSource::File(path.clone())),
+    };
     match text {
         Ok(text) if text.trim().is_empty() => Err(Fault::Empty),
+        Ok(text) if *content == Content::Url && !is_valid_url(&text) => {
+            Err(Fault::NoUrl { is_template: text.contains("{{") })
+        }
         Ok(_) => Ok(()),
         // The reason may begin with the path, which may hold the value of a variable.
         Err(error) => Err(Fault::Unreadable(error.reason.rsplit(": ").next().unwrap_or_default().to_owned())),
@@ -167,7 +183,7 @@ mod tests {
 
     #[test]
     fn a_file_that_hangs_takes_one_thread_and_hides_no_other_fault() {
-        let targets = ["hangs", "good", "empty"].map(|name| Target { path: name.into(), is_pem: false });
+        let targets = ["hangs", "good", "empty"].map(|name| Target { path: name.into(), content: Content::Text });
         let mount = Arc::new(Mutex::new(()));
         let hanging = Hanging::default();
         let check = |patience| {

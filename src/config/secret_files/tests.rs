@@ -123,6 +123,28 @@ fn a_secret_in_place_of_a_path_is_not_shown() {
 }
 
 #[test]
+fn the_file_of_a_url_must_hold_one_that_can_be_sent_to() {
+    let dir = folder();
+    let is_usable = |lists: &str, content: &str| {
+        fs::write(dir.path().join("url"), content).unwrap();
+        let text = reported(&dir, lists, "global: {slack_api_url_file: DIR/url}");
+        assert!(text.is_empty() || text.starts_with("DIR/url: holds no valid http or https URL (named"), "{text}");
+        text.is_empty()
+    };
+
+    let webhook = "webhook_configs: [{url_file: DIR/url}]";
+    for lists in [webhook, "slack_configs: [{channel: c}]", "discord_configs: [{webhook_url_file: DIR/url}]"] {
+        for bad in ["aHR0cDovL2Ev", "\"http://a/\"", "<no value>", "http://", "http://a:b/", "http://a/\nhttp://b/"] {
+            assert!(!is_usable(lists, bad), "{lists}: {bad}");
+        }
+        for good in [" http://a/\n", "HTTPS://u:p@[::1]:8/a b?%"] {
+            assert!(is_usable(lists, good), "{lists}: {good}");
+        }
+        assert_eq!(is_usable(lists, "{{ .CommonLabels.url }}"), lists == webhook, "{lists}");
+    }
+}
+
+#[test]
 fn a_pipe_is_not_opened() {
     let dir = folder();
     assert!(Command::new("mkfifo").arg(dir.path().join("pipe")).status().unwrap().success());
@@ -141,7 +163,7 @@ fn a_mended_file_clears_unless_its_secret_was_loaded_empty() {
     assert_eq!(running.secret_files.unusable().len(), 2);
 
     for name in ["blank", "empty"] {
-        fs::write(dir.path().join(name), "x").unwrap();
+        fs::write(dir.path().join(name), "http://a/").unwrap();
     }
     running.secret_files.check();
     let text = shown(&dir, &running);
@@ -152,7 +174,8 @@ fn a_mended_file_clears_unless_its_secret_was_loaded_empty() {
 #[test]
 fn a_tool_also_looks_beside_the_configuration_and_at_unused_keys() {
     let dir = folder();
-    let lists = "webhook_configs: [{url_file: good}, {url_file: '$(PATH)'}]";
+    fs::write(dir.path().join("url"), "http://a/").unwrap();
+    let lists = "webhook_configs: [{url_file: url}, {url_file: '$(PATH)'}]";
     let loaded = loaded(&dir, lists, "global: {slack_api_url_file: DIR/empty}", &LoadOptions::default());
 
     let found = loaded.secret_files.unusable_from(dir.path());

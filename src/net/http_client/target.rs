@@ -76,6 +76,11 @@ impl Target {
     }
 }
 
+/// Whether the client would try to send a request to it.
+pub(crate) fn is_valid_url(url: &str) -> bool {
+    Target::parse(url).is_ok()
+}
+
 /// `host:port` as CONNECT and proxies want it.
 pub(super) fn join_host_port(host: &str, port: u16) -> String {
     HostPort { host: host.to_owned(), port }.to_string()

@@ -324,7 +324,7 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: "{{ $labels.instance }} cannot use a secret file"
-            description: A file that the configuration names is missing, empty, unreadable or a directory, so notifications that need it fail on this node. The Status page names the file.
+            description: A file that the configuration names is missing, empty, unreadable, a directory or without a valid URL, so notifications that need it fail on this node. The Status page names the file.
             manual: docs/troubleshooting.md#a-secret-file-cannot-be-used
 
         - alert: CarillonConfigurationsDiffer
