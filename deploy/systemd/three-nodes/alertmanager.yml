@@ -12,6 +12,11 @@ route:
   group_interval: 5m
   repeat_interval: 4h
   routes:
+    # Carillon raises it for the alerts that it cannot mail.
+    - matchers: [alertname="NotificationUndelivered", receiver="operators"]
+      receiver: fallback
+      group_by: ['...']
+      group_wait: 1m
     # It always fires, to show that alerts get through.
     - matchers: [alertname="Watchdog"]
       receiver: heartbeat
@@ -22,5 +27,9 @@ receivers:
     email_configs:
       - to: operators@example.org
         send_resolved: true
+  # Add a service that works without your mail server. Until then, nobody is told if mail fails.
+  - name: fallback
+    # webhook_configs:
+    #   - url: https://sms.example.org/alerts
   # Add the webhook of a service that raises an alarm when it is no longer called.
   - name: heartbeat

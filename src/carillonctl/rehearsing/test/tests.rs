@@ -6,7 +6,7 @@ use crate::{
     carillonctl::testing::{ctl, example},
 };
 
-const EXAMPLES: [&str; 4] = ["routing", "escalation", "expected-alerts", "two-sites"];
+const EXAMPLES: [&str; 5] = ["routing", "escalation", "fallback", "expected-alerts", "two-sites"];
 
 fn with_config(name: &str, config: &str) -> (String, bool) {
     let tests = example(&format!("{name}.test.yml"));
