@@ -237,7 +237,10 @@ impl WeChat {
         })?;
 
         if reply.access_token.is_empty() {
-            let error = not_sent(refusal(&reply));
+            let mut error = not_sent(refusal(&reply));
+            if reply.errcode == 0 && response.status >= 300 {
+                error.message = http_status::unexpected_status(&response, "");
+            }
             let what = if reply.errcode == WRONG_SECRET { "invalid APISecret" } else { "no token" };
             return Err(NotifyError { message: format!("{what} for CorpID: {corporation}: {error}"), ..error });
         }
