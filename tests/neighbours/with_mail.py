@@ -103,13 +103,16 @@ postlog unix-dgram n - n - 1 postlogd
     return ports
 
 
+def inbox(place: Place) -> list[email.message.EmailMessage]:
+    return [email.message_from_bytes(path.read_bytes(), policy=email.policy.default) for path in place.dir.glob("mail/inbox/new/*")]
+
+
 def play(place: Place) -> None:
     oauth = HttpMock(tokens)
     ports = start(place, oauth)
 
     def arrived(name: str) -> email.message.EmailMessage | None:
-        mails = (email.message_from_bytes(path.read_bytes(), policy=email.policy.default) for path in place.dir.glob("mail/inbox/new/*"))
-        return next((mail for mail in mails if name in mail["Subject"]), None)
+        return next((mail for mail in inbox(place) if name in mail["Subject"]), None)
 
     def send(port: str, more: str, *alerts: dict) -> str:
         settings = f"to: ops@example.org, from: {USER}, smarthost: '127.0.0.1:{ports[port]}', tls_config: {{ca_file: {place.dir}/cert}}"
