@@ -137,3 +137,29 @@ receivers:
     assert!(firings.iter().any(|it| it["receiver"] == "team" && it["integration"] == "webhook[0]"), "{firings:?}");
     assert!(server.text("/report").contains(">webhook<"));
 }
+
+#[test]
+fn the_answer_names_each_integration_that_fails() {
+    let [good, down, revoked] = [200, 503, 401].map(|status| {
+        let hook = Hook::start();
+        hook.answer(status);
+        hook
+    });
+    let dir = dir_with(&format!(
+        "route: {{receiver: pager, group_wait: 0s}}
+receivers:
+- name: pager
+  webhook_configs: [{{url: '{}'}}, {{url: '{}'}}]
+  pagerduty_configs: [{{url: '{}', routing_key: k}}]",
+        good.url(),
+        down.url(),
+        revoked.url()
+    ));
+    let server = Server::start(dir.path(), &[]);
+    server.post_alerts(&alerts(1));
+
+    wait_for_answer(&server, "DiskFull", "Last error: pagerduty: answered 401");
+    let text = wait_for_answer(&server, "DiskFull", "Last error: webhook[1]: answered 503");
+    assert_eq!(text.matches("Last error").count(), 2, "{text}");
+    assert!(text.contains("pager pagerduty: 1 try failed, answered 401"), "{text}");
+}

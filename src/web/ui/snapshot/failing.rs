@@ -21,7 +21,7 @@ pub struct FailingReceiver {
     pub alerts: usize,
 }
 
-/// The failing receivers, oldest failure first. Also sets [`Group::failure`].
+/// The failing receivers, oldest failure first. Also sets [`Group::failure`] and [`Group::failed_tries`].
 pub fn find(dispatcher: &Dispatcher, groups: &mut [Group], alerts: &[ShownAlert]) -> Vec<FailingReceiver> {
     let mut deliveries = dispatcher.failing_deliveries();
     deliveries.extend(groups.iter().flat_map(|group| from_before_restart(dispatcher, group, alerts)));
@@ -41,15 +41,21 @@ pub fn find(dispatcher: &Dispatcher, groups: &mut [Group], alerts: &[ShownAlert]
             (FailingReceiver { name: key.receiver.clone(), since: status.since, error, alerts: 0 }, HashSet::new())
         });
         let error = error.or_else(|| Some(receiver.error.clone()));
-        by_group.entry((&*key.group_key, &*key.receiver)).or_insert(DeliveryStatus { error, ..*status });
+
+        let first = (DeliveryStatus { error, ..*status }, Vec::new());
+        let (_, tried) = by_group.entry((&*key.group_key, &*key.receiver)).or_insert(first);
+        if status.failures > 0 {
+            tried.push((key.clone(), status.clone()));
+        }
     }
 
     for group in groups {
         let name = &*group.info.receiver.name;
-        group.failure = by_group.get(&(&*group.info.key, name)).cloned().map(Box::new);
-        if group.failure.is_some()
-            && let Some((_, waiting)) = receivers.get_mut(name)
-        {
+        let Some((oldest, tried)) = by_group.get(&(&*group.info.key, name)).cloned() else { continue };
+        group.failure = Some(Box::new(oldest));
+        group.failed_tries = tried;
+
+        if let Some((_, waiting)) = receivers.get_mut(name) {
             let is_active = |at: &usize| alerts.get(*at).is_some_and(|alert| group.state(alert) == AlertState::Active);
             waiting.extend(group.members.iter().copied().filter(is_active));
         }

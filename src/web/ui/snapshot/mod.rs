@@ -134,7 +134,7 @@ impl Snapshot {
                 let id = info.id();
                 // Without labels, only the route says what the alerts have in common.
                 let merged_id = if info.labels.is_empty() { id } else { info.labels.fingerprint() };
-                snapshot.groups.push(Group { id, info, members, merged_id, failure: None });
+                snapshot.groups.push(Group { id, info, members, merged_id, failure: None, failed_tries: Vec::new() });
             }
         }
 

@@ -10,7 +10,7 @@ use crate::{
         notify::due::{Dedup, Fact, Standing},
     },
     state::{
-        nflog::{AlertHash, LastStatus, LogEntry},
+        nflog::{AlertHash, LastStatus, LogEntry, LogKey},
         silence::SilenceId,
     },
     web::ui::severities::Severity,
@@ -50,6 +50,8 @@ pub struct Group {
     pub merged_id: Fingerprint,
     /// Its oldest notification that cannot be delivered.
     pub failure: Option<Box<DeliveryStatus>>,
+    /// Those of each integration that was tried, also if a final refusal has ended its delivery.
+    pub failed_tries: Vec<(LogKey, DeliveryStatus)>,
 }
 
 /// Whether an alert is suppressed, and by what.
@@ -131,6 +133,11 @@ impl ShownAlert {
 }
 
 impl Group {
+    pub fn failed_delivery(&self, kind: &str, index: usize) -> Option<&DeliveryStatus> {
+        let is_wanted = |key: &LogKey| &*key.integration == kind && key.index as usize == index;
+        self.failed_tries.iter().find(|(key, _)| is_wanted(key)).map(|(_, status)| status)
+    }
+
     pub fn has_integrations(&self) -> bool {
         !self.info.receiver.integrations.is_empty()
     }

@@ -209,7 +209,7 @@ impl Explanation<'_> {
             for integration in integrations {
                 let got = self.got(group, integration);
                 notified += usize::from(matches!(got, Got::Page(_)));
-                failed |= got == Got::Cut || integration.delivery.as_ref().is_some_and(|one| one.failures > 0);
+                failed |= got == Got::Cut || group.failed_delivery(integration.kind, integration.index).is_some();
                 let name = addressee(group, integration).name(self.cx.config);
                 texts.push(html!("{}: {}", name, self.state_of(group, integration)));
             }
@@ -227,7 +227,7 @@ impl Explanation<'_> {
     }
 
     fn state_of(&self, group: &Group, integration: &IntegrationStatus) -> Html {
-        if let Some(delivery) = integration.delivery.as_ref().filter(|delivery| delivery.failures > 0) {
+        if let Some(delivery) = group.failed_delivery(integration.kind, integration.index) {
             let tries = count(delivery.failures as usize, "try failed", "tries failed");
             return html!(
                 "{}, {}",

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     base::clock::Time,
-    pipeline::dispatch::IntegrationStatus,
+    pipeline::dispatch::{DeliveryStatus, IntegrationStatus},
     web::ui::{
         html::{Html, Icon, Shown, bdi, count, cut, html, join, listing},
         shared::{
@@ -19,7 +19,10 @@ use crate::{
             receivers,
             silence_text::note_of,
         },
-        snapshot::{AlertState, Group, ShownAlert, failing::on_one_line},
+        snapshot::{
+            AlertState, Group, ShownAlert,
+            failing::{on_one_line, plain_error},
+        },
     },
 };
 
@@ -131,40 +134,47 @@ impl Explanation<'_> {
             .flat_map(|(group, integrations)| integrations.iter().map(|integration| (*group, integration)))
     }
 
-    /// A line for each group whose delivery fails.
+    /// A line for each integration whose delivery fails.
     fn failures(&self) -> Vec<Html> {
-        let time = &self.request.time;
-        // Other nodes try too, and count for themselves.
-        let here = if self.cx.cluster().members.len() > 1 { " on this node" } else { "" };
-
         let mut texts = Vec::new();
-        for (group, _) in &self.groups {
-            let Some(delivery) = &group.failure else { continue };
-            let (tries, cause) = match delivery.failures {
-                0 => ("queued".to_owned(), "Reason"),
-                n => (count(n as usize, "failed try", "failed tries"), "Last error"),
-            };
-            let next = delivery
-                .next_try
-                .filter(|at| *at > time.now)
-                .map(|at| html!(" The next try is at {}.", time.clock(at)));
+        for (group, integrations) in &self.groups {
+            let Some(oldest) = &group.failure else { continue };
 
-            texts.push(html!(
-                "<bdi>{}</bdi>: {}{} since {}. {}: <b>{}</b>.{}",
-                Shown(&group.info.receiver.name),
-                tries,
-                here,
-                time.short(delivery.since),
-                cause,
-                Shown(&cut(&on_one_line(delivery.error.as_deref().unwrap_or("no answer")), 300)),
-                next
-            ));
+            let tried: Vec<_> =
+                integrations.iter().filter_map(|each| named_failure(group, each, integrations)).collect();
+            if tried.is_empty() {
+                texts.push(self.failure_line(group, oldest));
+            }
+            texts.extend(tried.iter().map(|delivery| self.failure_line(group, delivery)));
         }
 
         if !texts.is_empty() {
             texts.push(html!("Carillon keeps trying as long as the alert fires."));
         }
         texts
+    }
+
+    fn failure_line(&self, group: &Group, delivery: &DeliveryStatus) -> Html {
+        let time = &self.request.time;
+        // Other nodes try too, and count for themselves.
+        let here = if self.cx.cluster().members.len() > 1 { " on this node" } else { "" };
+        let (tries, cause) = match delivery.failures {
+            0 => ("queued".to_owned(), "Reason"),
+            n => (count(n as usize, "failed try", "failed tries"), "Last error"),
+        };
+        let next =
+            delivery.next_try.filter(|at| *at > time.now).map(|at| html!(" The next try is at {}.", time.clock(at)));
+
+        html!(
+            "<bdi>{}</bdi>: {}{} since {}. {}: <b>{}</b>.{}",
+            Shown(&group.info.receiver.name),
+            tries,
+            here,
+            time.short(delivery.since),
+            cause,
+            Shown(&cut(&on_one_line(delivery.error.as_deref().unwrap_or("no answer")), 300)),
+            next
+        )
     }
 
     fn active(&self, shown: &ShownAlert) -> Verdict {
@@ -284,4 +294,16 @@ fn names<'g>(groups: impl Iterator<Item = &'g Group>) -> Option<Html> {
     let mut names: Vec<_> = groups.map(|group| bdi(&group.info.receiver.name)).collect();
     names.dedup();
     (!names.is_empty()).then(|| listing(names.into_iter()))
+}
+
+/// The integration's delivery if a try has failed, with an error that tells it from the others of its receiver.
+fn named_failure(group: &Group, integration: &IntegrationStatus, all: &[IntegrationStatus]) -> Option<DeliveryStatus> {
+    let IntegrationStatus { kind, index, .. } = *integration;
+    let delivery = group.failed_delivery(kind, index)?;
+
+    let is_one_of_several = all.iter().any(|other| other.kind == kind && other.index != index);
+    let name = if is_one_of_several { format!("{kind}[{index}]") } else { kind.to_owned() };
+
+    let error = plain_error(delivery.error.as_deref().unwrap_or("no answer"));
+    Some(DeliveryStatus { error: Some(format!("{name}: {error}")), ..*delivery })
 }
