@@ -158,7 +158,8 @@ async fn a_mail_that_was_refused_in_all_forms_is_offered_once_in_each_retry() {
 
 #[tokio::test(start_paused = true)]
 async fn a_retry_gets_the_plainer_forms_if_its_refusal_is_another_one() {
-    let statuses = [400, 400, 400, 413].map(Answer::status);
+    // They are answered from the last to the first.
+    let statuses = [413, 400, 400, 400].map(Answer::status);
     let running = Running::new(named("discord"), "message: runbook", statuses.to_vec()).await;
     running.notifier.notify(&firing()).await.unwrap_err();
 
