@@ -4,6 +4,8 @@ use std::collections::HashSet;
 
 /// The states that a dot needs besides its own, for characters of several bytes.
 const UTF8_STATES: u64 = 9;
+/// A class with Unicode properties takes as much memory as this many states, however many it names.
+const PROPERTY_STATES: u64 = 800;
 /// Under `(?i)` a letter becomes a class, which takes as much memory as this many further states.
 const FOLDED_STATES: u64 = 6;
 /// Folding the case of this many characters of a range is counted as a state.
@@ -88,6 +90,19 @@ pub(super) enum ClassItem {
     Nothing { negated: bool },
 }
 
+impl Class {
+    fn steps(&self) -> u64 {
+        1 + self.items.iter().map(ClassItem::steps).sum::<u64>()
+    }
+
+    fn states(&self) -> u64 {
+        let is_property = |item: &ClassItem| matches!(item, ClassItem::Property { .. });
+        let of_properties = if self.items.iter().any(is_property) { PROPERTY_STATES } else { 0 };
+        let of_others: u64 = self.items.iter().filter(|item| !is_property(item)).map(ClassItem::steps).sum();
+        1 + of_properties + of_others
+    }
+}
+
 impl ClassItem {
     fn steps(&self) -> u64 {
         match self {
@@ -133,22 +148,26 @@ pub(super) fn print_for_ascii(node: &Node) -> String {
 impl Node {
     /// The approximate size of the compiled program, in instructions.
     pub(super) fn steps(&self) -> u64 {
+        self.size(Class::steps)
+    }
+
+    fn size(&self, of_class: fn(&Class) -> u64) -> u64 {
         match self {
             Node::Literal(_) | Node::Dot | Node::Look(_) | Node::Flags(_) => 1,
-            Node::Class(class) => 1 + class.items.iter().map(ClassItem::steps).sum::<u64>(),
-            Node::Group { node, .. } => node.steps().saturating_add(2),
+            Node::Class(class) => of_class(class),
+            Node::Group { node, .. } => node.size(of_class).saturating_add(2),
             Node::Repeat { node, min, max, .. } => {
-                node.steps().saturating_add(1).saturating_mul(u64::from(max.unwrap_or(*min).max(1)))
+                node.size(of_class).saturating_add(1).saturating_mul(u64::from(max.unwrap_or(*min).max(1)))
             }
             Node::Concat(nodes) | Node::Alternate(nodes) => {
-                nodes.iter().fold(1, |sum: u64, node| sum.saturating_add(node.steps()))
+                nodes.iter().fold(1, |sum: u64, node| sum.saturating_add(node.size(of_class)))
             }
         }
     }
 
-    /// The approximate size of the NFA, which reads bytes and so has more states than [`Node::steps`].
+    /// The approximate size of the NFA, which reads bytes and so needs several states for some characters.
     pub(super) fn states(&self) -> u64 {
-        self.steps().saturating_add(self.states_beyond_ascii())
+        self.size(Class::states).saturating_add(self.states_beyond_ascii())
     }
 
     fn states_beyond_ascii(&self) -> u64 {

@@ -14,6 +14,7 @@ mod parse;
 mod program;
 mod shape;
 mod shared;
+mod sieve;
 
 use std::sync::Arc;
 

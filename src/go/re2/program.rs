@@ -23,6 +23,7 @@ use super::{
     ast::{self, Node},
     parse, shape,
     shared::Shared,
+    sieve::Sieve,
 };
 use crate::base::blocking;
 
@@ -31,9 +32,12 @@ const STATES_MAX: u64 = 5_000_000;
 /// A compiler keeps the space of its largest pattern, so a pattern with more states gets one of its own.
 const SHARED_COMPILER_STATES_MAX: u64 = 50_000;
 
-/// The backtracker needs a bit for each state at each byte of the text. This is enough for a name in a list of 1,000
-/// hosts, and also bounds a thread's cache.
-const VISITED_BYTES_MAX: usize = 128 << 10;
+/// The backtracker needs a bit for each state at each byte of the text. This is enough for a text of 127 bytes.
+const VISITED_BYTES_PER_STATE: usize = 16;
+/// Small patterns get no more, because the backtracker's stack grows with the text.
+const VISITED_BYTES_MIN: usize = 128 << 10;
+/// Enough for a name in a list of 3,000 hosts. Each thread may keep this much.
+const VISITED_BYTES_MAX: usize = 512 << 10;
 
 static PROGRAMS: LazyLock<Shared<Program>> = LazyLock::new(Shared::new);
 
@@ -53,6 +57,7 @@ pub(super) struct Program {
     source: Arc<str>,
     /// See [`shape::leading_text`].
     start: Box<str>,
+    sieve: Sieve,
     /// See [`Node::states`].
     states: u64,
     engines: Mutex<Option<Arc<Engines>>>,
@@ -86,11 +91,16 @@ impl Program {
 
         // This estimate is too coarse to refuse a stored pattern by it.
         let states = states + node.states_of_folding();
-        Ok(Program { source, start: shape::leading_text(node).into(), states, engines: Mutex::new(None) })
+        let start = shape::leading_text(node).into();
+        Ok(Program { source, start, sieve: Sieve::of(node), states, engines: Mutex::new(None) })
     }
 
     pub fn is_match(&self, text: &str) -> bool {
         if !text.starts_with(&*self.start) {
+            return false;
+        }
+
+        if !blocking::run_metered(self.sieve.steps(), || self.sieve.may_match(text)) {
             return false;
         }
 
@@ -164,7 +174,8 @@ fn compiler() -> Compiler {
 
 impl Engines {
     fn new(nfa: NFA, alphabet: Alphabet) -> Option<Self> {
-        let limit = BoundedBacktracker::config().visited_capacity(VISITED_BYTES_MAX);
+        let bytes = (nfa.states().len() * VISITED_BYTES_PER_STATE).clamp(VISITED_BYTES_MIN, VISITED_BYTES_MAX);
+        let limit = BoundedBacktracker::config().visited_capacity(bytes);
         let backtracker = BoundedBacktracker::builder().configure(limit).build_from_nfa(nfa.clone()).ok()?;
         let pike_vm = PikeVM::new_from_nfa(nfa).ok()?;
         Some(Engines { alphabet, backtracker, pike_vm })

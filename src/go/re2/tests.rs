@@ -461,15 +461,51 @@ fn texts_that_are_too_long_for_the_backtracker_get_the_same_answers() {
 
 #[test]
 fn a_list_of_hosts_takes_little_memory_and_the_faster_engine() {
-    for count in [10, 50, 500] {
+    for count in [10, 50, 500, 2_000] {
         let hosts: Vec<_> = (0..count).map(|number| format!("web-{number:04}.fra1.example.org:9100")).collect();
         let list = Anchored::new(&hosts.join("|")).unwrap();
         assert!(!list.is_compiled());
-        assert!(hosts.iter().all(|host| list.is_match(host) && !list.is_match(&format!("{host}1"))));
+        assert!(hosts.iter().take(500).all(|host| list.is_match(host) && !list.is_match(&format!("{host}1"))));
 
         let engine = backtracker(&list).unwrap();
         assert!(engine.get_nfa().memory_usage() < 1_000 * count, "{count} hosts");
         assert!(engine.max_haystack_len() > 60, "{count} hosts");
+    }
+}
+
+#[test]
+fn a_list_is_not_compiled_for_other_hosts() {
+    let hosts: Vec<_> = (0..100).map(|number| format!("kafka-{number:05}.ams3.example.org")).collect();
+    let hosts = hosts.join("|");
+
+    for pattern in [format!("({hosts}):9100"), format!("(?i)({hosts}):(9100|9200)"), format!(".*({hosts}).*")] {
+        let list = Anchored::new(&pattern).unwrap();
+        for text in ["", "web-1", "münchen-1", "kafka-73519.ams3.example.org:9100"] {
+            assert!(!list.is_match(text) && !list.is_compiled(), "{text}");
+        }
+        assert!(list.is_match("kafka-00042üams3.example.org:9100"));
+    }
+}
+
+#[test]
+fn the_sieve_knows_every_character_that_folds_into_ascii() {
+    let others: String = ('\u{80}'..=char::MAX).collect();
+    let ascii = compile(r"(?i)[\x00-\x7f]").unwrap();
+    let found: String = ascii.find_iter(&others).map(|found| found.as_str()).collect();
+
+    assert_eq!(found, "ſ\u{212a}");
+    assert!(Anchored::new("(?i)disk").unwrap().is_match(&format!("DI{found}")));
+    assert!(Anchored::new(&format!("(?i)DI{found}")).unwrap().is_match("disk"));
+}
+
+#[test]
+fn names_of_unicode_letters_are_accepted_and_counted_by_their_memory() {
+    for pattern in [r"[\pL\pN._-]{1,253}", r"([\pL\d-]{1,63}\.){1,5}com", r"[\p{Ll}\p{Lo}\pP]{1,20}"] {
+        let name = Anchored::new(pattern).unwrap();
+        assert!(name.is_match("küche.com"), "{pattern}");
+
+        let bytes = backtracker(&name).unwrap().get_nfa().memory_usage() as u64;
+        assert!(bytes < 32 * name.states(), "{pattern}: {bytes} bytes");
     }
 }
 
@@ -506,6 +542,8 @@ fn a_pattern_beyond_a_limit_is_refused_with_that_limit() {
         ("(?i:k{1000})".repeat(90), "(limit: 600000 states)"),
         ("[^a]{1000}".repeat(60), "(limit: 600000 states)"),
         (r"(?i)[a-\x{10ffff}]".repeat(300), "(limit: 600000 states)"),
+        (r"\pL{800}".to_owned(), "(limit: 600000 states)"),
+        (format!("[{}]", r"\pL".repeat(5_000)), "(limit: 2000000 instructions)"),
         (".{1000}".repeat(900), "(limit: 5000000 states)"),
     ] {
         let error = Anchored::new(&pattern).unwrap_err().to_string();
@@ -553,7 +591,11 @@ fn any_pattern() -> impl Strategy<Value = String> {
     const ATOMS: &str = r"a a k K ak ka - é É ſ \n . ^ $ \A \z \b \B \w \W \d \S [a-k] [^k] [^\W1] [\Da] [é-ü] [^É]
         [[:^upper:]] \p{Ogham} \P{Cs} (?i) (?-i) (?m) (?-s) (?U) ()";
 
-    let atom = prop::sample::select(ATOMS.split_whitespace().collect::<Vec<_>>()).prop_map(str::to_owned);
+    pattern_of(ATOMS)
+}
+
+fn pattern_of(atoms: &'static str) -> impl Strategy<Value = String> {
+    let atom = prop::sample::select(atoms.split_whitespace().collect::<Vec<_>>()).prop_map(str::to_owned);
     atom.prop_recursive(4, 12, 3, |inner| {
         let flags = prop::sample::select(vec!["", "", "?i:", "?m-si:"]);
         let count = prop::sample::select(vec!["", "*", "+", "?", "*?", "{0}", "{2}", "{0,2}", "{2,}"]);
@@ -584,6 +626,18 @@ proptest! {
         let quick = Anchored::new(&pattern).unwrap();
         prop_assert!(quick.is_match(&text));
         prop_assert!(text.starts_with(quick.start()));
+    }
+
+    #[test]
+    fn the_sieve_passes_all_that_the_crate_matches(
+        pattern in pattern_of(r"a k ak aka kak kka AKK aak? akk* ka+k aÉk a\x{212a}a . .* [ak] \B (?i) ()"),
+    ) {
+        let sieve = sieve::Sieve::of(&parse::parse(&anchored(&pattern)).unwrap());
+        let program = matcher_program(&pattern).unwrap();
+
+        for text in [all_texts("ak", 8), all_texts("aAkKéÉ\u{212a}", 3)].concat() {
+            prop_assert!(!program.is_match(&text) || sieve.may_match(&text), "{:?}", text);
+        }
     }
 
     #[test]

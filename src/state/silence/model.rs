@@ -244,7 +244,13 @@ impl Silence {
     #[must_use]
     pub fn matches_once(&self, labels: &Labels) -> bool {
         let fits = |matcher: &Matcher| matcher.once(|matcher| label_names::matches(matcher, labels));
-        self.matcher_sets.iter().any(|set| set.iter().all(fits))
+
+        // Plain matchers come first, because they may save compiling an expression.
+        self.matcher_sets.iter().any(|set| {
+            let plain = set.iter().filter(|matcher| !matcher.op().is_regex());
+            let expressions = set.iter().filter(|matcher| matcher.op().is_regex());
+            plain.chain(expressions).all(fits)
+        })
     }
 
     /// Frees its compiled expressions until the next match.
