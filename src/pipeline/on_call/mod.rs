@@ -28,7 +28,6 @@ use crate::{
     },
     config::Loaded,
     pipeline::{intake::Intake, notify::Peer},
-    state::replication::LONG_AGO,
 };
 
 pub use self::{
@@ -61,8 +60,6 @@ pub struct SweeperParts {
 pub struct Sweeper {
     parts: SweeperParts,
     started: Instant,
-    /// The last post of any alert that this node has read from its disk.
-    last_stored_post: Option<Time>,
     state: Mutex<BetweenSweeps>,
 }
 
@@ -84,9 +81,7 @@ struct BetweenSweeps {
 impl Sweeper {
     #[must_use]
     pub fn new(parts: SweeperParts) -> Arc<Self> {
-        let posts = parts.intake.alerts.snapshot().into_iter().map(|entry| entry.lock().updated_at);
-        let last_stored_post = posts.filter(|at| *at <= parts.started_at).max();
-        Arc::new(Sweeper { started: parts.clock.monotonic(), last_stored_post, parts, state: Mutex::default() })
+        Arc::new(Sweeper { started: parts.clock.monotonic(), parts, state: Mutex::default() })
     }
 
     /// Sweeps for as long as it is polled, but only while the node has the state of its peers.
@@ -177,8 +172,10 @@ impl Sweeper {
         let mut posts = Vec::new();
         let mut unwatched = Vec::new();
         for heartbeat in &heartbeats {
+            let is_retired =
+                heartbeat.sources.iter().all(|source| state.is_retired(&source.entry, source.alert.ends_at));
             match heartbeat.action(delta(*retention), now) {
-                Some(AlarmPost::Raise(_)) if self.ended_unwatched(heartbeat, &state) => {
+                Some(AlarmPost::Raise(_)) if is_retired => {
                     state.release(heartbeat, now);
                     unwatched.extend(heartbeat.sources.iter().map(|source| source.entry.fingerprint()));
                 }
@@ -199,16 +196,6 @@ impl Sweeper {
             // What is refused is counted and logged.
             intake.accept(&posts, now);
         }
-    }
-
-    /// Whether it had long run out when its watch began. A start knows that only if the node took posts long after the
-    /// end, and raised no alarm.
-    fn ended_unwatched(&self, heartbeat: &Heartbeat, state: &BetweenSweeps) -> bool {
-        let long_before = self.last_stored_post.and_then(|at| at.checked_sub_signed(delta(LONG_AGO)));
-        heartbeat.sources.iter().all(|source| {
-            let end = source.alert.ends_at;
-            state.is_retired(&source.entry, end) || (heartbeat.alarm.is_none() && end < long_before)
-        })
     }
 
     /// A sender that is known only from before this node's start gets time to post again.

@@ -32,7 +32,7 @@ use crate::{
 /// All alerts are written so often, so that a start can tell an end that is long past from one that is only stale.
 pub const STORED_END_AGE_MAX: Duration = Duration::from_secs(3 * 3600);
 /// An alert that has expired for so long gets no grace period.
-pub const LONG_AGO: Duration = STORED_END_AGE_MAX.saturating_mul(2);
+const LONG_AGO: Duration = STORED_END_AGE_MAX.saturating_mul(2);
 
 /// The keys of alerts in the store.
 #[derive(Default)]

@@ -27,7 +27,7 @@ use crate::{
     cluster::{Digest, Missing, Scope},
 };
 
-pub use keeper::{AlertKeeper, LONG_AGO, STORED_END_AGE_MAX};
+pub use keeper::{AlertKeeper, STORED_END_AGE_MAX};
 pub use wire::{decode_alert, encode_alert};
 
 /// The annotations of an alert that peers get whole, and beyond that each value that they get.

@@ -20,7 +20,7 @@ on_one_node_and_three!(
     reloads_start_and_stop_the_watch,
     an_end_long_before_the_watch_raises_nothing_but_the_next_one_does,
     a_restart_does_not_raise_the_alarm_for_an_end_long_before_the_watch,
-    a_lost_heartbeat_stays_on_the_wall_and_raises_nothing_when_a_restart_begins_the_watch,
+    a_lost_heartbeat_outlasts_a_restart_and_raises_nothing_when_a_later_one_begins_the_watch,
     an_end_shortly_before_the_watch_is_notified,
     an_end_early_in_a_long_downtime_is_notified,
     an_alert_that_never_came_is_only_logged,
@@ -236,18 +236,20 @@ fn a_restart_does_not_raise_the_alarm_for_an_end_long_before_the_watch(nodes: us
     assert_sent(&site, &[]);
 }
 
-fn a_lost_heartbeat_stays_on_the_wall_and_raises_nothing_when_a_restart_begins_the_watch(nodes: usize) {
+fn a_lost_heartbeat_outlasts_a_restart_and_raises_nothing_when_a_later_one_begins_the_watch(nodes: usize) {
     let mut site = stopped(Site::new(nodes, &CONFIG.replace(LIST, "expected=Other")), 6 * MINUTE);
-    site.skip_to(7 * HOUR);
-    site.fire("Watchdog/new");
-    site.until(7 * HOUR + 3 * MINUTE);
+    site.skip_to(HOUR);
+    site.until(HOUR + 2 * MINUTE);
+    site.restart_all();
+    site.skip_to(2 * HOUR);
+    assert!(site.page(0, "/alerts?wall=1").contains("has run out"));
+
     site.kill_all();
+    site.skip_to(7 * HOUR);
     site.reload(CONFIG);
     site.start();
-
-    site.until(7 * HOUR + 7 * MINUTE);
+    site.until(7 * HOUR + 4 * MINUTE);
     assert_sent(&site, &[]);
-    assert!(site.page(0, "/alerts?wall=1").contains("has run out"));
 }
 
 fn an_end_shortly_before_the_watch_is_notified(nodes: usize) {
