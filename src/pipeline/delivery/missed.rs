@@ -1,11 +1,11 @@
 //! Collects the firings that this node has failed to deliver to a watched receiver, until `on_call::undelivered` takes
 //! them. No delivery depends on them.
 
-use std::{collections::BTreeMap, mem, sync::Arc};
+use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 
-use super::attempt::{Attempt, Failure};
+use super::attempt::{Attempt, Outcome};
 use crate::{
     alert::{
         Entry, Fingerprint,
@@ -14,11 +14,17 @@ use crate::{
     base::clock::{Clock, Time, delta},
     pipeline::{
         grouping::group::GroupState,
-        notify::due::{Dedup, Standing},
+        notify::{
+            decide::{Wait, WaitReason},
+            due::{Dedup, Standing},
+        },
         routing::watches::Watched,
     },
     state::nflog::LogEntry,
 };
+
+/// A chat that has blocked its sender gets no request that could fail. So a longer wait for it counts as a failure.
+const PACED_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// A firing whose first attempt has failed.
 pub(crate) struct Missed {
@@ -35,25 +41,31 @@ pub(crate) type MissedByIntegration = BTreeMap<Watched, BTreeMap<Fingerprint, Mi
 pub(crate) struct MissedFirings(Mutex<MissedByIntegration>);
 
 impl MissedFirings {
-    /// Notes the firings of a failed request that the receiver still lacks, going by its log `entry`.
+    /// If the attempt has failed, notes its firings that the receiver still lacks, going by the log `entry`.
     pub fn note(
         &self,
         attempt: &Attempt,
-        failure: &Failure,
+        outcome: &Outcome,
         state: &GroupState,
         entry: Option<&LogEntry>,
         clock: &Clock,
     ) {
-        let Some(request) = &attempt.request else { return };
+        let Some(error) = error_of(attempt, outcome) else { return };
         let key = &attempt.target.key;
         let now = clock.now();
         let since = now - delta(clock.monotonic().saturating_duration_since(attempt.since));
-        let error: Arc<str> = format!("{}[{}]: {}", key.integration, key.index, failure.error).into();
-        let dedup = Dedup::new(entry, state.pending(key).map(|pending| &pending.owed), now);
+        let error: Arc<str> = format!("{}[{}]: {error}", key.integration, key.index).into();
+
+        let owed = state.pending(key).map(|pending| &pending.owed);
+        let dedup = Dedup::new(entry, owed, now);
+        let was_tried = |alert| match &attempt.request {
+            Some(request) => request.alerts.binary_search(&alert).is_ok(),
+            None => owed.is_some_and(|owed| owed.has(alert, entry)),
+        };
 
         let mut all = self.0.lock();
         let known = all.entry(Watched { receiver: key.receiver.clone(), kind: key.integration.clone() }).or_default();
-        for member in state.members.iter().filter(|member| request.alerts.binary_search(&member.hash).is_ok()) {
+        for member in state.members.iter().filter(|member| was_tried(member.hash)) {
             let (standing, fact) = dedup.standing(&member.fact_without_hold(now));
             if standing != Standing::NewFiring || [UNDELIVERED_ALERT, DRILL_ALERT].contains(&member.entry.name()) {
                 continue;
@@ -70,5 +82,16 @@ impl MissedFirings {
 
     pub fn take(&self) -> MissedByIntegration {
         mem::take(&mut self.0.lock())
+    }
+}
+
+fn error_of<'a>(attempt: &Attempt, outcome: &'a Outcome) -> Option<&'a str> {
+    match outcome {
+        Outcome::Failed(failure) => Some(&failure.error.message),
+        Outcome::Wait(Wait { until, reason: WaitReason::BackOff }) => {
+            let is_held = attempt.target.integration.notifier.is_paced() && attempt.failures == 0;
+            (is_held && *until > attempt.since + PACED_WAIT_MAX).then_some("it waits for the service's rate limit")
+        }
+        _ => None,
     }
 }

@@ -159,10 +159,8 @@ impl Bookkeeper {
         let Target { group, integration, key, .. } = &attempt.target;
         let state = &mut *group.lock();
         let entry = self.nflog.peek(key);
-        if integration.is_watched
-            && let Outcome::Failed(failure) = outcome
-        {
-            self.deliveries.missed.note(attempt, failure, state, entry.as_deref(), &self.clock);
+        if integration.is_watched {
+            self.deliveries.missed.note(attempt, outcome, state, entry.as_deref(), &self.clock);
         }
 
         let Some(pending) = state.pending.iter_mut().find(|pending| pending.key == *key) else {

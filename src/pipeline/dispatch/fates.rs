@@ -12,10 +12,10 @@ use crate::{
         durations::{NETWORK_DELAY, ON_TIME},
     },
     pipeline::{
-        grouping::groups::Groups,
+        grouping::{group::Group, groups::Groups},
         notify::{
             due::{Dedup, Fact, Told},
-            mute::MuteStages,
+            mute::{Mute, MuteStages},
         },
         routing::{
             plan::{Epoch, RouteInfo},
@@ -43,7 +43,8 @@ pub(crate) enum Fate {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AlarmTimers {
     pub group_wait: Duration,
-    /// The `group_interval`, if the alarm would join a group that exists.
+    /// The `group_interval`, if the alarm would join a group that exists. It is zero if that group will be gone
+    /// within `group_wait`.
     pub joins_interval: Option<Duration>,
 }
 
@@ -62,25 +63,37 @@ impl Fates<'_> {
         let alert = entry.alert();
         let fires = entry.may_fire(self.now);
 
-        let mut is_wanted = false;
+        // Several routes may lead to the receiver. One that is not due yet must not keep the alarm firing.
+        let mut is_delivered = false;
+        let mut lacking = Vec::new();
         let routes = self.epoch.router.walk(&alert.labels).into_iter().filter_map(|index| self.epoch.route(index));
         for route in routes.filter(|route| route.receiver.name == watched.receiver) {
             let group_key = tree::group_key(&route.route, &alert.labels);
             let of_kind = route.integrations.iter().filter(|integration| *integration.kind() == watched.kind);
             let mut logs = of_kind.map(|integration| self.nflog.peek(&integration.log_key(&group_key)));
             if logs.all(|log| log.is_some_and(|log| self.has_firing(&log, &alert, failed_at))) {
-                return Fate::Settled;
+                is_delivered = true;
+            } else if !fires || route.intervals.muting(self.now).is_none() {
+                lacking.push(route);
             }
-            is_wanted |= !fires || route.intervals.muting(self.now).is_none();
         }
 
-        if !is_wanted || self.is_muted(&alert.labels) {
-            Fate::Settled
-        } else if fires {
-            Fate::Waiting
-        } else {
-            Fate::Over
+        let is_due =
+            |route: &RouteInfo| self.group(route, &alert.labels).is_some_and(|group| !group.lock().pending.is_empty());
+        if !lacking.into_iter().any(|route| !is_delivered || is_due(route)) {
+            return Fate::Settled;
         }
+
+        match self.mute(&alert.labels) {
+            None if fires => Fate::Waiting,
+            // Its inhibitor may have come after its end.
+            None | Some(Mute::Inhibited { .. }) if !fires => Fate::Over,
+            _ => Fate::Settled,
+        }
+    }
+
+    fn group(&self, route: &RouteInfo, labels: &Labels) -> Option<Arc<Group>> {
+        self.groups.get((route.index, tree::group_fingerprint(&route.route, labels)))
     }
 
     /// Whether the receiver has got this firing. A peer may have delivered it before this node has failed.
@@ -99,18 +112,24 @@ impl Fates<'_> {
             && Dedup::new(Some(log), None, self.now).told(&Fact::of(alert, hash, self.now)) == Told::Firing
     }
 
-    fn is_muted(&self, labels: &Labels) -> bool {
+    fn mute(&self, labels: &Labels) -> Option<Mute> {
         let stages =
             MuteStages { inhibitor: &self.epoch.inhibitor, silences: self.silences, interval: None, now: self.now };
-        stages.mute(labels.fingerprint(), labels).is_some()
+        stages.mute(labels.fingerprint(), labels)
     }
 
     /// Those of the fallback route that waits least. `None` if no fallback route takes such an alarm.
     pub fn timers(&self, alarm: &Labels) -> Option<AlarmTimers> {
         let first = self.fallbacks(alarm).min_by_key(|one| one.route.group_wait)?;
-        let group = self.groups.get((first.index, tree::group_fingerprint(&first.route, alarm)));
-        let joins_interval = group.map(|_| first.route.group_interval);
-        Some(AlarmTimers { group_wait: first.route.group_wait, joins_interval })
+        let group_wait = first.route.group_wait;
+
+        let interval = |group: Arc<Group>| {
+            let state = group.lock();
+            let is_over = state.members.iter().all(|member| member.entry.resolved_at(self.now));
+            let ends_in_time = is_over && state.schedule.next() - self.now <= delta(group_wait);
+            if ends_in_time { Duration::ZERO } else { first.route.group_interval }
+        };
+        Some(AlarmTimers { group_wait, joins_interval: self.group(first, alarm).map(interval) })
     }
 
     /// Whether the alarm is muted, or some fallback has got it and each other one has had its turn.
@@ -124,7 +143,7 @@ impl Fates<'_> {
         let had_turn = |route: &RouteInfo| self.now - alarm.accepted_at > delta(route.route.group_wait + ON_TIME);
 
         let (told, others): (Vec<_>, Vec<_>) = self.fallbacks(&alarm.labels).partition(|route| has_it(route));
-        (!told.is_empty() && others.iter().all(|route| had_turn(route))) || self.is_muted(&alarm.labels)
+        (!told.is_empty() && others.iter().all(|route| had_turn(route))) || self.mute(&alarm.labels).is_some()
     }
 
     fn fallbacks(&self, alarm: &Labels) -> impl Iterator<Item = &Arc<RouteInfo>> {

@@ -4,7 +4,7 @@
 //! configuration changes, and is shared among alerts with the same routes.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, HashSet},
     hint::black_box,
     sync::Arc,
 };
@@ -15,6 +15,7 @@ use crate::{
     alert::{
         Fingerprint, FingerprintMap, Labels,
         matcher::{Matcher, Matchers},
+        own::{is_undelivered_alarm, name_undelivered_alarm},
     },
     base::shrink::shrink,
     config::model::Route,
@@ -63,6 +64,8 @@ struct ChildrenByValue {
 pub struct Router {
     root: Node,
     routes: Vec<Arc<Route>>,
+    /// The routes that name `NotificationUndelivered`, and those below them.
+    fallbacks: HashSet<RouteIndex>,
     known: Mutex<PathCache>,
 }
 
@@ -87,7 +90,13 @@ impl Router {
     pub fn new(root: &Arc<Route>) -> Self {
         let mut routes = Vec::new();
         let root = Node::new(root, &mut routes);
-        Router { root, routes, known: Mutex::default() }
+        let mut fallbacks = HashSet::new();
+        root.find_fallbacks(false, &mut fallbacks);
+        Router { root, routes, fallbacks, known: Mutex::default() }
+    }
+
+    pub(super) fn fallbacks(&self) -> &HashSet<RouteIndex> {
+        &self.fallbacks
     }
 
     /// All routes, in the order of their indices.
@@ -148,6 +157,12 @@ impl Router {
             // Only a fallback: the configuration rejects a root with matchers.
             found.push(self.root.index);
         }
+
+        // A route that copies all alerts would get an alarm after its own `group_wait`, and so for each short failure.
+        let is_fallback = |index: &RouteIndex| self.fallbacks.contains(index);
+        if found.iter().any(is_fallback) && is_undelivered_alarm(labels) {
+            found.retain(is_fallback);
+        }
         found
     }
 
@@ -180,6 +195,16 @@ impl Node {
         let children: Vec<Node> = route.routes.iter().map(|child| Node::new(child, routes)).collect();
         let by_value = ChildrenByValue::new(&children);
         Node { index, matchers: route.matchers.clone(), continue_: route.continue_, children, by_value }
+    }
+
+    fn find_fallbacks(&self, is_below_one: bool, found: &mut HashSet<RouteIndex>) {
+        let is_fallback = is_below_one || name_undelivered_alarm(&self.matchers);
+        if is_fallback {
+            found.insert(self.index);
+        }
+        for child in &self.children {
+            child.find_fallbacks(is_fallback, found);
+        }
     }
 
     /// Appends the routes below and including this node; returns whether there is any.

@@ -25,8 +25,8 @@ pub struct Watched {
 /// The fallback routes of one configuration.
 #[derive(Default)]
 pub(crate) struct Watches {
-    /// The ids of those whose receiver has an integration.
-    routes: HashSet<Arc<str>>,
+    /// Those whose receiver has an integration.
+    routes: HashSet<RouteIndex>,
     watched: BTreeSet<Watched>,
 }
 
@@ -66,15 +66,15 @@ impl Watched {
 
 impl Watches {
     pub fn new(root: &Route, router: &Router, receivers: &[Arc<Receiver>]) -> Self {
-        let routes: Vec<&Route> = naming_routes(root).flat_map(Route::all_routes).collect();
+        let mut routes = router.fallbacks().clone();
         if routes.is_empty() {
             return Watches::default();
         }
 
         let candidates = Watched::candidates(root, receivers);
         let notified: HashSet<&str> = candidates.iter().map(|one| &*one.receiver).collect();
-        let routes = routes.into_iter().filter(|route| notified.contains(&*route.receiver));
-        let watches = Watches { routes: routes.map(|route| route.id.clone()).collect(), watched: BTreeSet::new() };
+        routes.retain(|index| route_at(router, *index).is_some_and(|route| notified.contains(&*route.receiver)));
+        let watches = Watches { routes, watched: BTreeSet::new() };
 
         let has_fallback = |one: &Watched| !watches.routes_of(router, &one.alarm_labels(&[])).is_empty();
         Watches { watched: candidates.into_iter().filter(has_fallback).collect(), ..watches }
@@ -91,7 +91,7 @@ impl Watches {
     /// The fallback routes that take an alarm with these labels.
     pub fn routes_of(&self, router: &Router, alarm: &Labels) -> Vec<RouteIndex> {
         let mut found = router.walk(alarm);
-        found.retain(|index| route_at(router, *index).is_some_and(|route| self.routes.contains(&route.id)));
+        found.retain(|index| self.routes.contains(index));
         found
     }
 }

@@ -4,7 +4,7 @@ use chrono::TimeDelta;
 
 use super::text;
 use crate::{
-    alert::{Alert, Entry, Fingerprint, Labels, Posted, Source},
+    alert::{Alert, Entry, Fingerprint, Labels, Posted, Source, severity::Level},
     base::{clock::Time, durations::END_DUE_MAX},
     pipeline::{
         delivery::missed::Missed,
@@ -29,13 +29,15 @@ pub struct Alarm {
     /// This node knows of an alert that it covers, and that still needs it.
     pub is_needed: bool,
     listed: Vec<Fingerprint>,
+    /// The lowest severity among those.
+    lowest: Option<Level>,
     ends_at: Time,
     is_stored: bool,
 }
 
 impl Alarm {
     /// `None` if it lists no alert, so that somebody else must have posted it.
-    pub fn read(entry: &Entry, fates: &Fates<'_>) -> Option<Alarm> {
+    pub fn read(entry: &Entry, alerts: &Alerts, fates: &Fates<'_>) -> Option<Alarm> {
         let alert = entry.alert();
         let ends_at = alert.ends_at?;
         let listed: Vec<Fingerprint> = text::listed(&alert.annotations).collect();
@@ -49,6 +51,7 @@ impl Alarm {
             has_unlisted: text::has_unlisted(&alert.annotations),
             is_needed: false,
             is_stored: entry.source() == Source::Disk,
+            lowest: listed.iter().filter_map(|alert| alerts.get(*alert)).map(|entry| level(&entry)).max(),
             listed,
             ends_at,
             alert,
@@ -57,13 +60,24 @@ impl Alarm {
 
     /// Whether the firing needs no further alarm.
     pub fn covers(&self, missed: &Missed, fate: Fate, now: Time) -> bool {
-        let is_counted = self.has_unlisted && missed.due_at <= self.alert.accepted_at;
-        if !is_counted && !self.listed.contains(&missed.entry.fingerprint()) {
+        if !self.counts(missed) && !self.listed.contains(&missed.entry.fingerprint()) {
             return false;
         }
 
         let has_just_ended = now - self.ends_at < REASON_FOLLOWS_WITHIN;
         self.is_open || (missed.due_at <= self.ends_at && (has_just_ended || !self.is_needed_for(fate)))
+    }
+
+    /// Whether the firing would have been among the unlisted ones, had its failure been known when the alarm was raised.
+    fn counts(&self, missed: &Missed) -> bool {
+        self.has_unlisted
+            && missed.due_at <= self.alert.accepted_at
+            && Some(level(&missed.entry)) >= self.lowest
+            && (text::is_mixed(self.title()) || self.title() == text::title(&[missed]))
+    }
+
+    fn title(&self) -> &str {
+        self.alert.labels.get(text::ALERT_LABEL).unwrap_or_default()
     }
 
     pub fn is_needed_for(&self, fate: Fate) -> bool {
@@ -89,14 +103,23 @@ impl Alarm {
             }
         }
 
-        if !is_needed || fates.timers(labels).is_none() {
+        // Labels cannot change. So a node that knows the remaining alerts raises a new alarm for them.
+        let has_stale_title = text::is_mixed(self.title()) && settled.first() == self.listed.first();
+        let is_misleading = has_stale_title || settled.len() == self.listed.len();
+        let is_replaced = is_misleading && self.is_needed && !self.is_reported;
+
+        if !is_needed || is_replaced || fates.timers(labels).is_none() {
             return Some(post(annotations, fates.now.max(*starts_at)));
         }
-        if !settled.is_empty() && settled.len() < self.listed.len() {
+        if !settled.is_empty() && !is_misleading {
             return Some(post(&text::without(annotations, &settled), fates.now + ALARM_LIFE));
         }
 
         let is_due = self.is_stored || self.ends_at - fates.now <= ALARM_LIFE - ALARM_REFRESH;
         is_due.then(|| post(annotations, fates.now + ALARM_LIFE))
     }
+}
+
+pub fn level(entry: &Entry) -> Level {
+    Level::of(entry.labels().get("severity").unwrap_or_default())
 }

@@ -12,10 +12,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use tokio::time::{Instant, sleep_until};
 
-use self::{
-    alarm::Alarm,
-    raising::{ALERT_LABEL, Raising},
-};
+use self::{alarm::Alarm, raising::Raising, text::ALERT_LABEL};
 use crate::{
     alert::{Fingerprint, Posted, own::is_undelivered_alarm},
     base::clock::{Clock, Time},
@@ -130,7 +127,9 @@ impl Watch {
 
         let mut alarms: BTreeMap<Watched, Vec<Alarm>> = BTreeMap::new();
         for entry in self.alarms.iter().filter_map(|alarm| intake.alerts.get(*alarm)) {
-            if let Some((watched, alarm)) = Watched::of_alarm(entry.labels()).zip(Alarm::read(&entry, fates)) {
+            if let Some((watched, alarm)) =
+                Watched::of_alarm(entry.labels()).zip(Alarm::read(&entry, &intake.alerts, fates))
+            {
                 alarms.entry(watched).or_default().push(alarm);
             }
         }

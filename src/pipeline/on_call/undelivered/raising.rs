@@ -5,9 +5,12 @@ use std::{collections::BTreeMap, time::Duration};
 use chrono::TimeDelta;
 use xxhash_rust::xxh64::xxh64;
 
-use super::{alarm::Alarm, text};
+use super::{
+    alarm::{Alarm, level},
+    text::{self, ALERT_LABEL},
+};
 use crate::{
-    alert::{Labels, Posted, own::UNDELIVERED_ID, severity::Level},
+    alert::{Labels, Posted, own::UNDELIVERED_ID},
     pipeline::{
         delivery::missed::Missed,
         dispatch::fates::{AlarmTimers, Fates},
@@ -15,9 +18,6 @@ use crate::{
         routing::watches::Watched,
     },
 };
-
-/// The label with the name of the undelivered alert.
-pub const ALERT_LABEL: &str = "alert";
 
 /// More alarms than this within [`STORM_WINDOW`] make a storm, in which alerts share an alarm.
 const SINGLE_ALARMS_MAX: usize = 4;
@@ -41,10 +41,7 @@ pub struct Raising<'a> {
 impl Raising<'_> {
     /// One alarm for each alert name, or in a storm one for all. The most severe alert comes first.
     pub fn posts(&self, mut uncovered: Vec<&Missed>) -> Vec<Posted<'static>> {
-        uncovered.sort_by_cached_key(|missed| {
-            let labels = missed.entry.labels();
-            (Level::of(labels.get("severity").unwrap_or_default()), labels.clone())
-        });
+        uncovered.sort_by_cached_key(|missed| (level(&missed.entry), missed.entry.labels().clone()));
         let mut by_name: BTreeMap<&str, Vec<&Missed>> = BTreeMap::new();
         for missed in &uncovered {
             by_name.entry(missed.entry.name()).or_default().push(missed);

@@ -12,6 +12,8 @@ const NAME_CHARS_MAX: usize = 100;
 const LABELS_CHARS_MAX: usize = 600;
 const TEXT_CHARS_MAX: usize = 300;
 
+/// The label with the name of the undelivered alert.
+pub const ALERT_LABEL: &str = "alert";
 const DESCRIPTION: &str = "description";
 
 /// The value of the label `alert`, which is what a default title shows.
@@ -19,10 +21,16 @@ pub fn title(alerts: &[&Missed]) -> String {
     let name = alerts.first().map_or("", |first| first.entry.name());
     let shown = if name.is_empty() { "unnamed".to_owned() } else { one_line(name, NAME_CHARS_MAX) };
 
-    match alerts.iter().filter(|other| other.entry.name() != name).count() {
-        0 => shown,
-        others => format!("{shown} and {others} more"),
+    if alerts.iter().all(|other| other.entry.name() == name) {
+        shown
+    } else {
+        format!("{shown} and {} more", alerts.len() - 1)
     }
+}
+
+/// Whether the title stands for alerts of several names.
+pub fn is_mixed(title: &str) -> bool {
+    title.ends_with(" more")
 }
 
 pub fn annotations(watched: &Watched, alerts: &[&Missed]) -> Labels {

@@ -1,6 +1,14 @@
 //! Scripted lives of the fallback.
 
+use std::{sync::Arc, time::Duration};
+
+use carillon::{
+    base::clock::Clock,
+    pipeline::notify::{Notification, Notifier, NotifyFuture},
+};
+use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use crate::stories::site::{Failure, MINUTE, Site, labels, time};
 
@@ -86,7 +94,7 @@ fn a_storm_costs_few_messages_and_hides_no_later_alert(nodes: usize) {
     site.fire("Disk/a");
     site.until(230);
 
-    let storm = "NotificationUndelivered/Kind0 and 100 more";
+    let storm = "NotificationUndelivered/Kind0 and 119 more";
     site.assert_sent_to("sms", 10, &[(90, storm), (210, ALARM)]);
 
     site.recover("on-call");
@@ -129,4 +137,110 @@ fn an_alarm_that_somebody_posts_to_try_the_route_is_an_ordinary_alert() {
 
     site.until(3 * MINUTE);
     site.assert_sent_to("sms", 0, &[(60, ALARM), (120, ALARM_ENDS)]);
+}
+
+#[test]
+fn a_route_that_copies_all_alerts_gets_no_alarm() {
+    let config = CONFIG
+        .replace("}]\nreceivers:", "}, {}]\nreceivers:")
+        .replace("routes: [", "routes: [{receiver: sms, continue: true}, ");
+    let mut site = failing(1, &config);
+    site.fire("Disk/a");
+
+    site.until(2 * MINUTE);
+    site.assert_sent_to("sms", 5, &[(30, "Disk/a"), (90, ALARM)]);
+}
+
+#[test]
+fn an_inhibition_after_the_end_does_not_cancel_the_report() {
+    let rule = "inhibit_rules: [{source_matchers: [alertname=Outage], target_matchers: [alertname=Disk]}]";
+    let mut site = failing(1, &format!("{CONFIG}{rule}"));
+    site.fire("Disk/a");
+    site.until(40);
+    site.resolve("Disk/a");
+    site.until(50);
+    site.fire("Outage/a");
+
+    site.until(2 * MINUTE);
+    site.assert_sent_to("sms", 5, &[(90, ALARM)]);
+}
+
+#[test]
+fn the_title_of_a_storm_names_no_alert_that_was_muted_meanwhile() {
+    let mut site = failing(1, CONFIG);
+    for alert in ["Disk/a", "E/a", "F/a", "G/a", "H/a", "I/a"] {
+        site.fire(alert);
+    }
+    site.until(50);
+    site.silence("known", 900);
+
+    site.until(2 * MINUTE);
+    site.assert_sent_to("sms", 5, &[(90, "NotificationUndelivered/E and 4 more")]);
+}
+
+#[test]
+fn a_storm_does_not_count_a_more_severe_alert_that_fails_later() {
+    let mut site = Site::new(1, CONFIG);
+    site.fail("on-call", Failure::Hang);
+    site.fire("Disk/a");
+    site.until(31);
+    site.fail("on-call", Failure::Status500);
+    let noise = |number: usize| json!({"labels": {"alertname": format!("N{number}")}, "endsAt": time(900)});
+    site.post_alerts(&(0..11).map(noise).collect());
+
+    site.until(3 * MINUTE);
+    site.assert_sent_to("sms", 5, &[(121, "NotificationUndelivered/N0 and 10 more"), (150, ALARM)]);
+}
+
+#[test]
+fn two_short_outages_do_not_add_up_in_a_shared_group() {
+    let mut site = failing(1, &CONFIG.replace("group_by: ['...']", "group_interval: 5m"));
+    site.fire("Disk/a");
+    site.until(37);
+    site.recover("on-call");
+    site.until(55);
+    site.fail("on-call", Failure::Status500);
+    site.fire("Load/a");
+    site.until(96);
+    site.recover("on-call");
+
+    site.until(4 * MINUTE);
+    site.assert_sent_to("sms", 0, &[]);
+}
+
+#[test]
+fn a_delivery_by_one_route_does_not_hide_the_failure_of_another() {
+    let second = "}, {continue: true}, {group_by: [instance], group_wait: 50s}]\nreceivers:";
+    let mut site = Site::new(1, &CONFIG.replace("}]\nreceivers:", second));
+    site.fire("Disk/a");
+    site.until(40);
+    site.fail("on-call", Failure::Status500);
+
+    site.until(2 * MINUTE);
+    site.assert_sent_to("sms", 5, &[(110, ALARM)]);
+}
+
+/// A chat that has blocked its sender for ten minutes.
+struct Blocked;
+
+impl Notifier for Blocked {
+    fn notify<'a>(&'a self, _: &'a Notification) -> NotifyFuture<'a> {
+        unreachable!("nothing is admitted")
+    }
+
+    fn is_paced(&self) -> bool {
+        true
+    }
+
+    fn admit<'a>(&'a self, _: &'a Notification, _: usize, _: bool) -> BoxFuture<'a, Result<(), Instant>> {
+        Box::pin(async { Err(Clock::system().monotonic() + Duration::from_mins(10)) })
+    }
+}
+
+#[test]
+fn an_alert_that_waits_for_a_blocked_chat_is_reported() {
+    let mut site = Site::with_notifier(1, CONFIG, 1, Box::new(|_, _| Arc::new(Blocked)));
+    site.fire("Disk/a");
+    site.until(40);
+    assert_eq!(alarms(&mut site)[0]["annotations"]["cause"], "webhook[0]: it waits for the service's rate limit");
 }
