@@ -89,6 +89,26 @@ impl Route {
     pub fn used_receivers(&self) -> HashSet<&str> {
         self.all_routes().into_iter().map(|route| &*route.receiver).collect()
     }
+
+    /// The name and the template of each label.
+    #[must_use]
+    pub fn label_templates(&self) -> Vec<(&str, &str)> {
+        self.labels.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect()
+    }
+}
+
+/// The routes whose receivers get an alert.
+#[must_use]
+pub fn targets<'r>(root: &'r Route, labels: &Labels) -> Vec<&'r Route> {
+    let mut found = Vec::new();
+    for child in root.routes.iter().filter(|child| child.matchers.matches(labels)) {
+        found.extend(targets(child, labels));
+        if !child.continue_ {
+            break;
+        }
+    }
+
+    if found.is_empty() { vec![root] } else { found }
 }
 
 #[derive(Clone, Debug)]

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, io::Write, path::Path, sync::Arc};
 
+pub use crate::config::model::targets;
 use crate::{
     alert::{
         Labels,
@@ -144,19 +145,6 @@ fn matching(route: &Route, labels: &Labels) -> Option<Drawn> {
 
     let receiver = route.receiver.to_string();
     Some(Drawn { line: format!("{name}  receiver: {receiver}"), receiver: Some(receiver), children })
-}
-
-/// The routes whose receivers get an alert.
-pub fn targets<'r>(root: &'r Route, labels: &Labels) -> Vec<&'r Route> {
-    let mut found = Vec::new();
-    for child in root.routes.iter().filter(|child| child.matchers.matches(labels)) {
-        found.extend(targets(child, labels));
-        if !child.continue_ {
-            break;
-        }
-    }
-
-    if found.is_empty() { vec![root] } else { found }
 }
 
 fn draw(node: &Drawn, indent: &str, last: bool, out: &mut dyn Write) -> Result<(), CtlError> {

@@ -218,7 +218,7 @@ impl Search<'_> {
         let is_open = |other: &Route| [&hours, &[Vec::new(), Vec::new()]].contains(&&intervals_of(configs[1], other));
         let groups = |other: &Route| other.group_by_all == own.group_by_all && other.group_by == own.group_by;
 
-        let respects: [&dyn Fn(&Route) -> bool; 8] = [
+        let respects: [&dyn Fn(&Route) -> bool; 9] = [
             &|_| true,
             &waits,
             &flushes,
@@ -227,6 +227,7 @@ impl Search<'_> {
             &groups,
             &|other| other.repeat_interval <= own.repeat_interval,
             &|other| other.key == own.key,
+            &|other| other.labels == own.labels,
         ];
 
         let mut tried = HashSet::new();

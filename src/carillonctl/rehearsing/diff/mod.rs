@@ -30,7 +30,7 @@ use self::{
     sides::Sides,
 };
 use super::{
-    destinations::Destinations,
+    destinations::{Destinations, Routes},
     effects::{Effect, Effects, Weight, some_of},
     settings, unsendable,
     wording::length,
@@ -221,7 +221,7 @@ impl Findings {
             write!(out, "{}", pager_lines(comparison.pagers))?;
         }
 
-        let settings = changed_settings(comparison.destinations);
+        let settings = changed_settings(comparison.destinations, &self.alerts());
         Ok(write!(out, "{}", summary(&self.effects, &settings, &self.sources))?)
     }
 
@@ -236,7 +236,7 @@ impl Findings {
             "alerts": alerts.len(),
             "sources": sources,
             "changed": changed,
-            "settings": changed_settings(comparison.destinations),
+            "settings": changed_settings(comparison.destinations, &alerts),
             "pagers": comparison.pagers.names(),
             "pagersLeftOut": comparison.pagers.left_out(),
             "notCompared": self.doubts,
@@ -311,8 +311,12 @@ fn of_alerts_file(path: &Path) -> Result<Vec<Labels>, CtlError> {
     Ok(entries.iter().map(|(Entry::Alert { labels } | Entry::Labels(labels))| parse::labels(labels)).collect())
 }
 
-/// For each receiver, the keys that differ in destinations that both configurations have.
-fn changed_settings<'c>(destinations: &Destinations<'c>) -> BTreeMap<&'c str, BTreeSet<String>> {
+/// For each receiver, the keys that differ in destinations that both configurations have, and the route labels that
+/// differ for one of the alerts.
+fn changed_settings<'c>(
+    destinations: &Destinations<'c>,
+    alerts: &BTreeSet<Labels>,
+) -> BTreeMap<&'c str, BTreeSet<String>> {
     let mut changed: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
     for [old, new] in &destinations.all {
         let Some(old) = old.first() else { continue };
@@ -325,7 +329,24 @@ fn changed_settings<'c>(destinations: &Destinations<'c>) -> BTreeMap<&'c str, BT
             }
         }
     }
+
+    let mut all_routes = destinations.configs.iter().flat_map(|config| config.route.all_routes());
+    if all_routes.any(|route| !route.labels.is_empty()) {
+        for routes in alerts.iter().flat_map(|alert| destinations.reached_by(alert).into_values()) {
+            let (Some(_), Some(&new)) = (routes[0].first(), routes[1].first()) else { continue };
+            for name in changed_labels(&routes) {
+                changed.entry(&new.receiver).or_default().insert(format!("route.labels.{name}"));
+            }
+        }
+    }
     changed
+}
+
+/// Only their names, because a label may hold a pager's key.
+fn changed_labels<'c>(routes: &Routes<'c>) -> Vec<&'c str> {
+    let [old, new] =
+        routes.each_ref().map(|side| BTreeSet::from_iter(side.iter().copied().flat_map(Route::label_templates)));
+    old.symmetric_difference(&new).map(|(name, _)| *name).collect()
 }
 
 /// The changed settings, and what was compared.

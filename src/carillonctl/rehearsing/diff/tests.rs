@@ -592,3 +592,22 @@ fn only_fail_on_passes_a_mended_file_and_says_that_nothing_was_compared() {
         assert_eq!((passes, text.contains("Nothing was compared")), (wanted, wanted), "{flags}\n{old}\n{text}");
     }
 }
+
+#[test]
+fn a_route_label_that_changes_for_an_alert_is_named_without_its_value() {
+    let old = "route: {receiver: r, labels: {key: hush1, site: x}, routes: [{matchers: [a=db], labels: {key: hush2}}]}\n\
+               receivers: [{name: r, pagerduty_configs: [{routing_key: '{{ .RouteLabels.key }}'}]}]\n";
+    for (from, to, is_named) in [
+        ("hush2", "hush3", true),
+        ("a=db", "a=bd", true),
+        ("key: hush1, ", "", true),
+        ("hush2", "hush2, site: x", false),
+    ] {
+        let (text, passes) = ctl("diff --exit-code DIR/old DIR/new", &[("old", old), ("new", &old.replace(from, to))]);
+
+        let line = text.lines().find(|line| line.starts_with("Other settings"));
+        assert_eq!(line, is_named.then_some("Other settings of r: route.labels.key"), "{text}");
+        assert!(!text.contains("hush"), "{text}");
+        assert_eq!(passes, !to.is_empty(), "only a missing key fails the check: {text}");
+    }
+}
