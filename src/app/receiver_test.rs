@@ -11,7 +11,7 @@ use super::BUILD;
 use crate::{
     alert::Labels,
     base::{clock::Clock, random::Random},
-    config::Loaded,
+    config::{Loaded, Route, model::targets},
     integrations::{
         Faults, IntegrationConfig, Notification, Notifier, Pacers,
         trial::{self, Trial},
@@ -52,7 +52,9 @@ impl Tester {
         let templates = Templates::load(&loaded.config.templates).map_err(|error| unusable(&error))?;
         let templates = Arc::new(templates.with_clock(self.clock.clone()));
 
-        let notification = self.notification(&name, request);
+        let mut notification = self.notification(&name, request);
+        notification.route_labels = route_labels(&loaded.config.route, &templates, &notification);
+
         tracing::info!(component = "api", receiver = name, dry_run = request.dry_run, "a receiver is tested");
         let tests =
             receiver.integrations.iter().map(|config| self.integration(config, &templates, &notification, request));
@@ -157,6 +159,20 @@ impl Tester {
     }
 }
 
+/// The labels of the route that takes the test's alert to the receiver, or else of the receiver's first route.
+fn route_labels(root: &Route, templates: &Templates, notification: &Notification) -> Labels {
+    let matching = notification.alerts.iter().flat_map(|alert| targets(root, &alert.labels));
+    let route = matching.chain(root.all_routes()).find(|route| route.receiver == notification.receiver);
+    let Some(route) = route else { return Labels::default() };
+
+    let (labels, errors) = templates.route_labels(&route.label_templates(), &notification.template_data());
+    for (name, error) in errors {
+        tracing::error!(component = "api", route = %route.id, label = name, err = %error,
+            "route label cannot be rendered");
+    }
+    labels
+}
+
 fn unusable(error: &dyn std::fmt::Display) -> TestError {
     TestError::Unusable(format!("failed to parse templates: {error}"))
 }
@@ -172,7 +188,11 @@ mod tests {
     };
 
     fn tester(receiver: &str) -> Tester {
-        let text = format!("route: {{receiver: r}}\nreceivers:\n- name: r\n{receiver}");
+        routed_tester("{receiver: r}", receiver)
+    }
+
+    fn routed_tester(route: &str, receiver: &str) -> Tester {
+        let text = format!("route: {route}\nreceivers:\n- name: r\n{receiver}");
         let loaded = config::parse(&text, Path::new("/"), &LoadOptions::default()).unwrap();
         Tester {
             current: Arc::new(ArcSwap::from_pointee(loaded)),
@@ -197,6 +217,25 @@ mod tests {
             body.contains(ALERTNAME) && body.contains("nothing is wrong") && body.contains(r#""team":"a""#),
             "{body}"
         );
+    }
+
+    #[tokio::test]
+    async fn a_test_has_the_labels_of_the_route_that_it_matches_or_else_of_the_first() {
+        let tester = routed_tester(
+            "{receiver: other, labels: {team: root}, routes: [{receiver: r, matchers: [app=web], labels: {team: ops}}, \
+             {receiver: r, matchers: [app=db], labels: {team: '{{ .CommonLabels.app }}a'}}]}",
+            "  email_configs: [{to: '{{ .RouteLabels.team }}@example.org', from: b@example.org, \
+             smarthost: '127.0.0.1:1'}]\n- name: other\n",
+        );
+
+        for (app, team) in [("db", "dba"), ("unknown", "ops")] {
+            let labels = BTreeMap::from([("app".into(), app.into())]);
+            let request = TestRequest { labels, dry_run: true, ..TestRequest::default() };
+
+            let report = tester.run("r".into(), &request).await.unwrap();
+            let message = &report.attempts[0].message;
+            assert!(message.contains(&format!("RCPT TO:<{team}@example.org>")), "{message}");
+        }
     }
 
     #[tokio::test]

@@ -2,6 +2,7 @@
 //! failing templates. Nothing is sent.
 
 use std::{
+    collections::HashMap,
     sync::{Arc, LazyLock},
     time::Duration,
 };
@@ -11,7 +12,7 @@ use crate::{
     alert::Labels,
     base::{clock::Clock, random::Random},
     config::{
-        Config,
+        Config, Route,
         places::{Place, lines_by_path},
     },
     integrations::{
@@ -28,12 +29,18 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// One note for each integration with a template that fails.
 pub async fn faults(config: &Config, templates: &Arc<Templates>, clock: &Clock, places: &[Place]) -> Vec<Note> {
     let lines = LazyLock::new(|| lines_by_path(places));
+    let mut first_routes = HashMap::new();
+    for route in config.route.all_routes() {
+        first_routes.entry(&route.receiver).or_insert(route);
+    }
+
     let mut notes = Vec::new();
     for (at, receiver) in config.receivers.iter().enumerate() {
+        let route = first_routes.get(&receiver.name).copied();
         for integration in &receiver.integrations {
-            let mut fault = self::fault(integration, &receiver.name, templates, clock, false).await;
+            let mut fault = self::fault(integration, &receiver.name, route, templates, clock, false).await;
             if fault.is_none() && integration.send_resolved {
-                let resolved = self::fault(integration, &receiver.name, templates, clock, true).await;
+                let resolved = self::fault(integration, &receiver.name, route, templates, clock, true).await;
                 fault = resolved.map(|fault| format!("when all alerts are resolved: {fault}"));
             }
             let Some(fault) = fault else { continue };
@@ -54,6 +61,7 @@ pub async fn faults(config: &Config, templates: &Arc<Templates>, clock: &Clock, 
 async fn fault(
     config: &IntegrationConfig,
     receiver: &str,
+    route: Option<&Route>,
     templates: &Arc<Templates>,
     clock: &Clock,
     is_resolved: bool,
@@ -73,9 +81,29 @@ async fn fault(
         external_url: "http://alertmanager.example.org".into(),
         is_resolved,
     };
-    let notification = trial.notification(clock.now());
+    let mut notification = trial.notification(clock.now());
+    if let Some(route) = route {
+        (notification.route_labels, _) =
+            templates.route_labels(&route.label_templates(), &notification.template_data());
+    }
+
     let outcome = tokio::time::timeout(TIMEOUT, notifier.notify(&notification)).await.ok()?;
 
     let failure = outcome.err().filter(|error| error.is_of_template);
     notification.faults.text().or_else(|| failure.map(|error| error.message))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::carillonctl::testing::ctl;
+
+    #[test]
+    fn the_sample_has_the_labels_of_the_route() {
+        let file = "route: {receiver: r, labels: {zone: ZONE}}\nreceivers: [{name: r, \
+                    pagerduty_configs: [{routing_key: k, description: '{{ now | tz .RouteLabels.zone }}'}]}]";
+        for (zone, is_valid) in [("UTC", true), ("Nowhere/Land", false)] {
+            let (text, passes) = ctl("check-config --strict DIR/file", &[("file", &file.replace("ZONE", zone))]);
+            assert_eq!(passes, is_valid, "{text}");
+        }
+    }
 }
