@@ -3,17 +3,18 @@
 use std::sync::{Arc, atomic::Ordering};
 
 use crate::{
-    alert::{Entry, Fingerprint, Labels, Lookahead, prefetch, prefetch_labels},
+    alert::{Alert, Entry, Fingerprint, Labels, Lookahead, prefetch, prefetch_labels},
     base::clock::Time,
     config::model::{Receiver, Route},
     pipeline::{
         delivery::{queue::Deliveries, state::DeliveryStatus},
-        grouping::group::Group,
-        notify::{Peer, mute::Suppression, peer::claims},
+        grouping::group::{Group, GroupState},
+        notify::{Peer, Reason, mute::Suppression, peer::claims},
         parts::DispatcherParts,
-        routing::plan::IntegrationInfo,
+        routing::plan::{IntegrationInfo, RouteInfo},
     },
     state::nflog::{AlertHash, LogEntry, LogKey, Nflog, Writer},
+    template::{Data, DataSource},
 };
 
 /// A group as the web pages show it. Its alerts are in no particular order.
@@ -80,12 +81,13 @@ pub enum Selection<W> {
 }
 
 /// A group as the API shows it.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct GroupView {
     pub key: Arc<str>,
     pub labels: Labels,
     pub receiver: Arc<Receiver>,
-    pub route_labels: Labels,
+    /// `None` if the route has no labels.
+    label_source: Option<Box<LabelSource>>,
     /// Names of the time intervals that mute the group at the time of the request.
     pub muted_by: Vec<Arc<str>>,
     /// In the order of notifications: by job, then instance, then all labels. Includes resolved alerts that are still
@@ -93,7 +95,55 @@ pub struct GroupView {
     pub alerts: Vec<(Fingerprint, Arc<Entry>)>,
 }
 
+/// What the labels of a group's route are rendered from.
+#[derive(Clone)]
+struct LabelSource {
+    route: Arc<RouteInfo>,
+    external_url: Arc<str>,
+    /// All alerts of the group, whichever the reader has selected. Empty if the labels are plain texts.
+    entries: Vec<Arc<Entry>>,
+}
+
+impl LabelSource {
+    fn of(state: &GroupState, external_url: &Arc<str>) -> Option<Box<Self>> {
+        let labels = &state.route.route.labels;
+        if labels.is_empty() {
+            return None;
+        }
+
+        let mut entries = Vec::new();
+        if labels.values().any(|text| text.contains("{{")) {
+            entries.extend(state.members.iter().map(|member| member.entry.clone()));
+        }
+        Some(Box::new(LabelSource { route: state.route.clone(), external_url: external_url.clone(), entries }))
+    }
+}
+
 impl GroupView {
+    /// Renders the route's labels over the firing alerts, muted or not. A label that fails is left out, and only a
+    /// notification logs that.
+    #[must_use]
+    pub fn route_labels(&self, now: Time) -> Labels {
+        let Some(source) = &self.label_source else { return Labels::default() };
+
+        let firing = source.entries.iter().map(|entry| entry.alert()).filter(|alert| !alert.resolved_at(now));
+        let alerts: Vec<Alert> = firing.map(|alert| Alert { ends_at: None, ..alert }).collect();
+        let data = Data::new(&DataSource {
+            receiver: &self.receiver.name,
+            status: "firing",
+            reason: Reason::Unknown.as_str(),
+            group_labels: &self.labels,
+            route_labels: &Labels::default(),
+            alerts: &alerts,
+            known: &[],
+            external_url: &source.external_url,
+            now,
+        });
+
+        let (labels, _) = source.route.templates.route_labels(&source.route.route.label_templates(), &data);
+        labels
+    }
+
     /// Sorts the views of the groups that `view` selects.
     pub(crate) fn sorted(mut groups: Vec<Arc<Group>>, view: impl Fn(&Group) -> Option<Self>) -> Vec<Self> {
         // Starting from the order of the previous listing makes the second sort nearly linear.
@@ -115,6 +165,7 @@ impl GroupView {
     pub(crate) fn of<W: Fn(&Labels) -> bool>(
         group: &Group,
         now: Time,
+        external_url: &Arc<str>,
         select: impl Fn(&Labels, &Receiver) -> Selection<W>,
     ) -> Option<Self> {
         let mut state = group.lock();
@@ -143,7 +194,7 @@ impl GroupView {
             key: group.key.clone(),
             labels: group.labels.clone(),
             receiver: state.route.receiver.clone(),
-            route_labels: state.route_labels.clone(),
+            label_source: LabelSource::of(&state, external_url),
             muted_by: state.route.intervals.muting(now).map(|(_, names)| names).unwrap_or_default(),
             alerts: Vec::new(),
         };

@@ -218,7 +218,7 @@ pub fn render_route_labels(
     configured: &[(&str, &str)],
     data: &Data,
 ) -> (Labels, Vec<(String, TemplateError)>) {
-    let data = data.before_route_labels();
+    let data = data.before_route_labels(configured);
     let rendering = Rendering {
         templates,
         data: &data,

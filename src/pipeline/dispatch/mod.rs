@@ -82,6 +82,7 @@ struct Inner {
     deliveries: Arc<Deliveries>,
     reporter: Arc<Reporter>,
     inspector: Inspector,
+    external_url: Arc<str>,
     runner: Arc<Runner>,
     started: AtomicBool,
     change_count: AtomicU64,
@@ -105,6 +106,7 @@ impl Dispatcher {
             placer,
             inspector: Inspector::new(&parts, deliveries.clone()),
             runner: Arc::new(Runner::new(&parts, timers, groups.clone(), deliveries.clone(), reporter.clone())),
+            external_url: parts.external_url,
             clock: parts.clock,
             metrics: parts.metrics,
             peer: parts.peer,
@@ -314,7 +316,7 @@ impl Dispatcher {
     ) -> Vec<GroupView> {
         let _no_reload = blocking::read(&self.0.epoch);
         let now = self.0.clock.now();
-        GroupView::sorted(self.0.groups.all(), |group| GroupView::of(group, now, &select))
+        GroupView::sorted(self.0.groups.all(), |group| GroupView::of(group, now, &self.0.external_url, &select))
     }
 
     /// Ends that are held back at the moment.

@@ -51,8 +51,6 @@ pub(crate) struct GroupState {
     pub flushes: u64,
     /// The current runs of equal decisions: one for the whole group, then one for each integration.
     pub runs: Vec<Run>,
-    /// As rendered for the last notification.
-    pub route_labels: Labels,
     /// Removed from the map. Callers must look the group up again.
     pub removed: bool,
 }
@@ -98,7 +96,6 @@ impl GroupState {
             pending: Vec::new(),
             flushes: 0,
             runs: Vec::new(),
-            route_labels: Labels::default(),
             removed: false,
         }
     }

@@ -117,7 +117,7 @@ impl Writer {
                 self.alert(out, &mut open, &entry);
                 self.open = Some(open);
             }
-            None => close(out, &open),
+            None => close(out, &open, self.now),
         }
         true
     }
@@ -151,7 +151,7 @@ impl Writer {
 
 /// Writes the rest of a group after its alerts. As in Alertmanager, strings are escaped for HTML in alerts but not
 /// here.
-fn close(out: &mut Vec<u8>, open: &Open) {
+fn close(out: &mut Vec<u8>, open: &Open, now: Time) {
     if !open.wrote_alert {
         return;
     }
@@ -161,6 +161,6 @@ fn close(out: &mut Vec<u8>, open: &Open) {
     out.extend_from_slice(b",\"receiver\":{\"name\":");
     push_string(out, &open.view.receiver.name);
     out.extend_from_slice(b"},\"routeLabels\":");
-    push_labels(out, &open.view.route_labels, push_string);
+    push_labels(out, &open.view.route_labels(now), push_string);
     out.push(b'}');
 }

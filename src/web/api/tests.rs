@@ -350,3 +350,18 @@ async fn a_long_list_is_streamed_completely() {
     assert_eq!(serde_json::from_str::<Value>(&text(long).await.1).unwrap().as_array().unwrap().len(), 500);
     assert_eq!(get(&api, "alerts/groups").await[0]["alerts"].as_array().unwrap().len(), 500);
 }
+
+#[tokio::test]
+async fn a_group_that_has_sent_nothing_has_the_route_labels_of_all_its_alerts() {
+    let api = api("
+route: {receiver: nobody, labels: {team: ops, count: '{{ len .Alerts }}', broken: '{{ template `gone` }}'}}
+receivers: [{name: nobody}]
+");
+    for count in ["1", "2"] {
+        post(&api, json!([{"labels": {"n": count}}])).await;
+
+        for path in ["alerts/groups", "alerts/groups?filter=n%3D1"] {
+            assert_eq!(get(&api, path).await[0]["routeLabels"], json!({"team": "ops", "count": count}));
+        }
+    }
+}
