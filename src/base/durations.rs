@@ -164,6 +164,10 @@ pub const LONGEST_WAIT: std::ops::Range<Duration> = Duration::from_secs(8)..Dura
 pub const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
 /// A refused mail login is tried again after this time, as it is by the next node of a cluster.
 pub const LOGIN_PAUSE: Duration = Duration::from_secs(15);
+
+/// A mail waits so long for an address that the server defers, and then goes to the others. That outlasts a short
+/// greylisting.
+pub const RECIPIENT_WAIT: Duration = Duration::from_secs(60);
 /// A delivery whose alerts were muted since their flush looks so often whether the mute has ended.
 pub const MUTE_CHECK: Duration = Duration::from_secs(1);
 /// The time between the retries of jobs that share probes.

@@ -16,7 +16,7 @@ use crate::{
     base::{
         allocator,
         clock::{Clock, Time},
-        durations::{LOGIN_PAUSE, SLOW_REQUEST},
+        durations::{LOGIN_PAUSE, RECIPIENT_WAIT, SLOW_REQUEST},
     },
     pipeline::{
         grouping::target::Target,
@@ -99,14 +99,15 @@ impl Sender {
         room.map(|parts| RoomPermit { _parts: parts })
     }
 
+    /// The wait counts from when the notification became due, so later flushes and a change of node do not prolong it.
+    pub fn has_waited_for_recipients(&self, attempt: &Attempt) -> bool {
+        self.clock.monotonic() >= attempt.since + RECIPIENT_WAIT
+    }
+
     /// Registers the request. The returned signal asks to cancel it. `None` means that its delivery has ended
     /// meanwhile.
     pub fn begin(&self, target: &Target, content: &Content) -> Option<(Request, Arc<Notify>)> {
         let (cancel, episode) = self.deliveries.begin_request(target)?;
-        if !content.notification.route_labels.is_empty() {
-            target.group.lock().route_labels = content.notification.route_labels.clone();
-        }
-
         let request = Request::new(content, self.clock.now(), self.clock.monotonic(), episode);
         Some((request, cancel))
     }

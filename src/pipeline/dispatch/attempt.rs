@@ -55,13 +55,14 @@ impl Courier {
         let _room = self.sender.room_for(attempt).await;
 
         // Wait, and dedup with what the peers knew.
-        let (content, permit) = match self.arbiter.may_notify(attempt).await {
+        let (mut content, permit) = match self.arbiter.may_notify(attempt).await {
             Verdict::Go(content, permit) => (content, permit),
             Verdict::NotDue(not_due) => return Outcome::NotDue(not_due),
             Verdict::Wait(wait) => return Outcome::Wait(wait),
         };
 
         // Send.
+        content.notification.cannot_wait |= self.sender.has_waited_for_recipients(attempt);
         let (times, receipt) = match self.send(attempt, &content, permit).await {
             Ok(accepted) => accepted,
             Err(outcome) => return outcome,

@@ -357,7 +357,7 @@ impl Email {
         let mailer = self.mailer();
         if notification.form == Form::Configured && !notification.has_tried_forms {
             for wait in WAITS_AFTER_REFUSAL {
-                match mailer.deliver(message, &notification.handed_over).await {
+                match mailer.deliver(message, notification).await {
                     Err(failure) if failure.may_be_filter() => {
                         tracing::warn!(receiver = &*notification.receiver, integration = "email", err = %failure,
                             "Mail refused, sending it again");
@@ -368,7 +368,7 @@ impl Email {
             }
         }
 
-        mailer.deliver(message, &notification.handed_over).await
+        mailer.deliver(message, notification).await
     }
 
     /// The result of a dry run: envelope and mail as an error, as the HTTP client reports its request.

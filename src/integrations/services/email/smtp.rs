@@ -27,7 +27,7 @@ use super::{
     wire::Line,
 };
 use crate::{
-    integrations::{Degradation, FailureReason, HandedOver, NotifyError, Progress},
+    integrations::{Degradation, FailureReason, HandedOver, Notification, NotifyError, Progress},
     net::{
         http_client::{self, Dialer, Preparation, Step, TokenSource},
         tls::ServerName,
@@ -192,11 +192,11 @@ impl Mailer<'_> {
         Ok(limit)
     }
 
-    /// Hands `message` to the configured server. `handed_over` is set when only the last reply is missing.
-    pub(super) async fn deliver(&self, message: &Message, handed_over: &HandedOver) -> Result<(), Failure> {
+    /// Hands `message` to the configured server. [`HandedOver`] is set when only the last reply is missing.
+    pub(super) async fn deliver(&self, message: &Message, notification: &Notification) -> Result<(), Failure> {
         let preparation = Preparation::begin();
-        let mut session = Session::open(self, handed_over).await?;
-        let outcome = session.exchange(message, preparation).await;
+        let mut session = Session::open(self, &notification.handed_over).await?;
+        let outcome = session.exchange(message, notification.cannot_wait, preparation).await;
 
         if outcome.as_ref().err().is_none_or(Failure::leaves_the_line_open) {
             session.say_goodbye();
@@ -290,7 +290,12 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    async fn exchange(&mut self, message: &Message, preparation: Preparation) -> Result<(), Failure> {
+    async fn exchange(
+        &mut self,
+        message: &Message,
+        cannot_wait: bool,
+        preparation: Preparation,
+    ) -> Result<(), Failure> {
         self.introduce().await?;
         if let Some(bytes_max) = self.server.bytes_max
             && message.text.len() > bytes_max
@@ -299,7 +304,7 @@ impl<'a> Session<'a> {
         }
 
         self.authenticate().await?;
-        self.envelope(message).await?;
+        self.envelope(message, cannot_wait).await?;
         self.message(message, preparation).await
     }
 
@@ -431,7 +436,7 @@ impl<'a> Session<'a> {
         positive(Ok(reply)).map(drop).map_err(failed)
     }
 
-    async fn envelope(&mut self, message: &Message) -> Result<(), Failure> {
+    async fn envelope(&mut self, message: &Message, cannot_wait: bool) -> Result<(), Failure> {
         // The next server may not have SMTPUTF8, so it is used only for addresses that need it.
         let utf8 = self.server.utf8 && message.to.iter().chain([&message.from]).any(|address| !address.is_ascii());
         let mut parameters = Vec::new();
@@ -446,31 +451,46 @@ impl<'a> Session<'a> {
         let reply = self.ask(Mail::new(Some(from), parameters)).await;
         positive(reply).map_err(|cause| Failure::new("send MAIL command", cause))?;
 
-        self.recipients(message, utf8).await
+        self.recipients(message, utf8, cannot_wait).await
     }
 
-    async fn recipients(&mut self, message: &Message, utf8: bool) -> Result<(), Failure> {
-        let mut taken = 0;
-        let mut refused = None;
+    /// One recipient must not block the mail for the others. A refused one is left out at once, and a deferred one when
+    /// the mail cannot wait any longer.
+    async fn recipients(&mut self, message: &Message, utf8: bool, cannot_wait: bool) -> Result<(), Failure> {
+        const STEP: &str = "send RCPT command";
+
+        let mut left_out = Vec::new();
         for to in &message.to {
             let reply = self.ask(Rcpt::new(to.for_smtp(utf8), Vec::new())).await;
-            match positive(reply).map_err(|cause| Failure::new("send RCPT command", cause)) {
-                Ok(_) => taken += 1,
-                // One rejected recipient must not block the mail for the others.
-                Err(failure) if matches!(failure.cause, Cause::Reply { code: 500.., .. }) && message.to.len() > 1 => {
-                    tracing::warn!(receiver = &*message.receiver, integration = "email", to = %to.for_smtp(true),
-                        err = %failure, "a recipient is refused: the mail goes to the others");
-                    message.faults.note(Degradation::Recipient, format!("{} is refused: {failure}", to.for_smtp(true)));
-                    refused = Some(failure);
+            let Err(cause) = positive(reply) else { continue };
+
+            let to = to.for_smtp(true);
+            let verdict = match cause {
+                Cause::Reply { code: 500.., .. } => "refused",
+                // With 421 the server closes the connection, whatever the address is.
+                Cause::Reply { code: code @ 400..500, .. } if code != 421 && message.to.len() > 1 => {
+                    if !cannot_wait {
+                        return Err(Failure::new(format!("{to} is deferred: {STEP}"), cause));
+                    }
+                    "deferred"
                 }
-                Err(failure) => return Err(failure),
-            }
+                _ => return Err(Failure::new(STEP, cause)),
+            };
+            left_out.push((to, verdict, Failure::new(STEP, cause)));
         }
 
-        match refused {
-            Some(failure) if taken == 0 => Err(failure),
-            _ => Ok(()),
+        if left_out.len() == message.to.len()
+            && let Some((_, _, failure)) = left_out.pop()
+        {
+            return Err(failure);
         }
+
+        for (to, verdict, failure) in left_out {
+            tracing::warn!(receiver = &*message.receiver, integration = "email", %to, err = %failure,
+                "a recipient is {verdict}: the mail goes to the others");
+            message.faults.note(Degradation::Recipient, format!("{to} is {verdict}: {failure}"));
+        }
+        Ok(())
     }
 
     async fn message(&mut self, message: &Message, preparation: Preparation) -> Result<(), Failure> {

@@ -56,6 +56,8 @@ enum Behaviour {
     RefuseAfter(f64),
     RefuseForGood,
     RefuseLogin,
+    /// A mail server defers one of several addresses.
+    DeferOne,
     /// The node with this index gets no connection, and learns that at once.
     ClosedFor(usize),
     /// Each node needs so many seconds before it can write.
@@ -105,6 +107,7 @@ impl Notifier for PagerClient {
             let failure = match behaviour {
                 Behaviour::ClosedFor(node) if node == self.node => Some((Progress::NotSent, true)),
                 Behaviour::Refuse | Behaviour::RefuseAfter(_) => Some((Progress::Refused, true)),
+                Behaviour::DeferOne if !n.cannot_wait => Some((Progress::Refused, true)),
                 Behaviour::RefuseForGood => Some((Progress::Refused, false)),
                 Behaviour::RefuseLogin => Some((Progress::LoginRefused, false)),
                 _ => None,

@@ -162,3 +162,28 @@ receivers: [{name: team, pagerduty_configs: [{routing_key: k, url: 'http://127.0
         assert_one_page_within(&world, 3.0, config).await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn three_nodes_wait_one_minute_for_a_deferred_address_whatever_the_group_interval() {
+    for config in [RARE_FLUSHES, FREQUENT_FLUSHES] {
+        let world = at_flush(config, &ALL, Behaviour::DeferOne).await;
+        let now = world.clock.now();
+        world.post(&ALL, "a", now, now + delta(secs(3600.0)));
+
+        world.pass(59.0).await;
+        assert!(world.messages().is_empty(), "{config}");
+        assert_one_page_within(&world, 12.0, config).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alert_that_ends_during_the_wait_for_a_deferred_address_still_reaches_the_others() {
+    for seconds in [2.0, 29.9, 41.0] {
+        let world = at_flush(FREQUENT_FLUSHES, &ALL, Behaviour::DeferOne).await;
+        world.pass(seconds).await;
+        world.resolve(&ALL, "a");
+
+        world.pass(100.0).await;
+        assert_eq!(world.messages(), ["a/", "/a"], "{seconds} s");
+    }
+}

@@ -581,3 +581,46 @@ async fn flush_after_another_node_has_notified(own_flush: f64, their_flush: f64)
     let last = w.hook(0).requests().remove(1);
     assert_eq!((last.at > their_flush + 9.9, last.resolved.len(), w.groups()), (true, 2, 0));
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_incident_is_new_when_no_alert_of_the_last_message_still_fires() {
+    for (is_silenced, ended, is_new) in
+        [(true, &["a", "b"][..], true), (false, &["a", "b"], true), (true, &["a"], false), (false, &["a"], false)]
+    {
+        let w = World::new(Setup { hooks: vec![true, false], ..Setup::new(1.0, 10.0, 3600.0) });
+        w.fire(&["a", "b"]);
+        w.at(2.0).await;
+        w.resolve(ended);
+        if is_silenced {
+            fixtures::silence(&w.silences, "alertname=~a|b", w.time(1000.0)).await;
+            w.at(35.0).await;
+        }
+        w.fire(&["c"]);
+        w.at(55.0).await;
+        w.fire(&["d"]);
+        w.at(70.0).await;
+
+        for hook in [0, 1] {
+            let found: Vec<bool> = w.hook(hook).requests().iter().map(|request| request.is_new_incident).collect();
+            assert_eq!(found, [false, is_new, false], "{:?}", w.hook(hook).accepted());
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deferred_address_costs_the_others_no_firing_however_short() {
+    for interval in [1.0, 20.0, 300.0] {
+        for end in [0.5, 19.9, 39.9, 59.9, 95.0] {
+            let w = World::new(Setup { hooks: vec![false], ..Setup::new(0.0, interval, 3600.0) });
+            w.hook(0).script(vec![Answer::DeferOne; 200]);
+            w.fire(&["a"]);
+            w.at(end).await;
+            w.resolve(&["a"]);
+            w.at(130.0).await;
+
+            let times: Vec<f64> = w.hook(0).requests().iter().filter(|one| one.accepted).map(|one| one.at).collect();
+            let is_on_time = matches!(times[..], [at] if (end.min(60.0)..=90.0).contains(&at));
+            assert!(is_on_time, "group_interval {interval}, end at {end}: {times:?}");
+        }
+    }
+}

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     alert::Labels,
-    integrations::{Notifier as _, services::email::EmailConfig},
+    integrations::{Notification, Notifier as _, services::email::EmailConfig},
     net::{
         http_client::tests::support::{Answer, Server as TokenServer},
         settings::{http::OAuth2, values::UrlText},
@@ -193,4 +193,28 @@ fn the_global_token_goes_only_to_the_global_server_and_yields_to_a_password() {
     assert_eq!(login(global, "smarthost: 'other:587'"), " false");
     assert_eq!(login(global, "smarthost: 'mx:25', auth_username: own"), "own false");
     assert_eq!(login("", "smarthost: 'mx:587'"), "global true");
+}
+
+#[tokio::test]
+async fn a_deferred_address_is_left_out_only_if_the_mail_cannot_wait_and_another_takes_it() {
+    let named = "full@example.org is deferred: send RCPT command: 452 full";
+    for (stage, reply, cannot_wait, expected) in [
+        ("RCPT TO:<full@", "452 full", false, Err(named)),
+        ("RCPT TO:<full@", "452 full", true, Ok(named)),
+        ("RCPT", "452 full", true, Err("send RCPT command: 452 full")),
+        ("RCPT TO:<full@", "421 closing", true, Err("send RCPT command: 421 closing")),
+    ] {
+        let server = Server::start(Script { acts: vec![(stage, say(reply))], ..Script::default() }).await;
+        let to = "ann@example.org, full@example.org, bob@example.org".into();
+        let config = EmailConfig { to, smarthost: local(server.port.to_string()), ..settings() };
+        let notification = Notification { cannot_wait, ..notification("api") };
+
+        let outcome = email(config).notify(&notification).await;
+
+        let error = outcome.as_ref().err().map(|error| (error.message.as_str(), error.retry));
+        assert_eq!(error, expected.err().map(|message| (message, true)));
+        assert_eq!(notification.faults.text().as_deref(), expected.ok());
+        let reaches_bob = server.received().windows(2).any(|lines| lines == ["RCPT TO:<bob@example.org>", "DATA"]);
+        assert_eq!(reaches_bob, expected.is_ok());
+    }
 }
