@@ -124,7 +124,8 @@ async fn a_search_that_lags_makes_no_second_issue() {
     .await;
     let notifier = build(&config(&vendor.address.to_string()));
     let receipt = notifier.notify(&firing()).await.unwrap();
-    let next = Notification { receiver_data: receipt.receiver_data.unwrap(), ..update() };
+    // A group has one open issue, even if all its alerts were replaced.
+    let next = Notification { receiver_data: receipt.receiver_data.unwrap(), is_new_incident: true, ..update() };
     notifier.notify(&next).await.unwrap();
     let made = vendor.lines().iter().filter(|line| *line == "POST /rest/api/2/issue").count();
     assert_eq!((made, vendor.last().line().as_str()), (1, "PUT /rest/api/2/issue/OPS-7"));

@@ -182,7 +182,7 @@ impl Chat {
             Some(ReceiverValue::Text(text)) => Some(text),
             _ => None,
         };
-        let continues_thread = options.thread && remembered(ROOM) == Some(&room);
+        let continues_thread = options.thread && !notification.is_new_incident && remembered(ROOM) == Some(&room);
 
         Ok(Destination {
             url: render.url("webhook_url_file", &options.url).await?,

@@ -345,7 +345,8 @@ impl Slack {
 
     async fn post_or_update(&self, render: &mut Render<'_>, notification: &Notification) -> Result<Receipt, Refusal> {
         let keeps_first = self.config.update_message || self.config.post_updates_to_thread;
-        if keeps_first && let Some(first) = FirstMessage::of(&notification.receiver_data) {
+        let continues = keeps_first && !notification.is_new_incident;
+        if continues && let Some(first) = FirstMessage::of(&notification.receiver_data) {
             match self.update(render, first).await {
                 Ok(()) => return Ok(Receipt { receiver_data: Some(notification.receiver_data.clone()) }),
                 Err(Refusal { error, is_first_lost: true, .. }) => {

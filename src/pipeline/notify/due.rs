@@ -297,6 +297,12 @@ impl<'a> Dedup<'a> {
         facts.iter().any(|fact| self.told(fact) == Told::Firing)
     }
 
+    /// Whether a firing of the last message goes on, muted or not.
+    #[must_use]
+    pub fn last_still_fires(&self, facts: &[Fact]) -> bool {
+        facts.iter().any(|fact| !fact.phase.is_over() && self.told(fact) == Told::Firing)
+    }
+
     fn is_repeat_due(
         &self,
         facts: &[Fact],

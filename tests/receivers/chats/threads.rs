@@ -26,6 +26,11 @@ async fn matrix_replies_to_the_first_event_while_it_exists() {
         assert!(relation()["rel_type"] == "m.thread" && relation()["event_id"] == "$event");
     }
 
+    let new_incident = Notification { receiver_data: receiver_data.clone(), is_new_incident: true, ..update() };
+    let receipt = notifier.notify(&new_incident).await.unwrap();
+    assert!(relation().is_null());
+    assert_ne!(receipt.receiver_data.unwrap(), receiver_data);
+
     let reply = Notification { receiver_data, ..resolved() };
     for config in [mock.config(""), mock.config("thread: true").replace("!r:", "!other:")] {
         build(&config).notify(&reply).await.unwrap();
