@@ -142,7 +142,7 @@ fn the_configuration_of_the_routing_page_passes_its_tests() {
     let dir = tempfile::tempdir().unwrap();
     files("docs/routing.md").into_iter().for_each(|(name, text)| fs::write(dir.path().join(name), text).unwrap());
     let output = run(dir.path(), &block_with("docs/routing.md", "carillonctl test"));
-    assert!(output.contains("4 of 4 tests passed.") && output.contains("db-1: /var is full"), "{output}");
+    assert!(output.contains("4 of 4 tests passed.") && output.contains("firing db-1: /var is full"), "{output}");
 }
 
 #[test]

@@ -7,8 +7,9 @@ use serde_json::{Value, json};
 
 use super::mock::Chat::{DingTalk, Feishu, Google, Matrix, WeCom};
 use crate::{
-    fixture::{build, resolved, update},
+    fixture::{build, firing, resolved, update},
     support::peer,
+    tunnel::through,
     vendor::{Answer, Seen, Vendor},
 };
 
@@ -27,10 +28,17 @@ fn example(name: &str, address: &str) -> String {
         .into_owned()
 }
 
+/// Host a has recovered, and b still fires.
+fn partly_resolved() -> Notification {
+    let mut notification = update();
+    notification.alerts[0] = resolved().alerts.remove(0);
+    notification.alerts.iter_mut().for_each(|alert| alert.annotations = Labels::from_pairs([("summary", SUMMARY)]));
+    notification
+}
+
 async fn request(name: &str, answer: Answer) -> Seen {
     let vendor = Vendor::start(move |_| answer.clone()).await;
-    let mut notification = update();
-    notification.alerts.iter_mut().for_each(|alert| alert.annotations = Labels::from_pairs([("summary", SUMMARY)]));
+    let notification = partly_resolved();
     build(&example(name, &vendor.address.to_string())).notify(&notification).await.unwrap();
     assert_eq!(notification.faults.text(), None);
     vendor.last()
@@ -48,6 +56,13 @@ async fn the_chats_accept_the_examples() {
         for name in names {
             let text = chat.read(&request(name, chat.success()).await).unwrap();
             assert!(text.replace("&#34;", "\"").contains(SUMMARY), "{name}: {text}");
+
+            let marks = match *name {
+                "own-text" => ["- 恢复 disk", "- 告警 disk"],
+                _ if name.ends_with("-webhook") => ["resolved a: ", "firing b: "],
+                _ => ["✅", "🔥"],
+            };
+            assert!(marks.iter().all(|mark| text.contains(mark)), "{name}: {text}");
         }
     }
 }
@@ -55,7 +70,7 @@ async fn the_chats_accept_the_examples() {
 #[tokio::test(start_paused = true)]
 async fn recipes_render_what_their_services_expect() {
     let request = async |name: &str| request(name, Answer::status(200)).await;
-    let lines = format!("a: {SUMMARY}\nb: {SUMMARY}\n");
+    let lines = format!("resolved a: {SUMMARY}\nfiring b: {SUMMARY}\n");
     assert_eq!(request("gotify").await.json(), json!({"title": "[FIRING] High", "message": lines, "priority": 8}));
     assert_eq!(
         request("signal").await.json(),
@@ -64,6 +79,11 @@ async fn recipes_render_what_their_services_expect() {
     assert_eq!(request("ntfy").await.json(), json!({"topic": "TOPIC", "title": "[FIRING] High", "message": lines}));
     let seen = request("zulip").await;
     assert!(seen.uri.ends_with("&desc=summary") && seen.json()["alerts"][1]["annotations"]["summary"] == SUMMARY);
+    assert_eq!(seen.json()["alerts"][0]["status"], "resolved");
+
+    let message = request("slack-blocks").await.json();
+    assert_eq!(message["blocks"][1]["text"]["text"], format!("firing b: {SUMMARY}"));
+    assert_eq!(message["blocks"][2]["text"]["text"], format!("resolved a: {SUMMARY}"));
 }
 
 #[test]
@@ -93,6 +113,7 @@ fn check_config_and_migrate_name_the_functions_that_alertmanager_lacks() {
                   webhook_configs: [{url: 'http://127.0.0.1:1/', payload: '{{ .Status | trunc 4 }}'}]\n";
     std::fs::write(dir.path().join("am.yml"), config).unwrap();
     std::fs::write(dir.path().join("own.tmpl"), "{{ define `unused` }}{{ default 1 . | add 1 }}{{ end }}").unwrap();
+    std::fs::write(dir.path().join("new.tmpl"), "{{ len .Alerts.New }}").unwrap();
     std::fs::write(dir.path().join("plain.tmpl"), "default {{ toUpper .Status }}").unwrap();
 
     for args in [&["check-config", "--strict", "am.yml"][..], &["migrate", "--config.file=am.yml"]] {
@@ -101,6 +122,7 @@ fn check_config_and_migrate_name_the_functions_that_alertmanager_lacks() {
 
         assert!(output.status.success(), "{text}");
         assert!(text.contains("own.tmpl: it does not know the functions add, default\n"), "{text}");
+        assert!(text.contains("new.tmpl: it does not know .Alerts.New\n"), "{text}");
         let inline = "[0].payload: Alertmanager cannot render this template: it does not know the function trunc\n";
         assert!(text.contains(inline), "{text}");
         assert!(!text.contains("plain.tmpl"), "{text}");
@@ -173,4 +195,42 @@ async fn slacks_blocks_say_when_all_is_resolved() {
 
     assert_eq!(message["text"], "[RESOLVED] High");
     assert!(message["blocks"][3]["text"]["text"].as_str().unwrap().ends_with("|0 firing, 2 resolved>"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_template_of_the_routing_page_tells_resolved_alerts_from_firing_ones() {
+    let (_, rest) = include_str!("../../../docs/routing.md").split_once("{{/* chat.tmpl */}}\n").unwrap();
+    let (definition, _) = rest.split_once("\n```").unwrap();
+    let text = json!(definition.to_owned() + "{{ template `lines` . }}");
+    let vendor = Vendor::start(|_| Answer::status(200).json(json!({"ok": true}))).await;
+
+    let notifier = build(&format!("slack_configs: [{{api_url: 'http://{}/', text: {text}}}]", vendor.address));
+    notifier.notify(&partly_resolved()).await.unwrap();
+
+    assert_eq!(vendor.last().json()["attachments"][0]["text"], format!("resolved a: {SUMMARY}\nfiring b: {SUMMARY}\n"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn slacks_threads_have_one_message_for_each_incident() {
+    let vendor = Vendor::start(|seen| {
+        let ts = seen.json()["attachments"][0]["text"].clone();
+        Answer::status(200).json(json!({"ok": true, "channel": "C1", "ts": ts}))
+    })
+    .await;
+    let address = vendor.address.to_string();
+    let notifier = build(&format!("{}\n      http_config: {}", example("slack-threads", &address), through(&address)));
+
+    let mut receiver_data = Default::default();
+    for next in [firing(), Notification { is_new_incident: true, ..update() }, partly_resolved()] {
+        receiver_data = notifier.notify(&Notification { receiver_data, ..next }).await.unwrap().receiver_data.unwrap();
+    }
+
+    let post = "POST /api/chat.postMessage";
+    assert_eq!(vendor.lines(), [post, post, "POST /api/chat.update", post]);
+    assert_eq!(vendor.seen()[1].json()["thread_ts"], json!(null));
+
+    // The mock names each message by its text.
+    let reply = vendor.last().json();
+    assert_eq!(reply["thread_ts"], "2 firing, 0 resolved");
+    assert_eq!(reply["attachments"][0]["text"], "1 firing, 1 resolved");
 }
