@@ -1,0 +1,212 @@
+//! Renders templates, sends a request and checks the response. An HTTP integration holds a [`Sender`] and gets a
+//! [`Render`] from it for each notification.
+//!
+//! ```ignore
+//! let mut render = self.sender.render(notification);
+//! let outcome = self.send(&mut render, notification).await; // render.url(…), render.text(…), sender.deliver(…)
+//! outcome.map_err(|error| render.hide(error))
+//! ```
+//!
+//! Errors name the integration's field, never its value. Vendors may echo a request in their response, so
+//! [`Render::hide`] redacts every secret that was read or that the HTTP client sent.
+
+mod fit;
+mod render;
+mod secrets;
+
+use std::{
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+
+pub use self::secrets::{secret_at_build, secret_header};
+use super::http_status;
+use crate::{
+    base::clock::{Clock, Time, delta},
+    go::{text::format_go_duration, yaml::decode::Structure as _},
+    integrations::{BuildContext, BuildError, Notification, NotifyError, Receipt},
+    net::{
+        http_client::{Client, DryRun, ErrorKind, Request, Response},
+        settings::{HttpConfig, client::http_config, http::Http},
+    },
+    template::{Data, Templates},
+};
+
+/// For integrations in which Alertmanager sends its HTTP library's `User-Agent`.
+pub const LIBRARY_USER_AGENT: &str = concat!("Carillon/", env!("CARGO_PKG_VERSION"));
+/// No service but a webhook takes a longer text, so rendering stops here.
+pub const FIELD_BYTES_MAX: usize = 1 << 20;
+/// The page that has all alerts of a receiver.
+pub const ALERTS_URL: &str = r#"{{ template "__alertmanagerURL" . }}"#;
+
+/// One integration's HTTP client, templates and clock.
+pub struct Sender {
+    integration: &'static str,
+    client: Client,
+    clock: Clock,
+    templates: Arc<Templates>,
+    timeout: Option<Duration>,
+    rules: Rules,
+    dry_run: Option<DryRun>,
+    /// Credentials that the HTTP client sent recently, including those from files and token servers.
+    sent_secrets: Mutex<Vec<String>>,
+}
+
+/// Renders the templates of one integration for one notification, and knows the secrets that were used.
+pub struct Render<'a> {
+    integration: &'static str,
+    rules: Rules,
+    templates: &'a Templates,
+    notification: &'a Notification,
+    /// Made when the first template is rendered: some integrations need none.
+    data: OnceLock<Data>,
+    /// For the default templates: with markup in labels escaped. `None`: the labels have no markup.
+    escaped_data: OnceLock<Option<Data>>,
+    is_offline: bool,
+    secrets: Vec<String>,
+    sent_secrets: &'a Mutex<Vec<String>>,
+}
+
+/// How an integration's fields are rendered; set by methods of [`Sender`].
+#[derive(Clone, Copy, Default)]
+struct Rules {
+    escapes_markup: bool,
+    has_plain_mode: bool,
+    required: &'static [&'static str],
+    subject: Option<&'static str>,
+}
+
+impl Sender {
+    /// # Errors
+    /// An `http_config` that cannot be used.
+    pub fn new(integration: &'static str, http: Option<&Http>, context: &BuildContext) -> Result<Self, BuildError> {
+        Self::with_client(integration, &http_config(http.unwrap_or(&Http::initial())), context)
+    }
+
+    /// For an integration that changes its `http_config`.
+    ///
+    /// # Errors
+    /// As [`Sender::new`].
+    pub fn with_client(
+        integration: &'static str,
+        http: &HttpConfig,
+        context: &BuildContext,
+    ) -> Result<Self, BuildError> {
+        Ok(Sender {
+            integration,
+            client: Client::new(http, integration, &context.http)?,
+            clock: context.clock.clone(),
+            templates: Arc::clone(&context.templates),
+            timeout: None,
+            rules: Rules::default(),
+            dry_run: context.http.dry_run.clone(),
+            sent_secrets: Mutex::default(),
+        })
+    }
+
+    /// The integration's own `timeout`, for each request.
+    #[must_use]
+    pub fn with_timeout(self, timeout: Option<Duration>) -> Self {
+        Sender { timeout, ..self }
+    }
+
+    /// For chats: mentions and links in labels have no effect in the default templates.
+    #[must_use]
+    pub fn escaping_markup(mut self) -> Self {
+        self.rules.escapes_markup = true;
+        self
+    }
+
+    /// For a service that can be told to ignore markup: `Form::Plain` keeps the configured texts.
+    #[must_use]
+    pub fn with_plain_mode(mut self) -> Self {
+        self.rules.has_plain_mode = true;
+        self
+    }
+
+    /// Fields whose template error fails the notification. All others get a fallback text.
+    #[must_use]
+    pub fn requiring(mut self, fields: &'static [&'static str]) -> Self {
+        self.rules.required = fields;
+        self
+    }
+
+    /// The field that holds the one-line subject, if `Fallback::of` cannot tell by its name.
+    #[must_use]
+    pub fn with_subject(mut self, field: &'static str) -> Self {
+        self.rules.subject = Some(field);
+        self
+    }
+
+    #[must_use]
+    pub fn now(&self) -> Time {
+        self.clock.now()
+    }
+
+    #[must_use]
+    pub fn templates(&self) -> &Templates {
+        &self.templates
+    }
+
+    /// Whether requests are only described.
+    #[must_use]
+    pub fn is_dry_run(&self) -> bool {
+        self.dry_run.is_some()
+    }
+
+    /// See [`DryRun::offline`].
+    #[must_use]
+    pub fn is_offline(&self) -> bool {
+        self.dry_run.as_ref().is_some_and(DryRun::is_offline)
+    }
+
+    /// The texts of one notification.
+    #[must_use]
+    pub fn render<'a>(&'a self, notification: &'a Notification) -> Render<'a> {
+        Render {
+            integration: self.integration,
+            rules: self.rules,
+            templates: &self.templates,
+            notification,
+            data: OnceLock::new(),
+            escaped_data: OnceLock::new(),
+            is_offline: self.is_offline(),
+            secrets: Vec::new(),
+            sent_secrets: &self.sent_secrets,
+        }
+    }
+
+    /// Sends the request and returns the response, whatever its status.
+    ///
+    /// # Errors
+    /// There is no response. Retried unless the URL is invalid.
+    pub async fn exchange(&self, request: Request) -> Result<Response, NotifyError> {
+        let limit = request.timeout.or(self.timeout);
+        let answer = self.client.send(Request { timeout: limit, ..request }).await;
+        if let Ok(response) = &answer {
+            self.remember_secrets(&response.sent_secrets);
+        }
+
+        answer.map_err(|error| {
+            let timed_out = error.kind == ErrorKind::Timeout;
+            let mut error = http_status::no_answer(error);
+            if timed_out && let Some(limit) = limit {
+                let limit = format_go_duration(delta(limit));
+                error.message += &format!(": configured {} timeout reached ({limit})", self.integration);
+            }
+            error
+        })
+    }
+
+    /// Sends, and applies the standard check.
+    ///
+    /// # Errors
+    /// No response, or a status other than 2xx.
+    pub async fn deliver(&self, request: Request, retry_codes: &[u16]) -> Result<Receipt, NotifyError> {
+        let response = self.exchange(request).await?;
+        http_status::check(&response, retry_codes, self.now())?;
+        Ok(Receipt::default())
+    }
+}

@@ -1,0 +1,207 @@
+//! Reads an integration's secrets, and keeps them out of its errors.
+
+use base64::{Engine, prelude::BASE64_STANDARD};
+use http::HeaderValue;
+use url::form_urlencoded;
+
+use super::{Render, Sender};
+use crate::{
+    integrations::{
+        BuildContext, BuildError, NotifyError,
+        common::{address, http_status},
+    },
+    net::{
+        http_client::{DryRun, read_secret, read_secret_now},
+        settings::SecretSource,
+    },
+    template::{TemplateError, check_builtin_syntax},
+};
+
+const HIDDEN: &str = "<redacted>";
+/// Shorter texts are no secrets, and hiding them would garble messages.
+const HIDDEN_BYTES_MIN: usize = 4;
+/// Credentials kept for redaction. Tokens rotate, and running attempts may still use an older one.
+const SENT_SECRETS_MAX: usize = 32;
+
+impl Sender {
+    /// As [`Render::hide`], for a request that carries several notifications.
+    #[must_use]
+    pub fn hide(&self, secrets: &[String], error: NotifyError) -> NotifyError {
+        hide(secrets, &self.sent_secrets.lock(), error)
+    }
+
+    pub(super) fn remember_secrets(&self, values: &[HeaderValue]) {
+        if values.is_empty() {
+            return;
+        }
+
+        let mut sent_secrets = self.sent_secrets.lock();
+        for form in values.iter().flat_map(forms_of) {
+            if !sent_secrets.contains(&form) {
+                sent_secrets.push(form);
+            }
+        }
+
+        let surplus = sent_secrets.len().saturating_sub(SENT_SECRETS_MAX);
+        sent_secrets.drain(..surplus);
+    }
+}
+
+impl Render<'_> {
+    /// A secret that is a template and may live in a file.
+    ///
+    /// # Errors
+    /// The file cannot be read, or the template fails: final.
+    pub async fn secret(&mut self, field: &str, source: &SecretSource) -> Result<String, NotifyError> {
+        let template = self.read(field, source).await?;
+        self.secret_text(field, template)
+    }
+
+    /// A secret that was read already, and is a template.
+    ///
+    /// # Errors
+    /// The template fails: final.
+    pub fn secret_text(&mut self, field: &str, template: String) -> Result<String, NotifyError> {
+        self.add_secrets([template.clone()]);
+        if !template.contains("{{") {
+            return Ok(template);
+        }
+
+        let failed = |error| self.failed(field, &without_secret(&error, &template));
+        let secret = self.templates.text(&template, self.data()).map_err(failed)?;
+        self.add_secrets([secret.clone()]);
+        Ok(secret)
+    }
+
+    /// A secret that is no template and may live in a file.
+    ///
+    /// # Errors
+    /// The file cannot be read: final.
+    pub async fn plain_secret(&mut self, field: &str, source: &SecretSource) -> Result<String, NotifyError> {
+        let secret = self.read(field, source).await?;
+        self.add_secrets([secret.clone()]);
+        Ok(secret)
+    }
+
+    /// A URL that is no template, may live in a file, and may hold tokens.
+    ///
+    /// # Errors
+    /// The file cannot be read: final. It is empty, as it may be while it is written: may be tried again.
+    pub async fn url(&mut self, field: &str, source: &SecretSource) -> Result<String, NotifyError> {
+        let url = self.plain_secret(field, source).await?;
+        if url.is_empty() {
+            return Err(NotifyError { retry: true, ..http_status::unsendable(format!("{field} is empty")) });
+        }
+
+        self.add_secrets(address::secrets(&url));
+        Ok(url)
+    }
+
+    /// Hides these texts too.
+    pub fn add_secrets(&mut self, secrets: impl IntoIterator<Item = String>) {
+        self.secrets.extend(secrets);
+    }
+
+    /// The error without any secret that this notification used.
+    #[must_use]
+    pub fn hide(&self, error: NotifyError) -> NotifyError {
+        hide(&self.secrets, &self.sent_secrets.lock(), error)
+    }
+
+    async fn read(&self, field: &str, source: &SecretSource) -> Result<String, NotifyError> {
+        if self.is_offline && matches!(source, SecretSource::File(_)) {
+            return Ok(DryRun::STAND_IN.to_owned());
+        }
+        read_secret(source).await.map_err(|error| http_status::unsendable(format!("read {field}: {error}")))
+    }
+}
+
+fn hide(secrets: &[String], sent_secrets: &[String], error: NotifyError) -> NotifyError {
+    let known = secrets.iter().chain(sent_secrets).map(String::as_str);
+    let mut secrets: Vec<&str> = known.filter(|secret| secret.len() >= HIDDEN_BYTES_MIN).collect();
+    // The longest first, since one may be part of another.
+    secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
+
+    let mut message = error.message;
+    for secret in secrets {
+        let escaped: String = form_urlencoded::byte_serialize(secret.as_bytes()).collect();
+        for form in [secret, &escaped] {
+            if message.contains(form) {
+                message = message.replace(form, HIDDEN);
+            }
+        }
+    }
+
+    NotifyError { message, ..error }
+}
+
+/// The forms in which a header value may be echoed: whole, without the scheme, or only the password.
+fn forms_of(value: &HeaderValue) -> impl Iterator<Item = String> {
+    let whole = value.to_str().unwrap_or_default();
+    let token = whole.split_once(' ').map(|(_, token)| token);
+    let pair = token.and_then(|token| BASE64_STANDARD.decode(token).ok()).and_then(|pair| String::from_utf8(pair).ok());
+    let password = pair.as_deref().and_then(|pair| pair.split_once(':')).map(|(_, password)| password.to_owned());
+    [Some(whole.to_owned()), token.map(str::to_owned), password].into_iter().flatten()
+}
+
+/// A secret that is read once, when the integration is built. `field` is the key of the file.
+///
+/// # Errors
+/// The file cannot be read.
+pub fn secret_at_build(field: &str, source: &SecretSource, context: &BuildContext) -> Result<String, BuildError> {
+    if context.http.dry_run.as_ref().is_some_and(DryRun::is_offline) {
+        return Ok(DryRun::STAND_IN.to_owned());
+    }
+    read_secret_now(source).map_err(|error| BuildError::Settings(format!("failed to read {field}: {error}")))
+}
+
+/// A header value that logs never show.
+///
+/// # Errors
+/// The text has characters that no header may have.
+pub fn secret_header(field: &str, text: &str) -> Result<HeaderValue, BuildError> {
+    let mut value = HeaderValue::from_str(text)
+        .map_err(|_| BuildError::Settings(format!("{field} holds characters that no HTTP header may have")))?;
+    value.set_sensitive(true);
+    Ok(value)
+}
+
+/// Where and why the template of a secret fails. The whole error may quote the template or a value made from it, so
+/// only known words are passed on.
+fn without_secret(error: &TemplateError, template: &str) -> String {
+    /// The name of a field or of a function follows these.
+    const NAMING: [&str; 4] = [
+        "can't evaluate field ",
+        "nil pointer evaluating interface {}.",
+        "error calling ",
+        "wrong number of args for ",
+    ];
+    const PLAIN: [&str; 12] = [
+        "out of range",
+        "wrong type for value",
+        "incompatible types for comparison",
+        "invalid type for comparison",
+        "invalid value",
+        "expected string",
+        "expected integer",
+        "range can't iterate",
+        "can't give argument to non-function",
+        "has arguments",
+        "not defined",
+        "exceeded maximum template depth",
+    ];
+
+    let Some((place, rest)) = error.message().split_once(": executing ") else {
+        return check_builtin_syntax(template).map_or_else(|error| error.to_string(), |()| HIDDEN.to_owned());
+    };
+
+    let named = NAMING.iter().find_map(|words| {
+        let (_, after) = rest.split_once(&format!(">: {words}"))?;
+        let name = after.split([' ', ':']).next()?;
+        Some(format!("{words}{name}"))
+    });
+    let plain = PLAIN.into_iter().find(|words| rest.contains(words));
+
+    let parts: Vec<&str> = [Some(place), named.as_deref(), plain].into_iter().flatten().collect();
+    parts.join(": ")
+}
