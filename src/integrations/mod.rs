@@ -19,8 +19,8 @@ pub use chat::Pacers;
 use chat::{dingtalk, feishu, googlechat, matrix, wecom};
 pub use common::inherit::Shared;
 pub use notification::{
-    Degradation, FailureReason, Faults, Form, HandedOver, Notification, Notifier, NotifyError, NotifyFuture, Progress,
-    Reason, Receipt, ReceiverData, ReceiverValue,
+    Cut, Degradation, FailureReason, Faults, Form, HandedOver, Notification, Notifier, NotifyError, NotifyFuture,
+    Progress, Reason, Receipt, ReceiverData, ReceiverValue,
 };
 pub use registry::{GlobalKeys, IntegrationConfig, Settings};
 

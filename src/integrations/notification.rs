@@ -18,7 +18,7 @@ use super::common::text::key_hash;
 use crate::{
     alert::{Alert, Fingerprint, Labels},
     base::clock::Time,
-    template::{Data, DataSource},
+    template::{Data, DataSource, Rank},
 };
 
 /// Receiver data of a log entry: text, integer or float by key (`receiver_data`).
@@ -79,6 +79,11 @@ pub struct Notification {
     /// The fingerprints of the first alerts, where already known: computing one costs half as much as writing the
     /// alert.
     pub fingerprints: Vec<Fingerprint>,
+    /// For each of the first alerts, whether this integration's last notification had it as firing. All other firing
+    /// alerts are new.
+    pub known: Vec<bool>,
+    /// `max_alerts` has taken a firing alert out of `alerts`.
+    pub has_unlisted_firing: bool,
     pub reason: Reason,
     /// The moment against which "resolved" is judged.
     pub now: Time,
@@ -93,6 +98,12 @@ pub struct Notification {
     pub form: Form,
     /// An earlier attempt of this flush was refused in all forms.
     pub has_tried_forms: bool,
+    /// The group is still open, but no alert of its last message fires any more. This one must not hide in that
+    /// message or its thread.
+    pub is_new_incident: bool,
+    /// It has been due for long, or has a firing whose retries end soon. Reaching some recipients is better than
+    /// another retry then.
+    pub cannot_wait: bool,
     /// `--alerts.max-memory`, which bounds the size of a mail.
     pub memory_budget: usize,
     pub handed_over: HandedOver,
@@ -147,7 +158,16 @@ pub struct Faults(Arc<Noted>);
 #[derive(Debug, Default)]
 struct Noted {
     faults: Mutex<Vec<(Degradation, String)>>,
-    cut: Mutex<Vec<Fingerprint>>,
+    cut: Mutex<Cut>,
+}
+
+/// What a limit has kept out of a message.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Cut {
+    /// These are certain to be missing.
+    pub alerts: Vec<Fingerprint>,
+    /// A text was cut at a place that does not tell which alerts it still names.
+    pub is_shortened: bool,
 }
 
 impl Faults {
@@ -169,14 +189,14 @@ impl Faults {
 
     /// Records the alerts that a limit keeps out of the message. The last call counts. That is no [`Degradation`].
     pub fn note_cut<'a>(&self, alerts: impl Iterator<Item = (Fingerprint, &'a Alert)>) {
-        *self.0.cut.lock() = alerts.map(|(fingerprint, _)| fingerprint).collect();
+        self.0.cut.lock().alerts = alerts.map(|(fingerprint, _)| fingerprint).collect();
     }
 
-    /// The alerts of [`Self::note_cut`], sorted.
+    /// Returns what was cut, with the alerts sorted, and forgets it.
     #[must_use]
-    pub fn take_cut(&self) -> Vec<Fingerprint> {
+    pub fn take_cut(&self) -> Cut {
         let mut cut = std::mem::take(&mut *self.0.cut.lock());
-        cut.sort_unstable();
+        cut.alerts.sort_unstable();
         cut
     }
 
@@ -219,6 +239,51 @@ impl Notification {
         })
     }
 
+    fn is_known(&self, place: usize) -> bool {
+        self.known.get(place) == Some(&true)
+    }
+
+    fn rank(&self, place: usize, alert: &Alert) -> Rank {
+        Rank::of(!alert.resolved_at(self.now), self.is_known(place))
+    }
+
+    /// The alerts with their places, in the order of [`Rank`].
+    pub fn ranked(&self) -> impl Iterator<Item = (usize, &Alert)> {
+        Rank::ALL.into_iter().flat_map(move |rank| {
+            self.alerts.iter().enumerate().filter(move |(place, alert)| self.rank(*place, alert) == rank)
+        })
+    }
+
+    /// Whether the alerts are in the order of [`Rank`].
+    #[must_use]
+    pub fn has_new_first(&self) -> bool {
+        self.alerts.iter().enumerate().is_sorted_by_key(|(place, alert)| self.rank(place, alert))
+    }
+
+    /// A copy in the order of [`Rank`], for a text that has to be cut.
+    #[must_use]
+    pub fn with_new_first(&self) -> Self {
+        Notification {
+            alerts: self.ranked().map(|(_, alert)| alert.clone()).collect(),
+            fingerprints: self.ranked().map_while(|(place, _)| self.fingerprints.get(place).copied()).collect(),
+            known: self.ranked().map(|(place, _)| self.is_known(place)).collect(),
+            ..self.clone()
+        }
+    }
+
+    /// Records that the message has only the first `count` alerts of [`Self::ranked`].
+    pub fn note_listed(&self, count: usize) {
+        self.faults.note_cut(self.ranked().skip(count).map(|(place, alert)| {
+            let fingerprint = self.fingerprints.get(place).copied().unwrap_or_else(|| alert.fingerprint());
+            (fingerprint, alert)
+        }));
+    }
+
+    /// Records [`Cut::is_shortened`]. A message about one alert is about that alert, however short it is.
+    pub fn note_shortened(&self) {
+        self.faults.0.cut.lock().is_shortened = self.alerts.len() > 1;
+    }
+
     /// For services that drop a message whose id they know: the same for all attempts on all nodes, and for nothing
     /// else. `origin` tells the integration from others with the same destination.
     ///
@@ -240,7 +305,7 @@ impl Notification {
     /// Whether anything fires.
     #[must_use]
     pub fn is_firing(&self) -> bool {
-        self.alerts.iter().any(|a| !a.resolved_at(self.now))
+        self.has_unlisted_firing || self.alerts.iter().any(|a| !a.resolved_at(self.now))
     }
 
     /// `firing` if anything fires, else `resolved`.
@@ -259,6 +324,7 @@ impl Notification {
             group_labels: &self.group_labels,
             route_labels: &self.route_labels,
             alerts: &self.alerts,
+            known: &self.known,
             external_url: &self.external_url,
             now: self.now,
         })

@@ -34,6 +34,9 @@ impl Plainer {
         }
 
         for form in [Form::Plain, Form::Subject] {
+            // What was cut from the refused form says nothing about this one.
+            let _ = notification.faults.take_cut();
+
             match self.notifier.notify(&Notification { form, ..notification.clone() }).await {
                 Err(error) if error.may_be_content && form == Form::Subject => {
                     *self.refusal_of_all.lock() = gist(&error);

@@ -49,6 +49,8 @@ pub struct DataSource<'a> {
     pub route_labels: &'a Labels,
     /// Only those that the notification is about.
     pub alerts: &'a [Alert],
+    /// For each of the first alerts, whether the last notification had it as firing.
+    pub known: &'a [bool],
     pub external_url: &'a Arc<str>,
     /// Alerts that end after this time are firing.
     pub now: Time,
@@ -65,13 +67,39 @@ pub struct AlertData {
     pub ends_at: Moment,
     pub generator_url: Arc<str>,
     pub fingerprint: Arc<str>,
+    /// Not a field for templates, so that an alert prints as in Alertmanager.
+    pub rank: Rank,
+}
+
+/// The order in which alerts get room in a text that is cut.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Rank {
+    New,
+    StillFiring,
+    Resolved,
+}
+
+impl Rank {
+    pub const ALL: [Self; 3] = [Self::New, Self::StillFiring, Self::Resolved];
+
+    #[must_use]
+    pub fn of(is_firing: bool, is_known: bool) -> Self {
+        match (is_firing, is_known) {
+            (true, false) => Self::New,
+            (true, true) => Self::StillFiring,
+            (false, _) => Self::Resolved,
+        }
+    }
 }
 
 impl Data {
     /// The data of a notification.
     #[must_use]
     pub fn new(source: &DataSource<'_>) -> Self {
-        let alerts = source.alerts.iter().map(|alert| AlertData::new(alert, source.now));
+        let known = source.known.iter().copied().chain(std::iter::repeat(false));
+        let alerts =
+            source.alerts.iter().zip(known).map(|(alert, is_known)| AlertData::new(alert, is_known, source.now));
+
         Data {
             receiver: Arc::from(regex_quoted(source.receiver)),
             status: Arc::from(source.status),
@@ -86,52 +114,50 @@ impl Data {
         }
     }
 
-    /// A copy with at most `count` alerts, preferring firing ones. The common labels and annotations are not
-    /// recomputed.
+    /// A copy with at most `count` alerts. If that leaves some out, they are taken in the order of [`Rank`].
     #[must_use]
     pub fn with_first(&self, count: usize) -> Self {
-        let Value::List(list) = &self.alerts else { return self.clone() };
-        if count >= list.items.len() {
+        if count >= self.listed().len() {
             return self.clone();
         }
-
-        let firing = list.items.iter().filter(|value| fires(value)).count();
-        let mut firing_left = count.min(firing);
-        let mut others_left = count.saturating_sub(firing);
-        let mut kept = Vec::with_capacity(count);
-        for alert in &list.items {
-            let left = if fires(alert) { &mut firing_left } else { &mut others_left };
-            if *left > 0 {
-                *left -= 1;
-                kept.push(alert.clone());
-            }
-        }
-
-        Data { alerts: Value::flat_list(ListKind::Alerts, kept), ..self.clone() }
+        self.with_listed(self.ranked().take(count))
     }
 
-    /// A copy whose firing alerts come before the others.
+    /// A copy in the order of [`Rank`].
     #[must_use]
-    pub fn with_firing_first(&self) -> Self {
-        self.reordered(|alerts| alerts.sort_by_key(|alert| !fires(alert)))
+    pub fn with_new_first(&self) -> Self {
+        self.with_listed(self.ranked())
     }
 
     /// A copy whose last alert comes first.
     #[must_use]
     pub fn reversed(&self) -> Self {
-        self.reordered(<[Value]>::reverse)
+        self.with_listed(self.listed().iter().rev())
     }
 
-    fn reordered(&self, reorder: impl FnOnce(&mut [Value])) -> Self {
-        let Value::List(list) = &self.alerts else { return self.clone() };
-        let mut alerts = list.items.to_vec();
-        reorder(&mut alerts);
-        Data { alerts: Value::flat_list(ListKind::Alerts, alerts), ..self.clone() }
+    fn listed(&self) -> &[Value] {
+        match &self.alerts {
+            Value::List(list) => &list.items,
+            _ => &[],
+        }
+    }
+
+    fn ranked(&self) -> impl Iterator<Item = &Value> {
+        Rank::ALL.into_iter().flat_map(move |rank| {
+            self.listed().iter().filter(move |value| matches!(value, Value::Alert(alert) if alert.rank == rank))
+        })
+    }
+
+    /// The common labels and annotations are not recomputed.
+    fn with_listed<'a>(&self, alerts: impl Iterator<Item = &'a Value>) -> Self {
+        Data { alerts: Value::flat_list(ListKind::Alerts, alerts.cloned().collect()), ..self.clone() }
     }
 
     /// Reads the JSON form, as `template render` does. Missing fields are empty, and names may have any case.
     pub fn from_json(text: &str) -> Result<Self, serde_json::Error> {
         let data: JsonData = serde_json::from_value(with_lowercase_fields(serde_json::from_str(text)?))?;
+        let are_new = !matches!(&*data.notification_reason, "repeat interval elapsed" | "some alerts resolved");
+
         Ok(Data {
             receiver: data.receiver.into(),
             status: data.status.into(),
@@ -142,7 +168,7 @@ impl Data {
             route_labels: data.route_labels.into_labels(),
             external_url: data.external_url.into(),
             at_mobiles: None,
-            alerts: alert_list(data.alerts.unwrap_or_default().into_iter().map(JsonAlert::into_alert)),
+            alerts: alert_list(data.alerts.unwrap_or_default().into_iter().map(|alert| alert.into_alert(are_new))),
         })
     }
 
@@ -151,9 +177,11 @@ impl Data {
         json::to_json(&Value::Data(Arc::new(self.clone())), limits::TEXT_BYTES_MAX).map_err(TemplateError::new)
     }
 
-    /// The data for rendering route labels: the group's data without the notification's reason.
-    pub(super) fn before_route_labels(&self) -> Self {
-        Data { notification_reason: Arc::from("unknown"), route_labels: Labels::default(), ..self.clone() }
+    /// The data for rendering route labels: the group's data without the notification's reason. As in
+    /// Alertmanager, `.RouteLabels` has the configured texts, which are not rendered.
+    pub(super) fn before_route_labels(&self, configured: &[(&str, &str)]) -> Self {
+        let route_labels = Labels::from_pairs(configured.iter().copied());
+        Data { notification_reason: Arc::from("unknown"), route_labels, ..self.clone() }
     }
 
     /// The fields in the order in which they print.
@@ -192,7 +220,7 @@ impl Default for Data {
 }
 
 impl AlertData {
-    fn new(alert: &Alert, now: Time) -> Self {
+    fn new(alert: &Alert, is_known: bool, now: Time) -> Self {
         AlertData {
             status: Arc::from(if alert.resolved_at(now) { "resolved" } else { "firing" }),
             labels: alert.labels.clone(),
@@ -203,6 +231,7 @@ impl AlertData {
                 .map_or_else(|| Moment::utc(gotime::zero_time()), |end| Moment::posted(end, alert.zones.end)),
             generator_url: Arc::clone(&alert.generator_url),
             fingerprint: Arc::from(alert.fingerprint().to_string()),
+            rank: Rank::of(!alert.resolved_at(now), is_known),
         }
     }
 
@@ -217,10 +246,6 @@ impl AlertData {
             ("Fingerprint", Value::Text(Arc::clone(&self.fingerprint))),
         ]
     }
-}
-
-fn fires(value: &Value) -> bool {
-    matches!(value, Value::Alert(alert) if &*alert.status == "firing")
 }
 
 fn alert_list(alerts: impl IntoIterator<Item = AlertData>) -> Value {
@@ -303,6 +328,8 @@ struct JsonAlert {
     #[serde(rename = "generatorurl")]
     generator_url: String,
     fingerprint: String,
+    /// Only hand-written data has it.
+    new: Option<bool>,
 }
 
 #[derive(Default, Deserialize)]
@@ -315,9 +342,10 @@ impl JsonLabels {
 }
 
 impl JsonAlert {
-    fn into_alert(self) -> AlertData {
+    fn into_alert(self, is_new_by_default: bool) -> AlertData {
         let moment = |at: Option<DateTime<_>>| at.map_or_else(|| Moment::utc(gotime::zero_time()), Moment::from_offset);
         AlertData {
+            rank: Rank::of(self.status == "firing", !self.new.unwrap_or(is_new_by_default)),
             status: self.status.into(),
             labels: self.labels.into_labels(),
             annotations: self.annotations.into_labels(),

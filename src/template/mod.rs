@@ -7,6 +7,7 @@
 //! `engine` is the language, `functions` has Alertmanager's additions, `sprig` has those named after Sprig's, and `set`
 //! keeps the named templates.
 
+mod additions;
 mod casing;
 mod chat;
 mod data;
@@ -22,17 +23,13 @@ mod sprig;
 #[cfg(test)]
 mod tests;
 
-use std::{
-    cell::RefCell,
-    collections::{BTreeSet, HashMap},
-    path::PathBuf,
-    sync::Arc,
-};
+use std::{collections::HashMap, path::PathBuf, sync::Arc};
 
 use parking_lot::Mutex;
 
+pub use additions::{own_functions, uses_new_alerts};
 pub use chat::{Markup, url_length};
-pub use data::{Data, DataSource};
+pub use data::{Data, DataSource, Rank};
 pub(crate) use engine::builtins::html_escaped;
 
 use self::engine::{builtins, exec, html, limits, parse};
@@ -233,18 +230,4 @@ impl Templates {
 pub fn check_builtin_syntax(source: &str) -> Result<(), TemplateError> {
     parse::parse("", source, &functions::is_known).map_err(TemplateError::without_source)?;
     parse::parse("", source, &builtins::is_builtin).map(drop)
-}
-
-/// The functions that `source` calls and Alertmanager lacks, in the order of their names.
-#[must_use]
-pub fn own_functions(source: &str) -> Vec<String> {
-    let called = RefCell::new(BTreeSet::new());
-    let record = |name: &str| {
-        called.borrow_mut().insert(name.to_owned());
-        true
-    };
-    // A syntax error is reported where the template is loaded or rendered.
-    let _ = parse::parse("", source, &record);
-
-    called.into_inner().into_iter().filter(|name| functions::is_own(name)).collect()
 }

@@ -47,6 +47,8 @@ fn notification() -> Notification {
             ),
         ],
         fingerprints: Vec::new(),
+        known: Vec::new(),
+        has_unlisted_firing: false,
         reason: Reason::NewAlertsAdded,
         now: time("2024-05-06T09:00:00Z"),
         external_url: "http://am".into(),
@@ -55,6 +57,8 @@ fn notification() -> Notification {
         logged_at: None,
         form: Default::default(),
         has_tried_forms: false,
+        is_new_incident: false,
+        cannot_wait: false,
         handed_over: Default::default(),
         memory_budget: usize::MAX,
         faults: Default::default(),
@@ -151,6 +155,13 @@ fn functions_since_0_34_work() {
 
     assert!(text(r#"{{ mustToDate "2006" "x" }}"#).unwrap_err().contains("error calling mustToDate: parsing time"));
     assert!(text(r#"{{ base64decode "*" }}"#).unwrap_err().contains("illegal base64 data at input byte 0"));
+}
+
+#[test]
+fn a_route_label_reads_the_configured_text_of_another() {
+    let configured = [("a", "{{ .RouteLabels.team }} {{ .RouteLabels.b }}"), ("b", "{{ 1 }}"), ("team", "ops")];
+    let (labels, _) = shipped().route_labels(&configured, &data());
+    assert_eq!(labels.get("a"), Some("ops {{ 1 }}"));
 }
 
 #[test]
@@ -562,4 +573,38 @@ fn a_function_gets_more_json_than_the_text_has_room_for() {
 
     let printed = shipped().text_within("{{ toJson .Alerts }}", &data(), 50).unwrap();
     assert!(printed.text.len() <= 50 && !printed.is_whole);
+}
+
+#[test]
+fn only_a_member_of_the_alerts_counts_as_a_use_of_new() {
+    for source in [
+        "{{ define `a` }}{{ if 1 }}{{ else }}{{ print (len $.Alerts.New) }}{{ end }}{{ end }}",
+        "{{ with .Alerts }}{{ range .New }}{{ end }}{{ end }}",
+        "{{ $all := .Alerts }}{{ template `a` $all.New }}",
+    ] {
+        assert!(super::uses_new_alerts(source), "{source}");
+    }
+    assert!(!super::uses_new_alerts(".Alerts.New {{/* .Alerts.New */}}{{ `.Alerts.New` }}{{ .CommonLabels.New }}"));
+}
+
+#[test]
+fn the_manuals_recipe_says_what_has_changed_and_lists_all_in_a_reminder() {
+    let mut blocks = include_str!("../../docs/templates.md").split("```");
+    let recipe = blocks.find(|block| block.contains(r#"define "changes""#)).unwrap();
+    let templates = Templates::from_texts([("changes.tmpl", recipe)]).unwrap();
+
+    let a = r#"{"status": "firing", "labels": {"alertname": "Down", "instance": "a"}}"#;
+    let b = r#"{"status": "firing", "labels": {"alertname": "Down", "instance": "b"}, "new": false}"#;
+    let c = r#"{"status": "resolved", "labels": {"alertname": "Down", "instance": "c"}}"#;
+    for (reason, alerts, wanted) in [
+        (Reason::FirstNotification, vec![a], "1 new\nNew: Down a"),
+        (Reason::NewAlertsAdded, vec![a, b, c], "1 new, 1 still firing, 1 resolved\nNew: Down a\nResolved: Down c"),
+        (Reason::RepeatIntervalElapsed, vec![a, b], "2 still firing\nFiring: Down a\nFiring: Down b"),
+        (Reason::SomeAlertsResolved, vec![a, c], "1 still firing, 1 resolved\nResolved: Down c"),
+        (Reason::AllAlertsResolved, vec![c], "1 resolved\nResolved: Down c"),
+    ] {
+        let json = format!(r#"{{"notification_reason": "{}", "alerts": [{}]}}"#, reason.as_str(), alerts.join(","));
+        let data = Data::from_json(&json).unwrap();
+        assert_eq!(templates.text(r#"{{ template "changes" . }}"#, &data).unwrap(), wanted);
+    }
 }

@@ -88,3 +88,18 @@ async fn metadata_is_rendered_and_an_entry_that_fails_is_left_out() {
     with("{a: '{{ fail }}', b: c}").notify(&firing()).await.unwrap();
     assert_eq!(vendor.last().json()["metadata"], json!({"b": "c"}));
 }
+
+#[tokio::test(start_paused = true)]
+async fn max_alerts_does_not_resolve_a_group_that_fires() {
+    let vendor = vendor().await;
+    let notifier = build(&config(&vendor.address.to_string()).replace("}]", ", max_alerts: 1}]"));
+    let mut partly = resolved();
+    partly.alerts[1].ends_at = None;
+
+    for (notification, status) in [(partly, "firing"), (resolved(), "resolved")] {
+        notifier.notify(&notification).await.unwrap();
+        let body = vendor.last().json();
+        assert_eq!(body["status"], status);
+        assert_eq!(body["alerts"][0]["status"], "resolved");
+    }
+}

@@ -163,3 +163,24 @@ receivers:
     assert_eq!(text.matches("Last error").count(), 2, "{text}");
     assert!(text.contains("pager pagerduty: 1 try failed, answered 401"), "{text}");
 }
+
+#[test]
+fn a_default_text_tells_which_alerts_it_has_cut_and_a_users_text_that_it_was_shortened() {
+    let hook = Hook::start();
+    let url = hook.url();
+    let list = "{{ range .Alerts.New }}{{ .Labels }} {{ end }}";
+    let dir = dir_with(&format!(
+        "route: {{receiver: team, group_wait: 1s, routes: [{{receiver: own, continue: true}}, {{receiver: team}}]}}
+receivers:
+- {{name: team, discord_configs: [{{webhook_url: '{url}'}}]}}
+- {{name: own, discord_configs: [{{webhook_url: '{url}', message: '{list}'}}]}}"
+    ));
+    let server = Server::start(dir.path(), &[]);
+    server.post_alerts(&alerts(30));
+
+    wait_for_answer(&server, "instance=db-0", "Delivered to team");
+    wait_for_answer(&server, "instance=db-9", "Cut from the message to team");
+    let answer = wait_for_answer(&server, "instance=db-9", "was shortened, so it may not name this alert");
+    assert!(answer.contains("The text for own") && !answer.contains("The text for team"), "{answer}");
+    assert!(!answer.contains("as configured"), "{answer}");
+}

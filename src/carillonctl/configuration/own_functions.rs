@@ -1,4 +1,4 @@
-//! Finds the templates that would fail after going back to Alertmanager, because they call functions that it lacks.
+//! Finds the templates that would fail after going back to Alertmanager, because they use what it lacks.
 
 use std::path::PathBuf;
 
@@ -9,7 +9,7 @@ use crate::{
     template::{self, Templates},
 };
 
-/// One note for each such template file, and for each such value. `places` are those of the main file.
+/// Notes for each such template file, and for each such value. `places` are those of the main file.
 pub fn notes(loaded: &Loaded, places: &[Place]) -> Vec<Note> {
     let patterns = template_places(places);
     let mut notes = Vec::new();
@@ -28,6 +28,7 @@ pub fn notes(loaded: &Loaded, places: &[Place]) -> Vec<Note> {
         // In a payload, keys are templates too.
         for source in [&place.key, &place.value] {
             notes.extend(note(place, source, "cannot render this template"));
+            notes.extend(note_on_new_alerts(place, source, "this template"));
         }
     }
     notes
@@ -38,8 +39,11 @@ fn of_files(pattern: PathBuf, place: &Place) -> Vec<Note> {
     for file in Templates::files(&[pattern]) {
         // Loading the templates reports a file that cannot be read.
         let bytes = files::read_config(&file).unwrap_or_default();
+        let source = String::from_utf8_lossy(&bytes);
+
         let outcome = format!("will not load {}", file.display());
-        notes.extend(note(place, &String::from_utf8_lossy(&bytes), &outcome));
+        notes.extend(note(place, &source, &outcome));
+        notes.extend(note_on_new_alerts(place, &source, &format!("a template of {}", file.display())));
     }
     notes
 }
@@ -57,5 +61,15 @@ fn note(place: &Place, source: &str, outcome: &str) -> Option<Note> {
     };
 
     let what = format!("Alertmanager {outcome}: it does not know the {functions}");
+    Some(Note { line: Some(place.line), path: place.path.clone(), what, ..Note::default() })
+}
+
+/// Unlike an unknown function, this does not keep Alertmanager from loading a file.
+fn note_on_new_alerts(place: &Place, source: &str, subject: &str) -> Option<Note> {
+    if !source.contains("{{") || !template::uses_new_alerts(source) {
+        return None;
+    }
+
+    let what = format!("Alertmanager cannot render {subject}: it does not know .Alerts.New");
     Some(Note { line: Some(place.line), path: place.path.clone(), what, ..Note::default() })
 }

@@ -214,6 +214,7 @@ impl Collector {
             firing,
             resolved,
             cut,
+            is_shortened: decision.attempt.as_ref().is_some_and(|attempt| attempt.is_shortened()),
             took: decision.attempt.as_ref().map(|attempt| attempt.took),
             fault: error,
             silence_ended: decision.silence_ended.clone(),

@@ -77,6 +77,8 @@ pub struct Notified {
     pub resolved: Box<[Fingerprint]>,
     /// Those of them that a limit has kept out of the message, if its sender has a record. Sorted.
     pub cut: Box<[Fingerprint]>,
+    /// Its text was cut, and may lack other alerts than those in `cut`.
+    pub is_shortened: bool,
     /// The message had a firing alert, if only one that is not listed.
     pub is_firing: bool,
     /// The request, if its sender has a record.

@@ -379,10 +379,20 @@ pub struct Attempt {
     pub took: Duration,
     /// The error without secrets.
     pub error: Option<String>,
-    /// The label `reason` of the metrics.
+    /// For a failure, the label `reason` of the metrics. A delivery may have [`Attempt::SHORTENED`].
     pub kind: Option<Arc<str>>,
     /// Whether the next attempt is left to the node with the next position.
     pub handed_over: bool,
+}
+
+impl Attempt {
+    /// The `kind` of a delivery whose text was cut, if it is not known which alerts that left out.
+    pub const SHORTENED: &str = "shortened";
+
+    #[must_use]
+    pub fn is_shortened(&self) -> bool {
+        self.kind.as_deref() == Some(Self::SHORTENED)
+    }
 }
 
 /// The entry of the notification log after the decision.

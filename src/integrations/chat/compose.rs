@@ -169,10 +169,8 @@ impl<'a> Composer<'a> {
         let frame = part.clone();
         let fits = |text: &str| self.service.fits(&[Arc::new(Part { text: text.to_owned(), ..frame.clone() })]);
 
-        if let Some(plain) = Fallback::Alerts.in_form(self.notification) {
-            self.note_listed(self.notification.alerts.len());
-            let text = self.service.markup().escape(&plain);
-            return if fits(&text) { text } else { self.truncated(&text, 0, &fits, part) };
+        if let Some(text) = self.plainer_text(&fits, part) {
+            return text;
         }
 
         if self.templates.is_default(&self.options.text) {
@@ -182,34 +180,48 @@ impl<'a> Composer<'a> {
         }
     }
 
+    /// `None` for the configured form.
+    fn plainer_text(&self, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> Option<String> {
+        let markup = self.service.markup();
+        let text = markup.escape(&Fallback::Alerts.in_form(self.notification)?);
+        Fallback::Alerts.note_cut(self.notification);
+        if fits(&text) {
+            return Some(text);
+        }
+
+        self.notification.note_shortened();
+        let text = markup.escape(&Fallback::Alerts.in_form(&self.notification.with_new_first())?);
+        Some(self.truncated(&text, 0, fits, part))
+    }
+
     /// The shipped texts count nothing, so they can be rendered for as many whole alerts as fit.
     fn default_text(&self, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> String {
         let alerts = self.notification.alerts.len();
         let most = self.alerts_wanted().min(ALERTS_MAX);
-        let text = |count| self.text_or_fallback(&self.data.with_first(count)).text;
+        let text = |count| self.text_or_fallback(self.notification, &self.data.with_first(count)).text;
         let listing = |count| {
             let text = text(count) + &self.more(alerts - count);
             fits(&text).then_some(text)
         };
 
         if let Some(text) = listing(most) {
-            self.note_listed(most);
+            self.notification.note_listed(most);
             return text;
         }
         if let Some((text, listed)) = largest(most.saturating_sub(1), listing) {
             part.warnings.push(format!("Truncated text to {listed} of {alerts} alerts"));
-            self.note_listed(listed);
+            self.notification.note_listed(listed);
             return text;
         }
 
-        self.note_listed(1);
+        self.notification.note_listed(1);
         self.truncated(&text(1), alerts.saturating_sub(1), fits, part)
     }
 
     fn own_text(&self, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> String {
         let markup = self.service.markup();
         let wanted = self.alerts_wanted();
-        self.note_listed(wanted);
+        self.notification.note_listed(wanted);
 
         let mut data = match markup {
             Markup::Matrix => self.data.with_first(wanted),
@@ -217,13 +229,18 @@ impl<'a> Composer<'a> {
         };
         data.at_mobiles.clone_from(&self.data.at_mobiles);
 
-        let all = self.text_or_fallback(&data);
+        let mut all = self.text_or_fallback(self.notification, &data);
         let text = all.text.clone() + &self.more(self.notification.alerts.len() - wanted);
         if all.is_whole && fits(&text) {
             return text;
         }
 
         part.warnings.push("Truncated text".to_owned());
+        self.notification.note_shortened();
+        if !self.notification.has_new_first() {
+            all = self.text_or_fallback(&self.notification.with_new_first(), &data.with_new_first());
+        }
+
         let shortener = Shortener {
             notification: self.notification,
             data: &data,
@@ -234,14 +251,6 @@ impl<'a> Composer<'a> {
             alerts_url: &self.alerts_url(),
         };
         shortener.shorten(&all).unwrap_or_default()
-    }
-
-    /// Notes the alerts that [`Data::with_first`] leaves out, which takes the firing ones first.
-    fn note_listed(&self, count: usize) {
-        let notification = self.notification;
-        let firing = notification.fingerprinted().filter(|(_, alert)| !alert.resolved_at(notification.now));
-        let resolved = notification.fingerprinted().filter(|(_, alert)| alert.resolved_at(notification.now));
-        notification.faults.note_cut(firing.chain(resolved).skip(count));
     }
 
     /// All alerts, unless `max_alerts` asks for fewer.
@@ -266,9 +275,11 @@ impl<'a> Composer<'a> {
         largest(text.len().min(TEXT_BYTES_MAX), beginning).map(|(text, _)| text).unwrap_or_default()
     }
 
-    fn text_or_fallback(&self, data: &Data) -> Rendered {
-        let fallback = |error| Rendered::whole(self.service.markup().escape(&self.fallback("text", &error)));
-        self.text(data, FIELD_BYTES_MAX).unwrap_or_else(fallback)
+    fn text_or_fallback(&self, notification: &Notification, data: &Data) -> Rendered {
+        self.text(data, FIELD_BYTES_MAX).unwrap_or_else(|error| {
+            Fallback::Alerts.note_cut(notification);
+            Rendered::whole(self.service.markup().escape(&self.fallback(notification, "text", &error)))
+        })
     }
 
     fn text(&self, data: &Data, bytes: usize) -> Result<Rendered, TemplateError> {
@@ -303,14 +314,14 @@ impl<'a> Composer<'a> {
 
         match self.templates.text_within(source, &self.data, FIELD_BYTES_MAX) {
             Ok(rendered) => rendered.text,
-            Err(error) => self.fallback(field, &error),
+            Err(error) => self.fallback(self.notification, field, &error),
         }
     }
 
-    fn fallback(&self, field: &str, error: &TemplateError) -> String {
+    fn fallback(&self, notification: &Notification, field: &str, error: &TemplateError) -> String {
         let fallback = Fallback::of(field);
-        fallback.note(self.notification, self.service.name(), field, error);
-        fallback.text(self.notification, field, error)
+        fallback.note(notification, self.service.name(), field, error);
+        fallback.text(notification, field, error)
     }
 }
 

@@ -87,6 +87,15 @@ impl Fallback {
         }
     }
 
+    /// Records what the message lacks if this text is its only list of alerts.
+    pub fn note_cut(self, notification: &Notification) {
+        match (self, notification.form) {
+            (Fallback::Alerts, Form::Subject) => notification.note_shortened(),
+            (Fallback::Alerts, _) => notification.note_listed(ALERTS_MAX),
+            _ => {}
+        }
+    }
+
     /// The fallback text, which names `field` and `error`.
     #[must_use]
     pub fn text(self, notification: &Notification, field: &str, error: &TemplateError) -> String {
@@ -116,8 +125,14 @@ pub fn subject(notification: &Notification) -> String {
 }
 
 fn alerts(notification: &Notification) -> String {
+    let listed: Vec<&Alert> = if notification.alerts.len() > ALERTS_MAX {
+        notification.ranked().take(ALERTS_MAX).map(|(_, alert)| alert).collect()
+    } else {
+        notification.alerts.iter().collect()
+    };
+
     let mut out = String::new();
-    for alert in notification.alerts.iter().take(ALERTS_MAX) {
+    for alert in listed {
         out.push_str(if alert.resolved_at(notification.now) { "RESOLVED " } else { "FIRING " });
         out.push_str(alert.name());
         for (name, value) in alert.labels.iter().filter(|(name, _)| *name != "alertname") {

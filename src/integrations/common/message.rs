@@ -17,7 +17,7 @@ use crate::{
 const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
 
 /// The message about the first `max_alerts` alerts (all if 0), as a request body. What is cut counts as
-/// truncated and shows nowhere else: status and common labels are those of the alerts that are left.
+/// truncated. The common labels are those of the alerts that are left, and the status is that of all.
 #[must_use]
 pub fn generic(notification: &Notification, max_alerts: u64, version: &str) -> String {
     generic_listing(notification, max_alerts, usize::MAX, version, &[])
@@ -40,7 +40,7 @@ pub fn generic_listing(
     json::body(2048 + size, |out| {
         let mut root = json::object(out);
         root.text("receiver", &quote_meta(&notification.receiver));
-        root.text("status", status(alerts, notification.now));
+        root.text("status", notification.status());
 
         let mut list = root.array("alerts");
         let mut writer = AlertWriter::default();
@@ -82,7 +82,9 @@ pub fn truncated(notification: &Notification, max_alerts: u64) -> Cow<'_, Notifi
         (_, 0) => Cow::Borrowed(notification),
         (kept, _) => {
             notification.faults.note_cut(notification.fingerprinted().skip(kept.len()));
-            Cow::Owned(Notification { alerts: kept.to_vec(), ..notification.clone() })
+            let mut unlisted = notification.alerts.iter().skip(kept.len());
+            let has_unlisted_firing = unlisted.any(|alert| !alert.resolved_at(notification.now));
+            Cow::Owned(Notification { alerts: kept.to_vec(), has_unlisted_firing, ..notification.clone() })
         }
     }
 }
@@ -93,10 +95,6 @@ fn first_alerts(alerts: &[Alert], max: u64) -> (&[Alert], usize) {
         Ok(max) if max > 0 && max < alerts.len() => (alerts.get(..max).unwrap_or(alerts), alerts.len() - max),
         _ => (alerts, 0),
     }
-}
-
-fn status(alerts: &[Alert], now: Time) -> &'static str {
-    if alerts.iter().any(|alert| !alert.resolved_at(now)) { "firing" } else { "resolved" }
 }
 
 /// A generous estimate of the alert's size in bytes, so that the buffer need not grow.
@@ -276,6 +274,8 @@ mod tests {
             route_labels: Labels::default(),
             alerts: alerts.to_vec(),
             fingerprints: Vec::new(),
+            known: Vec::new(),
+            has_unlisted_firing: false,
             reason: Reason::FirstNotification,
             now: "2024-05-06T09:00:00Z".parse().unwrap(),
             external_url: "http://am".into(),
@@ -284,6 +284,8 @@ mod tests {
             logged_at: None,
             form: Default::default(),
             has_tried_forms: false,
+            is_new_incident: false,
+            cannot_wait: false,
             handed_over: Default::default(),
             memory_budget: usize::MAX,
             faults: Default::default(),

@@ -171,6 +171,8 @@ mod tests {
             route_labels: Labels::default(),
             alerts,
             fingerprints: Vec::new(),
+            known: Vec::new(),
+            has_unlisted_firing: false,
             reason: Reason::FirstNotification,
             now: time("2024-05-06T09:00:00Z"),
             external_url: "http://am".into(),
@@ -179,6 +181,8 @@ mod tests {
             logged_at: None,
             form: Default::default(),
             has_tried_forms: false,
+            is_new_incident: false,
+            cannot_wait: false,
             handed_over: Default::default(),
             memory_budget: usize::MAX,
             faults: Default::default(),
@@ -235,19 +239,25 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn max_alerts_cuts_before_anything_is_computed() {
+    async fn max_alerts_cuts_the_list_and_keeps_the_status_of_the_group() {
         let alerts = vec![alert("a", Some(time("2024-05-06T08:00:00Z"))), alert("b", None), alert("c", None)];
         let with_limit = |url: &str| WebhookConfig { max_alerts: 1, ..config(url) };
         let body: serde_json::Value =
             serde_json::from_str(&body_sent(with_limit, &notification(alerts.clone())).await).unwrap();
-        assert_eq!(body["status"], "resolved");
+        assert_eq!(body["status"], "firing");
+        assert_eq!(body["alerts"][0]["status"], "resolved");
         assert_eq!(body["alerts"].as_array().unwrap().len(), 1);
         assert_eq!(body["commonLabels"]["instance"], "a");
         assert_eq!(body["truncatedAlerts"], 2);
 
-        let with_payload =
-            |url: &str| WebhookConfig { payload: Doc::Text("{{ len .Alerts }}".to_owned()), ..with_limit(url) };
-        assert_eq!(body_sent(with_payload, &notification(alerts)).await, "1\n");
+        let with_payload = |url: &str| WebhookConfig {
+            payload: Doc::Text("{{ .Status }} {{ len .Alerts }}".to_owned()),
+            ..with_limit(url)
+        };
+        assert_eq!(body_sent(with_payload, &notification(alerts)).await, "\"firing 1\"\n");
+
+        let over = ["a", "b"].map(|instance| alert(instance, Some(time("2024-05-06T08:00:00Z"))));
+        assert_eq!(body_sent(with_payload, &notification(over.to_vec())).await, "\"resolved 1\"\n");
     }
 
     #[tokio::test]

@@ -6,8 +6,8 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 
 use crate::{
-    alert::Fingerprint,
     base::clock::Time,
+    integrations::Cut,
     net::trace::{self, Span},
     pipeline::{
         grouping::target::Target,
@@ -94,8 +94,7 @@ pub(crate) enum Outcome {
         entry: Arc<LogEntry>,
         /// Why it was not sent as configured.
         faults: Option<String>,
-        /// The alerts that a limit has kept out of the message, sorted.
-        cut: Vec<Fingerprint>,
+        cut: Cut,
     },
     NotDue(NotDue),
     Wait(Wait),

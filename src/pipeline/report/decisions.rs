@@ -443,7 +443,7 @@ fn in_listed_order<'a>(
 fn with_cut(mut decision: Box<Decision>, outcome: &attempt::Outcome) -> Box<Decision> {
     if let attempt::Outcome::Notified { cut, .. } = outcome {
         let listed = decision.alerts.iter().map(|alert| alert.fingerprint);
-        decision.cut = listed.filter(|alert| cut.binary_search(alert).is_ok()).collect();
+        decision.cut = listed.filter(|alert| cut.alerts.binary_search(alert).is_ok()).collect();
     }
     decision
 }
@@ -458,7 +458,9 @@ fn describe_request(record: &Record<'_>, request: &Request, moment: Moment) -> A
         attempt::Outcome::Failed(failure) => {
             (Some(failure.error.message.clone()), Some(failure.error.reason.as_str().into()))
         }
-        attempt::Outcome::Notified { faults, .. } => (faults.clone(), None),
+        attempt::Outcome::Notified { faults, cut, .. } => {
+            (faults.clone(), cut.is_shortened.then(|| Attempt::SHORTENED.into()))
+        }
         _ => (None, None),
     };
 

@@ -142,6 +142,8 @@ impl Composer {
 
         if reason.is_some() {
             content.notification.has_tried_forms = pending.is_some_and(|pending| pending.has_tried_forms);
+            content.notification.is_new_incident =
+                reason == Some(Reason::NewAlertsAdded) && !dedup.last_still_fires(&found.facts);
             content.fill(state, found, &dedup, omits_ends, is_shortened && content.is_page());
             content.finish(&state.route, terms);
         }
@@ -167,6 +169,8 @@ impl Composer {
             route_labels: Labels::default(),
             alerts: Vec::new(),
             fingerprints: Vec::new(),
+            known: Vec::new(),
+            has_unlisted_firing: false,
             reason: reason.unwrap_or(Reason::None),
             now,
             external_url: self.external_url.clone(),
@@ -175,6 +179,8 @@ impl Composer {
             logged_at: seen.filter(|entry| entry.log_count > 0).map(|entry| entry.notified_at),
             form: Default::default(),
             has_tried_forms: false,
+            is_new_incident: false,
+            cannot_wait: false,
             handed_over: HandedOver::default(),
             memory_budget: self.alerts.memory_max(),
             faults: Default::default(),
@@ -193,6 +199,7 @@ impl Content {
         omits_stored: bool,
     ) {
         self.notification.alerts.reserve(found.facts.len());
+        self.notification.known.reserve(found.facts.len());
 
         // Stored alerts, and owed firings that are over, come last. A limit such as `max_alerts` cuts them off before a
         // live one.
@@ -205,6 +212,7 @@ impl Content {
             // The status is fixed here: the alert must not turn resolved while the message is rendered and sent.
             let ends_at = if standing.is_firing() && !(is_known && omits_stored) {
                 self.has_stored |= is_known;
+                self.notification.cannot_wait |= phase.is_over();
                 self.firing.push((hash, fact.period));
                 None
             } else if standing.is_end() && !omits_ends {
@@ -222,18 +230,26 @@ impl Content {
                 self.is_takeover = false;
             }
 
+            let was_in_last = match standing {
+                Standing::QuietFiring => dedup.told(&fact) == Told::Firing,
+                _ => standing == Standing::Firing,
+            };
             let alert = Alert { ends_at, explicit: ends_at.is_some() && phase == Phase::Ended, ..member.entry.alert() };
             if member.is_stored || (ends_at.is_none() && phase.is_over()) {
-                last.push((!is_cause, alert));
+                last.push((!is_cause, was_in_last, alert));
             } else {
                 self.notification.alerts.push(alert);
                 self.notification.fingerprints.push(member.entry.fingerprint());
+                self.notification.known.push(was_in_last);
             }
         }
 
-        last.sort_by_key(|(is_no_cause, _)| *is_no_cause);
-        self.notification.fingerprints.extend(last.iter().map(|(_, alert)| alert.fingerprint()));
-        self.notification.alerts.extend(last.into_iter().map(|(_, alert)| alert));
+        last.sort_by_key(|(is_no_cause, ..)| *is_no_cause);
+        for (_, was_in_last, alert) in last {
+            self.notification.fingerprints.push(alert.fingerprint());
+            self.notification.known.push(was_in_last);
+            self.notification.alerts.push(alert);
+        }
     }
 
     /// Whether an alert of this standing is one of those that have made the message due.
@@ -251,10 +267,12 @@ impl Content {
             self.notification.route_labels = route_labels(route, &self.notification);
         }
 
-        let Notification { alerts, fingerprints, .. } = &mut self.notification;
+        let Notification { alerts, fingerprints, known, .. } = &mut self.notification;
         if !terms.send_resolved {
             let mut fires = alerts.iter().map(|alert| alert.ends_at.is_none());
             fingerprints.retain(|_| fires.next() == Some(true));
+            let mut fires = alerts.iter().map(|alert| alert.ends_at.is_none());
+            known.retain(|_| fires.next() == Some(true));
             alerts.retain(|alert| alert.ends_at.is_none());
         }
         self.log_only = alerts.is_empty();
@@ -314,8 +332,7 @@ fn held_until(found: &Evaluation, dedup: &Dedup<'_>) -> Option<Time> {
 /// Renders the route's labels, and logs those that fail.
 fn route_labels(route: &RouteInfo, notification: &Notification) -> Labels {
     let whole = Notification { reason: Reason::Unknown, ..notification.clone() };
-    let configured: Vec<(&str, &str)> =
-        route.route.labels.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
+    let configured = route.route.label_templates();
 
     let (labels, errors) = route.templates.route_labels(&configured, &whole.template_data());
     for (name, error) in errors {

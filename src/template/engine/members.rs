@@ -9,7 +9,10 @@ use super::{
     params::Param,
     value::{IntType, ListKind, Value, own_text, sorted_pairs},
 };
-use crate::template::gotime::{self, Moment, Zone};
+use crate::template::{
+    data::{AlertData, Rank},
+    gotime::{self, Moment, Zone},
+};
 
 /// A method's implementation, given its receiver and arguments. The error is the message.
 pub type Call = fn(&Value, &[Value]) -> Result<Value, String>;
@@ -129,19 +132,20 @@ fn with_labels(value: &Value, make: impl FnOnce(&crate::alert::Labels) -> Value)
 
 fn alerts_method(name: &str) -> Option<Method> {
     let call: Call = match name {
-        "Firing" => |list, _| Ok(alerts_with_status(list, "firing")),
-        "Resolved" => |list, _| Ok(alerts_with_status(list, "resolved")),
+        "Firing" => |list, _| Ok(alerts_where(list, |alert| &*alert.status == "firing")),
+        "Resolved" => |list, _| Ok(alerts_where(list, |alert| &*alert.status == "resolved")),
+        "New" => |list, _| Ok(alerts_where(list, |alert| alert.rank == Rank::New)),
         _ => return None,
     };
     Some(Method { params: &[], call })
 }
 
-fn alerts_with_status(list: &Value, status: &str) -> Value {
+fn alerts_where(list: &Value, is_wanted: impl Fn(&AlertData) -> bool) -> Value {
     let Value::List(list) = list else {
         return Value::Nil;
     };
 
-    let matching = list.items.iter().filter(|item| matches!(item, Value::Alert(alert) if *alert.status == *status));
+    let matching = list.items.iter().filter(|item| matches!(item, Value::Alert(alert) if is_wanted(alert)));
     Value::flat_list(ListKind::SomeAlerts, matching.cloned().collect())
 }
 

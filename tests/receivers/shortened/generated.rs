@@ -1,4 +1,5 @@
 //! Whatever lists a template has, its shortened text names a firing alert and keeps each alert under its heading.
+//! In each list, the new alerts get room first.
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
@@ -127,6 +128,20 @@ fn judge(text: &str, group: &[(&str, &str)]) {
     assert_eq!(names_firing, count("firing") > 0, "{text}");
 }
 
+/// A list that names an old firing alert names all its new ones.
+fn judge_order(text: &str, template: &Template, group: &[(&str, &str)], known: &[bool]) {
+    static HOSTS: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"(?i:db)-(\d+)").unwrap());
+    let named: Vec<usize> = HOSTS.captures_iter(text).map(|found| found[1].parse().unwrap()).collect();
+    let firing = || (0..group.len()).filter(|number| group[*number].0 == "firing");
+
+    for old in firing().filter(|number| known[*number] && named.contains(number)) {
+        for new in firing().filter(|number| !known[*number]) {
+            let shares_list = !template.is_split_by_severity || group[old] == group[new];
+            assert!(!shares_list || named.contains(&new), "db-{old} has displaced db-{new}: {text}");
+        }
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn the_mention_of_its_owner_does_not_name_an_alert() {
     let group = [("resolved", "major"), ("firing", "major")];
@@ -148,12 +163,15 @@ proptest! {
         group in groups(),
         words in select(vec![12, 30, 60, 250]),
         service in select(vec!["pushover", "pushover", "wechat", "discord", "telegram"]),
+        known in prop::collection::vec(prop::bool::weighted(0.8), 48),
     ) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
         let settings = format!("message: '{}'", template.source());
-        let text = runtime.block_on(sent(service, &settings, &notification(&group, words)));
+        let notification = Notification { known, ..notification(&group, words) };
+        let text = runtime.block_on(sent(service, &settings, &notification));
 
         judge(&text, &group);
+        judge_order(&text, &template, &group, &notification.known);
         prop_assert!(text.contains(template.ending.1), "{text}");
     }
 }

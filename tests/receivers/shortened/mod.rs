@@ -1,6 +1,7 @@
 //! A text that is too long for its service still tells the truth about the whole group.
 
 mod generated;
+mod new_first;
 
 use carillon::{alert::Labels, integrations::Notification};
 use serde_json::Value;

@@ -1,13 +1,18 @@
 //! Keeps a rendered field within its service's limit.
 
+use std::sync::OnceLock;
+
 use super::{ALERTS_URL, FIELD_BYTES_MAX, Render};
-use crate::integrations::{
-    NotifyError,
-    common::{
-        limit::Limit,
-        shorten::{Shortener, Syntax, is_document},
-        text::truncate_runes,
+use crate::{
+    integrations::{
+        NotifyError,
+        common::{
+            limit::Limit,
+            shorten::{Shortener, Syntax, is_document},
+            text::truncate_runes,
+        },
     },
+    template::Rendered,
 };
 
 impl Render<'_> {
@@ -26,11 +31,15 @@ impl Render<'_> {
     /// As those of [`Render::text`].
     pub fn fitted_as(&self, syntax: Syntax, field: &str, source: &str, room: Limit) -> Result<String, NotifyError> {
         let is_html = syntax == Syntax::InlineHtml;
-        let all = self.rendered(field, source, is_html, FIELD_BYTES_MAX)?;
+        let all = self.listing(field, source, is_html)?;
         if all.is_whole && room.holds(&all.text) {
             return Ok(all.text);
         }
+        if !self.notification.has_new_first() {
+            return self.with_new_first(|render| render.fitted_as(syntax, field, source, room));
+        }
         if self.replaces_texts() {
+            self.notification.note_shortened();
             return Ok(room.cut(&all.text));
         }
 
@@ -50,6 +59,8 @@ impl Render<'_> {
         }
 
         tracing::warn!(integration = self.integration, field, limit = room.limit(), "Truncated {field}");
+        self.notification.note_shortened();
+
         let is_one_alert = self.notification.alerts.len() == 1;
         if is_one_alert && is_html {
             return Ok(room.cut(&all.text));
@@ -65,7 +76,34 @@ impl Render<'_> {
         Ok(shortened.unwrap_or_else(|| room.cut(&all.text)))
     }
 
+    /// Renders a field that lists the alerts. If a fallback stands in for it, records what that leaves out.
+    ///
+    /// # Errors
+    /// As those of [`Render::text`].
+    pub fn listing(&self, field: &str, source: &str, is_html: bool) -> Result<Rendered, NotifyError> {
+        if self.plainer(field, source).is_none()
+            && let Ok(all) = self.execute(source, is_html, self.data_for(source, is_html), FIELD_BYTES_MAX)
+        {
+            return Ok(all);
+        }
+
+        self.fallback(field).note_cut(self.notification);
+        self.rendered(field, source, is_html, FIELD_BYTES_MAX)
+    }
+
+    fn with_new_first<T>(&self, write: impl FnOnce(&Render<'_>) -> T) -> T {
+        write(&Render {
+            notification: &self.notification.with_new_first(),
+            data: self.data().with_new_first().into(),
+            escaped_data: OnceLock::new(),
+            secrets: Vec::new(),
+            ..*self
+        })
+    }
+
     fn note_fewer(&self, field: &str, room: Limit, listed: usize) {
+        self.notification.note_listed(listed);
+
         let alerts = self.notification.alerts.len();
         let limit = room.limit();
         tracing::warn!(
@@ -88,7 +126,17 @@ impl Render<'_> {
     /// # Errors
     /// The template fails.
     pub fn runes(&self, field: &str, source: &str, limit: usize) -> Result<String, NotifyError> {
-        Ok(self.cut(field, &self.text(field, source)?, limit))
+        let text = self.text(field, source)?;
+
+        // The shipped titles list no alerts.
+        let may_lose_alerts = !Limit::Runes(limit).holds(&text) && !self.templates.is_default(source);
+        if may_lose_alerts {
+            if !self.notification.has_new_first() {
+                return self.with_new_first(|render| render.runes(field, source, limit));
+            }
+            self.notification.note_shortened();
+        }
+        Ok(self.cut(field, &text, limit))
     }
 
     /// At most `limit` code points of a text that is rendered already.

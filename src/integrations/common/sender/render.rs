@@ -201,7 +201,7 @@ impl Render<'_> {
         }
     }
 
-    fn plainer(&self, field: &str, source: &str) -> Option<String> {
+    pub(super) fn plainer(&self, field: &str, source: &str) -> Option<String> {
         let is_replaced = self.replaces_texts() && !source.is_empty() && !self.rules.required.contains(&field);
         if !is_replaced {
             return None;
@@ -210,7 +210,7 @@ impl Render<'_> {
         self.fallback(field).in_form(&self.for_fallback())
     }
 
-    fn fallback(&self, field: &str) -> Fallback {
+    pub(super) fn fallback(&self, field: &str) -> Fallback {
         if self.rules.subject == Some(field) { Fallback::Subject } else { Fallback::of(field) }
     }
 

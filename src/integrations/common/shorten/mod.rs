@@ -62,11 +62,11 @@ impl Shortener<'_> {
     #[must_use]
     pub fn shorten(&self, all: &Rendered) -> Option<String> {
         let bytes = affordable_bytes(self.notification);
-        let data = self.data.with_firing_first();
+        let data = self.data.with_new_first();
 
-        let has_resolved = self.firing() < self.notification.alerts.len();
+        let is_reordered = !self.notification.has_new_first();
         let can_afford_more = !all.is_whole && all.text.len() < bytes;
-        let again = if has_resolved || can_afford_more { (self.render)(&data, bytes) } else { None };
+        let again = if is_reordered || can_afford_more { (self.render)(&data, bytes) } else { None };
         let all = again.as_ref().unwrap_or(all);
 
         blocking::run_metered(all.text.len() as u64, || {
@@ -89,7 +89,7 @@ impl Shortener<'_> {
     }
 
     /// The text for as many whole alerts as fit, and their number. `None` unless `all` begins with that text, which it
-    /// does not if it counts the alerts.
+    /// does not if it counts the alerts. `all` has to have the new alerts first.
     #[must_use]
     pub fn first_alerts(&self, all: &str) -> Option<(String, usize)> {
         let alerts = self.notification.alerts.len();
@@ -149,10 +149,9 @@ impl Shortener<'_> {
     fn with_fewer_resolved(&self, text: &str, ending: &Ending, names: &Names<'_>) -> Option<String> {
         let firing = self.firing();
         let most = (firing + RESOLVED_KEPT_MAX).min(self.notification.alerts.len().saturating_sub(1));
-        let data = self.data.with_firing_first();
 
         (firing..=most).rev().find_map(|count| {
-            let fewer = (self.render)(&data.with_first(count), affordable_bytes(self.notification))?;
+            let fewer = (self.render)(&self.data.with_first(count), affordable_bytes(self.notification))?;
             let lists = fewer.text.trim_end().strip_suffix(text[ending.start..].trim_end())?;
             if !fewer.is_whole || !has_lines_of(text, lists) {
                 return None;

@@ -111,7 +111,7 @@ impl<'a> Names<'a> {
     }
 
     fn firing(&self) -> impl Iterator<Item = &'a Alert> {
-        self.notification.alerts.iter().filter(|alert| !alert.resolved_at(self.notification.now))
+        self.notification.ranked().map(|(_, alert)| alert).filter(|alert| !alert.resolved_at(self.notification.now))
     }
 
     fn values(&self, alert: &'a Alert, variety_min: usize) -> impl Iterator<Item = &'a str> {

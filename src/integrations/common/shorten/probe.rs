@@ -67,7 +67,7 @@ impl<'a> Probe<'a> {
         altered.common_annotations.clone_from(&data.common_annotations);
         altered.at_mobiles.clone_from(&data.at_mobiles);
 
-        let rendered = render(&altered.with_firing_first(), affordable_bytes(notification))?;
+        let rendered = render(&altered.with_new_first(), affordable_bytes(notification))?;
         rendered.is_whole.then(|| words(&rendered.text))
     }
 }

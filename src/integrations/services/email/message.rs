@@ -210,18 +210,28 @@ impl Writer<'_> {
         let mut parts = Vec::new();
         let is_plain = self.inputs.notification.form != Form::Configured;
         if is_plain || !self.config.text.is_empty() {
-            parts.push(Part { is_html: false, body: self.text_or(Fallback::Alerts, "text", &self.config.text) });
+            parts.push(self.part(false));
         }
 
-        if !is_plain && !self.config.html.is_empty() {
-            let html = self.inputs.templates.html_within(&self.config.html, &self.data, self.part_bytes);
-            let body = html.unwrap_or_else(|error| {
-                let fallback = self.instead(Fallback::Alerts, "html", &error);
-                Rendered::whole(html_escaped(&fallback).replace('\n', "<br>\n"))
-            });
-            parts.push(Part { is_html: true, body });
+        if is_plain {
+            Fallback::Alerts.note_cut(self.inputs.notification);
+        } else if !self.config.html.is_empty() {
+            parts.push(self.part(true));
         }
         parts
+    }
+
+    fn part(&self, is_html: bool) -> Part {
+        if !is_html {
+            return Part { is_html, body: self.text_or(Fallback::Alerts, "text", &self.config.text) };
+        }
+
+        let html = self.inputs.templates.html_within(&self.config.html, &self.data, self.part_bytes);
+        let body = html.unwrap_or_else(|error| {
+            let fallback = self.instead(Fallback::Alerts, "html", &error);
+            Rendered::whole(html_escaped(&fallback).replace('\n', "<br>\n"))
+        });
+        Part { is_html, body }
     }
 
     /// Each part gets half of the room, and what the other does not need.
@@ -238,6 +248,7 @@ impl Writer<'_> {
             part.body = Rendered::whole(text);
 
             let notification = self.inputs.notification;
+            notification.note_shortened();
             let fault = "the mail was too large, and names fewer alerts".to_owned();
             if notification.faults.note(Degradation::Shortened, fault) {
                 tracing::warn!(
@@ -254,6 +265,13 @@ impl Writer<'_> {
     /// `size` and `room` are in encoded bytes.
     fn shortened(&self, part: &Part, size: usize, room: usize) -> Option<String> {
         let Inputs { templates, notification, .. } = *self.inputs;
+        if !notification.has_new_first() {
+            let inputs = Inputs { notification: &notification.with_new_first(), ..*self.inputs };
+            let writer = Writer { inputs: &inputs, data: self.data.with_new_first(), ..*self };
+            let part = writer.part(part.is_html);
+            return writer.shortened(&part, quoted_printable_length(&part.body.text), room);
+        }
+
         let source = if part.is_html { &self.config.html } else { &self.config.text };
         let render = |data: &Data, bytes| {
             if part.is_html {

@@ -309,7 +309,7 @@ impl Sns {
             attributes.iter().map(|(name, value)| name.len() + value.len() + TYPE_BYTES).sum();
         let limit = if is_sms { SMS_BYTES_MAX } else { MESSAGE_BYTES_MAX.saturating_sub(attributes_bytes) };
 
-        let mut message = render.text("message", &config.message)?;
+        let mut message = render.listing("message", &config.message, false)?.text;
         if message.len() <= limit {
             return Ok(message);
         }

@@ -5,6 +5,7 @@ mod delivery;
 mod fixtures;
 mod floor;
 mod lifecycle;
+mod new_alerts;
 mod orphaned;
 mod pacing;
 mod past;

@@ -40,6 +40,8 @@ pub enum Answer {
     /// Answers 503 after this many seconds.
     FailAfter(f64),
     RetryAfter(u64),
+    /// A mail server defers one of several addresses.
+    DeferOne,
     Hang,
     Panic,
 }
@@ -53,7 +55,9 @@ pub struct Received {
     pub firing: Vec<String>,
     pub resolved: Vec<String>,
     pub accepted: bool,
+    pub is_new_incident: bool,
     pub alerts: Vec<Alert>,
+    pub known: Vec<bool>,
 }
 
 pub struct Hook {
@@ -134,7 +138,9 @@ impl Notifier for Hook {
             firing: names(false),
             resolved: names(true),
             accepted: false,
+            is_new_incident: n.is_new_incident,
             alerts: n.alerts.clone(),
+            known: n.known.clone(),
         };
 
         let refuses = self.refuses(&received);
@@ -145,6 +151,7 @@ impl Notifier for Hook {
         };
 
         let answer = self.script.lock().unwrap().pop_front().unwrap_or(Answer::Accept);
+        let answer = if matches!(answer, Answer::DeferOne) && n.cannot_wait { Answer::Accept } else { answer };
         let answer = if refuses { Answer::Status(503) } else { answer };
         if matches!(answer, Answer::ConfirmAfter(_)) {
             n.handed_over.set();
@@ -179,6 +186,7 @@ impl Hook {
                 Err(refused(503, None))
             }
             Answer::RetryAfter(seconds) => Err(refused(503, Some(Duration::from_secs(seconds)))),
+            Answer::DeferOne => Err(refused(503, None)),
             Answer::Hang => std::future::pending().await,
             Answer::Panic => panic!("as the script says"),
         }

@@ -201,13 +201,16 @@ impl<'a> DecisionView<'a> {
 
 impl<'a> AttemptView<'a> {
     fn of(attempt: &'a Attempt) -> Self {
+        // In the API only a failure has a kind.
+        let kind = if attempt.is_shortened() { None } else { attempt.kind.as_deref() };
+
         AttemptView {
             number: attempt.number,
             sent: ApiTime(attempt.sent),
             seconds: attempt.took.as_micros() as f64 / 1e6,
             error: attempt.error.as_deref(),
-            kind: attempt.kind.as_deref(),
-            handed_over: attempt.kind.is_some().then_some(attempt.handed_over),
+            kind,
+            handed_over: kind.is_some().then_some(attempt.handed_over),
         }
     }
 }

@@ -347,6 +347,7 @@ fn pages(cx: &Context<'_>, account: &Account, wanted: impl Fn(Time) -> bool) -> 
 
         let others = (firing.len() > 1).then(|| format!("and {} more", number(firing.len() - 1)));
         let repeat = (sent.why == Why::RepeatIntervalElapsed).then(|| "repeat".to_owned());
+        let shortened = sent.is_shortened.then(|| "shortened text".to_owned());
         let before = cx.request.to(&format!("why/{alert}"));
         let is_old = past.firings.iter().filter(|firing| firing.start > sent.at).count() > FLAPPING_FROM;
         let until = (sent.at + TimeDelta::hours(1)).timestamp_micros().to_string();
@@ -358,7 +359,7 @@ fn pages(cx: &Context<'_>, account: &Account, wanted: impl Fn(Time) -> bool) -> 
             labels: distinct::labels(&past.labels, &[]),
             href: if is_old { before.with("before", &until) } else { before }.done(),
             receiver: Html::of(Shown(&sent.target.receiver)),
-            remark: others.into_iter().chain(repeat).collect::<Vec<_>>().join(", "),
+            remark: others.into_iter().chain(repeat).chain(shortened).collect::<Vec<_>>().join(", "),
         })
     });
 

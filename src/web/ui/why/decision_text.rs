@@ -156,6 +156,10 @@ fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: boo
         Outcome::Notified => {
             small.extend(attempt);
             small.extend([reason, totals(decision)]);
+            if decision.attempt.as_ref().is_some_and(|attempt| attempt.is_shortened()) {
+                small.push(html!("shortened text"));
+            }
+
             let fault = error(decision);
             small.extend(fault.map(|fault| html!("not sent as configured: {}", Shown(&cut(fault, 200)))));
             let icon = if fault.is_some() { Icon("ok", "warn") } else { Icon("ok", "good") };

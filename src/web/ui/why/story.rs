@@ -94,6 +94,7 @@ fn is_one(a: &Event<'_>, b: &Event<'_>) -> bool {
         (What::Notified(a, status, None), What::Notified(b, other, None)) => {
             (&a.target.receiver, status, &a.fault, &a.node) == (&b.target.receiver, other, &b.fault, &b.node)
                 && a.cut == b.cut
+                && a.is_shortened == b.is_shortened
                 && a.target.integration != b.target.integration
         }
         (What::Muted(a), What::Muted(b)) => a.by == b.by,
@@ -202,6 +203,9 @@ fn delivery_remarks(cx: &Context<'_>, notified: &Notified, retried: Option<&Fail
 
     if let Some(run) = retried {
         remarks.push(html!("{} late, after {}: {}", span(notified.at - run.from), attempts(run), error(run)));
+    }
+    if notified.is_shortened {
+        remarks.push(html!("shortened text"));
     }
     if let Some(fault) = &notified.fault {
         remarks.push(html!("not sent as configured: {}", Shown(&cut(fault, 200))));

@@ -43,6 +43,7 @@ impl Explanation<'_> {
 
     /// Adds what qualifies any verdict.
     pub(super) fn add_remarks(&self, verdict: &mut Verdict) {
+        verdict.texts.extend(self.shortened());
         verdict
             .texts
             .extend([self.faults(), self.left_by_edits(), self.duplicates(), self.possible_duplicates()].concat());
@@ -51,6 +52,20 @@ impl Explanation<'_> {
             verdict.texts.push(html!("This is a shadow: it says what it would have done, and sends nothing."));
         }
         verdict.texts.retain(|text| !text.is_empty());
+    }
+
+    /// A sentence for each integration that has got this firing only in shortened texts.
+    fn shortened(&self) -> Vec<Html> {
+        let pages = || self.last_pages().filter(|sent| sent.cut.is_empty());
+        let mut targets: BTreeMap<_, _> =
+            pages().map(|sent| ((&sent.target.receiver, &sent.target.integration), &sent.target)).collect();
+        for sent in pages().filter(|sent| !sent.is_shortened) {
+            targets.remove(&(&sent.target.receiver, &sent.target.integration));
+        }
+
+        let was = self.cx.or_shadow("was", "would have been");
+        let names = targets.into_values().map(|target| story::target(self.cx, target));
+        names.map(|to| html!("The text for {} {} shortened, so it may not name this alert.", to, was)).collect()
     }
 
     /// A sentence for each integration whose last message of this firing was not as configured.
