@@ -41,16 +41,16 @@ pub(super) struct WatchParts<'a> {
 /// What is kept between sweeps.
 #[derive(Default)]
 pub(super) struct Watch {
-    failed: BTreeMap<Watched, Failed>,
+    failed: BTreeMap<Watched, FailedFirings>,
     alarms: Vec<Fingerprint>,
     /// The dispatcher's count of changes when the store was searched for `alarms`.
     searched_at: Option<u64>,
 }
 
 /// The firings that this node has failed to deliver to one watched integration.
-type Failed = BTreeMap<Fingerprint, Firing>;
+type FailedFirings = BTreeMap<Fingerprint, FailedFiring>;
 
-struct Firing {
+struct FailedFiring {
     missed: Missed,
     /// It is over and reported. It is remembered because its retries go on, and may outlast its alarm.
     is_done: bool,
@@ -110,7 +110,7 @@ impl Watch {
                 if accepted_at < parts.started_at {
                     missed.due_at = accepted_at;
                 }
-                failed.entry(alert).or_insert(Firing { missed, is_done: false });
+                failed.entry(alert).or_insert(FailedFiring { missed, is_done: false });
             }
         }
     }
@@ -153,7 +153,7 @@ impl WatchParts<'_> {
     fn posts(
         &self,
         watched: &Watched,
-        failed: &mut Failed,
+        failed: &mut FailedFirings,
         alarms: &mut [Alarm],
         fates: &Fates<'_>,
     ) -> Vec<Posted<'static>> {
@@ -183,12 +183,12 @@ impl WatchParts<'_> {
     fn find_uncovered(
         &self,
         watched: &Watched,
-        failed: &mut Failed,
+        failed: &mut FailedFirings,
         alarms: &mut [Alarm],
         fates: &Fates<'_>,
     ) -> Vec<Fingerprint> {
         let mut uncovered = Vec::new();
-        failed.retain(|alert, Firing { missed, is_done }| {
+        failed.retain(|alert, FailedFiring { missed, is_done }| {
             if *is_done {
                 return true;
             }
