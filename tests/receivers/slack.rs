@@ -219,3 +219,26 @@ async fn updates_go_to_the_thread_of_the_first_message() {
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_incident_resolves_the_message_of_the_previous_one_if_it_can() {
+    for status in [200, 500] {
+        let vendor = Vendor::start(move |seen| match seen.uri.as_str() {
+            "/api/chat.update" if status != 200 => Answer::status(status),
+            _ => posted("18.1"),
+        })
+        .await;
+        let mut notification = firing();
+        notification.is_new_incident = true;
+        notification.alerts.extend(resolved().alerts);
+        for (key, text) in [("threadTs", "17.1"), ("channelId", "C042")] {
+            notification.receiver_data.insert(key.to_owned(), ReceiverValue::Text(text.to_owned()));
+        }
+
+        let receipt = build(&updating(&vendor.address.to_string())).notify(&notification).await.unwrap();
+
+        assert_eq!(receipt.receiver_data.unwrap()["threadTs"], ReceiverValue::Text("18.1".to_owned()));
+        assert_eq!(vendor.lines(), ["POST /api/chat.postMessage", "POST /api/chat.update"]);
+        assert!(vendor.last().json()["ts"] == "17.1" && vendor.last().body.contains("[RESOLVED]"));
+    }
+}

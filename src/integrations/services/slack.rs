@@ -5,6 +5,8 @@
 //! (`post_updates_to_thread`), or both. The log entry identifies that message by `threadTs` and `channelId`, as in
 //! Alertmanager. If it is deleted or too old, a new first message is posted; otherwise the group would stay silent.
 
+use std::time::Duration;
+
 use http::header::CONTENT_TYPE;
 use serde::Deserialize;
 
@@ -18,8 +20,8 @@ use crate::{
         },
     },
     integrations::{
-        BuildContext, BuildError, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Receipt, ReceiverData,
-        ReceiverValue, Settings, Shared,
+        BuildContext, BuildError, Faults, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Reason,
+        Receipt, ReceiverData, ReceiverValue, Settings, Shared,
         common::{
             http_status,
             inherit::inherit_url,
@@ -301,6 +303,9 @@ struct Slack {
     url: SecretSource,
 }
 
+/// It is short, because peers learn of the delivery only afterwards.
+const PREVIOUS_EDIT_MAX: Duration = Duration::from_secs(3);
+
 /// The first message of a group.
 #[derive(Clone, Copy)]
 struct FirstMessage<'a> {
@@ -358,6 +363,9 @@ impl Slack {
         }
 
         let reply = self.post_or_shorten(render, Target::New).await?;
+        if self.config.update_message && notification.is_new_incident {
+            self.resolve_previous(notification).await;
+        }
         if !keeps_first || reply.ts.is_empty() || reply.channel.is_empty() {
             return Ok(Receipt::default());
         }
@@ -366,6 +374,38 @@ impl Slack {
         receiver_data.insert(THREAD.to_owned(), ReceiverValue::Text(reply.ts));
         receiver_data.insert(CHANNEL.to_owned(), ReceiverValue::Text(reply.channel));
         Ok(Receipt { receiver_data: Some(receiver_data) })
+    }
+
+    /// The message of the previous incident must not go on saying "firing". The new one is delivered, so a failure is
+    /// only logged.
+    async fn resolve_previous(&self, notification: &Notification) {
+        let Some(first) = FirstMessage::of(&notification.receiver_data) else { return };
+        let mut ends = Notification {
+            reason: Reason::AllAlertsResolved,
+            fingerprints: Vec::new(),
+            known: Vec::new(),
+            faults: Faults::default(),
+            ..notification.clone()
+        };
+        ends.alerts.retain(|alert| alert.resolved_at(notification.now));
+        if ends.alerts.is_empty() {
+            return;
+        }
+
+        let mut render = self.sender.render(&ends);
+        let edit =
+            tokio::time::timeout(PREVIOUS_EDIT_MAX, self.post_or_shorten(&mut render, Target::Edit(first))).await;
+        let error = match edit {
+            Ok(Ok(_)) => return,
+            Ok(Err(refusal)) => render.hide(refusal.error).message,
+            Err(late) => late.to_string(),
+        };
+        tracing::warn!(
+            integration = "slack",
+            receiver = &*notification.receiver,
+            err = error,
+            "The previous incident's message was not updated"
+        );
     }
 
     /// The edit comes first: a retry can repeat it unnoticed, but not a reply.
