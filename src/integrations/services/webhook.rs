@@ -91,7 +91,26 @@ struct Webhook {
 impl Webhook {
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let truncated = message::truncated(notification, self.config.max_alerts);
-        let mut render = self.sender.render(&truncated);
+        match self.send_as(&truncated, notification).await {
+            // A template may take the status "firing" to mean that there is a firing alert, so it gets one.
+            Err(error) if error.is_of_template && truncated.has_unlisted_firing => {
+                let mut listed = truncated.into_owned();
+                let mut unlisted = notification.alerts.iter().skip(listed.alerts.len());
+                listed.fingerprints.truncate(listed.alerts.len());
+                listed.known.truncate(listed.alerts.len());
+                listed.alerts.extend(unlisted.find(|alert| !alert.resolved_at(notification.now)).cloned());
+
+                let _ = notification.faults.take_cut();
+                notification.note_shortened();
+                self.send_as(&listed, notification).await
+            }
+            outcome => outcome,
+        }
+    }
+
+    /// Templates see `listed`.
+    async fn send_as(&self, listed: &Notification, notification: &Notification) -> Result<Receipt, NotifyError> {
+        let mut render = self.sender.render(listed);
         self.post(&mut render, notification).await.map_err(|error| render.hide(error))
     }
 
@@ -254,7 +273,12 @@ mod tests {
             payload: Doc::Text("{{ .Status }} {{ len .Alerts }}".to_owned()),
             ..with_limit(url)
         };
-        assert_eq!(body_sent(with_payload, &notification(alerts)).await, "\"firing 1\"\n");
+        assert_eq!(body_sent(with_payload, &notification(alerts.clone())).await, "\"firing 1\"\n");
+
+        let first_firing =
+            Doc::Text("{{ len .Alerts.Resolved }} {{ (index .Alerts.Firing 0).Labels.instance }}".to_owned());
+        let needs_firing = |url: &str| WebhookConfig { payload: first_firing.clone(), ..with_limit(url) };
+        assert_eq!(body_sent(needs_firing, &notification(alerts)).await, "\"1 b\"\n");
 
         let over = ["a", "b"].map(|instance| alert(instance, Some(time("2024-05-06T08:00:00Z"))));
         assert_eq!(body_sent(with_payload, &notification(over.to_vec())).await, "\"resolved 1\"\n");
