@@ -101,8 +101,8 @@ pub struct Notification {
     /// The group is still open, but no alert of its last message fires any more. This one must not hide in that
     /// message or its thread.
     pub is_new_incident: bool,
-    /// It has been due for long, or has a firing whose retries end soon. Reaching some recipients is better than
-    /// another retry then.
+    /// An address has been deferred for long, or the retries of a firing end soon. Reaching some recipients is better
+    /// than another retry then.
     pub cannot_wait: bool,
     /// `--alerts.max-memory`, which bounds the size of a mail.
     pub memory_budget: usize,
@@ -159,6 +159,10 @@ pub struct Faults(Arc<Noted>);
 struct Noted {
     faults: Mutex<Vec<(Degradation, String)>>,
     cut: Mutex<Cut>,
+    /// The cut is that of one text, and not of the alerts that all templates see.
+    is_cut_of_text: AtomicBool,
+    /// A user's template may name any alert.
+    has_own_list: AtomicBool,
 }
 
 /// What a limit has kept out of a message.
@@ -192,10 +196,21 @@ impl Faults {
         self.0.cut.lock().alerts = alerts.map(|(fingerprint, _)| fingerprint).collect();
     }
 
+    /// Records that a user's template has had the alerts, so that it may name those which another text lacks.
+    pub fn note_own_list(&self) {
+        self.0.has_own_list.store(true, Ordering::Relaxed);
+    }
+
     /// Returns what was cut, with the alerts sorted, and forgets it.
     #[must_use]
     pub fn take_cut(&self) -> Cut {
         let mut cut = std::mem::take(&mut *self.0.cut.lock());
+        let is_of_text = self.0.is_cut_of_text.swap(false, Ordering::Relaxed);
+        let has_own_list = self.0.has_own_list.swap(false, Ordering::Relaxed);
+        if is_of_text && has_own_list && !cut.alerts.is_empty() {
+            return Cut { alerts: Vec::new(), is_shortened: true };
+        }
+
         cut.alerts.sort_unstable();
         cut
     }
@@ -273,6 +288,7 @@ impl Notification {
 
     /// Records that the message has only the first `count` alerts of [`Self::ranked`].
     pub fn note_listed(&self, count: usize) {
+        self.faults.0.is_cut_of_text.store(true, Ordering::Relaxed);
         self.faults.note_cut(self.ranked().skip(count).map(|(place, alert)| {
             let fingerprint = self.fingerprints.get(place).copied().unwrap_or_else(|| alert.fingerprint());
             (fingerprint, alert)
@@ -394,6 +410,8 @@ pub enum Progress {
     NotSent,
     /// A mail server rejected the password. Many further attempts could lock the account.
     LoginRefused,
+    /// A mail server deferred one of several addresses.
+    Deferred,
     /// The receiver rejected the message.
     Refused,
     /// The message may have been taken: time-out or broken connection after it was written.

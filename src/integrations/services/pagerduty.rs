@@ -190,7 +190,7 @@ impl PagerDuty {
     ) -> Result<(), NotifyError> {
         let key = key_of(render, "service_key", key).await?;
         let event = self.event(render, key, notification)?;
-        let body = event.within_limit(|event| event.write_v1())?;
+        let body = event.within_limit(render, |event| event.write_v1())?;
         self.post(V1_URL.to_owned(), body, &[403]).await
     }
 
@@ -202,7 +202,7 @@ impl PagerDuty {
     ) -> Result<(), NotifyError> {
         let key = key_of(render, "routing_key", key).await?;
         let event = self.event(render, key, notification)?;
-        let body = event.within_limit(|event| self.write_v2(render, event))?;
+        let body = event.within_limit(render, |event| self.write_v2(render, event))?;
         self.post(HttpUrl::text(self.config.url.as_ref()), body, &[429]).await
     }
 
@@ -229,7 +229,7 @@ impl PagerDuty {
     fn details(&self, render: &Render<'_>) -> Result<Payload, NotifyError> {
         let mut details = Vec::new();
         for (name, value) in &self.config.details {
-            let Some(value) = render.bounded_payload("details", value)? else { return Ok(dropped_details()) };
+            let Some(value) = render.bounded_payload("details", value)? else { return Ok(dropped_details(render)) };
             details.push((name.clone(), value));
         }
         Ok(Payload::Map(details))
@@ -325,7 +325,8 @@ impl Notifier for PagerDuty {
     }
 }
 
-fn dropped_details() -> Payload {
+fn dropped_details(render: &Render<'_>) -> Payload {
+    render.note_shortened();
     tracing::warn!(
         integration = "pagerduty",
         limit = EVENT_BYTES_MAX,
@@ -336,13 +337,17 @@ fn dropped_details() -> Payload {
 
 impl Event {
     /// The event as `write` writes it; if that is too large, without its details.
-    fn within_limit(mut self, write: impl Fn(&Event) -> Result<String, NotifyError>) -> Result<String, NotifyError> {
+    fn within_limit(
+        mut self,
+        render: &Render<'_>,
+        write: impl Fn(&Event) -> Result<String, NotifyError>,
+    ) -> Result<String, NotifyError> {
         let body = write(&self)?;
         if body.len() <= EVENT_BYTES_MAX {
             return Ok(body);
         }
 
-        self.details = dropped_details();
+        self.details = dropped_details(render);
         write(&self)
     }
 

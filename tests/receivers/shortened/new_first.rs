@@ -83,3 +83,14 @@ async fn the_cut_of_a_refused_text_is_forgotten() {
     let text = discord.notified(&notification, "refused").await;
     assert_eq!(check("discord", &text, &notification), Cut::default());
 }
+
+#[tokio::test(start_paused = true)]
+async fn it_is_not_known_what_a_message_lacks_if_another_field_may_name_its_alerts() {
+    let hosts = "content: '{{ range .Alerts }}{{ .Labels.instance }} {{ end }}'";
+    let too_large = format!("details: {{all: '{}'}}", "{{ toJson .Alerts }}".repeat(40));
+    for (name, settings) in [("discord", hosts), ("pagerduty", &too_large)] {
+        let notification = joined(100);
+        sent(name, settings, &notification).await;
+        assert_eq!(notification.faults.take_cut(), Cut { alerts: vec![], is_shortened: true }, "{name}");
+    }
+}

@@ -51,11 +51,17 @@ impl Render<'_> {
         data: &Data,
         bytes: usize,
     ) -> Result<Rendered, TemplateError> {
-        if is_html {
-            self.templates.html_within(source, data, bytes)
+        let rendered = if is_html {
+            self.templates.html_within(source, data, bytes)?
         } else {
-            self.templates.text_within(source, data, bytes)
+            self.templates.text_within(source, data, bytes)?
+        };
+
+        let calls_own_template = source.contains("template") && !source.contains(".default.");
+        if calls_own_template || source.contains(".Alerts") {
+            self.notification.faults.note_own_list();
         }
+        Ok(rendered)
     }
 
     /// The most urgent of `values` that the text holds. They are given with the most urgent first.
@@ -117,6 +123,11 @@ impl Render<'_> {
         if self.notification.faults.note(Degradation::Update, fault) {
             tracing::warn!(receiver = self.receiver(), integration, err = %error, "Delivered without an update");
         }
+    }
+
+    /// See [`Notification::note_shortened`].
+    pub fn note_shortened(&self) {
+        self.notification.note_shortened();
     }
 
     /// Whether the service has refused two forms, so that this one should have nothing that it does not need.
