@@ -105,6 +105,7 @@ impl Job {
             since: delivery.since(),
             failures: failures.count(),
             follows_unanswered: delivery.is_unanswered(),
+            deferred_at: delivery.deferred_at(),
             retry_at: failures.retry_at,
             limit: failures.attempt_limit,
             floor: delivery.floor(),

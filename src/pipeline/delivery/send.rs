@@ -16,7 +16,7 @@ use crate::{
     base::{
         allocator,
         clock::{Clock, Time},
-        durations::{LOGIN_PAUSE, RECIPIENT_WAIT, SLOW_REQUEST},
+        durations::{LOGIN_PAUSE, LONGEST_WAIT, RECIPIENT_WAIT, SLOW_REQUEST},
     },
     pipeline::{
         grouping::target::Target,
@@ -99,9 +99,15 @@ impl Sender {
         room.map(|parts| RoomPermit { _parts: parts })
     }
 
-    /// The wait counts from when the notification became due, so later flushes and a change of node do not prolong it.
-    pub fn has_waited_for_recipients(&self, attempt: &Attempt) -> bool {
-        self.clock.monotonic() >= attempt.since + RECIPIENT_WAIT
+    /// Whether a mail has waited for a deferred address long enough, or this may be the last attempt of a firing.
+    pub fn cannot_wait(&self, attempt: &Attempt, content: &Content) -> bool {
+        let now = self.clock.monotonic();
+        let Target { group, key, .. } = &attempt.target;
+        let retried_until = || group.lock().pending(key)?.owed.first_deadline(content.seen.as_deref());
+
+        let may_be_last =
+            content.has_past_firing && retried_until().is_none_or(|until| until <= now + LONGEST_WAIT.end);
+        may_be_last || attempt.deferred_at.is_some_and(|at| now >= at + RECIPIENT_WAIT)
     }
 
     /// Registers the request. The returned signal asks to cancel it. `None` means that its delivery has ended

@@ -33,6 +33,8 @@ pub(crate) struct Delivery {
     is_unanswered: bool,
     /// A mute has suspended it since its last failure.
     was_muted: bool,
+    /// When a mail server first deferred one of its addresses.
+    deferred_at: Option<Instant>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -121,6 +123,7 @@ impl Delivery {
             asked_for: None,
             is_unanswered: false,
             was_muted: false,
+            deferred_at: None,
         }
     }
 
@@ -142,6 +145,10 @@ impl Delivery {
 
     pub fn delay(&self) -> Duration {
         self.delay
+    }
+
+    pub fn deferred_at(&self) -> Option<Instant> {
+        self.deferred_at
     }
 
     pub fn is_unanswered(&self) -> bool {
@@ -179,6 +186,9 @@ impl Delivery {
                 self.failures.add(&failure.error, now, elsewhere, back_off, random);
                 self.was_muted = false;
                 self.is_unanswered = failure.error.progress == Progress::Ambiguous;
+                if failure.error.progress == Progress::Deferred {
+                    self.deferred_at.get_or_insert(now);
+                }
                 if failure.cut_off == Some(CutOff::Outdated) {
                     self.failures.skip_back_off(now);
                 }

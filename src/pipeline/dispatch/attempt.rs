@@ -62,7 +62,7 @@ impl Courier {
         };
 
         // Send.
-        content.notification.cannot_wait |= self.sender.has_waited_for_recipients(attempt);
+        content.notification.cannot_wait = self.sender.cannot_wait(attempt, &content);
         let (times, receipt) = match self.send(attempt, &content, permit).await {
             Ok(accepted) => accepted,
             Err(outcome) => return outcome,

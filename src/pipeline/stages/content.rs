@@ -43,6 +43,8 @@ pub(crate) struct Content {
     pub is_takeover: bool,
     /// It lists a firing that only a disk knows, and that the receiver has already.
     pub has_stored: bool,
+    /// It lists an owed firing that is over.
+    pub has_past_firing: bool,
     /// It lacks something that the flush has found due, because that was muted since.
     pub has_suspended: bool,
     pub seen: Option<Arc<LogEntry>>,
@@ -130,6 +132,7 @@ impl Composer {
             notification: self.notification(target, reason, seen.as_deref(), found.now),
             log_only: false,
             has_stored: false,
+            has_past_firing: false,
             has_suspended: false,
             is_takeover: reason.is_some(),
             ends_wait_until: if due.is_some() { ends_wait_until } else { None },
@@ -212,7 +215,7 @@ impl Content {
             // The status is fixed here: the alert must not turn resolved while the message is rendered and sent.
             let ends_at = if standing.is_firing() && !(is_known && omits_stored) {
                 self.has_stored |= is_known;
-                self.notification.cannot_wait |= phase.is_over();
+                self.has_past_firing |= phase.is_over();
                 self.firing.push((hash, fact.period));
                 None
             } else if standing.is_end() && !omits_ends {

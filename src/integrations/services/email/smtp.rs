@@ -56,6 +56,7 @@ pub(super) struct Failure {
     /// The message had been written, or part of it.
     sent: bool,
     is_refused_password: bool,
+    is_deferred_address: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -78,7 +79,14 @@ enum Cause {
 
 impl Failure {
     fn new(step: impl Into<String>, cause: Cause) -> Self {
-        Failure { step: step.into(), cause, retry: true, sent: false, is_refused_password: false }
+        Failure {
+            step: step.into(),
+            cause,
+            retry: true,
+            sent: false,
+            is_refused_password: false,
+            is_deferred_address: false,
+        }
     }
 
     /// A failure that a retry would repeat.
@@ -89,6 +97,7 @@ impl Failure {
     fn progress(&self) -> Progress {
         match self.cause {
             _ if self.is_refused_password => Progress::LoginRefused,
+            _ if self.is_deferred_address => Progress::Deferred,
             Cause::Reply { .. } | Cause::TooLarge(_) => Progress::Refused,
             _ if self.sent => Progress::Ambiguous,
             _ => Progress::NotSent,
@@ -470,7 +479,8 @@ impl<'a> Session<'a> {
                 // With 421 the server closes the connection, whatever the address is.
                 Cause::Reply { code: code @ 400..500, .. } if code != 421 && message.to.len() > 1 => {
                     if !cannot_wait {
-                        return Err(Failure::new(format!("{to} is deferred: {STEP}"), cause));
+                        let failure = Failure::new(format!("{to} is deferred: {STEP}"), cause);
+                        return Err(Failure { is_deferred_address: true, ..failure });
                     }
                     "deferred"
                 }

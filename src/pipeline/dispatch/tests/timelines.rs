@@ -624,3 +624,20 @@ async fn a_deferred_address_costs_the_others_no_firing_however_short() {
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_deferred_address_gets_its_minute_after_an_outage_and_after_the_end_of_the_alert() {
+    for (outage, ended) in [(70.0, &[][..]), (0.0, &["a"])] {
+        let w = World::new(Setup::new(0.0, 300.0, 3600.0));
+        w.hook(0).script(vec![Answer::DeferOne; 200]);
+        w.hook(0).refuse_until(outage);
+        w.fire(&["a"]);
+        w.at(3.0).await;
+        w.resolve(ended);
+
+        for (after, mails) in [(59.0, 0), (121.0, 1)] {
+            w.at(outage + after).await;
+            assert_eq!(w.hook(0).accepted().len(), mails, "{outage} + {after}");
+        }
+    }
+}

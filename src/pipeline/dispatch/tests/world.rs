@@ -186,7 +186,7 @@ impl Hook {
                 Err(refused(503, None))
             }
             Answer::RetryAfter(seconds) => Err(refused(503, Some(Duration::from_secs(seconds)))),
-            Answer::DeferOne => Err(refused(503, None)),
+            Answer::DeferOne => Err(NotifyError { progress: Progress::Deferred, ..refused(503, None) }),
             Answer::Hang => std::future::pending().await,
             Answer::Panic => panic!("as the script says"),
         }

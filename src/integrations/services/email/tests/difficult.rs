@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     alert::Labels,
-    integrations::{Notification, Notifier as _, services::email::EmailConfig},
+    integrations::{Notification, Notifier as _, Progress, services::email::EmailConfig},
     net::{
         http_client::tests::support::{Answer, Server as TokenServer},
         settings::{http::OAuth2, values::UrlText},
@@ -214,6 +214,7 @@ async fn a_deferred_address_is_left_out_only_if_the_mail_cannot_wait_and_another
         let error = outcome.as_ref().err().map(|error| (error.message.as_str(), error.retry));
         assert_eq!(error, expected.err().map(|message| (message, true)));
         assert_eq!(notification.faults.text().as_deref(), expected.ok());
+        assert_eq!(outcome.is_err_and(|error| error.progress == Progress::Deferred), !cannot_wait);
         let reaches_bob = server.received().windows(2).any(|lines| lines == ["RCPT TO:<bob@example.org>", "DATA"]);
         assert_eq!(reaches_bob, expected.is_ok());
     }
