@@ -92,6 +92,10 @@ impl Alarm {
     pub fn next_post(&self, watched: &Watched, alerts: &Alerts, fates: &Fates<'_>) -> Option<Posted<'static>> {
         let Alert { labels, annotations, generator_url, starts_at, .. } = &self.alert;
         let post = |annotations: &Labels, ends_at| post(labels, annotations, generator_url, *starts_at, ends_at);
+        if !self.is_open {
+            // The "resolved" of an end from disk waits until its sender repeats it.
+            return (self.is_stored && self.alert.explicit).then(|| post(annotations, self.ends_at));
+        }
 
         let mut is_needed = self.is_needed;
         let mut settled = Vec::new();

@@ -161,8 +161,7 @@ impl WatchParts<'_> {
         let is_full = alarms.iter().filter(|alarm| alarm.is_open).count() >= OPEN_ALARMS_MAX;
         let uncovered = self.find_uncovered(watched, failed, alarms, fates);
 
-        let open = alarms.iter().filter(|alarm| alarm.is_open);
-        let mut posts: Vec<_> = open.filter_map(|alarm| alarm.next_post(watched, alerts, fates)).collect();
+        let mut posts: Vec<_> = alarms.iter().filter_map(|alarm| alarm.next_post(watched, alerts, fates)).collect();
         if uncovered.is_empty() {
             return posts;
         }
