@@ -93,7 +93,7 @@ pub struct Failures {
     count: u32,
     /// How many failures of all nodes count for the back-off.
     steps: u32,
-    /// How many failures of the peers were added to `steps`.
+    /// How many failures of the peers add nothing more to `steps`.
     elsewhere: u32,
     /// How long the next attempt may take.
     pub attempt_limit: Duration,
@@ -141,6 +141,8 @@ impl Failures {
     /// The outage is over, so its failures say nothing about the next one, which is often a rate limit.
     pub fn shorten_back_off(&mut self) {
         self.steps = self.steps.min(STEPS_AFTER_OUTAGE);
+        // Each peer retries its whole backlog at once too, which would bring the long waits back.
+        self.elsewhere = u32::MAX;
     }
 
     /// Attempts that failed since the last success, or since the configuration changed.
@@ -315,7 +317,7 @@ mod tests {
         let mut failures = Failures::default();
         failures.add(&error("503", None), now, 40, alone(LONGEST_WAIT.end), 0.5);
         failures.shorten_back_off();
-        failures.add(&error("429", None), now, 40, alone(LONGEST_WAIT.end), 0.5);
+        failures.add(&error("429", None), now, 43, alone(LONGEST_WAIT.end), 0.5);
 
         assert_eq!(failures.retry_at.map(|at| (at - now).as_millis()), Some(5695));
     }
