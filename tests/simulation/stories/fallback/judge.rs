@@ -15,6 +15,8 @@ const IN_TIME: f64 = 30.0;
 const GROUP_INTERVAL: f64 = 60.0;
 /// Within so many seconds, a node raises an alarm that need not wait, or learns that it is needless.
 const SWEEP: f64 = 5.0;
+/// Among three nodes, a message may follow its flush by so many seconds.
+const FAILOVER: f64 = 10.0;
 
 /// What the receivers saw of one alert.
 struct Course<'a> {
@@ -144,7 +146,9 @@ impl<'a> Course<'a> {
 
     fn needless(&self) -> Option<String> {
         let (reported_at, _) = *self.reports.first()?;
-        if self.failures.is_empty() || self.settled_at + SWEEP < reported_at {
+        let was_due = self.failures.first().is_some_and(|(at, _)| at + self.life.group_wait as f64 <= self.settled_at);
+        let leeway = if was_due { FAILOVER } else { SWEEP };
+        if self.failures.is_empty() || self.settled_at + leeway < reported_at {
             return Some(format!("NEEDLESS at {reported_at:.0}, and settled at {:.0}", self.settled_at));
         }
 
