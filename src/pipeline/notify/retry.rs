@@ -67,8 +67,9 @@ impl BackOff {
 
         let spread = Duration::from_secs_f64(plain * (1.0 - SPREAD + 2.0 * SPREAD * random));
 
-        // The longest wait has jitter too, or all groups that have reached it would retry in step.
-        let jitter = SPREAD / f64::from(self.senders) * (1.0 - random);
+        // The longest wait has jitter too, or all groups that have reached it would retry in step. Several senders
+        // get less of it, so that they make no more requests than as many Alertmanagers.
+        let jitter = SPREAD / f64::from(self.senders).powi(2) * (1.0 - random);
         spread.min((self.longest / self.senders).mul_f64(1.0 - jitter))
     }
 }
