@@ -29,7 +29,7 @@ impl Plainer {
             Err(error) if error.may_be_content => error,
             outcome => return outcome,
         };
-        if notification.has_tried_forms && gist(&refusal) == *self.refusal_of_all.lock() {
+        if notification.has_tried_forms && gist(&refusal.message) == *self.refusal_of_all.lock() {
             return Err(refusal);
         }
 
@@ -39,7 +39,7 @@ impl Plainer {
 
             match self.notifier.notify(&Notification { form, ..notification.clone() }).await {
                 Err(error) if error.may_be_content && form == Form::Subject => {
-                    *self.refusal_of_all.lock() = gist(&error);
+                    *self.refusal_of_all.lock() = gist(&error.message);
                 }
                 Err(error) if error.may_be_content => {}
                 Err(error) => return Err(error),
@@ -58,9 +58,12 @@ impl Plainer {
     }
 }
 
-/// The step and the codes of a refusal, as in `delivery failure: 550 5.4.5`. The rest often has an id of the session.
-fn gist(error: &NotifyError) -> String {
-    error.message.split_inclusive(' ').take(4).collect()
+/// The step and the codes of a refusal, as in `delivery failure: 550 5.4.5`, and the plain words after them. Any other
+/// word may be an id of the session.
+fn gist(message: &str) -> String {
+    let is_plain = |word: &&str| word.trim_end_matches([' ', '.', ',']).chars().skip(1).all(char::is_lowercase);
+    let words = message.split_inclusive(' ');
+    words.clone().take(4).chain(words.skip(4).filter(|word| word.len() > 3).filter(is_plain)).collect()
 }
 
 impl Notifier for Plainer {
@@ -79,5 +82,18 @@ impl Notifier for Plainer {
         is_retry: bool,
     ) -> BoxFuture<'a, Result<(), Instant>> {
         self.notifier.admit(notification, nodes, is_retry)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::gist;
+
+    #[test]
+    fn refusals_differ_by_their_words_and_not_by_their_ids() {
+        let of = |reply: &str| gist(&format!("delivery failure: 550 5.7.1 {reply}"));
+
+        assert_ne!(of("sender blocked"), of("spam"));
+        assert_eq!(of("Quota exceeded for 9 s. a640c23-b7 XkQz"), of("Quota exceeded for 8 s. ffacd0b-85 pLmR"));
     }
 }
