@@ -165,9 +165,10 @@ pub const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
 /// A refused mail login is tried again after this time, as it is by the next node of a cluster.
 pub const LOGIN_PAUSE: Duration = Duration::from_secs(15);
 
-/// A mail waits so long for an address that the server defers, and then goes to the others. That outlasts a short
-/// greylisting.
+/// A mail waits so long for an address that the server defers, and then goes to the others.
 pub const RECIPIENT_WAIT: Duration = Duration::from_secs(60);
+/// The same, if the server names greylisting or a rate limit. Greylisting often lasts for five minutes.
+pub const THROTTLED_RECIPIENT_WAIT: Duration = Duration::from_secs(600);
 /// A delivery whose alerts were muted since their flush looks so often whether the mute has ended.
 pub const MUTE_CHECK: Duration = Duration::from_secs(1);
 /// The time between the retries of jobs that share probes.

@@ -412,6 +412,8 @@ pub enum Progress {
     LoginRefused,
     /// A mail server deferred one of several addresses.
     Deferred,
+    /// The same, and the server says that this will pass: it greylists, or limits the rate.
+    Throttled,
     /// The receiver rejected the message.
     Refused,
     /// The message may have been taken: time-out or broken connection after it was written.

@@ -29,8 +29,8 @@ pub(crate) struct Attempt {
     pub failures: u32,
     /// The request before this attempt got no answer.
     pub follows_unanswered: bool,
-    /// When a mail server first deferred one of its addresses.
-    pub deferred_at: Option<Instant>,
+    /// Until when a mail waits for an address that the server defers.
+    pub deferred_until: Option<Instant>,
     /// The end of this node's back-off.
     pub retry_at: Option<Instant>,
     /// The time limit of the request, unless a peer has announced a longer one.

@@ -105,7 +105,7 @@ impl Job {
             since: delivery.since(),
             failures: failures.count(),
             follows_unanswered: delivery.is_unanswered(),
-            deferred_at: delivery.deferred_at(),
+            deferred_until: delivery.deferred_until(),
             retry_at: failures.retry_at,
             limit: failures.attempt_limit,
             floor: delivery.floor(),

@@ -16,7 +16,7 @@ use crate::{
     base::{
         allocator,
         clock::{Clock, Time},
-        durations::{LOGIN_PAUSE, LONGEST_WAIT, RECIPIENT_WAIT, SLOW_REQUEST},
+        durations::{LOGIN_PAUSE, LONGEST_WAIT, SLOW_REQUEST},
     },
     pipeline::{
         grouping::target::Target,
@@ -107,7 +107,7 @@ impl Sender {
 
         let may_be_last =
             content.has_past_firing && retried_until().is_none_or(|until| until <= now + LONGEST_WAIT.end);
-        may_be_last || attempt.deferred_at.is_some_and(|at| now >= at + RECIPIENT_WAIT)
+        may_be_last || attempt.deferred_until.is_some_and(|until| now >= until)
     }
 
     /// Registers the request. The returned signal asks to cancel it. `None` means that its delivery has ended

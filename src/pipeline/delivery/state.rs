@@ -8,7 +8,7 @@ use super::attempt::{CutOff, Failure};
 use crate::{
     base::{
         clock::{Time, delta},
-        durations::{CLOCK_DRIFT, CUT_OFF_AFTER_MIN, RETRY_PAUSE},
+        durations::{CLOCK_DRIFT, CUT_OFF_AFTER_MIN, RECIPIENT_WAIT, RETRY_PAUSE, THROTTLED_RECIPIENT_WAIT},
     },
     pipeline::notify::{
         Progress,
@@ -33,8 +33,8 @@ pub(crate) struct Delivery {
     is_unanswered: bool,
     /// A mute has suspended it since its last failure.
     was_muted: bool,
-    /// When a mail server first deferred one of its addresses.
-    deferred_at: Option<Instant>,
+    /// Until when a mail waits for an address that the server defers.
+    deferred_until: Option<Instant>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,7 +123,7 @@ impl Delivery {
             asked_for: None,
             is_unanswered: false,
             was_muted: false,
-            deferred_at: None,
+            deferred_until: None,
         }
     }
 
@@ -147,8 +147,8 @@ impl Delivery {
         self.delay
     }
 
-    pub fn deferred_at(&self) -> Option<Instant> {
-        self.deferred_at
+    pub fn deferred_until(&self) -> Option<Instant> {
+        self.deferred_until
     }
 
     pub fn is_unanswered(&self) -> bool {
@@ -186,9 +186,11 @@ impl Delivery {
                 self.failures.add(&failure.error, now, elsewhere, back_off, random);
                 self.was_muted = false;
                 self.is_unanswered = failure.error.progress == Progress::Ambiguous;
-                if failure.error.progress == Progress::Deferred {
-                    self.deferred_at.get_or_insert(now);
-                }
+                self.deferred_until = self.deferred_until.or(match failure.error.progress {
+                    Progress::Deferred => Some(now + RECIPIENT_WAIT),
+                    Progress::Throttled => Some(now + THROTTLED_RECIPIENT_WAIT),
+                    _ => None,
+                });
                 if failure.cut_off == Some(CutOff::Outdated) {
                     self.failures.skip_back_off(now);
                 }

@@ -77,6 +77,14 @@ enum Cause {
     TooLarge(usize),
 }
 
+/// Whether a reply names greylisting or a rate limit. Their codes also stand for faults that last, such as `4.7.1` for
+/// a relay that is denied.
+fn will_pass(reply: &str) -> bool {
+    const WORDS: [&str; 7] = ["greylist", "graylist", "throttl", " rate", "too many", "too quickly", "too fast"];
+    let reply = format!(" {reply}").to_ascii_lowercase();
+    WORDS.iter().any(|word| reply.contains(word))
+}
+
 impl Failure {
     fn new(step: impl Into<String>, cause: Cause) -> Self {
         Failure {
@@ -97,6 +105,7 @@ impl Failure {
     fn progress(&self) -> Progress {
         match self.cause {
             _ if self.is_refused_password => Progress::LoginRefused,
+            Cause::Reply { ref text, .. } if self.is_deferred_address && will_pass(text) => Progress::Throttled,
             _ if self.is_deferred_address => Progress::Deferred,
             Cause::Reply { .. } | Cause::TooLarge(_) => Progress::Refused,
             _ if self.sent => Progress::Ambiguous,

@@ -42,6 +42,8 @@ pub enum Answer {
     RetryAfter(u64),
     /// A mail server defers one of several addresses.
     DeferOne,
+    /// The same, for greylisting.
+    GreylistOne,
     Hang,
     Panic,
 }
@@ -151,7 +153,11 @@ impl Notifier for Hook {
         };
 
         let answer = self.script.lock().unwrap().pop_front().unwrap_or(Answer::Accept);
-        let answer = if matches!(answer, Answer::DeferOne) && n.cannot_wait { Answer::Accept } else { answer };
+        let answer = if matches!(answer, Answer::DeferOne | Answer::GreylistOne) && n.cannot_wait {
+            Answer::Accept
+        } else {
+            answer
+        };
         let answer = if refuses { Answer::Status(503) } else { answer };
         if matches!(answer, Answer::ConfirmAfter(_)) {
             n.handed_over.set();
@@ -186,6 +192,7 @@ impl Hook {
                 Err(refused(503, None))
             }
             Answer::RetryAfter(seconds) => Err(refused(503, Some(Duration::from_secs(seconds)))),
+            Answer::GreylistOne => Err(NotifyError { progress: Progress::Throttled, ..refused(503, None) }),
             Answer::DeferOne => Err(NotifyError { progress: Progress::Deferred, ..refused(503, None) }),
             Answer::Hang => std::future::pending().await,
             Answer::Panic => panic!("as the script says"),

@@ -219,3 +219,19 @@ async fn a_deferred_address_is_left_out_only_if_the_mail_cannot_wait_and_another
         assert_eq!(reaches_bob, expected.is_ok());
     }
 }
+
+#[tokio::test]
+async fn greylisting_and_rate_limits_are_told_from_a_deferral_that_lasts() {
+    for (reply, expected) in [
+        ("450 4.2.0 Greylisted", Progress::Throttled),
+        ("450 4.2.1 this user is receiving mail too quickly", Progress::Throttled),
+        ("451 Rate limit reached", Progress::Throttled),
+        ("454 4.7.1 <ann@corporate.example>: Relay access denied", Progress::Deferred),
+    ] {
+        let server = Server::start(Script { acts: vec![("RCPT TO:<ann@", say(reply))], ..Script::default() }).await;
+        let to = "ann@example.org, bob@example.org".into();
+        let config = EmailConfig { to, smarthost: local(server.port.to_string()), ..settings() };
+
+        assert_eq!(email(config).notify(&notification("api")).await.unwrap_err().progress, expected, "{reply}");
+    }
+}
