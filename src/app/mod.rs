@@ -144,7 +144,7 @@ pub fn run(runtime: &Runtime, options: Options, machine: Machine) -> Result<(), 
 }
 
 async fn serve(mut options: Options, machine: Machine) -> Result<(), StartError> {
-    log_start(&options.features);
+    log_start(&options);
     let mut signals = Signals::new()?;
     let supervisor = Supervisor::from_environment();
 
@@ -189,9 +189,13 @@ async fn serve(mut options: Options, machine: Machine) -> Result<(), StartError>
     Ok(())
 }
 
-fn log_start(features: &Features) {
+fn log_start(options: &Options) {
     tracing::info!(version = BUILD.version, branch = BUILD.branch, revision = BUILD.revision, "Starting Alertmanager");
-    for feature in &features.enabled {
+    if options.ignores_peers {
+        tracing::warn!("--cluster.peer has no effect: this node runs alone, because --cluster.listen-address is empty");
+    }
+
+    for feature in &options.features.enabled {
         match Features::why_without_effect(feature) {
             Some(reason) => tracing::warn!(feature, reason, "feature is without effect"),
             None => tracing::warn!(feature, "experimental feature enabled"),

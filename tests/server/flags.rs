@@ -48,3 +48,12 @@ fn an_argument_that_is_not_utf8_is_an_error() {
     let errors = "alertmanager: error: an argument is not valid UTF-8, try --help\n";
     assert_eq!(outcome(server().arg(OsStr::from_bytes(b"--\xff"))), (1, String::new(), errors.to_owned()));
 }
+
+#[test]
+fn peers_beside_an_empty_listen_address_get_a_warning() {
+    for (flags, warns) in [(&["--cluster.peer=127.0.0.1:1"][..], true), (&[], false)] {
+        let dir = crate::support::dir_with("route: {receiver: r}\nreceivers: [{name: r}]");
+        let server = crate::support::Server::start(dir.path(), flags);
+        assert_eq!(server.log().contains("--cluster.peer has no effect"), warns);
+    }
+}

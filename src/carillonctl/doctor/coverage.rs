@@ -13,6 +13,10 @@ pub(super) fn warnings(asked: &[Asked]) -> Vec<String> {
         let Ok(node) = answer else { continue };
         let name = named(url, node);
 
+        if asked.len() == 1 && node.status == "disabled" {
+            warnings.push(format!("{name} runs without a cluster, so no other node takes over if it fails"));
+        }
+
         if node.config_hash.is_none() {
             warnings.push(format!(
                 "The metrics of {name} cannot be read, so its files, disk and deliveries were not checked"

@@ -27,7 +27,7 @@ pub(in crate::carillonctl) fn problems(asked: &[Asked]) -> Vec<Problem> {
 
     let nodes: Vec<(&str, &Node)> =
         asked.iter().filter_map(|asked| Some((asked.url.as_str(), asked.answer.as_ref().ok()?))).collect();
-    found.states(&nodes);
+    found.states(&nodes, asked.len() > 1);
     found.unknown_members(&nodes);
     found.addresses(&nodes);
 
@@ -76,10 +76,10 @@ impl Found {
         }
     }
 
-    fn states(&mut self, nodes: &[(&str, &Node)]) {
+    fn states(&mut self, nodes: &[(&str, &Node)], needs_cluster: bool) {
         let mut by_name: BTreeMap<&str, &str> = BTreeMap::new();
         for (url, node) in nodes {
-            self.status(url, node);
+            self.status(url, node, needs_cluster);
             self.health(url, node);
             self.deliveries(url, node);
 
@@ -97,9 +97,10 @@ impl Found {
         }
     }
 
-    fn status(&mut self, url: &str, node: &Node) {
+    fn status(&mut self, url: &str, node: &Node, needs_cluster: bool) {
         match node.status.as_str() {
             "ready" => {}
+            "disabled" if !needs_cluster => {}
             "disabled" => self.add(
                 format!("{url} runs without a cluster"),
                 "Start it with --cluster.listen-address and a --cluster.peer for each other node.",
@@ -414,6 +415,17 @@ mod tests {
     #[test]
     fn a_healthy_cluster_has_no_problems() {
         assert_eq!(problems_after(|_| {}), Vec::<String>::new());
+    }
+
+    #[test]
+    fn a_node_without_a_cluster_is_a_problem_only_beside_others() {
+        let alone = |url: &str| {
+            let node = Node { status: "disabled".to_owned(), ..Node::default() };
+            Asked { url: url.to_owned(), answer: Ok(node) }
+        };
+
+        assert_eq!(problems(&[alone("a")]), []);
+        assert_eq!(problems(&[alone("a"), alone("b")])[0].what, "a runs without a cluster");
     }
 
     #[test]

@@ -75,6 +75,8 @@ pub struct Options {
     pub web: WebOptions,
     /// `None` if `--cluster.listen-address` is empty. All other cluster flags have no effect then.
     pub cluster: Option<ClusterOptions>,
+    /// `--cluster.peer` is given, although `--cluster.listen-address` is empty.
+    pub ignores_peers: bool,
     pub shadow: Option<ShadowOptions>,
     pub features: Features,
     /// All flags with their values.
@@ -359,6 +361,8 @@ impl Options {
             decisions_bytes_max: values.bytes("decisions.max-size")?,
             decisions_age_max: values.duration("decisions.max-age")?,
             web: WebOptions::from_matches(values)?,
+            ignores_peers: values.optional("cluster.listen-address").is_none()
+                && !values.list("cluster.peer").is_empty(),
             cluster: match ClusterOptions::from_matches(values)? {
                 Some(cluster) if shadow.is_none() => Some(cluster),
                 _ => None,
