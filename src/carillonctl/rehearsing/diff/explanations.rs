@@ -21,13 +21,13 @@ pub fn lost_exemption(old: &Config, alert: &Labels, source: &Labels) -> String {
     )
 }
 
-/// A line that names the route by which the alert was paged, and says how to keep that.
+/// A line that names the route by which the alert was paged, and the remedies if `diff` has made that alert up.
 pub fn paging_route(old: &Config, route: &Route) -> String {
     let path = path_to(route, &old.route).unwrap_or_default();
     let matchers = if route.matchers.is_empty() { String::new() } else { format!(" {}", route.matchers.as_written()) };
     format!(
-        "It reached a pager by route{path}{matchers}. To keep that notification, exclude the alert in the rule's \
-         target_matchers.\n"
+        "It reached a pager by route{path}{matchers}. If no such alert exists, narrow the rule's target_matchers, as \
+         with severity=\"warning\", or compare your real alerts with --alerts FILE.\n"
     )
 }
 

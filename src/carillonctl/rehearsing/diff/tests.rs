@@ -455,8 +455,9 @@ fn a_surprising_inhibition_is_explained_and_passes_once_the_alert_is_excluded() 
 
     let watchdog = "alertname=Watchdog";
     let (text, passes) = run(watchdog, &[], &[USUAL_RULE]);
-    let said = r#"It reached a pager by route.routes[0] {alertname="Watchdog"}. To keep that notification, exclude"#;
+    let said = r#"It reached a pager by route.routes[0] {alertname="Watchdog"}. If no such alert exists, narrow"#;
     assert!(!passes && text.contains(said) && !text.contains("spared"), "{text}");
+    assert!(text.contains(r#"severity="warning", or compare your real alerts with --alerts FILE"#), "{text}");
     let (text, passes) = run(watchdog, &[], &[&USUAL_RULE.replace("warning", "warning, alertname!=Watchdog")]);
     assert!(passes, "{text}");
 }
