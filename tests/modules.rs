@@ -71,7 +71,7 @@ const ORDERS: &[(&str, &str)] = &[
         "note explain heartbeats lint loading own_functions template_check check_config config_show migrate routes \
          template",
     ),
-    ("carillonctl/configuration/lint", "findings matchers contradiction earlier_routes fallback rules"),
+    ("carillonctl/configuration/lint", "findings matchers contradiction earlier_routes fallback missed_hours rules"),
     ("carillonctl/rehearsing", "wording rendered settings destinations renames effects unsendable preview diff test"),
     ("carillonctl/rehearsing/diff", "space expressions explanations inhibitions hours pagers compare derived sides"),
     ("carillonctl/rehearsing/test", "file timeline results junit judge"),
@@ -81,7 +81,10 @@ const ORDERS: &[(&str, &str)] = &[
     ("carillonctl/help", "tree examples page suggest"),
     ("carillonctl/silence", "query unmatched add update import"),
     ("carillonctl/doctor", "answers examine coverage show"),
-    ("carillonctl/drill", "record run safety script verdict report show live webhook visit fleet conduct"),
+    (
+        "carillonctl/drill",
+        "record run safety script verdict report show live webhook visit fleet conduct",
+    ),
 ];
 
 /// Folder and its place in the table.

@@ -56,6 +56,21 @@ impl TimeInterval {
     pub fn contains(&self, time: Time) -> bool {
         self.specs.iter().any(|spec| spec.contains(time))
     }
+
+    /// For so many minutes, from 1 to 60, the answer of [`Self::contains`] stays as it is at this whole minute.
+    #[must_use]
+    pub fn steady_minutes(&self, time: Time) -> i64 {
+        let of_spec = |spec: &Spec| {
+            let local = spec.location.unwrap_or_default().local(time);
+            let minute = i64::from(local.hour() * 60 + local.minute());
+
+            // Days begin and clocks are changed on the hour.
+            let next_hour = minute - minute % 60 + 60;
+            let edges = spec.times.iter().flatten().flat_map(|range| [range.start, range.end]);
+            edges.filter(|edge| *edge > minute).fold(next_hour, i64::min) - minute
+        };
+        self.specs.iter().map(of_spec).fold(60, i64::min)
+    }
 }
 
 /// Contains a moment if every field that is set does. An empty list contains no moment.

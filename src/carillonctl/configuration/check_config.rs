@@ -166,7 +166,7 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
 
     let cluster = Cluster { nodes: args.nodes, peer_timeout: args.peer_timeout };
     let mut found: Vec<Note> = grammar(&loaded).collect();
-    found.extend(lint::lint(&loaded.config, &places, cluster));
+    found.extend(lint::lint(&loaded.config, &places, cluster, clock.now()));
     found.extend(absent(&loaded, &places, dir));
     found.extend(endings(&loaded.config, &places));
     found.extend(ports());

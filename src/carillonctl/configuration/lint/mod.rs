@@ -5,6 +5,7 @@ mod earlier_routes;
 mod fallback;
 mod findings;
 mod matchers;
+mod missed_hours;
 mod rules;
 
 use std::time::Duration;
@@ -16,7 +17,7 @@ use super::{
 };
 use crate::{
     alert::{matcher::Matcher, timeinterval::Spec},
-    base::durations::POSITION_STEP_MAX,
+    base::{clock::Time, durations::POSITION_STEP_MAX},
     config::{
         Config, Route,
         places::{Place, lines_by_path},
@@ -33,10 +34,11 @@ pub struct Cluster {
 }
 
 /// All warnings, in the order of the file's parts.
-pub fn lint(config: &Config, places: &[Place], cluster: Cluster) -> Vec<Note> {
+pub fn lint(config: &Config, places: &[Place], cluster: Cluster, now: Time) -> Vec<Note> {
     let mut lint = Lint { config, lines: lines_by_path(places), notes: Vec::new() };
 
     lint.route(&config.route, None, Some(&[]), "route", cluster);
+    lint.missed_hours(now);
     lint.fallback_routes();
     lint.receivers(config);
     lint.rules(config);
@@ -250,7 +252,7 @@ mod tests {
 
     pub(super) fn notes(text: &str) -> Vec<Note> {
         let cluster = Cluster { nodes: 3, peer_timeout: Duration::from_secs(15) };
-        lint(&load(text).config, &places(text), cluster)
+        lint(&load(text).config, &places(text), cluster, "2027-01-11T06:30:00Z".parse().unwrap())
     }
 
     pub(super) fn warnings(text: &str) -> Vec<String> {
