@@ -11,12 +11,13 @@ use super::BUILD;
 use crate::{
     alert::Labels,
     base::{clock::Clock, random::Random},
-    config::{Loaded, Route, model::targets},
+    config::{Loaded, Route},
     integrations::{
         Faults, IntegrationConfig, Notification, Notifier, Pacers,
         trial::{self, Trial},
     },
     net::http_client::DryRun,
+    pipeline::Router,
     template::Templates,
     web::api::{TEST_TIME_MAX, TestAttempt, TestError, TestOutcome, TestReceiver, TestReport, TestRequest},
 };
@@ -160,8 +161,9 @@ impl Tester {
 }
 
 /// The labels of the route that takes the test's alert to the receiver, or else of the receiver's first route.
-fn route_labels(root: &Route, templates: &Templates, notification: &Notification) -> Labels {
-    let matching = notification.alerts.iter().flat_map(|alert| targets(root, &alert.labels));
+fn route_labels(root: &Arc<Route>, templates: &Templates, notification: &Notification) -> Labels {
+    let router = Router::new(root);
+    let matching = notification.alerts.iter().flat_map(|alert| router.targets(&alert.labels));
     let route = matching.chain(root.all_routes()).find(|route| route.receiver == notification.receiver);
     let Some(route) = route else { return Labels::default() };
 

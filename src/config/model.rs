@@ -97,20 +97,6 @@ impl Route {
     }
 }
 
-/// The routes whose receivers get an alert.
-#[must_use]
-pub fn targets<'r>(root: &'r Route, labels: &Labels) -> Vec<&'r Route> {
-    let mut found = Vec::new();
-    for child in root.routes.iter().filter(|child| child.matchers.matches(labels)) {
-        found.extend(targets(child, labels));
-        if !child.continue_ {
-            break;
-        }
-    }
-
-    if found.is_empty() { vec![root] } else { found }
-}
-
 #[derive(Clone, Debug)]
 pub struct InhibitRule {
     pub name: String,

@@ -38,3 +38,5 @@ mod report;
 mod routing;
 mod stages;
 mod views;
+
+pub use routing::tree::Router;

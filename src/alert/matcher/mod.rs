@@ -208,6 +208,13 @@ impl Matcher {
         self.matches_value("")
     }
 
+    /// Whether `other` matches whatever this one matches. In doubt, it does not.
+    #[must_use]
+    pub fn implies(&self, other: &Matcher) -> bool {
+        let takes_all = || self.literals().is_some_and(|values| values.iter().all(|value| other.matches_value(value)));
+        self.name() == other.name() && (self == other || takes_all())
+    }
+
     /// All values that match, sorted and unique, if they are few and known: for `=`, and for `=~` of plain
     /// alternatives. Used to index matchers.
     #[must_use]

@@ -2,7 +2,7 @@
 
 use super::{
     firing::Firing,
-    routing::{Routing, is_muted, routes_of},
+    routing::{Routing, is_muted},
 };
 use crate::{
     base::clock::Time,
@@ -23,9 +23,9 @@ pub struct Page<'a> {
 
 impl Page<'_> {
     pub fn cause(&self, routing: &Routing, api: &Api, now: Time) -> Option<Cause> {
-        let [ours, theirs] = [&routing.ours, &routing.theirs].map(|config| {
-            let all = routes_of(&config.route, &self.firing.labels).into_iter();
-            all.filter(|route| *route.receiver == *self.receiver).map(|route| &**route).collect::<Vec<&Route>>()
+        let [ours, theirs] = [&routing.our_router, &routing.their_router].map(|router| {
+            let all = router.targets(&self.firing.labels).into_iter();
+            all.filter(|route| *route.receiver == *self.receiver).collect::<Vec<&Route>>()
         });
 
         if ours.is_empty() {

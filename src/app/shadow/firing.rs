@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::routing::{GroupId, Routing, flush_time, is_muted, routes_of};
+use super::routing::{GroupId, Routing, flush_time, is_muted};
 use crate::{
     alert::{Fingerprint, Labels},
     base::clock::{Time, delta},
@@ -119,14 +119,14 @@ impl Firing {
             watch.paths.clear();
         }
 
-        for route in routes_of(&routing.theirs.route, &self.labels) {
+        for route in routing.their_router.routes_of(&self.labels) {
             let group = routing.group_of(route, &self.labels);
             let watch = self.watch(&route.receiver);
             watch.add_flush_time(flush_time(route));
             watch.paths.push(Path { route: Arc::clone(route), group, flushed_by: None });
         }
 
-        for route in routes_of(&routing.ours.route, &self.labels) {
+        for route in routing.our_router.routes_of(&self.labels) {
             let watch = self.watch(&route.receiver);
             if watch.paths.is_empty() {
                 watch.add_flush_time(flush_time(route));

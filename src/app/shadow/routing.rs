@@ -15,6 +15,7 @@ use crate::{
     config::{self, Config, InhibitRule, LoadOptions, Route},
     go::yaml,
     history::shadow::Likeness,
+    pipeline::Router,
 };
 
 /// The keys of Alertmanager's file that are read as they are. The others have masked secrets, and vary with its
@@ -32,6 +33,8 @@ pub struct Routing {
     pub ours: Arc<Config>,
     /// Ours, if Alertmanager's cannot be read.
     pub theirs: Arc<Config>,
+    pub our_router: Router,
+    pub their_router: Router,
     pub likeness: Likeness,
     their_text: Arc<str>,
     their_integrations: Integrations,
@@ -42,17 +45,19 @@ pub struct Routing {
 impl Routing {
     pub fn new(ours: Arc<Config>, their_text: Arc<str>, mode: ParseMode) -> Self {
         let read = read(&their_text, mode);
+        let theirs = Arc::clone(read.as_ref().map_or(&ours, |(theirs, _)| theirs));
         let mut routing = Routing {
+            our_router: Router::new(&ours.route),
+            their_router: Router::new(&theirs.route),
             ungrouped: ungrouped(&ours.route),
-            theirs: Arc::clone(&ours),
+            theirs,
             ours,
             likeness: Likeness::Unreadable,
             their_text,
             their_integrations: Integrations::new(),
         };
 
-        if let Some((theirs, integrations)) = read {
-            routing.theirs = theirs;
+        if let Some((_, integrations)) = read {
             routing.their_integrations = integrations;
             routing.likeness = routing.compare();
         }
@@ -127,22 +132,6 @@ fn terms(rule: &InhibitRule) -> (&Matchers, &Matchers, &[String]) {
 
 pub fn integration_name(kind: &str, index: impl std::fmt::Display) -> String {
     format!("{kind}[{index}]")
-}
-
-/// The routes that an alert takes, from one that it matches.
-pub fn routes_of<'a>(route: &'a Arc<Route>, labels: &Labels) -> Vec<&'a Arc<Route>> {
-    let mut found = Vec::new();
-    for child in route.routes.iter().filter(|child| child.matchers.matches(labels)) {
-        found.extend(routes_of(child, labels));
-        if !child.continue_ {
-            break;
-        }
-    }
-
-    if found.is_empty() {
-        found.push(route);
-    }
-    found
 }
 
 /// The longest time in which a group is not flushed.

@@ -10,7 +10,7 @@ use chrono::TimeDelta;
 use super::{
     cause::{Page, acknowledged_at},
     firing::Firing,
-    routing::{GroupId, Routing, flush_time, integration_name, routes_of},
+    routing::{GroupId, Routing, flush_time, integration_name},
     source::{ListedAlert, Log, Logged, State},
 };
 use crate::{
@@ -169,7 +169,7 @@ impl Tracker {
             if firing.is_old || round.follows_gap {
                 firing.doubt_past(routing);
             } else {
-                let ours = routes_of(&routing.ours.route, &alert.labels);
+                let ours = routing.our_router.targets(&alert.labels);
                 let is_ours = |group: GroupId| ours.iter().any(|route| routing.group_of(route, &alert.labels) == group);
                 firing.open_groups(|group| !occupied.contains(&group) || (is_ours(group) && !running.contains(&group)));
             }

@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, io::Write, path::Path, sync::Arc};
 
-pub use crate::config::model::targets;
 use crate::{
     alert::{
         Labels,
@@ -15,6 +14,7 @@ use crate::{
         parse, terminal,
     },
     config::{self, Route},
+    pipeline::Router,
 };
 
 /// # Errors
@@ -56,9 +56,9 @@ fn show(root: &Route, out: &mut dyn Write) -> Result<(), CtlError> {
     Ok(())
 }
 
-fn test_labels(root: &Route, labels: &Labels, args: &RoutesTestArgs, out: &mut dyn Write) -> Result<(), CtlError> {
-    // The root matches everything.
-    let found = matching(root, labels).unwrap_or_else(|| whole(root));
+fn test_labels(root: &Arc<Route>, labels: &Labels, args: &RoutesTestArgs, out: &mut dyn Write) -> Result<(), CtlError> {
+    // Each alert has a route, if only the root.
+    let found = leading_to(root, &Router::new(root).targets(labels)).unwrap_or_else(|| whole(root));
     let mut receivers = Vec::new();
     found.collect_receivers(&mut receivers);
     let resolved = receivers.join(",");
@@ -122,27 +122,17 @@ fn whole(route: &Route) -> Drawn {
     }
 }
 
-/// The routes that match an alert; `None` if this one does not.
-fn matching(route: &Route, labels: &Labels) -> Option<Drawn> {
-    if !route.matchers.matches(labels) {
+/// The branches that end in one of `targets`; `None` if this route has none.
+fn leading_to(route: &Route, targets: &[&Route]) -> Option<Drawn> {
+    let children: Vec<Drawn> = route.routes.iter().filter_map(|child| leading_to(child, targets)).collect();
+    if !children.is_empty() {
+        return Some(Drawn { line: name(route), receiver: None, children });
+    }
+    if targets.iter().all(|target| target.id != route.id) {
         return None;
     }
 
-    let mut children = Vec::new();
-    for child in &route.routes {
-        if let Some(found) = matching(child, labels) {
-            children.push(found);
-            if !child.continue_ {
-                break;
-            }
-        }
-    }
-
     let name = name(route);
-    if !children.is_empty() {
-        return Some(Drawn { line: name, receiver: None, children });
-    }
-
     let receiver = route.receiver.to_string();
     Some(Drawn { line: format!("{name}  receiver: {receiver}"), receiver: Some(receiver), children })
 }
@@ -170,7 +160,7 @@ mod tests {
         String::from_utf8(out).unwrap()
     }
 
-    fn tested(root: &Route, labels: &Labels, verify: Option<&str>) -> (String, bool) {
+    fn tested(root: &Arc<Route>, labels: &Labels, verify: Option<&str>) -> (String, bool) {
         let args =
             RoutesTestArgs { tree: true, verify_receivers: verify.unwrap_or_default().to_owned(), labels: Vec::new() };
         let mut out = Vec::new();

@@ -15,11 +15,13 @@ use crate::{
         Labels,
         matcher::{MatchOp, Matcher},
     },
-    carillonctl::configuration::routes::targets,
     config::{Config, InhibitRule, Route},
+    pipeline::Router,
 };
 
 const RECEIVER: &str = "drill";
+/// This alert of kube-prometheus only inhibits others, which it also does while it is inhibited.
+const INFO_INHIBITOR: &str = "InfoInhibitor";
 
 /// Why no alert may be posted to a node. Each text follows the node's name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -71,7 +73,8 @@ receivers:
 /// Checks each alert that the run may post, since a matcher can tell them apart by their numbers.
 pub fn check(config: &Config, run: &Run) -> Result<Timers, Refusal> {
     let alerts: Vec<Labels> = (0..=run.last_number).map(|number| run.labels(number)).collect();
-    let ways: Vec<Vec<&Route>> = alerts.iter().map(|labels| targets(&config.route, labels)).collect();
+    let router = Router::new(&config.route);
+    let ways: Vec<Vec<&Route>> = alerts.iter().map(|labels| notifying(config, router.targets(labels))).collect();
 
     let by_id: BTreeMap<&str, &Route> = ways.iter().flatten().map(|route| (&*route.id, *route)).collect();
     let routes: Vec<&Route> = by_id.into_values().collect();
@@ -81,7 +84,9 @@ pub fn check(config: &Config, run: &Run) -> Result<Timers, Refusal> {
         return Err(Refusal::SeveralRoutes);
     }
     check_hidden_matchers(&config.route, &routes)?;
-    check_webhook(config)?;
+    for route in &routes {
+        check_webhook(config, &route.receiver)?;
+    }
 
     if routes.iter().any(|route| !route.mute_time_intervals.is_empty() || !route.active_time_intervals.is_empty()) {
         return Err(Refusal::TimeIntervals);
@@ -94,9 +99,23 @@ pub fn check(config: &Config, run: &Run) -> Result<Timers, Refusal> {
     timers.ok_or_else(|| Refusal::Receivers("no receiver".to_owned()))
 }
 
+/// The Prometheus operator puts `NAMESPACE/OBJECT/` before a receiver's name.
+fn is_ours(receiver: &str) -> bool {
+    receiver.rsplit('/').next() == Some(RECEIVER)
+}
+
+/// Leaves out the routes to receivers without integrations, unless the alert has no others.
+fn notifying<'r>(config: &Config, mut way: Vec<&'r Route>) -> Vec<&'r Route> {
+    let notifies = |route: &&Route| config.receiver(&route.receiver).is_none_or(|it| !it.integrations.is_empty());
+    if way.iter().any(notifies) {
+        way.retain(notifies);
+    }
+    way
+}
+
 fn check_receivers(routes: &[&Route]) -> Result<(), Refusal> {
     let receivers: BTreeSet<&str> = routes.iter().map(|route| &*route.receiver).collect();
-    if receivers.iter().all(|name| *name == RECEIVER) {
+    if receivers.iter().all(|name| is_ours(name)) {
         return Ok(());
     }
 
@@ -105,12 +124,13 @@ fn check_receivers(routes: &[&Route]) -> Result<(), Refusal> {
     Err(Refusal::Receivers(format!("the {noun} {}", names.join(", "))))
 }
 
-/// A hidden value does not matter if the first route takes all of the drill's alerts and is the end of their way.
+/// A hidden value does not matter after a route that takes all of the drill's alerts and is the end of their way.
 fn check_hidden_matchers(root: &Route, reached: &[&Route]) -> Result<(), Refusal> {
-    let is_final = |first: &&Arc<Route>| !first.continue_ && reached.iter().all(|route| route.id == first.id);
-    let consulted = root.routes.first().filter(is_final).map_or(root, |first| &**first).all_routes();
+    let is_final = |child: &Arc<Route>| !child.continue_ && reached.iter().all(|route| route.id == child.id);
+    let count = root.routes.iter().position(is_final).map_or(root.routes.len(), |last| last + 1);
+    let consulted = root.routes.iter().take(count).flat_map(|child| child.all_routes());
 
-    match consulted.iter().flat_map(|route| route.matchers.iter()).find(|matcher| is_undecided(matcher)) {
+    match consulted.flat_map(|route| route.matchers.iter()).find(|matcher| is_undecided(matcher)) {
         Some(matcher) => Err(Refusal::HiddenMatcher(matcher.to_string())),
         None => Ok(()),
     }
@@ -123,8 +143,8 @@ fn is_undecided(matcher: &Matcher) -> bool {
     matcher.value().contains("$(") && (is_about_our_label || matcher.op() != MatchOp::Equal)
 }
 
-fn check_webhook(config: &Config) -> Result<(), Refusal> {
-    let integrations = config.receiver(RECEIVER).map_or(&[][..], |receiver| &receiver.integrations);
+fn check_webhook(config: &Config, receiver: &str) -> Result<(), Refusal> {
+    let integrations = config.receiver(receiver).map_or(&[][..], |receiver| &receiver.integrations);
 
     match integrations {
         [only] if only.kind == "webhook" && only.send_resolved => Ok(()),
@@ -142,7 +162,12 @@ fn could_inhibit_others(rule: &InhibitRule, alerts: &[Labels]) -> bool {
     let is_source =
         |labels: &Labels| rule.source.iter().all(|matcher| is_undecided(matcher) || matcher.matches(labels));
 
-    !stays_within_the_drill && alerts.iter().any(is_source)
+    let is_harmless_target = |matcher: &Matcher| {
+        let is_only_inhibitor = matcher.literals().is_some_and(|names| names.iter().all(|name| name == INFO_INHIBITOR));
+        matcher.name() == "alertname" && is_only_inhibitor
+    };
+
+    !stays_within_the_drill && !rule.target.iter().any(is_harmless_target) && alerts.iter().any(is_source)
 }
 
 fn timers_of(route: &Route) -> Timers {

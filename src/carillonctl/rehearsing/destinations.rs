@@ -12,9 +12,9 @@ use super::{
 };
 use crate::{
     alert::Labels,
-    carillonctl::configuration::routes::targets,
     config::{Config, Loaded, Route},
     integrations::IntegrationConfig,
+    pipeline::Router,
 };
 
 /// These keys say what is sent or how, not where.
@@ -79,6 +79,7 @@ pub type Destination<'c> = [Vec<Outlet<'c>>; 2];
 pub struct Destinations<'c> {
     /// The old and the new one. An index into such a pair is a side.
     pub configs: [&'c Config; 2],
+    pub routers: [Router; 2],
     /// A destination's id is its index.
     pub all: Vec<Destination<'c>>,
     by_receiver: [HashMap<&'c str, Vec<usize>>; 2],
@@ -132,10 +133,10 @@ impl<'c> Destinations<'c> {
     }
 
     /// The alert's routes, by the id of their destination.
-    pub fn reached_by(&self, alert: &Labels) -> BTreeMap<usize, Routes<'c>> {
-        let mut found: BTreeMap<usize, Routes<'c>> = BTreeMap::new();
-        for (side, config) in self.configs.into_iter().enumerate() {
-            for route in targets(&config.route, alert) {
+    pub fn reached_by(&self, alert: &Labels) -> BTreeMap<usize, Routes<'_>> {
+        let mut found: BTreeMap<usize, Routes<'_>> = BTreeMap::new();
+        for (side, router) in self.routers.iter().enumerate() {
+            for route in router.targets(alert) {
                 for id in self.of_receiver(side, &route.receiver) {
                     found.entry(*id).or_default()[side].push(route);
                 }
@@ -249,7 +250,8 @@ impl<'c> Pairing<'c> {
             ids
         });
 
-        Destinations { configs: files.map(|file| &*file.config), all, by_receiver, is_masked: false }
+        let routers = files.map(|file| Router::new(&file.config.route));
+        Destinations { configs: files.map(|file| &*file.config), routers, all, by_receiver, is_masked: false }
     }
 }
 

@@ -21,13 +21,14 @@ use crate::{
     base::clock::{Time, delta},
     carillonctl::{
         args::{Output, existing_file},
-        configuration::{loading, routes::targets},
+        configuration::loading,
         context::Context,
         error::CtlError,
         parse,
         terminal::Paint,
     },
     config::{Config, Loaded, Route},
+    pipeline::Router,
 };
 
 #[derive(Debug, clap::Args)]
@@ -59,7 +60,8 @@ pub async fn run(args: &PreviewArgs, context: &Context, out: &mut dyn Write) -> 
 
     let labels = parse::labels(&parse::pairs(context.mode, &parse::with_alertname(context.mode, &args.labels))?);
     let annotations = Labels::from_pairs(parse::pairs(context.mode, &args.annotation)?);
-    let routes = targets(&loaded.config.route, &labels);
+    let router = Router::new(&loaded.config.route);
+    let routes = router.targets(&labels);
     let script = script(&routes, labels.clone(), annotations, context.clock.now());
     let all = first_and_resolved(&loaded, &script, context)?;
 

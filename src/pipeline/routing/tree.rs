@@ -144,8 +144,7 @@ impl Router {
     pub fn destinations(self: &Arc<Self>) -> Routing {
         let router = Arc::clone(self);
         Routing::new(move |labels| {
-            let routes = router.walk(labels).into_iter().filter_map(|index| router.routes.get(index.0 as usize));
-            routes.fold(0, |seed, route| xxhash_rust::xxh64::xxh64(route.receiver.as_bytes(), seed))
+            router.routes_of(labels).fold(0, |seed, route| xxhash_rust::xxh64::xxh64(route.receiver.as_bytes(), seed))
         })
     }
 
@@ -164,6 +163,17 @@ impl Router {
             found.retain(is_fallback);
         }
         found
+    }
+
+    /// The routes whose receivers get an alert, in tree order. It bypasses the cache.
+    pub fn routes_of<'r>(&'r self, labels: &Labels) -> impl Iterator<Item = &'r Arc<Route>> + use<'r> {
+        self.walk(labels).into_iter().filter_map(|index| self.routes.get(index.0 as usize))
+    }
+
+    /// [`Self::routes_of`] as a list.
+    #[must_use]
+    pub fn targets(&self, labels: &Labels) -> Vec<&Route> {
+        self.routes_of(labels).map(Arc::as_ref).collect()
     }
 
     /// Drops these alerts from the cache.

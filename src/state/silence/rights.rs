@@ -95,10 +95,7 @@ impl Rights {
 
 /// Whether whatever `matchers` match is matched by `wanted` too. In doubt, no.
 fn implies(matchers: &[Matcher], wanted: &Matcher) -> bool {
-    matchers.iter().filter(|matcher| matcher.name() == wanted.name()).any(|matcher| {
-        matcher == wanted
-            || matcher.literals().is_some_and(|values| values.iter().all(|value| wanted.matches_value(value)))
-    })
+    matchers.iter().any(|matcher| matcher.implies(wanted))
 }
 
 impl User {

@@ -59,9 +59,7 @@ impl<'r> EarlierRoutes<'r> {
     /// The first route that takes all alerts of `later`: each of its conditions is implied by a matcher of `later`.
     pub fn first_for(&self, later: &'r Route) -> Option<usize> {
         let covers = |candidate: &&EarlierRoute| {
-            let is_implied = |condition: &&Matcher| {
-                later.matchers.iter().any(|given| given.name() == condition.name() && implies(given, condition))
-            };
+            let is_implied = |condition: &&Matcher| later.matchers.iter().any(|given| given.implies(condition));
             candidate.conditions.iter().all(is_implied)
         };
 
@@ -80,11 +78,6 @@ impl<'r> EarlierRoutes<'r> {
         let firsts = filed.filter_map(|routes| routes.iter().filter_map(|at| self.all.get(*at)).find(covers));
         firsts.map(|candidate| candidate.index).min()
     }
-}
-
-fn implies(given: &Matcher, condition: &Matcher) -> bool {
-    given == condition
-        || given.literals().is_some_and(|values| values.iter().all(|value| condition.matches_value(value)))
 }
 
 #[cfg(test)]
@@ -106,7 +99,7 @@ mod tests {
             let mut earlier = EarlierRoutes::default();
             for (index, route) in loaded.config.route.routes.iter().enumerate() {
                 let is_implied = |condition: &&Matcher| {
-                    route.matchers.iter().any(|given| given.name() == condition.name() && implies(given, condition))
+                    route.matchers.iter().any(|given| given.implies(condition))
                 };
                 let expected = earlier.all.iter().position(|each| each.conditions.iter().all(is_implied));
                 proptest::prop_assert_eq!(earlier.first_for(route), expected);

@@ -20,7 +20,7 @@ fn checked(text: &str) -> Result<Timers, Refusal> {
 fn with(routes: &str, drill_receiver: &str, rest: &str) -> Result<Timers, Refusal> {
     checked(&format!(
         "route: {{receiver: pager, routes: [{routes}]}}\n\
-         receivers: [{{name: pager}}, {{name: chat}}, {{name: drill, {drill_receiver}}}]\n{rest}"
+         receivers: [{{name: pager, {WEBHOOK}}}, {{name: chat, {WEBHOOK}}}, {{name: nobody}}, {{name: drill, {drill_receiver}}}]\n{rest}"
     ))
 }
 
@@ -86,6 +86,8 @@ fn a_rule_is_refused_if_the_alerts_could_inhibit_others_by_it() {
 
     for harmful in [
         "target_matchers: [severity=info]",
+        "target_matchers: [alertname!=InfoInhibitor]",
+        "target_matchers: [alertname=~InfoInhibitor|Watchdog]",
         "source_matchers: [severity!=info], equal: [instance]",
         "source_matchers: ['alertname=~\"C.*\"']",
         "source_matchers: ['alertname=\"$(NAME)\"']",
@@ -93,6 +95,8 @@ fn a_rule_is_refused_if_the_alerts_could_inhibit_others_by_it() {
         assert_eq!(rule(harmful), Err(Refusal::Inhibits(1)), "{harmful}");
     }
     for harmless in [
+        "target_matchers: [alertname=InfoInhibitor]",
+        "target_match: {alertname: InfoInhibitor}",
         "source_matchers: [severity!=info], equal: [alertname]",
         "source_matchers: [severity!=info, alertname!=CarillonDrill]",
         "source_matchers: ['team=\"$(TEAM)\"']",
@@ -116,4 +120,31 @@ fn an_alert_in_a_shared_group_may_wait_for_the_next_flush() {
     assert_eq!(firing("['...']"), seconds(30));
     assert_eq!(firing("[alertname]"), seconds(300));
     assert_eq!(firing("[number]"), seconds(300));
+}
+
+#[test]
+fn a_route_to_nobody_is_passed_unless_it_ends_the_way_or_leads_to_somebody() {
+    let before = |route: &str| with(&format!("{route}, {DRILL}"), WEBHOOK, "time_intervals: [{name: night}]");
+
+    let slow = "{receiver: nobody, continue: true, group_wait: 1h, mute_time_intervals: [night]}";
+    assert_eq!(before(slow).unwrap().firing, seconds(30));
+    assert_eq!(before("{receiver: nobody}"), reaches(r#"the receiver "nobody""#));
+    assert_eq!(
+        before("{receiver: nobody, continue: true, routes: [{matchers: [number=7], receiver: chat}]}"),
+        reaches(r#"the receivers "chat", "drill""#)
+    );
+
+    let hidden = r#"{receiver: nobody, continue: true, routes: [{matchers: ['team!="$(TEAM)"']}]}"#;
+    assert!(matches!(before(hidden), Err(Refusal::HiddenMatcher(_))));
+}
+
+#[test]
+fn the_receiver_may_have_the_name_that_the_operator_gives_it() {
+    let named = |name: &str, integration: &str| {
+        checked(&format!("route: {{receiver: {name}}}\nreceivers: [{{name: {name}, {integration}}}]")).is_ok()
+    };
+
+    assert!(named("monitoring/global/drill", WEBHOOK));
+    assert!(!named("monitoring/global/drill", "pagerduty_configs: [{routing_key: x}]"));
+    assert!(!named("monitoring/drill/pager", WEBHOOK) && !named("oil/rig/fire-drill", WEBHOOK));
 }

@@ -7,7 +7,6 @@ use crate::{
     app::rehearsal::{self, Event, Firing, Script, Sent},
     base::clock::{Time, delta},
     carillonctl::{
-        configuration::routes::targets,
         context::Context,
         error::CtlError,
         rehearsing::{destinations::Outlet, wording::length},
@@ -21,6 +20,7 @@ use crate::{
         },
         decision_log::{Muted, Query},
     },
+    pipeline::Router,
 };
 
 /// A receiver, with the kind and the index of an integration.
@@ -32,6 +32,7 @@ type Notified = HashMap<(Fingerprint, Time), Vec<(Target, Time)>>;
 /// What one file would have sent.
 pub struct Played<'l> {
     pub file: &'l Loaded,
+    router: Router,
     account: Account,
     pub report: Report,
     pub notified: Notified,
@@ -40,7 +41,7 @@ pub struct Played<'l> {
 impl Played<'_> {
     /// Why a destination did not get the firing. It had it through `receiver`, and has these `outlets` in this file.
     pub fn reason(&self, firing: &Firing, receiver: &str, outlets: &[Outlet<'_>]) -> String {
-        let routes = targets(&self.file.config.route, &firing.labels);
+        let routes = self.router.targets(&firing.labels);
         let leading_there = routes.iter().filter(|route| outlets.iter().any(|one| *one.receiver == *route.receiver));
         let Some(wait) = leading_there.map(|route| route.group_wait).min() else {
             if routes.iter().any(|route| *route.receiver == *receiver) {
@@ -95,7 +96,13 @@ pub fn play<'l>(
     })?;
 
     let account = collector.finish(&[]);
-    Ok(Played { report: Report::of(&account, from, terms, &[], from), file, account, notified })
+    Ok(Played {
+        report: Report::of(&account, from, terms, &[], from),
+        file,
+        router: Router::new(&file.config.route),
+        account,
+        notified,
+    })
 }
 
 /// Notes the firings of which this notification is the first to its integration.

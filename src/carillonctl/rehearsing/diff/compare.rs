@@ -16,15 +16,13 @@ use crate::{
     alert::Labels,
     app::rehearsal,
     base::clock::Time,
-    carillonctl::{
-        configuration::routes::targets,
-        rehearsing::{
-            destinations::{Destinations, Outlet, Routes},
-            effects::{Effect, Effects, Weight, notifies, with_label},
-            wording::length,
-        },
+    carillonctl::rehearsing::{
+        destinations::{Destinations, Outlet, Routes},
+        effects::{Effect, Effects, Weight, notifies, with_label},
+        wording::length,
     },
     config::{Config, Route},
+    pipeline::Router,
 };
 
 /// All pagers together are compared like one receiver of this name.
@@ -61,7 +59,7 @@ impl<'c> Comparison<'c> {
     /// The alert's routes that `count`.
     fn routes(&self, alert: &Labels, count: impl Fn(usize, &Route) -> bool) -> Routes<'c> {
         [0, 1].map(|side| {
-            targets(&self.configs[side].route, alert).into_iter().filter(|route| count(side, route)).collect()
+            self.destinations.routers[side].targets(alert).into_iter().filter(|route| count(side, route)).collect()
         })
     }
 
@@ -177,7 +175,7 @@ impl<'c> Comparison<'c> {
     }
 
     fn add_silent_receivers(&self, effects: &mut Effects, alert: &Labels) {
-        let routes = self.configs.map(|config| targets(&config.route, alert));
+        let routes = self.routes(alert, |_, _| true);
 
         for (side, words) in ["no longer routed to ", "now routed to "].into_iter().enumerate() {
             let other_config = self.configs[1 - side];
@@ -213,7 +211,7 @@ impl<'c> Comparison<'c> {
     /// A further integration of a receiver is harmless.
     fn gained(&self, id: usize, outlet: &Outlet<'_>, alert: &Labels) -> Effect {
         let old = self.configs[0];
-        let was_routed = targets(&old.route, alert).iter().any(|route| *route.receiver == *outlet.receiver);
+        let was_routed = self.destinations.routers[0].routes_of(alert).any(|route| *route.receiver == *outlet.receiver);
         let was_silent = old.receiver(outlet.receiver).is_some_and(|known| known.integrations.is_empty());
 
         let weight = if was_routed || was_silent { Weight::Harmless } else { Weight::Rerouted };
@@ -284,7 +282,8 @@ impl<'c> Comparison<'c> {
         }
 
         for other in neighbours(routes, alert, members) {
-            let [old, new] = [0, 1].map(|side| wait_beside(self.configs[side], &routes[side], alert, &other));
+            let [old, new] =
+                [0, 1].map(|side| wait_beside(&self.destinations.routers[side], &routes[side], alert, &other));
             if is_later(old, new) {
                 let text = format!(" within {}, not {}", length(new), length(old));
                 return Some(
@@ -410,8 +409,8 @@ fn neighbours<'c>(routes: &Routes<'c>, alert: &Labels, members: &Members<'c, '_>
 }
 
 /// How long the alert may wait on the quickest of its routes, if `other` fires already.
-fn wait_beside(config: &Config, routes: &[&Route], alert: &Labels, other: &Labels) -> Duration {
-    let routes_of_other = targets(&config.route, other);
+fn wait_beside(router: &Router, routes: &[&Route], alert: &Labels, other: &Labels) -> Duration {
+    let routes_of_other = router.targets(other);
     let shares_group = |route: &Route| {
         routes_of_other.iter().any(|its| its.id == route.id) && group(route, alert) == group(route, other)
     };

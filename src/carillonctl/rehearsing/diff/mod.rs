@@ -39,14 +39,14 @@ use crate::{
     alert::Labels,
     carillonctl::{
         args::{Output, duration, existing_file},
-        configuration::routes::targets,
         context::Context,
         error::CtlError,
         parse,
         server::{AlertFilter, Server},
         terminal::{self, wrapped},
     },
-    config::{Config, Loaded, Route},
+    config::{Loaded, Route},
+    pipeline::Router,
     template::Templates,
 };
 
@@ -228,7 +228,7 @@ impl Findings {
     fn json(&self, comparison: &Comparison<'_>) -> Value {
         let alerts = self.alerts();
         let changed: Value =
-            alerts.iter().filter_map(|alert| changed(comparison.configs, alert, &self.effects)).collect();
+            alerts.iter().filter_map(|alert| changed(&comparison.destinations.routers, alert, &self.effects)).collect();
         let sources: Value =
             self.sources.iter().map(|it| json!({ "origin": it.origin, "alerts": it.alerts.len() })).collect();
 
@@ -314,7 +314,7 @@ fn of_alerts_file(path: &Path) -> Result<Vec<Labels>, CtlError> {
 /// For each receiver, the keys that differ in destinations that both configurations have, and the route labels that
 /// differ for one of the alerts.
 fn changed_settings<'c>(
-    destinations: &Destinations<'c>,
+    destinations: &'c Destinations<'c>,
     alerts: &BTreeSet<Labels>,
 ) -> BTreeMap<&'c str, BTreeSet<String>> {
     let mut changed: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
@@ -373,8 +373,8 @@ fn summary(effects: &Effects, settings: &BTreeMap<&str, BTreeSet<String>>, sourc
 }
 
 /// The JSON of an alert that is notified differently.
-fn changed(configs: [&Config; 2], alert: &Labels, effects: &Effects) -> Option<Value> {
-    let [old, new] = configs.map(|config| shown_routes(config, alert));
+fn changed(routers: &[Router; 2], alert: &Labels, effects: &Effects) -> Option<Value> {
+    let [old, new] = routers.each_ref().map(|router| shown_routes(router, alert));
     let own = || effects.0.get(alert).into_iter().flatten();
     let texts = own().map(Effect::text).collect::<BTreeSet<_>>();
     if old == new && texts.is_empty() {
@@ -397,8 +397,8 @@ struct ShownRoute {
 }
 
 /// Sorted, since the order of routes does not change what is sent.
-fn shown_routes(config: &Config, labels: &Labels) -> Vec<ShownRoute> {
-    let mut routes: Vec<ShownRoute> = targets(&config.route, labels).into_iter().map(shown_route).collect();
+fn shown_routes(router: &Router, labels: &Labels) -> Vec<ShownRoute> {
+    let mut routes: Vec<ShownRoute> = router.targets(labels).into_iter().map(shown_route).collect();
     routes.sort();
     routes
 }

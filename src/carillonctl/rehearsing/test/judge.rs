@@ -15,7 +15,6 @@ use crate::{
     app::rehearsal::{self, Event, Firing, RehearsalError, Script, ScriptedSilence},
     base::clock::delta,
     carillonctl::{
-        configuration::routes::targets,
         context::Context,
         error::CtlError,
         parse,
@@ -30,6 +29,7 @@ use crate::{
     config::Loaded,
     integrations::Reason,
     net::settings::values::PromDuration,
+    pipeline::Router,
 };
 
 const NOTIFICATIONS_MAX: usize = 20_000;
@@ -107,6 +107,7 @@ fn script(test: &Test) -> Script {
 /// A line for each `expected_receivers` and `expected_inhibited` that does not hold.
 fn routing(test: &Test, loaded: &Loaded) -> String {
     let firings = script(test).firings;
+    let router = Router::new(&loaded.config.route);
     let mut text = String::new();
     let mut inhibitors = HashMap::new();
 
@@ -130,7 +131,7 @@ fn routing(test: &Test, loaded: &Loaded) -> String {
             _ => {}
         }
 
-        let receivers: Vec<&str> = targets(&loaded.config.route, labels).iter().map(|route| &*route.receiver).collect();
+        let receivers: Vec<&str> = router.routes_of(labels).map(|route| &*route.receiver).collect();
         if let Some(expected) = &alert.expected_receivers
             && *expected != receivers
         {
