@@ -235,6 +235,10 @@ fn warnings_push_no_critical_alert_off_the_list_or_off_a_small_wall() {
         assert_eq!(in_sight(&window, ":is(.a, .one)[data-crit]"), index + 1);
     }
 
+    server.post_alerts(&many("Note", "n1", "info", 1));
+    let folds_the_lesser = "const ranks = isShown => [...document.querySelectorAll('[data-rank]')]
+            .filter(line => line.checkVisibility() === isShown).map(line => line.dataset.rank);
+        return Math.max(...ranks(true)) <= Math.min(...ranks(false))";
     let counted =
         "const shown = [...document.querySelectorAll('.tile li, .tiles > p')].filter(el => el.checkVisibility());
         return shown.reduce((sum, el) => sum + Number(el.dataset.alerts ?? el.textContent.split(' ')[1]), 0)";
@@ -246,7 +250,8 @@ fn warnings_push_no_critical_alert_off_the_list_or_off_a_small_wall() {
         window.set_size(width, height);
         go("/alerts?wall=1");
         assert_eq!(in_sight(&window, ".tile li:has(.crit)"), teams, "{width}");
-        assert_eq!(window.run(counted, &[]), teams + 44, "each alert is named or counted");
+        assert_eq!(window.run(counted, &[]), teams + 45, "each alert is named or counted");
+        assert_eq!(window.run(folds_the_lesser, &[]), true, "{width}");
         assert_eq!(window.run("return document.documentElement.scrollHeight", &[]), height);
     }
 }

@@ -1,4 +1,4 @@
-//! The list of the sample on screens of each size, and under a pointer while it changes.
+//! The lists of the samples on screens of each size, and under a pointer while it changes.
 
 use serde_json::{Value, json};
 
@@ -6,8 +6,11 @@ use crate::{
     DESKTOP,
     changing::many,
     driver::{Driver, Window, checker},
-    sample,
-    support::{Server, dir_with, hook::Hook},
+    support::{
+        Server, dir_with,
+        hook::Hook,
+        sample::{self, KUBERNETES, Sample},
+    },
 };
 
 fn eval(window: &Window<'_>, expression: &str) -> Value {
@@ -22,23 +25,26 @@ fn ended(mut alerts: Value) -> Value {
 }
 
 #[test]
-fn the_sample_is_readable_at_every_width() {
+fn the_samples_are_readable_at_every_width() {
+    sample::BOTH.iter().for_each(check_readable);
+}
+
+fn check_readable(sample: &Sample) {
     let Some(driver) = Driver::shared() else { return };
     let hook = Hook::start();
-    let dir = dir_with(&sample::config(&hook));
+    let dir = dir_with(&sample.config(&hook));
     let server = Server::start(dir.path(), &[]);
-    server.post_alerts(&sample::alerts());
+    server.post_alerts(&sample.alerts());
 
     let window = driver.open(DESKTOP);
     window.go(&format!("http://{}/alerts", server.address));
 
     for (width, rows_min) in [(390, 3), (800, 6), (1024, 8), (1440, 12)] {
         window.set_size(width, 768);
-        window.screenshot(&format!("sample-{width}"));
+        window.screenshot(&format!("{}-{width}", sample.name));
         assert_eq!(window.overflow(), 0, "{width}");
 
-        let in_sight =
-            "all('li.a').filter(row => row.checkVisibility() && row.getBoundingClientRect().bottom <= innerHeight)";
+        let in_sight = "all('li.a, .one').filter(row => row.checkVisibility() && row.getBoundingClientRect().bottom <= innerHeight)";
         let rows = eval(&window, &format!("{in_sight}.length"));
         assert!(rows.as_u64() >= Some(rows_min), "{rows} rows at {width}");
 
@@ -58,20 +64,25 @@ fn the_sample_is_readable_at_every_width() {
 
 #[test]
 fn a_row_keeps_what_tells_it_apart_at_every_width() {
+    sample::BOTH.iter().for_each(check_ungrouped);
+}
+
+fn check_ungrouped(sample: &Sample) {
     let Some(driver) = Driver::shared() else { return };
     let hook = Hook::start();
-    let dir = dir_with(&sample::config(&hook).replace("group_by: [namespace]", "group_by: ['...']"));
+    let grouping = regex::Regex::new("group_by: .*").unwrap();
+    let dir = dir_with(&grouping.replace(&sample.config(&hook), "group_by: ['...']"));
     let server = Server::start(dir.path(), &[]);
-    server.post_alerts(&sample::alerts());
+    server.post_alerts(&sample.alerts());
     server.post_alerts(&json!(["a", "b"].map(|node| json!({"labels": {"alertname": "Bare", "node": node}}))));
 
     let window = driver.open(DESKTOP);
     window.go(&format!("http://{}/alerts", server.address));
-    window.see_text(".one .deliveries", "db-team");
+    window.see_text(".one .deliveries", "db");
 
     for width in [390, 800, 820, 1024, 1100, 1440] {
         window.set_size(width, 768);
-        window.screenshot(&format!("ungrouped-{width}"));
+        window.screenshot(&format!("{}-ungrouped-{width}", sample.name));
 
         let cut = "all('.one .gx b').filter(value => value.getBoundingClientRect().bottom > value.closest('.x').getBoundingClientRect().bottom + 2).map(value => value.textContent)";
         assert_eq!(eval(&window, cut), json!([]), "{width}");
@@ -92,12 +103,40 @@ fn a_row_keeps_what_tells_it_apart_at_every_width() {
 }
 
 #[test]
+fn an_old_date_and_a_button_of_two_lines_stay_in_their_places() {
+    let Some(driver) = Driver::shared() else { return };
+    let hook = Hook::start();
+    let dir = dir_with(&KUBERNETES.config(&hook));
+    let server = Server::start(dir.path(), &[]);
+    let mut alerts = many("Down", "shop", "critical", 3);
+    alerts[0]["startsAt"] = "2020-12-23T05:15:00Z".into();
+    server.post_alerts(&alerts);
+    crate::sight::silence(&server, "alertname", "Down", "on-call", "ACK! looking");
+
+    let window = driver.open(DESKTOP);
+    for width in [800, 1024, 1440] {
+        window.set_size(width, 768);
+        window.go(&format!("http://{}/alerts", server.address));
+        window.see_text(".g-acts .btn", "3 alerts");
+        assert_eq!(
+            eval(&window, "all('.g-acts')[0].offsetHeight <= all('.g summary')[0].offsetHeight"),
+            true,
+            "{width}"
+        );
+
+        window.go(&format!("http://{}/alerts?view=flat", server.address));
+        let overflows = "all('td.c-since').map(cell => cell.scrollWidth - cell.clientWidth)";
+        assert_eq!(eval(&window, overflows), json!([0, 0, 0]), "{width}");
+    }
+}
+
+#[test]
 fn a_resolved_neighbour_moves_no_row_and_a_button_that_has_moved_asks() {
     let Some(driver) = Driver::shared() else { return };
     let hook = Hook::start();
-    let dir = dir_with(&sample::config(&hook).replace("group_wait: 1s", "group_wait: 0s"));
+    let dir = dir_with(&KUBERNETES.config(&hook).replace("group_wait: 1s", "group_wait: 0s"));
     let server = Server::start(dir.path(), &[]);
-    let alerts = sample::alerts();
+    let alerts = KUBERNETES.alerts();
     server.post_alerts(&alerts);
     hook.wait("all groups are notified", |received| (received.len() >= 9).then_some(()));
 
@@ -126,7 +165,7 @@ fn a_resolved_neighbour_moves_no_row_and_a_button_that_has_moved_asks() {
 fn the_counts_of_a_live_list_stay_current() {
     let Some(driver) = Driver::shared() else { return };
     let hook = Hook::start();
-    let dir = dir_with(&sample::config(&hook));
+    let dir = dir_with(&KUBERNETES.config(&hook));
     let server = Server::start(dir.path(), &[]);
     server.post_alerts(&many("CrashLoop", "shop", "warning", 12));
     server.post_alerts(&many("Slow", "db", "warning", 4));

@@ -15,7 +15,6 @@ mod live;
 mod night;
 mod pictures;
 mod receivers;
-mod sample;
 mod sight;
 mod silencing;
 #[path = "../support/mod.rs"]

@@ -15,6 +15,7 @@ fn silences_do_what_the_pages_say() {
     run_cases(&[
         two_selected_alerts_silence_no_third,
         one_alert_does_not_silence_a_later_neighbour,
+        without_its_name_a_silence_covers_alerts_with_further_labels,
         the_promised_notification_follows_an_expiry,
         the_preview_names_every_receiver,
         untouched_values_stay_as_they_are,
@@ -34,6 +35,20 @@ fn two_selected_alerts_silence_no_third(night: &Night<'_>) {
         pod_alert("CrashLooping", "data", "postgres-3"),
     ]));
     assert_eq!(night.silenced_pods(), ["cart-1", "postgres-1"]);
+}
+
+fn without_its_name_a_silence_covers_alerts_with_further_labels(night: &Night<'_>) {
+    night.go(&format!("/silences/new?from={}", night.fingerprint("cart-1")));
+    let toggle_name = "document.querySelector('#m-0').click(); return document.querySelector('[data-exact]').checked";
+    for is_exact in [false, true, false] {
+        assert_eq!(night.window.run(toggle_name, &[]), is_exact);
+    }
+    night.create_silence();
+
+    let mut later = pod_alert("DiskFull", "cart", "cart-1");
+    later["labels"]["device"] = json!("md0");
+    night.server.post_alerts(&json!([later]));
+    assert_eq!(night.silenced_pods(), ["cart-1", "cart-1"]);
 }
 
 fn one_alert_does_not_silence_a_later_neighbour(night: &Night<'_>) {

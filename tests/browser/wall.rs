@@ -5,19 +5,28 @@ use serde_json::json;
 use crate::{
     DESKTOP,
     driver::{Driver, checker},
-    sample,
-    support::{Server, cluster::LocalCluster, dir_with, hook::Hook},
+    support::{
+        Server,
+        cluster::LocalCluster,
+        dir_with,
+        hook::Hook,
+        sample::{self, KUBERNETES, Sample},
+    },
 };
 
 const SCREENS: [(u32, u32); 4] = [(900, 900), (1024, 768), (1440, 900), (1920, 1080)];
 
 #[test]
 fn the_wall_fills_its_screen_and_keeps_names_whole() {
+    sample::BOTH.iter().for_each(check_wall);
+}
+
+fn check_wall(sample: &Sample) {
     let Some(driver) = Driver::shared() else { return };
     let hook = Hook::start();
-    let dir = dir_with(&sample::config(&hook));
+    let dir = dir_with(&sample.config(&hook));
     let server = Server::start(dir.path(), &[]);
-    server.post_alerts(&sample::alerts());
+    server.post_alerts(&sample.alerts());
     let window = driver.open(DESKTOP);
 
     let measures = "const names = [...document.querySelectorAll('.tile bdi')].filter(name => name.checkVisibility());
@@ -51,7 +60,7 @@ fn cluster_fits_with_the_names_of_pods() {
     let Some(driver) = Driver::shared() else { return };
     let hook = Hook::start();
     let cluster =
-        LocalCluster::named("alertmanager-kube-prometheus-stack-alertmanager-", 3, &sample::config(&hook), &[]);
+        LocalCluster::named("alertmanager-kube-prometheus-stack-alertmanager-", 3, &KUBERNETES.config(&hook), &[]);
     cluster.start();
     let window = driver.open(DESKTOP);
     window.go(&format!("http://{}/cluster", cluster.nodes[0].web));

@@ -9,7 +9,7 @@ use std::{
 
 use crate::support::{Server, dir_with};
 
-const SAMPLE: &str = include_str!("../browser/kube-prometheus-stack.json");
+const SAMPLE: &str = include_str!("../samples/kube-prometheus-stack.json");
 
 /// What a shell's line prints on a terminal of this width.
 fn on_terminal(home: &Path, columns: usize, line: &str) -> String {

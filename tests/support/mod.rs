@@ -7,6 +7,7 @@
 pub mod cluster;
 pub mod hook;
 pub mod http;
+pub mod sample;
 mod skip;
 pub mod smtp;
 

@@ -298,7 +298,7 @@ All have: env=prod
 
     #[test]
     fn at_any_width_the_sample_fits_and_no_label_that_differs_is_lost() {
-        let sample = include_str!("../../../tests/browser/kube-prometheus-stack.json");
+        let sample = include_str!("../../../tests/samples/kube-prometheus-stack.json");
         let alerts: Vec<Alert> = serde_json::from_str::<Vec<Value>>(sample).unwrap().into_iter().map(posted).collect();
 
         for columns in [0, 1, 20, 60, 80, 100, 120, 160, 300] {

@@ -7,6 +7,7 @@ mod glance;
 mod habits;
 mod list;
 mod live;
+mod names;
 mod rows;
 mod scopes;
 mod selection;

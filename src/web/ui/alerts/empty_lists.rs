@@ -113,7 +113,7 @@ pub fn catching_up(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) 
     Some(Html::render(&CatchingUp { name, deadline: settles_by(cluster, time, started_at) }))
 }
 
-/// The headline when there is no filter and all of its alerts are suppressed.
+/// The headline of a wall screen, or of a list without a filter, whose alerts are all suppressed.
 pub fn all_suppressed(writer: &RowWriter<'_>, layout: &Layout, members: &[Member<'_>]) -> Html {
     let time = &writer.request.time;
     let serious = members.iter().map(|member| &member.alert.severity).collect::<SeverityCounts>().serious();
@@ -143,11 +143,31 @@ pub fn all_clear(writer: &RowWriter<'_>, layout: &Layout, last_received_at: Opti
     verdict("", Icon("ok", "good"), title, &body)
 }
 
+/// Whether the list has no filter, and nothing but heartbeats fires.
+pub fn is_quiet(query: &ListQuery, members: &[Member<'_>]) -> bool {
+    query.filter.is_empty() && members.iter().all(|member| !member.is_firing() || member.is_heartbeat())
+}
+
+/// The headline of a wall screen whose filter leaves no alert. It is not green, because the filter may have a typo.
+pub fn filtered_wall(writer: &RowWriter<'_>, layout: &Layout, last_received_at: Option<Time>) -> Html {
+    let title = "No alert matches this filter.".to_owned();
+    let none_yet = last_received_at.is_none().then(|| html!("<p>No alert has reached this node yet.</p>"));
+    let is_doubtful = none_yet.is_some() || doubt::reason(&writer.cx, layout).is_some();
+
+    let items = (0..writer.query.filter.items.len()).filter_map(|index| unmatched(writer, index).meant);
+    let meant = html::join(items.map(|(label, n)| html!("<p>Did you mean {} ({})?</p>", label, n)), "");
+    let body = html!("{}{}{}", none_yet, grounds(writer, layout, last_received_at), meant);
+
+    if is_doubtful {
+        return verdict(" w", Icon("half", "warn"), title, &body);
+    }
+    verdict(" q", Icon("info", "suppressed"), title, &body)
+}
+
 /// The headline of a wall screen, or of a quiet list without a filter, after a heartbeat has run out.
 pub fn heartbeats_ran_out(writer: &RowWriter<'_>, layout: &Layout, members: &[Member<'_>]) -> Option<Html> {
     let RowWriter { query, request, .. } = *writer;
-    let is_quiet = query.filter.is_empty() && !members.iter().any(Member::is_firing);
-    if !query.is_wall && !is_quiet {
+    if !query.is_wall && !is_quiet(query, members) {
         return None;
     }
 

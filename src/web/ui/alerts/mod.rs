@@ -61,6 +61,8 @@ struct AlertsPage<'a> {
     external_url: Option<&'a str>,
     live: String,
     is_wall: bool,
+    /// Only heartbeats fire, so the script keeps the notes current: one of them may run out.
+    has_only_heartbeats: bool,
     /// The wall screen has no filter bar, so it shows the filter as text.
     wall_filter: String,
     /// Their names, on the wall screen.
@@ -89,7 +91,7 @@ struct List {
     groups: Vec<GroupView>,
     suppressed: Option<Suppressed>,
     table: Option<Table>,
-    tiles: wall::Limited<wall::Tile>,
+    wall: wall::Wall,
     /// How many groups or rows there are, and their order.
     foot: Option<(String, &'static str)>,
     next: Option<SortKey>,
@@ -134,7 +136,7 @@ pub fn page(
     notes.extend(empty_lists::unknown_labels(&query, &matching));
 
     let list = match query.view {
-        _ if query.is_wall => List { tiles: wall::tiles(cx, &query, &matching), ..List::default() },
+        _ if query.is_wall => List { wall: wall::tiles(cx, &query, &matching), ..List::default() },
         View::Flat => table(&writer, &matching),
         _ => groups(&writer, &matching),
     };
@@ -147,10 +149,12 @@ pub fn page(
         notes.push(warning);
     } else if held::matching(cx, &query.filter).is_empty() {
         let is_empty = list.groups.is_empty() && !matching.iter().any(|member| member.is_wanted(&query.filter));
-        let is_all_suppressed = query.filter.is_empty() && !matching.iter().any(Member::is_firing);
+        let is_all_suppressed = (query.filter.is_empty() || query.is_wall) && !matching.iter().any(Member::is_firing);
 
         if matching.is_empty() && !heartbeats.is_empty() && !may_need_quotes {
             notes.push(empty_lists::all_clear(&writer, &layout, snapshot.last_update));
+        } else if is_empty && query.is_wall && !query.filter.is_empty() && !may_need_quotes {
+            notes.push(empty_lists::filtered_wall(&writer, &layout, last_received_at));
         } else if is_empty {
             notes.push(empty_lists::nothing(
                 last_received_at,
@@ -179,6 +183,7 @@ pub fn page(
         external_url,
         live: live.done(),
         is_wall: query.is_wall,
+        has_only_heartbeats: empty_lists::is_quiet(&query, &matching) && matching.iter().any(Member::is_heartbeat),
         wall_filter: wall::filter_text(&query.filter),
         heartbeats: listing(heartbeats.into_iter().map(bdi)),
         wall_toggle: query.on_wall(request, !query.is_wall),

@@ -1,6 +1,9 @@
 //! The wall screen: a large tile for each group of the chosen grouping, or else of the root route's `group_by`.
+//!
+//! All lines get room in one order, the most severe first, and a tile is shown with its first line. So no alert is
+//! folded away while a lesser one is shown.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::{
     alert::{Labels, fingerprint_of},
@@ -25,49 +28,52 @@ const SENT_MAX: usize = 48;
 /// Characters of a label in a line. The name of a pod fits.
 const LABEL_MAX: usize = 63;
 
-/// Tiles or lines, of which some may find no room.
-pub struct Limited<T> {
-    /// Each with its number of alerts.
-    pub items: Vec<(T, usize)>,
-    /// How many of the first items are always shown.
+/// Orders alerts from the worst on: by severity, and the acknowledged ones after all others.
+type Rank = u16;
+
+/// For `wall.html`.
+#[derive(Default)]
+pub struct Wall {
+    pub tiles: Vec<Tile>,
+    /// How many lines are always shown.
     pub urgent: usize,
-    /// How many are shown without the script.
-    pub shown: usize,
-    /// All alerts, also those whose item is not sent.
+    /// All alerts, also those whose tile is not sent.
     pub total: usize,
 }
 
-impl<T> Default for Limited<T> {
-    fn default() -> Self {
-        Limited { items: Vec::new(), urgent: 0, shown: 0, total: 0 }
-    }
-}
-
-impl<T> Limited<T> {
-    /// `room` is the usual number of items.
-    fn of(parts: &[Vec<&Member<'_>>], room: usize, item: impl Fn(&[&Member<'_>]) -> T) -> Self {
-        let urgent = parts.iter().filter(|members| members[0].is_urgent()).count();
-        Limited {
-            items: parts.iter().take(SENT_MAX).map(|members| (item(members), members.len())).collect(),
-            urgent,
-            shown: urgent.max(room),
-            total: parts.iter().map(Vec::len).sum(),
-        }
-    }
-
-    /// The alerts beyond the items that are shown.
+impl Wall {
+    /// The alerts beyond the tiles that are shown.
     pub fn more(&self) -> usize {
-        self.total - self.items.iter().take(self.shown).map(|(_, alerts)| alerts).sum::<usize>()
+        self.total - self.tiles.iter().filter(|tile| tile.is_shown()).map(|tile| tile.total).sum::<usize>()
     }
 }
 
-/// For `wall.html`.
 pub struct Tile {
     pub class: String,
     /// The values of the grouping's labels.
     pub title: Vec<String>,
-    pub count: String,
-    pub lines: Limited<Line>,
+    pub lines: Vec<Line>,
+    /// All alerts, also those whose line is not sent.
+    pub total: usize,
+    /// Its position on the screen.
+    place: usize,
+    /// The rank of the worst alert that neither a line nor the title names.
+    unnamed: Option<Rank>,
+}
+
+impl Tile {
+    pub fn is_shown(&self) -> bool {
+        self.lines.first().is_some_and(|line| line.is_shown)
+    }
+
+    pub fn count(&self) -> String {
+        number(self.total)
+    }
+
+    /// The alerts beyond the lines that are shown.
+    pub fn more(&self) -> usize {
+        self.total - self.lines.iter().filter(|line| line.is_shown).map(|line| line.count).sum::<usize>()
+    }
 }
 
 /// The alerts of one name and severity, or one alert if the name is the tile's title.
@@ -76,6 +82,14 @@ pub struct Line {
     pub name: String,
     pub count: usize,
     pub remark: String,
+    pub rank: Rank,
+    /// How many lines of the wall get room before it.
+    pub turn: usize,
+    /// Without the script.
+    pub is_shown: bool,
+    /// The tile's title names and counts its alert. Such lines come last, so that a storm of one name hides no other.
+    is_detail: bool,
+    is_urgent: bool,
 }
 
 pub fn filter_text(filter: &Filter) -> String {
@@ -85,14 +99,12 @@ pub fn filter_text(filter: &Filter) -> String {
 }
 
 /// The tiles of the firing alerts, the worst first.
-pub fn tiles(cx: &Context<'_>, query: &ListQuery, members: &[Member<'_>]) -> Limited<Tile> {
+pub fn tiles(cx: &Context<'_>, query: &ListQuery, members: &[Member<'_>]) -> Wall {
     // With `group_by: ['...']` the list is empty too, and all alerts share one tile.
     let grouping = if query.view == View::Custom { &query.group_by } else { &cx.config.route.group_by };
 
     let mut firing: Vec<&Member<'_>> = members.iter().filter(|member| member.is_firing()).collect();
-    firing.sort_by_key(|member| {
-        (!member.is_active(), member.alert.severity.rank(), std::cmp::Reverse(member.since()), member.id())
-    });
+    firing.sort_by_key(|member| (rank(member), std::cmp::Reverse(member.since()), member.id()));
 
     let is_grouping = |name: &str| grouping.iter().any(|other| other == name);
     let mut parts =
@@ -101,7 +113,7 @@ pub fn tiles(cx: &Context<'_>, query: &ListQuery, members: &[Member<'_>]) -> Lim
     parts.sort_by_cached_key(|members| {
         let worst = *members[0];
         let values: Vec<&str> = values(grouping, worst.alert.labels()).collect();
-        (!worst.is_active(), worst.alert.severity.rank(), values.is_empty(), values)
+        (rank(&worst), values.is_empty(), values)
     });
 
     // Wide tiles have several columns.
@@ -113,16 +125,67 @@ pub fn tiles(cx: &Context<'_>, query: &ListQuery, members: &[Member<'_>]) -> Lim
         _ => 1,
     };
 
-    Limited::of(&parts, USUAL_TILES, |members| tile(grouping, members, room, cx.snapshot.now))
+    let places = by_need(&parts);
+    let sent = places.iter().take(SENT_MAX);
+    let mut tiles: Vec<Tile> = sent.map(|&place| tile(grouping, &parts[place], place, cx.snapshot.now)).collect();
+
+    let unsent = places.get(SENT_MAX).map(|&place| rank(parts[place][0]));
+    if let Some(worst) = tiles.iter().filter_map(|tile| tile.unnamed).chain(unsent).min() {
+        tiles.retain_mut(|tile| {
+            tile.lines.retain(|line| line.rank <= worst);
+            !tile.lines.is_empty()
+        });
+    }
+
+    let urgent = give_turns(&mut tiles, room);
+    tiles.sort_by_key(|tile| tile.place);
+    Wall { tiles, urgent, total: firing.len() }
 }
 
-/// `room` is the usual number of lines.
-fn tile(grouping: &[String], members: &[&Member<'_>], room: usize, now: Time) -> Tile {
+fn rank(member: &Member<'_>) -> Rank {
+    Rank::from_be_bytes([u8::from(!member.is_active()), member.alert.severity.rank()])
+}
+
+/// The places of the tiles, in the order in which they get room. Among equally bad ones, each alert name comes once
+/// before any comes twice.
+fn by_need(parts: &[Vec<&Member<'_>>]) -> Vec<usize> {
+    let mut tiles_by_name: HashMap<&str, usize> = HashMap::new();
+    let mut keys = Vec::new();
+    for (place, members) in parts.iter().enumerate() {
+        let worst = rank(members[0]);
+        let names: BTreeSet<&str> = members.iter().copied().take_while(|it| rank(it) == worst).map(subject).collect();
+
+        let counts = names.into_iter().map(|name| *tiles_by_name.entry(name).and_modify(|n| *n += 1).or_default());
+        keys.push((worst, counts.min(), place));
+    }
+
+    keys.sort_unstable();
+    keys.into_iter().map(|(.., place)| place).collect()
+}
+
+/// Returns how many lines are urgent. `tiles` are ordered [`by_need`], and `room` is their usual number of lines.
+fn give_turns(tiles: &mut [Tile], room: usize) -> usize {
+    let mut lines: Vec<(usize, usize, &mut Line)> = Vec::new();
+    for (tile_index, tile) in tiles.iter_mut().enumerate() {
+        lines.extend(tile.lines.iter_mut().enumerate().map(|(index, line)| (tile_index, index, line)));
+    }
+    lines.sort_by_key(|(_, index, line)| (if line.is_detail { Rank::MAX } else { line.rank }, *index));
+
+    let mut has_room = true;
+    for (turn, (tile_index, index, line)) in lines.iter_mut().enumerate() {
+        has_room &= line.is_urgent || (*tile_index < USUAL_TILES && *index < room);
+        line.is_shown = has_room;
+        line.turn = turn;
+    }
+    lines.iter().filter(|(.., line)| line.is_urgent).count()
+}
+
+fn tile(grouping: &[String], members: &[&Member<'_>], place: usize, now: Time) -> Tile {
     let has_name_in_title = grouping.iter().any(|name| name == "alertname");
-    let lines = if has_name_in_title && missing(members[0]).is_none() {
-        lines_by_alert(grouping, members, room, now)
+    let (lines, unnamed) = if has_name_in_title && missing(members[0]).is_none() {
+        (lines_by_alert(grouping, members, now), None)
     } else {
-        lines_by_name(members, room, now)
+        lines_by_name(members, now)
     };
 
     Tile {
@@ -132,21 +195,25 @@ fn tile(grouping: &[String], members: &[&Member<'_>], room: usize, now: Time) ->
             "taken".to_owned()
         },
         title: title(grouping, members[0].alert.labels()),
-        count: number(members.len()),
         lines,
+        total: members.len(),
+        place,
+        unnamed,
     }
 }
 
-fn lines_by_name(members: &[&Member<'_>], room: usize, now: Time) -> Limited<Line> {
+/// Also returns the rank of the first line that is not sent.
+fn lines_by_name(members: &[&Member<'_>], now: Time) -> (Vec<Line>, Option<Rank>) {
     let parts = in_parts(members, |member| (subject(member), &member.alert.severity));
-    Limited::of(&parts, room, |same| {
+    let lines = parts.iter().take(SENT_MAX).map(|same| {
         let name = cut(subject(same[0]), 60) + missing(same[0]).map_or("", |_| " is missing");
         line(same, name, now)
-    })
+    });
+    (lines.collect(), parts.get(SENT_MAX).map(|same| rank(same[0])))
 }
 
 /// Each line has what tells its alert from the others, or else its severity.
-fn lines_by_alert(grouping: &[String], members: &[&Member<'_>], room: usize, now: Time) -> Limited<Line> {
+fn lines_by_alert(grouping: &[String], members: &[&Member<'_>], now: Time) -> Vec<Line> {
     let sent = &members[..members.len().min(SENT_MAX)];
     let names = Names::among(&Vec::from_iter(sent.iter().map(|member| member.alert.labels())));
 
@@ -166,9 +233,8 @@ fn lines_by_alert(grouping: &[String], members: &[&Member<'_>], room: usize, now
         line(&[member], Vec::from_iter(texts).join(" · "), now)
     });
 
-    // The title names all critical alerts of the tile, so a storm of them need not shrink the wall.
-    let urgent = usize::from(members[0].is_urgent());
-    Limited { items: items.map(|line| (line, 1)).collect(), urgent, shown: room, total: members.len() }
+    let as_detail = |line: Line| Line { is_detail: true, is_urgent: false, ..line };
+    items.enumerate().map(|(index, line)| if index == 0 { line } else { as_detail(line) }).collect()
 }
 
 fn line(same: &[&Member<'_>], name: String, now: Time) -> Line {
@@ -178,6 +244,11 @@ fn line(same: &[&Member<'_>], name: String, now: Time) -> Line {
         name,
         count: same.len(),
         remark: if same[0].is_active() { span(now - alert.starts_at) } else { "acknowledged".to_owned() },
+        rank: rank(same[0]),
+        turn: 0,
+        is_shown: false,
+        is_detail: false,
+        is_urgent: same[0].is_urgent(),
     }
 }
 

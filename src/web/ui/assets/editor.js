@@ -88,6 +88,27 @@ function selectEditedField({ target }) {
   target.removeAttribute('aria-invalid');
 }
 
+// Alerts of other names have other labels. So the lines that keep further labels out go and return with `alertname`.
+function widenWithName(form) {
+  const exact = $('[data-exact]', form);
+  if (!exact) return;
+  const field = (box, name) => $(`[name=${name}]`, box.closest('.mrow')).value;
+  let dropped = [];
+  function follow({ target }) {
+    const boxes = $$('[name=on]', form), names = boxes.filter(box => field(box, 'n') === 'alertname');
+    exact.disabled = names.length > 0 && !names.some(box => box.checked);
+    if (exact.disabled && exact.checked) {
+      dropped = boxes.filter(box => box.checked && (box === exact || field(box, 'o') + field(box, 'v') === '='));
+      for (const box of dropped) box.checked = false;
+    } else if (!exact.disabled) {
+      if (names.includes(target)) for (const box of dropped) box.checked = true;
+      dropped = [];
+    }
+  }
+  form.addEventListener('input', follow);
+  follow({});
+}
+
 // Offers the names and values that alerts have, in the browser's own list.
 function suggestLabels(form) {
   const list = make('datalist', { id: 'labels' });
@@ -190,7 +211,7 @@ function addMatcherLine() {
     field.value = '';
     field.removeAttribute('aria-invalid');
   }
-  Object.assign($('[name=on]', line), { id, value: lines.length, checked: true });
+  Object.assign($('[name=on]', line), { id, value: lines.length, checked: true, disabled: false });
   $('.lb', line).htmlFor = id;
   $('.lb .l', line).textContent = 'new line';
   $('.w', line).textContent = '';
@@ -206,6 +227,7 @@ function setUpEditor(form) {
   reopenInOwnZone(form);
   if ('new' in form.dataset) offerLastValues(form);
   form.addEventListener('input', selectEditedField);
+  widenWithName(form);
   keepOneLength(form);
   keepEndCurrent(form);
   carryInputToScopes(form);

@@ -206,13 +206,14 @@ function putResults(part, page) {
 
 const hasRows = page => !!$('.g, tr[data-a]', page);
 /** Whether the page says that nothing fires. */
-const isCalm = page => !hasRows(page) || !!$('#notes .verdict', page);
+const isCalm = page => !hasRows(page) || !!$('#notes .verdict, #notes[data-calm]', page);
 
 /** A list on which nothing fires has nothing to keep still. Returns whether it was replaced. */
 async function renewCalmList() {
   const page = await currentPage(), hadRows = hasRows(document);
   const staysSuppressed = hadRows && hasRows(page) && isCalm(page);
   notingMoves(() => putResults(staysSuppressed ? '#notes' : '#results', page));
+  $('#notes').toggleAttribute('data-calm', !!$('#notes[data-calm]', page));
   if (staysSuppressed) return false;
 
   alertList.toggleAttribute('data-changed', hadRows);

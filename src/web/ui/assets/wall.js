@@ -44,17 +44,27 @@ async function startAudio() {
 /** Sizes of the tiles, in percent: the largest, the smallest for any alert, and the smallest for a critical one. */
 const SCALE_MAX = 250, SCALE_USUAL_MIN = 80, SCALE_MIN = 43;
 
-/** Shows the urgent tiles or lines of `list`, and others up to `room`. Its last child counts the remaining alerts. */
-function limitItems(list, room) {
+/** The last child of `list` counts the alerts of the tiles or lines that are not shown. */
+function countRest(list) {
   const items = [...list.children], more = items.pop();
-  const shown = Math.max(room, list.dataset.urgent);
-  // Counting one line would take a line too.
-  const keepsAll = list.matches('ul') && items.length === shown + 1;
-  items.forEach((item, index) => { item.hidden = index >= shown && !keepsAll; });
-
   const left = items.reduce((sum, item) => item.hidden ? sum : sum - item.dataset.alerts, Number(list.dataset.total));
   more.hidden = !left;
   more.firstChild.textContent = `and ${left} more`;
+}
+
+/** Shows so many lines in the order of their turns, and the tiles that have one of them. */
+function showLines(tiles, count) {
+  for (const line of $$('[data-turn]', tiles)) line.hidden = line.dataset.turn >= count;
+  const worstHidden = Math.min(...$$('[data-turn][hidden]', tiles).map(line => line.dataset.rank));
+
+  for (const list of $$('ul', tiles)) {
+    list.parentElement.hidden = list.firstElementChild.hidden;
+    // Counting one line would take a line too.
+    const [last, ...others] = $$('[data-turn][hidden]', list);
+    if (last && !others.length && last.dataset.rank <= worstHidden) last.hidden = false;
+    countRest(list);
+  }
+  countRest(tiles);
 }
 
 /** Calls `apply` with the largest number from `least` to `most` at which the wall fits. */
@@ -81,26 +91,23 @@ function widenTiles(tiles) {
 
 /** Nobody scrolls a wall screen. It takes the largest size that fits, then counts lines and tiles, and gets small only for critical alerts. */
 function fitTiles() {
-  const tiles = $('.tiles'), lists = $$('ul', tiles);
-  if (!lists.length) return;
+  const tiles = $('.tiles');
+  if (!$('.tile', tiles)) return;
 
   const fits = () => $('main').getBoundingClientRect().bottom + scrollY < innerHeight + 0.5;
   const scale = percent => tiles.style.setProperty('--scale', percent / 100);
-  const limitTiles = room => limitItems(tiles, room);
-  const limitLines = room => lists.forEach(list => limitItems(list, room));
+  const show = count => showLines(tiles, count);
 
   scale(100);
-  limitTiles(Infinity);
-  limitLines(Infinity);
+  show(Infinity);
   const widest = Math.floor(100 * tiles.offsetWidth / widenTiles(tiles));
   applyLargest(SCALE_USUAL_MIN, Math.min(widest, SCALE_MAX), scale, fits);
   if (fits()) return;
 
-  limitTiles(1);
-  limitLines(1);
+  const urgent = Math.max(1, tiles.dataset.urgent);
+  show(urgent);
   applyLargest(SCALE_MIN, SCALE_USUAL_MIN, scale, fits);
-  applyLargest(1, lists.length, limitTiles, fits);
-  applyLargest(1, Math.max(...lists.map(list => list.children.length)), limitLines, fits);
+  applyLargest(urgent, $$('[data-turn]', tiles).length, show, fits);
 }
 
 if (alarm) {

@@ -74,7 +74,7 @@ impl<'s> GroupScopes<'s> {
         });
         let scopes = scopes.collect();
 
-        let mut lead = html!("From the group <b>{}</b>.", group_name(&group, &Title::without(&[])));
+        let mut lead = html!("From the group <b>{}</b>.", group_name(&group, &Title::default()));
         let Some((.., n, lines)) = chosen.and_then(|index| choices.into_iter().nth(index)) else {
             push_html!(
                 lead,

@@ -61,6 +61,11 @@ impl Line {
         limits_label_names(&self.name, self.op, &self.value)
     }
 
+    /// Whether it is "no further labels", or asks that a label is absent.
+    fn keeps_labels_out(&self) -> bool {
+        self.limits_label_names() || (self.op == MatchOp::Equal && self.value.is_empty())
+    }
+
     pub fn op_text(&self) -> &'static str {
         self.op.as_str()
     }
@@ -123,7 +128,21 @@ impl Lines {
             };
             Line::new(on.contains(&&*index), op.unwrap_or(MatchOp::Equal), &name, &value)
         });
-        Lines(lines.collect())
+        Lines(lines.collect()).widened()
+    }
+
+    /// Alerts of other names have other labels. So without `alertname`, the lines that keep further labels out go too.
+    /// The script does the same in sight.
+    fn widened(mut self) -> Self {
+        let is_name = |line: &Line| line.name == "alertname";
+        let has_dropped_name = self.0.iter().any(is_name) && !self.chosen().any(is_name);
+
+        if has_dropped_name && self.chosen().any(Line::limits_label_names) {
+            for line in self.0.iter_mut().filter(|line| line.keeps_labels_out()) {
+                line.on = false;
+            }
+        }
+        self
     }
 
     pub fn of_matchers(matchers: &[Matcher]) -> Self {

@@ -20,7 +20,7 @@ use crate::{
         html::{Breakable, Html, Shown, count, cut, html, join, label, number},
         request::PageRequest,
         severities::{SeverityCounts, level_icon},
-        shared::{distinct, forecast::Forecast, receivers, silence_text::silence_summary},
+        shared::{distinct::Names, forecast::Forecast, receivers, silence_text::silence_summary},
         snapshot::{ShownAlert, Snapshot},
     },
 };
@@ -152,7 +152,8 @@ impl Preview {
 
         let shown = tally.matching.iter().take(SHOWN);
         let labels: Vec<&Labels> = shown.clone().map(|alert| alert.labels()).collect();
-        self.alerts = shown.map(|alert| listed(alert, &labels)).collect();
+        let names = Names::among(&labels);
+        self.alerts = shown.map(|alert| listed(alert, &names)).collect();
         self.more = (n > SHOWN).then(|| format!("and {} more", number(n - SHOWN)));
 
         if let Some(names) = receivers::of_alerts(snapshot, &tally.matching) {
@@ -326,9 +327,9 @@ fn compile(lines: &mut Lines, mode: ParseMode) -> Vec<Option<Matcher>> {
     compiled
 }
 
-fn listed(alert: &ShownAlert, all: &[&Labels]) -> (Html, Html, Html) {
+fn listed<'l>(alert: &'l ShownAlert, names: &Names<'l>) -> (Html, Html, Html) {
     let name = if alert.name().is_empty() { "no name" } else { alert.name() };
-    (alert.severity.mark(), html!("<bdi>{}</bdi>", Breakable(name)), distinct::labels(alert.labels(), all))
+    (alert.severity.mark(), html!("<bdi>{}</bdi>", Breakable(name)), names.html(alert.labels()))
 }
 
 /// Offers values of firing alerts that are like that of an `=` matcher, if no alert has this one.

@@ -25,6 +25,7 @@ use crate::{
         shared::{
             annotation_text::{SUMMARY_MAX, annotations, summary},
             cause::Cause,
+            distinct::VALUE_MAX,
             strip,
         },
         snapshot::{AlertState, Group, ShownAlert},
@@ -34,8 +35,6 @@ use crate::{
 
 /// The room for labels in a closed row, in characters.
 const LABELS_WIDTH: usize = 50;
-/// Characters of a label's value in a row. The names of Kubernetes objects and of hosts fit.
-const VALUE_MAX: usize = 256;
 
 /// For `line.html`: the columns that groups and alerts have alike.
 #[derive(Default)]
@@ -89,7 +88,7 @@ pub struct GroupView {
     pub closed: (String, String),
     pub actions: Option<Html>,
     pub why: Option<String>,
-    /// If all alerts are suppressed, the reason for the first, with links.
+    /// If all alerts are suppressed for one reason, that reason with links.
     pub suppressed: Option<Html>,
     /// Where its rows come from, for the script.
     pub fragment: String,
@@ -163,7 +162,7 @@ impl RowWriter<'_> {
 
         let has_rows = open && only.is_none();
         let folding = if has_rows { Folding::of(self.query, group, few) } else { Folding::default() };
-        let title = if has_rows { Title::of(group) } else { Title::without(&[]) };
+        let title = if has_rows { Title::of(group) } else { Title::default() };
         let more = (open && total > ROWS_MAX).then(|| (self.link_to_table(group), beyond_rows(total - ROWS_MAX)));
 
         let here = self.query.after.iter().fold(self.query.here(self.request), |to, key| to.with("after", &key.text()));
@@ -185,7 +184,7 @@ impl RowWriter<'_> {
             ),
             actions,
             why: first.map(|first| self.why(first.alert)),
-            suppressed: if open { None } else { first.and_then(|first| self.reason(*first)).map(Html::of) },
+            suppressed: if open { None } else { self.shared_reason(&group.members).map(Html::of) },
             fragment: self.query.fragment(self.request, "ui/group").with("g", &id).done(),
             id,
         }
@@ -264,12 +263,28 @@ impl RowWriter<'_> {
     fn meta(&self, group: &ListGroup<'_>) -> Html {
         // For a group of one, the mark and the reason say it all.
         let counts = if group.members.len() > 1 { Counts::of(&group.members) } else { Counts::default() };
-        let status = match group.members.first().and_then(|first| self.reason(*first)) {
+        let status = match self.shared_reason(&group.members) {
             Some(reason) => html!("<span class=\"delivery\">{}</span>", reason.without_link()),
-            None => deliveries::of(self, &group.members),
+            None if group.members.iter().any(Member::is_active) => deliveries::of(self, &group.members),
+            None => Html::default(),
         };
 
         Html::render(&GroupStatus { counts, is_mixed: firing_part(&group.members).is_some(), status })
+    }
+
+    /// The reason that all members have. One click can make several silences, which count as one if they read alike.
+    fn shared_reason(&self, members: &[Member<'_>]) -> Option<Cause> {
+        let (first, others) = members.split_first()?;
+        let reason = self.reason(*first)?;
+        let words = reason.without_link().text().to_owned();
+
+        let shares = |other: &Member<'_>| {
+            let has_same_causes = other.alert.silenced_by == first.alert.silenced_by
+                && other.alert.inhibited_by == first.alert.inhibited_by
+                && other.group.info.muted_by == first.group.info.muted_by;
+            has_same_causes || self.reason(*other).is_some_and(|its| its.without_link().text() == words)
+        };
+        others.iter().all(shares).then_some(reason)
     }
 
     /// The state of a suppressed alert and its cause.

@@ -20,7 +20,7 @@ const UNCUT_MAX: usize = 200;
 /// A shorter value may be in a text by chance.
 const VALUE_MIN: usize = 4;
 
-/// The description, or the summary if that names the affected thing or there is no description.
+/// The summary. If that is short and does not name the affected thing, the description follows it.
 #[derive(Default)]
 pub struct RowText {
     text: String,
@@ -31,10 +31,24 @@ pub struct RowText {
 impl RowText {
     pub fn of(labels: &Labels, annotations: &Labels) -> Self {
         let summary = RowText::new(labels, &summary(annotations));
-        match description(annotations) {
-            Some(description) if !summary.names_subject() => RowText::new(labels, description),
+        if summary.names_subject() || summary.text.chars().count() > IN_SIGHT {
+            return summary;
+        }
+
+        match description(annotations).map(|text| RowText::new(labels, text)) {
+            Some(description) if description.text.starts_with(&summary.text) => description,
+            Some(description) if !summary.text.contains(&description.text) => summary.followed_by(description),
             _ => summary,
         }
+    }
+
+    fn followed_by(mut self, next: RowText) -> Self {
+        self.text += if self.text.ends_with(['.', '!', '?', ':']) { " " } else { " – " };
+
+        let offset = self.text.len();
+        self.subjects.extend(next.subjects.iter().map(|place| place.start + offset..place.end + offset));
+        self.text += &next.text;
+        self
     }
 
     fn new(labels: &Labels, text: &str) -> Self {
@@ -67,8 +81,9 @@ impl RowText {
         self.stressed().any(|stressed| stressed == value)
     }
 
-    pub fn has(&self, value: &str) -> bool {
-        find_word(&self.text, value).is_some()
+    /// Whether the value is in a text that is never cut.
+    pub fn says(&self, value: &str) -> bool {
+        self.names_subject() && find_word(&self.text, value).is_some()
     }
 
     pub fn html(&self) -> Html {
@@ -89,20 +104,27 @@ impl RowText {
         let (links, others) = split_annotations(annotations);
         let summary = summary(annotations);
 
-        // The line has neither links nor line breaks.
-        let is_whole = !self.text.contains("://") && !self.text.contains('\n');
         let is_kept = |name: &str| {
             let value = annotations.get(name).unwrap_or_default().trim();
-            let is_text = others.get(name).is_some() || (value == summary && value != self.text);
-            is_text && !(is_whole && value == self.text)
+            if others.get(name).is_none() {
+                return value == summary && !self.text.starts_with(value);
+            }
+
+            // The line has neither links nor line breaks.
+            let is_plain = !value.contains("://") && !value.contains('\n');
+            !(is_plain && description(annotations) == Some(value) && self.text.ends_with(value))
         };
         (links, annotations.restricted(is_kept))
     }
 }
 
+/// Many public rules end it with a dump of `$labels`, which is left to the opened row.
 fn description(annotations: &Labels) -> Option<&str> {
     let texts = ["description", "message"].into_iter().filter_map(|name| annotations.get(name));
-    texts.map(str::trim).find(|text| !text.is_empty())
+    let text = texts.map(str::trim).find(|text| !text.is_empty())?;
+
+    let prose = text.split("LABELS = map[").next()?.trim_end();
+    (!prose.is_empty()).then_some(prose)
 }
 
 /// The first place where `value` is not a part of a longer name or number, as `db-1` is of `db-12` and `db-1.example`.

@@ -9,27 +9,25 @@ use super::{
 use crate::{
     alert::Labels,
     base::clock::Time,
-    web::ui::shared::naming::{identifying, is_subject, is_technical},
+    web::ui::shared::naming::{SCOPES, affected, identifying, is_subject, is_technical},
 };
 
 /// Labels in a closed row.
 const ROW_LABELS: usize = 3;
 
 /// Chooses the labels of rows.
+#[derive(Default)]
 pub struct Title<'s> {
     /// Names of labels that are not shown.
     hidden: Vec<&'s str>,
     /// How many of the rows have each label.
     counts: HashMap<(&'s str, &'s str), usize>,
     rows: Vec<&'s Labels>,
+    /// If the rows are groups, the first alert of each.
+    firsts: Vec<&'s Labels>,
 }
 
 impl<'s> Title<'s> {
-    /// Shows all labels except `names`.
-    pub fn without(names: &[&'s str]) -> Self {
-        Title { hidden: names.to_vec(), counts: HashMap::new(), rows: Vec::new() }
-    }
-
     /// Prefers the labels that few of `rows` share.
     pub fn among(rows: &[Member<'s>]) -> Self {
         Title::of_labels(rows.iter().map(|member| member.alert.labels()).collect())
@@ -37,7 +35,9 @@ impl<'s> Title<'s> {
 
     /// For the heads of these groups.
     pub fn among_groups(groups: impl Iterator<Item = &'s ListGroup<'s>>) -> Self {
-        Title::of_labels(groups.map(|group| &group.labels).collect())
+        let (rows, firsts) =
+            groups.filter_map(|group| Some((&group.labels, group.members.first()?.alert.labels()))).unzip();
+        Title { firsts, ..Title::of_labels(rows) }
     }
 
     pub fn of_labels(rows: Vec<&'s Labels>) -> Self {
@@ -45,11 +45,11 @@ impl<'s> Title<'s> {
         for pair in rows.iter().flat_map(|labels| labels.iter()) {
             *counts.entry(pair).or_default() += 1;
         }
-        Title { hidden: Vec::new(), counts, rows }
+        Title { hidden: Vec::new(), counts, rows, firsts: Vec::new() }
     }
 
-    /// The labels of a group's head, and how many more it has. A group of one also names the affected thing, unless
-    /// its `text` does.
+    /// The labels of a group's head, and how many more it has. A group of one also has those labels of its
+    /// alert that its `text` lacks.
     pub fn of_head<'l>(
         &self,
         group: &'l ListGroup<'_>,
@@ -57,22 +57,44 @@ impl<'s> Title<'s> {
         width: usize,
     ) -> (Vec<(&'l str, &'l str)>, usize) {
         let mut pairs: Vec<_> = group.labels.iter().filter(|(name, _)| *name != "alertname").collect();
+        let mut more = 0;
         if pairs.len() > ROW_LABELS {
-            return self.fitting(&group.labels, text, width);
+            (pairs, more) = self.fitting(&group.labels, text, width);
+        }
+        let [only] = group.members.as_slice() else { return (pairs, more) };
+
+        let labels = only.alert.labels();
+        let mut own = identifying(labels);
+        own.retain(|pair| !pairs.contains(pair));
+
+        let mut added = affected(labels);
+        if added.is_empty() {
+            added.extend(own.iter().find(|(name, _)| group.labels.get(name).is_none()));
         }
 
-        let mut own = if let [only] = group.members.as_slice() { identifying(only.alert.labels()) } else { Vec::new() };
-        own.retain(|pair| !pairs.contains(pair));
-        let subject = own.first().filter(|(_, value)| !text.stresses(value));
-        pairs.extend(subject);
-        (pairs, own.len() - usize::from(subject.is_some()))
+        let is_telling = |pair: &&(&str, &str)| {
+            let differs = self.firsts.iter().any(|other| other.get(pair.0) != Some(pair.1));
+            let is_new = !added.contains(pair) && !text.says(pair.1) && group.labels.get(pair.0).is_none();
+            differs && is_new && !is_technical(labels, **pair) && !SCOPES.contains(&pair.0)
+        };
+        let further = own.iter().find(is_telling);
+
+        added.extend(further);
+        added.retain(|pair| own.contains(pair) && !text.says(pair.1));
+        let more = own.len() - added.len();
+        pairs.append(&mut added);
+        (pairs, more)
+    }
+
+    /// Shows no label of these names.
+    pub fn hiding(mut self, names: impl IntoIterator<Item = &'s str>) -> Self {
+        self.hidden.extend(names);
+        self
     }
 
     /// Also leaves out what the head of the group shows.
     pub fn of(group: &'s ListGroup<'s>) -> Self {
-        let mut title = Title::among(group.members.get(..ROWS_MAX).unwrap_or(&group.members));
-        title.hidden.extend(group.labels.names());
-        title
+        Title::among(group.members.get(..ROWS_MAX).unwrap_or(&group.members)).hiding(group.labels.names())
     }
 
     /// The alert's name, if its row has to show it.
@@ -80,37 +102,34 @@ impl<'s> Title<'s> {
         if self.hidden.contains(&"alertname") { None } else { labels.get("alertname") }
     }
 
-    /// The labels that fit into `width` characters beside `text`, and how many more the alert has. Those that tell it
-    /// from the other rows are shown even if they do not fit.
+    /// The labels that fit into `width` characters beside `text`, and how many more the alert has. The affected
+    /// thing, its host, and what tells it from the other rows are shown even if they do not fit.
     pub fn fitting<'l>(&self, labels: &'l Labels, text: &RowText, width: usize) -> (Vec<(&'l str, &'l str)>, usize) {
         let mut alike = self.rows.clone();
         alike.retain(|other| other.get("alertname") == labels.get("alertname"));
+        let has_other_job = alike.iter().any(|other| other.get("job") != labels.get("job"));
 
-        let (stressed, mut pairs): (Vec<_>, Vec<_>) =
-            self.labels(labels).into_iter().partition(|(_, value)| text.stresses(value));
-        alike.retain(|other| stressed.iter().all(|(name, value)| other.get(name) == Some(value)));
+        let affected = affected(labels);
+        let mut pairs = self.labels(labels, &affected);
+        for (name, value) in pairs.extract_if(.., |pair| is_subject(labels, *pair) && text.stresses(pair.1)) {
+            alike.retain(|other| other.get(name) == Some(value));
+        }
 
+        let mut count = 0;
         let mut used = 0;
-        let fit = pairs
-            .iter()
-            .take_while(|(name, value)| {
-                used += name.len() + value.len() + 2;
-                used <= width
-            })
-            .count();
-
-        // Beside a text that names the affected thing, only a label by which all rows compare adds to it, such as `cluster`.
-        let is_idle = |pair: (&str, &str)| {
-            let compares = || self.rows.iter().all(|row| row.get(pair.0).is_some());
-            text.names_subject()
-                && (text.has(pair.1) || is_subject(labels, pair) || is_technical(labels, pair) || !compares())
-        };
-        let mut index = 0;
         pairs.retain(|&(name, value)| {
             let before = alike.len();
             alike.retain(|other| other.get(name) == Some(value));
-            index += 1;
-            (index <= fit.clamp(1, ROW_LABELS) && !is_idle((name, value))) || alike.len() < before
+            let is_needed = alike.len() < before || (affected.contains(&(name, value)) && !text.says(value));
+
+            let means_little = is_technical(labels, (name, value)) && !(name == "job" && has_other_job);
+            if !is_needed && (text.says(value) || (means_little && text.names_subject())) {
+                return false;
+            }
+
+            count += 1;
+            used += name.len() + value.len() + 2;
+            is_needed || count == 1 || (count <= ROW_LABELS && used <= width)
         });
 
         let is_shown = |name: &str| {
@@ -123,15 +142,16 @@ impl<'s> Title<'s> {
     }
 
     /// The labels of a row, the most telling first.
-    fn labels<'l>(&self, labels: &'l Labels) -> Vec<(&'l str, &'l str)> {
+    fn labels<'l>(&self, labels: &'l Labels, affected: &[(&str, &str)]) -> Vec<(&'l str, &'l str)> {
         let shared_by = |pair: (&str, &str)| self.counts.get(&pair).copied().unwrap_or(0);
         let differs = |pair: &(&str, &str)| shared_by(*pair) < self.rows.len();
 
         let mut pairs = identifying(labels);
         pairs.retain(|(name, _)| !self.hidden.contains(name));
         if pairs.iter().any(differs) {
-            pairs.retain(differs);
-            pairs.sort_by_key(|pair| (is_technical(labels, *pair), shared_by(*pair)));
+            pairs.retain(|pair| differs(pair) || affected.contains(pair));
+            let rank = |pair: (&str, &str)| (is_technical(labels, pair), shared_by(pair));
+            pairs.sort_by_key(|pair| (!affected.contains(pair)).then(|| rank(*pair)));
         } else if let Some(severity) = labels.get("severity").map(|value| ("severity", value)).filter(differs) {
             pairs.insert(0, severity);
         }

@@ -17,7 +17,7 @@ use super::{
     response::{plain, render},
     severities::Severity,
     shared::{
-        distinct,
+        distinct::Names,
         naming::alert_summary,
         paging::{ITEMS_MAX, Paging},
         receivers::integration_name,
@@ -155,12 +155,12 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
 
     let toggled = search.without("report", &["heartbeats"]);
     let heartbeats = if has_heartbeats {
-        Some((toggled.done(), "Leave out heartbeats".to_owned()))
+        Some((toggled.done(), "Leave out heartbeats and drills".to_owned()))
     } else {
         (left_out > 0).then(|| {
             (
                 toggled.with("heartbeats", "true").done(),
-                format!("Count {} too", count(left_out, "heartbeat", "heartbeats")),
+                format!("Count heartbeats and drills too ({})", number(left_out)),
             )
         })
     };
@@ -352,18 +352,22 @@ fn pages(cx: &Context<'_>, account: &Account, wanted: impl Fn(Time) -> bool) -> 
         let is_old = past.firings.iter().filter(|firing| firing.start > sent.at).count() > FLAPPING_FROM;
         let until = (sent.at + TimeDelta::hours(1)).timestamp_micros().to_string();
 
-        Some(Page {
+        let page = Page {
             at: cx.request.time.short(sent.at),
             mark: Severity::of(&past.labels).mark(),
             name: Html::of(html::Breakable(&cut(past.labels.get("alertname").unwrap_or("no name"), 60))),
-            labels: distinct::labels(&past.labels, &[]),
+            labels: Html::default(),
             href: if is_old { before.with("before", &until) } else { before }.done(),
             receiver: Html::of(Shown(&sent.target.receiver)),
             remark: others.into_iter().chain(repeat).chain(shortened).collect::<Vec<_>>().join(", "),
-        })
+        };
+        Some((page, &past.labels))
     });
 
-    (pages.by_ref().take(PAGES_MAX).collect(), pages.next().is_some())
+    let (shown, alerts): (Vec<Page>, Vec<&Labels>) = pages.by_ref().take(PAGES_MAX).unzip();
+    let names = Names::among(&alerts);
+    let named = shown.into_iter().zip(alerts).map(|(page, alert)| Page { labels: names.html(alert), ..page });
+    (named.collect(), pages.next().is_some())
 }
 
 fn export(cx: &Context<'_>, search: &Search<'_>, report: &Report) -> String {

@@ -2,21 +2,20 @@
 
 use std::collections::HashMap;
 
-use super::naming::{identifying, is_subject, is_technical, leading, name_with};
+use super::naming::{SCOPES, affected, identifying, is_subject, is_technical, name_with};
 use crate::{
     alert::Labels,
     web::ui::html::{Html, cut, join, label},
 };
 
-const LABELS_MAX: usize = 3;
+/// Characters of a label's value. The names of Kubernetes objects and of hosts fit.
+pub const VALUE_MAX: usize = 256;
 /// Alerts from which [`Names`] learns how common a label is.
 const SAMPLE: usize = 500;
 /// Alerts of one name that [`Names`] compares.
 const NAMESAKES_MAX: usize = 50;
-/// Labels that say where an alert is or whose, but not what it is about.
-const SCOPES: [&str; 8] = ["cluster", "datacenter", "dc", "env", "environment", "region", "team", "zone"];
 
-/// Names the alerts of a list of any length, as text.
+/// Names the alerts of a list of any length.
 pub struct Names<'l> {
     sampled: usize,
     counts: HashMap<(&'l str, &'l str), usize>,
@@ -53,47 +52,42 @@ impl<'l> Names<'l> {
             identifying(alert).into_iter().partition(|pair| is_subject(alert, *pair));
         others.sort_by_key(|pair| (is_technical(alert, *pair), count(pair), SCOPES.contains(&pair.0)));
         candidates.append(&mut others);
-        let mut chosen = leading(&candidates).to_vec();
 
-        let mut alike = self.namesakes.get(&alert.get("alertname")).cloned().unwrap_or_default();
+        let mut chosen = affected(alert);
+        if chosen.is_empty() {
+            chosen.extend(candidates.first());
+        }
+
+        let mut alike = self.alike(alert, &chosen);
         for pair in &candidates {
             let before = alike.len();
             alike.retain(|other| other.get(pair.0) == Some(pair.1));
 
             let all_share_chosen = chosen.iter().all(|pair| count(pair) == self.sampled);
             let tells_apart = alike.len() < before || (all_share_chosen && count(pair) < self.sampled);
-            if tells_apart && chosen.len() < LABELS_MAX && !chosen.contains(pair) {
+            if tells_apart && !chosen.contains(pair) {
                 chosen.push(*pair);
             }
         }
         chosen
     }
-}
 
-/// At least one label besides the name, if the alert has one. `listed` may include the alert itself.
-pub fn labels(alert: &Labels, listed: &[&Labels]) -> Html {
-    join(choose(alert, listed).iter().map(|(name, value)| Html::of(label(name, &cut(value, 60)))), " ")
-}
+    /// The labels in [`Names::of`], and the severity if only that differs from another alert.
+    pub fn html(&self, alert: &'l Labels) -> Html {
+        let mut pairs = self.labels_of(alert);
+        let severity = alert.get("severity");
+        if self.alike(alert, &pairs).iter().any(|other| other.get("severity") != severity) {
+            pairs.extend(severity.map(|value| ("severity", value)));
+        }
 
-fn choose<'l>(alert: &'l Labels, listed: &[&Labels]) -> Vec<(&'l str, &'l str)> {
-    let mut alike = listed.to_vec();
-    alike.retain(|other| *other != alert && other.get("alertname") == alert.get("alertname"));
-
-    let mut candidates = identifying(alert);
-    candidates.extend(alert.get("severity").map(|value| ("severity", value)));
-
-    let mut chosen = Vec::new();
-    while chosen.len() < LABELS_MAX {
-        let remaining = |name: &str, value: &str| alike.iter().filter(|other| other.get(name) == Some(value)).count();
-        let best = (candidates.iter().copied())
-            .filter(|(name, value)| chosen.is_empty() || remaining(name, value) < alike.len())
-            .min_by_key(|(name, value)| remaining(name, value));
-        let Some((name, value)) = best else { break };
-
-        alike.retain(|other| other.get(name) == Some(value));
-        chosen.push((name, value));
+        join(pairs.iter().map(|(name, value)| Html::of(label(name, &cut(value, VALUE_MAX)))), " ")
     }
-    chosen
+
+    /// The alerts of the same name that have all of `pairs`.
+    fn alike(&self, alert: &'l Labels, pairs: &[(&str, &str)]) -> Vec<&'l Labels> {
+        let namesakes = self.namesakes.get(&alert.get("alertname")).into_iter().flatten().copied();
+        namesakes.filter(|other| pairs.iter().all(|(name, value)| other.get(name) == Some(*value))).collect()
+    }
 }
 
 #[cfg(test)]
@@ -109,24 +103,15 @@ mod tests {
             ("alertname=A cluster=c pod=p;alertname=A cluster=d pod=p;alertname=B", "A pod=p cluster=c"),
             ("alertname=A pod=p uid=1;alertname=A pod=q uid=2", "A pod=p"),
             ("alertname=A instance=i mountpoint=/", "A mountpoint=/ instance=i"),
+            ("alertname=HostDiskFull host=h mountpoint=/", "HostDiskFull host=h mountpoint=/"),
+            ("alertname=A instance=10.0.0.1:80 service=s", "A service=s instance=10.0.0.1:80"),
+            ("alertname=A instance=10.0.0.1:80 namespace=n pod=p", "A pod=p"),
+            ("alertname=A disk=x pod=1;alertname=A disk=y pod=1;alertname=A disk=x pod=2", "A pod=1 disk=x"),
             ("alertname=A", "A"),
         ] {
             let read = |text: &'static str| text.split(' ').filter_map(|pair| pair.split_once('=')).collect::<Labels>();
             let all: Vec<Labels> = list.split(';').map(read).collect();
             assert_eq!(Names::among(&Vec::from_iter(&all)).of(&all[0]), expected);
         }
-    }
-
-    #[test]
-    fn labels_are_added_until_the_alert_differs_from_all_others() {
-        let alert =
-            |pod, disk| Labels::from_pairs([("alertname", "A"), ("cluster", "c"), ("disk", disk), ("pod", pod)]);
-        let a = alert("1", "x");
-        let b = alert("1", "y");
-        let c = alert("2", "x");
-
-        assert_eq!(choose(&a, &[&a]), [("pod", "1")]);
-        assert_eq!(choose(&a, &[&a, &b]), [("disk", "x")]);
-        assert_eq!(choose(&a, &[&a, &b, &c]), [("pod", "1"), ("disk", "x")]);
     }
 }

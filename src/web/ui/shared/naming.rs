@@ -1,12 +1,14 @@
 //! Names an alert by the labels that say what is affected.
 
+use std::net::SocketAddr;
+
 use crate::{alert::Labels, config::InhibitRule, web::ui::html::cut};
 
 /// Labels that name an inhibiting alert.
 const SOURCE_LABELS_MAX: usize = 3;
 
 /// Labels that usually name the affected thing, best first.
-const IDENTIFYING: [&str; 14] = [
+const IDENTIFYING: [&str; 15] = [
     "expected",
     "horizontalpodautoscaler",
     "persistentvolumeclaim",
@@ -19,12 +21,17 @@ const IDENTIFYING: [&str; 14] = [
     "service",
     "node",
     "host",
+    "hostname",
     "instance",
     "container",
 ];
+/// Those of them that name a machine.
+const HOSTS: [&str; 4] = ["node", "host", "hostname", "instance"];
+/// Labels that say where an alert is or whose, but not what it is about.
+pub const SCOPES: [&str; 8] = ["cluster", "datacenter", "dc", "env", "environment", "region", "team", "zone"];
 /// Labels that mean little to a reader, even if they are unique.
-const TECHNICAL: [&str; 7] =
-    ["job", "prometheus", "prometheus_replica", "endpoint", "metrics_path", "uid", "container_id"];
+const TECHNICAL: [&str; 8] =
+    ["job", "prometheus", "prometheus_replica", "endpoint", "metrics_path", "uid", "container_id", "fstype"];
 
 /// All labels but `alertname` and `severity`, those that name the affected thing first.
 pub fn identifying(labels: &Labels) -> Vec<(&str, &str)> {
@@ -45,12 +52,32 @@ pub fn is_technical(labels: &Labels, (name, value): (&str, &str)) -> bool {
     const OF_OBJECTS: &str = "kube-state-metrics";
     let is_of_objects = || labels.get("job") == Some(OF_OBJECTS);
     match name {
-        "instance" => is_of_objects(),
+        "instance" => is_of_objects() || is_address_of_pod_or_node(labels, value),
+        "condition" | "status" => is_of_objects(),
+        "service" if labels.get("job") == Some("kubelet") => true,
         "pod" | "container" | "service" => {
             value.contains(OF_OBJECTS) || (value.contains("exporter") && !is_of_objects())
         }
         _ => TECHNICAL.contains(&name),
     }
+}
+
+/// On Kubernetes, `instance` is the bare address of what another label names.
+fn is_address_of_pod_or_node(labels: &Labels, instance: &str) -> bool {
+    let has = |name: &str| labels.get(name).is_some_and(|value| !is_technical(labels, (name, value)));
+    has("namespace") && (has("pod") || has("node")) && instance.parse::<SocketAddr>().is_ok()
+}
+
+/// The labels that each name of the alert has: the affected thing, and its host.
+pub fn affected(labels: &Labels) -> Vec<(&str, &str)> {
+    let mut chosen: Vec<(&str, &str)> = Vec::new();
+    for (name, value) in identifying(labels).into_iter().filter(|pair| is_subject(labels, *pair)) {
+        let is_first_thing = chosen.iter().all(|(other, _)| HOSTS.contains(other));
+        if (HOSTS.contains(&name) || is_first_thing) && chosen.iter().all(|(_, other)| *other != value) {
+            chosen.push((name, value));
+        }
+    }
+    chosen
 }
 
 /// Names an inhibiting alert so that it cannot be taken for `target`, the alert that it inhibits. Other alerts play no
@@ -89,13 +116,22 @@ pub fn is_subject(labels: &Labels, pair: (&str, &str)) -> bool {
     IDENTIFYING.contains(&pair.0) && !is_technical(labels, pair)
 }
 
-/// An alert's name and one identifying label.
+/// What is affected, or else one other label.
+pub fn main_labels(labels: &Labels) -> Vec<(&str, &str)> {
+    let mut pairs = affected(labels);
+    if pairs.is_empty() {
+        pairs.extend(identifying(labels).first());
+    }
+    pairs
+}
+
+/// An alert's name and its [`main_labels`].
 pub fn alert_summary(labels: &Labels) -> String {
-    name_with(labels, leading(&identifying(labels)))
+    name_with(labels, &main_labels(labels))
 }
 
 /// The first of these labels, with what it needs to be understood.
-pub fn leading<'p, 'l>(pairs: &'p [(&'l str, &'l str)]) -> &'p [(&'l str, &'l str)] {
+fn leading<'p, 'l>(pairs: &'p [(&'l str, &'l str)]) -> &'p [(&'l str, &'l str)] {
     // A mount point says nothing without its host.
     let shown = 1 + usize::from(pairs.first().is_some_and(|(label, _)| *label == "mountpoint"));
     &pairs[..shown.min(pairs.len())]

@@ -192,7 +192,8 @@ pub async fn detail_page(
 
     let query = ListQuery::read(request, cx.mode);
     let writer = RowWriter::new(cx, dispatcher, &query);
-    let title = Title::without(&common_labels(&alerts));
+    let listed = alerts.iter().take(ALERTS_MAX).map(|alert| alert.labels());
+    let title = Title::of_labels(listed.collect()).hiding(common_labels(&alerts));
     let rows = alerts.iter().take(ALERTS_MAX).filter_map(|alert| {
         let group = snapshot.groups.get(alert.group)?;
         let mut row = writer.row(alert, group, alert.state(), &title);

@@ -1,16 +1,21 @@
 //! One silence as the pages show it: its matchers, its effect, its times and its buttons.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use super::last_silenced::LastSilenced;
 use crate::{
+    alert::{Labels, matcher::Matcher},
     state::silence::{self, Act, Silence, SilenceId, State},
     web::ui::{
         address::{Address, escaped},
         html::{Html, Icon, Linked, Shown, bdi, cut, html, number, shown_text},
         request::PageRequest,
         severities::SeverityCounts,
-        shared::{forecast, silence_text::matchers},
+        shared::{
+            forecast,
+            naming::{affected, is_technical},
+            silence_text::matchers,
+        },
         snapshot::{ShownAlert, Snapshot},
         times::LocalTime,
     },
@@ -26,6 +31,8 @@ pub struct SilenceView {
     /// Without tags, for the names of buttons.
     pub plain: String,
     pub matchers: Vec<Html>,
+    /// The matchers that the list folds.
+    pub folded: Vec<Html>,
     pub effect: Html,
     /// On the list, if it ends soon: who is notified then.
     pub forecast: Html,
@@ -95,11 +102,14 @@ impl SilenceView {
         let note = if is_acknowledged { silence.acknowledgement() } else { schedule.map(|(_, text)| text) };
         let comment = note.unwrap_or_else(|| silence.free_text());
 
+        let (matchers, folded) = split_matchers(silence);
+
         SilenceView {
             id: silence.id.as_str().to_owned(),
             href: request.to(&path).done(),
             plain: shown_text(&cut(if comment.is_empty() { silence.id.as_str() } else { comment }, 60)),
-            matchers: matchers(silence),
+            matchers,
+            folded,
             effect: effect(request, snapshot, silence, state, effects, history),
             forecast: Html::default(),
             comment: if comment.is_empty() {
@@ -124,6 +134,25 @@ impl SilenceView {
             is_alone: false,
         }
     }
+}
+
+/// A silence for selected alerts has all their labels. Of these, the technical ones are folded if there are several.
+fn split_matchers(silence: &Silence) -> (Vec<Html>, Vec<Html>) {
+    let own = silence.matchers().unwrap_or_default();
+    let labels = Labels::from_pairs(BTreeMap::from_iter(own.iter().map(|matcher| (matcher.name(), matcher.value()))));
+    let is_folded = |matcher: &Matcher| is_technical(&labels, (matcher.name(), matcher.value()));
+
+    let is_exact = own.iter().any(|matcher| matcher.name() == silence::LABEL_NAMES);
+    if !is_exact || affected(&labels).is_empty() || own.iter().filter(|matcher| is_folded(matcher)).count() < 2 {
+        return (matchers(silence), Vec::new());
+    }
+
+    let mut shown = Vec::new();
+    let mut folded = Vec::new();
+    for (matcher, html) in own.iter().zip(matchers(silence)) {
+        if is_folded(matcher) || matcher.name() == silence::LABEL_NAMES { folded.push(html) } else { shown.push(html) }
+    }
+    (shown, folded)
 }
 
 /// The words before the time of a change that a user with a name made after the creation.

@@ -84,9 +84,9 @@ async fn rows_show_the_labels_that_tell_them_apart() {
                 "A dc=x instance=i job=j pod=p prometheus=k service=s severity=warning",
                 "A dc=x instance=j job=j pod=q prometheus=k service=t",
             ][..],
-            "pod=p service=s instance=i +2",
+            "pod=p instance=i service=s +2",
         ),
-        (&["A job=j pod=p queue=q uid=1 severity=warning", "A job=j pod=p queue=r uid=2"], "queue=q uid=1 +2"),
+        (&["A job=j pod=p queue=q uid=1 severity=warning", "A job=j pod=p queue=r uid=2"], "pod=p queue=q uid=1 +1"),
         (&["A dc=x pod=p severity=warning", "A dc=x pod=p severity=info"], "severity=warning pod=p"),
     ] {
         let page = with_alerts(alerts).await.page("/alerts").await;

@@ -9,11 +9,13 @@ use super::{
 use crate::web::{api::testing::api, ui::testing::post_many};
 
 async fn with_sample() -> Browser {
-    let config = include_str!("../../../../tests/browser/kube-prometheus-stack.yml");
+    let config = include_str!("../../../../tests/samples/kube-prometheus-stack.yml");
     let config = config.replace("webhook_configs:", "# webhook_configs:");
+    // Where no route notifies, the list follows an alert's first one, which would be this for all of them.
+    let config = config.replace("- receiver: security/alerts/null", "- matchers: [team=security]");
     let browser = Browser::of(api(&config), &WebOptions::default(), "");
 
-    browser.post_alerts(include_str!("../../../../tests/browser/kube-prometheus-stack.json")).await;
+    browser.post_alerts(include_str!("../../../../tests/samples/kube-prometheus-stack.json")).await;
     browser
 }
 
@@ -63,7 +65,10 @@ async fn the_count_of_alerts_without_a_severity_leads_to_them() {
 #[tokio::test]
 async fn the_text_of_a_row_does_not_depend_on_its_neighbours() {
     for (summary, description, expected, in_body) in [
-        ("It fills up.", "2% is free.", "2% is free.", "summary"),
+        ("It fills up.", "2% is free.", "It fills up. 2% is free.", ""),
+        ("2 days are left", "Renew db-1.", "2 days are left – Renew db-1.", ""),
+        ("It fills up", "It fills up fast.", "It fills up fast.", ""),
+        ("It lags.", "Look.\n LABELS = map[pod:db-1]", "It lags. Look.", "description"),
         ("db-1 fills up.", "LABELS = map[pod:db-1]", "db-1 fills up.", "description"),
         ("It fills up.", " ", "It fills up.", "description"),
     ] {
@@ -80,8 +85,8 @@ async fn the_text_of_a_row_does_not_depend_on_its_neighbours() {
         }
 
         let page = browser.page("/?filter=pod%3Ddb-1").await;
-        assert_eq!(page.matches("<dt>").count(), 1);
-        assert!(page.contains(&format!("<dt>{in_body}</dt>")));
+        let names: String = page.split("<dt>").skip(1).filter_map(|rest| rest.split('<').next()).collect();
+        assert_eq!(names, in_body);
     }
 }
 
@@ -128,5 +133,20 @@ async fn an_update_has_the_counts_around_the_list() {
     let update = browser.page("/ui/live").await;
     for part in ["<b data-silences>1</b>", "<b id=\"size\">1 group</b>", "<nav id=\"facets\"></nav>"] {
         assert!(update.contains(part), "{part}: {update}");
+    }
+}
+
+#[tokio::test]
+async fn a_head_gives_a_reason_only_if_all_its_alerts_have_it() {
+    for (name, value, comment, is_shared) in [("pod", "2", "disks", false), ("alertname", "A", "draining", true)] {
+        let browser = with_alerts(&["A pod=1", "A pod=2", "B"]).await;
+        silence(&browser, name, value, comment).await;
+        if !is_shared {
+            silence(&browser, "pod", "1", "draining").await;
+        }
+
+        let page = browser.page("/alerts").await;
+        assert_eq!((page.contains("draining"), page.contains("disks")), (is_shared, false));
+        assert!(page.contains("2 silenced"));
     }
 }

@@ -93,6 +93,30 @@ async fn a_later_alert_with_further_labels_is_silenced_only_by_a_wider_scope() {
 }
 
 #[tokio::test]
+async fn a_silence_that_is_widened_to_a_host_covers_its_alerts_with_further_labels() {
+    let browser = Browser::new();
+    let alert = [("alertname", "A"), ("instance", "web-05")];
+    browser.post_labels(&[&alert, &[alert[0], ("device", "sda"), alert[1]], &[("alertname", "Other")]]).await;
+
+    let page = browser.page(&editor_path("from", &[&alert])).await;
+    submit(&browser, &page.replace("value=\"0\" checked", "value=\"0\"")).await;
+    assert!(is_silenced(&browser, &[("alertname", "Raid"), ("device", "md0"), ("instance", "web-05")]));
+    assert!(!is_silenced(&browser, &[("alertname", "A"), ("instance", "web-06")]));
+}
+
+#[tokio::test]
+async fn the_list_folds_the_technical_matchers_of_a_selected_alert() {
+    let browser = Browser::new();
+    let alert = [("alertname", "A"), ("endpoint", "http"), ("pod", "cart-1"), ("uid", "e4e5")];
+    browser.post_labels(&[&alert]).await;
+    submit(&browser, &browser.page(&editor_path("from", &[&alert])).await).await;
+
+    let list = browser.page("/silences").await;
+    let (shown, folded) = list.split_once("<summary>3 more</summary>").unwrap();
+    assert!(shown.contains("cart-1") && folded.contains("e4e5"));
+}
+
+#[tokio::test]
 async fn an_unticked_label_is_named_as_allowed() {
     let browser = Browser::new();
     let alert = [("alertname", "A"), ("pod", "1")];

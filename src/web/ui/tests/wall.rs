@@ -8,7 +8,7 @@ use super::{
 };
 use crate::web::api::testing::api;
 
-const SAMPLE: &str = include_str!("../../../../tests/browser/kube-prometheus-stack.json");
+const SAMPLE: &str = include_str!("../../../../tests/samples/kube-prometheus-stack.json");
 
 fn with_route(route: &str) -> Browser {
     let config = format!("route: {{receiver: r, {route}}}\nreceivers: [{{name: r}}]");
@@ -59,7 +59,7 @@ async fn a_tile_of_one_name_says_what_tells_its_alerts_apart() {
 
     let wall = browser.page("/alerts?wall=1&filter=alertname%3DKubePersistentVolumeFillingUp").await;
     let tile = parts(&wall, "tile r0", "</section>")[0];
-    assert!(tile.contains("<bdi>data-postgres-0</bdi>") && tile.contains("<bdi>data-postgres-1</bdi>"), "{tile}");
+    assert!(tile.contains("<bdi>data-postgres-0 · worker-1<") && tile.contains("<bdi>data-postgres-1 · "), "{tile}");
 
     browser.post_labels(&[&[("alertname", "Bare"), ("severity", "warning")]]).await;
     assert!(browser.page("/alerts?wall=1&filter=alertname%3DBare").await.contains("<bdi>warning</bdi> <span>"));
@@ -68,8 +68,41 @@ async fn a_tile_of_one_name_says_what_tells_its_alerts_apart() {
         browser.post_labels(&[&[("alertname", "Storm"), ("severity", "critical"), ("shard", &n.to_string())]]).await;
     }
     let wall = browser.page("/alerts?wall=1&filter=alertname%3DStorm").await;
-    assert!(wall.contains("<ul data-urgent=\"1\" data-total=\"60\">") && wall.contains("and 24 more"), "{wall}");
+    assert!(wall.contains("data-urgent=\"1\" data-total=\"60\">") && wall.contains("and 24 more"), "{wall}");
     assert!(wall.contains("<bdi>shard="), "{wall}");
+}
+
+#[tokio::test]
+async fn a_storm_of_one_name_folds_no_other_name_and_nothing_lesser_is_shown_beside_it() {
+    for grouping in ["alertname, instance", "instance"] {
+        let browser = with_route(&format!("group_by: [{grouping}]"));
+        let post = async |name: &str, host: &str, severity: &str| {
+            browser.post_labels(&[&[("alertname", name), ("instance", host), ("severity", severity)]]).await;
+        };
+        for n in 0..50 {
+            post("HostDown", &format!("host-{n}"), "critical").await;
+        }
+        post("RaidDegraded", "store-1", "critical").await;
+        post("HighLoad", "host-0", "warning").await;
+
+        let wall = browser.page("/alerts?wall=1").await;
+        let tiles = parts(&wall, "tiles", "</form>")[0];
+        assert!(tiles.contains("RaidDegraded") && !tiles.contains("HighLoad"), "{grouping}");
+    }
+}
+
+#[tokio::test]
+async fn a_filtered_wall_without_a_firing_alert_has_a_headline() {
+    let browser = with_route("group_by: [team]");
+    let headline = async |class: &str| texts(&browser.page("/alerts?wall=1&filter=team%3Ddb").await, class, "</h2>");
+    assert_eq!(headline("verdict w").await, ["No alert matches this filter."]);
+
+    browser.post_labels(&[&[("alertname", "A"), ("team", "web")]]).await;
+    assert_eq!(headline("verdict q").await, ["No alert matches this filter."]);
+
+    browser.post_labels(&[&[("alertname", "A"), ("team", "db")]]).await;
+    silence(&browser, "team", "db", "known").await;
+    assert!(headline("verdict q").await[0].starts_with("1 alert fires, silenced until"));
 }
 
 #[tokio::test]
@@ -91,6 +124,7 @@ async fn no_all_clear_follows_a_heartbeat_that_has_run_out() {
     // Another cluster's heartbeat and alerts do not make up for it.
     browser.post_labels(&[&[("alertname", "Watchdog"), ("cluster", "us")]]).await;
     assert_eq!(warnings("/alerts?wall=1").await, warning);
+    assert_eq!(warnings("/alerts").await, warning);
     browser.post_labels(&[&[("alertname", "DiskFull"), ("cluster", "us")]]).await;
     assert!(browser.page("/alerts?wall=1").await.contains("<bdi>Watchdog cluster=eu</bdi> ended"));
 

@@ -39,7 +39,7 @@ use super::{
     shared::{
         acknowledgements::is_taken,
         annotation_text::{annotations, split_annotations, summary},
-        naming::{identifying, leading},
+        naming::main_labels,
         search::{gaps, name_missing_nodes},
     },
     snapshot::{AlertState, Group, ShownAlert},
@@ -260,8 +260,7 @@ fn requested_events(explanation: &Explanation<'_>) -> (Vec<Line>, Option<Time>) 
 
 /// The labels beside the alert's name.
 fn identity(labels: &Labels) -> Html {
-    let pairs = identifying(labels);
-    let shown = leading(&pairs).iter().map(|(name, value)| Html::of(html::label(name, &cut(value, 60))));
+    let shown = main_labels(labels).into_iter().map(|(name, value)| Html::of(html::label(name, &cut(value, 60))));
 
     html::join(shown, " ")
 }

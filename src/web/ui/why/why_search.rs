@@ -31,7 +31,7 @@ use crate::{
             response::{json, render},
             severities::Severity,
             shared::{
-                distinct,
+                distinct::Names,
                 search::{Choice, Search, gaps},
             },
         },
@@ -141,7 +141,7 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
 
     let skip = field("skip").parse::<usize>().unwrap_or(0).min(all.len());
     let shown: Vec<&Finding<'_>> = all.iter().skip(skip).take(ROWS).collect();
-    let listed: Vec<&Labels> = shown.iter().map(|finding| finding.labels).collect();
+    let names = Names::among(&Vec::from_iter(shown.iter().map(|finding| finding.labels)));
 
     let is_plain_search =
         search.errors.is_empty() && only.is_none() && search.query.until.is_none() && !search.filter.items.is_empty();
@@ -159,7 +159,7 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
             None => html!("Since {}", time.short(account.from)),
         },
         totals: totals(cx, &search, &all, only),
-        rows: shown.iter().map(|finding| row(cx, finding, &listed, &account)).collect(),
+        rows: shown.iter().map(|finding| row(cx, finding, &names, &account)).collect(),
         firing: if is_plain_search { unrecorded(cx, alerts, &search, &all) } else { Vec::new() },
         next: (end < all.len()).then(|| {
             (
@@ -240,7 +240,7 @@ fn totals(cx: &Context<'_>, search: &Search<'_>, all: &[Finding<'_>], only: Opti
     OUTCOMES.into_iter().filter(|(outcome, _)| only.is_none_or(|only| only == *outcome)).filter_map(total).collect()
 }
 
-fn row(cx: &Context<'_>, finding: &Finding<'_>, listed: &[&Labels], account: &Account) -> Row {
+fn row<'l>(cx: &Context<'_>, finding: &Finding<'l>, names: &Names<'l>, account: &Account) -> Row {
     let notified = finding.notified.map(|(at, status)| (at, "ok", "good", decision_text::notified(cx, status)));
     let muted = finding.muted.map(|(at, by)| match by {
         Muted::Silences(ids) if decision_text::are_acknowledgements(cx, ids) => {
@@ -262,7 +262,7 @@ fn row(cx: &Context<'_>, finding: &Finding<'_>, listed: &[&Labels], account: &Ac
 
     let tagged = |(at, icon, class, text)| tag(class, icon, html!("{} {}", text, cx.request.time.short(at)));
     Row {
-        alert: subject(cx.request, finding.fingerprint, finding.labels, listed),
+        alert: subject(cx.request, finding.fingerprint, finding.labels, names),
         receiver: Html::of(Shown(finding.receiver)),
         outcomes: outcomes.into_iter().map(tagged).collect(),
         events: story::lines(cx, account, finding.fingerprint, &[], Some(finding.receiver), EVENTS_MAX).0,
@@ -281,8 +281,8 @@ fn unrecorded(cx: &Context<'_>, store: &Alerts, search: &Search<'_>, findings: &
     let all = matching.map(|alert| Arc::clone(&alert.entry)).chain(ended.into_iter().flatten());
     let alerts: Vec<_> = all.filter(|alert| seen.insert(alert.fingerprint())).take(FIRING_MAX).collect();
 
-    let listed: Vec<&Labels> = alerts.iter().map(|alert| alert.labels()).collect();
-    alerts.iter().map(|alert| subject(cx.request, alert.fingerprint(), alert.labels(), &listed)).collect()
+    let names = Names::among(&Vec::from_iter(alerts.iter().map(|alert| alert.labels())));
+    alerts.iter().map(|alert| subject(cx.request, alert.fingerprint(), alert.labels(), &names)).collect()
 }
 
 /// The matching alerts that are over and not yet collected.
@@ -290,11 +290,11 @@ fn ended(store: &Alerts, search: &Search<'_>, now: Time) -> impl Iterator<Item =
     store.snapshot().into_iter().filter(move |entry| entry.resolved_at(now) && search.query.matches(entry.labels()))
 }
 
-fn subject(request: &PageRequest, fingerprint: Fingerprint, labels: &Labels, listed: &[&Labels]) -> Subject {
+fn subject<'l>(request: &PageRequest, fingerprint: Fingerprint, labels: &'l Labels, names: &Names<'l>) -> Subject {
     Subject {
         href: request.to(&format!("why/{fingerprint}")).done(),
         mark: Severity::of(labels).mark(),
         name: Html::of(html::Breakable(&cut(labels.get("alertname").unwrap_or("no name"), 60))),
-        labels: distinct::labels(labels, listed),
+        labels: names.html(labels),
     }
 }

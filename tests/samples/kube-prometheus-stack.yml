@@ -9,6 +9,20 @@ route:
   group_interval: 5m
   repeat_interval: 12h
   routes:
+    # The operator puts the route of each AlertmanagerConfig first, and lets it continue. It adds the matcher for the
+    # namespace unless its matcher strategy is None.
+    - matchers: ['namespace="billing"']
+      receiver: billing/alerts/team
+      continue: true
+    - receiver: security/alerts/null
+      continue: true
+      routes:
+        - matchers: ['team="security"']
+          receiver: security/alerts/team
+    - matchers: ['alertname="CarillonDrill"']
+      receiver: monitoring/global/drill
+      group_by: [drill, number]
+      group_interval: 5s
     - matchers: ['alertname = "Watchdog"']
       receiver: dead-mans-switch
     - matchers: ['alertname = "InfoInhibitor"']
@@ -40,3 +54,10 @@ receivers:
     webhook_configs: [{url: "http://127.0.0.1:5001/hook?db-team"}]
   - name: dead-mans-switch
     webhook_configs: [{url: "http://127.0.0.1:5001/hook?dead-mans-switch"}]
+  - name: billing/alerts/team
+    webhook_configs: [{url: "http://127.0.0.1:5001/hook?billing"}]
+  - name: security/alerts/null
+  - name: security/alerts/team
+    webhook_configs: [{url: "http://127.0.0.1:5001/hook?security"}]
+  - name: monitoring/global/drill
+    webhook_configs: [{url: "http://127.0.0.1:9099/"}]
