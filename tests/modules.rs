@@ -83,7 +83,7 @@ const ORDERS: &[(&str, &str)] = &[
     ("carillonctl/doctor", "answers examine coverage show"),
     (
         "carillonctl/drill",
-        "record run safety script verdict report show live webhook visit fleet conduct",
+        "record run safety script verdict report show live webhook visit fleet signals leftovers conduct",
     ),
 ];
 

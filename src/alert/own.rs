@@ -9,6 +9,11 @@ pub const UNDELIVERED_ALERT: &str = "NotificationUndelivered";
 /// The label that tells two of those apart.
 pub const UNDELIVERED_ID: &str = "undelivered_id";
 
+#[must_use]
+pub fn is_drill_alert(labels: &Labels) -> bool {
+    labels.get("alertname") == Some(DRILL_ALERT)
+}
+
 /// Whether Carillon has raised this alert for an undelivered one. A user's alert of the same name is an ordinary one.
 #[must_use]
 pub fn is_undelivered_alarm(labels: &Labels) -> bool {

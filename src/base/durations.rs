@@ -94,6 +94,9 @@ pub const ON_TIME: Duration = Duration::from_secs(5);
 /// A resolved alert that could not be notified for this long is dropped, so that a dead receiver cannot fill the
 /// memory.
 pub const END_DUE_MAX: TimeDelta = TimeDelta::hours(120);
+
+/// [`END_DUE_MAX`] for a drill's alerts. No drill listens for longer, and the silence that it leaves outlasts this.
+pub const DRILL_END_DUE_MAX: TimeDelta = TimeDelta::hours(2);
 /// The longest time for which an end is kept because what it ended would still fire.
 pub const END_KEPT_MAX: TimeDelta = TimeDelta::days(30);
 

@@ -103,6 +103,7 @@ impl AlertFilter {
 }
 
 /// One server, and the deadline of the command.
+#[derive(Clone)]
 pub struct Server {
     /// Without a slash at the end.
     base: String,

@@ -19,9 +19,10 @@ use crate::support::{
     cluster::{self, LocalCluster, Node, free_ports},
     dir_with,
     hook::{Hook, read_request},
-    http, pass, wait_for,
+    http, pass, sample, wait_for,
 };
 
+const CARILLONCTL: &str = env!("CARGO_BIN_EXE_carillonctl");
 const LIMIT: Duration = Duration::from_secs(120);
 const PROBED: &str = "The probe has arrived";
 
@@ -48,8 +49,12 @@ struct Drill {
 
 impl Drill {
     fn start(port: u16, flags: &[&str], urls: &[String]) -> Drill {
+        Drill::start_by(&mut Command::new(CARILLONCTL), port, flags, urls)
+    }
+
+    fn start_by(command: &mut Command, port: u16, flags: &[&str], urls: &[String]) -> Drill {
         let dir = tempfile::tempdir().unwrap();
-        let child = Command::new(env!("CARGO_BIN_EXE_carillonctl"))
+        let child = command
             .args(["cluster", "drill", &format!("--listen=127.0.0.1:{port}")])
             .args(flags)
             .args(urls)
@@ -76,6 +81,10 @@ impl Drill {
 
     fn wait_until_it_says(&self, text: &str) {
         wait_for(text, LIMIT, || self.errors().contains(text).then_some(()));
+    }
+
+    fn signal(&self, name: &str) {
+        assert!(Command::new("kill").args([name, &self.child.id().to_string()]).status().unwrap().success());
     }
 
     fn exit_code(&mut self) -> i32 {
@@ -115,6 +124,23 @@ impl Site {
 
     fn received_alerts(&self) -> f64 {
         self.server.metric(r#"alertmanager_alerts_received_total{status="firing""#).unwrap_or(0.0)
+    }
+
+    fn failed_requests(&self) -> f64 {
+        let metrics = self.server.text("/metrics");
+        let series = metrics.lines().filter(|line| line.starts_with("alertmanager_notification_requests_failed_total"));
+        series.map(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()).sum()
+    }
+
+    fn assert_only_the_silence_of_its_alerts_is_left(&self, drill: &Drill) {
+        assert_eq!(self.server.get("/api/v2/alerts"), json!([]));
+
+        let mut silences = self.server.get("/api/v2/silences").as_array().unwrap().clone();
+        silences.retain(|silence| silence["status"]["state"] != "expired");
+        let [silence] = &*silences else { panic!("{silences:?}") };
+        let run = silence["matchers"][1]["value"].as_str().unwrap();
+        assert!(drill.errors().starts_with(&format!("Drill {run}:")));
+        assert!(drill.errors().contains(silence["id"].as_str().unwrap()));
     }
 
     fn assert_nothing_is_left(&self) {
@@ -175,7 +201,7 @@ fn only_the_probe_is_posted_if_the_webhook_leads_elsewhere() {
     assert_eq!(drill.exit_code(), 2);
     assert!(drill.errors().contains("the probe has not arrived within 2s"));
     assert_eq!(site.received_alerts(), 1.0);
-    site.assert_nothing_is_left();
+    site.assert_only_the_silence_of_its_alerts_is_left(&drill);
 }
 
 #[test]
@@ -186,13 +212,88 @@ fn ctrl_c_ends_the_alerts_and_the_silence() {
     wait_for("the silenced alert fires", LIMIT, || {
         site.server.get("/api/v2/alerts?active=false").as_array().unwrap().first().map(drop)
     });
-    Command::new("kill").args(["-INT", &drill.child.id().to_string()]).status().unwrap();
+    drill.signal("-INT");
 
     assert_eq!(drill.exit_code(), 0);
     assert!(drill.out().contains("No node went away"));
     assert_eq!(site.server.get("/api/v2/silences").as_array().unwrap().len(), 1);
     site.assert_nothing_is_left();
     assert!(site.pager.notifications().is_empty());
+    assert!(drill.errors().contains("is sending, and no other node could take over"));
+
+    let report = site.server.get("/api/v2/carillon/report?heartbeats=false");
+    assert_eq!((&report["subjects"], &report["total"]["firing"]), (&json!([]), &json!(0)));
+    assert!(report["heartbeatsLeftOut"].as_u64() > Some(0));
+    assert!(!site.server.text("/report?format=shift").contains("CarillonDrill"));
+}
+
+#[test]
+#[ignore = "long tier"]
+fn after_a_second_ctrl_c_no_notification_fails() {
+    let site = Site::start(|config| config.replace("group_interval: 2s", "group_interval: 6s"));
+    let mut drill = site.drill(&[]);
+    drill.wait_until_it_says(PROBED);
+
+    drill.signal("-INT");
+    wait_for("the alerts end", LIMIT, || (site.server.get("/api/v2/alerts") == json!([])).then_some(()));
+    drill.signal("-INT");
+    assert_eq!(drill.exit_code(), 2);
+    assert!(drill.errors().contains("--silences.send-resolved"));
+
+    pass(Duration::from_secs(7));
+    assert_eq!(site.failed_requests(), 0.0);
+}
+
+#[test]
+#[ignore = "long tier"]
+#[cfg(target_os = "linux")]
+fn a_closed_terminal_ends_the_drill_in_order_except_under_nohup() {
+    for (launcher, stops) in [(&["--default-signal=HUP"], true), (&["nohup"], false)] {
+        let site = Site::start(|config| config);
+        let url = [format!("http://{}", site.server.address)];
+        let mut command = Command::new("env");
+        let mut drill = Drill::start_by(command.args(launcher).arg(CARILLONCTL), site.port, &[], &url);
+        drill.wait_until_it_says(PROBED);
+
+        for _ in 0..2 {
+            drill.signal("-HUP");
+            pass(Duration::from_millis(500));
+        }
+        assert_eq!(drill.errors().contains("The alerts and the silence end now"), stops);
+
+        if stops {
+            assert_eq!(drill.exit_code(), 0);
+            assert_eq!(site.failed_requests(), 0.0);
+            site.assert_nothing_is_left();
+        }
+    }
+}
+
+#[test]
+#[ignore = "long tier"]
+fn the_sample_installations_pass_the_drill_and_the_checks() {
+    for sample in sample::BOTH {
+        let people = Hook::start();
+        let port = free_ports(1)[0];
+        let dir = dir_with(&sample.config(&people).replace(":9099/", &format!(":{port}/")));
+        let server = Server::start(dir.path(), &[]);
+        server.post_alerts(&sample.alerts());
+        let url = format!("http://{}", server.address);
+
+        for args in [["check-config", "--strict", "alertmanager.yml"], ["cluster", "doctor", &url]] {
+            let output =
+                Command::new(CARILLONCTL).args(args).current_dir(&dir).env("HOME", dir.path()).output().unwrap();
+            assert!(output.status.success(), "{}: {output:?}", sample.name);
+        }
+
+        let mut drill = Drill::start(port, &[], &[url]);
+        drill.wait_until_it_says(PROBED);
+        drill.signal("-INT");
+        assert_eq!(drill.exit_code(), 0, "{}", sample.name);
+
+        let told = format!("{:?}", people.notifications());
+        assert!(told.contains("Watchdog") && !told.contains("CarillonDrill"), "{}", sample.name);
+    }
 }
 
 #[test]
@@ -213,7 +314,7 @@ fn a_reload_that_removes_the_route_stops_the_drill() {
     assert!(drill.errors().contains(r#"would reach the receiver "pager""#));
     assert!(drill.errors().contains("may have sent them already"));
     assert_eq!(site.received_alerts(), received);
-    site.assert_nothing_is_left();
+    site.assert_only_the_silence_of_its_alerts_is_left(&drill);
 }
 
 #[test]

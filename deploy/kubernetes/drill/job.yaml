@@ -12,6 +12,8 @@ spec:
         app.kubernetes.io/name: carillon-drill
     spec:
       restartPolicy: Never
+      # A drill that is stopped waits for its last notifications, which the nodes would otherwise retry.
+      terminationGracePeriodSeconds: 150
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:

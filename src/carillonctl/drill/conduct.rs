@@ -4,7 +4,6 @@
 use std::{collections::BTreeMap, io, time::Duration};
 
 use tokio::{
-    signal::unix::{Signal, SignalKind, signal},
     sync::mpsc,
     time::{MissedTickBehavior, interval},
 };
@@ -17,6 +16,7 @@ use super::{
     safety::Refusal,
     script::{Phase, STEP, Script},
     show::length,
+    signals::{Stop, StopSignals},
     visit::Answer,
     webhook::Delivery,
 };
@@ -119,8 +119,8 @@ impl Drill<'_> {
         loop {
             tokio::select! {
                 biased;
-                () = signals.next() => {
-                    if self.script.phase() == Phase::Stopped {
+                stop = signals.next() => {
+                    if stop == Stop::Asked && self.script.phase() == Phase::Stopped {
                         return Ok(self.why_no_verdict().or_else(|| Some("it was interrupted twice".to_owned())));
                     }
                     self.interrupt();
@@ -277,24 +277,5 @@ impl Drill<'_> {
             return Some(format!("the drill's silence could not be made: {why}"));
         }
         None
-    }
-}
-
-/// Ctrl-C, and a supervisor's stop.
-struct StopSignals {
-    interrupt: Signal,
-    terminate: Signal,
-}
-
-impl StopSignals {
-    fn new() -> io::Result<Self> {
-        Ok(StopSignals { interrupt: signal(SignalKind::interrupt())?, terminate: signal(SignalKind::terminate())? })
-    }
-
-    async fn next(&mut self) {
-        tokio::select! {
-            _ = self.interrupt.recv() => {}
-            _ = self.terminate.recv() => {}
-        }
     }
 }

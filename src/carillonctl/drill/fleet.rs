@@ -52,6 +52,7 @@ struct Name {
 
 /// Belongs to the node at the same place in the record.
 struct Slot {
+    server: Server,
     /// `None` during a visit.
     link: Option<Link>,
     /// The alerts that the next visit posts.
@@ -119,8 +120,8 @@ impl<'a> Fleet<'a> {
         let address = Url::parse(&url).ok().and_then(|url| url.host_str()?.trim_matches(['[', ']']).parse().ok());
         record.nodes.push(Node { url, addresses: Vec::from_iter(address), ..Node::default() });
 
-        let link = Link::new(self.slots.len(), server);
-        self.slots.push(Slot { link: Some(link), pending: BTreeSet::new(), is_from_dns, is_listed: true });
+        let link = Link::new(self.slots.len(), server.clone());
+        self.slots.push(Slot { server, link: Some(link), pending: BTreeSet::new(), is_from_dns, is_listed: true });
     }
 
     /// Takes `addresses` as all that the name has now.
@@ -141,6 +142,12 @@ impl<'a> Fleet<'a> {
 
     pub fn is_from_dns(&self, index: usize) -> bool {
         self.slots[index].is_from_dns
+    }
+
+    /// The nodes that have answered their last visit.
+    pub fn answering(&self, record: &Record) -> Vec<Server> {
+        let slots = self.slots.iter().zip(&record.nodes).filter(|(_, node)| node.is_answering);
+        slots.map(|(slot, _)| slot.server.clone()).collect()
     }
 
     pub fn is_busy(&self) -> bool {

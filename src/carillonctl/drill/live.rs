@@ -96,7 +96,9 @@ impl Live {
         let is_news = |(told, at): &(Sender, Duration)| *told != message.sender && now >= *at + SENDER_LINES_APART;
 
         if self.sender.as_ref().is_none_or(is_news) {
+            let answering = record.nodes.iter().filter(|node| node.is_answering).count();
             let advice = match message.sender {
+                Sender::Node(_) if answering < 2 => ", and no other node could take over",
                 Sender::Node(_) => ", so it is the one to kill",
                 Sender::Unknown(_) => ". To have the node named, give each its own --web.external-url",
             };

@@ -3,10 +3,11 @@
 //!
 //! `safety` says whether a node may get the alerts, and `script` what to post when. `conduct` takes these steps through
 //! the `fleet` of nodes, and puts what the nodes and the `webhook` say into the `record`. The `verdict` and the `report`
-//! are pure functions of that record.
+//! are pure functions of that record. At the end, `leftovers` silences what has not arrived.
 
 mod conduct;
 mod fleet;
+mod leftovers;
 mod live;
 mod record;
 mod report;
@@ -14,6 +15,7 @@ mod run;
 mod safety;
 mod script;
 mod show;
+mod signals;
 #[cfg(test)]
 mod tests;
 mod verdict;
@@ -32,7 +34,7 @@ use self::{
     conduct::{Drill, Troubles},
     fleet::Fleet,
     live::Live,
-    record::{Record, State, Timers, VALIDITY},
+    record::{Record, State, Timers},
     report::{Outcome, Report},
     run::Run,
     script::Script,
@@ -80,10 +82,11 @@ pub async fn run(args: &DrillArgs, context: &Context, out: &mut dyn Write) -> Re
     announce(&run, &drill.record);
     let reason = drill.play(webhook::serve(listener)).await?;
 
+    let servers = drill.fleet.answering(&drill.record);
     // Dropping the rest removes the live line.
     let record = { drill }.record;
     let now = run.now();
-    warn_of_leftovers(&record, now);
+    leftovers::settle(&run, &record, servers).await;
 
     let report = Report::new(&run, &record, now, reason, args.fail_on == Some(DrillFailOn::Duplicate));
     print(&report, context.globals.output, out)?;
@@ -139,19 +142,6 @@ fn announce(run: &Run, record: &Record) {
             "a group_interval below 1m is unfair to Alertmanagers, which wait for each other, and may fail the drill \
              without any kill.",
         );
-    }
-}
-
-fn warn_of_leftovers(record: &Record, now: Duration) {
-    if record.has_unended_alerts() {
-        terminal::warn(&format!(
-            "no node has accepted the end of some alerts. They expire within {}.",
-            length(VALIDITY)
-        ));
-    }
-
-    if let Some(silence) = record.silence.as_ref().filter(|silence| silence.until > now) {
-        terminal::warn(&format!("the silence {} was not ended. It expires within {}.", silence.id, length(VALIDITY)));
     }
 }
 

@@ -64,9 +64,18 @@ impl Run {
         })
     }
 
-    /// A new silence that lasts until `until`.
+    /// A new silence of the silenced alert.
     pub fn silence(&self, until: Duration) -> Value {
-        let labels = self.labels(SILENCED);
+        self.silence_of(&self.labels(SILENCED), until, "It mutes one test alert, and the drill ends it.")
+    }
+
+    /// A new silence of all alerts of this run.
+    pub fn silence_of_all(&self, until: Duration) -> Value {
+        let labels = Labels::from_pairs([("alertname", ALERT_NAME), (RUN_LABEL, &self.id)]);
+        self.silence_of(&labels, until, "It stops the retries to a drill that has ended. Let it run out.")
+    }
+
+    fn silence_of(&self, labels: &Labels, until: Duration, comment: &str) -> Value {
         let matchers: Vec<Value> =
             labels.iter().map(|(name, value)| json!({"name": name, "value": value, "isRegex": false})).collect();
 
@@ -75,7 +84,7 @@ impl Run {
             "startsAt": format_api_time(self.time(self.now()) - SILENCE_LEAD),
             "endsAt": format_api_time(self.time(until)),
             "createdBy": "carillonctl cluster drill",
-            "comment": "It mutes one test alert, and the drill ends it.",
+            "comment": comment,
         })
     }
 }

@@ -28,7 +28,7 @@ pub struct ReportArgs {
     /// Print the shift as text to hand over: the last 12 hours, or those of --since.
     #[arg(long, conflicts_with_all = ["csv", "until"])]
     shift: bool,
-    /// Count heartbeats such as Watchdog too. JSON and CSV do, unless --no-heartbeats is given.
+    /// Count heartbeats such as Watchdog, and drills, too. JSON and CSV do, unless --no-heartbeats is given.
     #[arg(long)]
     heartbeats: bool,
     /// Count only alerts that match, as in `alert query`.
@@ -152,7 +152,7 @@ pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mu
         print_shadow(shadow, &terms, form, out)?;
     }
     if report.heartbeats_left_out > 0 {
-        writeln!(out, "Heartbeats are left out: {}. --heartbeats counts them.", report.heartbeats_left_out)?;
+        writeln!(out, "Heartbeats and drills are left out: {}. --heartbeats counts them.", report.heartbeats_left_out)?;
     }
 
     if report.receivers.is_empty() {

@@ -21,7 +21,7 @@ pub use self::{
 };
 use super::decision_log::{Answered, Decision, Muted, NodeAnswer, Query, Reader, Slot, Turn, Why};
 use crate::{
-    alert::{Fingerprint, FingerprintMap, Labels, has_heartbeat_name},
+    alert::{Fingerprint, FingerprintMap, Labels, has_heartbeat_name, own::is_drill_alert},
     base::{allocator, blocking, clock::Time},
 };
 
@@ -192,10 +192,16 @@ impl Account {
         Account { turn: Some(turn), ..account }
     }
 
-    /// Removes the notifications of heartbeats, and returns how many had a firing alert. Their failures stay.
+    /// Removes the notifications of heartbeats and drills, and returns how many had a firing alert. The failures of
+    /// heartbeats stay.
     pub fn leave_out_heartbeats(&mut self) -> usize {
+        let labels = |alert: &Fingerprint| self.alerts.get(alert).map(|past| &past.labels);
+        let is_drill = |alert: &Fingerprint| labels(alert).is_some_and(is_drill_alert);
+        self.failures.retain(|failure| failure.alerts.is_empty() || !failure.alerts.iter().all(is_drill));
+        self.never_delivered.retain(|firing| !is_drill(&firing.alert));
+
         let is_named = |alert: &Fingerprint| {
-            self.alerts.get(alert).and_then(|past| past.labels.get("alertname")).is_some_and(has_heartbeat_name)
+            is_drill(alert) || labels(alert).and_then(|labels| labels.get("alertname")).is_some_and(has_heartbeat_name)
         };
         let is_heartbeat = |sent: &mut Notified| {
             has_heartbeat_name(&sent.target.receiver) || sent.firing.iter().chain(&sent.resolved).all(is_named)

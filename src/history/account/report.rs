@@ -41,7 +41,7 @@ pub struct Report {
     pub gaps: Vec<String>,
     /// Acknowledgements before this time are no longer kept.
     pub acknowledgements_from: Option<Time>,
-    /// Notifications of heartbeats that no figure counts.
+    /// Notifications of heartbeats and drills that no figure counts.
     pub heartbeats_left_out: usize,
     pub total: Row,
     /// For each integration.

@@ -10,10 +10,10 @@ use super::{
     observer::Observer,
 };
 use crate::{
-    alert::Absence,
+    alert::{Absence, own::is_drill_alert},
     base::{
         clock::{Clock, Time, delta},
-        durations::{END_DUE_MAX, EPISODE_MIN, SAME_FLUSH},
+        durations::{DRILL_END_DUE_MAX, END_DUE_MAX, EPISODE_MIN, SAME_FLUSH},
     },
     pipeline::{
         notify::due::{Dedup, Told},
@@ -85,13 +85,17 @@ impl GroupSweeper {
                 // The end itself may be any old date, or stale from the disk.
                 let since = fact.ends_at.max(fact.updated_at).max(absence.started_at.unwrap_or(Time::MIN_UTC));
                 let limit = if fact.phase.is_resolved() { kept_for + SAME_FLUSH } else { END_DUE_MAX };
+                let is_drill = is_drill_alert(member.entry.labels());
+                let limit = if is_drill { limit.min(DRILL_END_DUE_MAX) } else { limit };
                 if now - since <= limit {
                     if is_settled {
                         member.role = Role::Idle;
                     }
                     return true;
                 }
-                self.observer.end_given_up();
+                if !is_drill {
+                    self.observer.end_given_up();
+                }
             }
 
             self.observer.alert_resolved(group, &route, &member.entry);

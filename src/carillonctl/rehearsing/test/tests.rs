@@ -54,6 +54,21 @@ fn a_changed_matcher_interval_or_continue_fails_the_tests_of_an_example() {
 }
 
 #[test]
+fn the_end_of_a_drills_alert_does_not_outlast_a_long_silence() {
+    for (name, is_end_sent) in [("A", true), ("CarillonDrill", false)] {
+        let test = format!(
+            "
+- duration: 4h
+  alerts: [{{labels: {{alertname: {name}, severity: critical}}, until: 2m}}]
+  silences: [{{matchers: [severity=critical], from: 2m, until: 3h}}]
+  expected_notifications: [{{at: 10s, receiver: on-call, firing: 1}}]"
+        );
+        let (text, passes) = run("", &test);
+        assert_eq!(passes, !is_end_sent, "{text}");
+    }
+}
+
+#[test]
 fn a_test_can_let_resolutions_pass_silences() {
     let test = |is_on: bool| {
         format!(

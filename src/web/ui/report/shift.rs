@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt::Write as _, sync::Arc};
 use chrono::TimeDelta;
 
 use crate::{
-    alert::{has_heartbeat_name, matcher::Matcher},
+    alert::{has_heartbeat_name, matcher::Matcher, own::is_drill_alert},
     history::account::{
         FLAPPING_FROM,
         report::{Report, Row, Terms},
@@ -78,12 +78,13 @@ fn never_delivered(out: &mut String, report: &Report) {
     section(out, &title, lines, NEVER_DELIVERED_MAX);
 }
 
-/// The alerts of the filter that notify somebody and are no heartbeats, the most severe first.
+/// The alerts of the filter that notify somebody and are no heartbeats or drills, the most severe first.
 fn alerts_for_people<'s>(snapshot: &'s Snapshot, filter: &Filter) -> Vec<&'s ShownAlert> {
     let is_wanted = |alert: &&ShownAlert| {
         let is_for_people = |group: &&Group| group.has_integrations() && !has_heartbeat_name(&group.info.receiver.name);
         filter.matches(alert)
             && !has_heartbeat_name(alert.name())
+            && !is_drill_alert(alert.labels())
             && snapshot.groups_of(alert).into_iter().filter(is_for_people).any(|group| filter.matches_group(group))
     };
 

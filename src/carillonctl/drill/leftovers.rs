@@ -1,0 +1,76 @@
+//! What the nodes may still have of a drill when its webhook closes. They would retry its notifications, and the alert
+//! about failing notifications would then wake somebody.
+
+use std::time::Duration;
+
+use super::{
+    record::{Alert, Record, SILENCED, VALIDITY},
+    run::{RUN_LABEL, Run},
+    script::STEP,
+    show::length,
+};
+use crate::carillonctl::{error::ServerError, server::Server, terminal};
+
+/// Carillon sends a silenced "resolved" when the silence ends, unless it has given that up. 0.6.0 takes five days.
+const SILENCE_LENGTH: Duration = Duration::from_hours(6 * 24);
+/// How long each node may take for the silence, while the user waits.
+const NODE_TIME_MAX: Duration = Duration::from_secs(3);
+
+const REMEDY: &str = "Their retries raise your alert about failing notifications, such as CarillonNothingDelivered, \
+                      until you remove the drill's route or another drill accepts them.";
+
+/// Silences the run's alerts if a notification can still come, and says what is left. `servers` are tried in turn.
+pub async fn settle(run: &Run, record: &Record, servers: Vec<Server>) {
+    if record.has_unended_alerts() {
+        terminal::warn(&format!(
+            "no node has accepted the end of some alerts. They expire within {}.",
+            length(VALIDITY)
+        ));
+    }
+    if let Some(silence) = record.silence.as_ref().filter(|silence| silence.until > run.now()) {
+        terminal::warn(&format!("the silence {} was not ended. It expires within {}.", silence.id, length(VALIDITY)));
+    }
+
+    if !record.alerts.iter().any(|(&number, alert)| may_still_notify(number, alert, record)) {
+        return;
+    }
+    terminal::warn(&match silence(run, servers).await {
+        Ok(id) => format!(
+            "some notifications have not arrived. To stop their retries, the silence {id} now mutes the alerts of this \
+             drill. Let it run out.\nThat does not stop nodes with --silences.send-resolved. {REMEDY}"
+        ),
+        Err(why) => format!(
+            "some notifications have not arrived, and the alerts of this drill could not be silenced: {why}\nSilence \
+             {RUN_LABEL}=\"{}\" for {}, or else the nodes go on sending. {REMEDY}",
+            run.id,
+            length(SILENCE_LENGTH)
+        ),
+    });
+}
+
+fn may_still_notify(number: u32, alert: &Alert, record: &Record) -> bool {
+    let Some(began) = alert.firing.accepted.or(alert.firing.arrived) else { return false };
+    let Some(end) = alert.end else { return true };
+    if end.arrived.is_some() {
+        return false;
+    }
+
+    // An alert that ends before its first flush is never notified.
+    let was_flushed = |ended: Duration| number != SILENCED && ended > began + record.timers.firing + STEP / 2;
+    alert.firing.arrived.is_some() || end.accepted.is_none_or(was_flushed)
+}
+
+/// The id of the silence, or the last node's error.
+async fn silence(run: &Run, servers: Vec<Server>) -> Result<String, String> {
+    let body = run.silence_of_all(run.now() + SILENCE_LENGTH);
+
+    let mut last_error: Option<ServerError> = None;
+    for mut server in servers {
+        server.restart_time(NODE_TIME_MAX);
+        match server.post_silence(&body).await {
+            Ok(id) => return Ok(id),
+            Err(error) => last_error = Some(error),
+        }
+    }
+    Err(last_error.map_or_else(|| "no node answers".to_owned(), |error| error.to_string()))
+}
