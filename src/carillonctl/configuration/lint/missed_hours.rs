@@ -24,6 +24,9 @@ const MISSED_DAYS_MIN: usize = 7;
 /// Hours that come once a month can be missed that often within this time.
 const HORIZON: TimeDelta = TimeDelta::days(250);
 
+/// People write a whole day as 00:01 to 23:59. So these seconds make neither a pause nor, between mutes, a window.
+const MIDNIGHT_GAP: i64 = 120;
+
 /// A time in which a route may notify, in seconds from now.
 type Window = Range<i64>;
 
@@ -114,7 +117,7 @@ fn windows(config: &Config, route: &Route, now: Time) -> Vec<Window> {
 
         let holds = |intervals: &[&TimeInterval]| intervals.iter().any(|interval| interval.contains(at));
         if (active.is_empty() || holds(&active)) && !holds(&mute) {
-            match windows.last_mut().filter(|last| last.end == seconds(at)) {
+            match windows.last_mut().filter(|last| seconds(at) - last.end <= MIDNIGHT_GAP) {
                 Some(last) => last.end = seconds(until),
                 None => windows.push(seconds(at)..seconds(until)),
             }
@@ -122,8 +125,7 @@ fn windows(config: &Config, route: &Route, now: Time) -> Vec<Window> {
         at = until;
     }
 
-    // A mute that ends at 23:59 leaves a minute in which nobody expects a notification.
-    windows.retain(|window| !active.is_empty() || window.end - window.start > 60);
+    windows.retain(|window| !active.is_empty() || window.end - window.start > MIDNIGHT_GAP);
     windows
 }
 
@@ -170,6 +172,8 @@ mod tests {
             ("2d", "active", "weekdays: [monday]"),
             ("24h", "mute", "months: [august]"),
             ("5m", "mute", "times: [{start_time: '00:00', end_time: '23:59'}]"),
+            ("5m", "mute", "times: [{start_time: '00:01', end_time: '23:59'}]"),
+            ("24h", "active", "times: [{start_time: '00:00', end_time: '23:59'}], weekdays: ['monday:friday']"),
             ("24h", "active", "years: ['2020']"),
         ] {
             assert_eq!(advice(every, key, spec), None, "{every} {spec}");
