@@ -79,21 +79,20 @@ pub fn main(name: &str, arguments: impl IntoIterator<Item = String>) -> ExitCode
         (result, _) => result,
     };
 
+    let error_code = || {
+        if command_line::topic(&arguments) == "cluster drill" { drill::NO_VERDICT.into() } else { ExitCode::FAILURE }
+    };
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(CtlError::AlreadyPrinted) => ExitCode::FAILURE,
         // A broken pipe needs no message: the reader has stopped reading.
-        Err(CtlError::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::FAILURE,
+        Err(CtlError::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => error_code(),
         Err(error) => {
             terminal::print_to_stderr(&format!("{name}: error: {error}\n"));
             for hint in command_hint.into_iter().chain(error.hint()) {
                 terminal::hint(&hint);
             }
-            if command_line::topic(&arguments) == "cluster drill" {
-                drill::NO_VERDICT.into()
-            } else {
-                ExitCode::FAILURE
-            }
+            error_code()
         }
     }
 }

@@ -49,7 +49,8 @@ pub async fn settle(run: &Run, record: &Record, servers: Vec<Server>) {
 }
 
 fn may_still_notify(number: u32, alert: &Alert, record: &Record) -> bool {
-    let Some(began) = alert.firing.accepted.or(alert.firing.arrived) else { return false };
+    // A post whose answer has not come may have been taken all the same.
+    let began = alert.firing.accepted.unwrap_or(alert.firing.at);
     let Some(end) = alert.end else { return true };
     if end.arrived.is_some() {
         return false;
@@ -73,4 +74,24 @@ async fn silence(run: &Run, servers: Vec<Server>) -> Result<String, String> {
         }
     }
     Err(last_error.map_or_else(|| "no node answers".to_owned(), |error| error.to_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{
+        super::record::{Change, PROBE, Timers},
+        *,
+    };
+
+    #[test]
+    fn an_alert_without_a_notification_is_settled_only_by_an_end_before_its_flush() {
+        let second = Duration::from_secs;
+        let record = Record::new(Timers { firing: second(5), ..Timers::NONE }, second(45));
+        let ended = |accepted: Option<u64>| Some(Change { accepted: accepted.map(second), ..Change::new(second(1)) });
+
+        for (end, is_left) in [(None, true), (ended(None), true), (ended(Some(9)), true), (ended(Some(2)), false)] {
+            let alert = Alert { firing: Change::new(second(0)), end };
+            assert_eq!(may_still_notify(PROBE, &alert, &record), is_left, "{end:?}");
+        }
+    }
 }

@@ -14,7 +14,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use self::{decisions::DecisionWriter, events::EventWriter, log::LogWriter};
 use crate::{
-    alert::{Alert, Entry},
+    alert::{Alert, Entry, own::is_drill_alert},
     base::{
         clock::{Clock, Time},
         metrics::Metrics,
@@ -207,7 +207,9 @@ impl Observer for Reporter {
             members.map(|member| member.entry.alert()).filter(|alert| alert.resolved_at(now)).collect();
 
         if let Some(first) = lost.first() {
-            self.metrics.alerts_undelivered_total.inc_by(lost.len() as u64);
+            // A drill reports its own losses, and this counter would raise an alert for them.
+            let real = lost.iter().filter(|alert| !is_drill_alert(&alert.labels)).count();
+            self.metrics.alerts_undelivered_total.inc_by(real as u64);
             self.log.never_delivered(group, integration, first, lost.len());
             self.decisions.never_delivered(group, state, integration, &lost);
         }

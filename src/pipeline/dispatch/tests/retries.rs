@@ -158,3 +158,15 @@ async fn suspended_retries_count_as_failing_only_when_they_have_failed_again() {
         assert_eq!(w.dispatcher.failing_deliveries().len(), failing, "at {second}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_drills_alert_does_not_count_as_never_delivered() {
+    let w = World::new(Setup::new(0.0, 60.0, 3600.0));
+    w.hook(0).refuse_until(500.0);
+    w.fire(&["a", "CarillonDrill"]);
+    w.at(10.0).await;
+    w.resolve(&["a", "CarillonDrill"]);
+
+    w.at(400.0).await;
+    assert_eq!(w.metrics.alerts_undelivered_total.get(), 1);
+}
