@@ -46,7 +46,7 @@ fn check_readable(sample: &Sample) {
 
         let in_sight = "all('li.a, .one').filter(row => row.checkVisibility() && row.getBoundingClientRect().bottom <= innerHeight)";
         let rows = eval(&window, &format!("{in_sight}.length"));
-        assert!(rows.as_u64() >= Some(rows_min), "{rows} rows at {width}");
+        assert!(rows.as_u64() >= Some(rows_min), "{}: {rows} rows at {width}", sample.name);
 
         let cut = "all('li.a .x').filter(text => text.checkVisibility() && text.scrollHeight > text.clientHeight + 2).map(text => text.textContent)";
         assert_eq!(eval(&window, cut), json!([]), "{width}");
@@ -111,7 +111,7 @@ fn an_old_date_and_a_button_of_two_lines_stay_in_their_places() {
     let mut alerts = many("Down", "shop", "critical", 3);
     alerts[0]["startsAt"] = "2020-12-23T05:15:00Z".into();
     server.post_alerts(&alerts);
-    crate::sight::silence(&server, "alertname", "Down", "on-call", "ACK! looking");
+    crate::sight::silence(&server, "shop", "Down", "on-call", "ACK! looking");
 
     let window = driver.open(DESKTOP);
     for width in [800, 1024, 1440] {

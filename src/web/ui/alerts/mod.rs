@@ -61,7 +61,7 @@ struct AlertsPage<'a> {
     external_url: Option<&'a str>,
     live: String,
     is_wall: bool,
-    /// Only heartbeats fire, so the script keeps the notes current: one of them may run out.
+    /// Only heartbeats fire on a short list, so the script keeps the notes current: one of them may run out.
     has_only_heartbeats: bool,
     /// The wall screen has no filter bar, so it shows the filter as text.
     wall_filter: String,
@@ -183,7 +183,9 @@ pub fn page(
         external_url,
         live: live.done(),
         is_wall: query.is_wall,
-        has_only_heartbeats: empty_lists::is_quiet(&query, &matching) && matching.iter().any(Member::is_heartbeat),
+        has_only_heartbeats: matching.len() <= SHORT_LIST_MAX
+            && empty_lists::is_quiet(&query, &matching)
+            && matching.iter().any(Member::is_heartbeat),
         wall_filter: wall::filter_text(&query.filter),
         heartbeats: listing(heartbeats.into_iter().map(bdi)),
         wall_toggle: query.on_wall(request, !query.is_wall),

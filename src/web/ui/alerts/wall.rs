@@ -1,7 +1,7 @@
 //! The wall screen: a large tile for each group of the chosen grouping, or else of the root route's `group_by`.
 //!
-//! All lines get room in one order, the most severe first, and a tile is shown with its first line. So no alert is
-//! folded away while a lesser one is shown.
+//! All lines get room in one order, the most severe first, and a tile is shown with its first line. So no alert's name
+//! is folded away while a lesser alert is shown.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -169,7 +169,7 @@ fn give_turns(tiles: &mut [Tile], room: usize) -> usize {
     for (tile_index, tile) in tiles.iter_mut().enumerate() {
         lines.extend(tile.lines.iter_mut().enumerate().map(|(index, line)| (tile_index, index, line)));
     }
-    lines.sort_by_key(|(_, index, line)| (if line.is_detail { Rank::MAX } else { line.rank }, *index));
+    lines.sort_by_key(|(_, index, line)| (line.is_detail, line.rank, *index));
 
     let mut has_room = true;
     for (turn, (tile_index, index, line)) in lines.iter_mut().enumerate() {

@@ -97,7 +97,8 @@ function widenWithName(form) {
   function follow({ target }) {
     const boxes = $$('[name=on]', form), names = boxes.filter(box => field(box, 'n') === 'alertname');
     exact.disabled = names.length > 0 && !names.some(box => box.checked);
-    if (exact.disabled && exact.checked) {
+    const isNameEdited = target?.matches('[name=o], [name=v]') && field(target, 'n') === 'alertname';
+    if ((exact.disabled || isNameEdited) && exact.checked) {
       dropped = boxes.filter(box => box.checked && (box === exact || field(box, 'o') + field(box, 'v') === '='));
       for (const box of dropped) box.checked = false;
     } else if (!exact.disabled) {

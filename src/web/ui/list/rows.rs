@@ -278,13 +278,14 @@ impl RowWriter<'_> {
         let reason = self.reason(*first)?;
         let words = reason.without_link().text().to_owned();
 
-        let shares = |other: &Member<'_>| {
-            let has_same_causes = other.alert.silenced_by == first.alert.silenced_by
-                && other.alert.inhibited_by == first.alert.inhibited_by
-                && other.group.info.muted_by == first.group.info.muted_by;
-            has_same_causes || self.reason(*other).is_some_and(|its| its.without_link().text() == words)
-        };
-        others.iter().all(shares).then_some(reason)
+        // Thousands of alerts have few causes, and each is put into words once.
+        let mut seen = HashSet::new();
+        let mut distinct = others
+            .iter()
+            .filter(|it| seen.insert((&it.alert.silenced_by, it.alert.inhibited_by, it.group.info.route_index)));
+        distinct
+            .all(|other| self.reason(*other).is_some_and(|its| its.without_link().text() == words))
+            .then_some(reason)
     }
 
     /// The state of a suppressed alert and its cause.

@@ -31,7 +31,7 @@ pub struct RowText {
 impl RowText {
     pub fn of(labels: &Labels, annotations: &Labels) -> Self {
         let summary = RowText::new(labels, &summary(annotations));
-        if summary.names_subject() || summary.text.chars().count() > IN_SIGHT {
+        if summary.names_subject() || summary.text.chars().count() > UNCUT_MAX {
             return summary;
         }
 

@@ -53,7 +53,7 @@ pub fn is_technical(labels: &Labels, (name, value): (&str, &str)) -> bool {
     let is_of_objects = || labels.get("job") == Some(OF_OBJECTS);
     match name {
         "instance" => is_of_objects() || is_address_of_pod_or_node(labels, value),
-        "condition" | "status" => is_of_objects(),
+        "condition" | "status" => is_of_objects() && value == "true",
         "service" if labels.get("job") == Some("kubelet") => true,
         "pod" | "container" | "service" => {
             value.contains(OF_OBJECTS) || (value.contains("exporter") && !is_of_objects())

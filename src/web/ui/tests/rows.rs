@@ -100,6 +100,18 @@ async fn a_label_is_not_repeated_beside_a_text_that_names_it() {
 }
 
 #[tokio::test]
+async fn a_label_that_differs_stands_beside_a_text_that_names_the_host() {
+    let browser = Browser::new();
+    for (node, condition) in [("node-1", "Disk"), ("node-2", "Memory")] {
+        let labels = json!({"alertname": "A", "job": "kube-state-metrics", "node": node, "condition": condition});
+        browser.post_alerts(&json!([{"labels": labels, "annotations": {"summary": node}}]).to_string()).await;
+    }
+
+    let labels = texts(&browser.page("/alerts").await, "t", "\n").concat();
+    assert!(labels.contains("condition=Disk") && labels.contains("condition=Memory"), "{labels}");
+}
+
+#[tokio::test]
 async fn a_head_leads_with_its_group_labels_and_its_count() {
     let page = with_sample().await.page("/alerts?filter=namespace%3Ddb").await;
     let head = &texts(&page, "x", "</div>")[0];

@@ -92,6 +92,19 @@ async fn a_storm_of_one_name_folds_no_other_name_and_nothing_lesser_is_shown_bes
 }
 
 #[tokio::test]
+async fn in_tiles_by_name_the_critical_hosts_get_the_room_that_is_left() {
+    let browser = with_route("group_by: [alertname]");
+    for (name, severity) in [("Down", "critical"), ("Note", "info")] {
+        for n in 0..20 {
+            browser.post_labels(&[&[("alertname", name), ("host", &n.to_string()), ("severity", severity)]]).await;
+        }
+    }
+
+    let wall = browser.page("/alerts?wall=1").await;
+    assert!(parts(&wall, "tile r0", "</section>")[0].contains("and 8 more") && wall.contains("and 19 more"), "{wall}");
+}
+
+#[tokio::test]
 async fn a_filtered_wall_without_a_firing_alert_has_a_headline() {
     let browser = with_route("group_by: [team]");
     let headline = async |class: &str| texts(&browser.page("/alerts?wall=1&filter=team%3Ddb").await, class, "</h2>");
