@@ -84,7 +84,7 @@ pub(super) const FLAGS: &[Flag] = &[
         "dispatch.start-delay",
         Duration,
         "0s",
-        "Time from the start of the process before which nothing is notified; best the senders' resend delay.",
+        "Time after the start during which nothing is notified. By default, Prometheus resends its alerts within 2m.",
     ),
     flag(
         "decisions.max-size",
@@ -160,7 +160,12 @@ pub(super) const FLAGS: &[Flag] = &[
     flag("cluster.advertise-address", Text, "", "Address that peers shall use, <ip>:<port>."),
     flag("cluster.peer-name", Text, "", "Name of this node."),
     flag("cluster.peer", Repeated, "", "Peer to join, host:port. May be repeated."),
-    flag("cluster.peer-timeout", Duration, "15s", "Step between the turns of the nodes when a notification is due."),
+    flag(
+        "cluster.peer-timeout",
+        Duration,
+        "15s",
+        "Wait for a peer that cannot deliver, and for each earlier position (at most 2s for a Carillon node).",
+    ),
     flag("cluster.peers-resolve-timeout", Duration, "15s", "Limit of the time to look up peers."),
     flag("cluster.gossip-interval", Duration, "200ms", "Time between gossip messages."),
     flag("cluster.pushpull-interval", Duration, "1m0s", "Time between exchanges of state."),
