@@ -28,8 +28,12 @@ use carillon::{
 use tempfile::TempDir;
 
 /// The directories of `record-directory`, and when each was left.
-const SCRIPTED: [(&str, i64); 3] =
-    [("format-6-36bad68", 1_798_728_554), ("format-7", 1_798_728_554), ("format-7-b6f6bc94", 1_798_807_708)];
+const SCRIPTED: [(&str, i64); 4] = [
+    ("format-6-36bad68", 1_798_728_554),
+    ("format-7", 1_798_728_554),
+    ("format-7-b6f6bc94", 1_798_807_708),
+    ("format-7-733f1b0f", 1_798_870_872),
+];
 
 /// The recorded directory, opened at a moment shortly after it was left.
 struct Opened {
@@ -141,9 +145,12 @@ async fn recorded_snapshot_files_are_read_without_the_store() {
 
 #[test]
 fn an_alert_is_shown_as_cut_only_where_that_was_recorded() {
-    for (recorded, cut) in
-        [("format-6-36bad68", None), ("format-7", Some("Surplus")), ("format-7-b6f6bc94", Some("Surplus"))]
-    {
+    for (recorded, cut) in [
+        ("format-6-36bad68", None),
+        ("format-7", Some("Surplus")),
+        ("format-7-b6f6bc94", Some("Surplus")),
+        ("format-7-733f1b0f", Some("Surplus")),
+    ] {
         let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
         copy(&format!("{recorded}/decisions"), &dir.path().join("data/decisions"));
         let server = crate::support::Server::start(dir.path(), &["--decisions.max-age=876000h"]);

@@ -59,7 +59,12 @@ pub const EIGHTH: Recording = Recording {
     plain: include_str!("../../../tests/stored/traffic-0.6.0/plain.txt"),
     sealed: include_str!("../../../tests/stored/traffic-0.6.0/sealed.txt"),
 };
-pub const ALL: [Recording; 8] = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH];
+/// Of 733f1b0f.
+pub const NINTH: Recording = Recording {
+    plain: include_str!("../../../tests/stored/traffic-733f1b0f/plain.txt"),
+    sealed: include_str!("../../../tests/stored/traffic-733f1b0f/sealed.txt"),
+};
+pub const ALL: [Recording; 9] = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH];
 
 /// A datagram, a preface or a frame.
 pub struct Sent {
