@@ -16,7 +16,7 @@ use chrono::TimeDelta;
 
 use self::flushes::{Flushes, Member, Notification};
 use crate::{
-    alert::{Entry, Labels},
+    alert::{Entry, FingerprintMap, Labels},
     base::clock::{Time, delta},
     config::{Config, Route},
     pipeline::{
@@ -49,6 +49,8 @@ pub struct Forecast<'a> {
     dispatcher: &'a Dispatcher,
     ended: HashSet<&'a SilenceId>,
     draft: Vec<Window>,
+    /// The silences of each alert. A list of silences asks about the same alerts for each of them.
+    matching: RefCell<FingerprintMap<Vec<Arc<Silence>>>>,
     windows: RefCell<HashMap<SilenceId, Vec<Window>>>,
     /// By the hash of a route's time intervals and a muted moment: the end of that mute.
     mutes: RefCell<BTreeMap<(u64, Time), Option<Time>>>,
@@ -62,6 +64,7 @@ impl<'a> Forecast<'a> {
             dispatcher,
             ended: HashSet::new(),
             draft: Vec::new(),
+            matching: RefCell::default(),
             windows: RefCell::default(),
             mutes: RefCell::default(),
             work: Cell::new(0),
@@ -222,9 +225,10 @@ impl<'a> Forecast<'a> {
         }
 
         let mut known = self.windows.borrow_mut();
-        for silence in self.cx.matching_silences(labels) {
+        let mut matching = self.matching.borrow_mut();
+        for silence in matching.entry(labels.fingerprint()).or_insert_with(|| self.cx.matching_silences(labels)) {
             self.spend(LOOKUP_WORK);
-            all.extend_from_slice(known.entry(silence.id.clone()).or_insert_with(|| self.windows_of(&silence)));
+            all.extend_from_slice(known.entry(silence.id.clone()).or_insert_with(|| self.windows_of(silence)));
         }
         all
     }
