@@ -7,7 +7,8 @@ route:
     - matchers: [severity="critical"]
       receiver: on-call
       continue: true
-    - matchers: [severity="critical"]
+    # The second matcher gives this route its own group keys, so that a pager service opens a second incident.
+    - matchers: [severity="critical", alertname!=""]
       receiver: second-on-call
       # One group for each alert, so that each waits its own 15 minutes.
       group_by: ['...']

@@ -9,10 +9,13 @@ use std::{
 };
 
 use carillon::{carillonctl::read_command_line, config::server_flags};
+use serde_json::{Value, json};
 
-use crate::support::{Server, cluster::free_ports, dir_with, http, wait_for};
+use crate::support::{Server, cluster::free_ports, dir_with, hook::Hook, http, wait_for};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+const ON_CALL: &str = "docs/on-call.md";
+const TESTING: &str = "docs/test-a-configuration.md";
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn read(path: &str) -> String {
@@ -175,7 +178,7 @@ fn all_command_lines_are_valid() {
     for page in pages() {
         for line in blocks(&page).join("\n").replace("\\\n", "").lines() {
             let Some((program @ ("carillon" | "carillonctl"), rest)) = line.trim().split_once(' ') else { continue };
-            let rest = [" | ", " > ", " && "].iter().fold(rest, |rest, end| rest.split(end).next().unwrap());
+            let rest = [" |", " > ", " && "].iter().fold(rest, |rest, end| rest.split(end).next().unwrap());
             // The caller's environment must not fill in an example's variables.
             let words = run(dir.path(), &format!("unset $(compgen -e -X PATH); printf '%s\\n' {rest}"));
             // The parser checks that a configuration file exists.
@@ -215,10 +218,152 @@ fn the_index_links_every_page() {
     }
 }
 
+/// The first YAML block of a page that has this text, indented as it is there.
+fn yaml_with(page: &str, text: &str) -> String {
+    let content = read(page);
+    let block = content.split("```").filter_map(|part| part.strip_prefix("yaml\n")).find(|part| part.contains(text));
+    format!("{}\n", block.unwrap_or_else(|| panic!("{page} has no YAML with {text}")).trim_end())
+}
+
 #[test]
-fn the_manuals_test_of_a_configuration_passes() {
-    let (page, dir) = (read("docs/test-a-configuration.md"), tempfile::tempdir().unwrap());
-    fs::write(dir.path().join("routing.yml"), read("config/routing.yml")).unwrap();
-    fs::write(dir.path().join("test.yml"), page.split("```").nth(1).unwrap().strip_prefix("yaml").unwrap()).unwrap();
-    assert!(run(dir.path(), "carillonctl test test.yml").ends_with("2 of 2 tests passed.\n"));
+fn the_guide_to_testing_works_on_one_configuration() {
+    let config = read("config/routing.yml");
+    let home = dir_with(&config);
+    let dir = home.path();
+    fs::write(dir.join("alertmanager.test.yml"), yaml_with(TESTING, "config_file")).unwrap();
+
+    let recipe = block_with(TESTING, "--junit").replace("git show origin/main:", "cat ");
+    assert!(run(dir, &recipe).contains("2 of 2 tests passed."));
+    run(dir, &block_with(TESTING, "--html=mails"));
+    assert!(fs::read_dir(dir.join("mails")).unwrap().next().is_some());
+
+    fs::write(dir.join("alertmanager.yml"), config.replacen("critical", "critcal", 1)).unwrap();
+    let output = run(dir, &format!("! {}", block_with(TESTING, "--exit-code")));
+    assert!(output.starts_with("! loses its pager") && read(TESTING).contains(&output), "{output}");
+}
+
+#[test]
+fn the_recipe_for_ci_guards_the_escalation() {
+    let (old, dir) = (read("config/escalation.yml"), tempfile::tempdir().unwrap());
+    fs::write(dir.path().join("old.yml"), &old).unwrap();
+    let commands = blocks(TESTING).join("\n");
+    let recipe = Vec::from_iter(commands.lines().filter(|line| line.contains("diff --fail-on"))).join("\n");
+
+    for (from, to, passes) in [
+        ("15m", "12m", true),
+        ("15m", "15h", false),
+        ("critical\", ", "critcal\", ", false),
+        ("critical\"]", "critcal\"]", false),
+    ] {
+        fs::write(dir.path().join("alertmanager.yml"), old.replace(from, to)).unwrap();
+        let output = shell(dir.path(), &recipe).output().unwrap();
+        assert_eq!(output.status.success(), passes, "{to}: {output:?}");
+    }
+}
+
+#[test]
+fn the_files_of_teams_are_joined() {
+    // Another program is also called yq, and only the right one comes with tomlq.
+    if !is_installed("tomlq") {
+        return;
+    }
+    let home = tempfile::tempdir().unwrap();
+    let (dir, team) = (home.path(), yaml_with(TESTING, "teams/web.yml"));
+    fs::create_dir(dir.join("teams")).unwrap();
+    fs::write(dir.join("main.yml"), read("config/routing.yml")).unwrap();
+    fs::write(dir.join("teams/shop.yml"), team.replace("web", "shop")).unwrap();
+    fs::write(dir.join("teams/web.yml"), team).unwrap();
+
+    run(dir, &block_with(TESTING, "yq "));
+    run(dir, "carillonctl check-config --strict alertmanager.yml");
+    for team in ["database", "shop", "web"] {
+        let query =
+            format!("carillonctl config routes test --config.file=alertmanager.yml severity=critical team={team}");
+        assert_eq!(run(dir, &query).trim(), format!("on-call,{team}"));
+    }
+}
+
+/// A configuration that groups each alert by itself, with the routes of the on-call guide that have this text.
+fn with_on_call_routes(text: &str, receivers: &Value) -> String {
+    let routes = yaml_with(ON_CALL, text);
+    let (_, list) = routes.split_once("routes:").unwrap();
+    format!("route:\n receiver: rest\n group_by: ['...']\n group_wait: 0s\n routes:{list}receivers: {receivers}\n")
+}
+
+#[test]
+fn an_escalation_has_its_own_alias_in_opsgenie() {
+    let hook = Hook::start();
+    let opsgenie = json!([{"api_key": "key", "api_url": hook.url()}]);
+    let receivers =
+        ["rest", "on-call", "second-on-call"].map(|name| json!({"name": name, "opsgenie_configs": opsgenie}));
+    let dir = dir_with(&with_on_call_routes("second-on-call", &json!(receivers)).replace("15m", "0s"));
+    let server = Server::start(dir.path(), &[]);
+
+    server.post_alerts(&json!([{"labels": {"alertname": "DiskFull", "severity": "critical"}}]));
+    let both = hook.wait("both receivers are notified", |all| all.get(..2).map(<[_]>::to_vec));
+    assert_ne!(both[0].json["alias"], both[1].json["alias"]);
+}
+
+/// Creates a silence, and returns its id.
+fn add_silence(server: &Server, duration: &str, comment: &str) -> String {
+    let tool = format!("carillonctl --alertmanager.url=http://{}", server.address);
+    run(Path::new(ROOT), &format!("{tool} silence add Other -a minh -d {duration} -c '{comment}'")).trim().to_owned()
+}
+
+#[test]
+fn a_silence_that_ends_soon_raises_one_alert() {
+    if !is_installed("jq") || !is_installed("curl") {
+        return;
+    }
+    let hook = Hook::start();
+    let receivers = json!([{"name": "rest"}, {"name": "team", "webhook_configs": [{"url": hook.url()}]}]);
+    let dir = dir_with(&with_on_call_routes("SilenceEndsSoon", &receivers));
+    let server = Server::start(dir.path(), &[]);
+    let job =
+        format!("set -o pipefail\n{}", block_with(ON_CALL, "--within").replace("localhost:9093", &server.address));
+
+    run(dir.path(), &job);
+    let id = add_silence(&server, "30m", "new disks");
+    add_silence(&server, "30m", "ACK! on it");
+    add_silence(&server, "2h", "ends later");
+    run(dir.path(), &job);
+    run(dir.path(), &job);
+
+    let alerts = server.get("/api/v2/alerts");
+    assert_eq!(alerts.as_array().unwrap().len(), 1, "{alerts}");
+    assert_eq!(alerts[0]["endsAt"], server.get(&format!("/api/v2/silence/{id}"))["endsAt"]);
+    assert_eq!(hook.wait("the team is warned", |all| all.first().cloned()).alerts("silence"), [id]);
+}
+
+#[test]
+fn a_restore_keeps_silences_and_swallows_no_new_firing() {
+    let hook = Hook::start();
+    let config = json!({
+        "route": {"receiver": "team", "group_wait": "0s"},
+        "receivers": [{"name": "team", "webhook_configs": [{"url": hook.url()}]}],
+    });
+    let dir = dir_with(&config.to_string());
+    let step = |text| {
+        let script = block_with("docs/operate.md", text)
+            .replace("/var/lib/alertmanager", "data")
+            .replace("/var/backups/carillon", "backup")
+            .replace("-o alertmanager -g alertmanager", "");
+        run(dir.path(), &script);
+    };
+    let alerts = json!([{"labels": {"alertname": "DiskFull"}}]);
+
+    let server = Server::start(dir.path(), &[]);
+    let id = add_silence(&server, "1h", "new disks");
+    server.post_alerts(&alerts);
+    hook.wait("the first firing is notified", |all| all.first().cloned());
+    assert_eq!(server.stop(), Some(0));
+    step("cp -p");
+
+    // Whatever happens after the backup, such as the alert's resolution, is lost with the directory.
+    fs::remove_dir_all(dir.path().join("data")).unwrap();
+    step("install -o");
+    let server = Server::start(dir.path(), &[]);
+    assert_eq!(server.get("/api/v2/silences")[0]["id"], id);
+    server.post_alerts(&alerts);
+    assert_eq!(hook.wait("the new firing is notified", |all| all.get(1).cloned()).status(), "firing");
 }
