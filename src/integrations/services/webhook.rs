@@ -1,7 +1,10 @@
 //! The webhook integration: the generic message, or a payload of the operator's own, by POST
 //! (tests/alertmanager/receivers.md).
 
+use std::borrow::Cow;
+
 use crate::{
+    alert::Alert,
     go::{
         url::Url,
         yaml::{
@@ -90,28 +93,30 @@ struct Webhook {
 
 impl Webhook {
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
-        let truncated = message::truncated(notification, self.config.max_alerts);
-        match self.send_as(&truncated, notification).await {
-            // A template may take the status "firing" to mean that there is a firing alert, so it gets one.
-            Err(error) if error.is_of_template && truncated.has_unlisted_firing => {
-                let mut listed = truncated.into_owned();
-                let mut unlisted = notification.alerts.iter().skip(listed.alerts.len());
-                listed.fingerprints.truncate(listed.alerts.len());
-                listed.known.truncate(listed.alerts.len());
-                listed.alerts.extend(unlisted.find(|alert| !alert.resolved_at(notification.now)).cloned());
-
-                let _ = notification.faults.take_cut();
-                notification.note_shortened();
-                self.send_as(&listed, notification).await
-            }
-            outcome => outcome,
-        }
+        let listed = self.listed(notification);
+        let mut render = self.sender.render(&listed);
+        self.post(&mut render, notification).await.map_err(|error| render.hide(error))
     }
 
-    /// Templates see `listed`.
-    async fn send_as(&self, listed: &Notification, notification: &Notification) -> Result<Receipt, NotifyError> {
-        let mut render = self.sender.render(listed);
-        self.post(&mut render, notification).await.map_err(|error| render.hide(error))
+    /// What templates see. A `payload` may take the status "firing" to mean that there is a firing alert, so it gets one
+    /// even if `max_alerts` has kept only resolved ones.
+    fn listed<'n>(&self, notification: &'n Notification) -> Cow<'n, Notification> {
+        let fires = |alert: &Alert| !alert.resolved_at(notification.now);
+        let truncated = message::truncated(notification, self.config.max_alerts);
+        if self.config.payload == Doc::Null || !truncated.has_unlisted_firing || truncated.alerts.iter().any(fires) {
+            return truncated;
+        }
+
+        let mut listed = truncated.into_owned();
+        let first_firing = notification.alerts.iter().position(fires).unwrap_or_default();
+        listed.fingerprints.truncate(listed.alerts.len());
+        listed.known.truncate(listed.alerts.len());
+        listed.known.extend(notification.known.get(first_firing));
+        listed.alerts.extend(notification.alerts.get(first_firing).cloned());
+
+        let _ = notification.faults.take_cut();
+        notification.note_shortened();
+        Cow::Owned(listed)
     }
 
     async fn post(&self, render: &mut Render<'_>, notification: &Notification) -> Result<Receipt, NotifyError> {
@@ -273,7 +278,7 @@ mod tests {
             payload: Doc::Text("{{ .Status }} {{ len .Alerts }}".to_owned()),
             ..with_limit(url)
         };
-        assert_eq!(body_sent(with_payload, &notification(alerts.clone())).await, "\"firing 1\"\n");
+        assert_eq!(body_sent(with_payload, &notification(alerts.clone())).await, "\"firing 2\"\n");
 
         let first_firing =
             Doc::Text("{{ len .Alerts.Resolved }} {{ (index .Alerts.Firing 0).Labels.instance }}".to_owned());
