@@ -94,3 +94,13 @@ async fn it_is_not_known_what_a_message_lacks_if_another_field_may_name_its_aler
         assert_eq!(notification.faults.take_cut(), Cut { alerts: vec![], is_shortened: true }, "{name}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_text_about_the_first_alert_stays_with_that_alert() {
+    for (name, key) in [("discord", "message"), ("pagerduty", "description")] {
+        let long = "word ".repeat(1000);
+        let template = r#"{{ with (index .Alerts 0).Labels.instance }}about {{ . }} {{ if eq . "host0998" }}"#;
+        let text = sent(name, &format!("{key}: '{template}{long}{{{{ end }}}}{{{{ end }}}}'"), &joined(2)).await;
+        assert!(text.contains("about host0998"), "{name}: {text:.2000}");
+    }
+}
