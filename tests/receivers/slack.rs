@@ -222,7 +222,11 @@ async fn updates_go_to_the_thread_of_the_first_message() {
 
 #[tokio::test(start_paused = true)]
 async fn a_new_incident_resolves_the_message_of_the_previous_one_if_it_can() {
-    for status in [200, 500] {
+    for (key, status, later, names_first) in [
+        ("update_message", 200, &["POST /api/chat.update"][..], "ts"),
+        ("update_message", 500, &["POST /api/chat.update"; 2], "ts"),
+        ("post_updates_to_thread", 200, &["POST /api/chat.postMessage"], "thread_ts"),
+    ] {
         let vendor = Vendor::start(move |seen| match seen.uri.as_str() {
             "/api/chat.update" if status != 200 => Answer::status(status),
             _ => posted("18.1"),
@@ -235,10 +239,11 @@ async fn a_new_incident_resolves_the_message_of_the_previous_one_if_it_can() {
             notification.receiver_data.insert(key.to_owned(), ReceiverValue::Text(text.to_owned()));
         }
 
-        let receipt = build(&updating(&vendor.address.to_string())).notify(&notification).await.unwrap();
+        let config = updating(&vendor.address.to_string()).replace("update_message", key);
+        let receipt = build(&config).notify(&notification).await.unwrap();
 
         assert_eq!(receipt.receiver_data.unwrap()["threadTs"], ReceiverValue::Text("18.1".to_owned()));
-        assert_eq!(vendor.lines(), ["POST /api/chat.postMessage", "POST /api/chat.update"]);
-        assert!(vendor.last().json()["ts"] == "17.1" && vendor.last().body.contains("[RESOLVED]"));
+        assert_eq!(vendor.lines(), [&["POST /api/chat.postMessage"], later].concat());
+        assert!(vendor.last().json()[names_first] == "17.1" && vendor.last().body.contains("[RESOLVED]"));
     }
 }

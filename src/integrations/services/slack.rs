@@ -305,6 +305,8 @@ struct Slack {
 
 /// It is short, because peers learn of the delivery only afterwards.
 const PREVIOUS_EDIT_MAX: Duration = Duration::from_secs(3);
+/// Slack takes about one message a second in a channel.
+const PREVIOUS_EDIT_PAUSE: Duration = Duration::from_secs(1);
 
 /// The first message of a group.
 #[derive(Clone, Copy)]
@@ -363,7 +365,7 @@ impl Slack {
         }
 
         let reply = self.post_or_shorten(render, Target::New).await?;
-        if self.config.update_message && notification.is_new_incident {
+        if keeps_first && notification.is_new_incident {
             self.resolve_previous(notification).await;
         }
         if !keeps_first || reply.ts.is_empty() || reply.channel.is_empty() {
@@ -376,8 +378,8 @@ impl Slack {
         Ok(Receipt { receiver_data: Some(receiver_data) })
     }
 
-    /// The message of the previous incident must not go on saying "firing". The new one is delivered, so a failure is
-    /// only logged.
+    /// The message or thread of the previous incident must not go on saying "firing". The new one is delivered, so a
+    /// second failure is only logged.
     async fn resolve_previous(&self, notification: &Notification) {
         let Some(first) = FirstMessage::of(&notification.receiver_data) else { return };
         let mut ends = Notification {
@@ -393,10 +395,16 @@ impl Slack {
         }
 
         let mut render = self.sender.render(&ends);
-        let edit =
-            tokio::time::timeout(PREVIOUS_EDIT_MAX, self.post_or_shorten(&mut render, Target::Edit(first))).await;
+        let twice = async {
+            match self.update(&mut render, first).await {
+                Err(refusal) if refusal.error.retry => tokio::time::sleep(PREVIOUS_EDIT_PAUSE).await,
+                outcome => return outcome,
+            }
+            self.update(&mut render, first).await
+        };
+        let edit = tokio::time::timeout(PREVIOUS_EDIT_MAX, twice).await;
         let error = match edit {
-            Ok(Ok(_)) => return,
+            Ok(Ok(())) => return,
             Ok(Err(refusal)) => render.hide(refusal.error).message,
             Err(late) => late.to_string(),
         };
