@@ -92,7 +92,7 @@ impl Effect {
     }
 
     fn text_for(&self, receivers: &str) -> String {
-        let beside = self.beside.as_ref().map(|other| format!(", as while {} fires", label_set(other)));
+        let beside = self.beside.as_ref().map(|other| format!(", for example while {} fires", label_set(other)));
         format!("{}{receivers}{}{}", self.before, self.after, beside.unwrap_or_default())
     }
 

@@ -75,7 +75,7 @@ fn given_alerts_are_the_only_ones_and_inhibit_each_other() {
     ];
 
     let (text, passes) = ctl("diff --alerts=DIR/alerts DIR/old DIR/new", &files);
-    let expected = "! inhibited by inhibit_rules[0], as while {a=\"1\"} fires\n    for {b=\"2\"}\n\
+    let expected = "! inhibited by inhibit_rules[0], for example while {a=\"1\"} fires\n    for {b=\"2\"}\n\
                     Compared the alerts of alerts:\n\
                     1 of 2 alert(s) go elsewhere, 0 to the same receivers in other groups or at other times.\n";
     assert_eq!((&*text, passes), (expected, true));
