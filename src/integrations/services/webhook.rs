@@ -1,8 +1,6 @@
 //! The webhook integration: the generic message, or a payload of the operator's own, by POST
 //! (tests/alertmanager/receivers.md).
 
-use std::borrow::Cow;
-
 use crate::{
     alert::Alert,
     go::{
@@ -92,31 +90,31 @@ struct Webhook {
 }
 
 impl Webhook {
+    /// A template may take the status "firing" to mean that there is a firing alert. If `max_alerts` has kept only
+    /// resolved ones, a `payload` always gets one, and the URL of the generic message if it fails without.
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
-        let listed = self.listed(notification);
-        let mut render = self.sender.render(&listed);
-        self.post(&mut render, notification).await.map_err(|error| render.hide(error))
-    }
+        let listed = message::truncated(notification, self.config.max_alerts);
+        let is_resolved = |alert: &Alert| alert.resolved_at(notification.now);
+        let lacks_firing = listed.has_unlisted_firing && listed.alerts.iter().all(is_resolved);
 
-    /// What templates see. A `payload` may take the status "firing" to mean that there is a firing alert, so it gets one
-    /// even if `max_alerts` has kept only resolved ones.
-    fn listed<'n>(&self, notification: &'n Notification) -> Cow<'n, Notification> {
-        let fires = |alert: &Alert| !alert.resolved_at(notification.now);
-        let truncated = message::truncated(notification, self.config.max_alerts);
-        if self.config.payload == Doc::Null || !truncated.has_unlisted_firing || truncated.alerts.iter().any(fires) {
-            return truncated;
+        if lacks_firing && self.config.payload != Doc::Null {
+            let _ = notification.faults.take_cut();
+            notification.note_shortened();
+            return self.send_as(&with_first_firing(listed.into_owned(), notification), notification).await;
         }
 
-        let mut listed = truncated.into_owned();
-        let first_firing = notification.alerts.iter().position(fires).unwrap_or_default();
-        listed.fingerprints.truncate(listed.alerts.len());
-        listed.known.truncate(listed.alerts.len());
-        listed.known.extend(notification.known.get(first_firing));
-        listed.alerts.extend(notification.alerts.get(first_firing).cloned());
+        match self.send_as(&listed, notification).await {
+            Err(error) if lacks_firing && error.is_of_template => {
+                self.send_as(&with_first_firing(listed.into_owned(), notification), notification).await
+            }
+            outcome => outcome,
+        }
+    }
 
-        let _ = notification.faults.take_cut();
-        notification.note_shortened();
-        Cow::Owned(listed)
+    /// Templates see `listed`.
+    async fn send_as(&self, listed: &Notification, notification: &Notification) -> Result<Receipt, NotifyError> {
+        let mut render = self.sender.render(listed);
+        self.post(&mut render, notification).await.map_err(|error| render.hide(error))
     }
 
     async fn post(&self, render: &mut Render<'_>, notification: &Notification) -> Result<Receipt, NotifyError> {
@@ -138,6 +136,17 @@ impl Webhook {
         let rendered = render.body("payload", &self.config.payload)?;
         json::try_body(256, |out| json::push_payload(out, &rendered)).map_err(http_status::unsendable)
     }
+}
+
+/// Adds the first firing alert of `whole` to the list that `max_alerts` has left of it.
+fn with_first_firing(mut listed: Notification, whole: &Notification) -> Notification {
+    let Some(first) = whole.alerts.iter().position(|alert| !alert.resolved_at(whole.now)) else { return listed };
+
+    listed.fingerprints.truncate(listed.alerts.len());
+    listed.known.truncate(listed.alerts.len());
+    listed.known.extend(whole.known.get(first));
+    listed.alerts.extend(whole.alerts.get(first).cloned());
+    listed
 }
 
 impl Notifier for Webhook {
@@ -287,6 +296,23 @@ mod tests {
 
         let over = ["a", "b"].map(|instance| alert(instance, Some(time("2024-05-06T08:00:00Z"))));
         assert_eq!(body_sent(with_payload, &notification(over.to_vec())).await, "\"resolved 1\"\n");
+    }
+
+    #[tokio::test]
+    async fn under_max_alerts_a_url_gets_a_firing_alert_only_if_it_needs_one() {
+        for (template, path) in
+            [("/{{ (index .Alerts.Firing 0).Labels.instance }}", "/b"), ("/{{ .CommonLabels.instance }}", "/a")]
+        {
+            let server = Server::start(|_| Answer::ok()).await;
+            let config = WebhookConfig { max_alerts: 1, ..config(&server.url(template)) };
+            let alerts = vec![alert("a", Some(time("2024-05-06T08:00:00Z"))), alert("b", None)];
+
+            webhook(&config).notify(&notification(alerts)).await.unwrap();
+
+            let paths: Vec<String> = server.seen().into_iter().map(|seen| seen.uri).collect();
+            assert_eq!(paths, [path]);
+            assert!(server.last().body.ends_with("\"truncatedAlerts\":1}\n"));
+        }
     }
 
     #[tokio::test]
