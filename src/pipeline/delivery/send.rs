@@ -105,6 +105,7 @@ impl Sender {
         let Target { group, key, .. } = &attempt.target;
         let retried_until = || group.lock().pending(key)?.owed.first_deadline(content.seen.as_deref());
 
+        // No request follows the deadline if quiet hours begin there, or if this node then waits for a peer.
         let may_be_last =
             content.has_past_firing && retried_until().is_none_or(|until| until <= now + LONGEST_WAIT.end);
         may_be_last || attempt.deferred_until.is_some_and(|until| now >= until)
