@@ -123,6 +123,13 @@ impl Data {
         self.with_listed(self.ranked().take(count))
     }
 
+    /// A copy with one more alert at the end.
+    #[must_use]
+    pub fn with_added(&self, alert: &Alert, is_known: bool, now: Time) -> Self {
+        let added = Value::Alert(AlertData::new(alert, is_known, now).into());
+        self.with_listed(self.listed().iter().chain([&added]))
+    }
+
     /// A copy in the order of [`Rank`].
     #[must_use]
     pub fn with_new_first(&self) -> Self {

@@ -90,36 +90,36 @@ struct Webhook {
 }
 
 impl Webhook {
-    /// A template may take the status "firing" to mean that there is a firing alert. If `max_alerts` has kept only
-    /// resolved ones, a `payload` always gets one, and the URL of the generic message if it fails without.
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
-        let listed = message::truncated(notification, self.config.max_alerts);
-        let is_resolved = |alert: &Alert| alert.resolved_at(notification.now);
-        let lacks_firing = listed.has_unlisted_firing && listed.alerts.iter().all(is_resolved);
+        let truncated = message::truncated(notification, self.config.max_alerts);
+        let cut_firing = cut_firing(notification, truncated.alerts.len());
 
-        if lacks_firing && self.config.payload != Doc::Null {
-            let _ = notification.faults.take_cut();
-            notification.note_shortened();
-            return self.send_as(&with_first_firing(listed.into_owned(), notification), notification).await;
-        }
-
-        match self.send_as(&listed, notification).await {
-            Err(error) if lacks_firing && error.is_of_template => {
-                self.send_as(&with_first_firing(listed.into_owned(), notification), notification).await
-            }
-            outcome => outcome,
-        }
+        let mut render = self.sender.render(&truncated);
+        self.post(&mut render, notification, cut_firing).await.map_err(|error| render.hide(error))
     }
 
-    /// Templates see `listed`.
-    async fn send_as(&self, listed: &Notification, notification: &Notification) -> Result<Receipt, NotifyError> {
-        let mut render = self.sender.render(listed);
-        self.post(&mut render, notification).await.map_err(|error| render.hide(error))
-    }
-
-    async fn post(&self, render: &mut Render<'_>, notification: &Notification) -> Result<Receipt, NotifyError> {
+    /// A template may take the status "firing" to mean that there is a firing alert. So a `payload` always gets
+    /// `cut_firing`, and the URL gets it if it fails without.
+    async fn post(
+        &self,
+        render: &mut Render<'_>,
+        notification: &Notification,
+        cut_firing: Option<(&Alert, bool)>,
+    ) -> Result<Receipt, NotifyError> {
         let template = render.plain_secret("url_file", &self.config.url.source(&self.config.url_file)).await?;
-        let url = render.secret_text("URL", template)?;
+        let mut url = render.secret_text("URL", template.clone());
+
+        if let Some((alert, is_known)) = cut_firing {
+            render.add_alert(alert, is_known);
+            url = url.or_else(|_| render.secret_text("URL", template));
+
+            if self.config.payload != Doc::Null {
+                let _ = notification.faults.take_cut();
+                notification.note_shortened();
+            }
+        }
+
+        let url = url?;
         if url.is_empty() {
             return Err(http_status::unsendable("webhook URL is empty after templating"));
         }
@@ -138,15 +138,11 @@ impl Webhook {
     }
 }
 
-/// Adds the first firing alert of `whole` to the list that `max_alerts` has left of it.
-fn with_first_firing(mut listed: Notification, whole: &Notification) -> Notification {
-    let Some(first) = whole.alerts.iter().position(|alert| !alert.resolved_at(whole.now)) else { return listed };
-
-    listed.fingerprints.truncate(listed.alerts.len());
-    listed.known.truncate(listed.alerts.len());
-    listed.known.extend(whole.known.get(first));
-    listed.alerts.extend(whole.alerts.get(first).cloned());
-    listed
+/// The first firing alert, if the `kept` ones are all resolved, and whether the last notification had it.
+fn cut_firing(notification: &Notification, kept: usize) -> Option<(&Alert, bool)> {
+    let (place, alert) =
+        notification.alerts.iter().enumerate().find(|(_, alert)| !alert.resolved_at(notification.now))?;
+    (place >= kept).then(|| (alert, notification.known.get(place) == Some(&true)))
 }
 
 impl Notifier for Webhook {
@@ -313,6 +309,22 @@ mod tests {
             assert_eq!(paths, [path]);
             assert!(server.last().body.ends_with("\"truncatedAlerts\":1}\n"));
         }
+    }
+
+    #[tokio::test]
+    async fn the_added_firing_alert_changes_neither_the_url_nor_the_common_labels() {
+        let server = Server::start(|_| Answer::ok()).await;
+        let config = WebhookConfig {
+            max_alerts: 1,
+            payload: Doc::Text("{{ .CommonLabels.instance }} of {{ len .Alerts }}".to_owned()),
+            ..config(&server.url("/{{ range .Alerts }}{{ .Labels.instance }}{{ end }}"))
+        };
+        let alerts = vec![alert("a", Some(time("2024-05-06T08:00:00Z"))), alert("b", None)];
+
+        webhook(&config).notify(&notification(alerts)).await.unwrap();
+
+        assert_eq!(server.last().uri, "/a");
+        assert_eq!(server.last().body, "\"a of 2\"\n");
     }
 
     #[tokio::test]

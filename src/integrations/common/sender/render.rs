@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use super::{FIELD_BYTES_MAX, Render};
 use crate::{
-    alert::Labels,
+    alert::{Alert, Labels},
     go::yaml::{Payload, emit::Doc},
     integrations::{
         Degradation, Form, Notification, NotifyError,
@@ -176,6 +176,12 @@ impl Render<'_> {
     #[must_use]
     pub fn common_labels(&self) -> &Labels {
         &self.data().common_labels
+    }
+
+    /// Lets templates see one more alert. The common labels and annotations stay as they are.
+    pub fn add_alert(&mut self, alert: &Alert, is_known: bool) {
+        self.data = self.data().with_added(alert, is_known, self.notification.now).into();
+        self.escaped_data.take();
     }
 
     pub(super) fn data(&self) -> &Data {
