@@ -136,6 +136,12 @@ impl Data {
         self.with_listed(self.ranked())
     }
 
+    /// A copy with the alert that is listed first, whatever its rank is.
+    #[must_use]
+    pub fn with_first_listed(&self) -> Self {
+        self.with_listed(self.listed().iter().take(1))
+    }
+
     /// A copy whose last alert comes first.
     #[must_use]
     pub fn reversed(&self) -> Self {

@@ -104,3 +104,25 @@ async fn a_text_about_the_first_alert_stays_with_that_alert() {
         assert!(text.contains("about host0998"), "{name}: {text:.2000}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_text_about_the_first_alert_stays_with_it_if_the_new_one_is_as_long() {
+    for (name, key) in [("discord", "message"), ("pagerduty", "description")] {
+        let setting = format!("{key}: 'about {{{{ (index .Alerts 0).Labels.instance }}}} {}'", "word ".repeat(1000));
+        let text = sent(name, &setting, &joined(2)).await;
+        assert!(text.contains("about host0998"), "{name}: {text:.2000}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_text_that_keeps_its_order_keeps_its_footer_and_tells_the_total() {
+    let long = "word ".repeat(1000);
+    let first = r"{{ with (index .Alerts 0).Labels.instance }}about {{ . }} {{ if eq . `host0998` }}";
+    let setting = format!(r#"message: "{first}{long}{{{{ end }}}}{{{{ end }}}}\nSee the runbook""#);
+
+    let text = sent("discord", &setting, &joined(2)).await;
+
+    for part in ["about host0998", "See the runbook", "2 alerts in all"] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+}

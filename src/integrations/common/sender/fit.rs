@@ -35,7 +35,7 @@ impl Render<'_> {
         if all.is_whole && room.holds(&all.text) {
             return Ok(all.text);
         }
-        if self.needs_new_first(source, is_html, room) {
+        if self.needs_new_first(source, is_html, &all.text, room) {
             return self.with_new_first(|render| render.fitted_as(syntax, field, source, room));
         }
         if self.replaces_texts() {
@@ -61,8 +61,7 @@ impl Render<'_> {
         tracing::warn!(integration = self.integration, field, limit = room.limit(), "Truncated {field}");
         self.notification.note_shortened();
 
-        // Only a text that picks one alert has kept its order.
-        let is_one_alert = self.notification.alerts.len() == 1 || !self.notification.has_new_first();
+        let is_one_alert = self.notification.alerts.len() == 1;
         if is_one_alert && is_html {
             return Ok(room.cut(&all.text));
         }
@@ -72,7 +71,7 @@ impl Render<'_> {
         } else if is_default {
             shortener.beginning(&all.text)
         } else {
-            shortener.shorten(&all)
+            shortener.shorten_in_order(&all)
         };
         Ok(shortened.unwrap_or_else(|| room.cut(&all.text)))
     }
@@ -92,15 +91,26 @@ impl Render<'_> {
         self.rendered(field, source, is_html, FIELD_BYTES_MAX)
     }
 
-    /// A text that fits in the other order has picked another alert, as by `index .Alerts 0`. It would then not belong
-    /// to its title, so it keeps its order.
-    fn needs_new_first(&self, source: &str, is_html: bool, room: Limit) -> bool {
-        let fits = |render: &Render<'_>| {
+    /// A text that picks an alert, as by `index .Alerts 0`, keeps its order, or it would not belong to its title. Such a
+    /// text is the same without the other alerts, or it fits in the other order.
+    fn needs_new_first(&self, source: &str, is_html: bool, text: &str, room: Limit) -> bool {
+        if self.notification.has_new_first() {
+            return false;
+        }
+        if self.replaces_texts() || self.templates.is_default(source) {
+            return true;
+        }
+
+        let first = self.data_for(source, is_html).with_first_listed();
+        let of_first = self.execute(source, is_html, &first, FIELD_BYTES_MAX);
+        if of_first.is_ok_and(|rendered| rendered.is_whole && rendered.text == text) {
+            return false;
+        }
+
+        !self.with_new_first(|render| {
             let rendered = render.execute(source, is_html, render.data_for(source, is_html), room.bytes_max());
             rendered.is_ok_and(|all| all.is_whole && room.holds(&all.text))
-        };
-        let is_own = || !self.replaces_texts() && !self.templates.is_default(source);
-        !(self.notification.has_new_first() || (is_own() && self.with_new_first(fits)))
+        })
     }
 
     fn with_new_first<T>(&self, write: impl FnOnce(&Render<'_>) -> T) -> T {
@@ -143,7 +153,7 @@ impl Render<'_> {
         // The shipped titles list no alerts.
         let may_lose_alerts = !Limit::Runes(limit).holds(&text) && !self.templates.is_default(source);
         if may_lose_alerts {
-            if self.needs_new_first(source, false, Limit::Runes(limit)) {
+            if self.needs_new_first(source, false, &text, Limit::Runes(limit)) {
                 return self.with_new_first(|render| render.runes(field, source, limit));
             }
             self.notification.note_shortened();

@@ -61,14 +61,25 @@ impl Shortener<'_> {
     /// Shortens `all`, the text for all alerts. `None`: there is no room even for the note.
     #[must_use]
     pub fn shorten(&self, all: &Rendered) -> Option<String> {
+        if self.notification.has_new_first() {
+            return self.shorten_in_order(all);
+        }
+
+        let data = &self.data.with_new_first();
+        let reordered = (self.render)(data, affordable_bytes(self.notification));
+        self.shorten_rendered(data, reordered.as_ref().unwrap_or(all))
+    }
+
+    /// As [`Shortener::shorten`], without moving the new alerts to the front.
+    #[must_use]
+    pub fn shorten_in_order(&self, all: &Rendered) -> Option<String> {
         let bytes = affordable_bytes(self.notification);
-        let data = self.data.with_new_first();
-
-        let is_reordered = !self.notification.has_new_first();
         let can_afford_more = !all.is_whole && all.text.len() < bytes;
-        let again = if is_reordered || can_afford_more { (self.render)(&data, bytes) } else { None };
-        let all = again.as_ref().unwrap_or(all);
+        let longer = if can_afford_more { (self.render)(self.data, bytes) } else { None };
+        self.shorten_rendered(self.data, longer.as_ref().unwrap_or(all))
+    }
 
+    fn shorten_rendered(&self, data: &Data, all: &Rendered) -> Option<String> {
         blocking::run_metered(all.text.len() as u64, || {
             let names = Names::of(self.notification);
             if !all.is_whole {
@@ -76,7 +87,7 @@ impl Shortener<'_> {
             }
 
             // What changes with the order of the alerts is part of their list.
-            let reversed = (self.render)(&data.reversed(), bytes);
+            let reversed = (self.render)(&data.reversed(), affordable_bytes(self.notification));
             let reversed = reversed.map(|rendered| rendered.text).unwrap_or_default();
             self.cut(&all.text, &reversed, &names).or_else(|| self.without_ending(&all.text, &names))
         })
