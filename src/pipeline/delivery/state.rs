@@ -33,8 +33,10 @@ pub(crate) struct Delivery {
     is_unanswered: bool,
     /// A mute has suspended it since its last failure.
     was_muted: bool,
-    /// Until when a mail waits for an address that the server defers.
-    deferred_until: Option<Instant>,
+    /// When a mail server first deferred an address.
+    deferred_since: Option<Instant>,
+    /// One of those replies has named greylisting or a rate limit.
+    was_throttled: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,7 +125,8 @@ impl Delivery {
             asked_for: None,
             is_unanswered: false,
             was_muted: false,
-            deferred_until: None,
+            deferred_since: None,
+            was_throttled: false,
         }
     }
 
@@ -148,7 +151,8 @@ impl Delivery {
     }
 
     pub fn deferred_until(&self) -> Option<Instant> {
-        self.deferred_until
+        let wait = if self.was_throttled { THROTTLED_RECIPIENT_WAIT } else { RECIPIENT_WAIT };
+        Some(self.deferred_since? + wait)
     }
 
     pub fn is_unanswered(&self) -> bool {
@@ -186,11 +190,10 @@ impl Delivery {
                 self.failures.add(&failure.error, now, elsewhere, back_off, random);
                 self.was_muted = false;
                 self.is_unanswered = failure.error.progress == Progress::Ambiguous;
-                self.deferred_until = self.deferred_until.or(match failure.error.progress {
-                    Progress::Deferred => Some(now + RECIPIENT_WAIT),
-                    Progress::Throttled => Some(now + THROTTLED_RECIPIENT_WAIT),
-                    _ => None,
-                });
+                self.was_throttled |= failure.error.progress == Progress::Throttled;
+                if matches!(failure.error.progress, Progress::Deferred | Progress::Throttled) {
+                    self.deferred_since.get_or_insert(now);
+                }
                 if failure.cut_off == Some(CutOff::Outdated) {
                     self.failures.skip_back_off(now);
                 }

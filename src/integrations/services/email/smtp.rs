@@ -81,8 +81,11 @@ enum Cause {
 /// a relay that is denied.
 fn will_pass(reply: &str) -> bool {
     const WORDS: [&str; 7] = ["greylist", "graylist", "throttl", " rate", "too many", "too quickly", "too fast"];
-    let reply = format!(" {reply}").to_ascii_lowercase();
-    WORDS.iter().any(|word| reply.contains(word))
+    let reply = format!(" {reply}").to_ascii_lowercase().replace("-list", "list");
+
+    // The class 4.7 is a policy, and 4.5.3 means that this mail has too many recipients (RFC 3463).
+    let is_passing_policy = reply.contains(" 4.7.") && reply.contains("try again");
+    is_passing_policy || (WORDS.iter().any(|word| reply.contains(word)) && !reply.contains(" 4.5.3"))
 }
 
 impl Failure {

@@ -643,13 +643,15 @@ async fn a_deferred_address_gets_its_minute_after_an_outage_and_after_the_end_of
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_greylisted_address_gets_ten_minutes() {
-    let w = World::new(Setup::new(0.0, 300.0, 3600.0));
-    w.hook(0).script(vec![Answer::GreylistOne; 400]);
-    w.fire(&["a"]);
+async fn a_greylisted_address_gets_ten_minutes_whatever_the_first_replies_were() {
+    for other_replies in [0, 3] {
+        let w = World::new(Setup::new(0.0, 300.0, 3600.0));
+        w.hook(0).script([vec![Answer::DeferOne; other_replies], vec![Answer::GreylistOne; 400]].concat());
+        w.fire(&["a"]);
 
-    for (second, mails) in [(599.0, 0), (640.0, 1)] {
-        w.at(second).await;
-        assert_eq!(w.hook(0).accepted().len(), mails, "at {second}");
+        for (second, mails) in [(599.0, 0), (640.0, 1)] {
+            w.at(second).await;
+            assert_eq!(w.hook(0).accepted().len(), mails, "{other_replies}, at {second}");
+        }
     }
 }

@@ -226,6 +226,10 @@ async fn greylisting_and_rate_limits_are_told_from_a_deferral_that_lasts() {
         ("450 4.2.0 Greylisted", Progress::Throttled),
         ("450 4.2.1 this user is receiving mail too quickly", Progress::Throttled),
         ("451 Rate limit reached", Progress::Throttled),
+        ("450 You are grey-listed", Progress::Throttled),
+        ("451 4.7.1 Try again later", Progress::Throttled),
+        ("452 4.2.2 Mailbox full, try again later", Progress::Deferred),
+        ("452 4.5.3 Too many recipients", Progress::Deferred),
         ("454 4.7.1 <ann@corporate.example>: Relay access denied", Progress::Deferred),
     ] {
         let server = Server::start(Script { acts: vec![("RCPT TO:<ann@", say(reply))], ..Script::default() }).await;
