@@ -61,7 +61,10 @@ impl Plainer {
 /// The step and the codes of a refusal, as in `delivery failure: 550 5.4.5`, and the plain words after them. Any other
 /// word may be an id of the session.
 fn gist(message: &str) -> String {
-    let is_plain = |word: &&str| word.trim_end_matches([' ', '.', ',']).chars().skip(1).all(char::is_lowercase);
+    let is_plain = |word: &&str| {
+        let word = word.trim_end_matches([' ', '.', ',']);
+        word.chars().skip(1).all(char::is_lowercase) || word.chars().all(char::is_uppercase)
+    };
     let words = message.split_inclusive(' ');
     words.clone().take(4).chain(words.skip(4).filter(|word| word.len() > 3).filter(is_plain)).collect()
 }
@@ -94,6 +97,7 @@ mod tests {
         let of = |reply: &str| gist(&format!("delivery failure: 550 5.7.1 {reply}"));
 
         assert_ne!(of("sender blocked"), of("spam"));
+        assert_ne!(of("Rejected: RBL"), of("Rejected: SPAM"));
         assert_eq!(of("Quota exceeded for 9 s. a640c23-b7 XkQz"), of("Quota exceeded for 8 s. ffacd0b-85 pLmR"));
     }
 }
