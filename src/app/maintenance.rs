@@ -21,7 +21,7 @@ use crate::{
     pipeline::{
         intake::Intake,
         notify::Peer,
-        on_call::{Sweeper, SweeperParts},
+        on_call::{Sweeper, SweeperParts, listed_as_undelivered},
     },
     state::{
         alert_store::{Alerts, copies_fire_until},
@@ -250,12 +250,14 @@ impl Janitor {
             has_room && !alert.explicit && is_recent && has_heartbeat_name(alert.name())
         };
 
+        let undelivered = listed_as_undelivered(&self.intake, now);
         let is_needed = |entry: &Entry| {
             entry.may_fire(now)
                 || ends_a_copy(entry)
                 || is_shared(entry)
                 || self.intake.dispatcher.holds(entry)
                 || self.sweeper.holds(entry)
+                || undelivered.contains(&entry.fingerprint())
         };
 
         let gone = self.alerts.gc(now, &|entry| is_needed(entry) || is_lost_heartbeat(entry));

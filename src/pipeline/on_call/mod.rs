@@ -33,6 +33,7 @@ use crate::{
 pub use self::{
     expected::{ExpectedAlert, ExpectedState, expected_alerts},
     routes::{EXPECTED_LABEL, Expectations, MISSING_ALERT, RouteFault},
+    undelivered::listed_as_undelivered,
 };
 pub use super::routing::watches::WatchFault;
 

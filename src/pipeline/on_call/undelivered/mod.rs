@@ -8,7 +8,11 @@ mod alarm;
 mod raising;
 mod text;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use tokio::time::{Instant, sleep_until};
 
@@ -135,6 +139,23 @@ impl Watch {
         }
         alarms
     }
+}
+
+/// The alerts that firing alarms list. Garbage collection keeps them, because only their labels tell whether they are
+/// delivered or muted later.
+#[must_use]
+pub fn listed_as_undelivered(intake: &Intake, now: Time) -> BTreeSet<Fingerprint> {
+    let mut listed = BTreeSet::new();
+    if !intake.dispatcher.has_watches() {
+        return listed;
+    }
+
+    for entry in intake.alerts.snapshot() {
+        if is_undelivered_alarm(entry.labels()) && entry.may_fire(now) {
+            listed.extend(text::listed(&entry.lock().annotations));
+        }
+    }
+    listed
 }
 
 impl WatchParts<'_> {

@@ -29,6 +29,7 @@ on_one_node_and_three!(
     a_failed_reminder_or_resolution_or_drill_raises_no_alarm,
     a_further_alert_of_the_group_and_a_further_firing_are_reported,
     an_alarm_outlasts_a_failing_fallback_and_raises_no_other,
+    a_silence_ends_the_alarm_of_an_alert_that_is_long_over,
     a_storm_costs_few_messages_and_hides_no_later_alert,
 );
 
@@ -82,6 +83,19 @@ fn an_alarm_outlasts_a_failing_fallback_and_raises_no_other(nodes: usize) {
     site.recover("sms");
     site.until(9 * MINUTE);
     site.assert_sent_to("sms", 30, &[(400, ALARM), (450, ALARM_ENDS)]);
+}
+
+fn a_silence_ends_the_alarm_of_an_alert_that_is_long_over(nodes: usize) {
+    let mut site = failing(nodes, &CONFIG.replace("group_wait: 1m", "group_wait: 5m"));
+    site.fire("Disk/a");
+    site.until(40);
+    site.resolve("Disk/a");
+    site.until(290);
+    assert_eq!(alarms(&mut site).len(), 1);
+
+    site.silence("known", 20 * MINUTE);
+    site.until(7 * MINUTE);
+    site.assert_sent_to("sms", 0, &[]);
 }
 
 fn a_storm_costs_few_messages_and_hides_no_later_alert(nodes: usize) {
