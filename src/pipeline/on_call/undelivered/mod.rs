@@ -143,6 +143,8 @@ impl Watch {
 
 /// The alerts that firing alarms list. Garbage collection keeps them, because only their labels tell whether they are
 /// delivered or muted later.
+///
+/// An alarm that also counts unlisted alerts keeps none. A silence for the listed ones would end it for all.
 #[must_use]
 pub fn listed_as_undelivered(intake: &Intake, now: Time) -> BTreeSet<Fingerprint> {
     let mut listed = BTreeSet::new();
@@ -151,8 +153,13 @@ pub fn listed_as_undelivered(intake: &Intake, now: Time) -> BTreeSet<Fingerprint
     }
 
     for entry in intake.alerts.snapshot() {
-        if is_undelivered_alarm(entry.labels()) && entry.may_fire(now) {
-            listed.extend(text::listed(&entry.lock().annotations));
+        if !is_undelivered_alarm(entry.labels()) || !entry.may_fire(now) {
+            continue;
+        }
+
+        let alarm = entry.lock();
+        if !text::has_unlisted(&alarm.annotations) {
+            listed.extend(text::listed(&alarm.annotations));
         }
     }
     listed
