@@ -229,7 +229,8 @@ impl WatchParts<'_> {
             if let Some(alarm) = alarms.iter_mut().find(|alarm| alarm.covers(missed, fate, fates.now)) {
                 *is_done = !alarm.is_needed_for(fate);
                 alarm.is_needed |= !*is_done;
-                return stored.is_some();
+                // An alarm that has just ended may need a successor, also for alerts that were collected meanwhile.
+                return stored.is_some() || !alarm.is_open;
             }
 
             let has_fallback = fates.timers(&watched.alarm_labels(&[(ALERT_LABEL, missed.entry.name())])).is_some();

@@ -99,22 +99,29 @@ fn a_silence_ends_the_alarm_of_an_alert_that_is_long_over(nodes: usize) {
 }
 
 #[test]
-fn a_storm_that_is_long_over_is_reported_although_its_listed_alerts_are_silenced() {
-    let mut site = failing(1, &CONFIG.replace("group_wait: 1m", "group_wait: 5m"));
+fn a_storm_that_is_over_is_reported_whenever_its_listed_alerts_are_silenced() {
     let listed = (0..10).map(|number| format!("Disk/{number}"));
     let unlisted = (0..5).map(|number| format!("Kind{number}/a"));
     let storm: Vec<String> = listed.chain(unlisted).collect();
     let ending_at = |end: u64| -> Value {
         storm.iter().map(|name| json!({"labels": labels(name), "startsAt": time(0), "endsAt": time(end)})).collect()
     };
-    site.post_alerts(&ending_at(900));
-    site.until(40);
-    site.post_alerts(&ending_at(40));
 
-    site.until(290);
-    site.silence("known", 20 * MINUTE);
-    site.until(6 * MINUTE);
-    site.assert_sent_to("sms", 10, &[(330, "NotificationUndelivered/Disk and 14 more")]);
+    // Garbage collection removes the alerts at some time in this range.
+    for silenced_at in (45..=290).step_by(7) {
+        let mut site = failing(1, &CONFIG.replace("group_wait: 1m", "group_wait: 5m"));
+        site.post_alerts(&ending_at(900));
+        site.until(40);
+        site.post_alerts(&ending_at(40));
+        site.until(silenced_at);
+        site.silence("known", 20 * MINUTE);
+
+        site.until(6 * MINUTE);
+        let sent: Vec<String> = site.sent("sms").into_iter().map(|sent| sent.text).collect();
+        let is_replaced = sent == ["NotificationUndelivered/Kind0 and 4 more"];
+        let is_kept = sent == ["NotificationUndelivered/Disk and 14 more"];
+        assert!(is_replaced || is_kept, "silenced at {silenced_at}: {sent:?}");
+    }
 }
 
 fn a_storm_costs_few_messages_and_hides_no_later_alert(nodes: usize) {
