@@ -8,6 +8,10 @@ BOUNDS = {
     "machine": {"false": 3},
     "stutter": {"late expiry": 10, "duplicate": 5},
     "operator-seal": {"late expiry": 14},
+    # Starved pods freeze for over a second, as in `stutter`. They declare each other down, and send what is overdue.
+    "busy": {"duplicate": 10},
+    # The last pod finds only old addresses in DNS, and notifies of new alerts until it meets its peers.
+    "operator-restart": {"duplicate": 2},
 }
 
 
