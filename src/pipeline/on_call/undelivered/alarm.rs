@@ -19,6 +19,8 @@ use crate::{
 const RESUMED_WITHIN: TimeDelta = TimeDelta::hours(1);
 /// The log entry or the silence for which a peer has resolved an alarm may arrive so much later than that end.
 const REASON_FOLLOWS_WITHIN: TimeDelta = TimeDelta::seconds(10);
+/// A node remembers so many collected alerts for each open alarm. That bounds its memory while the fallback fails too.
+const COLLECTED_MAX: usize = 100;
 
 pub struct Alarm {
     pub alert: Alert,
@@ -28,6 +30,8 @@ pub struct Alarm {
     pub has_unlisted: bool,
     /// This node knows of an alert that it covers, and that still needs it.
     pub is_needed: bool,
+    /// How many collected alerts this sweep has found for it.
+    collected: usize,
     listed: Vec<Fingerprint>,
     /// The lowest severity among those.
     lowest: Option<Level>,
@@ -50,6 +54,7 @@ impl Alarm {
             is_reported: fates.is_reported(&alert) || fates.now - alert.starts_at > END_DUE_MAX,
             has_unlisted: text::has_unlisted(&alert.annotations),
             is_needed: false,
+            collected: 0,
             is_stored: entry.source() == Source::Disk,
             lowest: listed.iter().filter_map(|alert| alerts.get(*alert)).map(|entry| level(&entry)).max(),
             listed,
@@ -86,6 +91,13 @@ impl Alarm {
             Fate::Over => !self.is_reported,
             Fate::Settled => false,
         }
+    }
+
+    /// Counts a covered alert that garbage collection has removed, and says whether there is room to remember it.
+    /// Such an alert needs a new alarm if this one ends before it is reported.
+    pub fn try_keep_collected(&mut self) -> bool {
+        self.collected += 1;
+        self.collected <= COLLECTED_MAX || !self.is_open
     }
 
     /// Resolves an open alarm that no alert needs. Otherwise it takes the settled alerts out, and keeps it firing.

@@ -30,7 +30,7 @@ use crate::{
 };
 
 const INTERVAL_MS: u128 = 3000;
-/// For each watched integration. Further alerts wait until one of these alarms is resolved.
+/// For each watched integration. Further alerts wait until one of these alarms is resolved, or they are collected.
 const OPEN_ALARMS_MAX: usize = 100;
 
 /// What the watch of one node works with.
@@ -229,8 +229,7 @@ impl WatchParts<'_> {
             if let Some(alarm) = alarms.iter_mut().find(|alarm| alarm.covers(missed, fate, fates.now)) {
                 *is_done = !alarm.is_needed_for(fate);
                 alarm.is_needed |= !*is_done;
-                // An alarm that has just ended may need a successor, also for alerts that were collected meanwhile.
-                return stored.is_some() || !alarm.is_open;
+                return stored.is_some() || alarm.try_keep_collected();
             }
 
             let has_fallback = fates.timers(&watched.alarm_labels(&[(ALERT_LABEL, missed.entry.name())])).is_some();

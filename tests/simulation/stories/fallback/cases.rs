@@ -124,6 +124,41 @@ fn a_storm_that_is_over_is_reported_whenever_its_listed_alerts_are_silenced() {
     }
 }
 
+/// What the fallback gets if ten listed alerts go on firing until `settle`, and the counted ones are long collected.
+fn report_of_collected(counted: usize, settle: fn(&mut Site)) -> Vec<String> {
+    let alert = |name: String, end: u64| json!({"labels": labels(&name), "startsAt": time(0), "endsAt": time(end)});
+    let counted_until = |end: u64| (0..counted).map(|number| alert(format!("Kind{number}/a"), end)).collect();
+
+    let mut site = failing(1, &CONFIG.replace("group_wait: 1m", "group_wait: 8m"));
+    site.post_alerts(&(0..10).map(|number| alert(format!("Disk/{number}"), 900)).collect());
+    site.post_alerts(&counted_until(900));
+    site.until(40);
+    site.post_alerts(&counted_until(40));
+    site.until(290);
+    settle(&mut site);
+
+    site.until(9 * MINUTE);
+    site.sent("sms").into_iter().map(|sent| sent.text).collect()
+}
+
+#[test]
+fn collected_alerts_are_reported_after_the_listed_ones_are_silenced() {
+    let sent = report_of_collected(5, |site| _ = site.silence("known", 20 * MINUTE));
+    assert_eq!(sent, ["NotificationUndelivered/Kind0 and 4 more"]);
+}
+
+#[test]
+fn collected_alerts_are_reported_after_the_listed_ones_are_delivered() {
+    let sent = report_of_collected(5, |site| site.recover("on-call"));
+    assert_eq!(sent, ["NotificationUndelivered/Kind0 and 4 more"]);
+}
+
+#[test]
+fn only_a_hundred_collected_alerts_are_kept_for_an_alarm() {
+    let sent = report_of_collected(130, |site| _ = site.silence("known", 20 * MINUTE));
+    assert!(matches!(&sent[..], [title] if title.ends_with(" and 99 more")), "{sent:?}");
+}
+
 fn a_storm_costs_few_messages_and_hides_no_later_alert(nodes: usize) {
     let mut site = failing(nodes, CONFIG);
     let alert = |number: usize| json!({"labels": labels(&format!("Kind{}/{number}", number % 6)), "endsAt": time(900)});
