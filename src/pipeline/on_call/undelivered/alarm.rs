@@ -28,7 +28,7 @@ pub struct Alarm {
     pub is_open: bool,
     pub is_reported: bool,
     pub has_unlisted: bool,
-    /// This node knows of an alert that it covers, and that still needs it.
+    /// This node knows of a stored alert that it covers, and that still needs it.
     pub is_needed: bool,
     /// How many collected alerts this sweep has found for it.
     collected: usize,
@@ -97,7 +97,7 @@ impl Alarm {
     /// Such an alert needs a new alarm if this one ends before it is reported.
     pub fn try_keep_collected(&mut self) -> bool {
         self.collected += 1;
-        self.collected <= COLLECTED_MAX || !self.is_open
+        self.collected <= COLLECTED_MAX
     }
 
     /// Resolves an open alarm that no alert needs. Otherwise it takes the settled alerts out, and keeps it firing.

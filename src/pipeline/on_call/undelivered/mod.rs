@@ -58,6 +58,8 @@ struct FailedFiring {
     missed: Missed,
     /// It is over and reported. It is remembered because its retries go on, and may outlast its alarm.
     is_done: bool,
+    /// Garbage collection has removed it while an open alarm covered it.
+    is_collected: bool,
 }
 
 impl Watch {
@@ -102,8 +104,11 @@ impl Watch {
 
     fn take_failures(&mut self, parts: &WatchParts<'_>, fates: &Fates<'_>) {
         let is_over = |alert: &Fingerprint| parts.intake.alerts.get(*alert).is_some_and(|one| !one.may_fire(fates.now));
+        let fires = |alert: &Fingerprint| parts.intake.alerts.get(*alert).is_some_and(|one| one.may_fire(fates.now));
         for failed in self.failed.values_mut() {
             failed.retain(|alert, firing| !firing.is_done || is_over(alert));
+            // A collected alert that fires again needs an alarm of its own.
+            failed.retain(|alert, firing| !firing.is_collected || !fires(alert));
         }
 
         for (watched, new) in parts.intake.dispatcher.take_missed() {
@@ -114,7 +119,7 @@ impl Watch {
                 if accepted_at < parts.started_at {
                     missed.due_at = accepted_at;
                 }
-                failed.entry(alert).or_insert(FailedFiring { missed, is_done: false });
+                failed.entry(alert).or_insert(FailedFiring { missed, is_done: false, is_collected: false });
             }
         }
     }
@@ -215,7 +220,7 @@ impl WatchParts<'_> {
         fates: &Fates<'_>,
     ) -> Vec<Fingerprint> {
         let mut uncovered = Vec::new();
-        failed.retain(|alert, FailedFiring { missed, is_done }| {
+        failed.retain(|alert, FailedFiring { missed, is_done, is_collected }| {
             if *is_done {
                 return true;
             }
@@ -228,8 +233,14 @@ impl WatchParts<'_> {
 
             if let Some(alarm) = alarms.iter_mut().find(|alarm| alarm.covers(missed, fate, fates.now)) {
                 *is_done = !alarm.is_needed_for(fate);
+                if alarm.is_open && (*is_collected || stored.is_none()) {
+                    // Only some collected alerts are kept, so they must not replace an alarm that stands for all.
+                    *is_collected = true;
+                    return alarm.try_keep_collected();
+                }
+
                 alarm.is_needed |= !*is_done;
-                return stored.is_some() || alarm.try_keep_collected();
+                return true;
             }
 
             let has_fallback = fates.timers(&watched.alarm_labels(&[(ALERT_LABEL, missed.entry.name())])).is_some();

@@ -124,39 +124,76 @@ fn a_storm_that_is_over_is_reported_whenever_its_listed_alerts_are_silenced() {
     }
 }
 
-/// What the fallback gets if ten listed alerts go on firing until `settle`, and the counted ones are long collected.
-fn report_of_collected(counted: usize, settle: fn(&mut Site)) -> Vec<String> {
+/// A storm whose alarm is due after 510 s. Its first alerts still fire, and the others are long collected.
+fn partly_collected_storm(firing: usize, collected: usize) -> Site {
     let alert = |name: String, end: u64| json!({"labels": labels(&name), "startsAt": time(0), "endsAt": time(end)});
-    let counted_until = |end: u64| (0..counted).map(|number| alert(format!("Kind{number}/a"), end)).collect();
+    let others_until = |end: u64| (0..collected).map(|number| alert(format!("Kind{number}/a"), end)).collect();
 
     let mut site = failing(1, &CONFIG.replace("group_wait: 1m", "group_wait: 8m"));
-    site.post_alerts(&(0..10).map(|number| alert(format!("Disk/{number}"), 900)).collect());
-    site.post_alerts(&counted_until(900));
+    site.post_alerts(&(0..firing).map(|number| alert(format!("Disk/{number}"), 1200)).collect());
+    site.post_alerts(&others_until(900));
     site.until(40);
-    site.post_alerts(&counted_until(40));
+    site.post_alerts(&others_until(40));
     site.until(290);
-    settle(&mut site);
-
-    site.until(9 * MINUTE);
-    site.sent("sms").into_iter().map(|sent| sent.text).collect()
+    site
 }
 
 #[test]
 fn collected_alerts_are_reported_after_the_listed_ones_are_silenced() {
-    let sent = report_of_collected(5, |site| _ = site.silence("known", 20 * MINUTE));
-    assert_eq!(sent, ["NotificationUndelivered/Kind0 and 4 more"]);
+    let mut site = partly_collected_storm(10, 5);
+    site.silence("known", 20 * MINUTE);
+
+    site.until(9 * MINUTE);
+    site.assert_sent_to("sms", 10, &[(510, "NotificationUndelivered/Kind0 and 4 more")]);
 }
 
 #[test]
 fn collected_alerts_are_reported_after_the_listed_ones_are_delivered() {
-    let sent = report_of_collected(5, |site| site.recover("on-call"));
-    assert_eq!(sent, ["NotificationUndelivered/Kind0 and 4 more"]);
+    let mut site = partly_collected_storm(10, 5);
+    site.recover("on-call");
+
+    site.until(9 * MINUTE);
+    site.assert_sent_to("sms", 10, &[(510, "NotificationUndelivered/Kind0 and 4 more")]);
+}
+
+#[test]
+fn a_collected_alert_is_reported_although_its_end_is_posted_again() {
+    let mut site = partly_collected_storm(10, 1);
+    site.post_alerts(&json!([{"labels": labels("Kind0/a"), "startsAt": time(0), "endsAt": time(40)}]));
+    site.until(300);
+    site.silence("known", 20 * MINUTE);
+
+    site.until(9 * MINUTE);
+    site.assert_sent_to("sms", 10, &[(510, "NotificationUndelivered/Kind0")]);
 }
 
 #[test]
 fn only_a_hundred_collected_alerts_are_kept_for_an_alarm() {
-    let sent = report_of_collected(130, |site| _ = site.silence("known", 20 * MINUTE));
+    let mut site = partly_collected_storm(10, 130);
+    site.silence("known", 20 * MINUTE);
+
+    site.until(9 * MINUTE);
+    let sent: Vec<String> = site.sent("sms").into_iter().map(|sent| sent.text).collect();
     assert!(matches!(&sent[..], [title] if title.ends_with(" and 99 more")), "{sent:?}");
+}
+
+#[test]
+fn collected_alerts_do_not_replace_the_alarm_that_lists_them() {
+    let mut site = partly_collected_storm(1, 130);
+    site.silence("known", 20 * MINUTE);
+
+    site.until(9 * MINUTE);
+    site.assert_sent_to("sms", 10, &[(510, "NotificationUndelivered/Disk and 130 more")]);
+}
+
+#[test]
+fn a_collected_alert_that_fires_again_gets_its_own_alarm() {
+    let mut site = partly_collected_storm(10, 5);
+    site.fire("Kind0/a");
+
+    site.until(14 * MINUTE);
+    let expected = [(510, "NotificationUndelivered/Disk and 14 more"), (800, "NotificationUndelivered/Kind0")];
+    site.assert_sent_to("sms", 10, &expected);
 }
 
 fn a_storm_costs_few_messages_and_hides_no_later_alert(nodes: usize) {
