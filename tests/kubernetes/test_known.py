@@ -12,8 +12,8 @@ from lib.known import BOUNDS
 SUITE = pathlib.Path(__file__).parent
 
 
-def report(changes: dict[str, dict[str, int]]) -> subprocess.CompletedProcess[str]:
-    """Judges the documented results, with other counts for some runs."""
+def report(changes: dict[str, dict[str, int]], apart: bool = False) -> subprocess.CompletedProcess[str]:
+    """Judges the documented results, with other counts for some runs. With `apart`, no two have run side by side."""
     rows = re.findall(r"^\| `(.+?)` \| .+ \| (\d.*) \| (?:(\d.*)|not run) \|$", (SUITE / "README.md").read_text(), re.MULTILINE)
     # A scenario without a documented result has no faults, and its control has not run.
     rows += [(name, "0") for name in {"steady", *BOUNDS} - {row[0] for row in rows}]
@@ -23,7 +23,8 @@ def report(changes: dict[str, dict[str, int]]) -> subprocess.CompletedProcess[st
         for name in faults | changes:
             folder = pathlib.Path(out, name)
             folder.mkdir()
-            (folder / "result.json").write_text(json.dumps({"faults": faults.get(name, {}) | changes.get(name, {})}))
+            result = {"faults": faults.get(name, {}) | changes.get(name, {}), "batch": name if apart else "one"}
+            (folder / "result.json").write_text(json.dumps(result))
         command = [sys.executable, SUITE / "run", "--report", "--out", out, *(row[0] for row in rows)]
         return subprocess.run(command, capture_output=True, text=True, check=False)
 
@@ -50,6 +51,19 @@ class ExitStatus(unittest.TestCase):
 
     def test_a_bound_does_not_excuse_being_worse_than_the_control(self) -> None:
         self.assert_fails({"machine.carillon": {"false": 2}, "machine.alertmanager": {"false": 1}}, "machine: 2 false, the control 1")
+
+    def test_busy_may_have_as_many_duplicates_as_its_control(self) -> None:
+        done = report({"busy.carillon": {"duplicate": 12}, "busy.alertmanager": {"duplicate": 12}})
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assert_fails({"busy.carillon": {"duplicate": 3}, "busy.alertmanager": {"duplicate": 2}}, "busy: 3 duplicate, allowed 2")
+
+    def test_the_control_of_another_run_allows_nothing(self) -> None:
+        done = report({"busy.carillon": {"duplicate": 1}, "busy.alertmanager": {"duplicate": 42}}, apart=True)
+        self.assertIn("FAIL busy: 1 duplicate, allowed 0", done.stdout, done.stderr)
+
+    def test_the_control_sets_the_limit_of_one_kind_in_one_scenario(self) -> None:
+        self.assert_fails({"busy.carillon": {"late": 6}, "busy.alertmanager": {"late": 9}}, "busy: 6 late, allowed 5")
+        self.assert_fails({"dns-delete.carillon": {"duplicate": 1}}, "dns-delete: 1 duplicate, allowed 0")
 
 
 if __name__ == "__main__":

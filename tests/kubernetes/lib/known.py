@@ -6,10 +6,9 @@ BOUNDS = {
     # A reload cuts off the requests to the old URL, as in Alertmanager, and they are sent again.
     "reload": {"duplicate": 3},
     "machine": {"false": 3},
+    # A pod freezes during its request, and a peer sends too. Or it wakes after its floor, and sends what a peer has sent.
     "stutter": {"late expiry": 10, "duplicate": 5},
     "operator-seal": {"late expiry": 14},
-    # Starved pods freeze for over a second, as in `stutter`. They declare each other down, and send what is overdue.
-    "busy": {"duplicate": 10},
     # The last pod finds only old addresses in DNS, and notifies of new alerts until it meets its peers.
     "operator-restart": {"duplicate": 2},
 }

@@ -10,6 +10,7 @@ import random
 import subprocess
 import threading
 import time
+import uuid
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -42,6 +43,7 @@ class Setting:
     amtool: pathlib.Path
     chart: str
     barrier: threading.Barrier
+    batch: str = dataclasses.field(default_factory=lambda: uuid.uuid4().hex)  # It marks the results that ran side by side.
 
 
 class Run:
@@ -183,7 +185,7 @@ class Run:
         alarms, pauses = map(self.prometheus.query, ('ALERTS{alertname=~"Carillon.*"}', "max_over_time(alertmanager_cluster_gaps_total[1h])"))
         return {"alerts": len(self.truth), "faults": {kind: len(found) for kind, found in faults.items() if found},
                 "alarms": sorted({"{alertname} ({alertstate})".format_map(row["metric"]) for row in alarms}),
-                "pauses": sum(int(float(row["value"][1])) for row in pauses)}
+                "pauses": sum(int(float(row["value"][1])) for row in pauses), "batch": self.setting.batch}
 
     def close(self) -> None:
         self._ending.set()

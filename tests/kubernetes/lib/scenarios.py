@@ -39,6 +39,7 @@ Play = Callable[[Run], None]
 class Allowance:
     why: str = ""
     counts: dict[str, int] = field(default_factory=dict)
+    as_control: tuple[str, ...] = ()  # Of these kinds it allows as many as the control has in the same run.
 
 
 @dataclass(frozen=True)
@@ -485,7 +486,8 @@ def operator_extra_file(run: Run) -> None:
     until("the new room is notified", lambda: rooms[-1] == "/second", 60)
 
 
-@scenario(Allowance("a pod without a CPU request gets about a hundredth of a busy machine", {"late": 5}), alone=True)
+@scenario(Allowance("a pod without a CPU request gets about a hundredth of a busy machine", {"late": 5}, as_control=("duplicate",)),
+          alone=True)
 def busy(run: Run) -> None:
     """operator: no CPU request, and a busy pod on each node for 100 s"""
     run.start(run.operator())
