@@ -64,11 +64,11 @@ impl Floor {
         self.moment = self.moment.min(now);
     }
 
-    /// This process went on after a pause. It gets one more chance to learn what its peers did meanwhile, but only one,
-    /// and none if it is paused again and again.
+    /// This process went on after a pause. It gets one more chance to learn what its peers did meanwhile, but only one.
+    /// If it is paused again and again, that chance is short.
     pub fn woke(&mut self, at: Instant, is_starved: bool) {
         self.is_starved |= is_starved;
-        if at > self.moment && !self.is_starved && !self.was_paused {
+        if at > self.moment && !self.was_paused {
             self.was_paused = true;
             self.not_before(at);
         }
