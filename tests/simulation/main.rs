@@ -29,6 +29,7 @@ mod child;
 mod diff;
 mod faults;
 mod flushes;
+mod frozen;
 mod idle;
 mod judge;
 mod knowledge;
@@ -185,6 +186,7 @@ fn no_fault_makes_three_nodes_break_a_promise() {
     let (class, shrinks) = (std::env::var("CARILLON_CLASS").ok(), number("CARILLON_SHRINK").unwrap_or(1) as usize);
     match class.as_deref() {
         Some("twin") => return twin::run(first..first + count, shrinks),
+        Some("frozen") => return frozen::run(first..first + count),
         Some("mirror") => return mirror::run(first..first + count, shrinks),
         Some("mirror-down") => return mirror::run_down(first..first + count, shrinks),
         Some(suite @ "long") => {
