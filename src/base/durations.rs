@@ -170,7 +170,7 @@ pub const LOGIN_PAUSE: Duration = Duration::from_secs(15);
 
 /// A mail waits so long for an address that the server defers, and then goes to the others.
 pub const RECIPIENT_WAIT: Duration = Duration::from_secs(60);
-/// The same, if the server names greylisting or a rate limit. Greylisting often lasts for five minutes.
+/// The same, if the server says that the deferral will pass. Greylisting often lasts for five minutes.
 pub const THROTTLED_RECIPIENT_WAIT: Duration = Duration::from_secs(600);
 /// A delivery whose alerts were muted since their flush looks so often whether the mute has ended.
 pub const MUTE_CHECK: Duration = Duration::from_secs(1);

@@ -412,7 +412,7 @@ pub enum Progress {
     LoginRefused,
     /// A mail server deferred one of several addresses.
     Deferred,
-    /// The same, and the server says that this will pass: it greylists, or limits the rate.
+    /// The same, and the server says that this will pass: it greylists, limits the rate, or has a temporary fault.
     Throttled,
     /// The receiver rejected the message.
     Refused,

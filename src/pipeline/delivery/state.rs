@@ -35,7 +35,7 @@ pub(crate) struct Delivery {
     was_muted: bool,
     /// When a mail server first deferred an address.
     deferred_since: Option<Instant>,
-    /// One of those replies has named greylisting or a rate limit.
+    /// One of those replies has said that the deferral will pass.
     was_throttled: bool,
 }
 

@@ -77,10 +77,11 @@ enum Cause {
     TooLarge(usize),
 }
 
-/// Whether a reply names greylisting or a rate limit. Their codes also stand for faults that last, such as `4.7.1` for
-/// a relay that is denied.
+/// Whether a reply names greylisting or a rate limit, or calls itself temporary. The codes of such replies also stand
+/// for faults that last, such as `4.7.1` for a relay that is denied.
 fn will_pass(reply: &str) -> bool {
-    const WORDS: [&str; 7] = ["greylist", "graylist", "throttl", " rate", "too many", "too quickly", "too fast"];
+    const WORDS: [&str; 8] =
+        ["greylist", "graylist", "throttl", " rate", "too many", "too quickly", "too fast", "temporar"];
     let reply = format!(" {reply}").to_ascii_lowercase().replace("-list", "list");
 
     // The class 4.7 is a policy, and 4.5.3 means that this mail has too many recipients (RFC 3463).
@@ -476,11 +477,13 @@ impl<'a> Session<'a> {
     }
 
     /// One recipient must not block the mail for the others. A refused one is left out at once, and a deferred one when
-    /// the mail cannot wait any longer.
+    /// the mail cannot wait any longer. Every address is offered, because greylisting counts from an address's first
+    /// offer.
     async fn recipients(&mut self, message: &Message, utf8: bool, cannot_wait: bool) -> Result<(), Failure> {
         const STEP: &str = "send RCPT command";
 
         let mut left_out = Vec::new();
+        let mut first_deferral = None;
         for to in &message.to {
             let reply = self.ask(Rcpt::new(to.for_smtp(utf8), Vec::new())).await;
             let Err(cause) = positive(reply) else { continue };
@@ -492,15 +495,20 @@ impl<'a> Session<'a> {
                 Cause::Reply { code: code @ 400..500, .. } if code != 421 && message.to.len() > 1 => {
                     if !cannot_wait {
                         let failure = Failure::new(format!("{to} is deferred: {STEP}"), cause);
-                        return Err(Failure { is_deferred_address: true, ..failure });
+                        first_deferral.get_or_insert(Failure { is_deferred_address: true, ..failure });
+                        continue;
                     }
                     "deferred"
                 }
-                _ => return Err(Failure::new(STEP, cause)),
+                // Some servers end the session after many deferrals. The mail's wait has begun all the same.
+                _ => return Err(first_deferral.unwrap_or_else(|| Failure::new(STEP, cause))),
             };
             left_out.push((to, verdict, Failure::new(STEP, cause)));
         }
 
+        if let Some(failure) = first_deferral {
+            return Err(failure);
+        }
         if left_out.len() == message.to.len()
             && let Some((_, _, failure)) = left_out.pop()
         {

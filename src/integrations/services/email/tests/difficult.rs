@@ -221,6 +221,24 @@ async fn a_deferred_address_is_left_out_only_if_the_mail_cannot_wait_and_another
 }
 
 #[tokio::test]
+async fn every_address_is_offered_before_a_deferral_ends_the_attempt() {
+    for last_reply in ["450 4.2.0 Greylisted", "250 ok", "550 unknown", "421 too many errors"] {
+        let acts = vec![("RCPT TO:<cy@", say(last_reply)), ("RCPT", say("450 4.2.0 Greylisted"))];
+        let server = Server::start(Script { acts, ..Script::default() }).await;
+        let to = "ann@example.org, bob@example.org, cy@example.org".into();
+        let config = EmailConfig { to, smarthost: local(server.port.to_string()), ..settings() };
+
+        let error = email(config).notify(&notification("api")).await.unwrap_err();
+
+        assert_eq!(error.message, "ann@example.org is deferred: send RCPT command: 450 4.2.0 Greylisted");
+        assert_eq!(error.progress, Progress::Throttled);
+        let received = server.received();
+        assert_eq!(received.iter().filter(|line| line.starts_with("RCPT")).count(), 3, "{last_reply}");
+        assert!(!received.contains(&"DATA".to_owned()), "{last_reply}");
+    }
+}
+
+#[tokio::test]
 async fn greylisting_and_rate_limits_are_told_from_a_deferral_that_lasts() {
     for (reply, expected) in [
         ("450 4.2.0 Greylisted", Progress::Throttled),
@@ -228,6 +246,8 @@ async fn greylisting_and_rate_limits_are_told_from_a_deferral_that_lasts() {
         ("451 Rate limit reached", Progress::Throttled),
         ("450 You are grey-listed", Progress::Throttled),
         ("451 4.7.1 Try again later", Progress::Throttled),
+        ("451 Temporary local problem - please try later", Progress::Throttled),
+        ("451 4.3.0 <ann@example.org>: Temporary lookup failure", Progress::Throttled),
         ("452 4.2.2 Mailbox full, try again later", Progress::Deferred),
         ("452 4.5.3 Too many recipients", Progress::Deferred),
         ("454 4.7.1 <ann@corporate.example>: Relay access denied", Progress::Deferred),
