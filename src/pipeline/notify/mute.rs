@@ -152,6 +152,12 @@ impl Suppressed {
         self.marks = self.marks.rotate_left(5) ^ by.mark();
     }
 
+    /// Whether `stage` has muted an alert.
+    #[must_use]
+    pub fn has(&self, stage: Suppression) -> bool {
+        self.counts[stage as usize] > 0
+    }
+
     /// A hash of the causes, in order.
     #[must_use]
     pub fn marks(&self) -> u64 {

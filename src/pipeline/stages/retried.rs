@@ -16,7 +16,10 @@ use crate::{
             members::Member,
             target::Target,
         },
-        notify::due::{Dedup, Fact, Muting, Standing, Told},
+        notify::{
+            due::{Dedup, Fact, Muting, Standing, Told},
+            mute::Suppression,
+        },
     },
     state::nflog::LogEntry,
 };
@@ -31,6 +34,7 @@ pub(crate) struct Retried<'a> {
 
 impl Retried<'_> {
     /// The message of this moment. Once a mute has suspended the retries, only what the flush has found makes it due.
+    /// While an alert of the group is inhibited, a new alert does too.
     pub fn content(mut self, composer: &Composer, mut found: Evaluation, ends_wait_until: Option<Instant>) -> Content {
         let has_dropped = self.pending().is_some_and(|pending| pending.owed.follow_mutes(&found.facts));
         let has_suspended = self.has_suspended(&found);
@@ -42,7 +46,10 @@ impl Retried<'_> {
         content.has_suspended = has_suspended;
 
         let has_met_mute = has_suspended || was_suspended || has_dropped;
-        if has_met_mute && !content.log_only && !self.has_unmuted(&found) {
+        // A silence shows that a person knows of the trouble, and an inhibition does not. The new alert may be the
+        // critical one that has replaced an undelivered warning.
+        let may_replace_inhibited = content.is_page() && found.suppressed.has(Suppression::Inhibition);
+        if has_met_mute && !may_replace_inhibited && !content.log_only && !self.has_unmuted(&found) {
             content.reason = None;
             content.ends_wait_until = None;
         }

@@ -64,7 +64,10 @@ impl Alertmanager {
 
                 let is_suspended = self.is_suspended(flush, index, &found, owes_repeat);
                 if is_suspended || was_suspended {
-                    due.take_if(|due| self.has_only_later_changes(flush, index, &found, &due.batch));
+                    due.take_if(|due| {
+                        self.has_only_later_changes(flush, index, &found, &due.batch)
+                            && !self.has_new_alert_beside_inhibited(flush, index, &due.batch)
+                    });
                 }
                 was_suspended = is_suspended;
             }
@@ -163,6 +166,15 @@ impl Alertmanager {
 
         let mut listed = batch.iter().filter(|(_, fires)| *fires || flush.sends_resolved(index)).peekable();
         listed.peek().is_some() && !listed.any(|(alert, fires)| is_of_flush(alert, *fires))
+    }
+
+    /// Whether the batch has a firing that the receiver lacks, while an alert of the group is inhibited.
+    fn has_new_alert_beside_inhibited(&self, flush: &Flush<'_>, index: usize, batch: &Batch) -> bool {
+        let has_new = batch.iter().any(|(alert, fires)| *fires && !self.is_in_last_message(flush, index, alert));
+
+        let state = self.state.lock();
+        let mut members = state.groups[flush.id].alerts.values();
+        has_new && members.any(|alert| state.alerts.inhibit(&alert.labels, &flush.config.inhibit, self.now()))
     }
 
     /// Whether the receiver lacks a firing or an end of the batch that is older than the flush.

@@ -145,6 +145,52 @@ async fn suspended_retries_leave_other_changes_to_the_next_flush() {
     }
 }
 
+/// A group whose alert `source` inhibits `target`.
+fn world_with_inhibition() -> World {
+    let rule = serde_json::json!({"source_matchers": ["alertname=source"], "target_matchers": ["alertname=target"]});
+    World::new(Setup { inhibit: vec![rule], ..Setup::new(0.0, 300.0, 3600.0) })
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alert_that_inhibits_a_retried_one_is_sent_when_the_receiver_is_back() {
+    for ended in [&[][..], &["target"]] {
+        let w = world_with_inhibition();
+        w.hook(0).refuse_until(30.0);
+        w.fire(&["target"]);
+        w.at(5.0).await;
+        w.fire(&["source"]);
+        w.at(20.0).await;
+        w.resolve(ended);
+
+        w.at(61.0).await;
+        assert_eq!(messages(&w), ["source/"], "{ended:?}");
+        w.at(700.0).await;
+        assert_eq!(messages(&w).len(), 1, "{ended:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_inhibition_that_suspends_the_retries_sends_no_end_before_its_flush() {
+    let w = world_with_inhibition();
+    w.fire(&["a", "source"]);
+    silence(&w.silences, "alertname=source", w.time(1000.0)).await;
+    w.at(10.0).await;
+    w.resolve(&["source"]);
+    w.fire(&["target"]);
+    w.hook(0).refuse_until(310.0);
+    w.at(305.0).await;
+    w.fire(&["source"]);
+
+    w.at(350.0).await;
+    w.resolve(&["a"]);
+    w.at(360.0).await;
+    w.fire(&["a"]);
+
+    w.at(700.0).await;
+    assert!(messages(&w).iter().all(|message| message.ends_with('/')), "{:?}", messages(&w));
+    assert!(w.hook(0).requests().iter().any(|request| !request.accepted && request.firing.contains(&"target".into())));
+}
+
 #[tokio::test(start_paused = true)]
 async fn suspended_retries_count_as_failing_only_when_they_have_failed_again() {
     let w = World::new(Setup::new(0.0, 300.0, 3600.0));
