@@ -63,8 +63,7 @@ pub enum Standing {
     UnknownEnd,
     /// It is listed as resolved, and causes nothing.
     QuietEnd,
-    /// It is left out, and a message that would close its group's incident waits: for its grace period, or
-    /// with `--silences.send-resolved` for its end.
+    /// It is left out, and a message that would close its group's incident waits for its grace period.
     Awaited,
     LeftOut,
 }
@@ -156,7 +155,6 @@ impl<'a> Dedup<'a> {
         let standing = match (fact.muting, fact.phase, told) {
             (Muting::None | Muting::Interval, ..) if is_owed() && !is_closed() => Standing::NewFiring,
             (Muting::UntilResolved, Expired | Ended, Told::Firing | Told::Open) => Standing::End,
-            (Muting::UntilResolved, Firing | Unconfirmed | Awaited, Told::Firing) => Standing::Awaited,
             (Muting::Suppressed | Muting::Interval | Muting::UntilResolved, ..)
             | (_, Awaited | Held | Expired | Ended, Told::Over) => Standing::LeftOut,
 

@@ -35,7 +35,7 @@ pub enum Attempt {
 impl Alertmanager {
     /// Compares the batch with the log. `None` if there is nothing to send.
     pub(super) fn dedup(&self, flush: &Flush<'_>, index: usize, batch: Batch, attempt: Attempt) -> Option<Due> {
-        let State { records, told, groups, alerts, .. } = &mut *self.state.lock();
+        let State { records, told, groups, .. } = &mut *self.state.lock();
         let mut comparison = Comparison {
             flush,
             index,
@@ -53,9 +53,8 @@ impl Alertmanager {
 
         if self.differences.has(EndsPassSilences) && batch.iter().all(|(_, fires)| !fires) {
             let now = self.now();
-            let is_inhibited = |alert: &Alert| alerts.inhibit(&alert.labels, &flush.config.inhibit, now);
             let mut firing = groups[flush.id].alerts.values().filter(|alert| alert.ends_at > now);
-            if firing.any(|alert| comparison.keeps_incident_open(alert, is_inhibited(alert), &batch)) {
+            if firing.any(|alert| comparison.keeps_incident_open(alert, &batch)) {
                 return None;
             }
         }
@@ -134,11 +133,8 @@ impl Comparison<'_> {
     }
 
     /// For [`EndsPassSilences`]: whether a muted alert that fires holds back a message with only these `ends`.
-    fn keeps_incident_open(&self, firing: &Alert, is_inhibited: bool, ends: &Batch) -> bool {
-        let is_in_last_message = has_as_firing(self.logged, firing) && !self.told.is_after_end(firing);
-        let is_only_silenced = self.passes_silence(firing) && !is_inhibited;
-        let are_all_silenced = ends.iter().all(|(end, _)| self.passes_silence(end));
-        (is_in_last_message && is_only_silenced) || (self.told.is_open(firing) && are_all_silenced)
+    fn keeps_incident_open(&self, firing: &Alert, ends: &Batch) -> bool {
+        self.told.is_open(firing) && ends.iter().all(|(end, _)| self.passes_silence(end))
     }
 
     /// A new firing stays one through the retries of its flush, as it does in Alertmanager's fixed content.

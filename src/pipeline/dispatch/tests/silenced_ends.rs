@@ -45,6 +45,23 @@ async fn a_silenced_end_waits_for_the_last_notified_alert_or_for_the_end_of_the_
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_unsilenced_end_closes_the_incident_so_that_the_next_alert_opens_one() {
+    for next in ["a", "c"] {
+        let w = world();
+        w.fire(&["a", "b"]);
+        w.at(1.0).await;
+        silence(&w.silences, "alertname=b", w.time(1000.0)).await;
+        w.resolve(&["a"]);
+        w.at(25.0).await;
+        w.fire(&[next]);
+
+        w.at(50.0).await;
+        let expected = ["10.0 all alerts resolved:  / a".to_owned(), format!("30.0 first notification: {next}")];
+        assert_eq!(w.hook(0).accepted()[1..], expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_silenced_alert_that_was_never_notified_keeps_no_incident_open() {
     let w = world();
     w.fire(&["a"]);

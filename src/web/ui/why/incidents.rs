@@ -160,10 +160,12 @@ impl Explanation<'_> {
             return None;
         }
 
-        let matching =
-            if self.cx.silences_let_ends_pass() { Vec::new() } else { self.cx.matching_silences(self.labels) };
+        let matching = self.cx.matching_silences(self.labels);
         let silences = matching.into_iter().filter(|one| one.silences_at(time.now) && one.acknowledgement().is_none());
-        Some(if let Some(silence) = silences.max_by_key(|one| one.ends_at) {
+        let longest = silences.max_by_key(|one| one.ends_at);
+        let passes_silence = longest.is_some() && self.cx.silences_let_ends_pass();
+
+        Some(if !passes_silence && let Some(silence) = longest {
             html!(
                 "waits for the silence {}, which ends at {}",
                 decision_text::silence(self.cx, silence.id.as_str()),
@@ -177,7 +179,7 @@ impl Explanation<'_> {
             html!("waits while the alert is inhibited by {}", Shown(&name))
         } else if let Some((_, intervals)) = &group.muted_by {
             html!("waits while its route is muted by time ({})", Shown(&intervals.join(", ")))
-        } else if self.cx.silences_let_ends_pass() && self.has_only_muted_firings(&group) {
+        } else if passes_silence && self.has_only_muted_firings(&group) {
             html!("may wait for the other alerts of its group, which still fire and are muted")
         } else {
             html!("is due by the next flush, at {}", time.clock(group.next_flush))

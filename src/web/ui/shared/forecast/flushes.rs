@@ -16,6 +16,8 @@ pub struct Member {
     /// The forecast is about this alert. Others only move the group's repeats.
     pub is_wanted: bool,
     pub is_resolved: bool,
+    /// It is a resolution that `--silences.send-resolved` sends during a silence.
+    pub passes_silences: bool,
     pub silences: Vec<Window>,
     /// `None` if the last notification lacked it.
     pub notified: Option<Time>,
@@ -37,8 +39,6 @@ pub struct Flushes<'a> {
     pub group_interval: TimeDelta,
     pub repeat_interval: TimeDelta,
     pub repeat_at: Time,
-    /// `--silences.send-resolved`.
-    pub silences_let_ends_pass: bool,
     /// The first moment from the given one at which the route is not muted. `None` ends a search.
     pub unmuted_from: &'a dyn Fn(Time) -> Option<Time>,
 }
@@ -56,7 +56,7 @@ impl Flushes<'_> {
             }
 
             let next = members.iter().filter_map(|member| self.caused_by(member)).min()?;
-            if let Some(until) = self.ends_wait_until(&members, next.at) {
+            if let Some(until) = ends_wait_until(&members, next.at) {
                 self.next = self.first_flush(until)?;
                 continue;
             }
@@ -76,16 +76,6 @@ impl Flushes<'_> {
         None
     }
 
-    /// No message closes the incident of a silenced alert. Returns when the next firing alert can be listed.
-    fn ends_wait_until(&self, members: &[Member], at: Time) -> Option<Time> {
-        let firing = || members.iter().filter(|member| !member.is_resolved);
-        let is_open = self.silences_let_ends_pass && firing().any(|member| member.notified.is_some());
-        if !is_open || firing().any(|member| member.is_sent_at(at)) {
-            return None;
-        }
-        firing().filter_map(|member| member.silenced_until(at)).min()
-    }
-
     fn caused_by(&self, member: &Member) -> Option<Notification> {
         // A flush is added for the end of the wait.
         let mut at = member.unconfirmed_until.map_or(self.next, |until| until.max(self.next));
@@ -93,7 +83,7 @@ impl Flushes<'_> {
         for _ in 0..STEPS_MAX {
             let unmuted = (self.unmuted_from)(at)?;
             let is_due = member.is_due_at(at, self.group_interval);
-            let until = match member.silenced_until(at) {
+            let until = match member.held_until(at) {
                 _ if unmuted > at => unmuted,
                 Some(end) => end,
                 None if is_due || self.repeat_at <= at => {
@@ -120,6 +110,18 @@ impl Flushes<'_> {
     }
 }
 
+/// Silenced resolutions alone do not close the incident of an alert that still fires. If a message at `at` would do
+/// that, returns when the first of the group's silences ends.
+fn ends_wait_until(members: &[Member], at: Time) -> Option<Time> {
+    let is_open = members.iter().any(|member| !member.is_resolved && member.notified.is_some());
+    let are_all_silenced = members.iter().all(|member| !member.is_sent_at(at) || member.silenced_until(at).is_some());
+    if !is_open || !are_all_silenced {
+        return None;
+    }
+
+    members.iter().filter_map(|member| member.silenced_until(at)).min()
+}
+
 impl Member {
     fn ends(&self) -> impl Iterator<Item = Time> {
         self.silences.iter().map(|silence| silence.ends_at)
@@ -130,8 +132,13 @@ impl Member {
         active.map(|silence| silence.ends_at).max()
     }
 
+    /// The end of the silences that keep this member out of a message at `at`.
+    fn held_until(&self, at: Time) -> Option<Time> {
+        if self.passes_silences { None } else { self.silenced_until(at) }
+    }
+
     fn is_sent_at(&self, at: Time) -> bool {
-        self.silenced_until(at).is_none() && (self.notified.is_some() || self.unconfirmed_until <= Some(at))
+        self.held_until(at).is_none() && (self.notified.is_some() || self.unconfirmed_until <= Some(at))
     }
 
     /// Whether the last notification lacked it, or a silence that lasted for `least` has ended since then.
@@ -155,7 +162,14 @@ mod tests {
     /// Notified at minute 20.
     fn silenced(from: i64, until: i64) -> Member {
         let silences = vec![Window { starts_at: at(from), ends_at: at(until) }];
-        Member { is_wanted: true, is_resolved: false, silences, notified: Some(at(20)), unconfirmed_until: None }
+        Member {
+            is_wanted: true,
+            is_resolved: false,
+            passes_silences: false,
+            silences,
+            notified: Some(at(20)),
+            unconfirmed_until: None,
+        }
     }
 
     fn first(members: Vec<Member>) -> Option<Time> {
@@ -164,7 +178,6 @@ mod tests {
             group_interval: TimeDelta::minutes(5),
             repeat_interval: TimeDelta::minutes(100),
             repeat_at: at(120),
-            silences_let_ends_pass: false,
             unmuted_from: &Some::<Time>,
         };
         flushes.first_notification(members, at(25)).map(|next| next.at)
@@ -175,6 +188,17 @@ mod tests {
         assert_eq!(first(vec![silenced(16, 21)]), Some(at(25)));
         assert_eq!(first(vec![silenced(17, 21)]), Some(at(120)));
         assert_eq!(first(vec![silenced(0, 20)]), Some(at(120)));
+    }
+
+    #[test]
+    fn only_an_unsilenced_resolution_closes_the_incident_of_a_silenced_alert() {
+        let end = |until| Member { is_resolved: true, passes_silences: true, notified: None, ..silenced(0, until) };
+        let firing = || Member { is_wanted: false, ..silenced(24, 60) };
+
+        assert_eq!(first(vec![end(0), firing()]), Some(at(25)));
+        assert_eq!(first(vec![end(40), firing()]), Some(at(40)));
+        assert_eq!(first(vec![end(90), firing()]), Some(at(60)));
+        assert_eq!(first(vec![end(90)]), Some(at(25)));
     }
 
     #[test]

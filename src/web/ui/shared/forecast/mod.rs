@@ -188,17 +188,15 @@ impl<'a> Forecast<'a> {
             let resolved = group.info.entries.iter().take(OTHERS_MAX).filter(is_due).map(|alert| Member {
                 is_wanted: false,
                 is_resolved: true,
-                silences: if passes_silences(alert) {
-                    Default::default()
-                } else {
-                    self.silences(alert.labels(), false)
-                },
+                passes_silences: passes_silences(alert),
+                silences: self.silences(alert.labels(), false),
                 notified: None,
                 unconfirmed_until: None,
             });
             let members = all.clone().map(|(alert, is_wanted)| Member {
                 is_wanted,
                 is_resolved: false,
+                passes_silences: false,
                 silences: self.silences(alert.labels(), is_wanted),
                 notified: alert.notified_at(entry, snapshot.now),
                 unconfirmed_until: alert.unconfirmed_until,
@@ -210,7 +208,6 @@ impl<'a> Forecast<'a> {
                 group_interval: delta(route.group_interval),
                 repeat_interval: delta(route.repeat_interval),
                 repeat_at: repeat_at.unwrap_or(from),
-                silences_let_ends_pass: self.cx.silences_let_ends_pass(),
                 unmuted_from: &|at| if self.spend(1) { self.unmuted_from(route, at) } else { None },
             };
             flushes.first_notification(members.chain(resolved).collect(), from)
