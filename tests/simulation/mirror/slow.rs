@@ -27,7 +27,8 @@ pub fn broken_promise(life: &Life, timeline: &Timeline, model: &Course, ours: &[
     }
 
     let mut integrations = (0..2).filter(|index| life.is_slow(*index));
-    integrations.find_map(|index| (0..ALERTS.len()).find_map(|alert| wrong_at_end(life, model, ours, index, alert)))
+    integrations
+        .find_map(|index| (0..ALERTS.len()).find_map(|alert| wrong_at_end(life, timeline, model, ours, index, alert)))
 }
 
 /// Removes the ends that only a slow integration has kept in the group, and the messages that had no other reason.
@@ -91,7 +92,14 @@ fn untrue(timeline: &Timeline, model: &Course, said: Said, sent: Ms) -> Option<&
 }
 
 /// When the receiver works again, it ends up with the true state.
-fn wrong_at_end(life: &Life, model: &Course, ours: &[Delivery], index: usize, alert: usize) -> Option<&'static str> {
+fn wrong_at_end(
+    life: &Life,
+    timeline: &Timeline,
+    model: &Course,
+    ours: &[Delivery],
+    index: usize,
+    alert: usize,
+) -> Option<&'static str> {
     let view = model.last_view_of(alert)?;
     if view.is_muted || life.team_of(ALERTS[alert]) == "nobody" {
         return None;
@@ -107,7 +115,10 @@ fn wrong_at_end(life: &Life, model: &Course, ours: &[Delivery], index: usize, al
     // As in Alertmanager, a request that was cut off counts as not delivered, so no "resolved" follows it.
     let was_answered = last.is_some_and(|(message, _)| message.at - message.sent < FIRST_LIMIT);
     let takes_ends = index == 0 || life.has(Setting::ChatTakesEnds);
-    let is_kept_open = last.is_some_and(|(message, _)| is_kept_open(life, model, ours, message));
+    let silences = [Step::Silence(alert), Step::EndSilence(alert)];
+    let last_silence = timeline.steps.iter().rfind(|(_, step)| silences.contains(step));
+    let is_silenced = last_silence.is_some_and(|(_, step)| *step == Step::Silence(alert));
+    let is_kept_open = is_silenced && last.is_some_and(|(message, _)| is_kept_open(life, model, ours, message));
     (is_open && was_answered && takes_ends && !is_kept_open).then_some("a slow receiver's incident is left open")
 }
 
