@@ -188,6 +188,8 @@ fn no_fault_makes_three_nodes_break_a_promise() {
         Some("twin") => return twin::run(first..first + count, shrinks),
         Some("frozen") => return frozen::run(first..first + count),
         Some("mirror") => return mirror::run(first..first + count, shrinks),
+        Some("mirror-outage") => return mirror::run_outage(first..first + count, shrinks),
+        Some("calls") => return mirror::calls::run(first..first + count, shrinks),
         Some("mirror-down") => return mirror::run_down(first..first + count, shrinks),
         Some(suite @ "long") => {
             let scale = long::Scale::Shortened(number("CARILLON_RETENTIONS").unwrap_or(20));

@@ -43,7 +43,7 @@ pub struct Unequal {
 }
 
 impl Message {
-    fn of(delivery: &Delivery) -> Self {
+    pub fn of(delivery: &Delivery) -> Self {
         Message::named(delivery, |problem| ALERTS[problem])
     }
 
@@ -225,7 +225,11 @@ fn story_of_all(life: &Life, timeline: &Timeline, models: &[Course], ours: &[Del
 }
 
 /// The steps and the messages in the order of time. Each list comes with the name of its sender.
-fn story(life: &Life, timeline: &Timeline, lists: impl IntoIterator<Item = (&'static str, Vec<Message>)>) -> String {
+pub fn story(
+    life: &Life,
+    timeline: &Timeline,
+    lists: impl IntoIterator<Item = (&'static str, Vec<Message>)>,
+) -> String {
     let mut course: Vec<(Ms, String)> = timeline.steps.iter().map(|(at, step)| (*at, step.text())).collect();
     for (who, messages) in lists {
         for Message { at, to, firing, resolved } in messages {

@@ -40,6 +40,30 @@ impl Life {
         life.with_slow_receiver(&mut rng)
     }
 
+    /// Receivers are often down in it, and the inhibitor is in the group of the alert that it inhibits. No node fails.
+    pub fn drawn_outage(seed: u64) -> Self {
+        let mut rng = Rng::new(seed, 46);
+        let mut life = Life::calm(seed).with_other_sender(&mut rng);
+        life.settings.insert(Setting::InhibitorInGroup);
+
+        let length = 8 + rng.below(14);
+        while life.steps.len() < length {
+            life = life.then([outage_step(&mut rng)]);
+        }
+        life.perhaps_with_passing_ends(seed)
+    }
+
+    /// Every fourth life has outages. The others are those of [`Life::drawn`], without slow receivers.
+    pub fn drawn_for_calls(seed: u64) -> Self {
+        if seed.is_multiple_of(4) {
+            return Life::drawn_outage(seed);
+        }
+
+        let mut life = Life::drawn(seed);
+        life.steps.retain(|step| !matches!(step, Step::Takes(..)));
+        life
+    }
+
     fn perhaps_with_passing_ends(mut self, seed: u64) -> Self {
         if Rng::new(seed, 45).chance(25) {
             self.settings.insert(Setting::EndsPassSilences);
@@ -168,6 +192,20 @@ fn calm_step(alerts: usize, has_outages: bool, rng: &mut Rng) -> Step {
         21..=24 => Step::EndSilence(alert),
         25 => rng.pick(&[Step::Reload, Step::Reload, Step::ReloadRule]),
         26..=29 if has_outages => Step::Answer(rng.below(2), rng.pick(&[200, 200, 200, 400, 400, 503, 429])),
+        _ => Step::Flush,
+    }
+}
+
+fn outage_step(rng: &mut Rng) -> Step {
+    let alert = rng.pick(&[0, 0, 1, 2, 2, 3]);
+    match rng.below(20) {
+        0..=5 => Step::Fire(alert),
+        6..=9 => Step::Resolve(alert),
+        10 | 11 => Step::Silence(alert),
+        12 => Step::EndSilence(alert),
+        13 => Step::Answer(0, rng.pick(&[503, 503, 429])),
+        14..=16 => Step::Answer(0, 200),
+        17 => Step::Answer(0, 503),
         _ => Step::Flush,
     }
 }

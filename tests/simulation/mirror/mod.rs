@@ -3,6 +3,7 @@
 //! messages lie between those of that model and those of one that restarts.
 
 mod between;
+pub mod calls;
 mod causes;
 pub mod compare;
 mod draw;
@@ -13,6 +14,8 @@ mod stage;
 mod why;
 
 use std::ops::Range;
+
+use serde::{Serialize, de::DeserializeOwned};
 
 use self::{
     compare::{Mismatch, compare},
@@ -33,20 +36,27 @@ const LIVES_PER_PROCESS: usize = if cfg!(debug_assertions) { 4 } else { 20 };
 #[test]
 #[ignore = "some lives, for the other tests"]
 fn some_lives() {
-    let Ok(lives) = std::env::var(LIVES) else { return };
-    let (panics, lives) = (child::prepare(), serde_json::from_str::<Vec<Life>>(&lives).expect("lives"));
-    // A new thread has new hash seeds, so that the lives before do not decide the course of this one.
-    let play = |life: Life| {
-        std::thread::spawn(move || compare(&life, Player::Carillon, Differences::ALL)).join().expect("no panic")
-    };
-    let mismatches: Vec<_> = lives.into_iter().map(play).collect();
-    assert_eq!(panics(), 0, "a task has panicked");
-    println!("{}{}", child::RESULT, serde_json::to_string(&mismatches).expect("plain data"));
+    play_lives_of_parent(|life| compare(life, Player::Carillon, Differences::ALL));
 }
 
 fn mismatches(lives: &[Life]) -> Vec<Option<Mismatch>> {
-    let (result, output) =
-        child::run("mirror::some_lives", &[(LIVES, serde_json::to_string(lives).expect("plain data"))]);
+    in_child("mirror::some_lives", lives)
+}
+
+/// In a child process: plays the lives that [`in_child`] has passed, and prints what `judge` says of each.
+fn play_lives_of_parent<T: Serialize + Send + 'static>(judge: fn(&Life) -> T) {
+    let Ok(lives) = std::env::var(LIVES) else { return };
+    let (panics, lives) = (child::prepare(), serde_json::from_str::<Vec<Life>>(&lives).expect("lives"));
+    // A new thread has new hash seeds, so that the lives before do not decide the course of this one.
+    let play = |life: Life| std::thread::spawn(move || judge(&life)).join().expect("no panic");
+    let results: Vec<T> = lives.into_iter().map(play).collect();
+    assert_eq!(panics(), 0, "a task has panicked");
+    println!("{}{}", child::RESULT, serde_json::to_string(&results).expect("plain data"));
+}
+
+/// Runs `test` in a child process, and returns its result for each life.
+fn in_child<T: DeserializeOwned>(test: &str, lives: &[Life]) -> Vec<T> {
+    let (result, output) = child::run(test, &[(LIVES, serde_json::to_string(lives).expect("plain data"))]);
     if std::env::var("CARILLON_LOG").is_ok() {
         println!("{output}");
     }
@@ -67,22 +77,39 @@ fn findings(first: u64, lives: &[Life]) -> Findings {
 
 /// Plays the lives, and prints the smallest form of `shrinks` lives for each kind of difference.
 fn check(suite: &str, first: u64, lives: &[Life], shrinks: usize) {
-    let (found, known) = (findings(first, lives), Baseline::of(suite));
-    let life_of = |number: u64| &lives[(number - first) as usize];
+    let found = findings(first, lives);
+    let mismatch_of = |life: &Life| mismatches(std::slice::from_ref(life)).remove(0);
+    print_smallest(suite, &found, |number| &lives[(number - first) as usize], mismatch_of, shrinks);
+
+    println!("{suite}: {} of {} lives differ", found.values().flatten().count(), lives.len());
+    found.iter().for_each(|(kind, numbers)| println!("{:7} {kind}", numbers.len()));
+    baseline::check(suite, &(first..first + lives.len() as u64), &found);
+}
+
+/// For each kind of finding, shrinks `shrinks` lives for as long as `mismatch_of` finds that kind, and prints them.
+fn print_smallest<'a>(
+    suite: &str,
+    found: &Findings,
+    life_of: impl Fn(u64) -> &'a Life + Sync,
+    mismatch_of: impl Fn(&Life) -> Option<Mismatch> + Sync,
+    shrinks: usize,
+) {
+    let known = Baseline::of(suite);
     let examples = found.iter().flat_map(|(kind, numbers)| {
         let mut numbers: Vec<u64> = numbers.iter().copied().collect();
         numbers.sort_by_key(|number| (known.knows(kind, *number), life_of(*number).has(Setting::ThreeNodes)));
         numbers.into_iter().take(shrinks).map(move |number| (kind, number))
     });
     let tell = |(kind, number): (&String, u64)| {
-        let shown = |life: &Life| mismatches(std::slice::from_ref(life)).remove(0).filter(|found| found.kind == *kind);
+        let shown = |life: &Life| mismatch_of(life).filter(|found| found.kind == *kind);
         let smallest = shrink(life_of(number).clone(), Life::cuts, |life| shown(life).is_some());
         format!("Life {number}, shrunk for: {kind}\n{}", shown(&smallest).map(|found| found.story).unwrap_or_default())
     };
     child::on_all_processors(examples.collect(), tell).iter().for_each(|story| println!("{story}"));
-    println!("{suite}: {} of {} lives differ", found.values().flatten().count(), lives.len());
-    found.iter().for_each(|(kind, numbers)| println!("{:7} {kind}", numbers.len()));
-    baseline::check(suite, &(first..first + lives.len() as u64), &found);
+}
+
+pub fn run_outage(seeds: Range<u64>, shrinks: usize) {
+    check("mirror-outage", seeds.start, &seeds.map(Life::drawn_outage).collect::<Vec<_>>(), shrinks);
 }
 
 pub fn run(seeds: Range<u64>, shrinks: usize) {
@@ -107,6 +134,7 @@ fn some_random_lives_and_the_shortest_equal_the_specification() {
     let lives = if cfg!(debug_assertions) { 8 } else { 30 };
     run(0..lives, 0);
     run_down(0..30, 0);
+    run_outage(0..4, 0);
     run_short(2, 0);
 }
 

@@ -53,6 +53,10 @@ impl View {
     pub fn is_firing(self) -> bool {
         self.fires == Some(true)
     }
+
+    pub fn fires_unmuted(self) -> bool {
+        self.is_firing() && !self.is_muted
+    }
 }
 
 /// What a model did.
@@ -88,6 +92,12 @@ impl<'a> Model<'a> {
 
         let views = std::array::from_fn(|alert| self.view_of(alert));
         self.views.insert(self.stage.now, views);
+    }
+
+    fn wait_until(&mut self, until: Ms) {
+        while self.stage.now < until {
+            self.pass_beat();
+        }
     }
 
     fn view_of(&self, alert: usize) -> View {
@@ -144,6 +154,18 @@ pub fn follow(life: &Life, timeline: &Timeline, player: Player) -> Vec<Delivery>
 
     crate::record::print(&stage.around.destinations.deliveries.lock());
     stage.around.destinations.deliveries.lock().clone()
+}
+
+/// The course of a further model, which takes the steps at the same times.
+pub fn watch(life: &Life, timeline: &Timeline, player: Player) -> Course {
+    let mut model = Model::new(life, player);
+    for (at, step) in &timeline.steps {
+        model.wait_until(*at);
+        model.stage.take(*step);
+    }
+    model.wait_until(timeline.end);
+
+    model.into_course()
 }
 
 impl Lead<'_> {

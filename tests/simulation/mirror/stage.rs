@@ -41,7 +41,8 @@ impl Player {
             return Program::Carillon;
         };
 
-        if life.has(Setting::EndsPassSilences) {
+        // Alertmanager itself has no such flag.
+        if life.has(Setting::EndsPassSilences) && switches != Differences::NONE {
             switches = switches.with(Difference::EndsPassSilences);
         }
         Program::Specified(switches)
