@@ -216,7 +216,8 @@ impl<'a> Dedup<'a> {
     /// nothing then.
     fn would_close_through_silence(&self, facts: &[Fact]) -> bool {
         let standings = || facts.iter().map(|fact| self.standing(fact));
-        let is_open = |fact: &Fact| !fact.phase.is_over() && matches!(self.told(fact), Told::Firing | Told::Open);
+        let may_fire = |fact: &Fact| !fact.phase.is_over() || fact.phase == Phase::Awaited;
+        let is_open = |fact: &Fact| may_fire(fact) && matches!(self.told(fact), Told::Firing | Told::Open);
 
         standings().all(|(standing, fact)| !standing.is_end() || fact.muting == Muting::UntilResolved)
             && standings().any(|(_, fact)| is_open(&fact))

@@ -70,6 +70,18 @@ fn flush(tick: i64) -> Flush {
 }
 
 #[test]
+fn only_an_unsilenced_end_closes_the_incident_of_a_silenced_alert_that_fires_or_is_in_its_grace_period() {
+    let entry = history(&[(1, &[fact(1, None), fact(2, None)])]);
+    for phase in [Phase::Firing, Phase::Unconfirmed, Phase::Awaited] {
+        let silenced = Fact { phase, muting: Muting::UntilResolved, ..fact(2, None) };
+        let reason_with = |muting| reason(Some(&entry), &[Fact { muting, ..fact(1, Some(5)) }, silenced], true, 10);
+
+        assert_eq!(reason_with(Muting::UntilResolved), None, "{phase:?}");
+        assert_eq!(reason_with(Muting::None), Some(Reason::AllAlertsResolved), "{phase:?}");
+    }
+}
+
+#[test]
 fn entries_of_alertmanager_are_compared_by_time() {
     let listed = |second, firing, resolved| {
         let batch = ListedBatch {
