@@ -101,6 +101,8 @@ pub struct Notification {
     /// The group is still open, but no alert of its last message fires any more. This one must not hide in that
     /// message or its thread.
     pub is_new_incident: bool,
+    /// A mail server has deferred an address in an earlier attempt of this node.
+    pub was_deferred: bool,
     /// An address has been deferred for long, or the retries of a firing end soon. Reaching some recipients is better
     /// than another retry then.
     pub cannot_wait: bool,

@@ -62,6 +62,7 @@ impl Trial<'_> {
             form: Default::default(),
             has_tried_forms: false,
             is_new_incident: false,
+            was_deferred: false,
             cannot_wait: false,
             handed_over: Default::default(),
             memory_budget: usize::MAX,

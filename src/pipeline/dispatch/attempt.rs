@@ -62,6 +62,7 @@ impl Courier {
         };
 
         // Send.
+        content.notification.was_deferred = attempt.deferred_until.is_some();
         content.notification.cannot_wait = self.sender.cannot_wait(attempt, &content);
         let (times, receipt) = match self.send(attempt, &content, permit).await {
             Ok(accepted) => accepted,

@@ -183,6 +183,7 @@ impl Composer {
             form: Default::default(),
             has_tried_forms: false,
             is_new_incident: false,
+            was_deferred: false,
             cannot_wait: false,
             handed_over: HandedOver::default(),
             memory_budget: self.alerts.memory_max(),

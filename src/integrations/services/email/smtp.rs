@@ -80,13 +80,15 @@ enum Cause {
 /// Whether a reply names greylisting or a rate limit, or calls itself temporary. The codes of such replies also stand
 /// for faults that last, such as `4.7.1` for a relay that is denied.
 fn will_pass(reply: &str) -> bool {
-    const WORDS: [&str; 8] =
-        ["greylist", "graylist", "throttl", " rate", "too many", "too quickly", "too fast", "temporar"];
+    const WORDS: [&str; 7] = ["greylist", "graylist", "throttl", " rate", "too many", "too quickly", "too fast"];
     let reply = format!(" {reply}").to_ascii_lowercase().replace("-list", "list");
 
-    // The class 4.7 is a policy, and 4.5.3 means that this mail has too many recipients (RFC 3463).
+    // The class 4.7 is a policy, 4.2.2 is a full mailbox, and 4.5.3 means that this mail has too many recipients
+    // (RFC 3463).
     let is_passing_policy = reply.contains(" 4.7.") && reply.contains("try again");
-    is_passing_policy || (WORDS.iter().any(|word| reply.contains(word)) && !reply.contains(" 4.5.3"))
+    let is_temporary = reply.contains("temporar") && !reply.contains(" 4.2.2");
+    let is_limit = WORDS.iter().any(|word| reply.contains(word));
+    is_passing_policy || ((is_temporary || is_limit) && !reply.contains(" 4.5.3"))
 }
 
 impl Failure {
@@ -218,7 +220,7 @@ impl Mailer<'_> {
     pub(super) async fn deliver(&self, message: &Message, notification: &Notification) -> Result<(), Failure> {
         let preparation = Preparation::begin();
         let mut session = Session::open(self, &notification.handed_over).await?;
-        let outcome = session.exchange(message, notification.cannot_wait, preparation).await;
+        let outcome = session.exchange(message, notification, preparation).await;
 
         if outcome.as_ref().err().is_none_or(Failure::leaves_the_line_open) {
             session.say_goodbye();
@@ -315,7 +317,7 @@ impl<'a> Session<'a> {
     async fn exchange(
         &mut self,
         message: &Message,
-        cannot_wait: bool,
+        notification: &Notification,
         preparation: Preparation,
     ) -> Result<(), Failure> {
         self.introduce().await?;
@@ -326,7 +328,7 @@ impl<'a> Session<'a> {
         }
 
         self.authenticate().await?;
-        self.envelope(message, cannot_wait).await?;
+        self.envelope(message, notification).await?;
         self.message(message, preparation).await
     }
 
@@ -458,7 +460,7 @@ impl<'a> Session<'a> {
         positive(Ok(reply)).map(drop).map_err(failed)
     }
 
-    async fn envelope(&mut self, message: &Message, cannot_wait: bool) -> Result<(), Failure> {
+    async fn envelope(&mut self, message: &Message, notification: &Notification) -> Result<(), Failure> {
         // The next server may not have SMTPUTF8, so it is used only for addresses that need it.
         let utf8 = self.server.utf8 && message.to.iter().chain([&message.from]).any(|address| !address.is_ascii());
         let mut parameters = Vec::new();
@@ -473,13 +475,15 @@ impl<'a> Session<'a> {
         let reply = self.ask(Mail::new(Some(from), parameters)).await;
         positive(reply).map_err(|cause| Failure::new("send MAIL command", cause))?;
 
-        self.recipients(message, utf8, cannot_wait).await
+        self.recipients(message, utf8, notification).await
     }
 
     /// One recipient must not block the mail for the others. A refused one is left out at once, and a deferred one when
-    /// the mail cannot wait any longer. Every address is offered, because greylisting counts from an address's first
-    /// offer.
-    async fn recipients(&mut self, message: &Message, utf8: bool, cannot_wait: bool) -> Result<(), Failure> {
+    /// the mail cannot wait any longer.
+    ///
+    /// The first attempt offers every address, because greylisting counts from an address's first offer. A retry ends
+    /// at its first deferral, because some servers limit the rate of offers.
+    async fn recipients(&mut self, message: &Message, utf8: bool, notification: &Notification) -> Result<(), Failure> {
         const STEP: &str = "send RCPT command";
 
         let mut left_out = Vec::new();
@@ -493,9 +497,12 @@ impl<'a> Session<'a> {
                 Cause::Reply { code: 500.., .. } => "refused",
                 // With 421 the server closes the connection, whatever the address is.
                 Cause::Reply { code: code @ 400..500, .. } if code != 421 && message.to.len() > 1 => {
-                    if !cannot_wait {
+                    if !notification.cannot_wait {
                         let failure = Failure::new(format!("{to} is deferred: {STEP}"), cause);
                         first_deferral.get_or_insert(Failure { is_deferred_address: true, ..failure });
+                        if notification.was_deferred {
+                            break;
+                        }
                         continue;
                     }
                     "deferred"

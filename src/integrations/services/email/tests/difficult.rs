@@ -239,6 +239,20 @@ async fn every_address_is_offered_before_a_deferral_ends_the_attempt() {
 }
 
 #[tokio::test]
+async fn a_retry_offers_the_addresses_after_a_deferred_one_only_if_the_mail_cannot_wait() {
+    for (cannot_wait, offers) in [(false, 1), (true, 3)] {
+        let acts = vec![("RCPT TO:<full@", say("452 4.2.2 Mailbox full"))];
+        let server = Server::start(Script { acts, ..Script::default() }).await;
+        let to = "full@example.org, ann@example.org, bob@example.org".into();
+        let config = EmailConfig { to, smarthost: local(server.port.to_string()), ..settings() };
+        let retry = Notification { was_deferred: true, cannot_wait, ..notification("api") };
+
+        assert_eq!(email(config).notify(&retry).await.is_ok(), cannot_wait);
+        assert_eq!(server.received().iter().filter(|line| line.starts_with("RCPT")).count(), offers);
+    }
+}
+
+#[tokio::test]
 async fn greylisting_and_rate_limits_are_told_from_a_deferral_that_lasts() {
     for (reply, expected) in [
         ("450 4.2.0 Greylisted", Progress::Throttled),
@@ -249,6 +263,7 @@ async fn greylisting_and_rate_limits_are_told_from_a_deferral_that_lasts() {
         ("451 Temporary local problem - please try later", Progress::Throttled),
         ("451 4.3.0 <ann@example.org>: Temporary lookup failure", Progress::Throttled),
         ("452 4.2.2 Mailbox full, try again later", Progress::Deferred),
+        ("452 4.2.2 Mailbox temporarily over quota", Progress::Deferred),
         ("452 4.5.3 Too many recipients", Progress::Deferred),
         ("454 4.7.1 <ann@corporate.example>: Relay access denied", Progress::Deferred),
     ] {

@@ -90,6 +90,7 @@ fn notification(job: &str) -> Notification {
         form: Default::default(),
         has_tried_forms: false,
         is_new_incident: false,
+        was_deferred: false,
         cannot_wait: false,
         handed_over: HandedOver::default(),
         memory_budget: usize::MAX,
