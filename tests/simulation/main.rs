@@ -11,7 +11,7 @@
 //! | `CARILLON_SEED` | the first one; alone it replays one run and prints its course |
 //! | `CARILLON_MINUTES` | virtual minutes of each run, 10 |
 //! | `CARILLON_CLASS` | only this class of faults; otherwise the seed decides |
-//! | `CARILLON_SHRINK` | in the twin and the mirror: how many failing seeds of each harm are shrunk, 1 |
+//! | `CARILLON_SHRINK` | in the twin, the mirror and `calls`: how many failing seeds of each harm are shrunk, 1 |
 //! | `CARILLON_DEPTH` | in the class `mirror-short`: the number of steps, 4 |
 //! | `CARILLON_RETENTIONS` | in the class `long`: the length of a life, 20 |
 //! | `CARILLON_ACCEPT` | `1`: the findings of this run become the known ones |
