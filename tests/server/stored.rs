@@ -9,6 +9,8 @@
 //! an alert that `max_alerts` cut. From `format-7` on the decision log says so, and the marker is the first record of
 //! `nflog`.
 //!
+//! `alarms-0c946763` has open `NotificationUndelivered` alerts, which `tests/simulation/stories/fallback/recorded.rs` reads.
+//!
 //! `shadow-1` is of another kind: the firings that a shadow of 0.4.0 recorded in `tests/ordinary`. `shadow-2` has each
 //! kind of line, from a shadow whose file lacked a route and had a broken template.
 
