@@ -71,7 +71,7 @@ impl Fates<'_> {
             let group_key = tree::group_key(&route.route, &alert.labels);
             let of_kind = route.integrations.iter().filter(|integration| *integration.kind() == watched.kind);
             let mut logs = of_kind.map(|integration| self.nflog.peek(&integration.log_key(&group_key)));
-            if logs.all(|log| log.is_some_and(|log| self.has_firing(&log, &alert, failed_at))) {
+            if logs.all(|log| log.is_some_and(|log| self.has_firing(route, &log, &alert, failed_at))) {
                 is_delivered = true;
             } else if !fires || route.intervals.muting(self.now).is_none() {
                 lacking.push(route);
@@ -97,7 +97,7 @@ impl Fates<'_> {
     }
 
     /// Whether the receiver has got this firing. A peer may have delivered it before this node has failed.
-    fn has_firing(&self, log: &LogEntry, alert: &Alert, failed_at: Time) -> bool {
+    fn has_firing(&self, route: &RouteInfo, log: &LogEntry, alert: &Alert, failed_at: Time) -> bool {
         let hash = AlertHash::of(&alert.labels);
         let Some(fired) = last_fired(log, hash) else { return false };
         if fired >= failed_at - NETWORK_DELAY {
@@ -109,7 +109,16 @@ impl Fates<'_> {
 
         // The first test spares a pass over the entry for each alert of a storm.
         fired == log.notified_at
-            && Dedup::new(Some(log), None, self.now).told(&Fact::of(alert, hash, self.now)) == Told::Firing
+            && Dedup::new(Some(log), None, self.now).told(&self.fact(route, alert, hash)) == Told::Firing
+    }
+
+    /// The alert as delivery sees it. Only its group knows whether it has ended since the last delivered message.
+    fn fact(&self, route: &RouteInfo, alert: &Alert, hash: AlertHash) -> Fact {
+        let in_group = self.group(route, &alert.labels).and_then(|group| {
+            let mut state = group.lock();
+            Some(state.members.get_mut(alert.fingerprint())?.fact_without_hold(self.now))
+        });
+        in_group.unwrap_or_else(|| Fact::of(alert, hash, self.now))
     }
 
     fn mute(&self, labels: &Labels) -> Option<Mute> {
