@@ -78,11 +78,15 @@ impl Alarm {
         self.has_unlisted
             && missed.due_at <= self.alert.accepted_at
             && Some(level(&missed.entry)) >= self.lowest
-            && (text::is_mixed(self.title()) || self.title() == text::title(&[missed]))
+            && (self.is_mixed() || self.title() == text::title(&[missed]))
     }
 
     fn title(&self) -> &str {
         self.alert.labels.get(text::ALERT_LABEL).unwrap_or_default()
+    }
+
+    fn is_mixed(&self) -> bool {
+        text::is_mixed(self.title(), &self.alert.annotations)
     }
 
     pub fn is_needed_for(&self, fate: Fate) -> bool {
@@ -120,7 +124,7 @@ impl Alarm {
         }
 
         // Labels cannot change. So a node that knows the remaining alerts raises a new alarm for them.
-        let has_stale_title = text::is_mixed(self.title()) && settled.first() == self.listed.first();
+        let has_stale_title = self.is_mixed() && settled.first() == self.listed.first();
         let is_misleading = has_stale_title || settled.len() == self.listed.len();
         let is_replaced = is_misleading && self.is_needed && !self.is_reported;
 

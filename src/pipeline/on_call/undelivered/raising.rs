@@ -41,7 +41,7 @@ pub struct Raising<'a> {
 impl Raising<'_> {
     /// One alarm for each alert name, or in a storm one for all. The most severe alert comes first.
     pub fn posts(&self, mut uncovered: Vec<&Missed>) -> Vec<Posted<'static>> {
-        uncovered.sort_by_cached_key(|missed| (level(&missed.entry), missed.entry.labels().clone()));
+        sort_for_listing(&mut uncovered);
         let mut by_name: BTreeMap<&str, Vec<&Missed>> = BTreeMap::new();
         for missed in &uncovered {
             by_name.entry(missed.entry.name()).or_default().push(missed);
@@ -89,6 +89,23 @@ impl Raising<'_> {
         let is_new = |labels: &Labels| self.alarms.iter().all(|alarm| alarm.alert.labels != *labels);
         (0..=self.alarms.len() as u64).map(labels).find(is_new)
     }
+}
+
+/// Sorts by severity. Within a severity, each name comes once before any comes twice, because only ten alerts are listed.
+fn sort_for_listing(alerts: &mut Vec<&Missed>) {
+    alerts.sort_by_cached_key(|missed| missed.entry.labels().clone());
+
+    let mut namesakes = BTreeMap::new();
+    let mut ranked = Vec::new();
+    for missed in alerts.drain(..) {
+        let level = level(&missed.entry);
+        let count: &mut usize = namesakes.entry((level, missed.entry.name())).or_default();
+        *count += 1;
+        ranked.push(((level, *count), missed));
+    }
+
+    ranked.sort_by_key(|(rank, _)| *rank);
+    alerts.extend(ranked.into_iter().map(|(_, missed)| missed));
 }
 
 /// Whether an alarm that is raised now is sent about `group_wait` after the failure.

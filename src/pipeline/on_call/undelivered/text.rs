@@ -1,5 +1,6 @@
 //! What an alarm says. Its description has a line for each alert, which ends with that alert's fingerprint. So any node
-//! can read from the alarm which alerts it is about, also after a restart. Pure.
+//! can read from the alarm which alerts it is about, also after a restart. The labels and the wording are therefore a
+//! stored format, of which `tests/stored/alarms-0c946763` has a recording. Pure.
 
 use crate::{
     alert::{Alert, Fingerprint, Labels, label_set},
@@ -28,9 +29,10 @@ pub fn title(alerts: &[&Missed]) -> String {
     }
 }
 
-/// Whether the title stands for alerts of several names.
-pub fn is_mixed(title: &str) -> bool {
-    title.ends_with(" more")
+/// Whether the title stands for alerts of several names. A name may itself end in " more", but then the first line of
+/// the description begins with the whole title.
+pub fn is_mixed(title: &str, annotations: &Labels) -> bool {
+    title.ends_with(" more") && !lines(annotations).next().is_some_and(|line| line.starts_with(title))
 }
 
 pub fn annotations(watched: &Watched, alerts: &[&Missed]) -> Labels {
@@ -106,6 +108,20 @@ mod tests {
         let posted = post(&labels, &Labels::from_pairs([("summary", text)]), "", at, at);
         let entry = Arc::new(Entry::new(accept(&posted, 1, at, &mut Interner::default())));
         Missed { entry, due_at: at, failed_at: at, error: text.into() }
+    }
+
+    #[test]
+    fn no_name_is_read_as_a_title_of_several_names() {
+        let watched = Watched { receiver: "pager".into(), kind: "webhook".into() };
+        let is_read_as_mixed = |names: [&str; 2]| {
+            let alerts = [&missed(0, names[0]), &missed(1, names[1])];
+            is_mixed(&title(&alerts), &annotations(&watched, &alerts))
+        };
+
+        for name in ["Disk", "Disk at 90% or more", "Disk and 1 more", " more", "", &"more ".repeat(40)] {
+            assert!(!is_read_as_mixed([name, name]), "{name:?}");
+            assert!(is_read_as_mixed([name, "Load"]), "{name:?}");
+        }
     }
 
     proptest! {
