@@ -10,6 +10,7 @@
 //! Errors name the integration's field, never its value. Vendors may echo a request in their response, so
 //! [`Render::hide`] redacts every secret that was read or that the HTTP client sent.
 
+mod escaped;
 mod fit;
 mod render;
 mod secrets;

@@ -4,7 +4,7 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use http::HeaderValue;
 use url::form_urlencoded;
 
-use super::{Render, Sender};
+use super::{Render, Sender, escaped};
 use crate::{
     integrations::{
         BuildContext, BuildError, NotifyError,
@@ -124,11 +124,14 @@ fn hide(secrets: &[String], sent_secrets: &[String], error: NotifyError) -> Noti
 
     let mut message = error.message;
     for secret in secrets {
-        let escaped: String = form_urlencoded::byte_serialize(secret.as_bytes()).collect();
-        for form in [secret, &escaped] {
+        let encoded: String = form_urlencoded::byte_serialize(secret.as_bytes()).collect();
+        for form in [secret, &encoded] {
             if message.contains(form) {
                 message = message.replace(form, HIDDEN);
             }
+        }
+        if message.contains(['&', '\\']) {
+            message = escaped::replace(&message, secret, HIDDEN);
         }
     }
 
