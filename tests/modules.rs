@@ -73,7 +73,10 @@ const ORDERS: &[(&str, &str)] = &[
     ),
     ("carillonctl/configuration/lint", "findings matchers contradiction earlier_routes fallback missed_hours rules"),
     ("carillonctl/rehearsing", "wording rendered settings destinations renames effects unsendable preview diff test"),
-    ("carillonctl/rehearsing/diff", "space expressions explanations inhibitions hours pagers compare derived sides"),
+    (
+        "carillonctl/rehearsing/diff",
+        "space expressions explanations inhibitions hours pagers compare derived fallbacks sides",
+    ),
     ("carillonctl/rehearsing/test", "file timeline results junit judge"),
     ("carillonctl/past", "period near_matches why report replay"),
     ("carillonctl/past/replay", "episodes relabel prometheus played comparison"),

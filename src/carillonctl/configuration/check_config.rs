@@ -194,7 +194,7 @@ fn notes_and_warnings(mut found: Vec<Note>, loaded: &Loaded, places: &[Place]) -
     }
 
     let (mut notes, warnings): (Vec<_>, Vec<_>) =
-        found.into_iter().partition(|note| note.kind == Some(Kind::AbsentFile));
+        found.into_iter().partition(|note| note.kind.is_some_and(Kind::is_only_note));
     if let Some(what) = &loaded.refused_by_alertmanager {
         notes.push(Note { what: what.clone(), ..Note::default() });
     }

@@ -47,9 +47,16 @@ pub enum Kind {
     Variable,
     /// No error with `--strict`: such files are absent wherever a configuration is only checked.
     AbsentFile,
+    /// No error with `--strict`: a fallback that tells nobody takes nothing from the other routes.
+    SilentFallback,
 }
 
 impl Kind {
+    /// Whether `--strict` accepts it.
+    pub fn is_only_note(self) -> bool {
+        matches!(self, Kind::AbsentFile | Kind::SilentFallback)
+    }
+
     pub fn name(self) -> String {
         clap::ValueEnum::to_possible_value(&self).map(|value| value.get_name().to_owned()).unwrap_or_default()
     }

@@ -6,6 +6,7 @@ use crate::{
     alert::{
         Labels,
         matcher::{MatchOp, ParseMode, parse_matcher},
+        own::{UNDELIVERED_ALERT, is_undelivered_alarm},
     },
     carillonctl::{
         args::{RoutesArgs, RoutesCommand, RoutesTestArgs},
@@ -13,25 +14,27 @@ use crate::{
         error::CtlError,
         parse, terminal,
     },
-    config::{self, Route},
-    pipeline::Router,
+    config::{self, Config, Route},
+    pipeline::{Router, on_call::is_watched},
 };
 
 /// # Errors
 /// The configuration or a label is invalid, or the alert goes to other receivers than expected.
 pub async fn run(args: &RoutesArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
-    let root = root(args.config_file.as_deref(), context).await?;
+    let config = load(args.config_file.as_deref(), context).await?;
     match &args.command {
-        RoutesCommand::Show => show(&root, out),
+        RoutesCommand::Show => show(&config.route, out),
         RoutesCommand::Test(test) => {
             parse::warn_of_ambiguity(context.mode, &test.labels);
-            test_labels(&root, &labels(&test.labels, context.mode)?, test, out)
+            let labels = labels(&test.labels, context.mode)?;
+            test_labels(&config.route, &labels, test, out)?;
+            check_watch(&config, &labels, test)
         }
     }
 }
 
-/// The routing tree of the file if there is one, else that of the server.
-async fn root(file: Option<&Path>, context: &Context) -> Result<Arc<Route>, CtlError> {
+/// The configuration of the file if there is one, else that of the server.
+async fn load(file: Option<&Path>, context: &Context) -> Result<Arc<Config>, CtlError> {
     let loaded = match file {
         Some(file) => {
             if context.has_url() {
@@ -46,7 +49,7 @@ async fn root(file: Option<&Path>, context: &Context) -> Result<Arc<Route>, CtlE
     for warning in &loaded.warnings {
         terminal::print_to_stderr(&format!("Warning: {warning}"));
     }
-    Ok(Arc::clone(&loaded.config.route))
+    Ok(loaded.config)
 }
 
 fn show(root: &Route, out: &mut dyn Write) -> Result<(), CtlError> {
@@ -75,6 +78,25 @@ fn test_labels(root: &Arc<Route>, labels: &Labels, args: &RoutesTestArgs, out: &
     }
     writeln!(out, "WARNING: Expected receivers did not match resolved receivers.")?;
     Err(CtlError::AlreadyPrinted)
+}
+
+/// A route for `NotificationUndelivered` matches a test alert even if it names a receiver that does not exist.
+fn check_watch(config: &Config, labels: &Labels, args: &RoutesTestArgs) -> Result<(), CtlError> {
+    if !is_undelivered_alarm(labels) || is_watched(config, labels) {
+        return Ok(());
+    }
+
+    let receiver = labels.get("receiver").unwrap_or_default();
+    let text = format!(
+        "Carillon never raises this {UNDELIVERED_ALERT}, because no fallback watches a receiver {receiver:?}. That \
+         receiver and the fallback's must both have a route and an integration"
+    );
+    if !args.verify_receivers.is_empty() {
+        return Err(CtlError::Text(text));
+    }
+
+    terminal::warn(&text);
+    Ok(())
 }
 
 /// If a label is given twice, the last value counts.
@@ -212,6 +234,24 @@ Routing tree:
         let (text, good) = tested(&root, &labels, Some("x"));
         assert!(text.ends_with("\n\n\nx,x\nWARNING: Expected receivers did not match resolved receivers.\n"), "{text}");
         assert!(!good);
+    }
+
+    #[test]
+    fn the_alert_of_a_fallback_that_watches_nothing_is_not_verified() {
+        let is_verified = |pager: &str, fallback: &str| {
+            let file = format!(
+                "route: {{receiver: {pager}, routes: [{{matchers: [alertname=NotificationUndelivered], receiver: sms}}]}}\n\
+                 receivers: [{{name: {pager}, webhook_configs: [{{url: 'http://x/'}}]}}, {{name: sms, {fallback}}}]"
+            );
+            let line = "config routes test --config.file=DIR/file --verify.receivers=sms \
+                        alertname=NotificationUndelivered receiver=pager undelivered_id=test";
+            crate::carillonctl::testing::ctl(line, &[("file", &file)]).1
+        };
+
+        let hook = "webhook_configs: [{url: 'http://x/'}]";
+        assert!(is_verified("pager", hook));
+        assert!(!is_verified("shop/paging/pager", hook));
+        assert!(!is_verified("pager", ""));
     }
 
     #[test]

@@ -11,7 +11,7 @@ use super::{
     wording::name_of,
 };
 use crate::{
-    alert::Labels,
+    alert::{Labels, own::is_undelivered_alarm},
     config::{Config, Loaded, Route},
     integrations::IntegrationConfig,
     pipeline::Router,
@@ -83,6 +83,8 @@ pub struct Destinations<'c> {
     /// A destination's id is its index.
     pub all: Vec<Destination<'c>>,
     by_receiver: [HashMap<&'c str, Vec<usize>>; 2],
+    /// The old name of each renamed receiver, by its new name.
+    old_names: HashMap<&'c str, &'c str>,
     /// A server's masks make all secrets look equal.
     is_masked: bool,
 }
@@ -132,11 +134,29 @@ impl<'c> Destinations<'c> {
         [0, 1].map(|side| routes[side].iter().filter_map(|route| self.outlet(id, side, &route.receiver)).collect())
     }
 
+    /// The routes of an alert in one file.
+    ///
+    /// `NotificationUndelivered` is not raised without a fallback route, so it takes no other route. Its label
+    /// `receiver` has the name that the new file uses.
+    pub fn routes(&self, side: usize, alert: &Labels) -> Vec<&Route> {
+        let router = &self.routers[side];
+        if !is_undelivered_alarm(alert) {
+            return router.targets(alert);
+        }
+
+        match alert.get("receiver").and_then(|name| self.old_names.get(name)) {
+            Some(old) if side == 0 => {
+                router.fallbacks_of(&Labels::from_pairs(alert.iter().chain([("receiver", *old)])))
+            }
+            _ => router.fallbacks_of(alert),
+        }
+    }
+
     /// The alert's routes, by the id of their destination.
     pub fn reached_by(&self, alert: &Labels) -> BTreeMap<usize, Routes<'_>> {
         let mut found: BTreeMap<usize, Routes<'_>> = BTreeMap::new();
-        for (side, router) in self.routers.iter().enumerate() {
-            for route in router.targets(alert) {
+        for side in [0, 1] {
+            for route in self.routes(side, alert) {
                 for id in self.of_receiver(side, &route.receiver) {
                     found.entry(*id).or_default()[side].push(route);
                 }
@@ -251,7 +271,12 @@ impl<'c> Pairing<'c> {
         });
 
         let routers = files.map(|file| Router::new(&file.config.route));
-        Destinations { configs: files.map(|file| &*file.config), routers, all, by_receiver, is_masked: false }
+        let configs = files.map(|file| &*file.config);
+        let found = Destinations { configs, routers, all, by_receiver, old_names: HashMap::new(), is_masked: false };
+
+        let names = configs[0].receivers.iter().map(|receiver| &*receiver.name);
+        let old_names = names.filter_map(|old| Some((found.new_name(old)?, old))).collect();
+        Destinations { old_names, ..found }
     }
 }
 

@@ -35,7 +35,7 @@ pub use self::{
     routes::{EXPECTED_LABEL, Expectations, MISSING_ALERT, RouteFault},
     undelivered::listed_as_undelivered,
 };
-pub use super::routing::watches::WatchFault;
+pub use super::routing::watches::{WatchFault, Watched, is_watched};
 
 const INTERVAL: Duration = Duration::from_secs(15);
 /// An expected alert that has not arrived for this long after it was configured is logged.

@@ -9,6 +9,7 @@ use crate::{
     alert::{
         Labels,
         matcher::{MatchOp, Matcher},
+        own::is_undelivered_alarm,
     },
     config::model::Route,
 };
@@ -48,6 +49,11 @@ impl Router {
         let mut candidates = Vec::new();
         collect(self.root(), labels, &mut Vec::new(), &mut candidates);
         candidates.sort_by_key(|candidate| distance(candidate.needs, labels));
+
+        // No label and no `continue` would let another route have this alert.
+        if is_undelivered_alarm(labels) && !self.fallbacks_of(labels).is_empty() {
+            candidates.retain(|candidate| self.fallbacks().contains(&candidate.index));
+        }
 
         let reached = self.walk(labels).into_iter().filter_map(|index| self.route(index));
         let mut settled: HashSet<Arc<str>> = reached.map(|route| Arc::clone(&route.receiver)).collect();

@@ -176,6 +176,13 @@ impl Router {
         self.routes_of(labels).map(Arc::as_ref).collect()
     }
 
+    /// The fallback routes among the routes of an alert.
+    #[must_use]
+    pub fn fallbacks_of(&self, labels: &Labels) -> Vec<&Route> {
+        let fallbacks = self.walk(labels).into_iter().filter(|index| self.fallbacks.contains(index));
+        fallbacks.filter_map(|index| self.routes.get(index.0 as usize)).map(Arc::as_ref).collect()
+    }
+
     /// Drops these alerts from the cache.
     pub fn forget(&self, fingerprints: &[Fingerprint]) {
         let mut known = self.lock();

@@ -43,17 +43,33 @@ pub enum WatchFault {
 
 impl Watched {
     /// Of an alarm with these labels.
+    #[must_use]
     pub fn of_alarm(labels: &Labels) -> Option<Self> {
         Some(Watched { receiver: labels.get("receiver")?.into(), kind: labels.get("integration")?.into() })
     }
 
     /// The labels that all its alarms have, and `more`.
+    #[must_use]
     pub fn alarm_labels(&self, more: &[(&str, &str)]) -> Labels {
         let common = [("alertname", UNDELIVERED_ALERT), ("integration", &*self.kind), ("receiver", &*self.receiver)];
         Labels::from_pairs(common.into_iter().chain(more.iter().copied()))
     }
 
-    fn candidates(root: &Route, receivers: &[Arc<Receiver>]) -> BTreeSet<Watched> {
+    /// All that a fallback route can watch: the integrations that get other alerts than the alarm.
+    #[must_use]
+    pub fn possible(config: &Config, router: &Router) -> BTreeSet<Watched> {
+        let routes = (0..).map(RouteIndex).zip(router.routes());
+        let ordinary = routes.filter(|(index, _)| !router.fallbacks().contains(index));
+        let used: HashSet<&str> = ordinary.map(|(_, route)| &*route.receiver).collect();
+
+        let mut all = Watched::candidates(&config.route, &config.receivers);
+        all.retain(|one| used.contains(&*one.receiver));
+        all
+    }
+
+    /// The integrations of all receivers that a route uses.
+    #[must_use]
+    pub fn candidates(root: &Route, receivers: &[Arc<Receiver>]) -> BTreeSet<Watched> {
         let used = root.used_receivers();
         let mut all = BTreeSet::new();
         for receiver in receivers.iter().filter(|receiver| used.contains(&*receiver.name)) {
@@ -94,6 +110,18 @@ impl Watches {
         found.retain(|index| self.routes.contains(index));
         found
     }
+}
+
+/// Whether a fallback route watches the receiver that an alarm's labels name, and its integration if they name one.
+#[must_use]
+pub fn is_watched(config: &Config, alarm: &Labels) -> bool {
+    let router = Router::new(&config.route);
+    let watches = Watches::new(&config.route, &router, &config.receivers);
+
+    let is_named = |one: &&Watched| {
+        alarm.get("receiver") == Some(&one.receiver) && alarm.get("integration").is_none_or(|kind| *kind == *one.kind)
+    };
+    Watched::possible(config, &router).iter().filter(is_named).any(|one| watches.has(&one.receiver, &one.kind))
 }
 
 impl WatchFault {

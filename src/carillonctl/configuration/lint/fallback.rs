@@ -1,27 +1,91 @@
 //! Warns of routes for `NotificationUndelivered` that wake nobody.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    sync::Arc,
+};
 
 use super::findings::Lint;
-use crate::{carillonctl::configuration::note::Kind, config::Route, pipeline::on_call::WatchFault};
+use crate::{
+    alert::own::UNDELIVERED_ALERT,
+    carillonctl::configuration::note::Kind,
+    config::{Config, Route},
+    pipeline::{
+        Router,
+        on_call::{WatchFault, Watched},
+    },
+};
+
+const EMPTY_ADVICE: &str = "give it an integration that wakes somebody";
+const CHAIN_ADVICE: &str = "for a second fallback, give it the matchers of the first one and a longer group_wait, \
+                            and set continue: true in the first";
+
+/// What is said of one route.
+struct Remark {
+    kind: Kind,
+    what: String,
+    advice: &'static str,
+}
+
+/// By the id of their route.
+type Remarks = HashMap<Arc<str>, Remark>;
 
 impl Lint<'_> {
     pub fn fallback_routes(&mut self) {
         let config = self.config;
-        let faults: HashMap<_, _> = WatchFault::all(config).into_iter().collect();
-        if !faults.is_empty() {
-            self.watch_faults(&config.route, "route", &faults);
+        let mut remarks = silent_fallbacks(config);
+        for (route, fault) in WatchFault::all(config) {
+            remarks.insert(route, Remark { kind: Kind::Fallback, what: fault.to_string(), advice: fault.advice() });
+        }
+
+        if !remarks.is_empty() {
+            self.add_remarks(&config.route, "route", &mut remarks);
         }
     }
 
-    fn watch_faults(&mut self, route: &Route, path: &str, faults: &HashMap<Arc<str>, WatchFault>) {
-        if let Some(fault) = faults.get(&route.id) {
-            self.add(Kind::Fallback, path, fault.to_string(), fault.advice());
+    fn add_remarks(&mut self, route: &Route, path: &str, remarks: &mut Remarks) {
+        if let Some(Remark { kind, what, advice }) = remarks.remove(&route.id) {
+            self.add(kind, path, what, advice);
         }
         for (index, child) in route.routes.iter().enumerate() {
-            self.watch_faults(child, &format!("{path}.routes[{index}]"), faults);
+            self.add_remarks(child, &format!("{path}.routes[{index}]"), remarks);
         }
     }
+}
+
+/// Finds the fallbacks without an integration, and those that watch another fallback.
+fn silent_fallbacks(config: &Config) -> Remarks {
+    let router = Router::new(&config.route);
+    let mut watching = Vec::new();
+    let mut fallbacks: BTreeMap<Arc<str>, BTreeSet<&str>> = BTreeMap::new();
+    for watched in Watched::candidates(&config.route, &config.receivers) {
+        for route in router.fallbacks_of(&watched.alarm_labels(&[])) {
+            fallbacks.entry(watched.receiver.clone()).or_default().insert(&route.receiver);
+            watching.push((route, watched.receiver.clone()));
+        }
+    }
+
+    let all_fallbacks: BTreeSet<&str> = fallbacks.values().flatten().copied().collect();
+    let mut remarks = Remarks::new();
+    for (route, watched) in watching {
+        let own = &*route.receiver;
+        let relies_on_chain = |(first, told): (&Arc<str>, &BTreeSet<&str>)| {
+            **first != *own && *first != watched && told.contains(&*watched) && !told.contains(own)
+        };
+
+        let (what, advice) = if config.receiver(own).is_some_and(|receiver| receiver.integrations.is_empty()) {
+            (format!("the fallback {own:?} has no integration, so it tells nobody"), EMPTY_ADVICE)
+        } else if all_fallbacks.contains(&*watched) && fallbacks.iter().any(relies_on_chain) {
+            (
+                format!("{own:?} is not told when the fallback {watched:?} cannot deliver {UNDELIVERED_ALERT}"),
+                CHAIN_ADVICE,
+            )
+        } else {
+            continue;
+        };
+        remarks.insert(route.id.clone(), Remark { kind: Kind::SilentFallback, what, advice });
+    }
+    remarks
 }
 
 #[cfg(test)]
@@ -29,14 +93,45 @@ mod tests {
     use super::{super::tests::notes, *};
 
     /// `ALARM` stands for the matcher of the name.
-    fn warnings(routes: &str) -> Vec<String> {
+    fn remarks(kind: Kind, routes: &str) -> Vec<String> {
         let routes = routes.replace("ALARM", "alertname=NotificationUndelivered");
         let hook = "webhook_configs: [{url: 'http://127.0.0.1/'}]";
         let file = format!(
             "route: {{receiver: pager, routes: [{routes}]}}\n\
-             receivers: [{{name: pager, {hook}}}, {{name: sms, {hook}}}, {{name: nobody}}]"
+             receivers: [{{name: pager, {hook}}}, {{name: sms, {hook}}}, {{name: phone, {hook}}}, {{name: nobody}}]"
         );
-        notes(&file).into_iter().filter(|note| note.kind == Some(Kind::Fallback)).map(|note| note.what).collect()
+        notes(&file).into_iter().filter(|note| note.kind == Some(kind)).map(|note| note.what).collect()
+    }
+
+    fn warnings(routes: &str) -> Vec<String> {
+        remarks(Kind::Fallback, routes)
+    }
+
+    #[test]
+    fn a_chain_and_a_fallback_without_an_integration_get_a_note() {
+        let first = "matchers: [ALARM, receiver=pager], receiver: sms";
+        let chain = format!("{{{first}}}, {{matchers: [ALARM, receiver=sms], receiver: phone}}");
+        let empty = "{matchers: [ALARM], receiver: nobody}";
+
+        for (routes, note) in [
+            (&*chain, r#""phone" is not told when the fallback "sms" cannot deliver NotificationUndelivered"#),
+            (empty, r#"the fallback "nobody" has no integration, so it tells nobody"#),
+        ] {
+            assert_eq!(remarks(Kind::SilentFallback, routes), [note]);
+            assert_eq!(warnings(routes), [""; 0]);
+        }
+        assert!(Kind::SilentFallback.is_only_note());
+    }
+
+    #[test]
+    fn two_fallbacks_that_work_get_no_note() {
+        for routes in [
+            "{matchers: [ALARM], receiver: sms}",
+            "{matchers: [ALARM], receiver: sms, continue: true}, {matchers: [ALARM], receiver: phone}",
+            "{matchers: [ALARM, receiver=pager], receiver: sms}, {matchers: [ALARM, receiver=sms], receiver: pager}",
+        ] {
+            assert_eq!(remarks(Kind::SilentFallback, routes), [""; 0], "{routes}");
+        }
     }
 
     #[test]

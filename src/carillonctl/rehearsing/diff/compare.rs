@@ -58,9 +58,8 @@ impl<'c> Comparison<'c> {
 
     /// The alert's routes that `count`.
     fn routes(&self, alert: &Labels, count: impl Fn(usize, &Route) -> bool) -> Routes<'c> {
-        [0, 1].map(|side| {
-            self.destinations.routers[side].targets(alert).into_iter().filter(|route| count(side, route)).collect()
-        })
+        [0, 1]
+            .map(|side| self.destinations.routes(side, alert).into_iter().filter(|route| count(side, route)).collect())
     }
 
     pub fn add_routing(&self, effects: &mut Effects, alerts: &BTreeSet<Labels>) {
@@ -211,7 +210,7 @@ impl<'c> Comparison<'c> {
     /// A further integration of a receiver is harmless.
     fn gained(&self, id: usize, outlet: &Outlet<'_>, alert: &Labels) -> Effect {
         let old = self.configs[0];
-        let was_routed = self.destinations.routers[0].routes_of(alert).any(|route| *route.receiver == *outlet.receiver);
+        let was_routed = self.destinations.routes(0, alert).iter().any(|route| *route.receiver == *outlet.receiver);
         let was_silent = old.receiver(outlet.receiver).is_some_and(|known| known.integrations.is_empty());
 
         let weight = if was_routed || was_silent { Weight::Harmless } else { Weight::Rerouted };

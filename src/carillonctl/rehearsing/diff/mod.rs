@@ -4,6 +4,7 @@ mod compare;
 mod derived;
 mod explanations;
 mod expressions;
+mod fallbacks;
 mod hours;
 mod inhibitions;
 mod pagers;
@@ -46,7 +47,6 @@ use crate::{
         terminal::{self, wrapped},
     },
     config::{Loaded, Route},
-    pipeline::Router,
     template::Templates,
 };
 
@@ -228,7 +228,7 @@ impl Findings {
     fn json(&self, comparison: &Comparison<'_>) -> Value {
         let alerts = self.alerts();
         let changed: Value =
-            alerts.iter().filter_map(|alert| changed(&comparison.destinations.routers, alert, &self.effects)).collect();
+            alerts.iter().filter_map(|alert| changed(comparison.destinations, alert, &self.effects)).collect();
         let sources: Value =
             self.sources.iter().map(|it| json!({ "origin": it.origin, "alerts": it.alerts.len() })).collect();
 
@@ -253,6 +253,8 @@ impl Findings {
 
     fn add_derived(&mut self, comparison: &Comparison<'_>) {
         let mut derived = Derived::of(comparison);
+        fallbacks::make_real(&mut derived, comparison.destinations);
+
         for (target, source) in derived.pairs {
             comparison.add_inhibition(&mut self.effects, slice::from_ref(&target), &[source]);
             derived.alerts.insert(target);
@@ -373,8 +375,8 @@ fn summary(effects: &Effects, settings: &BTreeMap<&str, BTreeSet<String>>, sourc
 }
 
 /// The JSON of an alert that is notified differently.
-fn changed(routers: &[Router; 2], alert: &Labels, effects: &Effects) -> Option<Value> {
-    let [old, new] = routers.each_ref().map(|router| shown_routes(router, alert));
+fn changed(destinations: &Destinations<'_>, alert: &Labels, effects: &Effects) -> Option<Value> {
+    let [old, new] = [0, 1].map(|side| shown_routes(destinations.routes(side, alert)));
     let own = || effects.0.get(alert).into_iter().flatten();
     let texts = own().map(Effect::text).collect::<BTreeSet<_>>();
     if old == new && texts.is_empty() {
@@ -397,8 +399,8 @@ struct ShownRoute {
 }
 
 /// Sorted, since the order of routes does not change what is sent.
-fn shown_routes(router: &Router, labels: &Labels) -> Vec<ShownRoute> {
-    let mut routes: Vec<ShownRoute> = router.targets(labels).into_iter().map(shown_route).collect();
+fn shown_routes(routes: Vec<&Route>) -> Vec<ShownRoute> {
+    let mut routes: Vec<ShownRoute> = routes.into_iter().map(shown_route).collect();
     routes.sort();
     routes
 }
