@@ -190,6 +190,7 @@ impl Collector {
                 attempts: decision.count,
                 error: error.unwrap_or_else(|| "no answer".into()),
                 alerts: [firing, resolved].concat(),
+                delivered_before: Vec::new(),
                 delivered_at: None,
             };
             self.bytes += footprint::failure(&failure);
@@ -299,7 +300,11 @@ impl Collector {
             by_target.entry(Arc::as_ptr(&notified.target)).or_default().push(index);
         }
 
-        account.failures = runs(std::mem::take(&mut account.failures), &account.notifications, &by_target);
+        let mut failures = runs(std::mem::take(&mut account.failures), &account.notifications, &by_target);
+        for failure in &mut failures {
+            failure.delivered_before = delivered_before(failure, &account, &by_target);
+        }
+        account.failures = failures;
         account.never_delivered = each_once(std::mem::take(&mut account.never_delivered), &account, &by_target);
         account
     }
@@ -410,4 +415,24 @@ fn runs(
         run.delivered_at = next(run).filter(has_them).map(|next| next.at).filter(|at| *at - run.last < PAUSE);
     }
     all
+}
+
+/// The alerts of a failure whose firing its target had got before.
+fn delivered_before(
+    failure: &Failure,
+    account: &Account,
+    by_target: &HashMap<*const Target, Vec<usize>>,
+) -> Vec<Fingerprint> {
+    let all = &account.notifications;
+    let indices = by_target.get(&Arc::as_ptr(&failure.target)).map(Vec::as_slice).unwrap_or_default();
+    let earlier = &indices[..indices.partition_point(|index| all[*index].at <= failure.from)];
+
+    let was_delivered = |alert: &Fingerprint| {
+        let Some(firing) = account.alerts.get(alert).and_then(|past| past.firing_at(failure.last)) else {
+            return false;
+        };
+        let mut of_firing = earlier.iter().rev().map(|index| &all[*index]).take_while(|sent| sent.at >= firing.start);
+        of_firing.any(|sent| sent.firing.contains(alert) && !sent.has_cut(*alert))
+    };
+    failure.alerts.iter().copied().filter(was_delivered).collect()
 }

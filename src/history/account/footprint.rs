@@ -34,7 +34,8 @@ pub fn notification(sent: &Notified) -> usize {
 }
 
 pub fn failure(failure: &Failure) -> usize {
-    2 * size_of::<Failure>() + size_of_val(failure.alerts.as_slice()) + failure.error.len()
+    // `delivered_before` is filled later, with at most the same alerts.
+    2 * (size_of::<Failure>() + size_of_val(failure.alerts.as_slice())) + failure.error.len()
 }
 
 /// Without its targets, which the events share.

@@ -11,7 +11,11 @@ pub mod report;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use chrono::TimeDelta;
 
@@ -100,6 +104,8 @@ pub struct Failure {
     /// The last one.
     pub error: Box<str>,
     pub alerts: Vec<Fingerprint>,
+    /// Those of `alerts` whose firing an earlier message had delivered to this target.
+    pub delivered_before: Vec<Fingerprint>,
     /// When a retry delivered these alerts.
     pub delivered_at: Option<Time>,
 }
@@ -190,6 +196,26 @@ impl Account {
             collector.finish(&nodes)
         };
         Account { turn: Some(turn), ..account }
+    }
+
+    /// The last failure of each integration of each receiver, unless a delivery has followed it.
+    #[must_use]
+    pub fn last_failures(&self) -> Vec<&Failure> {
+        let mut last = BTreeMap::new();
+        for failure in &self.failures {
+            let known = last.entry((&failure.target.receiver, &failure.target.integration)).or_insert(failure);
+            if failure.last > known.last {
+                *known = failure;
+            }
+        }
+
+        for sent in &self.notifications {
+            let key = (&sent.target.receiver, &sent.target.integration);
+            if last.get(&key).is_some_and(|failure| failure.last <= sent.at) {
+                last.remove(&key);
+            }
+        }
+        last.into_values().collect()
     }
 
     /// Removes the notifications of heartbeats and drills, and returns how many had a firing alert. The failures of

@@ -10,6 +10,8 @@ on_one_node_and_three!(
     a_short_firing_is_not_blamed_on_one_timer_or_on_later_ones,
     no_timer_is_blamed_for_a_receiver_that_hangs,
     an_end_that_was_only_logged_is_not_called_delivered,
+    a_failure_counts_only_for_the_alerts_that_the_receiver_lacks,
+    the_hand_over_names_a_receiver_until_it_delivers_again,
 );
 
 const GREEN: &str = "class=\"verdict\"";
@@ -103,4 +105,57 @@ fn an_end_that_was_only_logged_is_not_called_delivered(nodes: usize) {
     site.reload(&PLAIN.replace("on-call", "pager"));
     site.until(105);
     assert_says(&why(&mut site, nodes, "a"), &[], &["as resolved", "close it by hand"]);
+}
+
+fn a_failure_counts_only_for_the_alerts_that_the_receiver_lacks(nodes: usize) {
+    let mut site = Site::notified(nodes);
+    site.fail("on-call", Failure::Status401);
+    site.fire("Disk/b");
+    site.until(140);
+
+    assert_says(&why(&mut site, nodes, "a"), &["A later message to <bdi>on-call</bdi> fails"], &["Not delivered"]);
+    assert_says(&why(&mut site, nodes, "b"), &["Not delivered to"], &["ater message"]);
+    assert!(site.page(0, "/why?outcome=failed").contains("1 alert not delivered"));
+
+    site.resolve("Disk/a");
+    site.until(200);
+    assert!(site.page(0, "/why?outcome=failed").contains("“resolved” not delivered"));
+
+    site.until(230);
+    site.fire("Disk/a");
+    site.until(320);
+    assert_says(&why(&mut site, nodes, "a"), &["Not delivered to <bdi>on-call</bdi>."], &["A later message"]);
+}
+
+fn the_hand_over_names_a_receiver_until_it_delivers_again(nodes: usize) {
+    let mut site = Site::new(nodes, PLAIN);
+    site.fail("on-call", Failure::Status500);
+    site.fire("Disk/a");
+    site.until(50);
+    site.silence("ACK! on it", 600);
+    site.until(150);
+    site.resolve("Disk/a");
+    site.until(240);
+
+    let text = site.page(nodes - 1, "/report?format=shift");
+    assert!(text.contains("Receivers that fail:\n- on-call: webhook: answered 500 (last attempt, "), "{text}");
+
+    site.recover("on-call");
+    site.fire("Watchdog/a");
+    site.until(280);
+    assert!(!site.page(nodes - 1, "/report?format=shift").contains("Receivers that fail"));
+}
+
+#[test]
+fn the_page_of_an_undelivered_notification_blames_no_ordinary_route() {
+    let routes = "routes: [{matchers: [alertname!=Disk], receiver: audit, continue: true}, \
+                  {matchers: [alertname=NotificationUndelivered], receiver: sms}], group_by";
+    let receivers = "receivers: [{name: audit}, {name: sms, webhook_configs: [{url: 'http://127.0.0.1/'}]}, ";
+    let mut site = Site::new(1, &PLAIN.replace("group_by", routes).replace("receivers: [", receivers));
+    site.fail("on-call", Failure::Status401);
+    site.fire("Disk/a");
+    site.until(70);
+
+    let page = site.page(0, &format!("/why/{}", site.sent("sms")[0].alerts[0].fingerprint()));
+    assert!(page.contains("<bdi>sms</bdi>") && !page.contains("Not to "), "{page}");
 }

@@ -9,7 +9,10 @@ use askama::Template;
 use chrono::TimeDelta;
 use http::StatusCode;
 
-use self::{chart::Chart, shift::SHIFT};
+use self::{
+    chart::Chart,
+    shift::{LastFailure, SHIFT},
+};
 use super::{
     context::Context,
     html::{self, Html, Shown, count, cut, html, matcher_text, number, shown_text},
@@ -126,6 +129,7 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
     let terms = Terms { zone: request.time.zone, ..terms };
 
     let mut account = search.account(cx).await;
+    let last_failures = LastFailure::all(cx.config, &account);
     let all = silences.all();
     let has_heartbeats = request.query.text("heartbeats") == Some("true");
     let leave_out = |account: &mut Account| if has_heartbeats { 0 } else { account.leave_out_heartbeats() };
@@ -139,6 +143,7 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
             &report_from(from, &Terms { by: BY[0].to_owned(), ..terms.clone() }),
             &terms,
             &all,
+            &last_failures,
         )
     };
     if is_shift {

@@ -6,17 +6,20 @@ use chrono::TimeDelta;
 
 use crate::{
     alert::{has_heartbeat_name, matcher::Matcher, own::is_drill_alert},
+    base::clock::Time,
+    config::Config,
     history::account::{
-        FLAPPING_FROM,
+        Account, FLAPPING_FROM, Failure, Target,
         report::{Report, Row, Terms},
     },
+    integrations::IntegrationConfig,
     pipeline::on_call::EXPECTED_LABEL,
     state::silence::{Silence, State},
     web::ui::{
         context::Context,
         html::{count, cut, shown_text},
         shared::{distinct::Names, filter::Filter, held, silence_text::note_of},
-        snapshot::{AlertState, Group, ShownAlert, Snapshot},
+        snapshot::{AlertState, Group, ShownAlert, Snapshot, failing::plain_error},
     },
 };
 
@@ -26,7 +29,36 @@ const LINES_MAX: usize = 10;
 /// The next shift may hear of these alerts nowhere else.
 const NEVER_DELIVERED_MAX: usize = 50;
 
-pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, silences: &[Arc<Silence>]) -> String {
+/// An integration whose last attempt has failed.
+pub struct LastFailure {
+    receiver: Arc<str>,
+    at: Time,
+    error: String,
+}
+
+impl LastFailure {
+    /// Those of the integrations that are still configured. `account` must still have its heartbeats.
+    pub fn all(config: &Config, account: &Account) -> Vec<LastFailure> {
+        let configured = |failure: &Failure| {
+            let Target { receiver, integration: slot, .. } = &*failure.target;
+            let is_same = |one: &IntegrationConfig| *one.kind == *slot.kind && one.index == slot.index as usize;
+            let error = format!("{}: {}", slot.kind, plain_error(&failure.error));
+
+            let is_configured = config.receiver(receiver)?.integrations.iter().any(is_same);
+            is_configured.then(|| LastFailure { receiver: Arc::clone(receiver), at: failure.last, error })
+        };
+        account.last_failures().into_iter().filter_map(configured).collect()
+    }
+}
+
+pub fn text(
+    cx: &Context<'_>,
+    filter: &Filter,
+    report: &Report,
+    terms: &Terms,
+    silences: &[Arc<Silence>],
+    failures: &[LastFailure],
+) -> String {
     let mut out =
         format!("Shift from {} to {} ({})\n", terms.time(report.from), terms.time(report.until), report.time_zone);
     for gap in &report.gaps {
@@ -39,7 +71,8 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
     }
 
     let alerts = alerts_for_people(cx.snapshot, filter);
-    failing_receivers(&mut out, cx.snapshot, filter);
+    let failures = failures.iter().filter(|failure| failure.at >= report.from);
+    failing_receivers(&mut out, cx.snapshot, filter, failures, terms);
     never_delivered(&mut out, report);
     firing_alerts(&mut out, cx.snapshot, &alerts, terms);
     coming_silences(&mut out, cx, filter, &alerts, terms, silences);
@@ -48,14 +81,25 @@ pub fn text(cx: &Context<'_>, filter: &Filter, report: &Report, terms: &Terms, s
     out.trim_end().to_owned()
 }
 
-fn failing_receivers(out: &mut String, snapshot: &Snapshot, filter: &Filter) {
-    let failing = snapshot.groups.iter().filter(|group| filter.matches_group(group));
-    let failing = failing.filter_map(|group| Some((&*group.info.receiver.name, group.failure.as_ref()?)));
-    let failing = failing.map(|(name, failure)| {
-        (name, format!("{name}: {}", cut(failure.error.as_deref().unwrap_or("no answer"), 120)))
-    });
-    let failing: Vec<String> = failing.collect::<BTreeMap<_, _>>().into_values().collect();
+/// A receiver for which nothing waits any more is listed too, because its next alert would probably fail as well.
+fn failing_receivers<'f>(
+    out: &mut String,
+    snapshot: &Snapshot,
+    filter: &Filter,
+    last_failures: impl Iterator<Item = &'f LastFailure>,
+    terms: &Terms,
+) {
+    let mut lines = BTreeMap::new();
+    for LastFailure { receiver, at, error } in last_failures {
+        lines.insert(&**receiver, format!("{receiver}: {} (last attempt, {})", cut(error, 120), terms.time(*at)));
+    }
+    for group in snapshot.groups.iter().filter(|group| filter.matches_group(group)) {
+        let Some(failure) = &group.failure else { continue };
+        let name = &*group.info.receiver.name;
+        lines.insert(name, format!("{name}: {}", cut(failure.error.as_deref().unwrap_or("no answer"), 120)));
+    }
 
+    let failing: Vec<String> = lines.into_values().collect();
     if !failing.is_empty() {
         section(out, "Receivers that fail", failing, LINES_MAX);
     }

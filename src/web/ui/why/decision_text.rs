@@ -186,7 +186,7 @@ fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: boo
             if decision.attempt.as_ref().is_some_and(|attempt| attempt.handed_over && several) {
                 small.push(html!("the next node may try"));
             }
-            (Icon("fail", "crit"), html!("<b>Not delivered to {}</b>: {}", to, Shown(&cut(&plain_error(error), 200))))
+            (Icon("fail", "crit"), html!("<b>Failed to send to {}</b>: {}", to, Shown(&cut(&plain_error(error), 200))))
         }
         Outcome::Muted => {
             small.push(totals(decision));

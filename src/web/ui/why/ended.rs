@@ -124,7 +124,10 @@ impl Explanation<'_> {
                 What::Notified(sent, status, _) => {
                     (&sent.target, sent.at, false, decision_text::notified(self.cx, status))
                 }
-                What::Failed(failure) => (&failure.target, failure.last, true, "not delivered"),
+                What::Failed(failure) => {
+                    let Some(words) = story::loss(self.account, failure, self.fingerprint) else { continue };
+                    (&failure.target, failure.last, true, words)
+                }
                 What::NeverDelivered(lost) => (&lost.target, lost.start, true, "never delivered"),
                 _ => continue,
             };

@@ -93,6 +93,12 @@ impl Explanation<'_> {
             None => Got::Page(last),
         }
     }
+
+    /// Whether the integration has got the present firing, and not only an earlier one whose "resolved" has failed.
+    pub fn has_firing(&self, group: &Group, integration: &IntegrationStatus) -> bool {
+        let accepted_at = self.alert.as_ref().map(|alert| alert.accepted_at);
+        integration.notified_firing() >= accepted_at && matches!(self.got(group, integration), Got::Page(_))
+    }
 }
 
 pub fn addressee(group: &Group, integration: &IntegrationStatus) -> Addressee {

@@ -229,8 +229,10 @@ impl Explanation<'_> {
     fn state_of(&self, group: &Group, integration: &IntegrationStatus) -> Html {
         if let Some(delivery) = group.failed_delivery(integration.kind, integration.index) {
             let tries = count(delivery.failures as usize, "try failed", "tries failed");
+            let later = self.has_firing(group, integration).then(|| html!("has this alert; for a later message, "));
             return html!(
-                "{}, {}",
+                "{}{}, {}",
+                later,
                 tries,
                 Shown(&cut(&plain_error(delivery.error.as_deref().unwrap_or_default()), 200))
             );

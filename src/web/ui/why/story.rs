@@ -88,6 +88,16 @@ fn receiver_of<'a>(event: &Event<'a>) -> Option<&'a str> {
     }
 }
 
+/// The words for what a failure has cost an alert. `None` if the receiver has the alert, and it still fired then.
+pub fn loss(account: &Account, failure: &Failure, alert: Fingerprint) -> Option<&'static str> {
+    if !failure.delivered_before.contains(&alert) {
+        return Some("not delivered");
+    }
+
+    let end = account.alerts.get(&alert)?.firing_at(failure.last)?.end?;
+    (end <= failure.last).then_some("“resolved” not delivered")
+}
+
 /// Whether two events that are close in time are one line.
 fn is_one(a: &Event<'_>, b: &Event<'_>) -> bool {
     match (&a.what, &b.what) {
@@ -163,7 +173,9 @@ fn line(
         What::Failed(failure) => {
             last = Some(failure.last);
             small.push(attempts(failure));
-            (Icon("fail", "crit"), html!("<b>Not delivered to {}</b>: {}", target(cx, &failure.target), error(failure)))
+            let words =
+                if failure.delivered_before.contains(&alert) { "Later message not delivered" } else { "Not delivered" };
+            (Icon("fail", "crit"), html!("<b>{} to {}</b>: {}", words, target(cx, &failure.target), error(failure)))
         }
         What::NeverDelivered(lost) => {
             small.push(html!("it ended before the receiver accepted it"));
@@ -259,7 +271,8 @@ impl Picture {
         let sent = account.notifications.iter().filter(|sent| now - sent.at < RECENT && sent.firing.contains(&alert));
         let sent: Vec<_> = sent.filter(|sent| !sent.cut.contains(&alert)).map(|sent| (sent.at, sent.at)).collect();
         let mutes = past.iter().flat_map(|past| &past.mutes).map(|mute| (mute.from, mute.last));
-        let failed = account.failures.iter().filter(|run| run.delivered_at.is_none()).map(|run| (run.from, run.last));
+        let lost = |run: &&Failure| run.delivered_at.is_none() && loss(account, run, alert).is_some();
+        let failed = account.failures.iter().filter(lost).map(|run| (run.from, run.last));
 
         let fired = match firings.len() {
             0 => "Not seen firing".to_owned(),

@@ -149,6 +149,14 @@ impl Explanation<'_> {
             .flat_map(|(group, integrations)| integrations.iter().map(|integration| (*group, integration)))
     }
 
+    /// Whether a failing integration of the group has never got the alert's present firing.
+    fn lacks_firing(&self, group: &Group, integrations: &[IntegrationStatus]) -> bool {
+        let fails = |each: &&IntegrationStatus| {
+            group.failed_tries.is_empty() || group.failed_delivery(each.kind, each.index).is_some()
+        };
+        !integrations.iter().filter(fails).all(|each| self.has_firing(group, each))
+    }
+
     /// A line for each integration whose delivery fails.
     fn failures(&self) -> Vec<Html> {
         let mut texts = Vec::new();
@@ -203,7 +211,9 @@ impl Explanation<'_> {
         }
 
         let time = &self.request.time;
-        let failing = names(self.groups.iter().map(|(group, _)| *group).filter(|group| group.failure.is_some()));
+        let failing = self.groups.iter().filter(|(group, _)| group.failure.is_some());
+        let (lacking, served): (Vec<_>, Vec<_>) = failing.partition(|(group, all)| self.lacks_firing(group, all));
+        let [failing, fails_later] = [lacking, served].map(|groups| names(groups.into_iter().map(|(group, _)| *group)));
         let (sending, waiting): (Vec<_>, Vec<_>) = self
             .integrations()
             .filter(|(group, each)| group.failure.is_none() && each.notified_firing().is_none())
@@ -215,7 +225,7 @@ impl Explanation<'_> {
             .map(|(group, _)| group)
             .collect();
 
-        let (class, icon) = match failing {
+        let (class, icon) = match failing.as_ref().or(fails_later.as_ref()) {
             Some(_) => (" c", Icon("fail", "crit")),
             None if !sending.is_empty() || !waiting.is_empty() => (" w", Icon("wait", "warn")),
             None if shown.severity.level().is_serious() => (" c", Icon("bell", "crit")),
@@ -228,6 +238,7 @@ impl Explanation<'_> {
             self.times(self.present_pages()).map(|times| html!("{} {}.", notified, times)),
             names(cut_from.iter().copied()).map(|to| html!("{}.", decision_text::cut_from(cx, &to))),
             failing.map(|to| html!("{} to {}.", cx.or_shadow("Not delivered", "It would have failed to get"), to)),
+            fails_later.map(|to| html!("A later message to {} {}.", to, cx.or_shadow("fails", "would fail"))),
             names(sending.iter().map(|(group, _)| *group))
                 .map(|to| html!("{} to {}.", cx.or_shadow("Being sent", "It would now be sent"), to)),
             names(waiting.iter().map(|(group, _)| *group))

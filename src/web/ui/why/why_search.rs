@@ -208,7 +208,8 @@ fn findings(account: &Account) -> Vec<Finding<'_>> {
     for failure in account.failures.iter().filter(|failure| failure.delivered_at.is_none()) {
         for alert in &failure.alerts {
             let Some(finding) = find(&mut all, *alert, &failure.target.receiver) else { continue };
-            finding.failed = finding.failed.max(Some((failure.last, "not delivered")));
+            finding.failed =
+                finding.failed.max(story::loss(account, failure, *alert).map(|words| (failure.last, words)));
         }
     }
 
