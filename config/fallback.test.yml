@@ -8,10 +8,22 @@ tests:
       - {at: 30s, receiver: pager, firing: [{alertname: DiskFull}]}
 
   # No receiver fails in a test, so this one posts the alerts that Carillon would raise.
-  - name: the fallback hears of each undelivered alert after a minute
+  - name: the fallback hears of each undelivered alert after 45 s
     alerts:
       - labels: {alertname: NotificationUndelivered, receiver: pager, alert: DiskFull}
       - {labels: {alertname: NotificationUndelivered, receiver: pager, alert: NodeDown}, from: 2m}
     expected_notifications:
-      - {at: 1m, receiver: fallback, firing: [{alert: DiskFull}]}
-      - {at: 3m, receiver: fallback, firing: [{alert: NodeDown}]}
+      - {at: 45s, receiver: fallback, firing: [{alert: DiskFull}]}
+      - {at: 2m45s, receiver: fallback, firing: [{alert: NodeDown}]}
+
+  - name: the critical ones of Carillon's own alerts page
+    alerts:
+      - labels: {alertname: CarillonClusterDown, severity: critical}
+        expected_receivers: [pager, carillon-operators]
+      - labels: {alertname: CarillonPeerLags, severity: warning}
+        expected_receivers: [carillon-operators]
+
+  - name: the heartbeat calls nobody
+    alerts:
+      - labels: {alertname: Watchdog, severity: none}
+        expected_receivers: [heartbeat]

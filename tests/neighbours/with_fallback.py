@@ -1,8 +1,9 @@
-"""config/fallback.yml on three nodes. Prometheus raises an alert, the pager refuses its key, and Postfix takes the mail."""
+"""config/fallback.yml on three nodes. Prometheus raises alerts, the pager refuses or hangs, and Postfix takes the mails."""
 
 import email.message
 import os
 import pathlib
+import threading
 import time
 
 import with_mail
@@ -12,12 +13,15 @@ from place import Place, until
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 REVOKED_KEY = "revoked-0123456789abcdef"
 NEW_KEY = "new-0123456789abcdef"
-GROUP_WAIT_SECONDS = 60
+GROUP_WAIT_SECONDS = 45
 LATE_SECONDS_MAX = 30
+GOAL_SECONDS = 120
+# An alert that joins a hanging group waits for the end of the second attempt (docs/operate.md).
+FURTHER_SECONDS_MAX = 240
+# The repaired pager waits for its next flush.
+FLUSH_SECONDS_MAX = 330
 # Longer than two turns of the default --cluster.peer-timeout.
 DUPLICATE_WINDOW_SECONDS = 35
-# The repaired pager waits for its next flush, and the fallback's "resolved" for one more at most.
-FLUSH_SECONDS_MAX = 330
 
 RULES = """
 groups:
@@ -27,18 +31,34 @@ groups:
         expr: up{job="shop"} == 0
         labels: {severity: critical}
         annotations: {summary: The shop does not answer}
+      - alert: QueueFull
+        expr: vector(1)
+        labels: {severity: critical, queue: first}
+      - alert: QueueFull
+        expr: vector(1)
+        for: 45s
+        labels: {severity: critical, queue: further}
+      - alert: Watchdog
+        expr: vector(1)
 """
 
 
 class Pager:
-    """Answers as PagerDuty does, and notes when."""
+    """Answers as PagerDuty does, and notes when. Requests about QueueFull hang."""
 
     def __init__(self) -> None:
         self.refused: list[float] = []
         self.accepted: list[float] = []
+        self.hanging: list[float] = []
+        self.released = threading.Event()
         self.mock = HttpMock(self.answer)
 
     def answer(self, request: Request) -> dict:
+        if "QueueFull" in request.json["payload"]["summary"]:
+            self.hanging.append(time.monotonic())
+            self.released.wait()
+            return {"status": 503}
+
         if request.json["routing_key"] != NEW_KEY:
             self.refused.append(time.monotonic())
             return {"status": 400, "body": "Invalid routing key"}
@@ -72,8 +92,10 @@ scrape_configs: [{{job_name: shop, static_configs: [{{targets: ['127.0.0.1:{free
 
 def check_content(place: Place, mail: email.message.EmailMessage) -> None:
     place.check("ShopDown" in mail["Subject"], f"the subject names the alert: {mail['Subject']}")
+    place.check(mail.get_body(["html"]) is None, "the mail has no HTML")
 
     text = mail.get_body().get_content()
+    print(text, flush=True)
     for words in "could not be delivered to pager", "The shop does not answer", "critical", "Invalid routing key", "/why/":
         place.check(words in text, f"the text has {words!r}")
     place.check(REVOKED_KEY not in text, "the text lacks the key")
@@ -84,21 +106,34 @@ def play(place: Place) -> None:
     pager = Pager()
     place.write("smtp-password", "s3cret")
     place.write("pagerduty-key", REVOKED_KEY)
+    beats: list[Request] = []
+    heartbeat = HttpMock(lambda request: beats.append(request) or {})
+    place.write("heartbeat-url", heartbeat.url)
+    place.write("slack-url", heartbeat.url)
     start_prometheus(place, place.cluster(sample(place, pager, ports["starttls"])))
 
-    def mails(status: str) -> list[email.message.EmailMessage]:
-        return [mail for mail in with_mail.inbox(place) if status in mail["Subject"]]
+    def mails(words: str) -> list[email.message.EmailMessage]:
+        return [mail for mail in with_mail.inbox(place) if words in mail.get_body().get_content()]
 
-    assert until(lambda: pager.refused, 150), "the pager is not called"
-    assert until(lambda: mails("FIRING"), 3 * GROUP_WAIT_SECONDS), "no mail comes"
-    waited = time.monotonic() - pager.refused[0]
+    def seconds_until_mail(words: str, first_attempt: float) -> float:
+        assert until(lambda: mails(words), FLUSH_SECONDS_MAX), f"no mail has {words}"
+        return time.monotonic() - first_attempt
+
+    assert until(lambda: pager.refused and pager.hanging, 150), "the pager is not called"
+    waited = seconds_until_mail("ShopDown", pager.refused[0])
     place.check(GROUP_WAIT_SECONDS - 1 <= waited <= GROUP_WAIT_SECONDS + LATE_SECONDS_MAX, f"the mail comes {waited:.1f} s after the first refusal")
-    check_content(place, mails("FIRING")[0])
-
+    check_content(place, mails("ShopDown")[0])
     place.write("pagerduty-key", NEW_KEY)
-    place.check(until(lambda: pager.accepted, FLUSH_SECONDS_MAX), "with a new key, the pager gets the alert")
-    place.check(until(lambda: mails("RESOLVED"), FLUSH_SECONDS_MAX), "the fallback hears that it is over")
 
+    waited = seconds_until_mail('queue="first"', pager.hanging[0])
+    place.check(waited <= GOAL_SECONDS, f"the mail comes {waited:.1f} s after the request that hangs")
+    waited = seconds_until_mail('queue="further"', pager.hanging[0])
+    place.check(waited <= FURTHER_SECONDS_MAX, f"the mail about a further alert comes {waited:.1f} s after that request")
+
+    place.check(until(lambda: pager.accepted, FLUSH_SECONDS_MAX), "with a new key, the pager gets the alert")
     time.sleep(DUPLICATE_WINDOW_SECONDS)
-    counts = [len(mails("FIRING")), len(pager.accepted), len(mails("RESOLVED"))]
-    place.check(counts == [1, 1, 1], f"the mail, the page and the end each come once: {counts}")
+    pager.released.set()
+
+    counts = [len(with_mail.inbox(place)), len(pager.accepted)]
+    place.check(counts == [3, 1], f"each of three alerts has one mail, and the page comes once: {counts}")
+    place.check(len(beats) >= 3, f"the heartbeat was called {len(beats)} times")

@@ -7,6 +7,10 @@ route:
   group_interval: 5m
   repeat_interval: 4h
   routes:
+    - matchers: [alertname=NotificationUndelivered, receiver=pager]
+      receiver: fallback
+      group_by: ['...']
+      group_wait: 45s
     - matchers: [alertname=CarillonDrill]
       receiver: drill
       group_by: [drill, number]
@@ -35,6 +39,8 @@ receivers:
     webhook_configs: [{url: "http://127.0.0.1:5001/hook?ops-chat"}]
   - name: pager
     webhook_configs: [{url: "http://127.0.0.1:5001/hook?pager"}]
+  - name: fallback
+    webhook_configs: [{url: "http://127.0.0.1:5001/hook?fallback", send_resolved: false}]
   - name: dba
     webhook_configs: [{url: "http://127.0.0.1:5001/hook?dba"}]
   - name: heartbeat

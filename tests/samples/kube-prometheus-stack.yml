@@ -19,6 +19,11 @@ route:
       routes:
         - matchers: ['team="security"']
           receiver: security/alerts/team
+    # The routes of the base configuration follow. The fallback names a receiver of an AlertmanagerConfig in full.
+    - matchers: ['alertname="NotificationUndelivered"', 'receiver=~"pager|billing/alerts/team"']
+      receiver: fallback
+      group_by: ['...']
+      group_wait: 45s
     - matchers: ['alertname="CarillonDrill"']
       receiver: monitoring/global/drill
       group_by: [drill, number]
@@ -50,6 +55,8 @@ receivers:
     webhook_configs: [{url: "http://127.0.0.1:5001/hook?chat"}]
   - name: pager
     webhook_configs: [{url: "http://127.0.0.1:5001/hook?pager"}]
+  - name: fallback
+    webhook_configs: [{url: "http://127.0.0.1:5001/hook?fallback", send_resolved: false}]
   - name: db-team
     webhook_configs: [{url: "http://127.0.0.1:5001/hook?db-team"}]
   - name: dead-mans-switch

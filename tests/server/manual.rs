@@ -11,7 +11,15 @@ use std::{
 use carillon::{carillonctl::read_command_line, config::server_flags};
 use serde_json::{Value, json};
 
-use crate::support::{Server, cluster::free_ports, dir_with, hook::Hook, http, wait_for};
+use crate::support::{
+    Server,
+    cluster::free_ports,
+    dir_with,
+    hook::Hook,
+    http,
+    smtp::{Offer, Smtp},
+    wait_for,
+};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const ON_CALL: &str = "docs/on-call.md";
@@ -178,7 +186,7 @@ fn all_command_lines_are_valid() {
     for page in pages() {
         for line in blocks(&page).join("\n").replace("\\\n", "").lines() {
             let Some((program @ ("carillon" | "carillonctl"), rest)) = line.trim().split_once(' ') else { continue };
-            let rest = [" |", " > ", " && "].iter().fold(rest, |rest, end| rest.split(end).next().unwrap());
+            let rest = [" |", " > ", " &&"].iter().fold(rest, |rest, end| rest.split(end).next().unwrap());
             // The caller's environment must not fill in an example's variables.
             let words = run(dir.path(), &format!("unset $(compgen -e -X PATH); printf '%s\\n' {rest}"));
             // The parser checks that a configuration file exists.
@@ -259,6 +267,74 @@ fn the_recipe_for_ci_guards_the_escalation() {
         let output = shell(dir.path(), &recipe).output().unwrap();
         assert_eq!(output.status.success(), passes, "{to}: {output:?}");
     }
+}
+
+#[test]
+fn the_recipe_for_ci_guards_the_fallback() {
+    let with = read("config/fallback.yml").replace(": pager\n", ": on-call\n").replace("\"pager\"", "\"on-call\"");
+    let (start, end) = (with.find("    # The fallback").unwrap(), with.find("    # Carillon's own").unwrap());
+    let without = format!("{}{}", &with[..start], &with[end..]);
+    let recipe = block_with(TESTING, "--junit");
+
+    for (old, new, passes) in [(&without, &with, true), (&with, &without, false)] {
+        let dir = dir_with(new);
+        fs::write(dir.path().join("old.yml"), old).unwrap();
+        let output = shell(dir.path(), recipe.lines().last().unwrap()).output().unwrap();
+        assert_eq!(output.status.success(), passes, "{output:?}");
+    }
+}
+
+#[test]
+fn the_trial_of_the_fallback_calls_no_pager_and_needs_a_watched_receiver() {
+    for (pager, watched, passes) in
+        [("pager", "pager", true), ("on-call", "on-call", false), ("shop/paging/pager", "pager", false)]
+    {
+        let hook = Hook::start();
+        let receiver = |name| json!({"name": name, "webhook_configs": [{"url": format!("{}?{name}", hook.url())}]});
+        let matchers = ["alertname=NotificationUndelivered".to_owned(), format!("receiver={watched}")];
+        let routes = json!([{"continue": true}, {"matchers": matchers, "receiver": "fallback"}]);
+        let config = json!({
+            "route": {"receiver": pager, "group_wait": "0s", "routes": routes},
+            "receivers": [receiver(pager), receiver("fallback")],
+        });
+        let dir = dir_with(&config.to_string());
+        let server = Server::start(dir.path(), &[]);
+
+        let trial = block_with("docs/operate.md", "alert add NotificationUndelivered");
+        let output = shell(dir.path(), &trial.replace("am-1:9093", &server.address)).output().unwrap();
+        assert_eq!(output.status.success(), passes, "{output:?}");
+
+        let alerts = server.get("/api/v2/alerts");
+        if passes {
+            assert_eq!(alerts[0]["receivers"], json!([{"name": "fallback"}]));
+            assert_eq!(hook.wait("the fallback is called", |all| all.first().cloned()).path, "/hook?fallback");
+        } else {
+            assert_eq!(alerts, json!([]));
+        }
+    }
+}
+
+#[test]
+fn the_mail_of_the_fallback_is_short_plain_text() {
+    let (pager, smtp) = (Hook::start(), Smtp::start(Offer::default()));
+    pager.answer(401);
+
+    let sample = read("config/fallback.yml");
+    let global = json!({"smtp_smarthost": smtp.address, "smtp_from": "a@example.org", "smtp_require_tls": false});
+    let rest = sample[sample.find("\nroute:").unwrap()..]
+        .replacen("route:", "route:\n  group_wait: 0s", 1)
+        .replace("group_wait: 45s", "group_wait: 0s")
+        .replace(
+            "routing_key_file: /etc/alertmanager/pagerduty-key",
+            &format!("{{routing_key: k, url: '{}'}}", pager.url()),
+        );
+    let dir = dir_with(&format!("global: {global}{rest}"));
+    let server = Server::start(dir.path(), &[]);
+    server.post_alerts(&json!([{"labels": {"alertname": "ShopDown"}}]));
+
+    let mail = wait_for("the mail", TIMEOUT, || smtp.mails().first().cloned()).text;
+    assert!(mail.contains("Subject: ShopDown could not be delivered to pager"), "{mail}");
+    assert!(mail.contains("status code 401") && !mail.contains("text/html") && mail.len() < 1500, "{mail}");
 }
 
 #[test]

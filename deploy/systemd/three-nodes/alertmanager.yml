@@ -1,4 +1,5 @@
-# /etc/alertmanager/alertmanager.yml, the same on all three machines.
+# /etc/alertmanager/alertmanager.yml, the same on all three machines. Its routes are those of config/fallback.yml,
+# with mail in place of the pager. Put your own routes below them.
 global:
   smtp_smarthost: smtp.example.org:587
   smtp_from: alerts@example.org
@@ -12,24 +13,43 @@ route:
   group_interval: 5m
   repeat_interval: 4h
   routes:
-    # Carillon raises it for the alerts that it cannot mail.
+    # The fallback. Carillon raises this alert for the alerts that it cannot mail.
     - matchers: [alertname="NotificationUndelivered", receiver="operators"]
       receiver: fallback
       group_by: ['...']
-      group_wait: 1m
-    # It always fires, to show that alerts get through.
+      group_wait: 45s
+
+    # Carillon's own alerts go by mail, and to a receiver that works without mail.
+    - matchers: [alertname=~"Carillon.+"]
+      receiver: operators
+      continue: true
+    - matchers: [alertname=~"Carillon.+"]
+      receiver: carillon-operators
+
+    # The heartbeat. Watchdog always fires, to show that alerts get through.
     - matchers: [alertname="Watchdog"]
       receiver: heartbeat
-      repeat_interval: 5m
+      group_wait: 0s
+      group_interval: 1m
+      repeat_interval: 1m
 
 receivers:
   - name: operators
     email_configs:
       - to: operators@example.org
         send_resolved: true
+
   # Add a service that works without your mail server. Until then, nobody is told if mail fails.
   - name: fallback
     # webhook_configs:
     #   - url: https://sms.example.org/alerts
-  # Add the webhook of a service that raises an alarm when it is no longer called.
+    #     send_resolved: false
+
+  # Add a chat.
+  - name: carillon-operators
+
+  # Add the webhook of a service that calls you when the requests stop.
   - name: heartbeat
+    # webhook_configs:
+    #   - url: https://heartbeat.example.org/ping
+    #     send_resolved: false
