@@ -31,12 +31,20 @@ on_one_node_and_three!(
     an_alarm_outlasts_a_failing_fallback_and_raises_no_other,
     a_silence_ends_the_alarm_of_an_alert_that_is_long_over,
     a_storm_costs_few_messages_and_hides_no_later_alert,
+    a_new_firing_is_reported_after_its_resolution_has_failed,
 );
 
 fn failing(nodes: usize, config: &str) -> Site {
     let site = Site::new(nodes, config);
     site.fail("on-call", Failure::Status500);
     site
+}
+
+/// The labels of an alert that an alarm lists only after all critical ones.
+fn warning(alert: &str) -> Value {
+    let mut labels = labels(alert);
+    labels["severity"] = "warning".into();
+    labels
 }
 
 fn alarms(site: &mut Site) -> Vec<Value> {
@@ -71,6 +79,39 @@ fn a_further_alert_of_the_group_and_a_further_firing_are_reported(nodes: usize) 
     site.assert_sent_to("sms", 10, &[(90, ALARM), (150, ALARM), (210, ALARM_ENDS), (330, ALARM)]);
 }
 
+fn a_new_firing_is_reported_after_its_resolution_has_failed(nodes: usize) {
+    for failure in [Failure::Status401, Failure::Status500] {
+        let mut site = Site::new(nodes, CONFIG);
+        site.fire("Disk/a");
+        site.until(40);
+        site.fail("on-call", failure);
+        site.resolve("Disk/a");
+        site.until(230);
+        site.fire("Disk/a");
+
+        site.until(6 * MINUTE);
+        let sent = site.sent("sms");
+        assert!(matches!(&sent[..], [one] if one.text == ALARM && one.at >= 290), "{} messages", sent.len());
+    }
+}
+
+#[test]
+fn each_name_of_a_severity_is_listed_before_any_is_repeated() {
+    let hosts = (0..10).map(|number| labels(&format!("HostDown/{number}")));
+    let others = ["Payments/a", "Queue/a", "Replica/a", "Shop/a"].map(labels);
+    let all = hosts.chain(others).chain([warning("Backlog/a")]);
+
+    let mut site = failing(1, CONFIG);
+    site.post_alerts(&all.map(|labels| json!({"labels": labels, "endsAt": time(900)})).collect());
+    site.until(2 * MINUTE);
+
+    let [sent] = &site.sent("sms")[..] else { panic!("not one message") };
+    let lines = sent.alerts[0].annotations.get("description").unwrap().lines();
+    let names = Vec::from_iter(lines.map(|line| line.split(" {").next().unwrap()));
+    assert_eq!(names[..6], ["HostDown", "Payments", "Queue", "Replica", "Shop", "HostDown"]);
+    assert_eq!(names[9..], ["HostDown", "and at least 5 more"]);
+}
+
 fn an_alarm_outlasts_a_failing_fallback_and_raises_no_other(nodes: usize) {
     let mut site = failing(nodes, CONFIG);
     site.fail("sms", Failure::Status500);
@@ -100,11 +141,11 @@ fn a_silence_ends_the_alarm_of_an_alert_that_is_long_over(nodes: usize) {
 
 #[test]
 fn a_storm_that_is_over_is_reported_whenever_its_listed_alerts_are_silenced() {
-    let listed = (0..10).map(|number| format!("Disk/{number}"));
-    let unlisted = (0..5).map(|number| format!("Kind{number}/a"));
-    let storm: Vec<String> = listed.chain(unlisted).collect();
+    let listed = (0..10).map(|number| labels(&format!("Disk/{number}")));
+    let unlisted = (0..5).map(|number| warning(&format!("Kind{number}/a")));
+    let storm: Vec<Value> = listed.chain(unlisted).collect();
     let ending_at = |end: u64| -> Value {
-        storm.iter().map(|name| json!({"labels": labels(name), "startsAt": time(0), "endsAt": time(end)})).collect()
+        storm.iter().map(|labels| json!({"labels": labels, "startsAt": time(0), "endsAt": time(end)})).collect()
     };
 
     // Garbage collection removes the alerts at some time in this range.
@@ -126,11 +167,12 @@ fn a_storm_that_is_over_is_reported_whenever_its_listed_alerts_are_silenced() {
 
 /// A storm whose alarm is due after 510 s. Its first alerts still fire, and the others are long collected.
 fn partly_collected_storm(firing: usize, collected: usize) -> Site {
-    let alert = |name: String, end: u64| json!({"labels": labels(&name), "startsAt": time(0), "endsAt": time(end)});
-    let others_until = |end: u64| (0..collected).map(|number| alert(format!("Kind{number}/a"), end)).collect();
+    let alert = |labels: Value, end: u64| json!({"labels": labels, "startsAt": time(0), "endsAt": time(end)});
+    let others_until =
+        |end: u64| (0..collected).map(|number| alert(warning(&format!("Kind{number}/a")), end)).collect();
 
     let mut site = failing(1, &CONFIG.replace("group_wait: 1m", "group_wait: 8m"));
-    site.post_alerts(&(0..firing).map(|number| alert(format!("Disk/{number}"), 1200)).collect());
+    site.post_alerts(&(0..firing).map(|number| alert(labels(&format!("Disk/{number}")), 1200)).collect());
     site.post_alerts(&others_until(900));
     site.until(40);
     site.post_alerts(&others_until(40));
@@ -159,7 +201,7 @@ fn collected_alerts_are_reported_after_the_listed_ones_are_delivered() {
 #[test]
 fn a_collected_alert_is_reported_although_its_end_is_posted_again() {
     let mut site = partly_collected_storm(10, 1);
-    site.post_alerts(&json!([{"labels": labels("Kind0/a"), "startsAt": time(0), "endsAt": time(40)}]));
+    site.post_alerts(&json!([{"labels": warning("Kind0/a"), "startsAt": time(0), "endsAt": time(40)}]));
     site.until(300);
     site.silence("known", 20 * MINUTE);
 
@@ -189,7 +231,7 @@ fn collected_alerts_do_not_replace_the_alarm_that_lists_them() {
 #[test]
 fn a_collected_alert_that_fires_again_gets_its_own_alarm() {
     let mut site = partly_collected_storm(10, 5);
-    site.fire("Kind0/a");
+    site.post_alerts(&json!([{"labels": warning("Kind0/a"), "startsAt": time(290), "endsAt": time(1200)}]));
 
     site.until(14 * MINUTE);
     let expected = [(510, "NotificationUndelivered/Disk and 14 more"), (800, "NotificationUndelivered/Kind0")];

@@ -9,7 +9,7 @@ use super::{
     services::{CHAT, FALLBACK, Outage, PAGER, Request},
 };
 
-const NEVER: f64 = f64::INFINITY;
+pub const NEVER: f64 = f64::INFINITY;
 /// The fallback hears of an alert within `group_wait` and so many seconds.
 const IN_TIME: f64 = 30.0;
 const GROUP_INTERVAL: f64 = 60.0;
@@ -19,7 +19,7 @@ const SWEEP: f64 = 5.0;
 const FAILOVER: f64 = 10.0;
 
 /// What the receivers saw of one alert.
-struct Course<'a> {
+pub struct Course<'a> {
     life: &'a Life,
     alert: &'a Firing,
     requests: &'a [Request],
@@ -35,22 +35,22 @@ pub fn harms(life: &Life, requests: &[Request]) -> Vec<String> {
     let mut harms = Vec::from_iter(repeated_message(requests));
     for alert in &life.alerts {
         let course = Course::of(life, alert, requests);
-        let found = [course.late(), course.vague(), course.twice(), course.wrongly_resolved(), course.needless()];
+        let found = [course.late(NEVER), course.vague(), course.twice(), course.wrongly_resolved(), course.needless()];
         harms.extend(found.into_iter().flatten().map(|harm| format!("{harm}: {}", alert.instance)));
     }
     harms
 }
 
-fn fires(alert: &Alert) -> bool {
+pub fn fires(alert: &Alert) -> bool {
     alert.ends_at.is_none()
 }
 
-fn annotation<'a>(alarm: &'a Alert, name: &str) -> &'a str {
+pub fn annotation<'a>(alarm: &'a Alert, name: &str) -> &'a str {
     alarm.annotations.get(name).unwrap_or_default()
 }
 
 impl<'a> Course<'a> {
-    fn of(life: &'a Life, alert: &'a Firing, requests: &'a [Request]) -> Self {
+    pub fn of(life: &'a Life, alert: &'a Firing, requests: &'a [Request]) -> Self {
         let is_it = |one: &Alert| fires(one) && one.labels.get("instance") == Some(&alert.instance);
         let pages = || requests.iter().filter(|one| one.kind == PAGER && one.alerts.iter().any(is_it));
         let delivered_at = pages().find(|one| one.failed_at.is_none()).map_or(NEVER, |one| one.at);
@@ -73,7 +73,7 @@ impl<'a> Course<'a> {
     /// Whether the node was killed before it had to raise an alarm for this failure.
     fn died_with(&self, at: f64, node: usize) -> bool {
         let Some(Fault::Down(nodes, during)) = &self.life.fault else { return false };
-        let waits = self.life.group_wait < 20 || self.life.shares_group;
+        let waits = self.life.group_wait < 20 || self.life.shares_group || self.life.is_storm();
         let raised_within = SWEEP + if waits { self.life.group_wait.max(20) as f64 } else { 0.0 };
         nodes.contains(&node) && (-1.0..raised_within).contains(&(during.start as f64 - at))
     }
@@ -95,12 +95,13 @@ impl<'a> Course<'a> {
             && self.requests.iter().any(|one| one.kind == FALLBACK && one.alerts.iter().any(is_other))
     }
 
-    fn late(&self) -> Option<String> {
+    /// `counted_at` is when the fallback first got an alarm that may count this alert without listing it.
+    pub fn late(&self, counted_at: f64) -> Option<String> {
         let (failed_at, _) = self.failures.iter().find(|(at, node)| !self.died_with(*at, *node))?;
         let next_flush = if self.may_join() { GROUP_INTERVAL } else { 0.0 };
         let deadline = self.when_up(failed_at + self.life.group_wait as f64 + IN_TIME) + next_flush;
 
-        let is_late = self.settled_at.min(self.reported_at()) > deadline;
+        let is_late = self.settled_at.min(self.reported_at()).min(counted_at) > deadline;
         is_late.then(|| format!("LATE, failed at {failed_at:.0} and reported at {:.0}", self.reported_at()))
     }
 
@@ -176,7 +177,7 @@ fn messages<'a>(requests: &'a [Request], kind: &str) -> BTreeMap<&'a str, Vec<Ve
     by_group
 }
 
-fn repeated_message(requests: &[Request]) -> Option<String> {
+pub fn repeated_message(requests: &[Request]) -> Option<String> {
     let mut groups = messages(requests, FALLBACK).into_iter();
     let (group, _) = groups.find(|(_, messages)| messages.windows(2).any(|pair| pair[0] == pair[1]))?;
     Some(format!("TWICE, the same message of {group}"))

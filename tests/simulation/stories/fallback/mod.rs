@@ -1,9 +1,13 @@
 //! The fallback for a receiver that fails. A seed draws alerts, an outage of the pager, a mute and a fault of a node,
-//! and the judge sees only what the receivers saw. `cases` has what random lives hardly meet.
+//! and the judge sees only what the receivers saw. `cases` has what random lives hardly meet, `shipped` the files that
+//! the manual gives, and `recorded` the alarms of an earlier release.
 
 mod cases;
 mod judge;
+mod recorded;
 mod services;
+mod shipped;
+mod storm_judge;
 
 use std::{ops::Range, sync::Arc};
 
@@ -15,6 +19,8 @@ use crate::chance::Rng;
 
 /// By then the pager has long been back.
 const END: u64 = 900;
+/// An alarm lists so many alerts.
+const LISTED: usize = 10;
 
 /// What a seed decides. Times are seconds.
 #[derive(Debug)]
@@ -81,6 +87,39 @@ impl Life {
         }
     }
 
+    /// A life with more alerts than an alarm lists. They begin in two waves. With the longer `group_wait`, garbage
+    /// collection removes the short ones before their alarm is due.
+    fn with_storm(seed: u64) -> Life {
+        let life = Life::drawn(seed);
+        let rng = &mut Rng::new(seed, 2);
+        let waves = [rng.between(1, 60), rng.between(1, 150)];
+        let names =
+            &["Disk", "Disk", "Disk", "Load", "NodeDown", "Queue", "Replica", "Shop"][..rng.pick(&[3, 5, 8, 8])];
+
+        let count = rng.between(LISTED as u64 + 1, 30);
+        let firing = |number: u64| {
+            let start = waves[usize::from(number > LISTED as u64 && rng.chance(40))];
+            let during = start..start + rng.pick(&[20, 20, 90, END]);
+            Firing { name: rng.pick(names), instance: format!("host-{number:02}"), during }
+        };
+        let alerts = (0..count).map(firing).collect();
+
+        // What a storm loses when all nodes restart is a known limit.
+        let keeps_a_node = |fault: &Fault| !matches!(fault, Fault::Down(nodes, _) if nodes.len() == life.nodes);
+        Life {
+            group_wait: rng.pick(&[45, 45, 300]),
+            shares_group: false,
+            alerts,
+            mute: rng.chance(60).then(|| (rng.between(1, 350), rng.pick(&["known", "ACK! mine"]))),
+            fault: life.fault.filter(keeps_a_node),
+            ..life
+        }
+    }
+
+    fn is_storm(&self) -> bool {
+        self.alerts.len() > LISTED
+    }
+
     /// All alerts are critical, so the two last rules could apply only to an alarm.
     fn config(&self, has_fallback: bool) -> String {
         let fallback = json!({
@@ -129,7 +168,8 @@ receivers:
                 let node = (0..self.nodes).find(|node| !self.is_down(*node, second)).unwrap();
                 site.ok(node, "POST", "/silences", &site.draft(comment, 2 * END));
             }
-            for alert in &self.alerts {
+            // An end that is posted again keeps its alert from garbage collection.
+            for alert in self.alerts.iter().filter(|alert| !self.is_storm() || second <= alert.during.end) {
                 alert.post_if_due(&mut site, second);
             }
         }
@@ -172,9 +212,10 @@ impl Firing {
 #[test]
 fn the_fallback_keeps_its_promises() {
     super::check_seeds(4, |seed| {
-        let life = Life::drawn(seed);
+        let life = if seed % 4 == 3 { Life::with_storm(seed) } else { Life::drawn(seed) };
         let requests = life.play(seed, true);
-        let mut harms = judge::harms(&life, &requests);
+        let harms_of = if life.is_storm() { storm_judge::harms } else { judge::harms };
+        let mut harms = harms_of(&life, &requests);
         harms.extend(judge::changed_messages(&requests, &life.play(seed, false)));
 
         if !harms.is_empty() {
@@ -196,4 +237,21 @@ fn the_judge_finds_a_fallback_that_is_missing_repeated_or_needless() {
 
     requests.retain(|request| request.failed_at.is_none());
     assert!(finds("NEEDLESS", &requests));
+}
+
+#[test]
+fn the_judge_of_storms_finds_a_fallback_that_is_missing_or_left_open() {
+    let outage = (Outage::Status(503), 0..400);
+    let life = Life { nodes: 1, group_wait: 45, outage, mute: None, fault: None, ..Life::with_storm(3) };
+    let finds =
+        |harm: &str, requests: &[Request]| storm_judge::harms(&life, requests).iter().any(|one| one.contains(harm));
+
+    let mut requests = life.play(3, true);
+    assert_eq!(storm_judge::harms(&life, &requests), [""; 0]);
+
+    requests.retain(|request| request.alerts.iter().all(judge::fires));
+    assert!(finds("OPEN", &requests));
+
+    requests.retain(|request| request.kind != services::FALLBACK);
+    assert!(finds("LATE", &requests));
 }
