@@ -1,6 +1,22 @@
 //! An alert's phase: what this node believes of it, given the posts that it may have missed. Pure.
 //!
 //! An alert's end is always its sender's word. The phase is a judgement beside it, and does not reach the disk.
+//!
+//! ```text
+//!             the node starts                      its end passes
+//!    Firing -----------------> Unconfirmed -----------------------+
+//!     |  |                                                        |
+//!     |  | its end passes                                         v
+//!     |  +----------------------------------------> Awaited --> Held --> Expired
+//!     |                                           grace period   a post may    "resolved"
+//!     | a sender resolves it                                     be missing    is sent
+//!     v
+//!    Ended: "resolved" is sent
+//! ```
+//!
+//! An alert skips `Awaited` unless the node was just down or paused. It skips `Held` unless a sender or a peer may have
+//! a later post. From every phase, a firing post leads to `Firing`, and a resolution to `Ended`. After a restart, a
+//! rule's end from disk is `Awaited` first, because the alert may have fired again meanwhile.
 
 use chrono::TimeDelta;
 

@@ -1,6 +1,8 @@
 //! What a sender's post means for a known alert, and what it changes. Pure.
 //!
-//! Times merge as in Alertmanager (tests/alertmanager/api.md). Only a post can begin a period.
+//! Times merge as in Alertmanager (tests/alertmanager/api.md), with two additions. The end of an earlier firing is
+//! ignored when it comes after the next firing (`ends_an_earlier_firing`), and a script may date its resolution a few
+//! seconds ahead (`is_resolution`). Only a post can begin a period.
 
 use super::{
     Alert, Change, Interner, Posted, Zones,

@@ -1,5 +1,5 @@
 //! Prefetching for loops over many alerts. Alerts are scattered over the heap, so nearly each one is a cache miss.
-//! Touching a batch first lets the CPU overlap these misses.
+//! Touching a batch first lets the CPU overlap these misses, which speeds up large posts and filtered lists.
 
 use std::{hint::black_box, iter::from_fn, vec::IntoIter};
 

@@ -1,4 +1,4 @@
-//! Decides whether this node's clock is corrected (docs/cluster.md).
+//! Decides whether this node's clock is corrected ("Clocks" in docs/developing/cluster-protocol.md).
 
 use std::time::Duration;
 

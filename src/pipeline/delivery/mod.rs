@@ -1,4 +1,4 @@
-//! Takes a notification from due to logged.
+//! Takes a notification from due to logged. "Retries" in docs/developing/notifying.md has the rules for failures.
 //!
 //! | file | job |
 //! |---|---|

@@ -33,7 +33,8 @@ const LARGE_BYTES: usize = 1 << 20;
 /// The room for messages has so many parts, whatever the budget is at the moment.
 const ROOM_PARTS: u32 = 1024;
 
-/// A refused mail login gets so many attempts in one flush. Each node makes one, and the first node the rest.
+/// A refused mail login gets so many attempts in one flush. Each node makes one, and the first node the rest. A claim
+/// does not name the error, so each node of a larger cluster tries once.
 const LOGINS_PER_FLUSH: u32 = 3;
 
 /// A large message's share of the room. The next message gets it only after the system has this one's memory back.

@@ -10,6 +10,7 @@
 //!
 //! Lock order: the configuration (`epoch`), a group, the deliveries; all other locks are taken last. The configuration
 //! is read-locked while alerts are placed or groups are read, and write-locked while a reload routes all alerts again.
+//! docs/developing/concurrency.md has the whole order.
 
 mod attempt;
 mod catch_up;

@@ -64,7 +64,8 @@ impl GroupSweeper {
         let candidates: Vec<Candidate> = route.integrations.iter().map(candidate).collect();
         let logs: Vec<_> = candidates.iter().map(|one| (one.integration.send_resolved, one.dedup(now))).collect();
 
-        // Ended alerts must not cost a live one its place in memory.
+        // Ended alerts must not cost a live one its place in memory. So while the budget is nearly full, they get only
+        // one `group_interval`.
         let kept_for =
             if self.alerts.is_nearly_full() { delta(route.route.group_interval.max(EPISODE_MIN)) } else { END_DUE_MAX };
 

@@ -213,7 +213,8 @@ impl<'a> Dedup<'a> {
     }
 
     /// Whether only silenced ends would close the incident of a notified alert that still fires. Alertmanager sends
-    /// nothing then.
+    /// nothing then. An unmuted end does close it, as in Alertmanager. Otherwise a long silence would keep the incident
+    /// open, and the group's later alerts would call nobody.
     fn would_close_through_silence(&self, facts: &[Fact]) -> bool {
         let standings = || facts.iter().map(|fact| self.standing(fact));
         let may_fire = |fact: &Fact| !fact.phase.is_over() || fact.phase == Phase::Awaited;

@@ -2,8 +2,9 @@
 //!
 //! Everything that Carillon does before it sends rests on an assumption: that the node will settle, that a claim will
 //! end, that a lane will move. The floor knows none of them, so that a wrong one costs a duplicate and never a page.
-//! Only the log, another process's request in flight, the group's own back-off, a service's rate limit and an empty
-//! node's search for its peers come before it. Pure.
+//! Only these come before it: the log, another process's request in flight, the retries of a peer that got the post,
+//! the group's own back-off, a service's rate limit, room for a large message, an empty node's search for its peers,
+//! and one more wait after a pause ("The floor" in docs/developing/notifying.md). Pure.
 
 use std::time::Duration;
 

@@ -1,5 +1,11 @@
-//! How failures of one key are followed up: back-off, the limit of one attempt, and the accounting of an
-//! episode. Counted for the key, not for each flush (docs/developing/notifying.md, tests/alertmanager/pipeline.md).
+//! How failures of one key are followed up: back-off, the limit of one attempt, and the accounting of an episode
+//! ("Retries" in docs/developing/notifying.md). Alertmanager counts for each flush (tests/alertmanager/pipeline.md).
+//!
+//! Here the back-off counts the key's failures on all nodes, and across flushes. It is [`FIRST_BACK_OFF`] after the
+//! first failure, grows by the factor 1.5 with each further one, varies by ± 50 %, and is at most [`longest_wait`].
+//!
+//! The nodes take turns within that one back-off, while Alertmanagers each retry by themselves. So that a new firing
+//! gets as many attempts as they would make, k nodes use the factor 1 + 0.5 / k, and a k-th of the longest wait.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -33,7 +39,8 @@ impl Pace {
         self.0.push_front(took);
     }
 
-    /// How long a request may plausibly take; `None` if there is too little to go by.
+    /// How long a request may plausibly take, which is four times the longest recent one. `None` if there is too
+    /// little to go by.
     #[must_use]
     pub fn plausible(&self) -> Option<Duration> {
         if self.0.len() < ANSWERS_MIN {

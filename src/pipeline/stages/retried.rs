@@ -47,7 +47,8 @@ impl Retried<'_> {
 
         let has_met_mute = has_suspended || was_suspended || has_dropped;
         // A silence shows that a person knows of the trouble, and an inhibition does not. The new alert may be the
-        // critical one that has replaced an undelivered warning.
+        // critical one that has replaced an undelivered warning. Ends wait for their flush even then, or a short
+        // recovery would close the incident.
         let may_replace_inhibited = content.is_page() && found.suppressed.has(Suppression::Inhibition);
         if has_met_mute && !may_replace_inhibited && !content.log_only && !self.has_unmuted(&found) {
             content.reason = None;

@@ -1,6 +1,7 @@
 //! What a log entry forgets, so that it stays in proportion to its group as it is now. Pure.
 //!
-//! The history of an alert that has left its group only keeps a node that was away from notifying its end again.
+//! The history of an alert that has left its group only keeps a node that was away from notifying its end again. So
+//! a node that was away for longer than a history is kept may repeat a "resolved".
 
 use std::{cmp::Reverse, collections::HashSet};
 

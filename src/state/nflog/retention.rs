@@ -1,8 +1,10 @@
-//! The rule for what the log keeps, shares and hashes (docs/developing/notifying.md). Pure.
+//! The rule for what the log keeps, shares and hashes. Pure.
 //!
-//! An entry lasts until it expires, and its group renews it while the receiver has one of the group's alerts as firing.
+//! An entry lasts until it expires, and peers get it for that long. Each flush renews it while the receiver has one of
+//! the group's alerts as firing, so an open firing reaches a new node at any age.
+//!
 //! Its *core* is its count, its times and the open firings of its last message, and no node forgets a part of that.
-//! Each node forgets the other histories at its own time, so nodes compare only cores.
+//! Each node forgets the other histories at its own time (`past`, `removal`), so nodes compare only cores.
 
 use std::{cmp::Reverse, time::Duration};
 
@@ -59,7 +61,8 @@ impl LogEntry {
     }
 
     /// Until when nodes compare the entry. They soon stop for a closed one, which a node may shed for room. A node that
-    /// has missed the closing message still counts its open copy, so that difference is noticed at any time.
+    /// has missed the closing message still counts its open copy, so that difference is noticed at any time. A node
+    /// that has to shed a newer or an open entry differs from its peers until that entry is no longer compared.
     pub(super) fn compared_until(&self) -> Time {
         if self.histories().any(|(_, history)| self.is_core(history)) {
             return self.expires_at;

@@ -1,5 +1,6 @@
-//! Log entries in protobuf: Alertmanager's fields under their numbers, ours from 1001 on
-//! (tests/alertmanager/cluster.md). The same bytes are in the store, in the snapshot file and between nodes.
+//! Log entries in protobuf: Alertmanager's fields under their numbers (tests/alertmanager/cluster.md), and ours from
+//! 1001 on (docs/developing/cluster-protocol.md). The same bytes are in the store, in the snapshot file and between
+//! nodes.
 //!
 //! Alertmanager reads fields 1 to 8, which are derived from ours. An entry without our fields was written by
 //! Alertmanager.

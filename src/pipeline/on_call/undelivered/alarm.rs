@@ -74,6 +74,7 @@ impl Alarm {
     }
 
     /// Whether the firing would have been among the unlisted ones, had its failure been known when the alarm was raised.
+    /// Only such a test can tell, because a list of a storm's alerts would have no bound.
     fn counts(&self, missed: &Missed) -> bool {
         self.has_unlisted
             && missed.due_at <= self.alert.accepted_at
@@ -92,6 +93,7 @@ impl Alarm {
     pub fn is_needed_for(&self, fate: Fate) -> bool {
         match fate {
             Fate::Waiting => true,
+            // The alarm fires until the log has its message. Otherwise it would end within its own `group_wait`.
             Fate::Over => !self.is_reported,
             Fate::Settled => false,
         }

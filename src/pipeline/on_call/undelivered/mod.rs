@@ -1,8 +1,10 @@
 //! Raises `NotificationUndelivered`, the *alarm*, for alerts that a watched receiver has not got
-//! ("The fallback" in docs/developing/notifying.md).
+//! (docs/on-call-rules.md). Each node notes the new firings of its failed requests (`delivery::missed`), and compares
+//! them with the alarms that it has in each sweep.
 //!
-//! Any node that has failed raises an alarm. A node resolves one only by facts that all nodes share, and never because
-//! it sees no failure. The alarms themselves are the only state that has to survive a node.
+//! Any node that has failed raises an alarm, because a request that hangs fails on one node only. A node resolves an
+//! alarm only by facts that all nodes share: the log, a mute or an end. If it did so because it sees no failure, a node
+//! that has not tried yet would resolve its peer's alarm. The alarms are the only state that has to survive a node.
 
 mod alarm;
 mod raising;
@@ -171,7 +173,8 @@ pub fn listed_as_undelivered(intake: &Intake, now: Time) -> BTreeSet<Fingerprint
 }
 
 impl WatchParts<'_> {
-    /// The nodes sweep one after the other, so that each knows the alarms of the one before.
+    /// The nodes sweep one after the other, so that each knows the alarms of the one before. Two that swept together
+    /// might divide the alerts differently, and raise different alarms for them.
     fn next_turn(&self) -> Instant {
         let position = self.peer.position();
         let place = position.wait.as_millis().checked_div(position.peer_timeout.as_millis()).unwrap_or(0);
