@@ -5,6 +5,9 @@
 //! an answer nobody knows it. While a request is under way others can ask its sender, if it runs and is in reach.
 //!
 //! A method `of_…` says whether the sender of the request `decider` could know of something.
+//!
+//! Less can reach a Carillon node in a migration. An Alertmanager shares no alerts and no claims, its gossip may be
+//! lost, its next log entry replaces the last, and an entry does not say which firing it is about.
 
 use std::ops::Range;
 

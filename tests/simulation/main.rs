@@ -12,11 +12,13 @@
 //! | `CARILLON_MINUTES` | virtual minutes of each run, 10 |
 //! | `CARILLON_CLASS` | only this class of faults; otherwise the seed decides |
 //! | `CARILLON_SHRINK` | in the twin, the mirror and `calls`: how many failing seeds of each harm are shrunk, 1 |
+//! | `CARILLON_KEEP` | in the twin: a file that gets the shrunk lives, in the form of `twin/found.jsonl` |
 //! | `CARILLON_DEPTH` | in the class `mirror-short`: the number of steps, 4 |
 //! | `CARILLON_RETENTIONS` | in the class `long`: the length of a life, 20 |
 //! | `CARILLON_ACCEPT` | `1`: the findings of this run become the known ones |
 //! | `CARILLON_RECORD` | a directory that gets all messages, to compare two builds |
-//! | `CARILLON_NODES` | `alertmanagers`: all nodes are models of Alertmanager |
+//! | `CARILLON_BUILD` | another build of this test, such as an earlier commit's, plays and judges the runs |
+//! | `CARILLON_NODES` | `alertmanagers`: all nodes are models of Alertmanager, and a migration replaces it by itself |
 //! | `CARILLON_LOG` | with one seed: the log of the nodes, a filter like `debug` or `carillon::cluster=trace` |
 //!
 //! The nodes are those of the product (`app::Node`) on a simulated machine: clock, network, disk and receivers.

@@ -1,4 +1,6 @@
 //! Records Carillon's messages in the directory `CARILLON_RECORD`, so that `diff -r` can compare two builds.
+//!
+//! A new hash map or metric alone can reorder simultaneous messages.
 
 use std::{env, fmt::Debug, fs, path::Path};
 

@@ -3,6 +3,21 @@
 //! The steady model never goes down, and the restarted one goes down with the nodes. Carillon has to lie between them
 //! (docs/developing/testing.md). It says in time what both say, says nothing that neither would say, and leaves each
 //! receiver with what the steady one said last.
+//!
+//! These switches are the exceptions:
+//!
+//! | switch | what it allows |
+//! |---|---|
+//! | `EventsLast` | an event inhibits until its end |
+//! | `GraceInhibits` | during its grace period, a stored source inhibits what fired before |
+//! | `NoSecondPage` | no second page if the receiver has the alert as firing, and its end fell into the downtime |
+//! | `HeldEnds` | the "resolved" of an expired alert is held |
+//! | `OwnTimes` | a message may be one `group_interval` later, and a shorter firing or end may be missed |
+//! | `LostLog` | a firing that was notified before all disks were lost need not be resolved |
+//!
+//! `OwnTimes` applies only if, since the start, a receiver has failed, a script has resolved an unknown alert, or
+//! several new alerts have waited in a pause. A life of the class `mirror` comes to this judge too, from the moment at
+//! which an alert has expired whose posts may have gone to a silent node.
 
 use std::ops::{Range, RangeInclusive};
 

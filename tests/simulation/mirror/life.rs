@@ -294,7 +294,8 @@ impl Life {
         self
     }
 
-    /// Every life of up to `depth` steps: from nothing, and after A and B were notified.
+    /// Every life of up to `depth` steps: from nothing, and after A and B were notified. Each further step makes the
+    /// run about nine times as long.
     pub fn all_short(settings: &[Setting], depth: u64) -> Vec<Life> {
         use Step::{Answer, EndSilence, Expire, Fire, Flush, Reload, Resolve, Silence};
         let posts = (0..3).flat_map(|alert| [Fire(alert), Resolve(alert), Expire(alert)]);

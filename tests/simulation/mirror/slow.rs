@@ -1,5 +1,7 @@
 //! What the manual promises to an integration that is slow or hangs. Its messages cannot equal the model's, because
-//! Carillon cuts a request off at other moments than Alertmanager does.
+//! Carillon cuts a request off at other moments than Alertmanager does. So less is asked of it: it gets no muted alert
+//! and no untrue "resolved", and has the true state when it is back. A working integration beside it must equal the
+//! model. No node fails in such a life once an integration is slow.
 
 use super::{
     life::{ALERTS, Life, Setting, Step},

@@ -1,5 +1,10 @@
 //! The shadow's verdict (docs/developing/testing.md). With Alertmanager's file it must not blame Carillon, and with a
 //! damaged one it must list each lost or delayed page. Neither may be reached by comparing little.
+//!
+//! With the same file, no notification may count as missed or late. With a damaged one, the headline must say that the
+//! files differ, and undamaged notifications must not be blamed. With either, each notification that is lost or delayed
+//! outside an outage must be listed. Beside a cluster, each stale repeat in the report must be one. Without restarts
+//! and stalls, none may be listed as a firing that the shadow did not follow.
 
 mod cases;
 mod judge;

@@ -1,4 +1,16 @@
 //! Draws a life from a seed. Each ingredient has its own dice; a few that seldom meet are also drawn together.
+//!
+//! | ingredient | drawn from |
+//! |---|---|
+//! | configuration | routes, receivers, `send_resolved`, URLs by label, timeouts, inhibition, time intervals, timers |
+//! | files that differ | briefly, or for good |
+//! | Prometheus | alone, in pairs, with `for`, restarting; behind load balancers; alert storms |
+//! | scripts | posts once or rarely, with far, missing, shortened or old ends |
+//! | outages of receivers | down, slow or hanging, for all groups, one team or one node, for seconds or hours |
+//! | their answers | refusals by size or for one alert, cuts at `max_alerts`, an error after the delivery |
+//! | operators | adding and removing nodes, empty, copied and old disks, a return after days, silences |
+//! | addresses | reused, wrong and shared |
+//! | machines | kills, restart loops, pauses, starvation, partitions, loss, lag, wrong clocks that are put right |
 
 use super::life::{
     Advertised, DAY, Disk, Ends, Event, HOUR, Host, Life, MINUTE, NEVER, Problem, Resolves, Sender, Starts, Target,

@@ -1,4 +1,5 @@
-//! The only ways in which Carillon may be worse than Alertmanager. docs/developing/testing.md has the same table.
+//! The only ways in which Carillon may be worse than Alertmanager. [`Trade::row`] has each one's bound, and what it
+//! buys. A trade is accepted only for the alerts and the time that its own fault has touched.
 
 mod copies;
 

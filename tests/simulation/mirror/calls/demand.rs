@@ -1,5 +1,9 @@
 //! Finds the calls that the model of Alertmanager makes and Carillon does not. A pager calls somebody when a "firing"
 //! message opens an incident. A further "firing" in an open incident calls nobody.
+//!
+//! If the model's pager calls for a group while an unmuted alert of it fires, Carillon must call too, at most
+//! [`LATENESS_MAX`] later. It need not if it has called since that alert began, or if its open incident began after the
+//! model's last one closed. The demand holds for each such alert, and for each integration that takes resolutions.
 
 use std::collections::BTreeMap;
 

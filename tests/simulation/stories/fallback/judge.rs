@@ -1,4 +1,5 @@
-//! The five promises of the fallback, and their limits as docs/known-limits.md states them.
+//! The five promises of the fallback: its message comes in time, says what was missed, comes once, resolves, and is not
+//! needless. docs/known-limits.md and docs/developing/rare-cases.md state their limits.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,8 @@
 //! Holds the receiver's record against the storm.
+//!
+//! An alert that ended under the mute must not arrive as firing afterwards, and any other must arrive once. Half of the
+//! backlog must arrive within the time that the rate limit needs for all groups, plus [`BACKLOG_WITHIN`]. The requests
+//! may be [`REQUESTS_FACTOR`] times as many as Alertmanager's back-off makes on each node.
 
 use super::{FIRST_FLUSH, GROUPS, Storm, service::Request};
 
