@@ -28,7 +28,8 @@ pub fn take<'s>(query: &ListQuery, members: &mut Vec<Member<'s>>) -> BTreeSet<&'
 /// The heartbeats that are no longer posted and that nobody has silenced, each with its end, the oldest first.
 ///
 /// A dead Prometheus concerns every team's screen. So the filter leaves a heartbeat out only by a label that tells its
-/// sender, such as `cluster`.
+/// sender, such as `cluster`. Garbage collection keeps such a heartbeat for `--data.retention` (`app::maintenance`),
+/// or until the node restarts.
 pub fn ran_out(cx: &Context<'_>, filter: &Filter) -> Vec<(Time, Labels)> {
     let expected = Expectations::of(&cx.config.route);
     let held = cx.held();

@@ -1,4 +1,5 @@
-//! The verdict for an alert that no longer fires here. It is green only if the record shows that all went well.
+//! The verdict for an alert that no longer fires here. It is green only if the record shows that all went well: each
+//! integration got its last firing as configured, no "resolved" is outstanding, and all nodes answered.
 
 use std::collections::BTreeMap;
 
