@@ -112,7 +112,7 @@ impl Told {
 #[test]
 fn each_switch_has_its_row_in_the_manual() {
     let page =
-        concat!(include_str!("../../../docs/differences.md"), include_str!("../../../docs/developing/rare-cases.md"));
+        concat!(include_str!("../../../docs/differences.md"), include_str!("../../../docs/small-differences.md"));
     for (difference, subject) in ROWS.into_iter().chain(RARE_ROWS) {
         assert!(page.contains(&format!("\n| {subject} |")), "{difference:?}");
     }
