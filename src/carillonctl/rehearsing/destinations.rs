@@ -144,12 +144,13 @@ impl<'c> Destinations<'c> {
             return router.targets(alert);
         }
 
-        match alert.get("receiver").and_then(|name| self.old_names.get(name)) {
-            Some(old) if side == 0 => {
-                router.fallbacks_of(&Labels::from_pairs(alert.iter().chain([("receiver", *old)])))
-            }
-            _ => router.fallbacks_of(alert),
-        }
+        let named = alert.get("receiver").unwrap_or_default();
+        let watched = if side == 0 { self.old_names.get(named).copied().unwrap_or(named) } else { named };
+        let mut routes = router.fallbacks_of(&Labels::from_pairs(alert.iter().chain([("receiver", watched)])));
+
+        // A receiver that fails cannot report that.
+        routes.retain(|route| *route.receiver != *watched);
+        routes
     }
 
     /// The alert's routes, by the id of their destination.

@@ -1,9 +1,6 @@
 //! Warns of routes for `NotificationUndelivered` that wake nobody.
 
-use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
-    sync::Arc,
-};
+use std::{collections::HashMap, sync::Arc};
 
 use super::findings::Lint;
 use crate::{
@@ -53,31 +50,30 @@ impl Lint<'_> {
     }
 }
 
-/// Finds the fallbacks without an integration, and those that watch another fallback.
+/// Finds the fallbacks without an integration, and those that watch only another fallback.
 fn silent_fallbacks(config: &Config) -> Remarks {
     let router = Router::new(&config.route);
-    let mut watching = Vec::new();
-    let mut fallbacks: BTreeMap<Arc<str>, BTreeSet<&str>> = BTreeMap::new();
+    let possible = Watched::possible(config, &router);
+
+    // For each route: the first integration that it watches, or a better one that gets ordinary alerts.
+    let mut watching: HashMap<&str, (&Route, Watched)> = HashMap::new();
     for watched in Watched::candidates(&config.route, &config.receivers) {
         for route in router.fallbacks_of(&watched.alarm_labels(&[])) {
-            fallbacks.entry(watched.receiver.clone()).or_default().insert(&route.receiver);
-            watching.push((route, watched.receiver.clone()));
+            if possible.contains(&watched) || !watching.contains_key(&*route.id) {
+                watching.insert(&route.id, (route, watched.clone()));
+            }
         }
     }
 
-    let all_fallbacks: BTreeSet<&str> = fallbacks.values().flatten().copied().collect();
     let mut remarks = Remarks::new();
-    for (route, watched) in watching {
+    for (route, watched) in watching.into_values() {
         let own = &*route.receiver;
-        let relies_on_chain = |(first, told): (&Arc<str>, &BTreeSet<&str>)| {
-            **first != *own && *first != watched && told.contains(&*watched) && !told.contains(own)
-        };
-
         let (what, advice) = if config.receiver(own).is_some_and(|receiver| receiver.integrations.is_empty()) {
             (format!("the fallback {own:?} has no integration, so it tells nobody"), EMPTY_ADVICE)
-        } else if all_fallbacks.contains(&*watched) && fallbacks.iter().any(relies_on_chain) {
+        } else if !possible.contains(&watched) && *watched.receiver != *own {
+            let first = &*watched.receiver;
             (
-                format!("{own:?} is not told when the fallback {watched:?} cannot deliver {UNDELIVERED_ALERT}"),
+                format!("{own:?} is not told when the fallback {first:?} cannot deliver {UNDELIVERED_ALERT}"),
                 CHAIN_ADVICE,
             )
         } else {
@@ -128,7 +124,8 @@ mod tests {
         for routes in [
             "{matchers: [ALARM], receiver: sms}",
             "{matchers: [ALARM], receiver: sms, continue: true}, {matchers: [ALARM], receiver: phone}",
-            "{matchers: [ALARM, receiver=pager], receiver: sms}, {matchers: [ALARM, receiver=sms], receiver: pager}",
+            "{matchers: [ALARM, receiver=pager], receiver: sms}, {matchers: [ALARM, receiver=sms], receiver: pager}, {receiver: sms}",
+            "{matchers: [ALARM, receiver=pager], receiver: sms}, {matchers: [ALARM], receiver: phone}, {receiver: sms}",
         ] {
             assert_eq!(remarks(Kind::SilentFallback, routes), [""; 0], "{routes}");
         }

@@ -1,5 +1,4 @@
-//! Derives the `NotificationUndelivered` alerts that Carillon can raise, so that a lost fallback shows as an alert that
-//! reaches nobody.
+//! Finds the receivers that lose their fallback. For that, `NotificationUndelivered` is compared as Carillon raises it.
 
 use std::{collections::BTreeSet, mem};
 
@@ -9,34 +8,82 @@ use crate::{
         Labels,
         own::{UNDELIVERED_ALERT, UNDELIVERED_ID},
     },
-    carillonctl::rehearsing::{destinations::Destinations, effects::with_label},
+    carillonctl::rehearsing::{
+        destinations::Destinations,
+        effects::{Effect, Effects, Weight, with_label},
+    },
     pipeline::on_call::Watched,
 };
 
 const ID: &str = "example";
+/// All labels of the alert.
+const LABELS: [&str; 5] = ["alert", "alertname", "integration", "receiver", UNDELIVERED_ID];
 
-/// Adds such an alert for each integration that has a fallback in either file. Of those that were derived from the
-/// matchers, it keeps only the ones that name a receiver of the new file.
-pub fn make_real(derived: &mut Derived, destinations: &Destinations<'_>) {
-    let possible = Watched::possible(destinations.configs[1], &destinations.routers[1]);
-    let receivers: BTreeSet<&str> = possible.iter().map(|one| &*one.receiver).collect();
-    let has_fallback = |alarm: &Labels| (0..2).any(|side| !destinations.routes(side, alarm).is_empty());
+pub struct Fallbacks<'c> {
+    destinations: &'c Destinations<'c>,
+    /// The integrations that a fallback can watch, in the old and the new file.
+    possible: [BTreeSet<Watched>; 2],
+}
 
-    let as_raised = |alert: Labels| {
-        if alert.get("alertname") != Some(UNDELIVERED_ALERT) {
-            return Some(alert);
+impl<'c> Fallbacks<'c> {
+    pub fn of(destinations: &'c Destinations<'c>) -> Self {
+        let possible = [0, 1].map(|side| Watched::possible(destinations.configs[side], &destinations.routers[side]));
+        Fallbacks { destinations, possible }
+    }
+
+    /// A `NotificationUndelivered` for each integration of the new file that has a fallback in either file.
+    pub fn alerts(&self) -> BTreeSet<Labels> {
+        let has_fallback = |alarm: &Labels| (0..2).any(|side| !self.destinations.routes(side, alarm).is_empty());
+        self.possible[1].iter().map(alarm_of).filter(has_fallback).collect()
+    }
+
+    /// Completes the derived alerts named `NotificationUndelivered`, and drops those that Carillon cannot raise.
+    pub fn correct(&self, derived: &mut Derived) {
+        let as_raised = |alert: Labels| {
+            if alert.get("alertname") != Some(UNDELIVERED_ALERT) {
+                return Some(alert);
+            }
+
+            let receiver = alert.get("receiver").or(self.possible[1].first().map(|one| &*one.receiver))?;
+            let exists = |one: &Watched| {
+                *one.receiver == *receiver && alert.get("integration").is_none_or(|kind| *kind == *one.kind)
+            };
+            let is_possible = self.possible[1].iter().any(exists) && alert.names().all(|name| LABELS.contains(&name));
+            is_possible.then(|| with_label(&with_label(&alert, "receiver", receiver), UNDELIVERED_ID, ID))
+        };
+        derived.alerts = mem::take(&mut derived.alerts).into_iter().filter_map(as_raised).collect();
+
+        let pairs = mem::take(&mut derived.pairs).into_iter();
+        derived.pairs = pairs.filter_map(|(target, source)| Some((as_raised(target)?, source))).collect();
+    }
+
+    /// Adds the alerts whose watched integration is gone from the file, and whose new receivers have no fallback.
+    pub fn add_replaced(&self, effects: &mut Effects, alerts: &BTreeSet<Labels>) {
+        let watched_among = |side: usize, integrations: BTreeSet<&Watched>| -> BTreeSet<String> {
+            let watched =
+                integrations.into_iter().filter(|one| !self.destinations.routes(side, &alarm_of(one)).is_empty());
+            watched.map(|one| one.receiver.to_string()).collect()
+        };
+        let gone = watched_among(0, self.possible[0].difference(&self.possible[1]).collect());
+        if gone.is_empty() {
+            return;
         }
 
-        let receiver = alert.get("receiver").or(receivers.first().copied()).filter(|name| receivers.contains(name))?;
-        Some(with_label(&with_label(&alert, "receiver", receiver), UNDELIVERED_ID, ID))
-    };
-    derived.alerts = mem::take(&mut derived.alerts).into_iter().filter_map(as_raised).collect();
+        let kept = watched_among(1, self.possible[1].iter().collect());
+        for alert in alerts {
+            let [old, new] = [0, 1].map(|side| self.destinations.routes(side, alert));
+            if new.iter().any(|route| kept.contains(&*route.receiver)) {
+                continue;
+            }
+            for route in old.iter().filter(|route| gone.contains(&*route.receiver)) {
+                effects.add(alert, Effect::new(Weight::Nobody, "loses the fallback of ", &route.receiver, ""));
+            }
+        }
+    }
+}
 
-    let pairs = mem::take(&mut derived.pairs).into_iter();
-    derived.pairs = pairs.filter_map(|(target, source)| Some((as_raised(target)?, source))).collect();
-
-    let alarms = possible.iter().map(|one| one.alarm_labels(&[(UNDELIVERED_ID, ID)]));
-    derived.alerts.extend(alarms.filter(has_fallback));
+fn alarm_of(watched: &Watched) -> Labels {
+    watched.alarm_labels(&[(UNDELIVERED_ID, ID)])
 }
 
 #[cfg(test)]
@@ -66,11 +113,37 @@ receivers:
             old.replace(": on-call", ": pager"),
             old.replace("routes: [", "routes: [{matchers: [alertname=~N.+]}, "),
             old.replace(", webhook_configs: [{url: 'http://x/sms'}]", ""),
+            old.replace("receiver: sms", "receiver: on-call"),
         ] {
             let (text, passes) = gate(&old, &new);
             assert!(!passes && text.contains("! reaches nobody; it went to sms"), "{new}\n{text}");
             assert!(!text.contains("now sent to on-call"), "{new}\n{text}");
         }
+    }
+
+    #[test]
+    fn a_new_pager_in_place_of_a_watched_one_needs_a_fallback() {
+        let old = FILE.replace("ROUTE", ROUTE).replace("=on-call", "=on-call, integration=pagerduty");
+        let renamed = |file: &str| file.replace(": on-call", ": pager").replace("key: k", "key: new");
+        let opsgenie = old.replace("pagerduty_configs: [{routing_key", "opsgenie_configs: [{api_key");
+
+        for new in [renamed(&FILE.replace("ROUTE", "")), renamed(&old), opsgenie.clone()] {
+            let (text, passes) = gate(&old, &new);
+            assert!(!passes && text.contains("! loses the fallback of on-call"), "{new}\n{text}");
+        }
+        for new in [renamed(&old).replace("=on-call", "=pager"), opsgenie.replace("=pagerduty", "=opsgenie")] {
+            let (text, passes) = gate(&old, &new);
+            assert!(passes, "{new}\n{text}");
+        }
+    }
+
+    #[test]
+    fn the_fallback_is_guarded_beside_given_alerts() {
+        let [old, new] = [ROUTE, ""].map(|route| FILE.replace("ROUTE", route));
+        let files = [("old", &*old), ("new", &*new), ("alerts", r#"[{"alertname": "A"}]"#)];
+
+        let (text, passes) = ctl("diff --fail-on=nobody --alerts=DIR/alerts DIR/old DIR/new", &files);
+        assert!(!passes && text.contains("! reaches nobody; it went to sms"), "{text}");
     }
 
     #[test]
@@ -83,6 +156,7 @@ receivers:
             (&FILE.replace("ROUTE", ""), &with),
             (&with, &with.replace("on-call", "pager")),
             (&with, &for_all),
+            (&with, &with.replace("routes: [", "routes: [{matchers: [team=db], group_wait: 10s}, ")),
             (&for_all, &with.replace("receiver=on-call", "receiver=~on-call|team")),
             (&with, &format!("{with}{rule}")),
         ] {

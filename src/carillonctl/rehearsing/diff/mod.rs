@@ -27,6 +27,7 @@ use serde_json::{Value, json};
 use self::{
     compare::Comparison,
     derived::Derived,
+    fallbacks::Fallbacks,
     pagers::{Names, Pagers},
     sides::Sides,
 };
@@ -125,18 +126,26 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
     } else if let Some(server) = &server {
         findings.add_given(&comparison, format!("of {}", server.shown()), active(server).await?);
     }
+
+    let fallbacks = Fallbacks::of(&destinations);
     if args.derived || args.alerts.is_none() {
-        findings.add_derived(&comparison);
+        findings.add_derived(&comparison, &fallbacks);
+    }
+
+    let has_no_alert = findings.sources.iter().all(|source| source.alerts.is_empty());
+    let alarms = fallbacks.alerts();
+    if !alarms.is_empty() {
+        findings.sources.push(Source { origin: "that Carillon raises for a fallback".to_owned(), alerts: alarms });
     }
 
     let alerts = findings.alerts();
+    fallbacks.add_replaced(&mut findings.effects, &alerts);
     comparison.add_routing(&mut findings.effects, &alerts);
     comparison.add_paging(&mut findings.effects, &alerts);
     unsendable::add_to(&mut findings.effects, files, &destinations, &alerts, context).await?;
     findings.print(args, &comparison, context.globals.output, out)?;
 
-    let doubt =
-        if alerts.is_empty() { Some("no alert was compared") } else { findings.doubts.first().map(String::as_str) };
+    let doubt = if has_no_alert { Some("no alert was compared") } else { findings.doubts.first().map(String::as_str) };
     verdict(args, &findings.effects, doubt)
 }
 
@@ -251,9 +260,9 @@ impl Findings {
         self.sources.push(Source { origin, alerts });
     }
 
-    fn add_derived(&mut self, comparison: &Comparison<'_>) {
+    fn add_derived(&mut self, comparison: &Comparison<'_>, fallbacks: &Fallbacks<'_>) {
         let mut derived = Derived::of(comparison);
-        fallbacks::make_real(&mut derived, comparison.destinations);
+        fallbacks.correct(&mut derived);
 
         for (target, source) in derived.pairs {
             comparison.add_inhibition(&mut self.effects, slice::from_ref(&target), &[source]);
