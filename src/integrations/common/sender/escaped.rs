@@ -1,7 +1,18 @@
 //! Finds a text in an error page that has escaped it for HTML or JSON. Servers differ in which characters they escape,
 //! and how, so each character may stand in any of its forms.
 
-const NAMED: [(&str, char); 5] = [("&amp;", '&'), ("&lt;", '<'), ("&gt;", '>'), ("&quot;", '"'), ("&apos;", '\'')];
+const SHORT: [(&str, char); 10] = [
+    ("&amp;", '&'),
+    ("&lt;", '<'),
+    ("&gt;", '>'),
+    ("&quot;", '"'),
+    ("&apos;", '\''),
+    (r"\/", '/'),
+    (r#"\""#, '"'),
+    (r"\\", '\\'),
+    (r"\n", '\n'),
+    (r"\t", '\t'),
+];
 
 /// Replaces each occurrence of `wanted`, which must not be empty.
 pub fn replace(page: &str, wanted: &str, replacement: &str) -> String {
@@ -41,10 +52,7 @@ fn first_escape(text: &str) -> Option<(char, &str)> {
         let (digits, rest) = number.split_at_checked(4)?;
         return Some((coded(digits, 16)?, rest));
     }
-    if let Some(rest) = text.strip_prefix("\\/") {
-        return Some(('/', rest));
-    }
-    NAMED.iter().find_map(|(name, found)| Some((*found, text.strip_prefix(name)?)))
+    SHORT.iter().find_map(|(name, found)| Some((*found, text.strip_prefix(name)?)))
 }
 
 #[cfg(test)]
@@ -63,6 +71,11 @@ mod tests {
         ] {
             assert_eq!(replace(&format!("é {form} &amp; {form}"), "/send?a=1&key=it's<", "X"), "é X &amp; X");
         }
+    }
+
+    #[test]
+    fn quotes_and_backslashes_are_found_in_json() {
+        assert_eq!(replace(r#"{"password": "a\"b\\c"}"#, r#"a"b\c"#, "X"), r#"{"password": "X"}"#);
     }
 
     proptest! {
