@@ -189,7 +189,8 @@ impl Collector {
                 target,
                 attempts: decision.count,
                 error: error.unwrap_or_else(|| "no answer".into()),
-                alerts: [firing, resolved].concat(),
+                alerts: [&*firing, &*resolved].concat(),
+                resolved: resolved.into(),
                 delivered_before: Vec::new(),
                 delivered_at: None,
             };
@@ -400,9 +401,11 @@ fn runs(
             run.last = run.last.max(failure.last);
             run.attempts = run.attempts.saturating_add(failure.attempts);
             run.error = failure.error;
-            run.alerts.extend(failure.alerts);
-            run.alerts.sort_unstable();
-            run.alerts.dedup();
+            for (all, more) in [(&mut run.alerts, failure.alerts), (&mut run.resolved, failure.resolved)] {
+                all.extend(more);
+                all.sort_unstable();
+                all.dedup();
+            }
         } else {
             open.insert(Arc::as_ptr(&failure.target), all.len());
             all.push(failure);

@@ -35,7 +35,8 @@ pub fn notification(sent: &Notified) -> usize {
 
 pub fn failure(failure: &Failure) -> usize {
     // `delivered_before` is filled later, with at most the same alerts.
-    2 * (size_of::<Failure>() + size_of_val(failure.alerts.as_slice())) + failure.error.len()
+    let alerts = 2 * size_of_val(failure.alerts.as_slice()) + size_of_val(failure.resolved.as_slice());
+    2 * size_of::<Failure>() + alerts + failure.error.len()
 }
 
 /// Without its targets, which the events share.

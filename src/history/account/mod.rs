@@ -27,6 +27,8 @@ use super::decision_log::{Answered, Decision, Muted, NodeAnswer, Query, Reader, 
 use crate::{
     alert::{Fingerprint, FingerprintMap, Labels, has_heartbeat_name, own::is_drill_alert},
     base::{allocator, blocking, clock::Time},
+    config::Config,
+    integrations::IntegrationConfig,
 };
 
 /// From this many firings of one alert in a day on, it flaps.
@@ -104,6 +106,8 @@ pub struct Failure {
     /// The last one.
     pub error: Box<str>,
     pub alerts: Vec<Fingerprint>,
+    /// Those of `alerts` that an attempt had as resolved.
+    pub resolved: Vec<Fingerprint>,
     /// Those of `alerts` whose firing an earlier message had delivered to this target.
     pub delivered_before: Vec<Fingerprint>,
     /// When a retry delivered these alerts.
@@ -263,6 +267,16 @@ impl Account {
         let mut gone: BTreeSet<&Arc<str>> = witnessed.map(|sent| &sent.node).collect();
         gone.retain(|sender| !nodes.is_empty() && nodes.iter().all(|node| node.node != **sender));
         self.gaps.extend(gone.into_iter().map(|sender| Gap::Node(Arc::clone(sender), Answered::No)));
+    }
+}
+
+impl Target {
+    /// The integration that has this target's receiver, kind and index in `config`.
+    #[must_use]
+    pub fn integration_in<'c>(&self, config: &'c Config) -> Option<&'c IntegrationConfig> {
+        let Slot { kind, index } = &self.integration;
+        let mut integrations = config.receiver(&self.receiver)?.integrations.iter();
+        integrations.find(|one| *one.kind == **kind && one.index == *index as usize)
     }
 }
 

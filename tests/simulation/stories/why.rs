@@ -139,11 +139,29 @@ fn the_hand_over_names_a_receiver_until_it_delivers_again(nodes: usize) {
 
     let text = site.page(nodes - 1, "/report?format=shift");
     assert!(text.contains("Receivers that fail:\n- on-call: webhook: answered 500 (last attempt, "), "{text}");
+    let filtered = "/report?format=shift&filter=alertname%3DDisk";
+    assert!(site.page(nodes - 1, filtered).contains("Receivers that fail"));
 
     site.recover("on-call");
     site.fire("Watchdog/a");
     site.until(280);
-    assert!(!site.page(nodes - 1, "/report?format=shift").contains("Receivers that fail"));
+    for uri in ["/report?format=shift", filtered] {
+        assert!(!site.page(nodes - 1, uri).contains("Receivers that fail"), "{uri}");
+    }
+}
+
+#[test]
+fn an_end_that_is_not_sent_is_not_called_undelivered() {
+    let mut site = Site::new(1, &PLAIN.replace("{url:", "{send_resolved: false, url:"));
+    site.fire("Disk/a");
+    site.until(40);
+    site.fail("on-call", Failure::Status401);
+    site.fire("Disk/b");
+    site.until(100);
+    site.resolve("Disk/a");
+
+    site.until(220);
+    assert!(site.page(0, "/why?outcome=failed").contains("1 alert not delivered"));
 }
 
 #[test]

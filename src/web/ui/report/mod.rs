@@ -128,8 +128,7 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         });
     let terms = Terms { zone: request.time.zone, ..terms };
 
-    let mut account = search.account(cx).await;
-    let last_failures = LastFailure::all(cx.config, &account);
+    let (mut account, last_failures) = account_with_last_failures(cx, &search).await;
     let all = silences.all();
     let has_heartbeats = request.query.text("heartbeats") == Some("true");
     let leave_out = |account: &mut Account| if has_heartbeats { 0 } else { account.leave_out_heartbeats() };
@@ -241,6 +240,26 @@ fn name_of(difference: &Difference) -> String {
 
 fn wait(row: &Row) -> String {
     row.seconds_to_acknowledge.map_or_else(|| "–".to_owned(), |seconds| span(TimeDelta::seconds(seconds)))
+}
+
+/// With a filter, another team's alert may have reached a receiver after its last failure. So the record of all alerts
+/// is then asked too.
+async fn account_with_last_failures(cx: &Context<'_>, search: &Search<'_>) -> (Account, Vec<LastFailure>) {
+    let account = search.account(cx).await;
+    let mut failures = LastFailure::all(cx.config, &account);
+    let selects_alerts = !search.query.matchers.is_empty() || !search.query.words.is_empty();
+    let since = failures.iter().map(|failure| failure.at).min().filter(|_| selects_alerts);
+    if since.is_none() {
+        return (account, failures);
+    }
+
+    let of_all = account.replace(cx.decisions(), &Query { since, ..Query::default() }, cx.request.time.now).await;
+    let still_failing = LastFailure::all(cx.config, &of_all);
+    failures.retain(|failure| still_failing.iter().any(|other| other.receiver == failure.receiver));
+
+    // Only one account is in memory at a time.
+    drop(of_all);
+    (search.account(cx).await, failures)
 }
 
 /// The account of the same length of time before `account`, if the record has all of it.

@@ -9,10 +9,9 @@ use crate::{
     base::clock::Time,
     config::Config,
     history::account::{
-        Account, FLAPPING_FROM, Failure, Target,
+        Account, FLAPPING_FROM, Failure,
         report::{Report, Row, Terms},
     },
-    integrations::IntegrationConfig,
     pipeline::on_call::EXPECTED_LABEL,
     state::silence::{Silence, State},
     web::ui::{
@@ -31,8 +30,8 @@ const NEVER_DELIVERED_MAX: usize = 50;
 
 /// An integration whose last attempt has failed.
 pub struct LastFailure {
-    receiver: Arc<str>,
-    at: Time,
+    pub receiver: Arc<str>,
+    pub at: Time,
     error: String,
 }
 
@@ -40,12 +39,9 @@ impl LastFailure {
     /// Those of the integrations that are still configured. `account` must still have its heartbeats.
     pub fn all(config: &Config, account: &Account) -> Vec<LastFailure> {
         let configured = |failure: &Failure| {
-            let Target { receiver, integration: slot, .. } = &*failure.target;
-            let is_same = |one: &IntegrationConfig| *one.kind == *slot.kind && one.index == slot.index as usize;
-            let error = format!("{}: {}", slot.kind, plain_error(&failure.error));
-
-            let is_configured = config.receiver(receiver)?.integrations.iter().any(is_same);
-            is_configured.then(|| LastFailure { receiver: Arc::clone(receiver), at: failure.last, error })
+            let kind = failure.target.integration_in(config)?.kind;
+            let error = format!("{kind}: {}", plain_error(&failure.error));
+            Some(LastFailure { receiver: Arc::clone(&failure.target.receiver), at: failure.last, error })
         };
         account.last_failures().into_iter().filter_map(configured).collect()
     }

@@ -126,7 +126,7 @@ impl Explanation<'_> {
                     (&sent.target, sent.at, false, decision_text::notified(self.cx, status))
                 }
                 What::Failed(failure) => {
-                    let Some(words) = story::loss(self.account, failure, self.fingerprint) else { continue };
+                    let Some(words) = story::loss(self.cx.config, failure, self.fingerprint) else { continue };
                     (&failure.target, failure.last, true, words)
                 }
                 What::NeverDelivered(lost) => (&lost.target, lost.start, true, "never delivered"),

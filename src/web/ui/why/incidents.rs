@@ -142,10 +142,8 @@ impl Explanation<'_> {
     }
 
     /// `send_resolved` as it is now; `None` if the integration is gone.
-    fn takes_ends(&self, Target { receiver, integration, .. }: &Target) -> Option<bool> {
-        let mut all = self.cx.config.receiver(receiver)?.integrations.iter();
-        let config = all.find(|one| one.kind == &*integration.kind && one.index == integration.index as usize)?;
-        Some(config.send_resolved)
+    fn takes_ends(&self, target: &Target) -> Option<bool> {
+        Some(target.integration_in(self.cx.config)?.send_resolved)
     }
 
     /// `None` if its group no longer has the alert.

@@ -11,6 +11,7 @@ use super::{
 use crate::{
     alert::Fingerprint,
     base::clock::Time,
+    config::Config,
     history::{
         account::{Account, Event, FLAPPING_FROM, Failure, Firing, Notified, Past, Target, What},
         decision_log::{RECENT, Status, Why},
@@ -88,14 +89,15 @@ fn receiver_of<'a>(event: &Event<'a>) -> Option<&'a str> {
     }
 }
 
-/// The words for what a failure has cost an alert. `None` if the receiver has the alert, and it still fired then.
-pub fn loss(account: &Account, failure: &Failure, alert: Fingerprint) -> Option<&'static str> {
+/// The words for what a failure has cost an alert. `None` if the receiver has the firing, and no end was due.
+pub fn loss(config: &Config, failure: &Failure, alert: Fingerprint) -> Option<&'static str> {
     if !failure.delivered_before.contains(&alert) {
         return Some("not delivered");
     }
 
-    let end = account.alerts.get(&alert)?.firing_at(failure.last)?.end?;
-    (end <= failure.last).then_some("“resolved” not delivered")
+    // The record also lists the ends that an integration without `send_resolved` only logs.
+    let sends_ends = failure.target.integration_in(config).is_some_and(|integration| integration.send_resolved);
+    (sends_ends && failure.resolved.contains(&alert)).then_some("“resolved” not delivered")
 }
 
 /// Whether two events that are close in time are one line.
@@ -271,7 +273,7 @@ impl Picture {
         let sent = account.notifications.iter().filter(|sent| now - sent.at < RECENT && sent.firing.contains(&alert));
         let sent: Vec<_> = sent.filter(|sent| !sent.cut.contains(&alert)).map(|sent| (sent.at, sent.at)).collect();
         let mutes = past.iter().flat_map(|past| &past.mutes).map(|mute| (mute.from, mute.last));
-        let lost = |run: &&Failure| run.delivered_at.is_none() && loss(account, run, alert).is_some();
+        let lost = |run: &&Failure| run.delivered_at.is_none() && loss(cx.config, run, alert).is_some();
         let failed = account.failures.iter().filter(lost).map(|run| (run.from, run.last));
 
         let fired = match firings.len() {

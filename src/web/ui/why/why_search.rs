@@ -16,6 +16,7 @@ use super::{
 use crate::{
     alert::{Entry, Fingerprint, Labels},
     base::clock::Time,
+    config::Config,
     history::{
         account::Account,
         decision_log::{Muted, Outcome, Status},
@@ -123,7 +124,7 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
     }
 
     let account = search.account(cx).await;
-    let mut all = findings(&account);
+    let mut all = findings(cx.config, &account);
     all.retain(|finding| only.is_none_or(|outcome| finding.has(outcome)));
     all.sort_by_cached_key(|finding| {
         // In a chosen period, people look for a moment.
@@ -172,7 +173,7 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
     render(StatusCode::OK, &page)
 }
 
-fn findings(account: &Account) -> Vec<Finding<'_>> {
+fn findings<'a>(config: &Config, account: &'a Account) -> Vec<Finding<'a>> {
     let mut all = Vec::with_capacity(account.alerts.values().map(|past| past.receivers.len()).sum());
     for (&fingerprint, past) in &account.alerts {
         for (receiver, checked) in &past.receivers {
@@ -209,7 +210,7 @@ fn findings(account: &Account) -> Vec<Finding<'_>> {
         for alert in &failure.alerts {
             let Some(finding) = find(&mut all, *alert, &failure.target.receiver) else { continue };
             finding.failed =
-                finding.failed.max(story::loss(account, failure, *alert).map(|words| (failure.last, words)));
+                finding.failed.max(story::loss(config, failure, *alert).map(|words| (failure.last, words)));
         }
     }
 
