@@ -36,7 +36,7 @@ groups:
         labels: {severity: critical, queue: first}
       - alert: QueueFull
         expr: vector(1)
-        for: 45s
+        for: 70s
         labels: {severity: critical, queue: further}
       - alert: Watchdog
         expr: vector(1)
