@@ -39,17 +39,15 @@ pub(super) struct Identity {
 }
 
 impl Identity {
-    /// Takes the name from the flag, else from the data directory, else generates one. Saves the result.
+    /// Takes the name from the flag, else from the data directory, else generates one.
+    ///
+    /// The name is saved only when the node joins the cluster, so that a start that fails earlier does not mark the
+    /// directory as that of a cluster's node.
     pub fn of(options: &ClusterOptions, disk: &dyn SmallFiles, machine: &Machine) -> Result<Self, SetupError> {
         let saved = Self::load(disk)?;
         let generation = saved.as_ref().map_or(0, |saved| saved.generation);
         let name = options.peer_name.clone().or_else(|| saved.as_ref().map(|saved| saved.name.clone()));
-        let identity = Identity { name: name.unwrap_or_else(|| generated_name(machine)), generation };
-
-        if saved.as_ref() != Some(&identity) {
-            identity.save(disk);
-        }
-        Ok(identity)
+        Ok(Identity { name: name.unwrap_or_else(|| generated_name(machine)), generation })
     }
 
     /// Saves a new generated name for the next start.

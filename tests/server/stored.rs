@@ -224,3 +224,21 @@ fn a_shadows_recorded_reasons_and_counts_are_reported() {
     assert_eq!(report["fallbacks"][0]["integration"], "slack[0]");
     assert_eq!(report["rough"]["slack"]["alertmanager"], 1);
 }
+
+#[test]
+fn only_a_start_that_joins_the_cluster_marks_the_data_directory() {
+    let dir = crate::support::dir_with("route: {receiver: undefined}");
+    let marker = dir.path().join("data/carillon.node");
+    let start = || crate::support::Server::try_start(dir.path(), &["--cluster.listen-address=127.0.0.1:0"]);
+    let write_config = |text| fs::write(dir.path().join("alertmanager.yml"), text).unwrap();
+
+    assert!(start().is_err() && !marker.exists());
+
+    write_config("{route: {receiver: r}, receivers: [{name: r}]}");
+    assert_eq!(start().unwrap().stop(), Some(0));
+    let saved = fs::read(&marker).unwrap();
+
+    write_config("route: {receiver: undefined}");
+    assert!(start().is_err());
+    assert_eq!(fs::read(&marker).unwrap(), saved);
+}
