@@ -19,6 +19,7 @@ mod extra;
 #[cfg(test)]
 pub(crate) mod goldens;
 mod inherit;
+mod invisible;
 #[cfg(test)]
 mod manual;
 pub mod model;
@@ -187,7 +188,7 @@ pub fn parse_with_places(
     });
 
     let no_thread = |error| Err(Stop::because(format!("no thread to read the configuration: {error}")).into());
-    (loaded.unwrap_or_else(no_thread), found)
+    (loaded.unwrap_or_else(no_thread).map_err(|error| invisible::point_out(error, text)), found)
 }
 
 fn expand_and_decode(text: &str, mut tree: Tree, dir: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {

@@ -1,0 +1,121 @@
+//! Names the invisible characters that may have caused an error. They get into a file when it is copied from a web
+//! page or a chat.
+
+use super::ConfigError;
+use crate::go::text::is_printable;
+
+const NAMES: [(char, &str); 14] = [
+    ('\u{a0}', "no-break space"),
+    ('\u{ad}', "soft hyphen"),
+    ('\u{2002}', "en space"),
+    ('\u{2003}', "em space"),
+    ('\u{2009}', "thin space"),
+    ('\u{200b}', "zero-width space"),
+    ('\u{200c}', "zero-width non-joiner"),
+    ('\u{200d}', "zero-width joiner"),
+    ('\u{200e}', "left-to-right mark"),
+    ('\u{200f}', "right-to-left mark"),
+    ('\u{202f}', "narrow no-break space"),
+    ('\u{2060}', "word joiner"),
+    ('\u{3000}', "ideographic space"),
+    ('\u{feff}', "byte order mark"),
+];
+
+/// Adds a remark to each fault that quotes such a character, or whose line in `file` has one. If there is no such
+/// fault, an indentation with such a character is named, because that can cause faults far from its own line.
+pub fn point_out(error: ConfigError, file: &str) -> ConfigError {
+    let (mut message, mut faults) = match error {
+        ConfigError::Invalid { message, faults } => (message, faults),
+        ConfigError::Extra(text) => {
+            return ConfigError::Extra(text.clone() + &in_quotation(&text).unwrap_or_default());
+        }
+        other => return other,
+    };
+
+    let lines = Vec::from_iter(file.trim_start_matches('\u{feff}').lines());
+    let mut first = None;
+    for fault in &mut faults {
+        let in_its_line = || {
+            let number = fault.line? as usize;
+            in_line(number, lines.get(number.checked_sub(1)?)?)
+        };
+        if let Some(remark) = in_its_line().or_else(|| in_quotation(&fault.reason)) {
+            fault.reason += &remark;
+            first.get_or_insert(remark);
+        }
+    }
+
+    if first.is_none() {
+        first = (1..).zip(&lines).find_map(|(number, line)| in_line(number, indentation(line)));
+        if let Some((fault, remark)) = faults.first_mut().zip(first.as_ref()) {
+            fault.reason += remark;
+        }
+    }
+
+    message += &first.unwrap_or_default();
+    ConfigError::Invalid { message, faults }
+}
+
+fn is_invisible(c: char) -> bool {
+    !c.is_ascii() && !is_printable(c)
+}
+
+fn indentation(line: &str) -> &str {
+    let content = line.trim_start_matches(|c| c == ' ' || is_invisible(c));
+    line.strip_suffix(content).unwrap_or_default()
+}
+
+fn in_line(number: usize, line: &str) -> Option<String> {
+    let found = line.chars().find(|c| is_invisible(*c))?;
+    Some(format!(" (line {number} has {})", described(found)))
+}
+
+/// An error quotes a character as it is, or as Go escapes it.
+fn in_quotation(reason: &str) -> Option<String> {
+    let escaped = || NAMES.iter().map(|(c, _)| *c).find(|c| reason.contains(&format!("\\u{:04x}", u32::from(*c))));
+    let found = reason.chars().find(|c| is_invisible(*c)).or_else(escaped)?;
+    Some(format!(" (this has {})", described(found)))
+}
+
+fn described(c: char) -> String {
+    let name = NAMES.iter().find(|(known, _)| *known == c).map(|(_, name)| format!(", {name}"));
+    format!("the invisible character U+{:04X}{}", u32::from(c), name.unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use crate::config::{ConfigError, LoadOptions, parse};
+
+    /// The message and the reason of each fault.
+    fn said(route: &str) -> Vec<String> {
+        let file = format!("route:\n{route}\nreceivers:\n- name: a\n");
+        let Err(ConfigError::Invalid { message, faults }) = parse(&file, Path::new("/"), &LoadOptions::default())
+        else {
+            panic!("{route:?} is accepted")
+        };
+        [message].into_iter().chain(faults.into_iter().map(|fault| fault.reason)).collect()
+    }
+
+    #[test]
+    fn an_invisible_character_is_named_wherever_it_breaks_the_file() {
+        for (route, name) in [
+            ("\u{a0} receiver: a", "line 2 has the invisible character U+00A0, no-break space"),
+            ("  receiver:\u{a0}a", "U+00A0, no-break space"),
+            ("  receiver: a\u{200b}", "U+200B, zero-width space"),
+            ("  receiver: a\n  group_wait: 1m\u{202f}", "U+202F, narrow no-break space"),
+            ("  receiver: a\n  routes:\n\u{3000}- receiver: a\n    continue: true", "U+3000, ideographic space"),
+            ("  rece\u{2063}iver: a", "U+2063)"),
+        ] {
+            let said = said(route);
+            assert!(said[0].contains(name) && said[1..].iter().any(|reason| reason.contains(name)), "{said:?}");
+        }
+    }
+
+    #[test]
+    fn a_character_in_the_text_of_another_line_is_not_blamed() {
+        let said = said("  # a\u{a0}note\n  recéiver: a");
+        assert!(said.iter().all(|text| !text.contains("invisible")), "{said:?}");
+    }
+}
