@@ -113,3 +113,22 @@ fn every_limit_of_the_manual_is_counted_from_zero() {
         );
     }
 }
+
+#[test]
+fn the_log_names_a_senders_clock_that_is_minutes_behind() {
+    let dir = dir_with(CONFIG);
+    let server = Server::start(dir.path(), &[]);
+    let ago = |seconds| (chrono::Utc::now() - chrono::TimeDelta::seconds(seconds)).to_rfc3339();
+
+    let start = ago(360);
+    for seconds in [150, 140, 130, 120] {
+        let labels = json!({"alertname": "Fire"});
+        let url = "http://prometheus-1:9090/graph";
+        server
+            .post_alerts(&json!([{"labels": labels, "startsAt": start, "endsAt": ago(seconds), "generatorURL": url}]));
+    }
+
+    wait_for_line(&server, "a sender's clock seems to be behind");
+    let log = server.log();
+    assert_eq!(log.matches(r#""sender":"prometheus-1:9090""#).count(), 1, "{log}");
+}

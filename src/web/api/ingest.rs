@@ -16,6 +16,7 @@ use super::{
     answer::{self, Answer, Fault, refused},
     body::{ReadBody, alerts_body},
     body_text,
+    slow_clocks::SlowClocks,
 };
 use crate::{
     alert::{Posted, matcher::ParseMode},
@@ -79,6 +80,7 @@ pub(super) struct Ingest {
     alerts: Arc<Alerts>,
     intake: Intake,
     counters: Counters,
+    slow_clocks: SlowClocks,
 }
 
 impl Ingest {
@@ -90,6 +92,7 @@ impl Ingest {
             alerts: Arc::clone(&handles.alerts),
             intake: handles.intake.clone(),
             counters: Counters::new(&handles.metrics),
+            slow_clocks: SlowClocks::default(),
         }
     }
 
@@ -108,6 +111,7 @@ impl Ingest {
             self.alerts.note_post();
 
             let valid = self.validate(drafts, now, resolve_timeout, &mut errors);
+            self.slow_clocks.warn_of(&valid, now);
             no_room += self.intake.accept(&valid, now);
         });
 

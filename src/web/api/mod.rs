@@ -25,6 +25,7 @@ mod receivers;
 mod report;
 mod serialized;
 mod silences;
+mod slow_clocks;
 mod status;
 
 #[cfg(test)]
