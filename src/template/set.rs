@@ -13,7 +13,7 @@ use super::{
     TemplateError, Templates,
     data::Data,
     engine::{
-        ast::Tree,
+        ast::{Node, Tree},
         exec::{self, RouteLabels},
         html, limits,
         parse::{self, Trees},
@@ -141,6 +141,19 @@ impl Program {
 
     pub fn main(&self) -> &Tree {
         &self.main
+    }
+
+    /// Whether `nodes` call a template that is not shipped. The recursion ends because no shipped template calls itself.
+    pub fn calls_own(&self, set: &Set, nodes: &[Node]) -> bool {
+        nodes.iter().any(|node| match node {
+            Node::Template { name, .. } if self.local.contains_key(name) || !set.is_shipped(name) => true,
+            Node::Template { name, .. } => set.get(name).is_some_and(|tree| self.calls_own(set, &tree.root)),
+            Node::If(branch) | Node::With(branch) | Node::Range(branch) => {
+                self.calls_own(set, &branch.body)
+                    || self.calls_own(set, branch.otherwise.as_deref().unwrap_or_default())
+            }
+            Node::Text { .. } | Node::Action(_) | Node::Break(_) | Node::Continue(_) => false,
+        })
     }
 
     /// A template by name: the string's own first, unless it is empty and the set has it.

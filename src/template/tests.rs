@@ -609,3 +609,22 @@ fn the_manuals_recipe_says_what_has_changed_and_lists_all_in_a_reminder() {
         assert_eq!(templates.text(r#"{{ template "changes" . }}"#, &data).unwrap(), wanted);
     }
 }
+
+#[test]
+fn a_template_is_the_users_by_its_definition_and_not_by_its_name() {
+    let defining = |name: &str| format!("{{{{ define `{name}` }}}}x{{{{ end }}}}");
+    let calls_own = |defined: &str, source: &str| {
+        Templates::from_texts([("own.tmpl", &*defining(defined))]).unwrap().calls_own_template(source)
+    };
+
+    let call = |name: &str| format!("{{{{ if .Status }}}}{{{{ template `{name}` . }}}}{{{{ end }}}}");
+    for name in ["team.hosts", "team.default.hosts", "discord.default.content"] {
+        assert!(calls_own(name, &call(name)), "{name}");
+    }
+    assert!(calls_own("__subject", &call("slack.default.title")), "through a shipped one");
+    assert!(calls_own("team.hosts", &(call("slack.default.title") + &call("team.hosts"))));
+
+    for source in [call("slack.default.title"), call("__subject"), "a template for {{ .Status }}".to_owned()] {
+        assert!(!calls_own("team.hosts", &source), "{source}");
+    }
+}

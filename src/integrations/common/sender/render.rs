@@ -57,8 +57,7 @@ impl Render<'_> {
             self.templates.text_within(source, data, bytes)?
         };
 
-        let calls_own_template = source.contains("template") && !source.contains(".default.");
-        if calls_own_template || source.contains(".Alerts") {
+        if source.contains(".Alerts") || self.templates.calls_own_template(source) {
             self.notification.faults.note_own_list();
         }
         Ok(rendered)
