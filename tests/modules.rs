@@ -71,7 +71,10 @@ const ORDERS: &[(&str, &str)] = &[
         "note explain heartbeats lint loading own_functions template_check check_config config_show migrate routes \
          template",
     ),
-    ("carillonctl/configuration/lint", "findings matchers contradiction earlier_routes fallback missed_hours rules"),
+    (
+        "carillonctl/configuration/lint",
+        "findings matchers contradiction earlier_routes fallback grouping missed_hours rules",
+    ),
     ("carillonctl/rehearsing", "wording rendered settings destinations renames effects unsendable preview diff test"),
     (
         "carillonctl/rehearsing/diff",

@@ -49,12 +49,14 @@ pub enum Kind {
     AbsentFile,
     /// No error with `--strict`: a fallback that tells nobody takes nothing from the other routes.
     SilentFallback,
+    /// No error with `--strict`: the route works, although a later alert may call nobody.
+    UngroupedPager,
 }
 
 impl Kind {
     /// Whether `--strict` accepts it.
     pub fn is_only_note(self) -> bool {
-        matches!(self, Kind::AbsentFile | Kind::SilentFallback)
+        matches!(self, Kind::AbsentFile | Kind::SilentFallback | Kind::UngroupedPager)
     }
 
     pub fn name(self) -> String {

@@ -4,6 +4,7 @@ mod contradiction;
 mod earlier_routes;
 mod fallback;
 mod findings;
+mod grouping;
 mod matchers;
 mod missed_hours;
 mod rules;
@@ -40,6 +41,7 @@ pub fn lint(config: &Config, places: &[Place], cluster: Cluster, now: Time) -> V
     lint.route(&config.route, None, Some(&[]), "route", cluster);
     lint.missed_hours(now);
     lint.fallback_routes();
+    lint.ungrouped_pagers(&config.route, None, "route");
     lint.receivers(config);
     lint.rules(config);
     lint.time_intervals(config, places);

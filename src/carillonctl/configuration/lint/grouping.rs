@@ -1,0 +1,57 @@
+//! Remarks on routes whose alerts all share one incident of a pager.
+
+use super::findings::Lint;
+use crate::{carillonctl::configuration::note::Kind, config::Route};
+
+/// The services that keep one incident for each group key.
+const WITH_INCIDENTS: [&str; 4] = ["pagerduty", "opsgenie", "victorops", "incidentio"];
+
+impl Lint<'_> {
+    /// Looks at `route` and its children, as far as they lack a `group_by`. An empty list counts as one.
+    pub fn ungrouped_pagers(&mut self, route: &Route, parent: Option<&Route>, path: &str) {
+        let is_set = self.lines.contains_key(&*format!("{path}.group_by"));
+        if is_set || route.group_by_all || !route.group_by.is_empty() {
+            return;
+        }
+
+        let mut integrations = self.config.receiver(&route.receiver).into_iter().flat_map(|one| &one.integrations);
+        let is_pager = integrations.any(|integration| WITH_INCIDENTS.contains(&integration.kind));
+        if is_pager && parent.is_none_or(|parent| parent.receiver != route.receiver) {
+            let what = format!(
+                "without group_by, all alerts of this route share one incident of {:?}, so a later one may call nobody",
+                &*route.receiver
+            );
+            let advice = "set group_by, for example to [alertname], or to [] if one incident is what you want";
+            self.add(Kind::UngroupedPager, path, what, advice);
+        }
+
+        for (index, child) in route.routes.iter().enumerate() {
+            self.ungrouped_pagers(child, Some(route), &format!("{path}.routes[{index}]"));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{super::tests::notes, *};
+
+    fn noted_routes(route: &str) -> Vec<String> {
+        let receivers = "[{name: pager, pagerduty_configs: [{routing_key: k}]}, {name: hook, webhook_configs: [{url: 'http://x/'}]}]";
+        let notes = notes(&format!("route: {{{route}}}\nreceivers: {receivers}"));
+        notes.into_iter().filter(|note| note.kind == Some(Kind::UngroupedPager)).map(|note| note.path).collect()
+    }
+
+    #[test]
+    fn a_route_to_a_pager_gets_one_note_unless_it_has_or_inherits_a_group_by() {
+        for (route, noted) in [
+            ("receiver: pager, routes: [{matchers: [a=b]}]", &["route"][..]),
+            ("receiver: hook, routes: [{receiver: pager, group_by: [a]}, {receiver: pager}]", &["route.routes[1]"]),
+            ("receiver: hook", &[]),
+            ("receiver: pager, group_by: []", &[]),
+            ("receiver: hook, group_by: ['...'], routes: [{receiver: pager}]", &[]),
+        ] {
+            assert_eq!(noted_routes(route), noted, "{route}");
+        }
+        assert!(Kind::UngroupedPager.is_only_note());
+    }
+}
