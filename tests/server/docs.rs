@@ -106,6 +106,27 @@ fn path_exists(file: &Path, cited: &str) -> bool {
 }
 
 #[test]
+fn no_link_is_dead_in_the_manual_of_a_package() {
+    let script = fs::read_to_string(Path::new(ROOT).join("deploy/packages/build")).unwrap();
+    let (_, function) = script.split_once("stage_manual() {").unwrap();
+    let (steps, _) = function.split_once("\n}").unwrap();
+
+    let root = tempfile::tempdir().unwrap();
+    let mut stage = std::process::Command::new("bash");
+    stage.args(["-ec", steps, "stage", "manual"]).env("root", root.path()).env("repo", ROOT);
+    assert!(stage.env("here", Path::new(ROOT).join("deploy/packages")).status().unwrap().success());
+
+    let mut checked = 0;
+    for page in files_below(root.path()).iter().filter(|path| extension(path) == "md") {
+        for link in prose(&fs::read_to_string(page).unwrap()).flat_map(|(_, line)| links(line)) {
+            assert!(link_resolves(page, link), "{}: {link}", page.display());
+            checked += 1;
+        }
+    }
+    assert!(checked > 500, "only {checked} links are left");
+}
+
+#[test]
 fn relative_links_and_anchors_resolve() {
     let (mut checked, mut broken) = (0, Vec::new());
     for (page, text) in text_files().filter(|(path, _)| extension(path) == "md") {

@@ -22,6 +22,7 @@ pub const FILES: &[&str] = &[
     "packages/musl/cc",
     "packages/musl/find_object.c",
     "packages/notes",
+    "packages/unlink",
     "packages/release",
 ];
 
