@@ -26,7 +26,7 @@ fn ended(mut alerts: Value) -> Value {
 
 #[test]
 fn the_samples_are_readable_at_every_width() {
-    sample::BOTH.iter().for_each(check_readable);
+    sample::ALL.iter().for_each(check_readable);
 }
 
 fn check_readable(sample: &Sample) {
@@ -64,7 +64,7 @@ fn check_readable(sample: &Sample) {
 
 #[test]
 fn a_row_keeps_what_tells_it_apart_at_every_width() {
-    sample::BOTH.iter().for_each(check_ungrouped);
+    sample::ALL.iter().for_each(check_ungrouped);
 }
 
 fn check_ungrouped(sample: &Sample) {

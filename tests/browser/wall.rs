@@ -18,7 +18,7 @@ const SCREENS: [(u32, u32); 4] = [(900, 900), (1024, 768), (1440, 900), (1920, 1
 
 #[test]
 fn the_wall_fills_its_screen_and_keeps_names_whole() {
-    sample::BOTH.iter().for_each(check_wall);
+    sample::ALL.iter().for_each(check_wall);
 }
 
 fn check_wall(sample: &Sample) {

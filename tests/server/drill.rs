@@ -272,7 +272,7 @@ fn a_closed_terminal_ends_the_drill_in_order_except_under_nohup() {
 #[test]
 #[ignore = "long tier"]
 fn the_sample_installations_pass_the_drill_and_the_checks() {
-    for sample in sample::BOTH {
+    for sample in sample::ALL {
         let people = Hook::start();
         let port = free_ports(1)[0];
         let dir = dir_with(&sample.config(&people).replace(":9099/", &format!(":{port}/")));

@@ -1,4 +1,4 @@
-//! The two installations in `tests/samples`, each with a configuration and alerts.
+//! The three installations in `tests/samples`, each with a configuration and alerts.
 
 use chrono::{TimeDelta, Utc};
 use serde_json::Value;
@@ -25,7 +25,14 @@ pub const BARE_METAL: Sample = Sample {
     alerts: include_str!("../samples/bare-metal.json"),
 };
 
-pub const BOTH: [Sample; 2] = [KUBERNETES, BARE_METAL];
+/// Its alerts share the `instance` of an exporter, and other labels say which topic, table or port they are about.
+pub const EXPORTERS: Sample = Sample {
+    name: "exporters",
+    config: include_str!("../samples/exporters.yml"),
+    alerts: include_str!("../samples/exporters.json"),
+};
+
+pub const ALL: [Sample; 3] = [KUBERNETES, BARE_METAL, EXPORTERS];
 
 impl Sample {
     /// Every receiver but the drill's posts to `hook`, with its name as the query.

@@ -26,7 +26,7 @@ use crate::{
                 list_query::{ListQuery, View},
                 rows::{Line, beyond_rows},
                 texts::RowText,
-                title,
+                title::{self, Title},
                 writer::RowWriter,
             },
             request::PageRequest,
@@ -159,16 +159,23 @@ fn groups<'s>(writer: &RowWriter<'s>, shown: &Shown, matching: &[Member<'s>]) ->
         moved.sort();
     }
 
-    let listed = page.iter().map(|listed| group(writer, shown, listed, true));
+    let heads = Title::among_groups(page.iter());
+    let listed = page.iter().map(|listed| group(writer, shown, listed, &heads, true));
     LiveList {
-        groups: listed.chain(off_page.iter().map(|moved| group(writer, shown, moved, false))).collect(),
+        groups: listed.chain(off_page.iter().map(|moved| group(writer, shown, moved, &heads, false))).collect(),
         size: page.main.size("group", "groups"),
         more_suppressed: page.more_suppressed(),
         ..LiveList::default()
     }
 }
 
-fn group(writer: &RowWriter<'_>, shown: &Shown, group: &ListGroup<'_>, is_listed: bool) -> LiveGroup {
+fn group(
+    writer: &RowWriter<'_>,
+    shown: &Shown,
+    group: &ListGroup<'_>,
+    heads: &Title<'_>,
+    is_listed: bool,
+) -> LiveGroup {
     let members = group.members.iter().copied().filter(|member| shown.alerts.contains(&member.id())).collect();
     let mut rows = ListGroup { id: group.id, labels: group.labels.clone(), members };
     rows.sort();
@@ -177,7 +184,7 @@ fn group(writer: &RowWriter<'_>, shown: &Shown, group: &ListGroup<'_>, is_listed
     let described = if is_of_rows { &rows } else { group };
     let first = if shown.groups.contains(&group.id) { described.members.first() } else { None };
     let head = first.map(|first| LiveHead {
-        line: writer.head(described, *first),
+        line: writer.head(described, *first, heads),
         is_firing: first.is_firing(),
         since: writer.request.time.short(title::since(*first, &described.members)),
         beyond: beyond_rows(group.members.len() - rows.members.len()),

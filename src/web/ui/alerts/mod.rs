@@ -323,7 +323,8 @@ fn table(writer: &RowWriter<'_>, matching: &[Member<'_>]) -> List {
     let title = Title::among(&page.items);
     let rows = page.items.iter().map(|member| {
         let mut row = writer.row(member.alert, member.group, member.state(), &title);
-        let (labels, more) = title.fitting(member.alert.labels(), &RowText::default(), TABLE_LABELS_WIDTH);
+        let text = RowText::of(member.alert.labels(), &member.alert.entry.lock().annotations);
+        let (labels, more) = title.fitting(member.alert.labels(), &text, TABLE_LABELS_WIDTH);
         row.line.more_labels = more;
         row.line.labels =
             labels.iter().map(|(name, value)| cut_link(name, value, &query.with_label(request, name, value))).collect();

@@ -164,6 +164,7 @@ function updateHead(group, now) {
   markGone(group, !head);
   if (!head) return;
   for (const part of ['.meta', '.size']) putContent($(part, line), $(part, head));
+  if (!group.matches('.one')) putContent($('.t', line), $('.t', head));
   copyState(group, head);
   const isOfRows = now.hasAttribute('data-of-rows') && $$('[data-a]', now).every(row => ids.includes(row.dataset.a));
   if (ids.length && !isOfRows) return;

@@ -35,6 +35,8 @@ use crate::{
 
 /// The room for labels in a closed row, in characters.
 const LABELS_WIDTH: usize = 50;
+/// The room in a group's head for the labels that its alerts share, in characters.
+const SHARED_LABELS_WIDTH: usize = 80;
 
 /// For `line.html`: the columns that groups and alerts have alike.
 #[derive(Default)]
@@ -207,7 +209,7 @@ impl RowWriter<'_> {
     fn first_line(&self, group: &ListGroup<'_>, first: Member<'_>, heads: &Title<'_>) -> Line {
         let time = self.past(first, &group.members);
         if group.members.len() > 1 {
-            return Line { name: Some(group_name(group, heads)), time, ..self.head(group, first) };
+            return Line { name: Some(group_name(group, heads)), time, ..self.head(group, first, heads) };
         }
 
         let text = RowText::of(first.alert.labels(), &first.alert.entry.lock().annotations);
@@ -224,7 +226,7 @@ impl RowWriter<'_> {
     }
 
     /// The parts of a group's head that change with its members. `first` is the most urgent of them.
-    pub fn head(&self, group: &ListGroup<'_>, first: Member<'_>) -> Line {
+    pub fn head(&self, group: &ListGroup<'_>, first: Member<'_>, heads: &Title<'_>) -> Line {
         let text = if group.labels.get("alertname").is_some() {
             Html::of(Prose(&cut(&summary(&first.alert.entry.lock().annotations), SUMMARY_MAX)))
         } else {
@@ -235,6 +237,7 @@ impl RowWriter<'_> {
             severity: Html::default(),
             size: size(&group.members),
             text,
+            labels: heads.shared_by(group, SHARED_LABELS_WIDTH).into_iter().map(tinted_label).collect(),
             status: self.meta(group),
             ..Line::of(first)
         }

@@ -9,11 +9,13 @@ use super::{
 use crate::{
     alert::Labels,
     base::clock::Time,
-    web::ui::shared::naming::{SCOPES, affected, identifying, is_subject, is_technical},
+    web::ui::shared::naming::{HOSTS, SCOPES, affected, identifying, is_subject, is_technical},
 };
 
 /// Labels in a closed row.
 const ROW_LABELS: usize = 3;
+/// Shared labels in the head of a group.
+const HEAD_LABELS: usize = 4;
 
 /// Chooses the labels of rows.
 #[derive(Default)]
@@ -77,13 +79,40 @@ impl<'s> Title<'s> {
             let is_new = !added.contains(pair) && !text.says(pair.1) && group.labels.get(pair.0).is_none();
             differs && is_new && !is_technical(labels, **pair) && !SCOPES.contains(&pair.0)
         };
-        let further = own.iter().find(is_telling);
+        // A host alone may be an exporter, and then it takes a topic and its partition to name the thing.
+        let has_only_hosts = added.iter().all(|(name, _)| HOSTS.contains(name));
+        let further = Vec::from_iter(own.iter().filter(is_telling).take(1 + usize::from(has_only_hosts)));
 
         added.extend(further);
         added.retain(|pair| own.contains(pair) && !text.says(pair.1));
         let more = own.len() - added.len();
         pairs.append(&mut added);
         (pairs, more)
+    }
+
+    /// The labels that all alerts of a group share and that its rows leave out, such as a topic or a table. Those that
+    /// few other groups have come first, and the first one is returned even if it does not fit into `width`.
+    pub fn shared_by<'l>(&self, group: &ListGroup<'l>, width: usize) -> Vec<(&'l str, &'l str)> {
+        let [first, others @ ..] = group.members.as_slice() else { return Vec::new() };
+        let labels = first.alert.labels();
+        let in_rows = affected(labels);
+
+        let mut pairs = identifying(labels);
+        pairs.retain(|pair| {
+            let is_shown = in_rows.contains(pair) || group.labels.get(pair.0).is_some();
+            let is_telling = !is_shown && !is_technical(labels, *pair) && !SCOPES.contains(&pair.0);
+            is_telling && others.iter().all(|other| other.alert.labels().get(pair.0) == Some(pair.1))
+        });
+        pairs.sort_by_key(|(name, value)| self.firsts.iter().filter(|other| other.get(name) == Some(value)).count());
+
+        let mut count = 0;
+        let mut used = 0;
+        pairs.retain(|(name, value)| {
+            count += 1;
+            used += name.len() + value.len() + 2;
+            count == 1 || (count <= HEAD_LABELS && used <= width)
+        });
+        pairs
     }
 
     /// Shows no label of these names.
@@ -125,6 +154,12 @@ impl<'s> Title<'s> {
             let means_little = is_technical(labels, (name, value)) && !(name == "job" && has_other_job);
             if !is_needed && (text.says(value) || (means_little && text.names_subject())) {
                 return false;
+            }
+
+            // An exporter's host must not push out the things that it watches.
+            let is_shared_host = is_needed && alike.len() == before && HOSTS.contains(&name);
+            if is_shared_host {
+                return true;
             }
 
             count += 1;

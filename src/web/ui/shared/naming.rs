@@ -26,7 +26,7 @@ const IDENTIFYING: [&str; 15] = [
     "container",
 ];
 /// Those of them that name a machine.
-const HOSTS: [&str; 4] = ["node", "host", "hostname", "instance"];
+pub const HOSTS: [&str; 4] = ["node", "host", "hostname", "instance"];
 /// Labels that say where an alert is or whose, but not what it is about.
 pub const SCOPES: [&str; 8] = ["cluster", "datacenter", "dc", "env", "environment", "region", "team", "zone"];
 /// Labels that mean little to a reader, even if they are unique.

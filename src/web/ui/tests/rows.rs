@@ -162,3 +162,47 @@ async fn a_head_gives_a_reason_only_if_all_its_alerts_have_it() {
         assert!(page.contains("2 silenced"));
     }
 }
+
+async fn with_exporters() -> Browser {
+    let config =
+        include_str!("../../../../tests/samples/exporters.yml").replace("webhook_configs:", "# webhook_configs:");
+    let browser = Browser::of(api(&config), &WebOptions::default(), "");
+
+    browser.post_alerts(include_str!("../../../../tests/samples/exporters.json")).await;
+    browser
+}
+
+#[tokio::test]
+async fn the_head_of_a_group_names_the_thing_that_its_alerts_share() {
+    let browser = with_exporters().await;
+    for (name, shared) in [
+        ("KafkaConsumerLag", &["consumergroup=billing-writer topic=orders.v2"][..]),
+        ("PostgresIndexBloat", &["relname=invoices"]),
+        ("SnmpFanFailed", &["entPhysicalName=Fan 2"]),
+        ("ErrorBudgetBurn", &["slo=checkout-availability"]),
+    ] {
+        let page = browser.page(&format!("/alerts?filter=alertname%3D{name}")).await;
+        let head = &texts(&page, "t", "<span class=\"time\">")[0];
+        assert!(shared.iter().all(|labels| head.contains(labels)), "{name}: {head}");
+        assert!(["env=", "team=", "job=", "instance="].iter().all(|label| !head.contains(label)), "{name}: {head}");
+    }
+
+    let page = browser.page("/alerts?filter=alertname%3DKafkaConsumerStalled").await;
+    assert_eq!(texts(&page, "t", "<span class=\"time\">")[0], "", "these alerts share no topic");
+}
+
+#[tokio::test]
+async fn a_shared_instance_leaves_room_for_the_thing() {
+    let browser = with_exporters().await;
+
+    let page = browser.page("/alerts?filter=alertname%3DKafkaConsumerStalled").await;
+    let rows = texts(&page, "t", "<span class=\"time\">").concat();
+    assert!(rows.contains("consumergroup=mailer topic=signups"), "{rows}");
+
+    let labels = texts(&browser.page("/alerts").await, "t", "<span class=\"time\">").concat();
+    assert!(labels.contains("partition=7 topic=payments"), "a group of one: {labels}");
+
+    let page = browser.page("/alerts?view=flat&filter=alertname%3DPostgresTableNotVacuumed").await;
+    let rows = texts(&page, "c-lab", "</td>").concat();
+    assert!(rows.contains("relname=sessions") && !rows.contains("instance="), "{rows}");
+}
