@@ -153,7 +153,7 @@ fn the_configuration_of_the_routing_page_passes_its_tests() {
     let dir = tempfile::tempdir().unwrap();
     files("docs/routing.md").into_iter().for_each(|(name, text)| fs::write(dir.path().join(name), text).unwrap());
     let output = run(dir.path(), &block_with("docs/routing.md", "carillonctl test"));
-    assert!(output.contains("4 of 4 tests passed.") && output.contains("firing db-1: /var is full"), "{output}");
+    assert!(output.contains("4 of 4 tests passed.") && output.contains("firing db-1 db: /var is full"), "{output}");
 }
 
 #[test]
@@ -407,6 +407,7 @@ fn a_silence_that_ends_soon_raises_one_alert() {
 
     let alerts = server.get("/api/v2/alerts");
     assert_eq!(alerts.as_array().unwrap().len(), 1, "{alerts}");
+    assert_eq!(alerts[0]["labels"]["matchers"], "alertname=Other");
     assert_eq!(alerts[0]["endsAt"], server.get(&format!("/api/v2/silence/{id}"))["endsAt"]);
     assert_eq!(hook.wait("the team is warned", |all| all.first().cloned()).alerts("silence"), [id]);
 }

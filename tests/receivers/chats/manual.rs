@@ -18,7 +18,7 @@ const PAGE: &str = include_str!("../../../docs/chats.md");
 const SUMMARY: &str = "disk: \"full\" #1";
 
 /// The integrations of the page's receiver `name`, with `address` as the host of all URLs.
-fn example(name: &str, address: &str) -> String {
+pub fn example(name: &str, address: &str) -> String {
     let (_, rest) = PAGE.split_once(&format!("\n- name: {name}\n")).unwrap();
     let list =
         rest.lines().take_while(|line| line.is_empty() || line.starts_with(' ')).collect::<Vec<_>>().join("\n  ");
@@ -59,7 +59,7 @@ async fn the_chats_accept_the_examples() {
 
             let marks = match *name {
                 "own-text" => ["- 恢复 disk", "- 告警 disk"],
-                _ if name.ends_with("-webhook") => ["resolved a: ", "firing b: "],
+                _ if name.ends_with("-webhook") => ["resolved a api: ", "firing b api: "],
                 _ => ["✅", "🔥"],
             };
             assert!(marks.iter().all(|mark| text.contains(mark)), "{name}: {text}");
@@ -70,20 +70,27 @@ async fn the_chats_accept_the_examples() {
 #[tokio::test(start_paused = true)]
 async fn recipes_render_what_their_services_expect() {
     let request = async |name: &str| request(name, Answer::status(200)).await;
-    let lines = format!("resolved a: {SUMMARY}\nfiring b: {SUMMARY}\n");
+    let lines = format!("resolved a api: {SUMMARY}\nfiring b api: {SUMMARY}\n");
     assert_eq!(request("gotify").await.json(), json!({"title": "[FIRING] High", "message": lines, "priority": 8}));
     assert_eq!(
         request("signal").await.json(),
         json!({"number": "+49123", "recipients": ["+49456"], "message": format!("[FIRING] High\n{lines}")})
     );
-    assert_eq!(request("ntfy").await.json(), json!({"topic": "TOPIC", "title": "[FIRING] High", "message": lines}));
+    assert_eq!(
+        request("ntfy").await.json(),
+        json!({
+            "topic": "TOPIC",
+            "title": "[FIRING] 1 firing, 1 resolved: High",
+            "message": format!("firing b api: {SUMMARY}\nresolved a api: {SUMMARY}\n"),
+        })
+    );
     let seen = request("zulip").await;
     assert!(seen.uri.ends_with("&desc=summary") && seen.json()["alerts"][1]["annotations"]["summary"] == SUMMARY);
     assert_eq!(seen.json()["alerts"][0]["status"], "resolved");
 
     let message = request("slack-blocks").await.json();
-    assert_eq!(message["blocks"][1]["text"]["text"], format!("firing b: {SUMMARY}"));
-    assert_eq!(message["blocks"][2]["text"]["text"], format!("resolved a: {SUMMARY}"));
+    assert_eq!(message["blocks"][1]["text"]["text"], format!("firing b api: {SUMMARY}"));
+    assert_eq!(message["blocks"][2]["text"]["text"], format!("resolved a api: {SUMMARY}"));
 }
 
 #[test]
@@ -169,7 +176,7 @@ async fn slacks_blocks_show_the_text_of_alerts_as_text() {
         let plain = |text: &str| json!({"type": "plain_text", "text": text, "emoji": false});
         assert_eq!(message["text"], "[FIRING] &lt;!here&gt; &amp;");
         assert_eq!(message["blocks"][0], json!({"type": "header", "text": plain("[FIRING] <!here> &")}));
-        assert_eq!(message["blocks"][1], json!({"type": "section", "text": plain(&format!("firing a: {text}"))}));
+        assert_eq!(message["blocks"][1], json!({"type": "section", "text": plain(&format!("firing a api: {text}"))}));
     }
 }
 
@@ -185,7 +192,7 @@ async fn slacks_blocks_list_firing_alerts_first_and_count_the_whole_of_a_large_g
     let message = slack_message(&notification).await;
 
     let text = |block: usize| message["blocks"][block]["text"]["text"].as_str().unwrap();
-    assert!((1..=10).all(|block| text(block).starts_with("firing a: é🔥x")));
+    assert!((1..=10).all(|block| text(block).starts_with("firing a api: é🔥x")));
     assert!(text(11).ends_with("|5000 firing, 2 resolved>, 4992 not shown"), "{}", text(11));
 }
 
@@ -207,7 +214,10 @@ async fn the_template_of_the_routing_page_tells_resolved_alerts_from_firing_ones
     let notifier = build(&format!("slack_configs: [{{api_url: 'http://{}/', text: {text}}}]", vendor.address));
     notifier.notify(&partly_resolved()).await.unwrap();
 
-    assert_eq!(vendor.last().json()["attachments"][0]["text"], format!("resolved a: {SUMMARY}\nfiring b: {SUMMARY}\n"));
+    assert_eq!(
+        vendor.last().json()["attachments"][0]["text"],
+        format!("resolved a api: {SUMMARY}\nfiring b api: {SUMMARY}\n")
+    );
 }
 
 #[tokio::test(start_paused = true)]

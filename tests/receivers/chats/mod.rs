@@ -5,6 +5,7 @@ mod manual;
 mod messages;
 pub mod mock;
 mod pacing;
+mod recipes;
 mod threads;
 
 use carillon::{alert::Labels, integrations::Notification};
