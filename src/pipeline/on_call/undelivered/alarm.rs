@@ -79,15 +79,11 @@ impl Alarm {
         self.has_unlisted
             && missed.due_at <= self.alert.accepted_at
             && Some(level(&missed.entry)) >= self.lowest
-            && (self.is_mixed() || self.title() == text::title(&[missed]))
+            && (text::is_mixed(self.title(), &self.alert.annotations) || self.title() == text::title(&[missed]))
     }
 
     fn title(&self) -> &str {
         self.alert.labels.get(text::ALERT_LABEL).unwrap_or_default()
-    }
-
-    fn is_mixed(&self) -> bool {
-        text::is_mixed(self.title(), &self.alert.annotations)
     }
 
     pub fn is_needed_for(&self, fate: Fate) -> bool {
@@ -125,15 +121,14 @@ impl Alarm {
             }
         }
 
-        // Labels cannot change. So a node that knows the remaining alerts raises a new alarm for them.
-        let has_stale_title = self.is_mixed() && settled.first() == self.listed.first();
-        let is_misleading = has_stale_title || settled.len() == self.listed.len();
-        let is_replaced = is_misleading && self.is_needed && !self.is_reported;
+        // An alarm that lists no stuck alert any more would mislead. A node that knows the others raises a new one.
+        let lists_none = settled.len() == self.listed.len();
+        let is_replaced = lists_none && self.is_needed && !self.is_reported;
 
         if !is_needed || is_replaced || fates.timers(labels).is_none() {
             return Some(post(annotations, fates.now.max(*starts_at)));
         }
-        if !settled.is_empty() && !is_misleading {
+        if !settled.is_empty() && !lists_none {
             return Some(post(&text::without(annotations, &settled), fates.now + ALARM_LIFE));
         }
 
