@@ -81,7 +81,7 @@ async fn recipes_render_what_their_services_expect() {
         json!({
             "topic": "TOPIC",
             "title": "[FIRING] 1 firing, 1 resolved: High",
-            "message": format!("firing b api: {SUMMARY}\nresolved a api: {SUMMARY}\n"),
+            "message": format!("firing High b api: {SUMMARY}\nresolved High a api: {SUMMARY}\n"),
         })
     );
     let seen = request("zulip").await;
@@ -89,8 +89,8 @@ async fn recipes_render_what_their_services_expect() {
     assert_eq!(seen.json()["alerts"][0]["status"], "resolved");
 
     let message = request("slack-blocks").await.json();
-    assert_eq!(message["blocks"][1]["text"]["text"], format!("firing b api: {SUMMARY}"));
-    assert_eq!(message["blocks"][2]["text"]["text"], format!("resolved a api: {SUMMARY}"));
+    assert_eq!(message["blocks"][1]["text"]["text"], format!("firing High b api: {SUMMARY}"));
+    assert_eq!(message["blocks"][2]["text"]["text"], format!("resolved High a api: {SUMMARY}"));
 }
 
 #[test]
@@ -176,7 +176,10 @@ async fn slacks_blocks_show_the_text_of_alerts_as_text() {
         let plain = |text: &str| json!({"type": "plain_text", "text": text, "emoji": false});
         assert_eq!(message["text"], "[FIRING] &lt;!here&gt; &amp;");
         assert_eq!(message["blocks"][0], json!({"type": "header", "text": plain("[FIRING] <!here> &")}));
-        assert_eq!(message["blocks"][1], json!({"type": "section", "text": plain(&format!("firing a api: {text}"))}));
+        assert_eq!(
+            message["blocks"][1],
+            json!({"type": "section", "text": plain(&format!("firing High a api: {text}"))})
+        );
     }
 }
 
@@ -192,7 +195,7 @@ async fn slacks_blocks_list_firing_alerts_first_and_count_the_whole_of_a_large_g
     let message = slack_message(&notification).await;
 
     let text = |block: usize| message["blocks"][block]["text"]["text"].as_str().unwrap();
-    assert!((1..=10).all(|block| text(block).starts_with("firing a api: é🔥x")));
+    assert!((1..=10).all(|block| text(block).starts_with("firing High a api: é🔥x")));
     assert!(text(11).ends_with("|5000 firing, 2 resolved>, 4992 not shown"), "{}", text(11));
 }
 

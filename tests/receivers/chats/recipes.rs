@@ -109,3 +109,28 @@ async fn the_recipe_for_ntfy_begins_with_the_alert_that_caused_the_message() {
     assert!(text.starts_with("firing web-177.") && text.matches("web-177.").count() == 1, "{text}");
     assert!(text.len() <= 4096 && sent["title"].as_str().unwrap().contains("200 firing"), "{sent}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn long_labels_exceed_no_limit_and_push_out_no_summary() {
+    let alert = |number| Alert {
+        labels: Labels::from_pairs([("id", &*"/kubepods".repeat(60)), ("pod", &*format!("cart-{number}"))]),
+        annotations: Labels::from_pairs([("summary", "Memory is short")]),
+        ..firing().alerts.remove(0)
+    };
+    let notification = Notification { alerts: (0..60).map(alert).collect(), ..firing() };
+
+    for (name, bytes_max) in [
+        ("wecom-webhook", 4096),
+        ("ntfy", 4096 + 200),
+        ("slack-blocks", 12_000),
+        ("dingtalk-webhook", 20_000),
+        ("feishu-webhook", 20_000),
+        ("googlechat-webhook", 32_000),
+    ] {
+        let vendor = Vendor::start(|_| Answer::status(200)).await;
+        build(&example(name, &vendor.address.to_string())).notify(&notification).await.unwrap();
+
+        let body = vendor.last().json().to_string();
+        assert!(body.len() <= bytes_max && body.contains("cart-0: Memory is short"), "{name}: {} bytes", body.len());
+    }
+}
