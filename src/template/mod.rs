@@ -168,11 +168,11 @@ impl Templates {
         name.is_some_and(|name| self.set.is_shipped(name))
     }
 
-    /// Whether `source` can call a template that the user has defined or redefined, directly or through shipped ones.
+    /// Whether `source` can call a template that the user has defined or redefined, and that reads the alerts.
     #[must_use]
-    pub fn calls_own_template(&self, source: &str) -> bool {
+    pub fn has_own_list(&self, source: &str) -> bool {
         let has_call = source.contains("{{") && (source.contains("template") || source.contains("block"));
-        has_call && self.program(source).is_ok_and(|program| program.calls_own(&self.set, &program.main().root))
+        has_call && self.program(source).is_ok_and(|program| program.has_own_list(&self.set))
     }
 
     /// Renders `source` as plain text. An empty source gives the empty string.

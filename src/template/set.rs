@@ -13,7 +13,7 @@ use super::{
     TemplateError, Templates,
     data::Data,
     engine::{
-        ast::{Node, Tree},
+        ast::{Node, Pipe, Tree},
         exec::{self, RouteLabels},
         html, limits,
         parse::{self, Trees},
@@ -143,17 +143,34 @@ impl Program {
         &self.main
     }
 
-    /// Whether `nodes` call a template that is not shipped. The recursion ends because no shipped template calls itself.
-    pub fn calls_own(&self, set: &Set, nodes: &[Node]) -> bool {
-        nodes.iter().any(|node| match node {
-            Node::Template { name, .. } if self.local.contains_key(name) || !set.is_shipped(name) => true,
-            Node::Template { name, .. } => set.get(name).is_some_and(|tree| self.calls_own(set, &tree.root)),
-            Node::If(branch) | Node::With(branch) | Node::Range(branch) => {
-                self.calls_own(set, &branch.body)
-                    || self.calls_own(set, branch.otherwise.as_deref().unwrap_or_default())
+    /// See [`Templates::has_own_list`]. A shipped template counts as the user's own if one of theirs calls it.
+    pub fn has_own_list(&self, set: &Set) -> bool {
+        let reads_alerts = |pipe: &Pipe| ["Alerts", "toJson"].iter().any(|word| pipe.to_string().contains(word));
+
+        let mut called = BTreeSet::new();
+        let mut unread = Vec::from_iter(self.main.root.iter().map(|node| (node, false)));
+        while let Some((node, is_own)) = unread.pop() {
+            let (pipe, is_own) = match node {
+                Node::Template { name, pipe, .. } => {
+                    let is_own = is_own || self.local.contains_key(name) || !set.is_shipped(name);
+                    let body = self.find(set, name).filter(|_| called.insert((name, is_own)));
+                    unread.extend(body.into_iter().flat_map(|tree| &tree.root).map(|node| (node, is_own)));
+                    (pipe.as_ref(), is_own)
+                }
+                Node::If(branch) | Node::With(branch) | Node::Range(branch) => {
+                    let bodies = branch.body.iter().chain(branch.otherwise.iter().flatten());
+                    unread.extend(bodies.map(|node| (node, is_own)));
+                    (Some(&branch.pipe), is_own)
+                }
+                Node::Action(pipe) => (Some(pipe), is_own),
+                Node::Text { .. } | Node::Break(_) | Node::Continue(_) => continue,
+            };
+
+            if is_own && pipe.is_some_and(reads_alerts) {
+                return true;
             }
-            Node::Text { .. } | Node::Action(_) | Node::Break(_) | Node::Continue(_) => false,
-        })
+        }
+        false
     }
 
     /// A template by name: the string's own first, unless it is empty and the set has it.

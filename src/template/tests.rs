@@ -611,20 +611,20 @@ fn the_manuals_recipe_says_what_has_changed_and_lists_all_in_a_reminder() {
 }
 
 #[test]
-fn a_template_is_the_users_by_its_definition_and_not_by_its_name() {
-    let defining = |name: &str| format!("{{{{ define `{name}` }}}}x{{{{ end }}}}");
-    let calls_own = |defined: &str, source: &str| {
-        Templates::from_texts([("own.tmpl", &*defining(defined))]).unwrap().calls_own_template(source)
+fn a_users_list_is_known_by_its_definition_and_not_by_its_name() {
+    let call = |name: &str| format!("{{{{ if .Status }}}}{{{{ template `{name}` . }}}}{{{{ end }}}}");
+    let has_own_list = |name: &str, body: &str, source: &str| {
+        let file = format!("{{{{ define `{name}` }}}}{body}{{{{ end }}}}");
+        Templates::from_texts([("own.tmpl", &*file)]).unwrap().has_own_list(source)
     };
 
-    let call = |name: &str| format!("{{{{ if .Status }}}}{{{{ template `{name}` . }}}}{{{{ end }}}}");
+    let list = "{{ range .Alerts }}{{ .Labels.instance }}{{ end }}";
     for name in ["team.hosts", "team.default.hosts", "discord.default.content"] {
-        assert!(calls_own(name, &call(name)), "{name}");
+        assert!(has_own_list(name, list, &call(name)), "{name}");
+        assert!(has_own_list(name, &call("discord.default.message"), &call(name)), "{name}");
+        assert!(!has_own_list(name, &format!("ALARM{}", call(name)), &call(name)), "{name}");
+        assert!(!has_own_list(name, list, &call("discord.default.message")), "{name}");
     }
-    assert!(calls_own("__subject", &call("slack.default.title")), "through a shipped one");
-    assert!(calls_own("team.hosts", &(call("slack.default.title") + &call("team.hosts"))));
-
-    for source in [call("slack.default.title"), call("__subject"), "a template for {{ .Status }}".to_owned()] {
-        assert!(!calls_own("team.hosts", &source), "{source}");
-    }
+    assert!(has_own_list("__subject", list, &call("slack.default.title")), "through a shipped one");
+    assert!(!has_own_list("__subject", "ALARM", &call("slack.default.title")));
 }

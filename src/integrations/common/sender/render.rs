@@ -57,7 +57,7 @@ impl Render<'_> {
             self.templates.text_within(source, data, bytes)?
         };
 
-        if source.contains(".Alerts") || self.templates.calls_own_template(source) {
+        if source.contains(".Alerts") || self.templates.has_own_list(source) {
             self.notification.faults.note_own_list();
         }
         Ok(rendered)
