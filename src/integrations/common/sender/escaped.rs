@@ -1,25 +1,18 @@
 //! Finds a text in an error page that has escaped it for HTML or JSON. Servers differ in which characters they escape,
 //! and how, so each character may stand in any of its forms.
 
-const SHORT: [(&str, char); 10] = [
-    ("&amp;", '&'),
-    ("&lt;", '<'),
-    ("&gt;", '>'),
-    ("&quot;", '"'),
-    ("&apos;", '\''),
-    (r"\/", '/'),
-    (r#"\""#, '"'),
-    (r"\\", '\\'),
-    (r"\n", '\n'),
-    (r"\t", '\t'),
-];
+const HTML: [(&str, char); 5] = [("&amp;", '&'), ("&lt;", '<'), ("&gt;", '>'), ("&quot;", '"'), ("&apos;", '\'')];
+const JSON: [(&str, char); 5] = [(r"\/", '/'), (r#"\""#, '"'), (r"\\", '\\'), (r"\n", '\n'), (r"\t", '\t')];
+
+/// Reads the escape at the start of a text. Returns the character for which it stands, and the rest of the text.
+type Unescape = fn(&str) -> Option<(char, &str)>;
 
 /// Replaces each occurrence of `wanted`, which must not be empty.
 pub fn replace(page: &str, wanted: &str, replacement: &str) -> String {
     let mut replaced = String::with_capacity(page.len());
     let mut rest = page;
     while let Some(first) = rest.chars().next() {
-        if let Some(after) = wanted.chars().try_fold(rest, strip_char) {
+        if let Some(after) = strip(rest, wanted, html).or_else(|| strip(rest, wanted, json)) {
             replaced.push_str(replacement);
             rest = after;
         } else {
@@ -30,29 +23,40 @@ pub fn replace(page: &str, wanted: &str, replacement: &str) -> String {
     replaced
 }
 
-/// What follows if `text` begins with `wanted` in any form.
-fn strip_char(text: &str, wanted: char) -> Option<&str> {
-    match first_escape(text) {
+/// The rest of `text`, if it begins with `wanted`.
+fn strip<'t>(text: &'t str, wanted: &str, unescape: Unescape) -> Option<&'t str> {
+    wanted.chars().try_fold(text, |text, wanted| match unescape(text) {
         Some((found, rest)) if found == wanted => Some(rest),
         _ => text.strip_prefix(wanted),
-    }
+    })
 }
 
-/// The character for which the escape at the start of `text` stands, and what follows that escape.
-fn first_escape(text: &str) -> Option<(char, &str)> {
-    let coded = |digits: &str, radix| char::from_u32(u32::from_str_radix(digits, radix).ok()?);
+fn html(text: &str) -> Option<(char, &str)> {
+    let Some(reference) = text.strip_prefix("&#") else { return one_of(&HTML, text) };
 
-    if let Some(reference) = text.strip_prefix("&#") {
-        let after_digits = reference.trim_start_matches(|c: char| c.is_ascii_alphanumeric());
-        let number = reference.strip_suffix(after_digits)?;
-        let found = number.strip_prefix(['x', 'X']).map_or_else(|| coded(number, 10), |digits| coded(digits, 16))?;
-        return Some((found, after_digits.strip_prefix(';')?));
+    let after_digits = reference.trim_start_matches(|c: char| c.is_ascii_alphanumeric());
+    let number = reference.strip_suffix(after_digits)?;
+    let code = number.strip_prefix(['x', 'X']).map_or_else(|| number.parse(), |digits| u32::from_str_radix(digits, 16));
+    Some((char::from_u32(code.ok()?)?, after_digits.strip_prefix(';')?))
+}
+
+fn json(text: &str) -> Option<(char, &str)> {
+    let Some((first, rest)) = utf16_unit(text) else { return one_of(&JSON, text) };
+    if let Some(found) = char::from_u32(first.into()) {
+        return Some((found, rest));
     }
-    if let Some(number) = text.strip_prefix("\\u") {
-        let (digits, rest) = number.split_at_checked(4)?;
-        return Some((coded(digits, 16)?, rest));
-    }
-    SHORT.iter().find_map(|(name, found)| Some((*found, text.strip_prefix(name)?)))
+
+    let (second, rest) = utf16_unit(rest)?;
+    Some((char::decode_utf16([first, second]).next()?.ok()?, rest))
+}
+
+fn utf16_unit(text: &str) -> Option<(u16, &str)> {
+    let (digits, rest) = text.strip_prefix(r"\u")?.split_at_checked(4)?;
+    Some((u16::from_str_radix(digits, 16).ok()?, rest))
+}
+
+fn one_of<'t>(escapes: &[(&str, char)], text: &'t str) -> Option<(char, &'t str)> {
+    escapes.iter().find_map(|(escape, found)| Some((*found, text.strip_prefix(escape)?)))
 }
 
 #[cfg(test)]
@@ -76,6 +80,8 @@ mod tests {
     #[test]
     fn quotes_and_backslashes_are_found_in_json() {
         assert_eq!(replace(r#"{"password": "a\"b\\c"}"#, r#"a"b\c"#, "X"), r#"{"password": "X"}"#);
+        assert_eq!(replace(r#"a\"\ud83d\udd25"#, "a\"🔥", "X"), "X");
+        assert_eq!(replace(r"a\\b&amp;c", r"a\\b&c", "X"), "X", "in HTML, a backslash is no escape");
     }
 
     proptest! {
