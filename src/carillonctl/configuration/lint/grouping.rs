@@ -16,7 +16,8 @@ impl Lint<'_> {
 
         let mut integrations = self.config.receiver(&route.receiver).into_iter().flat_map(|one| &one.integrations);
         let is_pager = integrations.any(|integration| WITH_INCIDENTS.contains(&integration.kind));
-        if is_pager && parent.is_none_or(|parent| parent.receiver != route.receiver) {
+        let is_noted_above = parent.is_some_and(|parent| parent.receiver == route.receiver && keeps_alerts(parent));
+        if is_pager && keeps_alerts(route) && !is_noted_above {
             let what = format!(
                 "without group_by, all alerts of this route share one incident of {:?}, so a later one may call nobody",
                 &*route.receiver
@@ -29,6 +30,11 @@ impl Lint<'_> {
             self.ungrouped_pagers(child, Some(route), &format!("{path}.routes[{index}]"));
         }
     }
+}
+
+/// Whether an alert can end at this route, because no child takes all alerts.
+fn keeps_alerts(route: &Route) -> bool {
+    route.routes.iter().all(|child| !child.matchers.is_empty())
 }
 
 #[cfg(test)]
@@ -47,6 +53,7 @@ mod tests {
             ("receiver: pager, routes: [{matchers: [a=b]}]", &["route"][..]),
             ("receiver: hook, routes: [{receiver: pager, group_by: [a]}, {receiver: pager}]", &["route.routes[1]"]),
             ("receiver: hook", &[]),
+            ("receiver: pager, routes: [{group_by: [a]}]", &[]),
             ("receiver: pager, group_by: []", &[]),
             ("receiver: hook, group_by: ['...'], routes: [{receiver: pager}]", &[]),
         ] {

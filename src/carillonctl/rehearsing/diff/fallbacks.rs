@@ -57,29 +57,33 @@ impl<'c> Fallbacks<'c> {
         derived.pairs = pairs.filter_map(|(target, source)| Some((as_raised(target)?, source))).collect();
     }
 
-    /// Adds the alerts whose watched integration is gone from the file, and whose new receivers have no fallback.
+    /// Adds the alerts whose watched integration is gone from the file, and whose new integration has no fallback.
     pub fn add_replaced(&self, effects: &mut Effects, alerts: &BTreeSet<Labels>) {
-        let watched_among = |side: usize, integrations: BTreeSet<&Watched>| -> BTreeSet<String> {
-            let watched =
-                integrations.into_iter().filter(|one| !self.destinations.routes(side, &alarm_of(one)).is_empty());
-            watched.map(|one| one.receiver.to_string()).collect()
-        };
-        let gone = watched_among(0, self.possible[0].difference(&self.possible[1]).collect());
+        let is_watched = |side: usize, one: &Watched| !self.destinations.routes(side, &alarm_of(one)).is_empty();
+        let [before, after] = &self.possible;
+        let gone = receivers_of(before.difference(after).filter(|one| is_watched(0, one)));
         if gone.is_empty() {
             return;
         }
 
-        let kept = watched_among(1, self.possible[1].iter().collect());
+        let watched = receivers_of(after.iter().filter(|one| is_watched(1, one)));
+        let added_unwatched = receivers_of(after.difference(before).filter(|one| !is_watched(1, one)));
         for alert in alerts {
             let [old, new] = [0, 1].map(|side| self.destinations.routes(side, alert));
-            if new.iter().any(|route| kept.contains(&*route.receiver)) {
+            let reaches = |receivers: &BTreeSet<&str>| new.iter().any(|route| receivers.contains(&*route.receiver));
+            if reaches(&watched) && !reaches(&added_unwatched) {
                 continue;
             }
+
             for route in old.iter().filter(|route| gone.contains(&*route.receiver)) {
                 effects.add(alert, Effect::new(Weight::Nobody, "loses the fallback of ", &route.receiver, ""));
             }
         }
     }
+}
+
+fn receivers_of<'w>(integrations: impl Iterator<Item = &'w Watched>) -> BTreeSet<&'w str> {
+    integrations.map(|one| &*one.receiver).collect()
 }
 
 fn alarm_of(watched: &Watched) -> Labels {
@@ -135,6 +139,16 @@ receivers:
             let (text, passes) = gate(&old, &new);
             assert!(passes, "{new}\n{text}");
         }
+    }
+
+    #[test]
+    fn a_watched_chat_does_not_stand_in_for_a_new_pager() {
+        let routes =
+            ROUTE.replace("=on-call", "=~on-call|team") + "{receiver: on-call, continue: true}, {receiver: team},";
+        let old = FILE.replace("ROUTE", &routes);
+
+        let (text, passes) = gate(&old, &old.replace(": on-call", ": pager").replace("key: k", "key: new"));
+        assert!(!passes && text.contains("! loses the fallback of on-call"), "{text}");
     }
 
     #[test]
