@@ -1,8 +1,14 @@
 //! Names the invisible characters that may have caused an error. They get into a file when it is copied from a web
 //! page or a chat.
 
-use super::ConfigError;
-use crate::go::text::is_printable;
+use super::{
+    ConfigError,
+    places::{Place, line_of, places},
+};
+use crate::go::{
+    text::is_printable,
+    yaml::{Fault, FaultKind},
+};
 
 const NAMES: [(char, &str); 14] = [
     ('\u{a0}', "no-break space"),
@@ -21,8 +27,7 @@ const NAMES: [(char, &str); 14] = [
     ('\u{feff}', "byte order mark"),
 ];
 
-/// Adds a remark to each fault that quotes such a character, or whose line in `file` has one. If there is no such
-/// fault, an indentation with such a character is named, because that can cause faults far from its own line.
+/// Adds a remark to each fault that has such a character in a line that may be its cause, or in its own text.
 pub fn point_out(error: ConfigError, file: &str) -> ConfigError {
     let (mut message, mut faults) = match error {
         ConfigError::Invalid { message, faults } => (message, faults),
@@ -33,27 +38,35 @@ pub fn point_out(error: ConfigError, file: &str) -> ConfigError {
     };
 
     let lines = Vec::from_iter(file.trim_start_matches('\u{feff}').lines());
+    let places = if lines.iter().any(|line| line.contains(is_invisible)) { places(file) } else { Vec::new() };
     let mut first = None;
     for fault in &mut faults {
-        let in_its_line = || {
-            let number = fault.line? as usize;
-            in_line(number, lines.get(number.checked_sub(1)?)?)
-        };
-        if let Some(remark) = in_its_line().or_else(|| in_quotation(&fault.reason)) {
+        if let Some(remark) = in_lines_of(fault, &lines, &places).or_else(|| in_quotation(&fault.reason)) {
             fault.reason += &remark;
             first.get_or_insert(remark);
         }
     }
 
-    if first.is_none() {
-        first = (1..).zip(&lines).find_map(|(number, line)| in_line(number, indentation(line)));
-        if let Some((fault, remark)) = faults.first_mut().zip(first.as_ref()) {
-            fault.reason += remark;
-        }
-    }
-
     message += &first.unwrap_or_default();
     ConfigError::Invalid { message, faults }
+}
+
+/// Looks at the fault's own line. An undefined name may also be misspelt where it is defined, and a wrong indentation
+/// may break the syntax in a later line.
+fn in_lines_of(fault: &Fault, lines: &[&str], places: &[Place]) -> Option<String> {
+    let at = |number: u32| {
+        let line = lines.get((number as usize).checked_sub(1)?)?;
+        in_line(number as usize, line.split_once(" #").map_or(line, |(before_comment, _)| before_comment))
+    };
+
+    let own = fault.line.or_else(|| line_of(places, &fault.path)).and_then(at);
+    own.or_else(|| match fault.kind {
+        FaultKind::UndefinedReceiver | FaultKind::UndefinedInterval => {
+            places.iter().filter(|place| place.key == "name").find_map(|place| at(place.line))
+        }
+        _ if places.is_empty() => (1..).zip(lines).find_map(|(number, line)| in_line(number, indentation(line))),
+        _ => None,
+    })
 }
 
 fn is_invisible(c: char) -> bool {
@@ -114,8 +127,10 @@ mod tests {
     }
 
     #[test]
-    fn a_character_in_the_text_of_another_line_is_not_blamed() {
-        let said = said("  # a\u{a0}note\n  recéiver: a");
-        assert!(said.iter().all(|text| !text.contains("invisible")), "{said:?}");
+    fn a_character_in_a_comment_or_in_another_line_is_not_blamed() {
+        for route in ["  recéiver: a # a\u{a0}note", "  receiver: b\n  labels:\n    text: |\n      \u{3000}磁盘"] {
+            let said = said(route);
+            assert!(said.iter().all(|text| !text.contains("invisible")), "{said:?}");
+        }
     }
 }
