@@ -42,7 +42,7 @@ impl SlowClocks {
             alertname = format!("{:.200}", alert.name()),
             sender = format!("{host:.200}"),
             ended_seconds_ago = (now - alert.ends_at).num_seconds(),
-            "a sender's clock seems to be behind: its alerts have ended when they arrive, so nobody is notified of them"
+            "a sender's clock seems to be behind: its alerts have ended when they arrive, although their end keeps advancing"
         );
     }
 
