@@ -47,6 +47,10 @@ fn check_wall(sample: &Sample) {
             assert_eq!(window.run(measures, &[]), expected, "{width} px{grouping}");
         }
 
+        // The exporters have nine tiles.
+        if sample.name == sample::EXPORTERS.name {
+            continue;
+        }
         window.go(&format!("http://{}/alerts?wall=1", server.address));
         let scale =
             window.run("return Number(document.querySelector('.tiles').style.getPropertyValue('--scale'))", &[]);
