@@ -1,4 +1,4 @@
-//! Tracks open questions in both directions, without I/O.
+//! Tracks the open questions (requests between nodes) in both directions, without I/O.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,15 +10,15 @@ use tokio::{sync::mpsc, time::Instant};
 
 use crate::base::shrink::shrink;
 
-/// An unanswered question is retried over TCP after this time.
+/// The time after which a question that is unanswered over UDP is retried over TCP.
 pub(super) const TCP_AFTER: Duration = Duration::from_millis(300);
-/// The most questions open at once.
+/// The maximum number of this node's questions that may be open at once.
 const OPEN_MAX: usize = 4096;
-/// How long duplicates are recognized.
+/// How long a received question or notice is remembered, so that its duplicates are recognized.
 const REMEMBERED: Duration = Duration::from_secs(30);
 const REMEMBERED_MAX: usize = 8192;
 
-/// This node's open questions.
+/// The questions that this node has sent and that still wait for answers, by nonce.
 #[derive(Default)]
 pub(super) struct Outgoing {
     open: BTreeMap<u64, Question>,
@@ -27,15 +27,16 @@ pub(super) struct Outgoing {
 struct Question {
     waiting: BTreeSet<String>,
     answers: mpsc::Sender<(String, Bytes)>,
-    /// The encoded message, for the second try.
+    /// The encoded question, kept for the retry over TCP.
     message: Bytes,
     until: Instant,
-    /// When it goes over TCP, if it has not yet.
+    /// When to retry the question over TCP, or `None` if it has already been sent over TCP.
     tcp_at: Option<Instant>,
 }
 
 impl Outgoing {
-    /// Returns false if too many are open. `times` are the deadline and the time of the retry.
+    /// Registers a question to `peers`. `times` holds its deadline and the time of its retry over TCP. Returns false if
+    /// too many questions are open.
     pub fn open(
         &mut self,
         nonce: u64,
@@ -56,7 +57,8 @@ impl Outgoing {
         true
     }
 
-    /// An answer came; `None`: the peer has none.
+    /// Records the answer of the peer `from`, and passes `payload` to the caller. `payload` is `None` if the peer did
+    /// not understand the question.
     pub fn answered(&mut self, nonce: u64, from: &str, payload: Option<Bytes>) {
         let Some(question) = self.open.get_mut(&nonce) else { return };
         if !question.waiting.remove(from) {
@@ -76,7 +78,8 @@ impl Outgoing {
         self.open.values().map(|question| question.tcp_at.unwrap_or(question.until).min(question.until)).min()
     }
 
-    /// Drops expired questions. Returns those to retry now, each with the peers that have not answered.
+    /// Drops expired questions. Returns the questions to retry over TCP now, each with the peers that have not
+    /// answered.
     pub fn advance(&mut self, now: Instant) -> Vec<(Vec<String>, Bytes)> {
         self.open.retain(|_, question| question.until > now && !question.answers.is_closed());
 
@@ -99,14 +102,14 @@ pub(super) struct Incoming {
     order: std::collections::VecDeque<(Instant, (String, u64))>,
 }
 
-/// What to do with a question.
+/// Whether a received question is new or a duplicate.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Seen {
-    /// Handle it.
+    /// The question is new, and must be passed to the handler.
     New,
-    /// It is being handled; the answer will go out.
+    /// The question is a duplicate of one that is still being handled. The answer will be sent when it is ready.
     Running,
-    /// Answer again.
+    /// The question is a duplicate of one that was answered. This stored answer is sent again.
     Answered(Option<Bytes>),
 }
 
@@ -125,7 +128,8 @@ impl Incoming {
         Seen::New
     }
 
-    /// Must also be called while no questions come, or the answers of a storm would stay.
+    /// Evicts the entries that are too old or too many. It must also be called while no questions arrive, or the
+    /// answers from a burst of questions would stay in memory.
     pub fn forget_old(&mut self, now: Instant) {
         let is_old = |at: Instant| now.saturating_duration_since(at) > REMEMBERED;
         while self.order.len() >= REMEMBERED_MAX || self.order.front().is_some_and(|(at, _)| is_old(*at)) {

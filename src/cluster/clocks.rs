@@ -1,4 +1,5 @@
-//! Decides whether this node's clock is corrected ("Clocks" in docs/developing/cluster-protocol.md).
+//! Decides whether this node corrects its wall clock to match its peers' clocks, and by how much ("Clocks" in
+//! docs/developing/cluster-protocol.md).
 
 use std::time::Duration;
 
@@ -7,26 +8,28 @@ use chrono::TimeDelta;
 use super::{Member, View};
 use crate::base::{clock::delta, durations::CLOCK_ERROR};
 
-/// Clocks that are this close agree. It leaves room for the error of measuring them.
+/// The maximum difference between two clocks that count as agreeing. It allows for the error of the measurement.
 const AGREEMENT: TimeDelta = TimeDelta::seconds(1);
 
 impl View {
-    /// What to add to this node's clock. Only a majority whose clocks agree begins a correction, so it takes three
-    /// nodes. Without a majority it lasts while any peer bears it out, as in a rolling restart.
+    /// Returns the offset to add to this node's wall clock.
+    ///
+    /// A correction begins only if a majority of the members agree on another time, which takes at least three nodes.
+    /// Without a majority, a correction continues while any peer's clock confirms it, as in a rolling restart.
     #[must_use]
     pub fn clock_correction(&self) -> TimeDelta {
         self.clock_correction_after(self.last_correction)
     }
 
-    /// The same, if the correction has been `last` until now.
+    /// Like [`View::clock_correction`], but takes the previous correction from `last`.
     #[must_use]
     pub fn clock_correction_after(&self, last: TimeDelta) -> TimeDelta {
         let kept = || self.members.iter().filter_map(offset_of).find(|offset| bears_out(*offset, last));
         self.majority_offset().or_else(kept).unwrap_or_default()
     }
 
-    /// A live peer whose clock agrees neither with this node's nor with its `correction`, while no majority says which
-    /// is right.
+    /// Returns a live peer whose clock matches neither this node's raw clock nor that clock plus `correction`. Returns
+    /// `None` if there is no such peer, or if a majority decides which clock is right.
     #[must_use]
     pub fn disputed_clock(&self, correction: TimeDelta) -> Option<&Member> {
         let differs = |offset: TimeDelta| offset.abs().min((offset - correction).abs()) > AGREEMENT;
@@ -34,7 +37,8 @@ impl View {
         if self.majority_offset().is_some() { None } else { Some(member) }
     }
 
-    /// A member that is down has no vote: its successor may run on the same wrong clock.
+    /// Returns the clock offset on which a majority of all members agree, if there is one. A member that is down has no
+    /// vote, because its successor may run on the same wrong clock and would vote a second time.
     fn majority_offset(&self) -> Option<TimeDelta> {
         let mut offsets: Vec<TimeDelta> = self.live().filter_map(offset_of).collect();
         offsets.sort_unstable();
@@ -51,8 +55,10 @@ impl View {
     }
 }
 
-/// A peer's offset after a measurement, which may be wrong by half its round trip. A slow one changes only what it
-/// disproves.
+/// Returns a peer's clock offset, updated from `known` with the new measurement `measured`.
+///
+/// A measurement may be wrong by half of `round_trip`. If that error is large, `known` is moved only as far as needed
+/// to fit the measurement.
 pub(super) fn offset_after(known: Option<TimeDelta>, measured: TimeDelta, round_trip: Duration) -> TimeDelta {
     let error = delta(round_trip / 2);
     if error < CLOCK_ERROR { measured } else { known.unwrap_or_default().clamp(measured - error, measured + error) }
@@ -62,7 +68,8 @@ fn offset_of(member: &Member) -> Option<TimeDelta> {
     if member.is_self { Some(TimeDelta::zero()) } else { member.clock_offset }
 }
 
-/// Whether a clock agrees with the corrected time, and better than with this node's own.
+/// Whether a peer's clock `offset` confirms `correction`: the peer agrees with the corrected time, and is closer to it
+/// than to this node's raw clock.
 fn bears_out(offset: TimeDelta, correction: TimeDelta) -> bool {
     correction.abs() >= CLOCK_ERROR && (offset - correction).abs() < AGREEMENT.min(offset.abs())
 }
@@ -72,7 +79,7 @@ mod tests {
     use super::*;
     use crate::cluster::MemberState;
 
-    /// Times are in milliseconds.
+    /// Builds a view from the last correction and the peers' clock offsets, all in milliseconds.
     fn view(last: i64, peers: &[i64]) -> View {
         let member = || Member::new(String::new(), ([127, 0, 0, 1], 9094).into());
         let mut members = vec![Member { is_self: true, ..member() }];
@@ -80,7 +87,7 @@ mod tests {
         View { members, last_correction: TimeDelta::milliseconds(last), ..View::default() }
     }
 
-    /// The correction, and whether the node warns.
+    /// Returns the correction in milliseconds, and whether the node warns of a disputed clock.
     fn outcome(view: &View) -> (i64, bool) {
         let correction = view.clock_correction();
         (correction.num_milliseconds(), view.disputed_clock(correction).is_some())

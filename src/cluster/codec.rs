@@ -1,4 +1,4 @@
-//! The only module that uses bincode.
+//! Encodes and decodes the messages between nodes. This is the only module that uses bincode.
 //!
 //! Decoding always has a size limit. Later versions may append fields to a message: trailing bytes are ignored, and
 //! [`decode_any`] reads missing fields as zero, false or empty.
@@ -13,11 +13,11 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::identity::Identity;
 
-/// The largest message. A frame of records stays far below.
+/// The maximum size of a message. A frame of records stays far below it.
 pub(super) const MESSAGE_BYTES_MAX: usize = 16 << 20;
-/// Fields that a message of an earlier version may lack.
+/// The maximum number of trailing fields that a message of an earlier version may lack.
 const LACKING_MAX: usize = 16;
-/// Header or member of a membership packet.
+/// The maximum encoded size of the header, or of one member, in a membership packet.
 const PACKET_PART_BYTES_MAX: usize = 1400;
 
 #[derive(Debug, thiserror::Error)]
@@ -49,7 +49,7 @@ pub(super) fn decode_any<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Result<T
     }
 }
 
-/// Bytes within a message.
+/// A byte string within a message. Serde handles it as a whole, not as a list of numbers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Blob(pub Bytes);
 
@@ -83,12 +83,13 @@ impl<'de> Deserialize<'de> for Blob {
     }
 }
 
-/// The codec for foca's packets.
+/// The codec for the packets of foca, the SWIM library.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SwimCodec;
 
 impl SwimCodec {
-    /// Encodes into a separate buffer first, so that an item is never written partially.
+    /// Appends the encoded `item` to `buf`. It is encoded into a separate buffer first, so that it is never written
+    /// partially.
     fn write<T: Serialize>(item: &T, mut buf: impl BufMut) -> Result<(), CodecError> {
         let bytes = bincode::serde::encode_to_vec(item, config::<PACKET_PART_BYTES_MAX>())
             .map_err(|error| CodecError(error.to_string()))?;
@@ -111,7 +112,7 @@ impl SwimCodec {
         Self::read(bytes)
     }
 
-    /// A packet that carries no updates.
+    /// Encodes a packet that has only `header` and no piggybacked updates. Returns `None` if the header is too large.
     pub fn bare(header: &Header<Identity>) -> Option<Vec<u8>> {
         let mut packet = Vec::with_capacity(128);
         Self::write(header, &mut packet).ok()?;
@@ -119,7 +120,7 @@ impl SwimCodec {
         Some(packet)
     }
 
-    /// The header, if the packet carries no updates.
+    /// Returns the header of `packet`, or `None` if the packet is malformed or has piggybacked updates.
     pub fn bare_header(packet: &[u8]) -> Option<Header<Identity>> {
         let mut rest = packet;
         let header = Self::read(&mut rest).ok()?;

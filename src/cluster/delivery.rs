@@ -1,4 +1,7 @@
-//! Sequence numbers of deltas: those sent ([`Log`]), acknowledged ([`Acked`]) and received ([`Received`]). No I/O.
+//! Tracks the sequence numbers of deltas (changed records): which were sent ([`Log`]), acknowledged ([`Acked`]) and
+//! received ([`Received`]). No I/O.
+//!
+//! Each process numbers its own deltas, and is called their *origin*.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,25 +17,25 @@ use super::{
     wire::{Ack, Delta},
 };
 
-/// Unacknowledged for this long, a delta is sent again over TCP.
+/// The time after which an unacknowledged delta is sent again over TCP.
 pub(super) const RESEND_AFTER: Duration = Duration::from_secs(1);
-/// A batch that is unacknowledged for this long is sent again.
+/// The time after which an unacknowledged TCP batch of deltas is sent again.
 const BATCH_TIMEOUT: Duration = Duration::from_secs(3);
 pub(super) const BATCH_BYTES_MAX: usize = 256 << 10;
 const LOG_DELTAS_MAX: usize = 20_000;
 const LOG_BYTES_MAX: usize = 32 << 20;
 const ACK_WORDS_MAX: usize = 16;
-/// The most out-of-order sequence numbers that are tracked.
+/// The maximum number of out-of-order sequence numbers that are tracked for one peer or origin.
 const WINDOW_MAX: usize = 8192;
 const ORIGINS_MAX: usize = 1024;
 
-/// This node's deltas that some live peer has not acknowledged.
+/// The deltas (changed records) of this node that some live peer has not acknowledged yet.
 #[derive(Debug)]
 pub(super) struct Log {
     origin: u64,
     newest: u64,
     pending: BTreeMap<u64, (Delta, Instant)>,
-    /// Number of the pending delta of a key.
+    /// The sequence number of the pending delta for each record kind and key.
     by_key: BTreeMap<(Kind, u64), u64>,
     bytes: usize,
 }
@@ -42,8 +45,8 @@ impl Log {
         Log { origin, newest: 0, pending: BTreeMap::new(), by_key: BTreeMap::new(), bytes: 0 }
     }
 
-    /// Numbers and stores a delta, replacing an older one for the same key. Also returns whether the log overflowed and
-    /// dropped its oldest.
+    /// Stores a record as a new delta with the next sequence number, replacing an older delta for the same key. Returns
+    /// the delta, and whether the log overflowed and evicted its oldest deltas.
     pub fn add(&mut self, kind: Kind, key: u64, version: u64, record: Bytes, now: Instant) -> (Delta, bool) {
         self.newest += 1;
         let delta = Delta { origin: self.origin, number: self.newest, kind, key, version, record: Blob(record) };
@@ -80,7 +83,7 @@ impl Log {
         self.pending.is_empty()
     }
 
-    /// The number of unacknowledged deltas.
+    /// Returns the number of pending deltas that are missing from one peer's acknowledgements `acked`.
     pub fn lag(&self, acked: &Acked) -> usize {
         self.pending.keys().filter(|number| !acked.has(**number)).count()
     }
@@ -94,8 +97,11 @@ impl Log {
         }
     }
 
-    /// The lowest unacknowledged number and the next batch for one peer: with `all`, any deltas not yet in flight,
-    /// otherwise only overdue ones.
+    /// Returns the next batch of deltas for one peer, with the lowest sequence number that the peer has not
+    /// acknowledged, and marks the batch as in flight in `acked`. Returns `None` if there is nothing to send.
+    ///
+    /// With `all`, any delta that is not in flight is included. Otherwise only those whose acknowledgement is overdue
+    /// are.
     pub fn batch(&self, acked: &mut Acked, all: bool, now: Instant) -> Option<(u64, Vec<Delta>)> {
         if acked.sent_at.is_some_and(|at| now.saturating_duration_since(at) > BATCH_TIMEOUT) {
             acked.forget_sent();
@@ -122,12 +128,12 @@ impl Log {
     }
 }
 
-/// Which of this node's deltas one peer has.
+/// The sequence numbers of this node's deltas that one peer has acknowledged.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Acked {
     upto: u64,
     beyond: BTreeSet<u64>,
-    /// The highest number in flight over TCP.
+    /// The highest sequence number that is in flight to the peer over TCP.
     sent_upto: u64,
     sent_at: Option<Instant>,
 }
@@ -137,7 +143,7 @@ impl Acked {
         number <= self.upto || self.beyond.contains(&number)
     }
 
-    /// Marks all numbers up to `upto` as acknowledged.
+    /// Marks all sequence numbers up to `upto` as acknowledged.
     pub fn raise(&mut self, upto: u64) {
         self.upto = self.upto.max(upto);
         let upto = self.upto;
@@ -155,7 +161,7 @@ impl Acked {
         // A late acknowledgement may have added numbers that `upto` covers already.
         self.raise(0);
 
-        // Bounds memory against false acknowledgements.
+        // This bounds the memory that false acknowledgements can take.
         while self.beyond.len() > WINDOW_MAX {
             self.beyond.pop_first();
         }
@@ -168,7 +174,7 @@ impl Acked {
     }
 }
 
-/// Which deltas of all origins were received.
+/// The sequence numbers of the deltas that this node has received, for each process that originated them.
 #[derive(Debug, Default)]
 pub(super) struct Received {
     origins: BTreeMap<u64, Window>,
@@ -197,7 +203,7 @@ impl Received {
         window
     }
 
-    /// Whether the delta is new; it counts as received from now on.
+    /// Marks the delta `number` of `origin` as received. Returns whether it is new.
     pub fn insert(&mut self, origin: u64, number: u64) -> bool {
         let window = self.window(origin);
         if number <= window.upto || !window.beyond.insert(number) {
@@ -205,7 +211,7 @@ impl Received {
         }
         window.advance();
 
-        // Give up on the oldest hole. Anti-entropy will fill it.
+        // Stop waiting for the oldest missing number. Anti-entropy will bring its record.
         if window.beyond.len() > WINDOW_MAX
             && let Some(lowest) = window.beyond.first().copied()
         {
@@ -216,7 +222,7 @@ impl Received {
         true
     }
 
-    /// Stops waiting for numbers up to `upto`.
+    /// Marks all sequence numbers of `origin` up to `upto` as received.
     pub fn raise(&mut self, origin: u64, upto: u64) {
         let window = self.window(origin);
         if upto > window.upto {

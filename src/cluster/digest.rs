@@ -13,40 +13,43 @@ use xxhash_rust::xxh64::xxh64;
 
 use crate::base::shrink::shrink;
 
-/// The feature bit of a node that knows every [`Scope`].
+/// The feature bit in a handshake by which a node says that it supports every [`Scope`].
 pub(super) const FEATURE_SCOPES: u64 = 4;
 
 const BUCKETS_MAX: usize = 4096;
-/// Outdated entries tolerated in the recheck queue, beyond one per record.
+/// The number of outdated entries that the recheck queue may hold, beyond one per record, before it is rebuilt.
 const STALE_RECHECKS_MAX: usize = 1024;
 
-/// A summary of all records of one kind.
+/// A compact summary of all records of one kind. By comparing their digests, two nodes find the records that differ.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Digest {
     count: u64,
-    /// The length is a power of two, or zero.
+    /// The sum of the records' hashes in each bucket. The number of buckets is a power of two, or zero.
     sums: Vec<u64>,
 }
 
 /// How much of each record a digest covers. Only digests of the same scope are comparable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
-    /// What no node forgets by itself. It is for comparisons, so it is cheap, and equal on all nodes at rest.
+    /// Covers only the data that no node garbage-collects on its own schedule. Periodic comparisons use this scope, so
+    /// it is cheap to compute, and equal on all nodes once they are in sync.
     Core,
-    /// What a peer would keep. It is for exchanges, and may take a pass over the records.
+    /// Covers the data that a peer would keep if it received it. State exchanges use this scope. Computing it may take
+    /// a pass over all records.
     Kept,
-    /// Everything. Releases up to 0.4.0 know no other scope.
+    /// Covers all data. Releases up to 0.4.0 support no other scope.
     Whole,
 }
 
 impl Scope {
-    /// The scope to use instead with a peer that has these feature bits.
+    /// Returns the scope to use with a peer that has the feature bits `features`: this one if the peer supports scopes,
+    /// otherwise [`Scope::Whole`].
     pub(super) fn with_peer(self, features: u64) -> Scope {
         if features & FEATURE_SCOPES == 0 { Scope::Whole } else { self }
     }
 }
 
-/// The record count and the sum of all buckets.
+/// The short form of a digest that periodic comparisons send: the number of records and the sum of all buckets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Root {
     count: u64,
@@ -54,12 +57,13 @@ pub(super) struct Root {
 }
 
 impl Digest {
-    /// Of records given as (key, encoded record).
+    /// Computes the digest of `records`, given as pairs of key and encoded record.
     pub fn of<'a>(records: impl IntoIterator<Item = (&'a [u8], &'a [u8])>) -> Self {
         Self::of_hashes(records.into_iter().map(|(key, record)| (Self::hash(key), Self::hash(record))))
     }
 
-    /// Of records given as (hash of key, hash of record), each hash by [`Digest::hash`] or as good.
+    /// Computes the digest of `records`, given as pairs of key hash and record hash. The hashes must come from
+    /// [`Digest::hash`] or an equally good function.
     pub fn of_hashes(records: impl IntoIterator<Item = (u64, u64)>) -> Self {
         let records: Vec<_> = records.into_iter().collect();
         let mut sums = vec![0u64; buckets_for(records.len())];
@@ -83,7 +87,7 @@ impl Digest {
         self.count == 0
     }
 
-    /// A single hash of the whole state.
+    /// Returns a single hash of all records in the digest.
     #[must_use]
     pub fn number(&self) -> u64 {
         let Root { count, sum } = self.root();
@@ -104,16 +108,17 @@ impl Digest {
         Root { count: self.count, sum: self.sums.iter().fold(0, |all, sum| all.wrapping_add(*sum)) }
     }
 
-    /// Checks the size of a peer's digest.
+    /// Whether the number of buckets is valid. A digest from a peer must pass this check before it is used.
     pub(super) fn is_valid(&self) -> bool {
         self.sums.is_empty() || (self.sums.len().is_power_of_two() && self.sums.len() <= BUCKETS_MAX)
     }
 }
 
-/// An incrementally updated digest. Each record can have a recheck time, because its state may change with time alone.
+/// A digest that is updated incrementally, record by record. A record's hash may change through time alone, for example
+/// when it expires, so each record can have a time at which it must be rechecked.
 #[derive(Debug, Default)]
 pub struct Tally {
-    /// Allocated with the first record.
+    /// The sum of the records' hashes in each bucket. It is allocated when the first record is added.
     sums: Vec<u64>,
     counted: usize,
     items: HashMap<u64, Item>,
@@ -122,14 +127,14 @@ pub struct Tally {
 
 #[derive(Clone, Copy, Debug)]
 struct Item {
-    /// `None`: known, but not counted.
+    /// The hash of the record, or `None` if the key is tracked but left out of the digest.
     record: Option<u64>,
     recheck_at: i64,
 }
 
 impl Tally {
-    /// Inserts or updates a record's hash; `None` tracks the key without counting it. `recheck_at` is in milliseconds,
-    /// on the clock passed to [`Tally::take_due`].
+    /// Inserts or updates the hash `record` for `key`. With `None`, the key is tracked but left out of the digest.
+    /// `recheck_at` is in milliseconds, on the clock that is passed to [`Tally::take_due`].
     pub fn put(&mut self, key: u64, record: Option<u64>, recheck_at: i64) {
         let before = self.items.insert(key, Item { record, recheck_at });
         self.count(key, before.and_then(|item| item.record), record);
@@ -149,7 +154,8 @@ impl Tally {
         }
     }
 
-    /// The keys whose recheck time has come. Each is returned once; the caller must update or remove it.
+    /// Returns the keys whose recheck time has come. Each key is returned once, and the caller must update or remove
+    /// it.
     pub fn take_due(&mut self, now: i64) -> Vec<u64> {
         let mut due = Vec::new();
         while let Some(Reverse((at, key))) = self.rechecks.peek().copied()
@@ -166,18 +172,18 @@ impl Tally {
         due
     }
 
-    /// The digest of the counted records.
+    /// Returns the current digest. Keys that were put without a record hash are left out.
     #[must_use]
     pub fn digest(&self) -> Digest {
         Digest { count: self.counted as u64, sums: fold(&self.sums, buckets_for(self.counted)) }
     }
 
-    /// The keys of the counted records.
+    /// Returns the keys of the records that are in the digest.
     pub fn keys(&self) -> impl Iterator<Item = u64> {
         self.items.iter().filter(|(_, item)| item.record.is_some()).map(|(key, _)| *key)
     }
 
-    /// Includes records that are not counted.
+    /// Returns the number of tracked keys, including those that are left out of the digest.
     #[must_use]
     pub fn len(&self) -> usize {
         self.items.len()
@@ -204,7 +210,8 @@ impl Tally {
         }
     }
 
-    /// Rebuilds the queue, in which every update leaves an outdated entry.
+    /// Rebuilds the recheck queue if it has too many outdated entries. Every change of a recheck time leaves one
+    /// behind.
     fn sweep(&mut self) {
         if self.rechecks.len() > 2 * self.items.len() + STALE_RECHECKS_MAX {
             let timed = self.items.iter().filter(|(_, item)| item.recheck_at != i64::MAX);
@@ -213,7 +220,8 @@ impl Tally {
     }
 }
 
-/// About four records per bucket, so that one difference sends few others.
+/// Returns the number of buckets for a digest of `records` records. With about four records per bucket, one differing
+/// record causes few others to be sent with it.
 fn buckets_for(records: usize) -> usize {
     if records == 0 { 0 } else { (records / 4).next_power_of_two().clamp(16, BUCKETS_MAX) }
 }
@@ -225,7 +233,8 @@ fn item(key: u64, record: u64) -> u64 {
     xxh64(&both, 1)
 }
 
-/// By the top bits, so that neighbouring buckets fold into one.
+/// Returns the index of the bucket for `key`. It uses the top bits of the hash, so that adjacent buckets can be added
+/// up into a smaller digest.
 #[allow(clippy::cast_possible_truncation, reason = "shifted down to fewer bits than the number of buckets has")]
 fn bucket(key: u64, buckets: usize) -> usize {
     match buckets.checked_ilog2() {
@@ -249,7 +258,7 @@ mod tests {
 
     use super::*;
 
-    /// Updates as (key, record or 0 to remove, recheck time).
+    /// Generates updates as (key, record hash, recheck time). A record hash of 0 removes the key.
     fn changes() -> impl Strategy<Value = Vec<(u64, u64, i64)>> {
         prop::collection::vec((0u64..40, 0u64..4, 0i64..9), 0..300)
     }

@@ -1,4 +1,5 @@
-//! The configured peers and their addresses. Every DNS record of a name is a peer. No I/O.
+//! The values of `--cluster.peer` and the addresses that they resolve to. Every DNS record of a host name is a peer. No
+//! I/O.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -9,17 +10,17 @@ use std::{
 use super::{ClusterError, Found, LookedUp};
 use crate::base::host_port::{HostPort, is_no_such_host};
 
-/// The most addresses used per name.
+/// The maximum number of addresses that are used of one host name.
 const ADDRESSES_MAX: usize = 256;
 const VANISHED_MAX: usize = 4 * ADDRESSES_MAX;
 
 #[derive(Debug, Default)]
 pub(super) struct Discovery {
     peers: Vec<Configured>,
-    /// Addresses that DNS no longer returns, the oldest first.
+    /// The addresses that DNS has stopped returning, oldest first.
     vanished: VecDeque<SocketAddr>,
-    /// Addresses that the flags of this node or of a peer led to before its start, the oldest first. No live member was
-    /// seen at them since.
+    /// The addresses that `--cluster.peer` resolved to before the last restart, on this node or on a peer, oldest
+    /// first. An address is removed as soon as a live member is seen there.
     former: VecDeque<SocketAddr>,
 }
 
@@ -28,19 +29,19 @@ struct Configured {
     host: String,
     port: u16,
     addresses: BTreeSet<SocketAddr>,
-    /// It has had an address, or needs no look-up.
+    /// Whether the host name has ever resolved to an address. Always true for an IP address.
     resolved: bool,
     answer: Answer,
 }
 
-/// The result of the last lookup.
+/// The result of the last DNS lookup of a configured peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Answer {
     NotAName,
     Pending,
     Addresses,
     NoSuchHost,
-    /// The addresses are from before.
+    /// The lookup failed for a reason other than an unknown name. The addresses of the previous lookup are kept.
     Failed,
 }
 
@@ -72,13 +73,13 @@ impl Discovery {
         self.peers.is_empty()
     }
 
-    /// The peers that need a lookup, as (index, host, port).
+    /// Returns the configured peers that are host names and need a DNS lookup, as (index, host, port).
     pub fn names(&self) -> impl Iterator<Item = (usize, &str, u16)> {
         let names = self.peers.iter().enumerate().filter(|(_, peer)| peer.answer != Answer::NotAName);
         names.map(|(index, peer)| (index, peer.host.as_str(), peer.port))
     }
 
-    /// The latest result for each name.
+    /// Returns the status of the latest lookup of each host name.
     pub fn looked_up(&self) -> impl Iterator<Item = LookedUp> {
         self.names().filter_map(|(index, ..)| self.peers.get(index)).map(|peer| LookedUp {
             host: peer.host.clone(),
@@ -87,13 +88,14 @@ impl Discovery {
         })
     }
 
-    /// Each address with the name that resolved to it.
+    /// Returns each address that came from DNS, with the host name that resolved to it.
     pub fn resolved(&self) -> impl Iterator<Item = (&str, SocketAddr)> {
         let names = self.peers.iter().filter(|peer| peer.answer != Answer::NotAName);
         names.flat_map(|peer| peer.addresses.iter().map(|address| (peer.host.as_str(), *address)))
     }
 
-    /// Gives a name that DNS has not answered for yet the addresses of the previous run.
+    /// Gives the host name at `index` the addresses that it had in the previous run, which are in `before`. Does
+    /// nothing if a lookup of that name has already finished.
     pub fn fall_back(&mut self, index: usize, before: &[Found]) {
         let Some(peer) = self.peers.get_mut(index).filter(|peer| peer.answer == Answer::Pending) else { return };
         let own = before.iter().filter(|found| found.host == peer.host && found.address.port() == peer.port);
@@ -101,8 +103,8 @@ impl Discovery {
         peer.resolved = !peer.addresses.is_empty();
     }
 
-    /// Stores a lookup's result. A name that does not exist loses its addresses; another failure keeps them. Returns
-    /// true for the first error in a row.
+    /// Stores the result of looking up the host name at `index`. A name that does not exist loses its addresses, while
+    /// any other failure keeps them. Returns true if this is the first of consecutive errors.
     pub fn found(&mut self, index: usize, result: &io::Result<Vec<SocketAddr>>) -> bool {
         let Some(peer) = self.peers.get_mut(index) else { return false };
 
@@ -125,7 +127,7 @@ impl Discovery {
         is_first_error
     }
 
-    /// Remembers those of a name's earlier addresses that are no longer listed.
+    /// Remembers which of the addresses `before`, the previous result of a lookup, no configured peer has any more.
     fn note_vanished(&mut self, before: BTreeSet<SocketAddr>) {
         self.vanished.extend(before);
         let listed = self.addresses();
@@ -152,45 +154,47 @@ impl Discovery {
         }
     }
 
-    /// A member that lives on without a flag has not been replaced, and may be behind a partition later.
+    /// Removes the addresses that have a live member from the list of former addresses. Such a member was taken out of
+    /// the flags but not replaced. If it becomes unreachable later, it may only be behind a partition.
     pub fn forget_former(&mut self, has_live_member: impl Fn(SocketAddr) -> bool) {
         self.former.retain(|address| !has_live_member(*address));
     }
 
-    /// Whether the address was taken out of the flags, or out of DNS, across a restart.
+    /// Whether `address` was removed from `--cluster.peer`, or from DNS, across a restart.
     pub fn is_dropped(&self, address: SocketAddr) -> bool {
         let is_listed = || self.peers.iter().any(|peer| peer.addresses.contains(&address));
         self.former.contains(&address) && self.is_answered() && !is_listed()
     }
 
-    /// Whether a flag has led to the address, and none of this node's does now.
+    /// Whether `--cluster.peer` once resolved to `address`, on this node or on a peer, and this node's flags no longer
+    /// do.
     pub fn has_vanished(&self, address: SocketAddr) -> bool {
         self.vanished.contains(&address) || self.is_dropped(address)
     }
 
-    /// Whether `--cluster.peer` has the address itself.
+    /// Whether `address` is written in `--cluster.peer` as an IP address.
     pub fn is_fixed(&self, address: SocketAddr) -> bool {
         self.peers.iter().any(|peer| peer.answer == Answer::NotAName && peer.addresses.contains(&address))
     }
 
-    /// Whether the address is fixed, or in the latest answer for a name.
+    /// Whether `address` is written in `--cluster.peer`, or was returned by the latest lookup of a host name.
     pub fn is_confirmed(&self, address: SocketAddr) -> bool {
         let is_current = |peer: &&Configured| matches!(peer.answer, Answer::NotAName | Answer::Addresses);
         self.peers.iter().filter(is_current).any(|peer| peer.addresses.contains(&address))
     }
 
-    /// Whether DNS answers for every name, be it that there is no such host.
+    /// Whether the latest lookup of every host name got an answer. "No such host" counts as an answer.
     pub fn is_answered(&self) -> bool {
         self.peers.iter().all(|peer| !matches!(peer.answer, Answer::Pending | Answer::Failed))
     }
 
-    /// Whether every name has resolved at least once.
+    /// Whether every host name has resolved to an address at least once.
     pub fn is_resolved(&self) -> bool {
         self.peers.iter().all(|peer| peer.resolved)
     }
 }
 
-/// `::ffff:10.0.0.1` is 10.0.0.1.
+/// Converts an IPv4-mapped address such as `::ffff:10.0.0.1` to plain IPv4.
 fn plain(address: SocketAddr) -> SocketAddr {
     SocketAddr::new(address.ip().to_canonical(), address.port())
 }

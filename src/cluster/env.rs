@@ -1,4 +1,4 @@
-//! What all tasks of a node share, and the events by which they report to the node's task.
+//! The data that all cluster tasks of a node share, and the events by which they report to the node's main task.
 
 use std::{collections::BTreeMap, io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -35,38 +35,39 @@ pub(super) struct Env {
     pub handler: Arc<dyn Handler>,
     pub seal: Seal,
     pub cluster: ClusterId,
-    /// Identifies this process; random at each start.
+    /// A random number that identifies this process. It changes with each start.
     pub instance: u64,
     pub started: Instant,
     pub strangers: Strangers,
-    /// Limits the questions and comparisons being answered at once.
+    /// Limits the number of peers' questions and state comparisons that are being answered at once.
     pub handlers: Arc<Semaphore>,
     events: mpsc::Sender<Event>,
     shared: Mutex<Shared>,
 }
 
-/// Written by the node's task, read by handshakes and exchanges.
+/// The state that the node's main task writes, and that the tasks of handshakes and exchanges read.
 pub(super) struct Shared {
     pub identity: Identity,
-    /// The member table, and since when each member has been gone.
+    /// The member table. Each member comes with the time at which it went down or left, or `None` if it is live.
     pub members: Vec<(WireMember, Option<Instant>)>,
-    /// Sequence number of this node's newest delta.
+    /// The sequence number of this node's newest delta (changed record).
     pub newest: u64,
     pub phase: Phase,
-    /// Address and instance of each live peer.
+    /// The address and, if known, the process instance of each live peer, by name.
     pub names: BTreeMap<Arc<str>, (SocketAddr, Option<u64>)>,
-    /// Neither refused nor leaving.
+    /// Whether this node accepts connections as a member. It does not while it is leaving or has lost a name conflict.
     pub open: bool,
-    /// `--cluster.peer` leads to no other node, so others have to dial this one.
+    /// Whether this node is a seed: its `--cluster.peer` resolves to no other node, so the others have to dial it.
     pub is_seed: bool,
-    /// See [`Hello::dropped`].
+    /// The addresses that were removed from `--cluster.peer` across the last restart, to send as [`Hello::dropped`].
     pub dropped: Vec<SocketAddr>,
 }
 
 #[derive(Debug)]
 pub(super) enum Event {
     Connected(Box<Handshake>),
-    /// The peer now has this node's deltas up to `newest`. `to` is `None` if the peer dialed.
+    /// A state exchange has succeeded, so the peer has this node's deltas up to the number `newest`. `to` is the dialed
+    /// address, or `None` if the peer dialed.
     Exchanged {
         to: Option<SocketAddr>,
         peer: Box<Hello>,
@@ -83,13 +84,13 @@ pub(super) enum Event {
         message: Message,
         reply: mpsc::Sender<Bytes>,
     },
-    /// A stream that this node opened has ended.
+    /// A message stream that this node opened has ended.
     LinkClosed {
         name: Arc<str>,
         to: SocketAddr,
         error: Option<StreamError>,
     },
-    /// A stream that the peer opened has ended without `Done`.
+    /// A message stream that a peer opened has ended without the closing `Done` message, so the peer may have crashed.
     IncomingBroken(Process),
     Probed {
         identity: Identity,
@@ -97,7 +98,7 @@ pub(super) enum Event {
         verdict: Verdict,
         was_suspect: bool,
     },
-    /// The lookup of the `index`th `--cluster.peer` has finished.
+    /// The DNS lookup of the `--cluster.peer` at `index` has finished.
     Resolved {
         index: usize,
         result: io::Result<Vec<SocketAddr>>,
@@ -106,7 +107,7 @@ pub(super) enum Event {
     Memberlist(StreamEvent),
 }
 
-/// One process of a peer.
+/// Identifies one process of a peer. A restart keeps the name and changes the instance.
 #[derive(Clone, Debug)]
 pub(super) struct Process {
     pub name: Arc<str>,
@@ -119,7 +120,7 @@ pub(super) enum ReplyTo {
     Stream(mpsc::Sender<Bytes>),
 }
 
-/// The handler's answer to a peer's question.
+/// The handler's answer to a peer's question, with the address or stream to send it to.
 #[derive(Debug)]
 pub(super) struct Handled {
     pub from: String,
@@ -132,9 +133,9 @@ pub(super) struct Handled {
 #[derive(Debug)]
 pub(super) struct Handshake {
     pub hello: Hello,
-    /// `None` if the peer dialed.
+    /// The address that this node dialed, or `None` if the peer dialed.
     pub dialed: Option<SocketAddr>,
-    /// The round trip, and the peer's clock minus ours.
+    /// The round-trip time, and the peer's wall clock minus this node's. `None` if the peer dialed.
     pub measured: Option<(Duration, TimeDelta)>,
 }
 
@@ -188,13 +189,13 @@ impl Env {
         self.clock.now().timestamp_nanos_opt().unwrap_or(0)
     }
 
-    /// Counts a packet or stream from outside the cluster.
+    /// Counts a packet or stream that is rejected as not from this cluster, and returns the matching error.
     pub fn stranger(&self, reason: &'static str) -> StreamError {
         self.metrics.strangers_total.with_label_values(&[reason]).inc();
         StreamError::Stranger(reason)
     }
 
-    /// Counts and logs a memberlist message that reached a sealed cluster.
+    /// Counts and logs a memberlist message that is rejected because this node encrypts its traffic with a secret.
     pub fn reject_alertmanager(&self, from: SocketAddr) {
         self.stranger("foreign");
         self.strangers.log_alertmanager(from, self.clock.monotonic());
@@ -204,7 +205,7 @@ impl Env {
         self.metrics.limit_reached_total.with_label_values(&[limit]).inc();
     }
 
-    /// Passes an event to the node's task, if it is still running.
+    /// Passes `event` to the node's main task. The event is dropped if that task has ended.
     pub async fn report(&self, event: Event) {
         let _ = self.events.send(event).await;
     }

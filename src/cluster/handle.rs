@@ -34,10 +34,12 @@ use super::{
 };
 use crate::base::{sockets, tasks::lasting};
 
-/// How often a port is asked for that is free for both TCP and UDP, as in Alertmanager.
+/// The maximum number of attempts to find a port that is free for both TCP and UDP, as in Alertmanager. It applies if
+/// the configured port is 0.
 const PORT_TRIES_MAX: usize = 10;
 
-/// A node of a cluster. Clones are the same node; it runs until [`Cluster::leave`], or until all are dropped.
+/// A handle to this process's cluster node. Clones refer to the same node. The node runs until [`Cluster::leave`] is
+/// called or all clones are dropped.
 #[derive(Clone)]
 pub struct Cluster(Arc<Inner>);
 
@@ -60,11 +62,12 @@ impl Drop for Inner {
     }
 }
 
-/// Answers of peers, as they come; ends when all have answered or the time is over.
+/// The peers' answers to a [`Cluster::call`], in the order of their arrival.
 pub struct Answers(mpsc::Receiver<(String, Bytes)>);
 
 impl Answers {
-    /// The next answer, and whose it is.
+    /// Waits for the next answer, and returns it with the peer's name. Returns `None` once all peers have answered or
+    /// the deadline has passed.
     pub async fn next(&mut self) -> Option<(String, Bytes)> {
         self.0.recv().await
     }
@@ -74,7 +77,8 @@ impl Cluster {
     /// Starts the node. Returns after the first attempt to reach each configured peer, or after two seconds.
     ///
     /// # Errors
-    /// An invalid name or peer, an unusable address, or a name that another live node has.
+    /// Fails if the name or a peer is invalid, if the address cannot be used, or if another live node has the same
+    /// name.
     pub async fn start(
         config: ClusterConfig,
         parts: ClusterParts,
@@ -126,10 +130,11 @@ impl Cluster {
         }
     }
 
-    /// What [`Cluster::start`] does before it listens. Returns the address that it would advertise.
+    /// Runs the checks of [`Cluster::start`] without starting the node. Returns the address that the node would
+    /// advertise.
     ///
     /// # Errors
-    /// An invalid name or an unusable address.
+    /// Fails if the name is invalid or the address cannot be used.
     pub async fn rehearse(config: &ClusterConfig, network: &dyn Network) -> Result<SocketAddr, ClusterError> {
         let Addresses { listen, advertised } = prepare(config, network).await?;
         sockets::check(listen).map_err(|source| ClusterError::Listen { address: listen.to_string(), source })?;
@@ -141,37 +146,37 @@ impl Cluster {
         &self.0.name
     }
 
-    /// The address that peers use.
+    /// Returns the address that this node advertises to its peers.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.0.address
     }
 
-    /// The latest snapshot of the cluster.
+    /// Returns the latest snapshot of the cluster.
     #[must_use]
     pub fn view(&self) -> Arc<View> {
         self.0.view.load_full()
     }
 
-    /// Gives access to the view without keeping the node alive.
+    /// Returns the cell that holds the latest view. Unlike a handle, it does not keep the node running.
     #[cfg(test)]
     pub(super) fn view_source(&self) -> Arc<ArcSwap<View>> {
         Arc::clone(&self.0.view)
     }
 
-    /// This node and all peers that have not left, sorted by name.
+    /// Returns this node and all Carillon peers that have not left, sorted by name.
     #[must_use]
     pub fn members(&self) -> Vec<Member> {
         self.view().members.clone()
     }
 
-    /// Index of this node among the live members.
+    /// Returns the index of this node among the live members, sorted by name.
     #[must_use]
     pub fn position(&self) -> usize {
         self.view().position()
     }
 
-    /// See [`View::clock_correction`].
+    /// Returns the offset to add to this node's wall clock. See [`View::clock_correction`].
     #[must_use]
     pub fn clock_correction(&self) -> TimeDelta {
         self.view().clock_correction()
@@ -182,13 +187,13 @@ impl Cluster {
         self.view().settled
     }
 
-    /// Counts of rejected packets and streams, by reason.
+    /// Returns the number of packets and streams that were rejected as not from this cluster, for each reason.
     #[must_use]
     pub fn strangers(&self) -> [(&'static str, u64); STRANGER_REASONS.len()] {
         STRANGER_REASONS.map(|reason| (reason, self.0.metrics.strangers_total.with_label_values(&[reason]).get()))
     }
 
-    /// Waits until state has been exchanged with all reachable peers, or the settle timeout.
+    /// Waits until state has been exchanged with all reachable peers, or until `--cluster.settle-timeout` has passed.
     pub async fn settled(&self) {
         let mut changed = self.watch();
         while !self.is_settled() {
@@ -198,7 +203,8 @@ impl Cluster {
         }
     }
 
-    /// Signals changes of [`Cluster::view`], except for measurements.
+    /// Returns a receiver that is notified when [`Cluster::view`] changes. A change of measurements alone, such as
+    /// round-trip times, does not notify it.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<u64> {
         let mut changed = self.0.changed.clone();
@@ -206,14 +212,14 @@ impl Cluster {
         changed
     }
 
-    /// Completes about twice a second, when the node wakes anyway, so that periodic work adds no wake-ups. Supports one
-    /// waiter.
+    /// Waits for the node's next periodic wake-up, which comes about twice a second. Periodic work that waits here
+    /// causes no additional wake-ups of the process. Only one task may wait at a time.
     pub async fn tick(&self) {
         self.0.tick.notified().await;
     }
 
-    /// Sends a changed record to all peers. Call it after applying the change to the [`State`]. A higher version
-    /// replaces a queued lower one of the same key.
+    /// Sends a changed record to all peers. Call it after applying the change to the [`State`]. If a lower `version` of
+    /// the same `key` is still queued, this record replaces it.
     pub fn broadcast(&self, kind: Kind, key: &[u8], version: u64, record: Bytes, urgency: Urgency) {
         if record.len() > super::RECORD_BYTES_MAX {
             tracing::warn!(bytes = record.len(), "a record is too large to be sent to the peers");
@@ -224,7 +230,8 @@ impl Cluster {
         self.command(Command::Broadcast(Change { kind, key, version, record, urgency }));
     }
 
-    /// Asks these peers, even if they are down, and collects answers until `limit`.
+    /// Sends the request `payload` to `peers`, even to those that are down. Returns the answers that arrive within
+    /// `limit`.
     #[must_use]
     pub fn call(&self, peers: impl IntoIterator<Item = String>, payload: Bytes, limit: Duration) -> Answers {
         let mut peers: BTreeSet<String> = peers.into_iter().collect();
@@ -237,28 +244,28 @@ impl Cluster {
         Answers(receiver)
     }
 
-    /// Merges the state of the live Alertmanagers, except those that were read too recently. May take as long as
-    /// `--cluster.tcp-timeout`; the reads go on if the future is dropped.
+    /// Fetches and merges the state of each live Alertmanager, except those that were read too recently. This may take
+    /// as long as `--cluster.tcp-timeout`. The reads continue if the future is dropped.
     pub async fn read_alertmanagers(&self, reason: ReadReason) {
         let (guard, mut ended) = mpsc::channel(1);
         self.command(Command::ReadAlertmanagers(reason, guard));
         ended.recv().await;
     }
 
-    /// Sends a notice to all live peers.
+    /// Sends `payload` to all live peers as a notice, which gets no answer.
     pub fn announce(&self, payload: Bytes, notice: Notice) {
         self.command(Command::Announce(payload, notice));
     }
 
-    /// Delivers pending deltas, informs the peers and stops.
+    /// Leaves the cluster gracefully: delivers the pending changes, informs the peers and stops the node.
     pub async fn leave(&self) {
         let (done, left) = oneshot::channel();
         self.command(Command::Leave { done });
-        // An error means that it has left already.
+        // An error means that the node has already stopped.
         let _ = left.await;
     }
 
-    /// Pauses the node's task, as SIGSTOP would. For simulations.
+    /// Pauses the node's task for `time`, as SIGSTOP would. Only simulations use this.
     #[doc(hidden)]
     pub fn stall(&self, time: Duration) {
         self.command(Command::Stall(time));

@@ -1,12 +1,15 @@
-//! A node's identity: stable name, address and generation.
+//! A node's identity: its stable name, its address and its generation. The generation rises with each start, and
+//! whenever the node learns that it was declared down.
 //!
-//! foca's `Addr` is the name, so a higher generation replaces a lower one even at a new address.
+//! foca tells members apart by their `Addr`, which here is the name. So a higher generation replaces a lower one even
+//! at a new address.
 
 use std::{fmt, net::SocketAddr, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-/// The largest step of a renewal: about an hour, since generations start from Unix milliseconds.
+/// The maximum amount by which one renewal raises the generation. It equals about an hour, since generations start from
+/// Unix milliseconds.
 const STEP_MAX: u64 = 1 << 22;
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -14,8 +17,8 @@ pub(super) struct Identity {
     pub name: Arc<str>,
     pub address: SocketAddr,
     pub generation: u64,
-    /// By how much the next renewal raises the generation. Grows, so that a node whose generation is far behind
-    /// what the others remember catches up in a few rounds.
+    /// The amount by which the next renewal raises the generation. It doubles each time, so that a node catches up in a
+    /// few rounds if its peers remember a much higher generation.
     #[serde(skip, default = "first_step")]
     step: u64,
 }

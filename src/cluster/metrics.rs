@@ -5,7 +5,7 @@ use prometheus::{
     Registry, core::Collector,
 };
 
-/// Registered only when clustering is enabled.
+/// The metrics of the cluster. They are registered only when clustering is enabled.
 #[derive(Clone)]
 pub struct ClusterMetrics {
     pub peer_info: IntGaugeVec,
@@ -32,12 +32,12 @@ pub struct ClusterMetrics {
     pub oversized_sent_total: IntCounterVec,
     pub oversized_failure_total: IntCounterVec,
     pub oversized_dropped_total: IntCounterVec,
-    // Carillon's own.
-    /// Packets and streams from outside the cluster; label `reason`.
+    // The following metrics exist only in Carillon.
+    /// Counts the packets and streams that were rejected as not from this cluster, by `reason`.
     pub strangers_total: IntCounterVec,
-    /// Messages that could not be read.
+    /// Counts the messages and records from members that could not be decoded.
     pub malformed_total: IntCounter,
-    /// What was dropped at a limit; label `limit`.
+    /// Counts the messages and streams that were dropped because a limit was reached, by `limit`.
     pub limit_reached_total: IntCounterVec,
     pub packets_sent_total: IntCounter,
     pub packets_sent_bytes_total: IntCounter,
@@ -45,30 +45,31 @@ pub struct ClusterMetrics {
     pub packets_received_bytes_total: IntCounter,
     pub stream_sent_bytes_total: IntCounter,
     pub stream_received_bytes_total: IntCounter,
-    /// Deltas sent again over TCP because nobody had acknowledged them.
+    /// Counts the changed records that were sent again over TCP because a peer had not acknowledged them.
     pub deltas_resent_total: IntCounter,
     pub exchanges_total: IntCounter,
     pub exchange_seconds: Histogram,
     pub exchanged_records_total: IntCounter,
     pub gaps_total: IntCounter,
     pub settled: IntGauge,
-    /// Labels `peer`.
+    /// Whether each `peer` is live (1) or down (0).
     pub peer_up: IntGaugeVec,
-    /// Labels `peer`, `protocol`.
+    /// Whether each `peer` is reachable, for each `protocol` (`udp` or `tcp`).
     pub peer_reachable: IntGaugeVec,
     pub peer_lag: IntGaugeVec,
     pub peer_clock_offset_seconds: GaugeVec,
     pub clock_correction_seconds: Gauge,
-    /// These two were released before those in seconds.
+    /// The peers' clock offsets in milliseconds. This metric and the next are kept because they were released before
+    /// their equivalents in seconds.
     pub peer_clock_offset_milliseconds: IntGaugeVec,
     pub clock_correction_milliseconds: IntGauge,
     pub alertmanagers: IntGauge,
-    /// Label `result`: `success`, `failure` or `skipped`.
+    /// Counts the reads of an Alertmanager's state, by `result`: `success`, `failure` or `skipped`.
     pub alertmanager_reads_total: IntCounterVec,
     pub tls: TlsMetrics,
 }
 
-/// Registered only when TLS is used, by [`ClusterMetrics::show_tls`].
+/// The metrics of the TLS transport. [`ClusterMetrics::register_tls`] registers them only when TLS is used.
 #[derive(Clone)]
 pub struct TlsMetrics {
     pub packet_bytes_sent_total: IntCounter,
@@ -76,7 +77,7 @@ pub struct TlsMetrics {
     pub stream_connections_sent_total: IntCounter,
     pub stream_connections_received_total: IntCounter,
     pub read_errors_total: IntCounter,
-    /// Label `connection_type`: `packet` or `stream`.
+    /// Counts the failed writes, by `connection_type`: `packet` or `stream`.
     pub write_errors_total: IntCounterVec,
 }
 
@@ -126,7 +127,7 @@ struct Maker<'a>(&'a Registry);
 impl Maker<'_> {
     fn add<C: Collector + Clone + 'static>(&self, collector: Result<C, prometheus::Error>) -> C {
         let collector = collector.expect("a valid metric");
-        // If two nodes share a registry, the first keeps the name.
+        // If two nodes share a registry, only the first node's metric is registered.
         let _ = self.0.register(Box::new(collector.clone()));
         collector
     }

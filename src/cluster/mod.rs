@@ -1,15 +1,19 @@
 //! Membership and transport. This module handles only names and bytes: the [`State`] interprets records, and the
-//! [`Handler`] questions and notices. docs/developing/cluster-protocol.md specifies the protocol.
+//! [`Handler`] interprets questions and notices. docs/developing/cluster-protocol.md specifies the protocol.
 //!
-//! * [`Cluster::broadcast`] replicates a changed record reliably.
-//! * [`Cluster::call`] asks peers a question, with a deadline.
-//! * [`Cluster::announce`] sends a notice that needs no answer.
+//! * [`Cluster::broadcast`] replicates a changed record reliably. A record on its way to the peers is a *delta*.
+//! * [`Cluster::call`] sends a *question*: a request to several peers, which must answer before a deadline.
+//! * [`Cluster::announce`] sends a *notice*: a message to all peers that needs no answer.
 //! * [`Cluster::view`] lists the members.
 //!
-//! `node` is the task that makes all decisions, on state without I/O: `swim` (foca), `peers`, `route`, `delivery`,
-//! `calls`, `discovery`, `settle`. Streams run in tasks of their own: `handshake`, then `link` or `exchange`. The
-//! format is in `wire`, `codec`, `frames` and `seal`. [`network`] abstracts the sockets and [`sim`] simulates them.
-//! [`memberlist`] is Alertmanager's protocol, spoken on the same port while the cluster has Alertmanagers.
+//! An *exchange* is a full state sync between two nodes, like memberlist's push-pull. A node has *settled* once it has
+//! exchanged state with its peers after its start or after a pause of its process.
+//!
+//! `node` is the task that makes all decisions. Its state is in modules without I/O: `swim` (foca), `peers`, `route`,
+//! `delivery`, `calls`, `discovery` and `settle`. Each TCP stream runs in a task of its own: `handshake`, then `link`
+//! or `exchange`. The format is in `wire`, `codec`, `frames` and `keyring`. [`network`] abstracts the sockets, and
+//! [`sim`] simulates them. [`memberlist`] is Alertmanager's protocol, spoken on the same port while the cluster has
+//! Alertmanagers.
 
 mod calls;
 mod clocks;
@@ -59,117 +63,122 @@ use crate::base::{clock::Clock, host_port::HostPort, random::Random};
 /// Identifies a kind of replicated record. The [`State`] assigns the numbers.
 pub type Kind = u8;
 
-/// Name length that still leaves room for deltas in a packet.
+/// The maximum length of a node's name, in bytes. Longer names would leave no room for deltas in a packet.
 pub const NAME_LENGTH_MAX: usize = 128;
 
-/// A larger record is not sent. With the others in its frame it stays below the largest message.
+/// The maximum size of a record that is sent to peers. Together with the other records in its frame, such a record
+/// stays below the maximum size of a message.
 pub const RECORD_BYTES_MAX: usize = 8 << 20;
 
-/// Encoded records, made one by one, since all together may be as large as the node's state.
+/// An iterator over the encoded records that a peer lacks. It encodes them one by one, because together they may be as
+/// large as the node's whole state.
 pub type Missing<'a> = Box<dyn Iterator<Item = Bytes> + Send + 'a>;
 
-/// The records that nodes share. Called from several tasks; must not block for long.
+/// The records that nodes replicate. The methods are called from several tasks, and must not block for long.
 pub trait State: Send + Sync + 'static {
-    /// The supported kinds. Gossip of other kinds is forwarded but not stored.
+    /// Returns the supported kinds of records. Gossip of other kinds is forwarded but not stored.
     fn kinds(&self) -> Vec<Kind>;
-    /// What a kind is called in metrics. The kinds `sil` and `nfl` are shared with Alertmanagers.
+    /// Returns the name of `kind` in metrics. The kinds named `sil` and `nfl` are shared with Alertmanagers.
     fn name(&self, kind: Kind) -> &'static str;
-    /// The digest of all records of `kind`.
+    /// Returns the digest of all records of `kind`.
     fn digest(&self, kind: Kind, scope: Scope) -> Digest;
-    /// The encoded records that a peer with the digest `theirs` may lack.
+    /// Returns the encoded records that a peer with the digest `theirs` may lack.
     fn missing(&self, kind: Kind, scope: Scope, theirs: &Digest) -> Missing<'_>;
-    /// Merges a record from the peer `from` (empty if unknown).
+    /// Merges an encoded record. `from` is the name of the peer that sent it, or empty if that is unknown.
     fn merge(&self, kind: Kind, record: &[u8], from: &str) -> Merge;
-    /// The form of a record that Alertmanagers get. Merging it into the whole record must change nothing.
+    /// Converts `record` to the form that is sent to Alertmanagers. Merging the result back into the full record must
+    /// change nothing.
     fn for_alertmanager(&self, _kind: Kind, record: Bytes) -> Bytes {
         record
     }
 }
 
-/// What a record did to the state.
+/// The result of merging a record into the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Merge {
     Changed,
     Known,
-    /// Malformed, or of an unknown kind.
+    /// The record is malformed, or of an unknown kind.
     Unreadable,
 }
 
-/// Handles peers' questions and notices.
+/// Handles the requests (questions) and one-way messages (notices) that peers send.
 pub trait Handler: Send + Sync + 'static {
-    /// Answers a question from the peer `from`; `None` if it is not understood.
+    /// Answers a request from the peer `from`. Yields `None` if `payload` is not understood.
     fn call(&self, from: String, payload: Bytes) -> BoxFuture<'static, Option<Bytes>>;
-    /// Called once per notice, in any order. Must not block.
+    /// Handles a one-way message from the peer `from`. Each message is passed once, in any order. Must not block.
     fn notice(&self, from: &str, payload: Bytes);
 }
 
-/// How a delta is sent.
+/// Selects the transports over which a changed record is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
-    /// Gossip, or TCP for bursts and large records.
+    /// The record is gossiped. Bursts and large records go over TCP instead.
     Normal,
-    /// Gossip and TCP to every live member, both at once.
+    /// The record is gossiped, and at the same time sent over TCP to every live member.
     AtOnce,
 }
 
-/// Whether the loss of a notice matters.
+/// Whether a notice, a one-way message to all peers, may be lost. This selects its transport.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Notice {
-    /// The sender repeats it, so one may be lost.
+    /// The sending node repeats the notice, so a single copy may be lost.
     Periodic,
-    /// Sent only once, so it must arrive.
+    /// The notice is sent only once and must arrive, so it goes over both UDP and TCP.
     Once,
 }
 
-/// Why the Alertmanagers' state is read before a notification. Sent between nodes, so the order is part of the
-/// protocol.
+/// Why this node reads the state of the cluster's Alertmanagers before it notifies. The value is sent between nodes, so
+/// the order of the variants is part of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum ReadReason {
-    /// No Alertmanager goes before this node. Such reads rarely find anything, and get a small budget.
+    /// No Alertmanager has an earlier position than this node. These reads rarely find anything new, so they are
+    /// limited to a small bandwidth.
     Routine,
-    /// An Alertmanager should have notified by now, so its log entry may have been lost.
+    /// An Alertmanager should have notified by now, so the gossip of its log entry may have been lost.
     Takeover,
 }
 
-/// Persists a generation, so that it is never reused.
+/// A callback that persists the node's generation, so that no later start reuses it. The generation is a number by
+/// which peers tell the newer of two identities with the same name.
 pub type SaveGeneration = Arc<dyn Fn(u64) + Send + Sync>;
 
-/// What a node runs on.
+/// The dependencies that the caller injects into the cluster.
 pub struct ClusterParts {
     pub network: Arc<dyn Network>,
-    /// The uncorrected clock: peers' offsets are measured against it.
+    /// The clock without the cluster's correction. The peers' clock offsets are measured against it.
     pub clock: Clock,
     pub random: Random,
     pub metrics: ClusterMetrics,
 }
 
-/// The `--cluster.*` flags.
+/// The settings of a cluster node, mostly from the `--cluster.*` flags.
 #[derive(Clone)]
 pub struct ClusterConfig {
-    /// Stable across restarts.
+    /// The node's name, which stays the same across restarts.
     pub name: String,
-    /// Version of the program, shown to peers.
+    /// The version of this program, which is shown to peers.
     pub version: String,
     pub listen: HostPort,
     pub advertise: Option<SocketAddr>,
-    /// Let a public address be found and advertised.
+    /// Whether a public IP address may be chosen as the advertised address when the machine has no private one.
     pub allow_public_address: bool,
-    /// `host:port` each.
+    /// The values of `--cluster.peer`, each as `host:port`.
     pub peers: Vec<String>,
-    /// [`View::found`] of the previous run, for names that cannot be looked up now, and to see which peers were
-    /// taken out of the flags.
+    /// The [`View::resolved_addresses`] that the previous run saved. They stand in for host names that DNS cannot
+    /// resolve now, and show which peers were removed from the flags.
     pub found_before: Vec<Found>,
     pub label: String,
-    /// The first key encrypts, and any decrypts. Empty: no encryption.
+    /// The encryption keys. The first key encrypts, and any key decrypts. If there are none, traffic is not encrypted.
     pub keys: Vec<SecretKey>,
-    /// Everything over TLS, no UDP.
+    /// The TLS configuration. If it is set, all traffic goes over TLS and UDP is not used.
     pub tls: Option<ClusterTls>,
-    /// The highest generation that was ever saved; 0: none.
+    /// The highest generation that an earlier run saved with `save_generation`, or 0 if none was saved.
     pub generation: u64,
     pub save_generation: SaveGeneration,
     pub peers_resolve_timeout: Duration,
     pub gossip_interval: Duration,
-    /// Upper bound of the time between comparisons of state.
+    /// The maximum time between two comparisons of this node's state with a peer's.
     pub push_pull_interval: Duration,
     pub tcp_timeout: Duration,
     pub probe_timeout: Duration,
@@ -180,7 +189,7 @@ pub struct ClusterConfig {
 }
 
 impl ClusterConfig {
-    /// With the defaults of the flags.
+    /// Returns a configuration with the default values of the flags.
     #[must_use]
     pub fn new(name: impl Into<String>, listen: HostPort) -> Self {
         ClusterConfig {
@@ -231,49 +240,50 @@ pub enum ClusterError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberState {
     Alive,
-    /// Did not answer a probe; counts as alive.
+    /// The member did not answer a probe, but still counts as alive.
     Suspect,
-    /// Stopped answering without leaving.
+    /// The member stopped answering without leaving gracefully.
     Down,
 }
 
-/// What a member runs.
+/// The program that a member runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Program {
     Carillon,
     Alertmanager,
 }
 
-/// One known node.
+/// A node of the cluster, as this node sees it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Member {
     pub name: String,
     pub address: SocketAddr,
     pub generation: u64,
     pub state: MemberState,
-    /// It has exchanged state with its peers and may notify.
+    /// Whether the member has caught up with its peers' state since its start or last pause, and may therefore notify.
     pub settled: bool,
     pub is_self: bool,
-    /// Time since its state was last compared with ours.
+    /// The time since the member's state was last compared or exchanged with this node's, or `None` if it never was.
     pub last_exchange: Option<Duration>,
-    /// Its clock minus ours.
+    /// The member's wall clock minus this node's, or `None` if it has not been measured.
     pub clock_offset: Option<TimeDelta>,
     pub round_trip: Option<Duration>,
-    /// Whether its UDP packets arrive; `None` if it joined too recently to know, and with TLS, which uses none.
+    /// Whether the member's UDP packets arrive. `None` if it joined too recently to tell, and with TLS, which uses no
+    /// UDP.
     pub udp: Option<bool>,
-    /// Whether its TCP port answers; `None`: not tried yet.
+    /// Whether the member's TCP port answers, or `None` if it has not been tried yet.
     pub tcp: Option<bool>,
-    /// The latest round trip over each transport.
+    /// The latest round-trip time over UDP. `tcp_took` is the same for TCP.
     pub udp_took: Option<Duration>,
     pub tcp_took: Option<Duration>,
-    /// Deltas that it has not acknowledged yet.
+    /// The number of this node's changed records that the member has not acknowledged yet.
     pub lag: usize,
-    /// Version of its program; empty as long as it is not known.
+    /// The version of the member's program, or an empty string while it is unknown.
     pub version: String,
 }
 
 impl Member {
-    /// A live, settled peer of which nothing has been measured.
+    /// Returns a live, settled peer without any measurements.
     #[must_use]
     pub fn new(name: String, address: SocketAddr) -> Self {
         Member {
@@ -301,67 +311,70 @@ impl Member {
     }
 }
 
-/// The cluster at one moment. Members are in the order of their names.
+/// A snapshot of the cluster as this node sees it. Members are sorted by name.
 #[derive(Clone, Debug, Default)]
 pub struct View {
     /// The Carillon nodes, this one included.
     pub members: Vec<Member>,
-    /// They share silences and the notification log, but no alerts, and cannot be asked.
+    /// The members that run Alertmanager. They share silences and the notification log, but no alerts, and they answer
+    /// no questions.
     pub alertmanagers: Vec<Member>,
-    /// Alertmanagers that have just left, or whose address has passed to a member of another name. The others may still
-    /// count them.
+    /// The names of Alertmanagers that have just left, or whose address now belongs to a member of another name. The
+    /// remaining Alertmanagers may still count them when they compute their positions.
     pub replaced: Vec<String>,
-    /// The addresses that `--cluster.peer` leads to.
+    /// The addresses that `--cluster.peer` resolves to, without this node's own.
     pub configured: BTreeSet<SocketAddr>,
     pub absent: Vec<Absent>,
-    /// The size of the table of peers, which also has those that have left.
+    /// The number of entries in the table of peers, including peers that have left.
     pub peers_held: usize,
     pub settled: bool,
-    /// This node has just started, and until then DNS may hide peers that it has not reached.
+    /// The end of the search for peers after this node's start. Until then, stale DNS answers may hide peers that the
+    /// node has not reached. `None` once the search is over.
     pub search_until: Option<Instant>,
-    /// How often this process was paused for a second or more.
+    /// The number of times that this process was paused for a second or more.
     pub gaps: u64,
-    /// Why this node was refused by the others.
+    /// The error message if the peers have refused this node because its name is taken.
     pub refused: Option<String>,
-    /// Configured peers that are host names.
+    /// The lookup status of each `--cluster.peer` that is a host name.
     pub names: Vec<LookedUp>,
     pub found: Vec<Found>,
-    /// `--cluster.peer` leads, or may lead, to a Carillon node other than this one.
+    /// Whether `--cluster.peer` resolves, or may yet resolve, to a Carillon node other than this one.
     pub expects_peers: bool,
-    /// Only traffic that is sealed by a secret is accepted.
+    /// Whether this node accepts only traffic that is encrypted with `--cluster.secret-file`.
     pub is_sealed: bool,
-    /// [`View::clock_correction`] of the view before this one.
+    /// The [`View::clock_correction`] of the previous view.
     pub last_correction: TimeDelta,
 }
 
-/// An address that `--cluster.peer` led to.
+/// An address that a `--cluster.peer` resolved to, with the node that answered there.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
     pub host: String,
     pub address: SocketAddr,
-    /// The node that was there. Empty if the flag has the address itself.
+    /// The name of the node that answered at the address. Empty if the flag is an IP address and not a host name.
     pub name: String,
 }
 
-/// An address in `--cluster.peer` at which there is no member, not even one that is down.
+/// An unreachable address from `--cluster.peer` at which no member is known, not even one that is down.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Absent {
     pub address: SocketAddr,
-    /// The peer that was there, and the time since it left.
+    /// The name of the peer that had this address, and the time since it left. `None` if no peer is known to have had
+    /// it.
     pub left: Option<(String, Duration)>,
 }
 
-/// A host name, and how many peers it leads to.
+/// The lookup status of a host name in `--cluster.peer`: how many addresses it resolves to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LookedUp {
     pub host: String,
     pub addresses: usize,
-    /// The last lookup failed, so the addresses are from an earlier one.
+    /// Whether the last lookup failed. Any addresses are then from an earlier lookup.
     pub is_failing: bool,
 }
 
 impl View {
-    /// The members of both programs, sorted by name.
+    /// Returns the Carillon nodes and the Alertmanagers together, sorted by name.
     #[must_use]
     pub fn all(&self) -> Vec<(&Member, Program)> {
         let mut all: Vec<_> = self.members.iter().map(|member| (member, Program::Carillon)).collect();
@@ -370,22 +383,23 @@ impl View {
         all
     }
 
-    /// The Alertmanagers that have a position.
+    /// Returns the Alertmanagers that are not down. Only these have a position in the order of notifying.
     pub fn live_alertmanagers(&self) -> impl Iterator<Item = &Member> {
         self.alertmanagers.iter().filter(|member| member.is_live())
     }
 
-    /// Live Carillon nodes, this one included.
+    /// Returns the live Carillon nodes, this one included.
     pub fn live(&self) -> impl Iterator<Item = &Member> {
         self.members.iter().filter(|member| member.is_live())
     }
 
-    /// The members that have a position: this node and the live, settled peers. A starting peer delays nobody.
+    /// Returns the Carillon nodes that have a position in the order of notifying: this node and the live, settled
+    /// peers. A peer that is still starting is left out, so that nobody waits for it.
     pub fn ready(&self) -> impl Iterator<Item = &Member> {
         self.live().filter(|member| member.settled || member.is_self)
     }
 
-    /// Index of this node among the live members of both programs.
+    /// Returns the index of this node among the live Carillon nodes and Alertmanagers, sorted by name.
     #[must_use]
     pub fn position(&self) -> usize {
         self.all().iter().filter(|(member, _)| member.is_live()).position(|(member, _)| member.is_self).unwrap_or(0)

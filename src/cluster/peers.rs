@@ -1,4 +1,4 @@
-//! The table of peers: what is known about each node that is or was a member, beyond what foca keeps.
+//! The table of peers: what is known about each node that is or was a member, beyond what the SWIM library foca keeps.
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -16,22 +16,23 @@ use super::{
     wire::{FEATURE_HEARTBEATS, FEATURE_MEMBERLIST, Hello, Phase, Refused, WireMember, WireState},
 };
 
-/// Bounds memory; far above the size of any real cluster.
+/// The maximum number of peers in the table. It only bounds memory, and is far above the size of any real cluster.
 const PEERS_MAX: usize = 2048;
-/// How long datagrams are duplicated over TCP, or probes left uncompressed, after a probe failed.
+/// How long a fallback lasts after UDP to a peer has failed. There are two fallbacks: sending datagrams over TCP too,
+/// and sending probes uncompressed.
 const FALLBACK: Duration = Duration::from_secs(30);
-/// UDP from a peer counts as working for this long after a datagram.
+/// How long UDP from a peer counts as working after its last datagram.
 const UDP_FRESH: Duration = Duration::from_secs(3);
-/// How long members that are down or have left stay in the table sent to peers.
+/// How long a member that is down or has left stays in the member table that is sent to peers.
 const DOWN_ADVERTISED: Duration = Duration::from_secs(15 * 60);
-/// A peer that is down and no longer in DNS or the flags is removed after this time.
+/// How long a peer that is gone is kept if DNS or the flags no longer list its address.
 const UNLISTED_KEPT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Status {
     Live,
     Down(Instant),
-    /// Sent `Leaving`, or was replaced by an Alertmanager.
+    /// The peer left gracefully at this time, or another process has taken its name or address.
     Left(Instant),
 }
 
@@ -47,12 +48,12 @@ impl Status {
 #[derive(Debug)]
 pub(super) struct Peer {
     pub identity: Identity,
-    /// Which of this node's deltas it has acknowledged.
+    /// The deltas (changed records) of this node that the peer has acknowledged.
     pub acked: Acked,
     pub route: Route,
     status: Status,
     live_since: Option<Instant>,
-    // From its `Hello`; unknown before the first handshake.
+    // The next fields come from the peer's handshakes, and are unknown before the first one.
     instance: Option<u64>,
     version: String,
     phase: Option<Phase>,
@@ -73,9 +74,9 @@ struct Path {
     tcp_works: Option<bool>,
     tcp_fallback_until: Option<Instant>,
     full_probes_until: Option<Instant>,
-    /// A TCP probe is running because a stream broke.
+    /// Whether a TCP probe is running because a stream to or from the peer broke.
     is_probed: bool,
-    /// The log has said that its advertised address leads to this node.
+    /// Whether the warning was logged that the peer's advertised address leads to this node.
     has_warned: bool,
 }
 
@@ -136,14 +137,15 @@ impl Peer {
         self.phase.is_some_and(Phase::is_settled)
     }
 
-    /// Keeps the highest phase, since messages can be reordered. Returns whether "settled" changed.
+    /// Records the peer's settling phase. Only the highest phase is kept, since messages can be reordered. Returns
+    /// whether the peer has changed between settled and unsettled.
     pub fn on_phase(&mut self, phase: Phase) -> bool {
         let was_settled = self.is_settled();
         self.phase = self.phase.max(Some(phase));
         self.is_settled() != was_settled
     }
 
-    /// After an exchange the peer has this node's deltas up to `newest`.
+    /// Records a successful state exchange, after which the peer has this node's deltas up to the number `newest`.
     pub fn on_exchanged(&mut self, newest: u64, now: Instant) {
         self.needs_exchange = false;
         self.exchanged_at = Some(now);
@@ -160,7 +162,8 @@ impl Peer {
         }
     }
 
-    /// Warns only of a process that has answered: otherwise it may be this node's dead predecessor.
+    /// Logs one warning if the peer's advertised address leads to this node. It does so only after a handshake with the
+    /// peer, because otherwise the entry may describe a dead predecessor of this node.
     fn warn_of_address(&mut self) {
         if self.route.leads_here() && self.instance.is_some() && !self.path.has_warned {
             self.path.has_warned = true;
@@ -179,7 +182,7 @@ impl Peer {
         self.needs_exchange |= !same;
     }
 
-    /// Requests an exchange unless there was one within `recent`.
+    /// Marks the peer as needing a state exchange, unless its state was exchanged or compared within `recent`.
     pub fn request_exchange(&mut self, recent: Duration, now: Instant) {
         self.needs_exchange |= self.exchanged_at.is_none_or(|at| now.saturating_duration_since(at) > recent);
     }
@@ -195,7 +198,8 @@ impl Peer {
         self.path.udp_received_at = Some(now);
     }
 
-    /// A peer whose membership packets arrive only over TCP is answered over TCP.
+    /// Records a membership packet that arrived over TCP. If none has arrived over UDP lately, packets to this peer go
+    /// over TCP too for a while.
     pub fn on_swim_frame(&mut self, now: Instant) {
         if self.path.udp_received_at.is_none_or(|at| now.saturating_duration_since(at) > UDP_FRESH) {
             self.path.tcp_fallback_until = Some(now + FALLBACK);
@@ -210,7 +214,8 @@ impl Peer {
         self.path.full_probes_until = Some(now + FALLBACK);
     }
 
-    /// Returns whether to start a TCP probe; only one runs at a time.
+    /// Records that a stream to or from the peer broke. Returns whether to start a TCP probe, which is the case if the
+    /// peer is live and no such probe is running.
     pub fn on_stream_broken(&mut self) -> bool {
         if !self.is_live() || self.path.is_probed {
             return false;
@@ -232,8 +237,8 @@ impl Peer {
         }
     }
 
-    /// The peer's entry in the view. UDP counts as broken after `udp_timeout` without a datagram; `None` if this node
-    /// has no UDP socket.
+    /// Builds the peer's entry in the view. UDP counts as broken after `udp_timeout` without a datagram. `udp_timeout`
+    /// is `None` if this node has no UDP socket.
     pub fn member(&self, state: MemberState, lag: usize, udp_timeout: Option<Duration>, now: Instant) -> Member {
         let age = |at: Instant| now.saturating_duration_since(at);
         let is_recent = |at: Option<Instant>| at.zip(udp_timeout).is_some_and(|(at, timeout)| age(at) <= timeout);
@@ -278,7 +283,7 @@ impl Peers {
         self.by_name.get_mut(name)
     }
 
-    /// The peer of that name, unless it has been replaced by another process.
+    /// Returns the peer that `process` belongs to, or `None` if the peer is unknown or now runs as another process.
     pub fn process_mut(&mut self, process: &Process) -> Option<&mut Peer> {
         self.get_mut(&process.name).filter(|peer| peer.instance == Some(process.instance))
     }
@@ -293,7 +298,7 @@ impl Peers {
         }
     }
 
-    /// The peer that advertises the address or is dialed there. Prefers the live one if two have had it.
+    /// Returns the peer that advertises `address` or is dialed there. If several match, a live one is preferred.
     pub fn at(&self, address: SocketAddr) -> Option<&Peer> {
         let is_there = |peer: &&Peer| peer.identity.address == address || peer.route.address() == Some(address);
         let mut found = self.by_name.values().filter(is_there);
@@ -317,7 +322,8 @@ impl Peers {
         self.by_name.values_mut().filter(|peer| peer.is_live())
     }
 
-    /// This node's clock was set, so the offsets are void. The handshake of an exchange measures them.
+    /// Discards all clock offsets, because this node's clock was set. It also requests a state exchange with every
+    /// peer, whose handshake measures the offset again.
     pub fn measure_clocks_again(&mut self) {
         for peer in self.by_name.values_mut() {
             peer.clock_offset = None;
@@ -325,7 +331,8 @@ impl Peers {
         self.request_exchange_with_all();
     }
 
-    /// Address and instance of each live peer, for detecting name conflicts.
+    /// Returns the address and process instance of each live peer by name. Handshakes use this to detect name
+    /// conflicts.
     pub fn names(&self) -> BTreeMap<Arc<str>, (SocketAddr, Option<u64>)> {
         self.live().map(|peer| (Arc::clone(&peer.identity.name), (peer.identity.address, peer.instance))).collect()
     }
@@ -336,7 +343,8 @@ impl Peers {
         }
     }
 
-    /// Finds the peer, or adds it with `status` if there is room. A higher generation replaces a lower one.
+    /// Returns the peer with the name of `identity`, adding it with `status` if it is new. A higher generation replaces
+    /// the stored identity. Returns `None` if the peer is new and the table is full.
     fn entry(&mut self, identity: &Identity, status: Status) -> Option<&mut Peer> {
         if self.by_name.len() >= PEERS_MAX && !self.by_name.contains_key(&identity.name) {
             return None;
@@ -384,8 +392,11 @@ impl Peers {
         self.replace_at_own_address(None, now);
     }
 
-    /// A peer that is down and whose advertised address leads here was replaced: by the node that has `answered` at its
-    /// other address, or without one by this node, if advertised addresses tell nodes apart at all.
+    /// Marks peers as left that are down, advertise an address that leads to this node, and have been replaced.
+    ///
+    /// A peer that has a second address is replaced once another node answers there. `answered` holds an address that
+    /// was just dialed and the name of the node that answered. A peer without a second address was replaced by this
+    /// node, unless all live peers advertise this node's address too, so that it identifies nobody.
     fn replace_at_own_address(&mut self, answered: Option<(SocketAddr, &str)>, now: Instant) {
         let are_distinct = self.live().any(|peer| !peer.route.leads_here());
         for peer in self.by_name.values_mut().filter(|peer| peer.route.leads_here()) {
@@ -396,11 +407,12 @@ impl Peers {
         }
     }
 
-    /// The peer has a new generation or address.
+    /// Updates a known peer that has a new generation or address.
     pub fn on_renamed(&mut self, identity: &Identity) {
         self.metrics.peers_update_total.inc();
 
-        // foca also renames members that are down. One that this table has forgotten would stay in it as live for ever.
+        // foca also renames members that are down. If this table has already forgotten such a member, adding it again
+        // would keep it as live for ever.
         if self.get(&identity.name).is_none() {
             return;
         }
@@ -411,7 +423,7 @@ impl Peers {
         }
     }
 
-    /// Returns false for an unknown peer or an outdated generation.
+    /// Marks a peer as having left gracefully. Returns false if the peer is unknown or the generation is outdated.
     pub fn on_leaving(&mut self, identity: &Identity, now: Instant) -> bool {
         let Some(peer) = self.get_mut(&identity.name) else { return false };
         if identity.generation < peer.identity.generation {
@@ -425,11 +437,11 @@ impl Peers {
         true
     }
 
-    /// A process answers under this name at this address. A peer that had either and is down will not come back,
-    /// so resolutions must not wait for it.
+    /// Records that a process answers as `name` at `address`, and marks each peer as left that is down and had that
+    /// name or address. Such a peer will not come back, so "resolved" notifications must not wait for it.
     pub fn on_replaced(&mut self, name: &str, address: SocketAddr, now: Instant) {
         for peer in self.by_name.values_mut().filter(|peer| matches!(peer.status, Status::Down(_))) {
-            // An address that this live node advertises too, such as a wrong 127.0.0.1, tells no two nodes apart.
+            // An address that this node advertises too, such as a misconfigured 127.0.0.1, does not identify a peer.
             let had_address = peer.identity.address == address && address != self.own_address;
             if *peer.identity.name == *name || had_address {
                 peer.status = Status::Left(now);
@@ -437,7 +449,7 @@ impl Peers {
         }
     }
 
-    /// `status` applies only if the peer is new.
+    /// Stores what a handshake has revealed about a peer. A peer that is new is added with `status`.
     pub fn on_handshake(&mut self, handshake: Handshake, status: Status, now: Instant) {
         let Handshake { hello, dialed, measured } = handshake;
         self.replace_at_own_address(dialed.map(|dialed| (dialed, &*hello.identity.name)), now);
@@ -466,8 +478,11 @@ impl Peers {
         }
     }
 
-    /// Learns from a peer's table which members are down or have left. foca reports no event for members that this
-    /// node never saw alive. A departure keeps its date, or nodes would hand it to each other without end.
+    /// Learns from the member table in `hello` which members are down or have left. This is needed because foca reports
+    /// no event for members that this node never saw alive.
+    ///
+    /// Each departure keeps its original time. Otherwise nodes would keep passing it to each other, and it would never
+    /// expire.
     pub fn import_table(&mut self, hello: &Hello, config: &ClusterConfig, discovery: &Discovery, now: Instant) {
         for (index, member) in hello.members.iter().enumerate() {
             let identity = &member.identity;
@@ -496,8 +511,8 @@ impl Peers {
         }
     }
 
-    /// Turns foca's table into the one sent to peers: marks members that left, omits those that are long gone, and adds
-    /// since when the others have been.
+    /// Turns foca's table `members` into the table that is sent to peers. It marks the members that left gracefully,
+    /// omits those that have been gone for long, and pairs each member with the time of its departure, if any.
     pub fn export_table(&self, mut members: Vec<WireMember>, now: Instant) -> Vec<(WireMember, Option<Instant>)> {
         let is_recent = |since| now.saturating_duration_since(since) < DOWN_ADVERTISED;
         members.retain_mut(|member| match self.get(&member.identity.name).map(Peer::status) {
@@ -517,7 +532,7 @@ impl Peers {
         members.into_iter().map(dated).collect()
     }
 
-    /// Removes the peers that have been gone for long enough, and returns their names.
+    /// Removes the peers that have been down or gone for their whole retention time, and returns their names.
     pub fn expire(&mut self, discovery: &Discovery, timeout: Duration, now: Instant) -> Vec<Arc<str>> {
         let mut expired = Vec::new();
         self.by_name.retain(|name, peer| {
@@ -539,7 +554,8 @@ impl Peers {
     }
 }
 
-/// A peer that is gone is kept for `timeout`, or less if DNS or the flags no longer list it.
+/// Returns how long a peer is kept after it went down or left: `timeout`, or less if DNS or the flags no longer list
+/// its address.
 fn kept_for(peer: &Identity, discovery: &Discovery, timeout: Duration) -> Duration {
     if discovery.has_vanished(peer.address) { timeout.min(UNLISTED_KEPT) } else { timeout }
 }
@@ -560,7 +576,7 @@ mod tests {
         Peers::new(ClusterMetrics::new(&prometheus::Registry::new()), identity("me", 1).address)
     }
 
-    /// Hears that "gone" is in this state, and returns its status then.
+    /// Imports a member table in which the member "gone" has `state`, and returns that member's status afterwards.
     fn hear(peers: &mut Peers, state: WireState, gone_ms: &[u64], now: Instant) -> Option<Status> {
         let hello = Hello {
             purpose: Purpose::Exchange,

@@ -1,5 +1,5 @@
-//! How a peer is reached. Its advertised address comes first, but may be wrong: `0.0.0.0`, or a container's own. No
-//! I/O.
+//! Chooses the address or stream by which a peer is reached. The advertised address is tried first, but it may be
+//! wrong, such as `0.0.0.0` or an address inside a container. No I/O.
 
 use std::net::SocketAddr;
 
@@ -9,13 +9,14 @@ use tokio::sync::mpsc;
 #[derive(Debug)]
 pub(super) struct Route {
     advertised: SocketAddr,
-    /// The advertised address is this node's too.
+    /// Whether the peer's advertised address leads to this node instead of the peer.
     leads_here: bool,
     /// Another address at which the peer has answered.
     alias: Option<SocketAddr>,
-    /// The advertised address failed last.
+    /// Whether to dial `alias` first, because the last failure was at the advertised address.
     prefers_alias: bool,
-    /// Without any address: where its datagrams come from, and the stream that it has opened.
+    /// The source address of the peer's datagrams. If the peer has no usable address, datagrams are sent there, and
+    /// other messages go into `stream`, which the peer opened.
     source: Option<SocketAddr>,
     stream: Option<mpsc::Sender<Bytes>>,
 }
@@ -25,7 +26,7 @@ impl Route {
         Route { advertised, leads_here, alias: None, prefers_alias: false, source: None, stream: None }
     }
 
-    /// The address to dial.
+    /// Returns the address to dial, or `None` if the advertised address leads to this node and no other is known.
     pub fn address(&self) -> Option<SocketAddr> {
         let advertised = if self.leads_here { None } else { Some(self.advertised) };
         if self.prefers_alias { self.alias.or(advertised) } else { advertised.or(self.alias) }
@@ -51,7 +52,7 @@ impl Route {
         }
     }
 
-    /// The other address is tried next.
+    /// Records that `dialed` did not answer, so that the peer's other address is tried next.
     pub fn on_failed(&mut self, dialed: SocketAddr) {
         self.prefers_alias = dialed == self.advertised;
     }

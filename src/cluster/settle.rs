@@ -1,5 +1,5 @@
-//! Decides when a node has caught up with its peers, after starting or after a pause, and until when DNS may hide them.
-//! No I/O.
+//! Decides when a node has *settled*, that is, caught up with its peers' state after a start or a pause of the process.
+//! It also decides how long after the start stale DNS answers may still hide peers. No I/O.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,17 +13,18 @@ use crate::base::durations::SEARCH_MAX;
 
 /// How long to wait for unreachable peers, which may be starting too.
 const GRACE: Duration = Duration::from_secs(5);
-/// Failed attempts after which a peer counts as unreachable.
+/// The number of failed attempts after which a peer counts as unreachable.
 const ATTEMPTS: u32 = 2;
 
 #[derive(Debug)]
 pub(super) struct Settle {
     since: Instant,
-    /// Not reset by a pause while unsettled, so that a node that is paused repeatedly still settles.
+    /// When the wait for the peers began. A pause while the node is unsettled does not reset it, so that a node that is
+    /// paused repeatedly still settles.
     waits_since: Instant,
-    /// `--cluster.settle-timeout`.
+    /// The maximum time to wait before settling, from `--cluster.settle-timeout`.
     limit: Duration,
-    /// How long to wait for names to resolve.
+    /// The maximum time to wait for the peers' host names to resolve.
     resolve_limit: Duration,
     settled: bool,
     exchanged: BTreeSet<SocketAddr>,
@@ -32,9 +33,9 @@ pub(super) struct Settle {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Settled {
-    /// State was exchanged with all peers; their number.
+    /// State was exchanged with all peers. The value is their number.
     With(usize),
-    /// These peers were not reached.
+    /// The node settled without reaching the peers at these addresses.
     Without(Vec<SocketAddr>),
 }
 
@@ -55,12 +56,12 @@ impl Settle {
         self.settled
     }
 
-    /// When the node started or last resumed.
+    /// Returns when the node started, or when it last had to begin settling again.
     pub fn since(&self) -> Instant {
         self.since
     }
 
-    /// Becomes unsettled and discards earlier exchanges.
+    /// Makes the node unsettled, and forgets which peers it has exchanged state with.
     pub fn start_over(&mut self, now: Instant) {
         if self.settled {
             self.waits_since = now;
@@ -84,13 +85,15 @@ impl Settle {
         }
     }
 
-    /// Whether each address was dialed at least once.
+    /// Whether an exchange with each address in `wanted` has succeeded or failed at least once.
     pub fn has_tried(&self, wanted: &BTreeSet<SocketAddr>) -> bool {
         wanted.iter().all(|address| self.exchanged.contains(address) || self.failures.contains_key(address))
     }
 
-    /// Returns the outcome once, when the node settles. `wanted`: the peers to exchange with. `resolved`: all names
-    /// have resolved. `has_peers`: any peer is configured.
+    /// Settles the node if it has waited long enough. Returns the outcome at that moment, and `None` before and after.
+    ///
+    /// `wanted` holds the addresses to exchange state with. `resolved` says whether all host names have resolved, and
+    /// `has_peers` whether any peer is configured.
     pub fn check(
         &mut self,
         now: Instant,
@@ -123,16 +126,17 @@ impl Settle {
     }
 }
 
-/// The time after a start in which a cache may still have the addresses of deleted pods. It can outlast settling.
+/// The search for peers after a start, during which a DNS cache may still return the addresses of deleted pods and so
+/// hide the real peers. The search can last longer than settling.
 #[derive(Debug)]
 pub(super) struct Search {
-    /// `None` once it is over.
+    /// When the search ends at the latest, or `None` once it is over.
     until: Option<Instant>,
     reached: BTreeSet<SocketAddr>,
 }
 
 impl Search {
-    /// `limit` is `--cluster.settle-timeout`.
+    /// Starts the search. `limit` is `--cluster.settle-timeout`, which caps its length.
     pub fn new(now: Instant, limit: Duration) -> Self {
         Search { until: Some(now + limit.min(SEARCH_MAX)), reached: BTreeSet::new() }
     }
@@ -141,7 +145,8 @@ impl Search {
         self.until
     }
 
-    /// The first peer may be empty too, so the others get as long as they do in settling.
+    /// Records a state exchange with `address`, and shortens the search to at most `GRACE` from now. The search does
+    /// not end at once, because the first peer may have started without state too.
     pub fn exchanged(&mut self, address: SocketAddr, now: Instant) {
         if let Some(until) = &mut self.until {
             *until = (now + GRACE).min(*until);
@@ -149,7 +154,8 @@ impl Search {
         }
     }
 
-    /// `wanted` and `resolved` are as in [`Settle::check`]. `has_names`: a configured peer is a host name.
+    /// Ends the search if all `wanted` peers were reached, if its time is up, or if no configured peer is a host name
+    /// (`has_names` is false). `wanted` and `resolved` are as in [`Settle::check`].
     pub fn check(&mut self, now: Instant, wanted: &BTreeSet<SocketAddr>, resolved: bool, has_names: bool) {
         let has_found_all = resolved && wanted.is_subset(&self.reached);
         self.until.take_if(|until| !has_names || has_found_all || *until <= now);

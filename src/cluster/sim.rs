@@ -25,21 +25,22 @@ use crate::base::random::Random;
 
 const STREAM_BUFFER_BYTES: usize = 64 << 10;
 const DATAGRAMS_QUEUED_MAX: usize = 4096;
-/// How often blocked traffic checks whether the cut has healed.
+/// The interval at which blocked traffic checks whether the network passes it again.
 const RETRY: Duration = Duration::from_millis(50);
-/// How often an idle stream checks that both ends are alive.
+/// The interval at which an idle stream checks that the processes at both ends are alive.
 const LIVENESS_CHECK: Duration = Duration::from_secs(1);
-/// Linux's retransmission timeouts: the first for data, the first for a SYN, and the longest.
+/// Linux's first retransmission timeout for data. The next two constants are its first timeout for a SYN and its
+/// maximum timeout.
 const RETRANSMIT: Duration = Duration::from_millis(200);
 const RETRANSMIT_SYN: Duration = Duration::from_secs(1);
 const RETRANSMIT_MAX: Duration = Duration::from_secs(120);
 const SEGMENT_BYTES: usize = 1448;
 
-/// The whole network. Clones are the same network.
+/// A handle to the simulated network of all hosts. Clones refer to the same network.
 #[derive(Clone)]
 pub struct SimNet(Arc<Mutex<World>>);
 
-/// A stream and its remote address.
+/// An accepted stream and its remote address.
 type Accepted = (Box<dyn Stream>, SocketAddr);
 
 struct World {
@@ -49,13 +50,14 @@ struct World {
     loss: f64,
     backs_off: bool,
     udp_blocked: bool,
-    /// Directed pairs that nothing passes.
+    /// The (source, destination) pairs between which all traffic is dropped.
     cut: BTreeSet<(IpAddr, IpAddr)>,
-    /// Directed pairs that no UDP passes.
+    /// The (source, destination) pairs between which UDP is dropped.
     udp_cut: BTreeSet<(IpAddr, IpAddr)>,
-    /// Hosts that answer nothing, not even with a refusal.
+    /// The hosts that answer nothing, and do not even refuse connections.
     unplugged: BTreeSet<IpAddr>,
-    /// Counts the kills of each host. Sockets of an earlier epoch are broken.
+    /// The number of times that each host's process was killed. Sockets that were opened before the last kill are
+    /// broken.
     epochs: BTreeMap<IpAddr, u64>,
     names: BTreeMap<String, Vec<IpAddr>>,
     is_dns_down: bool,
@@ -67,7 +69,7 @@ struct World {
     stream_bytes: u64,
 }
 
-/// What was sent so far by all hosts.
+/// The amount of traffic that all simulated hosts have sent so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Traffic {
     pub datagrams: u64,
@@ -104,7 +106,7 @@ impl SimNet {
         self.0.lock()
     }
 
-    /// The network for a new process on `ip`. Kills the previous one.
+    /// Returns the network interface for a new process on the host `ip`, and kills the host's previous process.
     #[must_use]
     pub fn host(&self, ip: IpAddr) -> Arc<dyn Network> {
         self.kill(ip);
@@ -121,7 +123,7 @@ impl SimNet {
         world.latency_max = max;
     }
 
-    /// The probability of losing a datagram or a segment.
+    /// Sets the probability that a datagram or a TCP segment is lost.
     pub fn set_loss(&self, loss: f64) {
         self.world().loss = loss;
     }
@@ -132,7 +134,8 @@ impl SimNet {
         self.world().backs_off = on;
     }
 
-    /// Waits until all `segments` have got through. Bytes behind them wait too.
+    /// Simulates TCP retransmission: waits until all `segments` have arrived, and doubles `timeout` after each round
+    /// with a loss. Later bytes of the stream wait too.
     async fn retransmit(&self, from: IpAddr, to: IpAddr, mut segments: usize, mut timeout: Duration) {
         loop {
             segments = self.world().count_lost(from, to, segments);
@@ -149,12 +152,12 @@ impl SimNet {
         self.world().udp_blocked = blocked;
     }
 
-    /// Nothing passes from `from` to `to`.
+    /// Drops all traffic from `from` to `to`.
     pub fn cut_one_way(&self, from: IpAddr, to: IpAddr) {
         self.world().cut.insert((from, to));
     }
 
-    /// No datagram passes from `from` to `to`.
+    /// Drops all datagrams from `from` to `to`.
     pub fn cut_udp_one_way(&self, from: IpAddr, to: IpAddr) {
         self.world().udp_cut.insert((from, to));
     }
@@ -164,7 +167,7 @@ impl SimNet {
         self.cut_one_way(b, a);
     }
 
-    /// Nothing passes between hosts of different groups.
+    /// Drops all traffic between hosts in different `groups`.
     pub fn partition(&self, groups: &[&[IpAddr]]) {
         for (i, group) in groups.iter().enumerate() {
             for a in *group {
@@ -175,14 +178,14 @@ impl SimNet {
         }
     }
 
-    /// Removes all cuts.
+    /// Removes all cuts and partitions.
     pub fn heal(&self) {
         let mut world = self.world();
         world.cut.clear();
         world.udp_cut.clear();
     }
 
-    /// The process dies: its ports refuse, its streams break.
+    /// Kills the process on `ip`. Its ports refuse connections, and its streams break.
     pub fn kill(&self, ip: IpAddr) {
         let mut world = self.world();
         *world.epochs.entry(ip).or_default() += 1;
@@ -190,12 +193,12 @@ impl SimNet {
         world.tcp.retain(|address, _| address.ip() != ip);
     }
 
-    /// The machine dies or hangs: it neither answers nor refuses.
+    /// Disconnects the host `ip` as if the machine had died or hung. It neither answers nor refuses connections.
     pub fn unplug(&self, ip: IpAddr) {
         self.world().unplugged.insert(ip);
     }
 
-    /// Undoes [`SimNet::unplug`].
+    /// Reconnects a host that [`SimNet::unplug`] has disconnected.
     pub fn plug_in(&self, ip: IpAddr) {
         self.world().unplugged.remove(&ip);
     }
@@ -232,7 +235,7 @@ impl World {
         self.passes(a, b) && self.passes(b, a)
     }
 
-    /// How many of these segments do not arrive.
+    /// Draws at random how many of `segments` are lost on the way. During a cut, all are lost.
     fn count_lost(&self, from: IpAddr, to: IpAddr, segments: usize) -> usize {
         if !self.passes(from, to) {
             return segments;
@@ -348,12 +351,12 @@ impl Network for Host {
     }
 }
 
-/// Loopback and `0.0.0.0` lead to the host itself.
+/// Returns the real destination when `host` sends to `to`. Loopback addresses and `0.0.0.0` lead to `host` itself.
 fn seen_from(host: IpAddr, to: SocketAddr) -> SocketAddr {
     if to.ip().is_loopback() || to.ip().is_unspecified() { SocketAddr::new(host, to.port()) } else { to }
 }
 
-/// Carries bytes both ways between the two ends of a stream.
+/// Spawns a task that carries bytes both ways between the two ends of a stream.
 fn pump(net: SimNet, near: DuplexStream, far: DuplexStream, epochs: [(IpAddr, u64); 2]) {
     let [(near_ip, _), (far_ip, _)] = epochs;
     let (mut near_read, mut near_write) = split(near);
@@ -382,7 +385,7 @@ async fn one_way(
     let dead = || epochs.iter().any(|(ip, epoch)| net.world().epoch(*ip) != *epoch);
 
     loop {
-        // An idle stream of a dead process is found broken a moment after.
+        // The timeout lets an idle stream break soon after the process at one end has died.
         let read = tokio::time::timeout(LIVENESS_CHECK, read.read(&mut buffer)).await;
         if dead() && net.world().passes(from, to) {
             return;
@@ -468,7 +471,7 @@ impl Datagrams for SimUdp {
             if world.passes(from.ip(), to.ip())
                 && let Some(receiver) = world.udp.get(&to)
             {
-                // A full queue drops, as a socket's buffer does.
+                // A full queue drops the datagram, as a socket's buffer does.
                 let _ = receiver.try_send((from, bytes));
             }
         });

@@ -5,20 +5,23 @@ use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// A misconfigured node retries forever.
+/// The minimum time between two warnings with the same explanation. A misconfigured node retries forever, and would
+/// otherwise flood the log.
 const AGAIN_AFTER: Duration = Duration::from_hours(1);
 
-/// When each explanation was last logged.
+/// Logs warnings about traffic that is rejected as not from this cluster. It remembers when each explanation was last
+/// logged, to limit the rate.
 #[derive(Debug, Default)]
 pub(super) struct Strangers(Mutex<BTreeMap<&'static str, Instant>>);
 
 impl Strangers {
-    /// `reason` is the label of `alertmanager_cluster_strangers_total`.
+    /// Logs that traffic from `from` was rejected, at most once an hour per reason. `reason` is a value of the label of
+    /// `alertmanager_cluster_strangers_total`.
     pub fn log(&self, reason: &'static str, from: SocketAddr, now: Instant) {
         self.log_once(reason, explained(reason), from, now);
     }
 
-    /// For an Alertmanager that tries to join a sealed cluster.
+    /// Logs that an Alertmanager tried to join although the cluster uses `--cluster.secret-file`.
     pub fn log_alertmanager(&self, from: SocketAddr, now: Instant) {
         let why = "the sender is an Alertmanager, which cannot join a cluster with --cluster.secret-file; set that flag \
                    only after the last Alertmanager is replaced";

@@ -1,5 +1,5 @@
-//! SWIM membership and gossip: a wrapper of foca without I/O. Packets and times go in, [`Output`] comes out. It changes
-//! foca's behaviour in these ways:
+//! SWIM membership and gossip: a wrapper without I/O around the library foca. Packets and times go in, and [`Output`]
+//! comes out. The wrapper changes foca's behaviour in these ways:
 //!
 //! - A suspicion's timer is ignored once the suspicion is refuted, and restarted if the member answers over TCP.
 //! - Timers are postponed when this node itself ran late.
@@ -27,15 +27,18 @@ use super::{
     wire::{Delta, GOSSIP_BYTES_MAX, SWIM_BYTES_MAX, WireMember, WireState},
 };
 
-/// foca keeps one entry for each name, for hours; forged packets must not fill the memory.
+/// The maximum number of members. foca keeps an entry for each name for hours, so without a limit forged packets could
+/// fill the memory.
 const MEMBERS_MAX: usize = 2048;
 const TIMERS_MAX: usize = 4 * MEMBERS_MAX;
-/// Beyond this backlog deltas go in batches: every node sends a gossiped delta ten times, but a batch is sent once.
+/// The number of deltas queued for gossip above which further deltas go in TCP batches. Every node transmits a gossiped
+/// delta ten times, whereas a batch is sent once.
 pub(super) const GOSSIP_BACKLOG_MAX: usize = 6;
-/// Probes with at least this period may be late by [`crate::base::clock::Clock::COARSE`].
+/// The shortest probe period at which a probe's timer may be late by [`crate::base::clock::Clock::COARSE`], to share a
+/// wake-up with other timers.
 const COARSE_PERIOD_MIN: Duration = Duration::from_millis(500);
 
-/// An action or event for the node's task.
+/// An action or a membership event that SWIM hands to the node's task.
 #[derive(Debug)]
 pub(super) enum Output {
     Send {
@@ -48,13 +51,13 @@ pub(super) enum Output {
         from: Identity,
         to: Identity,
     },
-    /// The member should be probed over TCP.
+    /// The member has become a suspect, and should be probed over TCP.
     Suspected {
         identity: Identity,
     },
     /// This node was declared down and has taken a new generation.
     Renewed(Identity),
-    /// A probe was answered.
+    /// The member `name` answered a probe after the time `took`.
     RoundTrip {
         name: Arc<str>,
         took: Duration,
@@ -73,12 +76,13 @@ pub(super) struct SwimConfig {
 }
 
 impl SwimConfig {
-    /// foca probes twice per `--cluster.probe-interval`, so the defaults detect a failure in 2 to 3 seconds.
+    /// Derives the SWIM timings from the flags. foca probes twice per `--cluster.probe-interval`, so the defaults
+    /// detect a failure in 2 to 3 seconds.
     pub fn of(config: &ClusterConfig) -> Self {
         let probe_period = (config.probe_interval / 2).max(Duration::from_millis(20));
         SwimConfig {
             probe_period,
-            // Has to be below the period, whatever the flags say.
+            // The probe's timeout has to be below the probe period, whatever the flags say.
             probe_rtt: (config.probe_timeout / 2).min(probe_period.mul_f64(0.45)),
             suspect_for: config.probe_interval.mul_f64(1.2),
             gossip_interval: config.gossip_interval,
@@ -92,9 +96,9 @@ impl SwimConfig {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     Alive,
-    /// The connection was refused, or the node is leaving.
+    /// The connection was refused, or the node says that it is no longer a member.
     Gone,
-    /// No answer.
+    /// The probe timed out, or failed in a way that does not show whether the member is alive.
     Unknown,
 }
 
@@ -103,25 +107,26 @@ pub(super) struct Swim {
     runtime: Runtime,
     inbox: Inbox,
     config: SwimConfig,
-    /// Suspects that answered over TCP, with the suspected incarnation.
+    /// The suspected members that answered a TCP probe, each with the incarnation that is suspected.
     alive_over_tcp: BTreeMap<Arc<str>, (Identity, u16)>,
-    /// The incarnation and time of each member's last datagram.
+    /// The identity, incarnation and arrival time of each member's last datagram.
     last_datagram: BTreeMap<Arc<str>, (Identity, u16, Instant)>,
-    /// A member whose last datagram is younger than this is not probed.
+    /// How long a datagram from a member counts as proof that it is alive. The member is not probed in that time.
     fresh: Duration,
-    /// The gossip timer, while there is nothing to gossip.
+    /// The gossip timer, which is set aside here while there is nothing to gossip.
     parked: Option<Timer<Identity>>,
 }
 
-/// Collects foca's timers and output.
+/// Collects the timers and the output that foca produces.
 struct Runtime {
     now: Instant,
     timers: BTreeMap<(Instant, u64), Timer<Identity>>,
     timers_made: u64,
     out: Vec<Output>,
-    /// The probe under way.
+    /// The probe in flight: its target, its number and when it was sent.
     probe: Option<(Identity, u8, Instant)>,
-    /// A probe held back in case it is unnecessary.
+    /// A ping that foca wants to send: its target, its number and the packet. It is held back until it is known to be
+    /// necessary.
     planned: Option<(Identity, u8, Bytes)>,
 }
 
@@ -131,11 +136,12 @@ struct Inbox(Arc<Mutex<InboxState>>);
 
 struct InboxState {
     own: u64,
-    /// The gossip queue has room.
+    /// Whether received deltas are forwarded, which they are while the gossip queue has room.
     forwards: bool,
-    /// Over any transport.
+    /// The sequence numbers of the deltas received by gossip or TCP.
     received: Received,
-    /// Over gossip. A delta that first came over TCP is still forwarded, for peers that cannot reach its origin.
+    /// The sequence numbers of the deltas received by gossip. They are tracked separately, so that a delta that first
+    /// came over TCP is still forwarded to peers that cannot reach its origin.
     gossiped: Received,
     deltas: Vec<Delta>,
 }
@@ -157,7 +163,8 @@ impl Inbox {
     }
 }
 
-/// Deltas of one key replace each other in the queue.
+/// Identifies a delta in foca's gossip queue. A delta replaces a queued one for the same record, unless that has a
+/// higher version.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct DeltaKey {
     kind: Kind,
@@ -190,14 +197,14 @@ impl BroadcastHandler<Identity> for Inbox {
             if state.received.insert(delta.origin, delta.number) {
                 state.deltas.push(delta);
             }
-            // In a burst it is cheaper to let the origin resend.
+            // While the gossip queue is long, it is cheaper to let the origin resend than to forward.
             state.forwards.then_some(key)
         }))
     }
 }
 
 impl Runtime {
-    /// The key of the first timer that would declare this member down.
+    /// Returns the key in `timers` of the first timer that would declare the member `identity` down, if there is one.
     fn suspicion_of(&self, identity: &Identity) -> Option<(Instant, u64)> {
         self.timers.iter().find_map(|(at, timer)| match timer {
             Timer::ChangeSuspectToDown { member_id, .. } if member_id == identity => Some(*at),
@@ -205,7 +212,8 @@ impl Runtime {
         })
     }
 
-    /// Returns whether the packet answers the probe under way, and reports the round trip if so.
+    /// Returns whether `header` acknowledges the probe in flight. If so, ends the probe and reports its round-trip
+    /// time.
     fn take_answer(&mut self, header: &Header<Identity>, by_udp: bool) -> bool {
         let Message::Ack(number) = header.message else { return false };
         let answered = self.probe.take_if(|(probed, expected, _)| *probed == header.src && *expected == number);
@@ -260,7 +268,7 @@ impl Swim {
             probe_period: config.probe_period,
             probe_rtt: config.probe_rtt,
             suspect_to_down_after: config.suspect_for,
-            // With four, about one update in a hundred misses a node even without packet loss.
+            // With four transmissions, about one update in a hundred misses a node even without packet loss.
             max_transmissions: NonZeroU8::new(10).unwrap_or(NonZeroU8::MIN),
             max_packet_size: NonZeroUsize::new(SWIM_BYTES_MAX).unwrap_or(NonZeroUsize::MIN),
             notify_down_members: true,
@@ -309,7 +317,7 @@ impl Swim {
         std::mem::take(&mut self.runtime.out)
     }
 
-    /// New deltas received by gossip since the last call.
+    /// Removes and returns the new deltas that gossip has brought since the last call.
     pub fn take_deltas(&mut self) -> Vec<Delta> {
         self.inbox.with(|state| std::mem::take(&mut state.deltas))
     }
@@ -318,7 +326,8 @@ impl Swim {
         self.inbox.with(|state| f(&mut state.received))
     }
 
-    /// Handles a packet and returns its sender. `direct`: it came as a datagram.
+    /// Handles a SWIM packet and returns its sender, or `None` if the packet is malformed or the member table is full.
+    /// `by_udp` says whether the packet came as a datagram.
     pub fn packet(&mut self, packet: &[u8], direct: bool, now: Instant) -> Option<Identity> {
         self.runtime.now = now;
         let Ok(header) = SwimCodec::header(packet) else {
@@ -349,7 +358,8 @@ impl Swim {
         Some(header.src)
     }
 
-    /// Fires the indirect-probe timer of an answered probe early. It sends nothing, and this saves a wake-up.
+    /// Fires the indirect-probe timer of an answered probe early. That timer sends nothing now, and firing it early
+    /// saves a wake-up.
     fn end_probe(&mut self) {
         let is_indirect = |timer: &Timer<Identity>| matches!(timer, Timer::SendIndirectProbe { .. });
         let found = self.runtime.timers.iter().find(|(_, timer)| is_indirect(timer)).map(|(at, _)| *at);
@@ -358,7 +368,8 @@ impl Swim {
         }
     }
 
-    /// Sends the planned probe, or acknowledges it locally if the member has just sent a datagram.
+    /// Sends the ping that was held back. If its target has just sent a datagram, acknowledges the ping locally
+    /// instead.
     fn send_planned_probe(&mut self) {
         while let Some((to, number, packet)) = self.runtime.planned.take() {
             match self.answer_in_place_of(&to, number, &packet) {
@@ -373,7 +384,8 @@ impl Swim {
         self.unpark();
     }
 
-    /// The ack that `member` would send for this probe; `None` if the probe has to be sent.
+    /// Builds the ack that `member` would send for the ping `probe`, if a recent datagram shows that `member` is alive.
+    /// Returns `None` if the ping has to be sent.
     fn answer_in_place_of(&self, member: &Identity, number: u8, probe: &[u8]) -> Option<Vec<u8>> {
         // Piggybacked updates must be sent in any case.
         let has_updates = SwimCodec::bare_header(probe).is_none();
@@ -395,7 +407,7 @@ impl Swim {
         })
     }
 
-    /// Restarts the gossip timer if something is queued.
+    /// Restarts the gossip timer if it was set aside and something is now queued.
     fn unpark(&mut self) {
         if self.parked.is_some()
             && self.is_gossip_queued()
@@ -410,7 +422,8 @@ impl Swim {
         self.foca.updates_backlog() > 0 || self.foca.custom_broadcast_backlog() > 0
     }
 
-    /// The next exact timer, and the next that may be late by [`crate::base::clock::Clock::COARSE`].
+    /// Returns two deadlines: that of the next timer that must fire on time, and that of the next timer that may be
+    /// late by [`crate::base::clock::Clock::COARSE`].
     pub fn next_timers(&self) -> (Option<Instant>, Option<Instant>) {
         let is_coarse = |timer: &Timer<Identity>| match timer {
             Timer::ProbeRandomMember(_) => self.config.probe_period >= COARSE_PERIOD_MIN,
@@ -431,7 +444,7 @@ impl Swim {
         (exact, coarse)
     }
 
-    /// Fires what is due, in order.
+    /// Fires the timers that are due at `now`, in order.
     pub fn advance(&mut self, now: Instant) {
         self.runtime.now = now;
         while let Some(entry) = self.runtime.timers.first_entry() {
@@ -453,7 +466,7 @@ impl Swim {
 
             let alive_over_tcp = self.alive_over_tcp.remove(&member_id.name);
             if alive_over_tcp.is_some_and(|(identity, at)| (&identity, at) == (member_id, *incarnation)) {
-                // Reachable over TCP only: it stays a suspect and is probed again.
+                // The member is reachable over TCP only, so it stays a suspect and is probed again.
                 let after = self.config.suspect_for;
                 foca::Runtime::submit_after(&mut &mut self.runtime, timer, after);
                 return;
@@ -475,7 +488,7 @@ impl Swim {
         let _ = self.foca.handle_timer(timer, &mut self.runtime);
     }
 
-    /// Whether this suspicion is still current.
+    /// Whether the member `identity` is still suspected at `incarnation`.
     fn suspects(&self, identity: &Identity, incarnation: u16) -> bool {
         self.foca.iter_members().any(|member| {
             member.id() == identity && member.incarnation() == incarnation && member.state() == State::Suspect
@@ -512,18 +525,18 @@ impl Swim {
         let _ = self.foca.apply_many(std::iter::once(suspect), true, &mut self.runtime);
     }
 
-    /// Delays all timers.
+    /// Delays all timers by `by`.
     pub fn postpone(&mut self, by: Duration) {
         let timers = std::mem::take(&mut self.runtime.timers);
         self.runtime.timers = timers.into_iter().map(|((at, number), timer)| ((at + by, number), timer)).collect();
     }
 
-    /// The number of deltas queued for gossip.
+    /// Returns the number of deltas queued for gossip.
     pub fn gossip_backlog(&self) -> usize {
         self.foca.custom_broadcast_backlog()
     }
 
-    /// Queues a delta for gossip. Returns false if it would never fit in a packet.
+    /// Queues a delta for gossip. Returns false if it is too large for a packet.
     pub fn broadcast(&mut self, delta: &Delta) -> bool {
         let data = encode(delta);
         let taken = data.len() <= GOSSIP_BYTES_MAX && self.foca.add_broadcast(&data).unwrap_or(false);
@@ -531,7 +544,7 @@ impl Swim {
         taken
     }
 
-    /// Sends what is queued now.
+    /// Sends the queued gossip immediately, without waiting for the gossip timer.
     pub fn gossip(&mut self, now: Instant) {
         self.runtime.now = now;
         // Fails only if a packet has no room.
@@ -539,7 +552,7 @@ impl Swim {
         self.send_planned_probe();
     }
 
-    /// Merges a peer's member table.
+    /// Merges `members`, a peer's member table, into this node's.
     pub fn apply(&mut self, members: Vec<WireMember>, now: Instant) {
         self.runtime.now = now;
         let room = MEMBERS_MAX.saturating_sub(self.foca.iter_membership_state().len());
@@ -548,7 +561,7 @@ impl Swim {
         self.send_planned_probe();
     }
 
-    /// All other members, including those that are down.
+    /// Returns all members except this node, including those that are down.
     pub fn members(&self) -> impl Iterator<Item = &foca::Member<Identity>> {
         self.foca.iter_membership_state()
     }
@@ -557,7 +570,7 @@ impl Swim {
         self.members().find(|member| &*member.id().name == name).map(foca::Member::state)
     }
 
-    /// The member table in wire format.
+    /// Returns the member table in wire format.
     pub fn table(&self) -> Vec<WireMember> {
         let state = |state| match state {
             State::Alive => WireState::Alive,
@@ -574,7 +587,7 @@ impl Swim {
             .collect()
     }
 
-    /// Marks a member that left as down without gossiping it, which peers would take for a failure.
+    /// Marks a member that left gracefully as down. This is not gossiped, because peers would take it for a failure.
     pub fn remove(&mut self, identity: Identity, now: Instant) {
         self.runtime.now = now;
         let _ = self.foca.apply_many(std::iter::once(foca::Member::down(identity)), false, &mut self.runtime);

@@ -19,23 +19,24 @@ use super::{
 };
 
 pub(super) const MAGIC: [u8; 2] = [0xCA, 0x52];
-/// The supported protocol versions.
+/// The lowest and the highest protocol version that this release supports.
 pub(super) const VERSION_MIN: u8 = 1;
 pub(super) const VERSION_MAX: u8 = 1;
 pub(super) const FLAG_SEALED: u8 = 1;
 
-/// A whole datagram.
+/// The maximum size of a whole datagram.
 pub(super) const PACKET_BYTES_MAX: usize = 1400;
 pub(super) const PACKET_HEAD_BYTES: usize = 12;
-/// Instance, number and kind.
+/// The size of what precedes a message's fields in a datagram's body: the sending process's instance, the packet number
+/// and the message kind.
 pub(super) const BODY_HEAD_BYTES: usize = 17;
-/// Seal: nonce and tag.
+/// The number of bytes that encryption adds: the nonce and the authentication tag.
 pub(super) const SEAL_BYTES: usize = 24 + 16;
-/// The largest packet of foca.
+/// The maximum size of a SWIM packet, so that it fits in an encrypted datagram.
 pub(super) const SWIM_BYTES_MAX: usize = PACKET_BYTES_MAX - PACKET_HEAD_BYTES - BODY_HEAD_BYTES - SEAL_BYTES;
-/// The largest gossiped delta. It must fit beside a header with two long names.
+/// The maximum encoded size of a delta that is gossiped. It must fit in a packet beside a header with two long names.
 pub(super) const GOSSIP_BYTES_MAX: usize = 900;
-/// The largest message sent over UDP.
+/// The maximum size of a message that is sent over UDP.
 pub(super) const UDP_MESSAGE_BYTES_MAX: usize = SWIM_BYTES_MAX;
 
 pub(super) type ClusterId = [u8; 8];
@@ -47,19 +48,20 @@ pub(super) fn cluster_id(label: &str) -> ClusterId {
     id
 }
 
-/// Unix time in nanoseconds.
+/// A reading of the wall clock, as Unix time in nanoseconds.
 pub(super) type Wall = i64;
 
-/// The peer's clock minus ours, assuming that it read its clock halfway through the round trip.
+/// Returns the peer's wall clock minus this node's. `sent` is this node's time when it sent a request, and `theirs` is
+/// the time in the reply. The peer is assumed to have read its clock halfway through `round_trip`.
 pub(super) fn clock_offset(sent: Wall, theirs: Wall, round_trip: Duration) -> TimeDelta {
     let half = i64::try_from(round_trip.as_nanos() / 2).unwrap_or(0);
     TimeDelta::nanoseconds(theirs.saturating_sub(sent).saturating_sub(half))
 }
 
-/// One message; unknown kinds are [`Message::Unknown`].
+/// A message between two nodes. A kind that this release does not know is decoded as [`Message::Unknown`].
 #[derive(Clone, Debug)]
 pub(super) enum Message {
-    /// A packet of foca.
+    /// A membership packet, encoded by the SWIM library foca.
     Swim(Bytes),
     Call(Call),
     Answer(Answer),
@@ -80,7 +82,7 @@ pub(super) enum Message {
     Unknown(u8),
 }
 
-/// A question.
+/// A request (a "question") from the node `from`. The peer replies with an [`Answer`] that has the same `nonce`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Call {
     pub from: String,
@@ -102,7 +104,8 @@ pub(super) struct Notice {
     pub payload: Blob,
 }
 
-/// Which deltas of `origin` the node `from` holds: all up to `upto`, and beyond it those whose bits are set.
+/// Acknowledges the deltas that the node `from` has received from the process `origin`: all sequence numbers up to
+/// `upto`, and the later ones that are set in the bitmap `bits`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Ack {
     pub from: String,
@@ -111,31 +114,32 @@ pub(super) struct Ack {
     pub bits: Vec<u64>,
 }
 
-/// A changed record.
+/// A changed record on its way to the peers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Delta {
-    /// Instance of the node it started from.
+    /// The instance of the process that created this delta.
     pub origin: u64,
-    /// Rises by one with each delta of the origin.
+    /// The sequence number, which rises by one with each delta of the same origin.
     pub number: u64,
     pub kind: Kind,
-    /// Hash of the record's key.
+    /// The hash of the record's key.
     pub key: u64,
-    /// Of two deltas of one key the higher replaces the lower.
+    /// The version of the record. Of two queued deltas for one key, the higher version replaces the lower.
     pub version: u64,
     pub record: Blob,
 }
 
-/// Deltas of one origin over TCP.
+/// A batch of changed records from the process `origin`, sent over TCP.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Deltas {
     pub origin: u64,
-    /// No lower number will be sent: those were acknowledged, replaced or covered by an exchange.
+    /// The lowest sequence number that the receiving node still has to expect. Deltas with lower numbers were
+    /// acknowledged, replaced or covered by a state exchange.
     pub low: u64,
     pub deltas: Vec<Delta>,
 }
 
-/// Asks whether the receiver's digests have these roots.
+/// Asks a peer whether its state is the same, by sending the root of this node's digest for each record kind.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Compare {
     pub from: String,
@@ -153,7 +157,8 @@ pub(super) struct Compared {
     pub phase: Phase,
 }
 
-/// Starts at 1 and rises whenever the node becomes settled (even) or unsettled (odd). The highest value wins.
+/// A counter that tells peers whether a node has settled, that is, caught up with their state. It starts at 1 and rises
+/// with each change: even means settled, and odd unsettled. If messages are reordered, the highest value wins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Phase(pub u64);
 
@@ -169,7 +174,7 @@ impl Phase {
     }
 }
 
-/// A node has settled, or has to settle again.
+/// Tells the peers that the node `from` has caught up with their state, or has to catch up again.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Settling {
     pub from: String,
@@ -177,13 +182,13 @@ pub(super) struct Settling {
     pub phase: Phase,
 }
 
-/// The node is shutting down.
+/// Tells the peers that the node `identity` is shutting down gracefully.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Leaving {
     pub identity: Identity,
 }
 
-/// Asks an unreachable node to dial the sender immediately.
+/// Asks a node that seems unreachable to dial the node `identity`, which sends this message, immediately.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Reconnect {
     pub identity: Identity,
@@ -193,13 +198,13 @@ pub(super) struct Reconnect {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "u32", into = "u32")]
 pub(super) enum Purpose {
-    /// Messages in both directions, until idle.
+    /// The stream carries messages in both directions until it becomes idle.
     Messages,
-    /// One exchange of members and state.
+    /// The stream carries one exchange of member tables and state.
     Exchange,
-    /// Only the handshake.
+    /// The stream only checks that the peer is alive, and ends after the handshake.
     Probe,
-    /// From a later version. The stream is closed after the handshake.
+    /// A purpose that a later version has added. The stream is closed after the handshake.
     Unknown,
 }
 
@@ -223,50 +228,56 @@ impl From<Purpose> for u32 {
     }
 }
 
-/// The first frame in each direction.
+/// The handshake message, which is the first frame of a stream in each direction.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Hello {
     pub purpose: Purpose,
     pub identity: Identity,
-    /// Random for each start of a process.
+    /// A random number that identifies the sending process. It changes with each start.
     pub instance: u64,
-    /// How long the process has been up: of two nodes of one name the older one stays.
+    /// The uptime of the sending process. If two nodes have the same name, the older one stays in the cluster.
     pub age_ms: u64,
     pub wall: Wall,
     pub version: String,
     pub kinds: Vec<Kind>,
-    /// Number of the newest delta, taken before any digest of this exchange.
+    /// The sequence number of the sending node's newest delta. It is read before any digest is computed, so an exchange
+    /// on this stream covers all deltas up to this number.
     pub newest: u64,
-    /// The sender's member table. It includes the receiver, which can then refute a suspicion.
+    /// The sending node's member table. It includes the receiving node, which can then refute a suspicion about itself.
     pub members: Vec<WireMember>,
     pub phase: Phase,
-    /// Optional features that the sender supports, one bit each.
+    /// The optional features that the sending node supports, one bit each.
     pub features: u64,
     pub addressee: Addressee,
-    /// For each of `members`, how long it has been gone; 0 if it is live. Empty up to release 0.4.0.
+    /// For each of `members`, the milliseconds since it went down or left, or 0 if it is live. Releases up to 0.4.0
+    /// send an empty list.
     pub gone_ms: Vec<u64>,
-    /// Addresses that the sender's flags led to before its start and no longer do. It saw no live member there.
+    /// The addresses that the sending node's `--cluster.peer` resolved to before its restart and no longer does.
+    /// Addresses at which it has seen a live member are left out.
     pub dropped: Vec<SocketAddr>,
 }
 
-/// Whom the dialer means. An address may have passed to a node of another cluster, which must not take it for a member.
+/// The node that the dialing side intends to reach. Any other node refuses the handshake, because the address may have
+/// passed to a node of another cluster, and the two clusters must not merge.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Addressee {
     Anyone,
     Named(Arc<str>),
-    /// Or a successor that would not dial back: one that has no peers configured, or knows the dialer already.
+    /// The named node, or a successor at its address that would not dial back by itself: a node that has no peers
+    /// configured (a seed), or one that already knows the dialing node.
     NamedOrSeed(Arc<str>),
 }
 
-/// It understands [`Heartbeat`]s.
+/// The feature bit of a node that understands [`Heartbeat`] messages.
 pub(super) const FEATURE_HEARTBEATS: u64 = 1;
-/// The node understands memberlist's packets. The next bit is `digest::FEATURE_SCOPES`.
+/// The feature bit of a node that understands memberlist's packets. The next bit is `digest::FEATURE_SCOPES`.
 pub(super) const FEATURE_MEMBERLIST: u64 = 2;
 
-/// A compressed SWIM ping or ack without updates, between processes that have completed a handshake.
+/// The compressed form of a SWIM ping or ack that has no piggybacked updates. It is used only between processes that
+/// have completed a handshake.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Heartbeat {
-    /// The [`identity_hash`] of the sender and of the receiver.
+    /// The [`identity_hash`] of the sending node. `to` is that of the receiving node.
     pub from: u32,
     pub to: u32,
     pub incarnation: Incarnation,
@@ -279,7 +290,7 @@ pub(super) fn identity_hash(identity: &Identity) -> u32 {
     Digest::hash(&encode(identity)) as u32
 }
 
-/// A member as foca knows it.
+/// An entry of the SWIM member table, as it is sent in a handshake.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct WireMember {
     pub identity: Identity,
@@ -290,11 +301,11 @@ pub(super) struct WireMember {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "u32", into = "u32")]
 pub(super) enum WireState {
-    /// Also any state added by a later version.
+    /// The member is alive. Any state that a later version adds is decoded as this one.
     Alive,
     Suspect,
     Down,
-    /// Sent `Leaving`.
+    /// The member has left gracefully.
     Left,
 }
 
@@ -355,11 +366,11 @@ pub(super) struct Records {
     pub records: Vec<Blob>,
 }
 
-/// Assigns the kind numbers, which must never change.
+/// Generates `Message::encode` and `Message::decode` from the list of kind numbers. These numbers must never change.
 macro_rules! kinds {
     ($($number:literal $name:ident),* $(,)?) => {
         impl Message {
-            /// Kind and body.
+            /// Encodes the message as one byte for its kind, followed by its body.
             pub fn encode(&self) -> Vec<u8> {
                 let (kind, body) = match self {
                     Message::Swim(bytes) => (1, bytes.to_vec()),
@@ -374,8 +385,10 @@ macro_rules! kinds {
                 out
             }
 
+            /// Decodes a message. An unknown kind yields [`Message::Unknown`].
+            ///
             /// # Errors
-            /// A malformed body.
+            /// Fails if the body is malformed.
             pub fn decode(bytes: &Bytes) -> Result<Message, CodecError> {
                 let Some(kind) = bytes.first() else { return Ok(Message::Unknown(0)) };
                 let body = bytes.slice(1..);

@@ -1,7 +1,7 @@
-//! The member table of a memberlist cluster. Messages and the time go in, [`Output`]s come out. No I/O.
+//! The member table of a memberlist cluster. Messages and the time go in, and [`Output`]s come out. No I/O.
 //!
-//! A member is live while it answers this node, whatever others report. Carillon nodes do not probe each other here:
-//! foca does that.
+//! A member is live while it answers this node, whatever others report. Carillon nodes do not probe each other here,
+//! because their own protocol does that.
 
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
@@ -9,31 +9,35 @@ use tokio::time::Instant;
 
 use super::wire::{Ack, Message, Node, NodeState, Part, Ping, Report, VERSIONS};
 
-/// Marks a Carillon node, in its meta data and in its acks.
+/// The marker by which a Carillon node identifies itself, in its memberlist meta data and in the payload of its acks.
 pub const META: &[u8] = b"carillon";
 
 const PING_INTERVAL: Duration = Duration::from_secs(1);
-/// A member's own pings replace this node's while its last ack is younger than this.
+/// How long after a member's last ack this node may skip pinging it, provided that the member itself keeps pinging this
+/// node.
 const ACK_FRESH_FOR: Duration = Duration::from_secs(3);
-/// Without an answer for this long, a member is pinged over TCP too.
+/// How long a member may be silent before it is pinged over TCP too.
 const SILENT_AFTER: Duration = Duration::from_millis(2500);
-/// About as long as Alertmanager takes to declare a member dead.
+/// How long a member may be silent before it counts as down. Alertmanager takes about as long to declare a member dead.
 const DOWN_AFTER: Duration = Duration::from_secs(5);
-/// Alertmanagers count a dead member until their suspicion ends, which may take 24 s.
+/// How long the Alertmanagers are assumed to still count a dead member for their positions. They count it until their
+/// suspicion ends, which may take 24 s.
 const COUNTED_FOR: Duration = Duration::from_secs(30);
 const FORGET_AFTER: Duration = Duration::from_secs(60);
-/// Less than the 500 ms for which the asking member waits.
+/// How long an indirect ping waits for its target before a nack is sent. It is less than the 500 ms for which the
+/// requesting member waits.
 const NACK_AFTER: Duration = Duration::from_millis(400);
 const REFUTE_INTERVAL: Duration = Duration::from_millis(200);
 const MEMBERS_MAX: usize = 256;
 const PINGS_MAX: usize = 4096;
 
-/// This node as a member.
+/// This node's state in a memberlist cluster: its own entry, the other members and the pings in flight.
 #[derive(Debug)]
 pub struct Guest {
     own: Node,
     members: BTreeMap<String, Remote>,
-    /// Unanswered pings by number. An address does not identify the answer: a new process may have taken it.
+    /// The unanswered pings by sequence number, each with the time at which it was sent. Acks are matched by number and
+    /// not by address, because a new process may have taken the address.
     pings: BTreeMap<u32, (Instant, Purpose)>,
     seq: u32,
     ping_at: Instant,
@@ -41,41 +45,43 @@ pub struct Guest {
     output: Vec<Output>,
 }
 
-/// Another member.
+/// Another member of the memberlist cluster.
 #[derive(Debug)]
 pub struct Remote {
     pub node: Node,
-    /// The round trip of the last ping that it answered in a packet, and when that was.
+    /// The round-trip time of the last ping that the member answered in a packet, and when the ack arrived. `None`
+    /// before the first such ack.
     pub round_trip: Option<(Duration, Instant)>,
     pub known_since: Instant,
-    /// When it last answered, or was announced with a new incarnation.
+    /// When the member last answered a ping, pinged this node, or was announced with a new incarnation.
     seen_at: Instant,
     has_answered: bool,
-    /// It has left, or this node has its address. The entry stays, so that old gossip does not bring it back.
+    /// Whether the member has left, or this node has taken over its address. The entry is kept, so that old gossip does
+    /// not bring the member back.
     is_gone: bool,
-    /// The incarnation that others suspect.
+    /// The incarnation at which other members suspect this member, or `None` if no suspicion is pending.
     suspected: Option<u32>,
 }
 
-/// What the driver has to do.
+/// An action that the caller of [`MemberTable`] has to carry out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     Send(SocketAddr, Message),
-    /// Send the ping on a stream, and pass the answer to [`Guest::on_stream_ack`].
+    /// Send the ping over a TCP stream, and pass the answer to [`MemberTable::on_stream_ack`].
     PingOverTcp(SocketAddr, Ping),
-    /// Exchange state with this address.
+    /// Exchange state with the member at this address.
     PushPull(SocketAddr),
-    /// Merge these records.
+    /// Merge these silences or log entries into the node's state.
     Records(Part),
-    /// The table of members or of pings is full.
+    /// Count that something was dropped because the table of members or of pings is full.
     LimitReached,
 }
 
 #[derive(Debug)]
 enum Purpose {
     Probe(String),
-    /// Checks an announcement that contradicts the table without having a higher incarnation. A restarted Alertmanager
-    /// begins at 1 again.
+    /// The ping verifies an `Alive` message that contradicts the table without having a higher incarnation. The message
+    /// may still be true, because a restarted Alertmanager begins at incarnation 1 again.
     Verify(Node),
     Relay {
         seq: u32,
@@ -94,19 +100,20 @@ impl Remote {
         !self.is_gone && now < self.seen_at + DOWN_AFTER
     }
 
-    /// Whether it is live by its own answers, and not only by another member's announcement.
+    /// Whether the member is live and has itself answered a ping, as opposed to only being announced by another member.
     #[must_use]
     pub fn is_confirmed(&self, now: Instant) -> bool {
         self.has_answered && self.is_live(now)
     }
 
-    /// Whether it has missed the last pings.
+    /// Whether the member has been silent for long enough to have missed the last pings.
     #[must_use]
     pub fn is_silent(&self, now: Instant) -> bool {
         now > self.seen_at + SILENT_AFTER
     }
 
-    /// Answering a ping costs an Alertmanager more than merging a record, so its own ping saves it the next one.
+    /// Whether to ping the member in this round. The ping is skipped if the member has just pinged this node and its
+    /// last ack is recent. This saves CPU time: answering a ping costs an Alertmanager more than merging a record.
     fn needs_ping(&self, now: Instant) -> bool {
         let Some((_, acked_at)) = self.round_trip else { return true };
         let has_pinged = acked_at < self.seen_at && now < self.seen_at + PING_INTERVAL;
@@ -120,7 +127,8 @@ impl Remote {
 }
 
 impl Guest {
-    /// `meta` is [`META`] for Carillon. With any other the guest probes all members, as an Alertmanager does.
+    /// Creates a table that holds only this node. A Carillon node passes [`META`] as `meta`. With any other value, the
+    /// table probes all members, as an Alertmanager does.
     #[must_use]
     pub fn new(name: &str, address: SocketAddr, incarnation: u32, meta: &[u8], now: Instant) -> Self {
         let own = Node { name: name.to_owned(), address, incarnation, meta: meta.to_vec(), versions: VERSIONS };
@@ -140,42 +148,43 @@ impl Guest {
         &self.own
     }
 
-    /// The other members that have not left, sorted by name.
+    /// Returns the other members that have not left, sorted by name.
     pub fn members(&self) -> impl Iterator<Item = &Remote> {
         self.members.values().filter(|member| !member.is_gone)
     }
 
-    /// The members that this node probes: for Carillon, the Alertmanagers.
+    /// Returns the members that this node probes. On a Carillon node, these are the Alertmanagers.
     pub fn probed(&self) -> impl Iterator<Item = &Remote> {
         self.members().filter(|member| self.probes(member))
     }
 
-    /// The probed members that are live.
+    /// Returns the live members among those that this node probes.
     pub fn live(&self, now: Instant) -> impl Iterator<Item = &Remote> {
         self.probed().filter(move |member| member.is_live(now))
     }
 
-    /// The probed members that the others may count for their positions, whether they live or not.
+    /// Returns the probed members that the Alertmanagers may still count when they compute their positions. This
+    /// includes members that have recently died or left.
     pub fn counted(&self, now: Instant) -> impl Iterator<Item = &Remote> {
         let has_left = move |member: &Remote| member.is_gone && member.node.address != self.own.address;
-        // They may hear of a leave a moment later than this node.
+        // The Alertmanagers may learn that a member has left a moment later than this node does.
         let counted_for = move |member: &Remote| if has_left(member) { DOWN_AFTER } else { COUNTED_FOR };
         self.members.values().filter(move |member| self.probes(member) && now < member.seen_at + counted_for(member))
     }
 
-    /// The members to list in a push-pull: this node, and those that answer it.
+    /// Returns the members to list in a push-pull: this node, and the live members that have answered its pings.
     #[must_use]
     pub fn nodes(&self, now: Instant) -> Vec<(Node, NodeState)> {
         let others = self.probed().filter(|member| member.is_confirmed(now)).map(|member| &member.node);
         std::iter::once(&self.own).chain(others).map(|node| (node.clone(), NodeState::Alive)).collect()
     }
 
-    /// Removes and returns what is to be done.
+    /// Removes and returns the actions that the caller has to carry out.
     pub fn take_output(&mut self) -> Vec<Output> {
         std::mem::take(&mut self.output)
     }
 
-    /// When to call [`Guest::advance`]; `None` while there are no members and no open pings.
+    /// Returns when to call [`MemberTable::advance`] next, or `None` while there are no members and no pings in flight.
     #[must_use]
     pub fn deadline(&self) -> Option<Instant> {
         if self.members.is_empty() && self.pings.is_empty() {
@@ -230,14 +239,16 @@ impl Guest {
         }
     }
 
-    /// Discounts a time in which this process did not run.
+    /// Moves each member's last sign of life forward by `delay`, a time in which this process was paused. Otherwise the
+    /// members would look silent.
     pub fn postpone(&mut self, delay: Duration) {
         for member in self.members.values_mut() {
             member.seen_at += delay;
         }
     }
 
-    /// Agrees if others suspect this member. From four members on, an unconfirmed suspicion lasts 24 s instead of 4.
+    /// Tells the live members that this node suspects the member `name` too, if others already suspect it. In a cluster
+    /// of four or more, memberlist's suspicion lasts 24 s without such a confirmation, instead of 4 s.
     pub fn confirm_suspicion(&mut self, name: &str, now: Instant) {
         let Some(incarnation) = self.members.get_mut(name).and_then(|member| member.suspected.take()) else { return };
 
@@ -246,7 +257,7 @@ impl Guest {
         self.output.extend(to.into_iter().map(|to| Output::Send(to, Message::Suspect(report.clone()))));
     }
 
-    /// Handles a message of a packet that came from `from`.
+    /// Handles one message from a packet that came from the address `from`.
     pub fn on_message(&mut self, message: Message, from: SocketAddr, now: Instant) {
         match message {
             Message::Ping(ping) => {
@@ -273,7 +284,8 @@ impl Guest {
         }
     }
 
-    /// The answer to a ping. One for another name gets none, or the previous owner of this address would stay a member.
+    /// Handles a ping and returns its ack. A ping for another name gets `None`, or else the previous owner of this
+    /// address would stay a member. If the pinging member is unknown, a push-pull with it is requested.
     pub fn on_ping(&mut self, ping: &Ping, now: Instant) -> Option<Ack> {
         let is_sender = |member: &Remote| member.node.name == ping.source_node;
         if !self.probed().any(is_sender) {
@@ -290,12 +302,13 @@ impl Guest {
         is_for_this_node.then(|| Ack { seq: ping.seq, payload: self.own.meta.clone() })
     }
 
-    /// Handles the answer to [`Output::PingOverTcp`].
+    /// Handles the ack for a ping that was sent because of [`Output::PingOverTcp`].
     pub fn on_stream_ack(&mut self, ack: Ack, now: Instant) {
         self.on_ack(ack, false, now);
     }
 
-    /// Handles the members of a push-pull. Call it before answering, so that the answer refutes what is wrong.
+    /// Merges the member list of a push-pull. Call it before answering, so that the answer refutes any false report
+    /// about this node.
     pub fn on_nodes(&mut self, nodes: Vec<(Node, NodeState)>, now: Instant) {
         for (node, state) in nodes {
             match state {
@@ -320,7 +333,8 @@ impl Guest {
             Purpose::Probe(name) => self.members.get_mut(&name),
             Purpose::Verify(node) if node.meta.starts_with(META) != is_carillon => None,
             Purpose::Verify(node) => self.members.get_mut(&node.name).map(|member| {
-                // Keeps the higher number, which the member outbids when it finds it in the next push-pull.
+                // Keep the higher incarnation. The member will find it in the next push-pull, and raise its own above
+                // it.
                 let incarnation = node.incarnation.max(member.node.incarnation);
                 *member = Remote::new(Node { incarnation, ..node }, false, now);
                 member
@@ -339,7 +353,8 @@ impl Guest {
         }
     }
 
-    /// `from` is `None` for a push-pull.
+    /// Handles the announcement that `node` is alive. `from` is the source of the packet, or `None` if the announcement
+    /// came in a push-pull.
     fn on_alive(&mut self, node: Node, from: Option<SocketAddr>, now: Instant) {
         if node.name == self.own.name {
             if node.incarnation >= self.own.incarnation && node != self.own {
@@ -408,7 +423,8 @@ impl Guest {
     }
 
     fn ping(&mut self, name: &str, to: SocketAddr, purpose: Purpose, also_tcp: bool, now: Instant) {
-        // Probes are bounded by the number of members, and must not be crowded out.
+        // Other pings get only a part of the table, so that they cannot crowd out probes. The number of members already
+        // bounds the probes.
         let is_probe = matches!(purpose, Purpose::Probe(_));
         let limit = if is_probe { PINGS_MAX } else { PINGS_MAX / 4 };
         if self.pings.len() >= limit {

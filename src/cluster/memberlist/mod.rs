@@ -1,11 +1,11 @@
 //! Alertmanager's cluster protocol (HashiCorp's memberlist), so that a cluster can be replaced node by node.
 //! docs/developing/mixed-cluster.md has the rules.
 //!
-//! A Carillon node is a *guest* there: it answers pings, refutes reports of its death and exchanges state, which is all
-//! that Alertmanager requires of a member. It has no gossip queue and never starts a suspicion.
+//! A Carillon node does only what Alertmanager requires of a member: it answers pings, refutes reports of its death and
+//! exchanges state. It has no gossip queue and never starts a suspicion.
 //!
-//! [`wire`] is the format and [`Guest`] the member table, both without I/O. `streams` and `tls` carry the messages, and
-//! `node::alertmanagers` drives them from the node's task.
+//! [`wire`] has the format and [`MemberTable`] the members, both without I/O. `streams` and `tls` carry the messages,
+//! and `node::alertmanagers` drives them from the node's task.
 
 mod guest;
 mod msgpack;

@@ -1,11 +1,11 @@
-//! The MessagePack that memberlist uses: flat maps with text keys.
+//! The subset of MessagePack that memberlist uses: flat maps with text keys.
 //!
 //! Text and bytes are both written in the "raw" format of the first specification, as memberlist itself writes them.
 //! Serde's MessagePack crates write the later `str8` and `bin` formats, which are only read here.
 
 use super::wire::WireError;
 
-/// Values in one map, nested ones included. The largest message has eight.
+/// The maximum number of values in one map, nested ones included. The largest real message has eight.
 const VALUES_MAX: u64 = 64;
 
 #[derive(Clone, Copy, Debug)]
@@ -14,14 +14,14 @@ pub(super) enum Value<'a> {
     Bool(bool),
     Number(u64),
     Raw(&'a [u8]),
-    /// A type that no known field has, followed by this many nested values.
+    /// A value of a type that no known field has. The number says how many nested values follow it.
     Other(u64),
 }
 
 /// A decoded map. A missing or nil field has its zero value, as in Go.
 pub(super) struct Fields<'a>(Vec<(&'a [u8], Value<'a>)>);
 
-/// Appends a map of fewer than 16 fields.
+/// Appends a MessagePack map to a buffer. The map must have fewer than 16 fields.
 pub(super) struct MapWriter<'a> {
     out: &'a mut Vec<u8>,
     head: usize,
@@ -129,7 +129,7 @@ impl<'a> MapWriter<'a> {
     }
 }
 
-/// Removes `length` bytes from the front of `input`.
+/// Removes the first `length` bytes from `input`, and returns them.
 pub(super) fn take<'a>(input: &mut &'a [u8], length: u64) -> Result<&'a [u8], WireError> {
     let length = usize::try_from(length).map_err(|_| WireError::TooLarge)?;
     input.split_off(..length).ok_or(WireError::Incomplete)
@@ -140,7 +140,7 @@ pub(super) fn number(input: &mut &[u8], width: u64) -> Result<u64, WireError> {
     Ok(take(input, width)?.iter().fold(0, |number, byte| (number << 8) | u64::from(*byte)))
 }
 
-/// Reads bytes that follow their length.
+/// Reads a length of `width` bytes, and returns the bytes of that length that follow it.
 pub(super) fn prefixed<'a>(input: &mut &'a [u8], width: u64) -> Result<&'a [u8], WireError> {
     let length = number(input, width)?;
     take(input, length)

@@ -1,28 +1,30 @@
-//! Maps the node's [`State`](crate::cluster::State) to Alertmanager's parts. Both programs encode records alike.
+//! Converts between the node's [`State`](crate::cluster::State) and the `Part` messages in which Alertmanager gossips
+//! silences and log entries. Both programs encode a single record in the same way.
 
 use bytes::Bytes;
 
 use super::wire::{FullState, Part, STREAM_BYTES_MAX};
 use crate::cluster::{Digest, Kind, Merge, Scope, env::Env};
 
-/// The kinds that Alertmanager knows, by their names. It logs a warning for any other.
+/// The keys of the record kinds that Alertmanager knows: silences and the notification log. It logs a warning for any
+/// other key.
 const KEYS: [&str; 2] = ["sil", "nfl"];
-/// Leaves room in a stream message for the members.
+/// The maximum size of the records in one push-pull. It leaves room in the message for the member list.
 const STATE_BYTES_MAX: usize = STREAM_BYTES_MAX - (1 << 20);
 const LENGTH_BYTES_MAX: usize = 4;
-/// Records merged between yields.
+/// The number of records that are merged before the task yields to other tasks.
 const MERGE_STEP: usize = 64;
 
-/// A record and the key of its part.
+/// An encoded record, preceded by the key of its kind (`sil` or `nfl`).
 pub(in crate::cluster) type Record = (&'static str, Bytes);
 
-/// `None` for a kind that stays between Carillon nodes.
+/// Returns Alertmanager's key for `kind`, or `None` if records of that kind are shared only between Carillon nodes.
 pub(in crate::cluster) fn key_of(env: &Env, kind: Kind) -> Option<&'static str> {
     let name = env.state.name(kind);
     KEYS.contains(&name).then_some(name)
 }
 
-/// All shared records, as far as they fit in one message. Silences come first.
+/// Returns all records that are shared with Alertmanagers, as far as they fit in one message. Silences come first.
 pub(super) fn full_state(env: &Env) -> FullState {
     let mut parts = Vec::new();
     let mut bytes = 0;
@@ -45,7 +47,8 @@ pub(super) fn full_state(env: &Env) -> FullState {
     FullState { parts }
 }
 
-/// Merges one record for each item, which is that record if it changed the state. `msg_type` labels the metrics.
+/// Returns an iterator that merges one record of `part` per step. Each step yields the record if it changed the state,
+/// and `None` otherwise. `msg_type` is the label for the metrics.
 pub(in crate::cluster) fn merge<'a>(
     env: &'a Env,
     part: &'a Part,
@@ -69,7 +72,8 @@ pub(in crate::cluster) fn merge<'a>(
     })
 }
 
-/// Merges parts of any size, and returns the records that changed the state.
+/// Merges all records of `parts`, and returns those that changed the state. It yields to other tasks regularly, so the
+/// parts may be large.
 pub(super) async fn merge_all(env: &Env, parts: &[Part], msg_type: &str) -> Vec<Record> {
     let mut changed = Vec::new();
     for part in parts {

@@ -1,5 +1,5 @@
-//! memberlist's streams: one request per connection. These run in tasks of their own, and reach the member table
-//! through [`StreamEvent`]s.
+//! memberlist's TCP streams, which carry one request per connection. Each stream runs in a task of its own, and reaches
+//! the member table by sending [`StreamEvent`]s to the node's task.
 
 use std::{io, net::SocketAddr, sync::Arc};
 
@@ -27,18 +27,19 @@ const READ_STEP_BYTES: usize = 16 << 10;
 
 type Nodes = Vec<(Node, NodeState)>;
 
-/// What the tasks report to the node's task.
+/// An event that the task of a memberlist stream reports to the node's task.
 #[derive(Debug)]
 pub(in crate::cluster) enum StreamEvent {
-    /// The members that the other side listed, if any. The reply has the members to send.
+    /// Passes on the members that the other side listed in a push-pull, if any. The node's task replies with the
+    /// members to send.
     Members(Nodes, oneshot::Sender<Nodes>),
     Ping(Ping, oneshot::Sender<Option<Ack>>),
     Ack(Ack),
-    /// A packet that came over TLS.
+    /// A memberlist packet has arrived over a TLS connection, from this address.
     Packet(Vec<u8>, SocketAddr),
-    /// Records of one Alertmanager that were new here, so that the others may lack them too.
+    /// These records from one Alertmanager were new to this node, so the other members may lack them too.
     Merged(Vec<Record>),
-    /// An Alertmanager answered at an address that the dialer tried.
+    /// The dialer tried the address `to`, and completed a push-pull with an Alertmanager there.
     Joined {
         to: SocketAddr,
         started: Instant,
@@ -52,14 +53,16 @@ pub(in crate::cluster) enum StreamEvent {
         to: SocketAddr,
         succeeded: bool,
     },
-    /// `bytes` is the size of the state; `None` if the read failed.
+    /// A read of the state of the Alertmanager at `to` has ended. `bytes` is the size of the state, or `None` if the
+    /// read failed.
     Read {
         to: SocketAddr,
         bytes: Option<usize>,
     },
 }
 
-/// Exchanges members and records, which makes this node a member. Fails unless an Alertmanager answers.
+/// Exchanges members and records with `to`, which makes this node a member of its cluster. Fails unless an Alertmanager
+/// answers.
 pub(in crate::cluster) async fn push_pull(env: &Env, to: SocketAddr) -> Result<(), StreamError> {
     let nodes = members(env, Vec::new()).await?;
     let (nodes, state) = swap(env, to, || own_state(env, false, nodes)).await?;
@@ -71,7 +74,7 @@ pub(in crate::cluster) async fn push_pull(env: &Env, to: SocketAddr) -> Result<(
     if is_alertmanager { Ok(()) } else { Err(StreamError::NoPreface) }
 }
 
-/// Merges an Alertmanager's state without sending any. Returns its size in bytes.
+/// Fetches and merges the state of the Alertmanager at `to`, without sending any. Returns the state's size in bytes.
 pub(in crate::cluster) async fn read(env: &Env, to: SocketAddr) -> Result<usize, StreamError> {
     let request = || StreamMessage::PushPull { join: false, nodes: Vec::new(), state: FullState::default() };
     let (nodes, state) = swap(env, to, request).await?;
@@ -83,12 +86,13 @@ pub(in crate::cluster) async fn read(env: &Env, to: SocketAddr) -> Result<usize,
     Ok(state.encoded_len())
 }
 
-/// Reports that this node has left. Sends all records with it, since some may still be queued.
+/// Tells the Alertmanager at `to` that this node has left. All records are sent along, since some may still be queued.
 pub(in crate::cluster) async fn leave(env: &Env, to: SocketAddr, own: Node) -> Result<(), StreamError> {
     swap(env, to, || own_state(env, false, vec![(own, NodeState::Left)])).await.map(drop)
 }
 
-/// Sends records, and waits until the other side has closed the stream: there is no other acknowledgement.
+/// Sends the records in `part` to `to`, and waits until the other side has closed the stream. The protocol has no other
+/// acknowledgement.
 pub(in crate::cluster) async fn send(env: &Env, to: SocketAddr, part: Part) -> Result<(), StreamError> {
     count_sent(env, UPDATE, part.data.len());
 
@@ -110,7 +114,7 @@ pub(in crate::cluster) async fn ping(env: &Env, to: SocketAddr, ping: Ping) -> R
     }
 }
 
-/// Serves an accepted stream, of which `head` has been read.
+/// Serves an accepted memberlist stream. `head` holds its first two bytes, which were already read.
 pub(in crate::cluster) async fn serve(
     env: &Arc<Env>,
     mut stream: Box<dyn Stream>,
@@ -150,7 +154,10 @@ pub(in crate::cluster) async fn serve(
     }
 }
 
-/// An answer does not name its sender. If no member advertises the address (a NAT, a service), it may be any of them.
+/// Whether an Alertmanager answered at `address`, judging by the member list `nodes` in its push-pull.
+///
+/// The answer does not say which member sent it. If no member advertises `address`, as behind a NAT or a Kubernetes
+/// service, any of them may have answered.
 fn is_alertmanager_at(address: SocketAddr, nodes: &Nodes) -> bool {
     let alive = || nodes.iter().filter(|(_, state)| *state == NodeState::Alive).map(|(node, _)| node);
     let is_alias = alive().all(|node| node.address != address);
@@ -208,7 +215,8 @@ async fn call(
     .await
 }
 
-/// The message is built only once there is a connection, because it may hold the whole state.
+/// Connects to `to`, writes a request and returns the stream. `message` is called only once there is a connection,
+/// because the request may hold the whole state.
 async fn request(
     env: &Env,
     to: SocketAddr,
@@ -231,7 +239,7 @@ pub(super) async fn limited<T>(
     timeout(env.config.tcp_timeout, work).await.unwrap_or(Err(StreamError::Timeout))
 }
 
-/// Also flushes, which under TLS ends the record.
+/// Writes `bytes` and flushes the stream. Under TLS, the flush ends the TLS record.
 pub(super) async fn write(env: &Env, stream: &mut Box<dyn Stream>, bytes: &[u8]) -> Result<(), StreamError> {
     env.metrics.stream_sent_bytes_total.inc_by(bytes.len() as u64);
     stream.write_all(bytes).await?;

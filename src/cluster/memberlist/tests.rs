@@ -1,4 +1,4 @@
-//! The format against bytes of Alertmanager 0.33.1, and the rules of the member table.
+//! Tests the wire format against bytes recorded from Alertmanager 0.33.1, and the rules of the member table.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -136,7 +136,7 @@ proptest! {
     }
 }
 
-/// `me`, with the live Alertmanagers `am-a` and `am-b`.
+/// Returns the table of the node `me`, with the live Alertmanagers `am-a` and `am-b`, and the current time.
 fn guest() -> (Guest, Instant) {
     let now = Instant::now();
     let mut guest = Guest::new("me", address(1), 100, META, now);
@@ -148,7 +148,7 @@ fn guest() -> (Guest, Instant) {
     (guest, now)
 }
 
-/// Returns all messages that the guest has sent.
+/// Acks each ping that `table` has sent with `payload`. Returns all messages that it has sent.
 fn answer_pings(guest: &mut Guest, payload: &[u8], now: Instant) -> Vec<Message> {
     let mut sent = Vec::new();
     for output in guest.take_output() {

@@ -1,4 +1,4 @@
-//! Alertmanager's transport under `--cluster.tls-config`. There is no UDP: packets travel as frames on a lasting
+//! Alertmanager's transport under `--cluster.tls-config`. There is no UDP: packets travel as frames on a long-lived
 //! connection, and a stream starts with one empty frame.
 //!
 //! Alertmanager drops whatever follows a frame in the same TLS record, so each frame is flushed by itself.
@@ -24,18 +24,19 @@ use crate::cluster::{
 
 const VERSION: &str = "v0.1.0";
 const QUEUE_MAX: usize = 256;
-/// A connection without a packet for this long is closed.
+/// The time without a packet after which a connection is closed.
 const IDLE: Duration = Duration::from_secs(60);
 
-/// Follows its length, four bytes in little-endian order.
+/// A message of Alertmanager's TLS transport. On the wire, its length precedes it as four little-endian bytes.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Frame {
     #[prost(string, tag = "1")]
     version: String,
-    /// An enum of two values: stream, packet.
+    /// Whether the frame carries a packet, as opposed to starting a stream. Alertmanager declares this as an enum of
+    /// two values.
     #[prost(bool, tag = "2")]
     is_packet: bool,
-    /// The sender's listen address, which may be `0.0.0.0:9094`.
+    /// The sending node's listen address, which may be a wildcard such as `0.0.0.0:9094`.
     #[prost(string, tag = "3")]
     from: String,
     #[prost(bytes = "vec", tag = "4")]
@@ -49,12 +50,13 @@ impl Frame {
     }
 }
 
-/// The frame that starts a stream.
+/// Returns the encoded frame that marks a connection as a stream.
 pub(super) fn stream_frame() -> Vec<u8> {
     Frame { version: VERSION.to_owned(), ..Frame::default() }.to_bytes()
 }
 
-/// Opens a connection for packets and returns its queue, which closes when the connection ends.
+/// Opens a TLS connection to `to` for memberlist's packets. Returns its send queue, which closes when the connection
+/// ends.
 pub(in crate::cluster) fn open(env: &Arc<Env>, to: SocketAddr) -> mpsc::Sender<Vec<u8>> {
     let env = Arc::clone(env);
     let (sender, queue) = mpsc::channel(QUEUE_MAX);
@@ -73,7 +75,7 @@ async fn send_packets(env: &Env, to: SocketAddr, mut queue: mpsc::Receiver<Vec<u
     loop {
         let packet = tokio::select! {
             biased;
-            // The other side never writes, so this is the end of the connection.
+            // The other side never writes, so a read completes only when the connection ends.
             _ = stream.read_u8() => None,
             packet = timeout(IDLE, queue.recv()) => packet.ok().flatten(),
         };
@@ -85,7 +87,8 @@ async fn send_packets(env: &Env, to: SocketAddr, mut queue: mpsc::Receiver<Vec<u
     }
 }
 
-/// Reports the packets of an accepted connection, of which `head` has been read. Returns `Ok` when a stream starts.
+/// Reads packets from an accepted connection and passes them to the node's task. Returns `Ok` when a frame says that a
+/// stream starts instead. `head` holds the connection's first two bytes, which were already read.
 pub(super) async fn receive_packets(
     env: &Env,
     stream: &mut Box<dyn Stream>,

@@ -1,4 +1,4 @@
-//! memberlist's packets and stream messages, and the records that Alertmanager puts into them. Pure.
+//! The format of memberlist's packets and stream messages, and of the records that Alertmanager puts into them. No I/O.
 //!
 //! ```text
 //! packet   [label] [checksum] [compression] [compound] message
@@ -17,16 +17,17 @@ use weezl::{BitOrder, LzwStatus, decode::Decoder};
 
 use super::msgpack::{Fields, MapWriter, number, prefixed, take};
 
-/// Alertmanager's protocol versions: lowest, highest and current, of memberlist and of its delegate.
+/// The protocol versions that Alertmanager announces: the lowest, highest and current version of memberlist, then the
+/// same three of its delegate.
 pub const VERSIONS: [u8; 6] = [1, 5, 2, 0, 0, 0];
-/// The largest packet to send.
+/// The maximum size of a packet that this node sends.
 pub const PACKET_BYTES_MAX: usize = 1400;
-/// The largest packet to accept, before and after decompression.
+/// The maximum size of a packet that this node accepts, both before and after decompression.
 pub const RECEIVED_PACKET_BYTES_MAX: usize = 64 << 10;
-/// The largest stream message, as in memberlist. It may decompress to twice as much.
+/// The maximum size of a stream message, as in memberlist. A compressed message may expand to twice this size.
 pub const STREAM_BYTES_MAX: usize = 20 << 20;
 const NODES_MAX: usize = 1024;
-/// Of a member's name, and of its meta data.
+/// The maximum size of a member's name, and also of its meta data.
 const NODE_FIELD_BYTES_MAX: usize = 512;
 const LAYERS_MAX: u32 = 4;
 
@@ -47,10 +48,10 @@ const LABEL: u8 = 244;
 
 static CRC_32: crc::Crc<u32> = crc::Crc::<u32>::new(&crc::CRC_32_ISO_HDLC);
 
-/// Why bytes are not a message.
+/// The reason why bytes could not be decoded as a memberlist message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
-    /// On a stream: read more, and decode again.
+    /// The bytes end before the message does. On a stream, the caller reads more and decodes again.
     #[error("incomplete message")]
     Incomplete,
     #[error("malformed message")]
@@ -61,14 +62,16 @@ pub enum WireError {
     Label,
 }
 
-/// A member as the protocol describes it.
+/// A member, as memberlist's messages describe it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
     pub name: String,
     pub address: SocketAddr,
-    /// Orders statements about the member. It raises the number to refute one.
+    /// The version number of the statements about this member. The member raises it to refute a report that it is
+    /// suspect or dead.
     pub incarnation: u32,
-    /// Empty for Alertmanager, which passes it on unread.
+    /// The member's meta data, which marks a Carillon node. An Alertmanager has none, and passes on that of others
+    /// unread.
     pub meta: Vec<u8>,
     pub versions: [u8; 6],
 }
@@ -88,18 +91,18 @@ pub struct Ping {
     pub seq: u32,
     pub node: String,
     pub source_node: String,
-    /// Where the answer goes; `None`: to the packet's sender.
+    /// The address to send the ack to. With `None`, it goes to the source of the packet.
     pub source: Option<SocketAddr>,
 }
 
-/// The answer to the ping with this number.
+/// The answer to the [`Ping`] with the sequence number `seq`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ack {
     pub seq: u32,
     pub payload: Vec<u8>,
 }
 
-/// The member `from` reports that `node` does not answer.
+/// The body of a `Suspect` or `Dead` message: the member `from` reports that the member `node` does not answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
     pub node: String,
@@ -107,11 +110,12 @@ pub struct Report {
     pub from: String,
 }
 
-/// A message in a packet.
+/// A memberlist message that travels in a packet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
     Ping(Ping),
-    /// Asks the receiver to ping `target` and to relay the answer, or with `nack` its absence.
+    /// Asks the receiving member to ping `target` and to relay the ack. With `nack`, it must also report if no ack
+    /// comes.
     IndirectPing {
         ping: Ping,
         target: SocketAddr,
@@ -123,53 +127,54 @@ pub enum Message {
     },
     Alive(Node),
     Suspect(Report),
-    /// A member that reports itself has left.
+    /// Reports a member as dead. A member that reports itself has left gracefully.
     Dead(Report),
     User(Part),
 }
 
-/// A message on a stream. A connection carries one, and at most one answer.
+/// A memberlist message that travels on a TCP stream. A connection carries one request, and at most one answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StreamMessage {
-    /// Answered with the receiver's own. An empty one reads a node without joining it.
+    /// Carries a member's member list and state, and is answered with those of the receiving member. Sending an empty
+    /// one reads a node's state without joining its cluster.
     PushPull {
         join: bool,
         nodes: Vec<(Node, NodeState)>,
         state: FullState,
     },
-    /// Not answered: the receiver closes the stream.
+    /// Carries records. There is no answer: the receiving member just closes the stream.
     User(Part),
     Ping(Ping),
     Ack(Ack),
     Error(String),
 }
 
-/// Records of one kind.
+/// A list of records of one kind, as in Alertmanager's `clusterpb.Part`.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct Part {
-    /// `sil` or `nfl`.
+    /// The kind of the records: `sil` for silences, or `nfl` for the notification log.
     #[prost(string, tag = "1")]
     pub key: String,
-    /// Length-delimited records.
+    /// The encoded records, each preceded by its length.
     #[prost(bytes = "bytes", tag = "2")]
     pub data: Bytes,
 }
 
-/// All records of a node.
+/// All silences and log entries of a node, as a push-pull carries them.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct FullState {
     #[prost(message, repeated, tag = "1")]
     pub parts: Vec<Part>,
 }
 
-/// Whether a packet or stream that starts with this byte can be memberlist's. Carillon's own cannot.
+/// Whether a memberlist packet or stream can start with `byte`. Carillon's own protocol never starts with such a byte.
 #[must_use]
 pub fn is_first_byte(byte: u8) -> bool {
     byte <= ERROR || byte == LABEL
 }
 
 impl Part {
-    /// Concatenates encoded records.
+    /// Builds a part of the kind `key` from encoded `records`.
     #[must_use]
     pub fn new(key: &str, records: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Self {
         let mut data = Vec::new();
@@ -180,7 +185,7 @@ impl Part {
         Part { key: key.to_owned(), data: data.into() }
     }
 
-    /// The encoded records. A truncated one yields an error and ends the list.
+    /// Iterates over the encoded records. A truncated record yields an error and ends the iteration.
     pub fn records(&self) -> impl Iterator<Item = Result<&[u8], WireError>> {
         let mut rest = &self.data[..];
         std::iter::from_fn(move || {
@@ -199,7 +204,7 @@ impl Part {
 }
 
 impl Message {
-    /// A packet with this message.
+    /// Encodes a packet with only this message, for the cluster with `label`.
     #[must_use]
     pub fn encode(&self, label: &str) -> Vec<u8> {
         let mut out = label_header(label);
@@ -224,10 +229,12 @@ impl Message {
         out
     }
 
-    /// The messages of a packet. Members that could not be passed on safely are left out.
+    /// Decodes all messages in `packet`. `Alive` messages with an invalid member are left out, because passing such a
+    /// member on could crash an Alertmanager.
     ///
     /// # Errors
-    /// The packet has another label, is malformed, or decompresses to more than [`RECEIVED_PACKET_BYTES_MAX`].
+    /// Fails if the packet has another label than `label`, is malformed, or decompresses to more than
+    /// [`RECEIVED_PACKET_BYTES_MAX`].
     pub fn decode(packet: &[u8], label: &str) -> Result<Vec<Message>, WireError> {
         let (theirs, body) = split_label(packet)?;
 
@@ -257,7 +264,7 @@ impl Message {
 }
 
 impl StreamMessage {
-    /// The bytes to write. `label` is empty for an answer.
+    /// Encodes the message for a stream. `label` is the cluster's label in a request, and empty in an answer.
     #[must_use]
     pub fn encode(&self, label: &str) -> Vec<u8> {
         let mut out = label_header(label);
@@ -284,11 +291,12 @@ impl StreamMessage {
         out
     }
 
-    /// Decodes the bytes received so far. `label` is empty for an answer.
+    /// Decodes a message from the `bytes` received so far. `label` is the cluster's label for a request, and empty for
+    /// an answer.
     ///
     /// # Errors
-    /// [`WireError::Incomplete`] until the whole message is there: only its structure shows where it ends. The other
-    /// errors are final.
+    /// Returns [`WireError::Incomplete`] until the whole message has arrived, because only its structure shows where it
+    /// ends. The other errors are final.
     pub fn decode(bytes: &[u8], label: &str) -> Result<StreamMessage, WireError> {
         let (theirs, body) = split_label(bytes)?;
         let message = match body {
@@ -388,7 +396,8 @@ fn begin(kind: u8, out: &mut Vec<u8>) -> MapWriter<'_> {
     MapWriter::new(out)
 }
 
-/// A label over 255 bytes is cut. Alertmanager does not start with one, so there is no cluster that it could match.
+/// Returns the header that carries `label`, or no bytes if the label is empty. A label over 255 bytes is truncated.
+/// That is harmless, because Alertmanager refuses to start with such a label.
 fn label_header(label: &str) -> Vec<u8> {
     match u8::try_from(label.len()).unwrap_or(u8::MAX) {
         0 => Vec::new(),
@@ -401,7 +410,8 @@ fn split_label(bytes: &[u8]) -> Result<(&[u8], &[u8]), WireError> {
     Ok((prefixed(&mut rest, 1)?, rest))
 }
 
-/// `budget` is what all compressed parts of the packet together may still decompress to.
+/// Unwraps the checksum, compression and compound layers of `input`, at most `layers` deep, and appends the messages to
+/// `out`. `budget` is the number of bytes that the packet's compressed parts may still expand to in total.
 fn read_layer(mut input: &[u8], layers: u32, budget: &mut usize, out: &mut Vec<Message>) -> Result<(), WireError> {
     let layers = layers.checked_sub(1).ok_or(WireError::Malformed)?;
 
@@ -455,7 +465,8 @@ fn read_part(bytes: &[u8]) -> Result<Part, WireError> {
     Part::decode(bytes).map_err(|_| WireError::Malformed)
 }
 
-/// Decodes part by part, because millions of empty parts would take 28 times their size in memory.
+/// Decodes the state in a push-pull. It reads part by part and limits their number, because millions of empty parts
+/// would take 28 times their encoded size in memory.
 fn read_state(mut input: &[u8]) -> Result<FullState, WireError> {
     const PART_TAG: u8 = 0x0A;
     const PARTS_MAX: usize = 16;
@@ -471,7 +482,7 @@ fn read_state(mut input: &[u8]) -> Result<FullState, WireError> {
     Ok(FullState { parts })
 }
 
-/// The only algorithm is GIF's LZW.
+/// Decompresses a message to at most `limit` bytes. memberlist's only algorithm is LZW, as used in GIF.
 fn decompress(mut input: &[u8], limit: usize) -> Result<Vec<u8>, WireError> {
     let mut compressed = Fields::read(&mut input)?.bytes("Buf")?;
     let mut decoder = Decoder::new(BitOrder::Lsb, 8);

@@ -6,14 +6,16 @@ use crate::cluster::{ClusterConfig, ClusterError};
 
 const EVERYWHERE: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
-/// A port of 0 is the one that the system gives.
+/// The address that a node listens on and the one that it advertises. A port of 0 stands for the port that the system
+/// will assign.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Addresses {
     pub listen: SocketAddr,
     pub advertised: SocketAddr,
 }
 
-/// `named` are the addresses of the listen address's host, if that is a name. `own` are the machine's, best first.
+/// Chooses the listen address and the advertised address. If the host in `--cluster.listen-address` is a name, `named`
+/// holds its addresses. `own` holds the machine's addresses, best first.
 pub fn choose(config: &ClusterConfig, named: &[IpAddr], own: &[IpAddr]) -> Result<Addresses, ClusterError> {
     let port = config.listen.port;
     let listen = config.listen.ip().or_else(|| of_name(config, named, own)).unwrap_or(EVERYWHERE);
@@ -27,7 +29,11 @@ pub fn choose(config: &ClusterConfig, named: &[IpAddr], own: &[IpAddr]) -> Resul
     Ok(Addresses { listen: SocketAddr::new(listen, port), advertised })
 }
 
-/// Alertmanager does not look a name up, and listens everywhere. Its address is enough only where peers are sent to it.
+/// Returns the IP address to listen on if `--cluster.listen-address` has a host name, or `None` to listen on all
+/// addresses.
+///
+/// Alertmanager does not resolve the name, and listens everywhere. So the name's address is used only if it belongs to
+/// this machine and is also the one that is advertised.
 fn of_name(config: &ClusterConfig, named: &[IpAddr], own: &[IpAddr]) -> Option<IpAddr> {
     // Debian's /etc/hosts gives the machine's name the address 127.0.1.1.
     let is_meant = |ip: &IpAddr| if ip.is_loopback() { config.listen.host == "localhost" } else { own.contains(ip) };
@@ -35,7 +41,8 @@ fn of_name(config: &ClusterConfig, named: &[IpAddr], own: &[IpAddr]) -> Option<I
     named.iter().copied().filter(|ip| is_meant(ip) && is_advertised(ip)).min_by_key(IpAddr::is_ipv6)
 }
 
-/// A private address of the machine, or a public one if that is allowed.
+/// Picks the address to advertise from the machine's addresses `own`: a private one, or a public one if that is
+/// allowed.
 fn discovered(config: &ClusterConfig, own: &[IpAddr]) -> Result<IpAddr, ClusterError> {
     let mut usable = own.iter().copied().filter(|ip| is_forwardable(*ip));
     let private = usable.clone().find(|ip| is_private(*ip));
@@ -50,7 +57,7 @@ fn discovered(config: &ClusterConfig, own: &[IpAddr]) -> Result<IpAddr, ClusterE
     }
 }
 
-/// Whether routers pass on packets for it (RFC 6890).
+/// Whether routers forward packets for `ip` (RFC 6890).
 fn is_forwardable(ip: IpAddr) -> bool {
     match ip {
         IpAddr::V4(ip) => {
@@ -65,7 +72,8 @@ fn is_forwardable(ip: IpAddr) -> bool {
     }
 }
 
-/// The forwardable blocks of RFC 6890 as Alertmanager has them, which includes all of 2001::/16.
+/// Whether Alertmanager counts `ip` as private. That goes for the forwardable special-purpose blocks of RFC 6890, and
+/// for all of 2001::/16.
 fn is_private(ip: IpAddr) -> bool {
     match ip {
         IpAddr::V4(ip) => {
@@ -81,7 +89,7 @@ fn is_private(ip: IpAddr) -> bool {
     }
 }
 
-/// Whether the advertised address is local while some peer is remote.
+/// Whether `advertised` is a loopback or wildcard address although one of `peers` is not on loopback.
 pub fn peers_cannot_reach(advertised: SocketAddr, peers: &[SocketAddr]) -> bool {
     let own = advertised.ip();
     (own.is_loopback() || own.is_unspecified()) && peers.iter().any(|peer| !peer.ip().is_loopback())
@@ -97,7 +105,7 @@ mod tests {
         ClusterConfig { advertise, peers, ..ClusterConfig::new("a", listen.parse().unwrap()) }
     }
 
-    /// The listen address and the advertised one.
+    /// Returns the listen address and the advertised address as text, or "refused".
     fn chosen(config: &ClusterConfig, named: &str, own: &str) -> String {
         let ips = |text: &str| text.split_whitespace().map(|ip| ip.parse().unwrap()).collect::<Vec<_>>();
         let chosen = choose(config, &ips(named), &ips(own));

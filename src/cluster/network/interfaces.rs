@@ -7,10 +7,11 @@ use std::{
 
 use if_addrs::IfAddr;
 
-/// Bridges of container and virtual machine managers. They have the same address on every machine.
+/// The name prefixes of the bridges that container and virtual machine managers create. Such a bridge has the same
+/// address on every machine, so it is a poor choice to advertise.
 const LOCAL_BRIDGES: [&str; 5] = ["docker", "podman", "virbr", "lxcbr", "lxdbr"];
 
-/// One address of an interface.
+/// An IP address that is assigned to a network interface.
 struct Assigned {
     interface: String,
     ip: IpAddr,
@@ -18,7 +19,7 @@ struct Assigned {
     has_carrier: bool,
 }
 
-/// The addresses of the interfaces that are up, best first.
+/// Returns the addresses of the interfaces that are up, the most suitable one for advertising first.
 pub fn addresses() -> Vec<IpAddr> {
     match assigned() {
         Ok(assigned) => ranked(assigned, &std::fs::read_to_string("/proc/net/route").unwrap_or_default()),
@@ -45,8 +46,9 @@ fn assigned() -> io::Result<Vec<Assigned>> {
     Ok(if_addrs::get_if_addrs()?.into_iter().map(one).collect())
 }
 
-/// The interface of the IPv4 default route comes first, then IPv4 before IPv6, then the larger network. Unlike in
-/// Alertmanager, local bridges come last. `routes` is the text of `/proc/net/route`.
+/// Drops the addresses of interfaces that are off, and sorts the rest by preference. The interface of the IPv4 default
+/// route comes first, then IPv4 before IPv6, then the larger network. Unlike in Alertmanager, local bridges come last.
+/// `routes` is the text of `/proc/net/route`.
 fn ranked(mut assigned: Vec<Assigned>, routes: &str) -> Vec<IpAddr> {
     let routes: Vec<Vec<&str>> = routes.lines().skip(1).map(|line| line.split_whitespace().collect()).collect();
     let default = routes.iter().find_map(|route| match route[..] {
@@ -70,8 +72,8 @@ fn is_local_bridge(interface: &str) -> bool {
         || interface.strip_prefix("br-").is_some_and(is_docker_network)
 }
 
-/// What can be found out without netlink. Connecting a datagram socket sends nothing: it only asks which address the
-/// route starts from.
+/// Finds the machine's addresses without netlink, by asking the kernel for the source address of a few routes. It
+/// connects UDP sockets for that, which sends nothing.
 fn sources_of_routes() -> Vec<IpAddr> {
     let towards = |own: &str, other: &str| -> io::Result<IpAddr> {
         let socket = UdpSocket::bind(own)?;

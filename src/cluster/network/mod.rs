@@ -16,19 +16,19 @@ use tokio::{
 
 use crate::base::sockets::{self, Wildcard};
 
-/// What a node needs of a network.
+/// The sockets and DNS lookups that a cluster node uses. Simulations replace the real ones through this trait.
 pub trait Network: Send + Sync + 'static {
     fn bind(&self, at: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Datagrams>>>;
     fn listen(&self, at: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Listener>>>;
     fn connect(&self, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>>;
-    /// All addresses of a host.
+    /// Resolves `host` to all of its addresses, each with `port`.
     fn lookup<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Vec<SocketAddr>>>;
-    /// The machine's addresses, best first.
+    /// Returns the machine's IP addresses, the most suitable one for advertising first.
     fn own_addresses(&self) -> Vec<IpAddr>;
 }
 
 pub trait Datagrams: Send + Sync {
-    /// Sends or drops; never waits.
+    /// Sends a datagram without waiting. The datagram is dropped if it cannot be sent at once.
     fn send(&self, to: SocketAddr, bytes: &[u8]) -> io::Result<()>;
     fn receive<'a>(&'a self, buffer: &'a mut [u8]) -> BoxFuture<'a, io::Result<(usize, SocketAddr)>>;
     fn local(&self) -> io::Result<SocketAddr>;
@@ -43,18 +43,19 @@ pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
-/// The network of this machine.
+/// The real network of this machine.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct System;
 
-/// Half of what Alertmanager requests; the kernel may grant less.
+/// The size requested for the UDP socket's receive buffer. It is half of what Alertmanager requests, and the kernel may
+/// grant less.
 const RECEIVE_BUFFER_BYTES: usize = 1 << 20;
 
 impl Network for System {
     fn bind(&self, at: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Datagrams>>> {
         Box::pin(async move {
             let socket = sockets::udp(at)?;
-            // A small buffer costs resends, not correctness.
+            // An error is ignored, because a small buffer only causes more resends.
             let _ = socket2::SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES);
 
             let is_ipv6 = socket.local_addr()?.is_ipv6();
@@ -83,7 +84,7 @@ impl Network for System {
     }
 }
 
-/// Takes and returns IPv4 addresses as such, also on a socket of both families.
+/// A UDP socket. Callers always see plain IPv4 addresses, even if the socket is dual-stack and uses IPv4-mapped ones.
 struct Udp {
     socket: UdpSocket,
     is_ipv6: bool,

@@ -19,34 +19,36 @@ use crate::cluster::{
     wire::Addressee,
 };
 
-/// Time between DNS lookups.
+/// The normal interval between DNS lookups.
 const REFRESH: Duration = Duration::from_secs(15);
 const REFRESH_HURRIED: Duration = Duration::from_secs(1);
-/// How long DNS may list an address that a pod has given up: without caches, and with them.
+/// How long DNS may still list an address that a pod has given up. `STALE` applies without a DNS cache, and
+/// `STALE_CACHED` with one.
 const STALE: Duration = Duration::from_secs(5);
 const STALE_CACHED: Duration = Duration::from_secs(60);
 
 pub(super) struct AddressBook {
     env: Arc<Env>,
     discovery: Discovery,
-    /// Indexes of the configured names being resolved.
+    /// The indexes in `--cluster.peer` of the host names whose lookup is in flight.
     resolving: BTreeSet<usize>,
     refreshed_at: Option<Instant>,
-    /// A peer is missing, and its name may be about to change.
+    /// Whether host names are resolved at the short interval. That is done while a peer is missing, because its DNS
+    /// record may be about to change.
     is_hurried: bool,
     advertised: SocketAddr,
-    /// Other addresses that turned out to lead to this node.
+    /// The addresses other than the advertised one that turned out to lead to this node.
     own_aliases: BTreeSet<SocketAddr>,
-    /// Addresses that lead to a peer which advertises a different one.
+    /// The addresses at which a peer has answered although it advertises a different one, each with the peer's name.
     aliases: BTreeMap<SocketAddr, Arc<str>>,
     occupants: BTreeMap<SocketAddr, Occupant>,
 }
 
-/// The peer that is or was at a resolved address.
+/// The peer that is, or last was, at an address that DNS returned.
 struct Occupant {
     name: Arc<str>,
     gone_at: Option<Instant>,
-    /// It has left or moved, rather than failed.
+    /// Whether the peer has left gracefully or moved to another address, as opposed to having failed.
     has_left: bool,
 }
 
@@ -79,7 +81,8 @@ impl AddressBook {
         address.is_ipv4() == self.advertised.is_ipv4()
     }
 
-    /// The configured addresses, except this node's, and those that a peer has given up and DNS does not confirm.
+    /// Returns the addresses that `--cluster.peer` resolves to, without this node's own. An address whose peer has left
+    /// or moved is omitted too, unless the latest DNS answer still has it.
     pub fn configured(&self) -> BTreeSet<SocketAddr> {
         let is_given_up = |address: SocketAddr| {
             self.occupants.get(&address).is_some_and(|occupant| occupant.has_left)
@@ -93,15 +96,18 @@ impl AddressBook {
             .collect()
     }
 
-    /// The peer that advertises the address, or has answered there.
+    /// Returns the peer that advertises `address` or has answered there. If several match, a live one is preferred.
     pub fn peer_at<'a>(&self, address: SocketAddr, peers: &'a Peers) -> Option<&'a Peer> {
         let by_alias = self.aliases.get(&address).and_then(|name| peers.get(name));
         let mut found = peers.at(address).into_iter().chain(by_alias);
         found.clone().find(|peer| peer.is_live()).or_else(|| found.next())
     }
 
-    /// Who may answer at a configured address. While DNS may be out of date, a stranger may have it. If that is wrong,
-    /// a new peer dials this node itself, or is found a minute later.
+    /// Returns which node may accept a handshake at the configured `address`.
+    ///
+    /// While DNS may be out of date, a node of another cluster may have the address, so the handshake asks for the peer
+    /// that was there. If a new peer is refused for that reason, it dials this node itself or is accepted a minute
+    /// later.
     pub fn addressee(&self, address: SocketAddr, now: Instant) -> Addressee {
         if !self.discovery.is_confirmed(address) {
             return self.last_name_at(address).map_or(Addressee::Anyone, |name| Addressee::Named(name.into()));
@@ -128,7 +134,8 @@ impl AddressBook {
         Some(&named.find(|found| found.address == address)?.name)
     }
 
-    /// Empty while the host names lead to no known node.
+    /// Returns the peers' addresses to save for the next start, each with the name of the node that answered there. The
+    /// list is empty while host names are configured and none leads to a known node.
     pub fn found(&self) -> Vec<Found> {
         let found = |(host, address): (&str, _)| {
             Some(Found { host: host.to_owned(), address, name: self.last_name_at(address)?.to_owned() })
@@ -144,12 +151,13 @@ impl AddressBook {
         all
     }
 
-    /// A peer says that its flags no longer lead to these addresses.
+    /// Records that a peer's `--cluster.peer` no longer resolves to `addresses`.
     pub fn on_dropped(&mut self, addresses: &[SocketAddr]) {
         self.discovery.note_former(addresses.iter().copied());
     }
 
-    /// Notes who is at each resolved address. `is_alone`: this node has no live peer of either program.
+    /// Records which peer is at each resolved address, and adjusts how often names are resolved. `is_alone` says
+    /// whether this node has neither a live peer nor a live Alertmanager.
     pub fn follow(&mut self, peers: &Peers, is_alone: bool, now: Instant) {
         self.update_occupants(peers, now);
 
@@ -161,7 +169,9 @@ impl AddressBook {
         self.follow_former(peers);
     }
 
-    /// Peers hear only of this node's own flags, or nodes would hand addresses to each other without end.
+    /// Updates the addresses that were removed from `--cluster.peer` across a restart, and shares them with the
+    /// handshakes. Only those from this node's own flags are shared. Otherwise nodes would keep passing addresses to
+    /// each other for ever.
     fn follow_former(&mut self, peers: &Peers) {
         self.discovery.forget_former(|address| peers.at(address).is_some_and(Peer::is_live));
 
@@ -189,7 +199,7 @@ impl AddressBook {
         }
     }
 
-    /// All addresses that lead to this peer.
+    /// Returns all addresses that lead to `peer`: the advertised one, and any other at which it has answered.
     pub fn of(&self, peer: &Identity) -> BTreeSet<SocketAddr> {
         let aliases = self.aliases.iter().filter(|(_, name)| **name == peer.name);
         aliases.map(|(address, _)| *address).chain([peer.address]).collect()
@@ -221,7 +231,7 @@ impl AddressBook {
         self.refreshed_at.map_or(self.env.started, |at| at + interval)
     }
 
-    /// Starts the lookups if they are due. Results arrive as [`Event::Resolved`].
+    /// Starts the DNS lookups if they are due. The results arrive as [`Event::Resolved`].
     pub fn advance(&mut self, is_settled: bool, now: Instant) {
         if self.deadline(is_settled) > now {
             return;

@@ -1,4 +1,5 @@
-//! Anti-entropy: periodically compares digest roots with each peer in turn, and requests an exchange if they differ.
+//! Anti-entropy: periodically compares a checksum of this node's state (the roots of its digests) with each peer in
+//! turn, and requests a state exchange if they differ.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -12,16 +13,16 @@ use crate::cluster::{
     wire::{Compare, Compared, Message, Phase, Wall, clock_offset},
 };
 
-/// The interval doubles while nothing changes.
+/// The shortest interval between two comparisons. The interval doubles up to `INTERVAL_MAX` while nothing changes.
 const INTERVAL_MIN: Duration = Duration::from_secs(5);
 const INTERVAL_MAX: Duration = Duration::from_secs(20);
 const PENDING_MAX: usize = 64;
 
 pub(super) struct Comparisons {
     env: Arc<Env>,
-    /// By nonce.
+    /// The comparisons that wait for an answer, by nonce.
     pending: BTreeMap<u64, Pending>,
-    /// The peer whose turn was last.
+    /// The name of the peer that was compared last. The peers take turns in the order of their names.
     last: Arc<str>,
     next_at: Instant,
     interval: Duration,
@@ -51,7 +52,8 @@ impl Comparisons {
         }
     }
 
-    /// Returns to the shortest interval, because states may now differ.
+    /// Resets the interval between comparisons to its minimum, because something has changed and the states may now
+    /// differ.
     pub fn on_activity(&mut self, now: Instant) {
         if self.interval > INTERVAL_MIN {
             self.interval = INTERVAL_MIN;
@@ -68,7 +70,8 @@ impl Comparisons {
         self.next_at = now + interval.mul_f64(0.8 + 0.4 * self.env.random.unit_f64());
     }
 
-    /// Avoids peers with an unanswered comparison: they may be unreachable.
+    /// Returns the next live peer to compare with, in the order of names. A peer with an unanswered comparison may be
+    /// unreachable, so it is chosen only if there is no other.
     fn choose<'a>(&self, peers: &'a Peers) -> Option<&'a Peer> {
         let is_free = |peer: &&Peer| self.pending.values().all(|pending| pending.peer != peer.identity.name);
         let free: Vec<_> = peers.live().filter(is_free).collect();
@@ -92,7 +95,7 @@ impl Comparisons {
         self.pending.insert(nonce, pending);
 
         let scope = Scope::Core.with_peer(peer.features);
-        // The digest of a large state must not hold up the node's task.
+        // Computing the digest of a large state must not block the node's task.
         tokio::spawn(async move {
             let roots =
                 env.state.kinds().into_iter().map(|kind| (kind, env.state.digest(kind, scope).root())).collect();
@@ -122,7 +125,8 @@ impl Comparisons {
         });
     }
 
-    /// Returns whether an exchange is needed.
+    /// Handles a peer's answer to a comparison, and updates its clock offset. Returns whether the states differ, so
+    /// that an exchange is needed.
     pub fn on_compared(&mut self, compared: &Compared, peers: &mut Peers, now: Instant) -> bool {
         let Some(pending) = self.pending.remove(&compared.nonce) else { return false };
         let Some(peer) = peers.get_mut(&compared.from) else { return false };

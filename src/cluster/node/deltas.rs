@@ -1,5 +1,5 @@
-//! Reliable delivery of deltas: [`DeltaSender`] numbers, sends and resends them, [`DeltaReceiver`] merges and
-//! acknowledges them.
+//! Reliable delivery of deltas, which are changed records. [`DeltaSender`] numbers, sends and resends them, and
+//! [`DeltaReceiver`] merges and acknowledges them.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -18,11 +18,12 @@ use crate::cluster::{
     wire::{Ack, Delta, Deltas, Message},
 };
 
-/// Larger bursts go over TCP: a packet holds only about four deltas.
+/// The maximum number of simultaneous changes that are gossiped. Larger bursts go over TCP, because a packet holds only
+/// about four deltas.
 const GOSSIPED_AT_ONCE: usize = 8;
-/// How long a batch waits for more deltas.
+/// How long a TCP batch is delayed to collect more deltas.
 const BATCH_WAIT: Duration = Duration::from_millis(10);
-/// How long an acknowledgement waits for more deltas.
+/// How long an acknowledgement is delayed, so that it can cover more deltas.
 const ACK_WAIT: Duration = Duration::from_millis(200);
 const RESEND_CHECK: Duration = Duration::from_millis(250);
 const ACKS_DUE_MAX: usize = 4096;
@@ -40,14 +41,15 @@ pub(in crate::cluster) struct Change {
 pub(super) struct DeltaSender {
     env: Arc<Env>,
     log: Log,
-    /// When to send live peers everything they lack.
+    /// When to send each live peer a TCP batch of all deltas that it has not acknowledged, or `None` if no batch is
+    /// scheduled.
     batch_at: Option<Instant>,
     resend_at: Instant,
 }
 
 pub(super) struct DeltaReceiver {
     env: Arc<Env>,
-    /// By origin.
+    /// When the next acknowledgement is due, for each process that has originated deltas.
     acks_due: BTreeMap<u64, Instant>,
 }
 
@@ -56,12 +58,13 @@ impl DeltaSender {
         DeltaSender { log: Log::new(env.instance), env, batch_at: None, resend_at: now }
     }
 
-    /// The number of deltas that the peer has not acknowledged.
+    /// Returns the number of deltas that `peer` has not acknowledged.
     pub fn lag(&self, peer: &Peer) -> usize {
         self.log.lag(&peer.acked)
     }
 
-    /// Gossips a few small changes immediately, and schedules a batch for the others.
+    /// Numbers `changes` and sends them to the peers. A few small changes are gossiped immediately. For bursts, large
+    /// records and urgent changes, a TCP batch is scheduled.
     pub fn send(&mut self, changes: Vec<Change>, peers: &mut Peers, swim: &mut Swim, now: Instant) {
         let is_burst = changes.len() > GOSSIPED_AT_ONCE || swim.gossip_backlog() > GOSSIP_BACKLOG_MAX;
         let is_alone = peers.live().next().is_none();
@@ -155,7 +158,7 @@ impl DeltaSender {
         self.prune(peers);
     }
 
-    /// Drops the deltas that all live peers have.
+    /// Drops the deltas that all live peers have acknowledged.
     pub fn prune(&mut self, peers: &Peers) {
         self.log.prune(peers.live().map(|peer| &peer.acked));
     }
@@ -177,7 +180,8 @@ impl DeltaReceiver {
         }
     }
 
-    /// Returns the encoded acknowledgement; `None` if the batch did not come from its origin.
+    /// Merges a batch of deltas that came over TCP, and returns the encoded acknowledgement. Returns `None` and ignores
+    /// the batch if the process `from` is not its origin.
     pub fn on_batch(&mut self, batch: &Deltas, from: &Process, swim: &Swim) -> Option<Bytes> {
         if batch.origin != from.instance {
             self.env.metrics.malformed_total.inc();
@@ -204,7 +208,7 @@ impl DeltaReceiver {
         let due: Vec<u64> = self.acks_due.iter().filter(|(_, at)| **at <= now).map(|(origin, _)| *origin).collect();
         for origin in due {
             self.acks_due.remove(&origin);
-            // Before the first handshake the origin's address is unknown. It will resend.
+            // Before the first handshake, the origin's address is unknown. The origin will then resend the deltas.
             if let Some(peer) = peers.by_instance(origin) {
                 transport.send([peer], Traffic::Ack, &self.ack(origin, swim), now);
             }

@@ -1,7 +1,7 @@
-//! Decides which addresses to exchange state with, and retries with back-off.
+//! Decides which addresses to dial for a state exchange, and retries with backoff.
 //!
-//! Between retries an unreachable address gets `Reconnect` datagrams. Their receiver dials immediately, so nodes
-//! rejoin about a second after a partition heals, however far the back-off has grown.
+//! Between retries, an unreachable address gets `Reconnect` datagrams. A node that receives one dials back immediately,
+//! so nodes rejoin about a second after a partition heals, however far the backoff has grown.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,24 +23,27 @@ use crate::cluster::{
     wire::Addressee,
 };
 
-/// Concurrent exchanges started by this node.
+/// The maximum number of concurrent state exchanges that this node starts.
 const RUNNING_MAX: usize = 32;
 const RETRY_MIN: Duration = Duration::from_secs(1);
-/// Time between `Reconnect` datagrams to one address, and the most addresses per round.
+/// The time between two `Reconnect` datagrams to one address. The next constant limits the number of addresses per
+/// round.
 const RECONNECT_INTERVAL: Duration = Duration::from_millis(900);
 const RECONNECTS_MAX: usize = 64;
-/// A `Reconnect` is ignored this soon after an attempt began.
+/// How long after the start of a dial attempt a `Reconnect` datagram is ignored.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(300);
-/// Other nodes with this node's name, and attempts to reach each.
+/// The maximum number of tracked addresses of other nodes that use this node's name. The next constant limits the
+/// attempts to reach each of them.
 const CONFLICTS_MAX: usize = 16;
 const CONFLICT_ATTEMPTS_MAX: u32 = 3;
 
 pub(super) struct Dialer {
     env: Arc<Env>,
     targets: BTreeMap<SocketAddr, Target>,
-    /// Addresses of other nodes with this node's name, and the failed attempts to reach each.
+    /// The addresses of other nodes that use this node's name, each with the number of failed attempts to reach it.
     conflicts: BTreeMap<SocketAddr, u32>,
-    /// A higher generation of this node's name cannot be one of its earlier processes.
+    /// The generation with which this process started. A member with this node's name and a higher generation cannot be
+    /// an earlier process of this node, so it may be a name conflict.
     first_generation: u64,
 }
 
@@ -50,7 +53,7 @@ struct Target {
     next_at: Instant,
     failures: u32,
     running: Option<AbortHandle>,
-    /// When the last attempt began, and whether its handshake succeeded.
+    /// When the last attempt began. `connected` says whether its handshake succeeded.
     began: Instant,
     connected: bool,
     reconnect_at: Instant,
@@ -58,12 +61,12 @@ struct Target {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Reason {
-    /// Configured, but not a member.
+    /// The address comes from `--cluster.peer`, and no live member is there.
     Configured,
-    /// A Carillon node that only the Alertmanagers know.
+    /// The address belongs to a Carillon node that this node knows only from an Alertmanager's member list.
     Announced,
     Down,
-    /// A live member whose state may differ.
+    /// The address belongs to a live member whose state may differ from this node's.
     OutOfSync,
     NameConflict,
 }
@@ -78,7 +81,8 @@ impl Target {
         self.reason == Reason::Down || (self.reason == Reason::Configured && self.failures > 0)
     }
 
-    /// Gives up an attempt that has not connected: its SYN was probably lost in the partition.
+    /// Schedules an immediate new attempt, because the peer has sent `Reconnect`. A running attempt that has not
+    /// connected is aborted, since its SYN was probably lost in the partition.
     fn on_reconnect(&mut self, now: Instant) {
         let has_just_begun = now.saturating_duration_since(self.began) < RECONNECT_PAUSE;
         let is_exchanging = self.running.is_some() && self.connected;
@@ -102,7 +106,7 @@ impl Dialer {
         self.targets.is_empty()
     }
 
-    /// The number of failing addresses at which no member is known.
+    /// Returns the number of addresses that cannot be reached and at which no member is known.
     pub fn never_reached(&self, addresses: &AddressBook, peers: &Peers, alertmanagers: &[Member]) -> usize {
         let is_unknown = |address| {
             addresses.peer_at(address, peers).is_none() && alertmanagers.iter().all(|member| member.address != address)
@@ -110,7 +114,7 @@ impl Dialer {
         self.targets.iter().filter(|(address, target)| target.failures > 0 && is_unknown(**address)).count()
     }
 
-    /// The configured addresses that fail, and whose node has left or was never seen.
+    /// Returns the configured addresses that cannot be reached, and whose node has left or was never seen.
     pub fn absent(
         &self,
         addresses: &AddressBook,
@@ -136,7 +140,7 @@ impl Dialer {
         failing.filter_map(|(address, _)| absent(*address)).collect()
     }
 
-    /// Updates the targets and starts the exchanges that are due.
+    /// Updates the set of addresses to dial, and starts the exchanges that are due.
     pub fn dial(
         &mut self,
         addresses: &AddressBook,
@@ -153,14 +157,14 @@ impl Dialer {
                 wanted.push((address, Reason::Announced));
             }
         }
-        // An Alertmanager's entry outlives it by some seconds, in which a peer may have taken its address.
+        // An Alertmanager's entry outlives its process by some seconds, in which a peer may have taken its address.
         wanted.retain(|(address, reason)| *reason == Reason::OutOfSync || !alertmanagers.is_at(*address));
 
         self.set_targets(wanted, now);
         self.start_due(addresses, peers, now);
     }
 
-    /// A target whose exchange is running stays as it is.
+    /// Replaces the addresses to dial with `wanted`. An address whose exchange is running is kept unchanged.
     fn set_targets(&mut self, wanted: Vec<(SocketAddr, Reason)>, now: Instant) {
         let kept: BTreeSet<SocketAddr> = wanted.iter().map(|(address, _)| *address).collect();
         self.targets.retain(|address, target| target.running.is_some() || kept.contains(address));
@@ -190,7 +194,9 @@ impl Dialer {
         }
     }
 
-    /// Two nodes with one name can join through different peers at the same time. A handshake between them decides.
+    /// Looks in the member table for other nodes with this node's name, so that they get dialed. Two nodes with one
+    /// name can join through different peers at the same time. A handshake between the two then decides which one
+    /// stays.
     fn find_conflicts(&mut self, swim: &Swim) {
         let own = swim.identity();
         let is_listed =
@@ -249,8 +255,11 @@ impl Dialer {
         }
     }
 
-    /// Schedules a retry. The delay grows only once this node has settled, and only where UDP works: without it no
-    /// `Reconnect` could cut the delay short. Returns true for the first failure in a row.
+    /// Schedules a retry after an exchange with `to` has failed. Returns true if this is the first of consecutive
+    /// failures.
+    ///
+    /// The backoff grows only once this node has settled, and only if `udp_works`. Without UDP, no `Reconnect` datagram
+    /// could cut a long delay short.
     pub fn on_failed(&mut self, to: SocketAddr, is_settled: bool, udp_works: bool, now: Instant) -> bool {
         let Some(target) = self.targets.get_mut(&to) else { return false };
         target.running = None;
@@ -275,14 +284,15 @@ impl Dialer {
         self.targets.remove(&to);
     }
 
-    /// Whoever has answered at this address is no second node of this name.
+    /// Stops dialing `at` as a possible name conflict, because the node that answered there is not a second node with
+    /// this name.
     fn end_conflict(&mut self, at: SocketAddr) {
         if let Some(attempts) = self.conflicts.get_mut(&at) {
             *attempts = CONFLICT_ATTEMPTS_MAX;
         }
     }
 
-    /// Repeats an exchange whose result is out of date.
+    /// Schedules the exchange with `to` again immediately, because its result is out of date.
     pub fn repeat(&mut self, to: SocketAddr, now: Instant) {
         if let Some(target) = self.targets.get_mut(&to) {
             target.running = None;
@@ -296,7 +306,7 @@ impl Dialer {
         }
     }
 
-    /// The addresses that are due for a `Reconnect` datagram.
+    /// Returns the unreachable addresses that are due for a `Reconnect` datagram, and schedules their next one.
     pub fn take_reconnects(&mut self, now: Instant) -> Vec<SocketAddr> {
         let due = self.targets.iter_mut().filter(|(_, target)| target.is_unreachable() && target.reconnect_at <= now);
         let mut addresses = Vec::new();

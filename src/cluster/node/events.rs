@@ -57,7 +57,8 @@ impl Node {
         }
     }
 
-    /// A push-pull with an Alertmanager counts for settling like an exchange with a peer.
+    /// Handles an event from a memberlist stream. For settling, a push-pull with an Alertmanager counts like a state
+    /// exchange with a peer.
     fn on_memberlist(&mut self, event: StreamEvent, now: Instant) {
         match event {
             StreamEvent::Joined { to, started } => {
@@ -144,7 +145,8 @@ impl Node {
         }
     }
 
-    /// Withdraws without sending `Leaving`, which peers would apply to the other node of this name.
+    /// Withdraws from the cluster, because the node at `address` has this node's name. No `Leaving` message is sent,
+    /// since the peers would apply it to that other node.
     fn on_name_taken(&mut self, address: SocketAddr, now: Instant) {
         if self.readiness.on_name_taken(address) {
             let own = self.swim.identity().clone();

@@ -1,4 +1,4 @@
-//! Compresses foca's pings and acks that carry no updates, which are most of an idle cluster's traffic.
+//! Compresses the SWIM pings and acks that carry no piggybacked updates. They are most of an idle cluster's traffic.
 
 use foca::Header;
 
@@ -8,7 +8,7 @@ use crate::cluster::{
     wire::{Heartbeat, identity_hash},
 };
 
-/// `None` unless the packet is a bare ping or ack.
+/// Compresses a SWIM packet into a heartbeat. Returns `None` unless the packet is a ping or ack without updates.
 pub(super) fn compress(packet: &[u8]) -> Option<Heartbeat> {
     let header = SwimCodec::bare_header(packet)?;
     let (number, is_answer) = match header.message {
@@ -26,7 +26,8 @@ pub(super) fn compress(packet: &[u8]) -> Option<Heartbeat> {
     })
 }
 
-/// `None` if the two nodes disagree about an identity. The probe then fails, and the sender falls back to full packets.
+/// Restores the SWIM packet that `heartbeat` stands for. Returns `None` if the two nodes disagree about an identity.
+/// The probe then fails, and the sending node falls back to uncompressed packets.
 pub(super) fn expand(heartbeat: &Heartbeat, sender: &Identity, own: &Identity) -> Option<Vec<u8>> {
     if identity_hash(sender) != heartbeat.from || identity_hash(own) != heartbeat.to {
         return None;

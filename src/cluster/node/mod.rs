@@ -1,6 +1,6 @@
-//! The node's task: an event loop that routes packets, stream events, commands and timers to its parts. Each part
-//! keeps its state private and is lent the others that it needs. Anything slow runs in a task of its own and reports
-//! back as an [`Event`].
+//! The node's main task: an event loop that routes packets, stream events, commands and timers to its components. Each
+//! component keeps its state private, and borrows the other components that it needs. Anything slow runs in a task of
+//! its own and reports back with an [`Event`].
 
 mod addresses;
 mod alertmanagers;
@@ -52,15 +52,17 @@ use crate::base::durations::PAUSE_MIN;
 pub(super) use self::{deltas::Change, questions::Question};
 
 const COMMANDS_MAX: usize = 65_536;
-/// Work per turn of the loop, so that packets and timers are not starved.
+/// The maximum number of commands handled in one turn of the event loop, so that packets and timers are not starved.
+/// The next two constants do the same for events and for rounds of SWIM output.
 const COMMANDS_STEP: usize = 512;
 const EVENTS_STEP: usize = 64;
 const SWIM_STEP: usize = 64;
-/// How long a leaving node waits for acknowledgements of its last deltas, and then for `Leaving` to be written.
+/// How long a leaving node waits for the acknowledgements of its last changes, and later for the Alertmanagers to be
+/// informed. The next constant limits the wait for the `Leaving` message to be written.
 const LEAVE_ACK_TIMEOUT: Duration = Duration::from_secs(2);
 const LEAVE_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A request from the handle.
+/// A request from the `Cluster` handle to the node's task.
 #[derive(Debug)]
 pub(super) enum Command {
     Broadcast(Change),
@@ -71,7 +73,7 @@ pub(super) enum Command {
     Stall(Duration),
 }
 
-/// The handle's ends of the channels to the task.
+/// The ends of the channels through which the `Cluster` handle talks to the node's task.
 pub(super) struct Running {
     pub commands: mpsc::Sender<Command>,
     pub view: Arc<ArcSwap<View>>,
@@ -97,7 +99,7 @@ pub(super) struct Node {
     questions: Questions,
     timers: Timers,
     view: ViewPublisher,
-    /// Membership has changed since the view was published.
+    /// Whether membership has changed since the view was last published.
     dirty: bool,
     leaving: Option<Leave>,
 }
@@ -158,14 +160,15 @@ impl Node {
         (node, Running { commands, view, changed, tick, started })
     }
 
-    /// Runs until the node leaves.
+    /// Runs the event loop until the node leaves or all handles are dropped.
     pub async fn run(mut self) {
         let mut buffer = vec![0; 65_536];
         let mut woke_at = self.env.clock.monotonic();
         self.advance(woke_at);
 
         loop {
-            // An interval that has just become shorter can put a deadline in the past. That is no pause.
+            // An interval that has just become shorter can put a deadline in the past. That must not be mistaken for a
+            // pause of the process.
             let deadline = self.deadline().max(woke_at);
             let input = tokio::select! {
                 biased;
@@ -206,7 +209,8 @@ impl Node {
         }
     }
 
-    /// Reads no more input, which could make the node rejoin.
+    /// Tells the peers and the Alertmanagers that this node leaves, and then signals `done`. No more input is read,
+    /// because it could make the node rejoin.
     async fn leave(mut self, done: oneshot::Sender<()>) {
         let now = self.env.clock.monotonic();
         self.env.shared().open = false;
@@ -251,7 +255,10 @@ impl Node {
         exact.into_iter().flatten().fold(self.timers.deadline(coarse, self.activity()), Instant::min)
     }
 
-    /// A late wake-up is this node's fault, so it must not make peers' answers look overdue.
+    /// Handles a wake-up that came `delay` after its deadline, and checks whether the wall clock was set.
+    ///
+    /// A late wake-up is this node's fault, so SWIM's timers are postponed lest the peers' answers look overdue. After
+    /// a long delay, the node has to exchange state and settle again.
     fn on_wake_up(&mut self, delay: Duration, now: Instant) {
         if self.timers.on_wake_up(delay) {
             self.swim.postpone(delay);
@@ -272,7 +279,7 @@ impl Node {
         }
     }
 
-    /// Does everything that is due. Runs after every input.
+    /// Runs all timers and periodic work that are due. It is called after every input.
     fn advance(&mut self, now: Instant) {
         self.timers.tick(now);
         self.swim.advance(now);
@@ -313,7 +320,7 @@ impl Node {
 
     fn housekeeping(&mut self, now: Instant) {
         for name in self.peers.expire(self.addresses.discovery(), self.env.config.reconnect_timeout, now) {
-            // A late handshake makes a series for a peer that has left the view already.
+            // A late handshake can create a metric series for a peer that is no longer in the view.
             self.view.remove_series(&name);
             self.dirty = true;
         }
@@ -362,7 +369,8 @@ impl Node {
 
     // Commands.
 
-    /// Also takes the commands queued behind the first, so that a burst of changes is recognized as one.
+    /// Handles the command `first` and the commands queued behind it, so that a burst of changes is recognized and sent
+    /// as a batch.
     fn on_commands(&mut self, first: Command, now: Instant) {
         let mut changes = Vec::new();
         let queued = std::iter::from_fn(|| self.commands.try_recv().ok());
@@ -417,7 +425,8 @@ impl Node {
         }
     }
 
-    /// `stream` is the other end of the stream that carried the message; `None` for a datagram.
+    /// Dispatches a message from a peer. `stream` is the process at the other end of the stream that carried the
+    /// message, or `None` for a datagram.
     fn on_message(&mut self, message: Message, stream: Option<&Process>, reply_to: ReplyTo, now: Instant) {
         match message {
             Message::Swim(packet) => self.on_swim(&packet, stream, now),
@@ -455,7 +464,7 @@ impl Node {
                 self.dialer.on_reconnect(&identity, &self.addresses, &mut self.peers, now);
                 self.dirty = true;
             }
-            // The others are from a later version, or are valid only in a handshake or an exchange.
+            // The other messages are from a later version, or are valid only in a handshake or an exchange.
             _ => {}
         }
     }
@@ -489,7 +498,8 @@ impl Node {
         }
     }
 
-    /// Acts on foca's output, then updates what handshakes send.
+    /// Acts on the pending output of SWIM and merges the gossiped deltas. Then it updates the member table that
+    /// handshakes send.
     fn drain_swim(&mut self, now: Instant) {
         for _ in 0..SWIM_STEP {
             let outputs = self.swim.take_output();

@@ -11,10 +11,12 @@ use crate::cluster::{
     streams::handshake,
 };
 
-/// Delay and timeout of the probe after a stream broke. A process that restarts in time is not reported as down.
+/// The delay before the TCP probe that follows a broken stream, and also that probe's timeout. The delay lets a process
+/// restart without being reported as down.
 const AFTER_BREAK: Duration = Duration::from_millis(700);
 
-/// Probes a suspected member, finishing before foca would declare it down.
+/// Starts a TCP probe of a suspected member. The probe times out before `suspect_for` has passed, when SWIM would
+/// declare the member down.
 pub(super) fn suspect(env: &Arc<Env>, identity: Identity, at: SocketAddr, suspect_for: Duration) {
     let env = Arc::clone(env);
     tokio::spawn(async move {
@@ -23,7 +25,8 @@ pub(super) fn suspect(env: &Arc<Env>, identity: Identity, at: SocketAddr, suspec
     });
 }
 
-/// A broken stream is the earliest sign that a process has died.
+/// Schedules a TCP probe of `peer` after a stream to or from it broke. A broken stream is the earliest sign that a
+/// process has died.
 pub(super) fn after_broken_stream(env: &Arc<Env>, peer: &mut Peer) {
     let Some(at) = peer.route.address() else { return };
     let needs_probe = peer.on_stream_broken();

@@ -1,4 +1,5 @@
-//! Questions, answers and notices: sends this node's, and passes those of peers to the handler once each.
+//! Questions (requests to peers), their answers, and notices (one-way messages). This module sends those of this node,
+//! and passes each one from a peer to the handler exactly once.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -15,7 +16,7 @@ use crate::cluster::{
     wire::{self, Answer, Call, Message},
 };
 
-/// A question to send.
+/// A request to send to `peers`. The answers that arrive within `limit` go to the channel `answers`.
 #[derive(Debug)]
 pub(in crate::cluster) struct Question {
     pub peers: BTreeSet<String>,
@@ -66,7 +67,7 @@ impl Questions {
         self.outgoing.next()
     }
 
-    /// Retries and expires open questions.
+    /// Retries unanswered questions over TCP, and drops those whose deadline has passed.
     pub fn advance(&mut self, peers: &Peers, transport: &mut Transport, now: Instant) {
         self.incoming.forget_old(now);
         for (names, message) in self.outgoing.advance(now) {
@@ -74,7 +75,8 @@ impl Questions {
         }
     }
 
-    /// Ends all open questions. Answers that waited while the process was paused are out of date.
+    /// Cancels all open questions after a pause of the process. Answers that were queued during the pause are out of
+    /// date.
     pub fn cancel_all(&mut self) {
         self.outgoing = Outgoing::default();
     }
@@ -83,7 +85,8 @@ impl Questions {
         self.outgoing.answered(answer.nonce, &answer.from, answer.payload.map(|Blob(payload)| payload));
     }
 
-    /// A peer's address may lead back to this node, which must not take its own claims for another's.
+    /// Whether `from` is this node's own name. A peer's address may lead back to this node, which must not mistake its
+    /// own messages for a peer's.
     fn is_own(&self, from: &str) -> bool {
         from == self.env.config.name
     }

@@ -1,4 +1,5 @@
-//! This node's own status: starting, settling, settled, or refused because its name is taken.
+//! This node's own status: starting, settling (catching up with its peers' state), settled, or refused because its name
+//! is taken.
 
 use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -13,19 +14,19 @@ use crate::cluster::{
     wire::{Phase, Settling},
 };
 
-/// `Cluster::start` returns after this time at the latest.
+/// The maximum time that `Cluster::start` waits for the first attempts to reach the peers.
 const START_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) struct Readiness {
     env: Arc<Env>,
     settle: Settle,
     search: Search,
-    /// As last announced to the peers.
+    /// The settling phase that was last announced to the peers.
     phase: Phase,
-    /// How often the process was paused.
+    /// The number of times that the process was paused.
     gaps: u64,
     refused: Option<String>,
-    /// `Cluster::start` waits for this.
+    /// The channel on which `Cluster::start` waits for its result, or `None` once the result is sent.
     started: Option<oneshot::Sender<Result<(), ClusterError>>>,
 }
 
@@ -56,7 +57,8 @@ impl Readiness {
         self.refused.as_deref()
     }
 
-    /// Returns false for an exchange that began before the last pause: it may have missed changes.
+    /// Counts an exchange with the peer at `addresses` towards settling. Returns false and ignores the exchange if it
+    /// `began` before the last pause, because it may have missed changes.
     pub fn on_exchanged(&mut self, addresses: BTreeSet<SocketAddr>, began: Instant) -> bool {
         if began < self.settle.since() {
             return false;
@@ -81,7 +83,8 @@ impl Readiness {
         self.settle.start_over(now);
     }
 
-    /// The node at `address` has this node's name. Returns whether this is the first refusal.
+    /// Records that the peers refuse this node because the node at `address` has its name. Returns whether this is the
+    /// first refusal.
     pub fn on_name_taken(&mut self, address: SocketAddr) -> bool {
         let name = &self.env.config.name;
         let error = ClusterError::NameTaken { name: name.clone(), address: address.to_string() };
@@ -89,7 +92,7 @@ impl Readiness {
 
         let is_first = self.refused.replace(error.to_string()).is_none();
         if is_first {
-            // At the start, the caller decides what it means.
+            // During the start, the caller of `Cluster::start` gets the error and decides how to report it.
             if self.started.is_none() {
                 tracing::error!(name, address = %address, "{error}");
             }
@@ -100,7 +103,7 @@ impl Readiness {
         is_first
     }
 
-    /// A peer accepted this node. Returns whether that ends a name conflict.
+    /// Records that a peer has accepted this node. Returns whether that ends a name conflict.
     pub fn on_accepted(&mut self, now: Instant) -> bool {
         let was_refused = self.refused.take().is_some();
         if was_refused {
@@ -111,8 +114,8 @@ impl Readiness {
         was_refused
     }
 
-    /// Returns whether the node has just settled. At start it waits for the configured peers, after a pause for the
-    /// live ones.
+    /// Settles the node if it has caught up with its peers, and returns whether that has just happened. After the start
+    /// it waits for the configured peers, and after a pause for the live ones.
     pub fn check_settled(
         &mut self,
         addresses: &AddressBook,
@@ -151,7 +154,8 @@ impl Readiness {
         self.search.check(now, &wanted, discovery.is_resolved(), discovery.names().next().is_some());
     }
 
-    /// The message to announce if the phase has changed. Peers give a position only to settled nodes.
+    /// Advances the phase if the node has changed between settled and unsettled, and returns the message that tells the
+    /// peers. They need it because only settled nodes get a position in the order of notifying.
     pub fn next_phase(&mut self) -> Option<Settling> {
         if self.is_settled() == self.phase.is_settled() {
             return None;

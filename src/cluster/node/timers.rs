@@ -1,5 +1,5 @@
-//! The node's periodic timers. In a stable cluster they share the clock's coarse ticks, so an idle process rarely
-//! wakes.
+//! The node's periodic timers. In a stable cluster they are rounded to the clock's coarse grid and fire together, so
+//! that an idle process rarely wakes.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,11 +10,11 @@ use crate::base::{
     durations::CLOCK_STEP,
 };
 
-/// How far housekeeping may be put off in a stable cluster, to share a wake-up.
+/// How long housekeeping may be delayed in a stable cluster, so that it can share a wake-up with another timer.
 const HOUSEKEEPING_SLACK: Duration = Duration::from_millis(1500);
-/// A wake-up later than this means that the process did not get to run.
+/// The delay from which a wake-up counts as late, meaning that the process was not scheduled in time.
 const LATE: Duration = Duration::from_millis(200);
-/// A late wake-up adds a point to the health score; this many punctual ones remove it.
+/// The number of punctual wake-ups that remove one point from the health score. Each late wake-up adds a point.
 const WAKE_UPS_PER_POINT: i64 = 64;
 const HEALTH_SCORE_MAX: i64 = 7;
 
@@ -22,18 +22,18 @@ const HEALTH_SCORE_MAX: i64 = 7;
 pub(super) enum Activity {
     Settling,
     Dialing,
-    /// Settled, and connected to all known peers.
+    /// The node has settled, and has no address left to dial.
     Stable,
 }
 
 pub(super) struct Timers {
     clock: Clock,
-    /// Behind `Cluster::tick`.
+    /// Wakes the task that waits in `Cluster::tick`.
     tick: Arc<Notify>,
     tick_at: Instant,
     housekeeping_at: Instant,
     lateness: i64,
-    /// The last wake-up, by both clocks.
+    /// The monotonic time and the wall time of the last wake-up.
     woke: (Instant, Time),
 }
 
@@ -42,7 +42,8 @@ impl Timers {
         Timers { woke: (now, clock.now()), clock, tick, tick_at: now, housekeeping_at: now, lateness: 0 }
     }
 
-    /// The next wake-up for these timers and for `other`, a deadline that need not be exact.
+    /// Returns when the node has to wake next, for these timers or for `other`, a deadline that need not be met
+    /// exactly.
     pub fn deadline(&self, other: Instant, activity: Activity) -> Instant {
         self.tick_at.min(match activity {
             Activity::Stable => self.clock.coarse(other.min(self.housekeeping_at + HOUSEKEEPING_SLACK)),
@@ -72,7 +73,7 @@ impl Timers {
         is_due
     }
 
-    /// Returns whether the wake-up counts as late.
+    /// Updates the health score for a wake-up that came `delay` after its deadline. Returns whether it counts as late.
     pub fn on_wake_up(&mut self, delay: Duration) -> bool {
         let is_late = delay >= LATE;
         let step = if is_late { WAKE_UPS_PER_POINT } else { -1 };
@@ -80,7 +81,7 @@ impl Timers {
         is_late
     }
 
-    /// Whether the wall clock was set since the last call.
+    /// Returns whether the wall clock has jumped against the monotonic clock since the last call.
     pub fn has_clock_stepped(&mut self) -> bool {
         let instant = self.clock.monotonic();
         let wall = self.clock.now();

@@ -24,23 +24,23 @@ use crate::cluster::{
     },
 };
 
-/// Closed streams are removed from the table when it has this many.
+/// The number of outgoing streams at which the closed ones are removed from the table.
 const LINKS_MAX: usize = 2048;
 const PACKET_LINKS_MAX: usize = 512;
 
-/// What a message is, as far as the choice of transport goes.
+/// The class of a message, which decides whether it goes over UDP, TCP or both.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Traffic {
     Membership,
     Question,
-    /// A question that got no answer over UDP.
+    /// The retry of a question that got no answer over UDP.
     QuestionRetry,
-    /// To a question that came over UDP. What comes on a stream is answered on that stream.
+    /// The answer to a question that came over UDP. A question that comes on a stream is answered on that stream.
     Answer,
     Notice(Notice),
-    /// `Settling` and `Leaving`.
+    /// The messages `Settling` and `Leaving`, which announce a change of this node's status.
     Lifecycle,
-    /// Of gossiped deltas.
+    /// The acknowledgement of deltas that came by gossip.
     Ack,
     Batch,
 }
@@ -52,7 +52,8 @@ pub(super) struct Channels {
 }
 
 impl Traffic {
-    /// `fits`: there is a UDP socket and the message fits in a datagram. `fallback`: UDP to this peer failed recently.
+    /// Returns the transports for this class of message. `fits` says that there is a UDP socket and the message fits in
+    /// a datagram. `fallback` says that UDP to the peer has failed recently.
     ///
     /// Messages with a deadline prefer UDP, because under packet loss a stream stalls for seconds behind a batch.
     /// `cluster/tests/transports.rs` measures it.
@@ -69,13 +70,13 @@ impl Traffic {
 
 pub(super) struct Transport {
     env: Arc<Env>,
-    /// `None` with TLS.
+    /// The UDP socket, or `None` with TLS, which uses no UDP.
     udp: Option<Box<dyn Datagrams>>,
     packets_sent: u64,
     replays: Replays,
-    /// By the peer's name, with the address that was dialed.
+    /// The outgoing message stream to each peer, by name: the dialed address and the stream's send queue.
     links: BTreeMap<Arc<str>, (SocketAddr, mpsc::Sender<Bytes>)>,
-    /// With TLS, the connections that carry memberlist's packets.
+    /// The send queues of the connections that carry memberlist's packets under TLS, by address.
     packet_links: BTreeMap<SocketAddr, mpsc::Sender<Vec<u8>>>,
 }
 
@@ -95,7 +96,7 @@ impl Transport {
         self.udp.is_some()
     }
 
-    /// How the message travels to a peer whose UDP works.
+    /// Returns the transports that `message` takes to a peer whose UDP works.
     pub fn channels(&self, traffic: Traffic, message: &[u8]) -> Channels {
         traffic.channels(self.fits(message), false)
     }
@@ -104,7 +105,8 @@ impl Transport {
         self.has_udp() && message.len() <= UDP_MESSAGE_BYTES_MAX
     }
 
-    /// Sends an encoded message to each of the peers. Never waits: a full queue drops it.
+    /// Sends an encoded message to each peer in `to`. It never waits: if a stream's queue is full, the message is
+    /// dropped.
     pub fn send<'a>(
         &mut self,
         to: impl IntoIterator<Item = &'a Peer>,
@@ -118,17 +120,18 @@ impl Transport {
         }
     }
 
-    /// Returns false if there is no stream, or its queue is full.
+    /// Queues a batch of deltas on the stream to the peer `to`. Returns false if there is no stream, or its queue is
+    /// full.
     pub fn send_batch(&mut self, to: &Peer, message: &Bytes) -> bool {
         self.transmit(&to.identity.name, &to.route, self.channels(Traffic::Batch, message), message)
     }
 
-    /// Sends a packet of foca, as a heartbeat where possible.
+    /// Sends a SWIM packet to the member `to`, compressed into a heartbeat where possible.
     pub fn send_swim(&mut self, to: &Identity, packet: Bytes, peers: &Peers, now: Instant) {
         let peer = peers.get(&to.name);
         let needs_fallback = peer.is_some_and(|peer| peer.needs_tcp_fallback(now));
         let mut channels = Traffic::Membership.channels(self.has_udp(), needs_fallback);
-        // foca keeps writing to former members, whose addresses are not to be dialed.
+        // foca keeps sending to members that have left. Their addresses must not be dialed.
         channels.tcp &= peer.is_some_and(|peer| !matches!(peer.status(), Status::Left(_)));
 
         let may_compress =
@@ -141,7 +144,8 @@ impl Transport {
         self.transmit(&to.name, route, channels, &message.encode().into());
     }
 
-    /// Replies the way the request came. A reply too large for a datagram takes the stream to `peer`.
+    /// Sends `message` back over the transport that the request came by. A reply that is too large for a datagram goes
+    /// over the stream to `peer` instead.
     pub fn reply(&mut self, to: &ReplyTo, peer: Option<&Peer>, message: Bytes) {
         match to {
             ReplyTo::Udp(source) => {
@@ -178,7 +182,8 @@ impl Transport {
         is_queued
     }
 
-    /// Sends a datagram, if there is a UDP socket.
+    /// Sends `message` in a datagram with the cluster's header, encrypted if there is a secret. Does nothing without a
+    /// UDP socket.
     pub fn send_packet(&mut self, to: SocketAddr, message: &[u8]) {
         self.packets_sent += 1;
 
@@ -193,7 +198,7 @@ impl Transport {
         self.send_datagram(to, &packet);
     }
 
-    /// Sends a packet of memberlist, which may be lost.
+    /// Sends a memberlist packet over UDP, or over a long-lived connection under TLS. The packet may be lost.
     pub fn send_memberlist(&mut self, to: SocketAddr, packet: &[u8]) {
         if self.has_udp() {
             return self.send_datagram(to, packet);
@@ -218,7 +223,7 @@ impl Transport {
         }
     }
 
-    /// Waits for a datagram; forever if there is no socket.
+    /// Waits for the next datagram. Without a UDP socket, it never returns.
     pub async fn receive(&self, buffer: &mut [u8]) -> io::Result<(usize, SocketAddr)> {
         match &self.udp {
             Some(udp) => udp.receive(buffer).await,
@@ -226,7 +231,8 @@ impl Transport {
         }
     }
 
-    /// Returns the sender's instance and the message. Counts and drops packets that are not from this cluster.
+    /// Checks, decrypts and decodes a datagram. Returns the sending process's instance and the message, or `None` if
+    /// the datagram is malformed or not from this cluster. Rejected datagrams are counted in the metrics.
     pub fn open_packet(&mut self, packet: &[u8], from: SocketAddr, now: Instant) -> Option<(u64, Message)> {
         let reject = |reason: &'static str| {
             self.env.stranger(reason);
@@ -265,7 +271,8 @@ impl Transport {
         Some((sender, message))
     }
 
-    /// The queue of the stream to this peer. Opens the stream if there is none; without an address, takes the peer's.
+    /// Returns the send queue of the stream to the peer `name`, and opens a stream if there is none. If the peer has no
+    /// usable address, returns the queue of the stream that the peer opened, if any.
     pub fn link(&mut self, name: &Arc<str>, route: &Route) -> Option<mpsc::Sender<Bytes>> {
         let Some(to) = route.address() else { return route.stream() };
         if let Some((_, link)) = self.links.get(name).filter(|(dialed, link)| *dialed == to && !link.is_closed()) {
@@ -281,7 +288,7 @@ impl Transport {
         Some(link)
     }
 
-    /// Stops using the stream; the next message opens a new one.
+    /// Stops using the stream to the peer `name`. The next message opens a new one.
     pub fn drop_link(&mut self, name: &str) {
         self.links.remove(name);
     }
@@ -291,7 +298,7 @@ impl Transport {
     }
 
     pub fn on_link_closed(&mut self, name: &str) {
-        // A new stream may have replaced it already.
+        // A new stream may already have replaced the closed one.
         if self.links.get(name).is_some_and(|(_, link)| link.is_closed()) {
             self.drop_link(name);
         }

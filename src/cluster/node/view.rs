@@ -14,7 +14,7 @@ use crate::cluster::{
     swim::Swim,
 };
 
-/// UDP from a peer counts as broken after this many rounds of probes without a datagram.
+/// The number of probe rounds without a datagram after which UDP from a peer counts as broken.
 const UDP_ROUNDS: u32 = 6;
 const UDP_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 
@@ -34,7 +34,7 @@ impl ViewPublisher {
         (Arc::clone(&self.view), self.changed.subscribe())
     }
 
-    /// This node and all peers that have not left, sorted by name.
+    /// Returns this node and all peers that have not left, sorted by name.
     pub fn members(
         &self,
         peers: &Peers,
@@ -75,7 +75,8 @@ impl ViewPublisher {
         self.view.load().clock_correction()
     }
 
-    /// `never_reached`: configured addresses that fail and are not in the view.
+    /// Publishes `view`, updates the gauges, and notifies the watchers if it has changed. `never_reached` is the number
+    /// of unreachable addresses at which no member is known. They count as failed peers.
     pub fn publish(&self, view: View, never_reached: usize) {
         self.measure_cluster(&view, never_reached);
         self.remove_series_of_former_members(&view);
@@ -101,7 +102,8 @@ impl ViewPublisher {
         m.clock_correction_milliseconds.set(view.clock_correction().num_milliseconds());
     }
 
-    /// Must run before `view` replaces the published one.
+    /// Removes the metric series of the members that are in the published view but not in `view`. It must run before
+    /// `view` is published.
     fn remove_series_of_former_members(&self, view: &View) {
         let known: Vec<&str> = everyone(view).map(|member| member.name.as_str()).collect();
 
@@ -152,7 +154,8 @@ fn everyone(view: &View) -> impl Iterator<Item = &Member> {
     view.members.iter().chain(&view.alertmanagers)
 }
 
-/// Whether to wake the watchers. Measurements change all the time and do not count.
+/// Whether `new` differs from `old` in a way that watchers are notified of. Measurements change all the time and do not
+/// count.
 fn differs(old: &View, new: &View) -> bool {
     let key = |view: &View| {
         let members: Vec<_> = everyone(view)

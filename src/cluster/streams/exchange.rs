@@ -24,19 +24,20 @@ use crate::cluster::{
     wire::{Addressee, Digests, Hello, Message, Purpose, Records},
 };
 
-/// Target size of a frame of records.
+/// The size at which a frame of records counts as full and is sent.
 const FRAME_BYTES: usize = 256 << 10;
 const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(120);
-/// Records merged between yields.
+/// The number of records that are merged before the task yields to other tasks.
 const MERGE_STEP: usize = 64;
 
-/// Which program a successful exchange was with.
+/// The result of a successful exchange, which depends on the program that answered.
 enum Answered {
     Carillon { peer: Box<Hello>, newest: u64, changed: usize },
     Alertmanager,
 }
 
-/// Dials `to` and exchanges state. Reports the result unless aborted.
+/// Spawns a task that dials `to` and exchanges state. The task reports its result to the node's task, unless it is
+/// aborted.
 pub fn start(env: &Arc<Env>, to: SocketAddr, addressee: Addressee) -> AbortHandle {
     let env = Arc::clone(env);
     let task = tokio::spawn(async move {
@@ -57,7 +58,8 @@ pub fn start(env: &Arc<Env>, to: SocketAddr, addressee: Addressee) -> AbortHandl
     task.abort_handle()
 }
 
-/// Falls back to memberlist. An Alertmanager refuses without a message, so the errors name the likely cause.
+/// Exchanges state with `to`, and falls back to memberlist's push-pull if the peer does not speak Carillon's protocol.
+/// An Alertmanager refuses a connection by just closing it, so the error messages suggest the likely cause.
 async fn call_either(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee) -> Result<Answered, StreamError> {
     if matches!(addressee, Addressee::Named(_)) {
         return call(env, to, addressee, Expect::Carillon).await;
@@ -76,7 +78,7 @@ async fn call_either(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee) -> R
 
     match streams::push_pull(env, to).await {
         Ok(()) => Ok(Answered::Alertmanager),
-        // A Carillon node that was only slow.
+        // The peer is a Carillon node that was only slow to answer.
         Err(StreamError::NoPreface | StreamError::Stranger(_)) => call(env, to, addressee, Expect::Carillon).await,
         Err(error) if error.is_closed() => {
             let why = "connection closed; does the peer have the same --cluster.label and --cluster.tls-config?";
@@ -89,7 +91,7 @@ async fn call_either(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee) -> R
 async fn call(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee, expect: Expect) -> Result<Answered, StreamError> {
     let (mut frames, peer) = handshake::dial(env, to, addressee, Purpose::Exchange, expect).await?;
 
-    // Read before the digests, so that they cover every delta up to this number.
+    // This number is read before the digests are computed, so that they cover every delta up to it.
     let newest = env.shared().newest;
     let digests = own_digests(env, &peer);
     frames.writer.write(&Message::Digests(Digests { digests })).await?;
@@ -104,7 +106,7 @@ async fn call(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee, expect: Exp
     }
 }
 
-/// The accepting side of an exchange.
+/// Runs the accepting side of a state exchange with `peer`, and reports a success to the node's task.
 pub async fn answer(env: &Arc<Env>, mut frames: Frames, peer: Hello) {
     let started = env.clock.monotonic();
     let exchange = async {
@@ -138,7 +140,7 @@ async fn read_digests(frames: &mut Frames) -> Result<Vec<(Kind, Digest)>, Stream
     }
 }
 
-/// Sends the records that the peer lacks, then `Done`.
+/// Sends the records that the peer lacks according to its digests `theirs`, followed by `Done`.
 async fn send(env: &Env, frames: &mut Frames, peer: &Hello, theirs: &[(Kind, Digest)]) -> Result<(), StreamError> {
     let scope = Scope::Kept.with_peer(peer.features);
     let kinds = env.state.kinds();
@@ -179,7 +181,7 @@ async fn send_records(
     frames.writer.write(&Message::Records(Records { kind, records })).await
 }
 
-/// Merges records until `Done`. Returns how many changed the state.
+/// Receives and merges records until the peer sends `Done`. Returns how many of them changed the state.
 async fn receive(env: &Env, frames: &mut Frames, peer: &Hello) -> Result<usize, StreamError> {
     let mut changed = 0;
     loop {

@@ -1,4 +1,5 @@
-//! The framing of a stream: a preface in each direction, then length-prefixed frames, sealed if there is a secret.
+//! The framing of a stream: a fixed-size preface in each direction, then length-prefixed frames, which are encrypted if
+//! there is a secret. The preface has the protocol versions, the cluster's id and a random number.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -17,7 +18,7 @@ use crate::cluster::{
 
 const PREFACE_BYTES: usize = 29;
 const READ_STEP_BYTES: usize = 64 << 10;
-/// Time allowed for a frame's body, even if `--cluster.tcp-timeout` is shorter.
+/// The minimum time allowed for reading a frame's body, even if `--cluster.tcp-timeout` is shorter.
 const READ_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 
 /// Why a stream could not be opened, or ended.
@@ -29,7 +30,7 @@ pub enum StreamError {
     Timeout,
     #[error("not a node of this cluster ({0})")]
     Stranger(&'static str),
-    /// As an Alertmanager does.
+    /// The other side closed the stream or stayed silent instead of sending its preface, as an Alertmanager does.
     #[error("the peer does not answer in Carillon's protocol")]
     NoPreface,
     #[error("malformed message")]
@@ -59,7 +60,7 @@ impl StreamError {
     }
 }
 
-/// Both directions of a stream whose prefaces have matched.
+/// The reading and the writing half of a stream, after the two sides have exchanged compatible prefaces.
 pub struct Frames {
     pub reader: FrameReader,
     pub writer: FrameWriter,
@@ -67,7 +68,7 @@ pub struct Frames {
 
 pub struct FrameReader {
     io: ReadHalf<Box<dyn Stream>>,
-    /// Each side seals as its own preface says.
+    /// Whether the peer encrypts its frames, as its preface says. The two directions of a stream may differ.
     is_sealed: bool,
     bind: Binding,
     env: Arc<Env>,
@@ -82,7 +83,7 @@ pub struct FrameWriter {
 }
 
 impl Frames {
-    /// Marks a long-lived message stream. The TLS metrics count its frames as packets.
+    /// Marks the stream as a long-lived message stream. The TLS metrics count the frames of such a stream as packets.
     pub fn for_link(mut self) -> Self {
         self.reader.is_link = true;
         self.writer.is_link = true;
@@ -90,7 +91,8 @@ impl Frames {
     }
 }
 
-/// A sealed frame's associated data: both prefaces, the direction and the frame's index.
+/// The associated data that is authenticated with an encrypted frame: both prefaces, the direction and the frame's
+/// index. It prevents a frame from being replayed elsewhere.
 pub struct Binding {
     bytes: [u8; 2 * PREFACE_BYTES + 9],
     count: u64,
@@ -113,7 +115,8 @@ impl Binding {
 }
 
 impl FrameReader {
-    /// Reads the next message of a known kind. Only the body has a timeout.
+    /// Reads the next message, and skips messages of unknown kinds. The wait for a frame has no timeout, but reading
+    /// its body has.
     pub async fn read(&mut self) -> Result<Message, StreamError> {
         let mut read = self.read_message().await;
         while matches!(read, Ok(Message::Unknown(_))) {
@@ -155,7 +158,8 @@ impl FrameReader {
         })
     }
 
-    /// Allocates as bytes arrive, since the length is untrusted.
+    /// Reads a frame's body of `length` bytes. Memory is allocated only as the bytes arrive, since the length is
+    /// untrusted.
     async fn read_body(&mut self, length: usize) -> Result<Vec<u8>, StreamError> {
         let mut body = Vec::new();
         while body.len() < length {
@@ -228,10 +232,11 @@ fn check_preface(env: &Env, theirs: &[u8; PREFACE_BYTES]) -> Result<(), StreamEr
     Ok(())
 }
 
-/// The dialing side's exchange of prefaces. A preface reveals only a hash of the label.
+/// Exchanges prefaces as the dialing side. A preface reveals only a hash of the cluster's label.
 ///
-/// An Alertmanager closes a plain stream. Under TLS it would take the preface for the length of a 16 MB frame and wait
-/// for that, so it gets only the magic, and is recognized by staying silent for `silence`.
+/// Without TLS, an Alertmanager closes the stream when it gets a preface. Under TLS, it would take the preface for the
+/// length of a 16 MB frame and wait for that frame. So under TLS only the magic bytes are sent at first, and an
+/// Alertmanager is recognized by not answering within `silence`.
 pub async fn dial(env: &Arc<Env>, mut stream: Box<dyn Stream>, silence: Duration) -> Result<Frames, StreamError> {
     let own = preface(env);
     let mut theirs = [0; PREFACE_BYTES];
@@ -251,7 +256,7 @@ pub async fn dial(env: &Arc<Env>, mut stream: Box<dyn Stream>, silence: Duration
     open(env, stream, own, theirs, true)
 }
 
-/// The accepting side's exchange of prefaces, after `head` has been read.
+/// Exchanges prefaces as the accepting side. `head` holds the stream's first two bytes, which were already read.
 pub async fn accept(env: &Arc<Env>, mut stream: Box<dyn Stream>, head: [u8; 2]) -> Result<Frames, StreamError> {
     let own = preface(env);
     let mut theirs = [0; PREFACE_BYTES];

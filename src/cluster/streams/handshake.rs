@@ -15,29 +15,32 @@ use crate::cluster::{
 };
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Short, so that a new attempt replaces the kernel's growing delay between SYNs.
+/// The timeout for opening a TCP connection. It is short, because a new attempt is quicker than waiting for the
+/// kernel's growing delay between SYNs.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
-/// Time for the current owner of a name to show that it is alive.
+/// The time within which the current owner of a disputed node name must answer a probe to keep the name.
 const NAME_PROBE_TIMEOUT: Duration = Duration::from_secs(1);
-/// Under TLS, a node that sends no preface for this long plus some round trips may be an Alertmanager.
+/// How long to wait for a peer's preface under TLS, in addition to some round trips, before assuming that the peer is
+/// an Alertmanager.
 const TLS_SILENCE: Duration = Duration::from_millis(300);
 
-/// What may run at a dialed address.
+/// Which programs may answer at a dialed address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expect {
     Carillon,
-    /// Under TLS, gives up after [`TLS_SILENCE`].
+    /// Either Carillon or Alertmanager may answer. Under TLS, the wait for Carillon's preface ends after
+    /// [`TLS_SILENCE`].
     EitherProgram,
 }
 
 /// An incoming stream, by the protocol that its first bytes show.
 pub enum Accepted {
     Carillon(Box<(Frames, Hello)>),
-    /// With the bytes that have been read.
+    /// A memberlist stream, with its first two bytes, which were already read.
     Memberlist(Box<dyn Stream>, [u8; 2]),
 }
 
-/// Connects, with TLS if that is configured.
+/// Opens a TCP connection to `to`, and runs the TLS handshake if TLS is configured.
 pub async fn open_stream(env: &Env, to: SocketAddr) -> Result<Box<dyn Stream>, StreamError> {
     let stream = timeout(CONNECT_TIMEOUT, env.network.connect(to)).await.map_err(|_| StreamError::Timeout)??;
     let Some(tls) = &env.config.tls else { return Ok(stream) };
@@ -46,7 +49,7 @@ pub async fn open_stream(env: &Env, to: SocketAddr) -> Result<Box<dyn Stream>, S
     Ok(tls.connect(stream, to).await?)
 }
 
-/// The dialing side's handshake, without the name check.
+/// Runs the dialing side's handshake within `limit`. It does not check for a name conflict.
 async fn connect(
     env: &Arc<Env>,
     to: SocketAddr,
@@ -70,7 +73,7 @@ async fn connect(
         frames.writer.write(&Message::Hello(Box::new(own_hello(env, addressee.clone(), purpose)))).await?;
 
         match frames.reader.read().await.map_err(explain_eof)? {
-            // Earlier releases answer whoever is meant.
+            // Earlier releases ignore the addressee and always answer, so the name is checked here too.
             Message::Hello(hello) if matches!(addressee, Addressee::Named(name) if *name != hello.identity.name) => {
                 Err(StreamError::Refused(Refused::SomeoneElse))
             }
@@ -87,7 +90,7 @@ async fn connect(
     timeout(limit, handshake).await.map_err(|_| StreamError::Timeout)?
 }
 
-/// Opens a stream and reports the other side as a member.
+/// Opens a stream to `to`, runs the handshake, and reports the other side to the node's task as a member.
 pub async fn dial(
     env: &Arc<Env>,
     to: SocketAddr,
@@ -98,7 +101,8 @@ pub async fn dial(
     let limit = env.config.tcp_timeout.min(HANDSHAKE_TIMEOUT);
     let (frames, handshake) = connect(env, to, addressee, purpose, expect, limit).await?;
 
-    // The verdict is about the other side's name. To the caller, `NameTaken` would mean that this node has to withdraw.
+    // Here it is the other side's name that is taken. To the caller, `NameTaken` would mean that this node has to
+    // withdraw.
     check_name(env, &handshake.hello).await.map_err(|refused| match refused {
         Refused::NameTaken { .. } => StreamError::Refused(Refused::NotAMember),
         other => StreamError::Refused(other),
@@ -109,7 +113,7 @@ pub async fn dial(
     Ok((frames, hello))
 }
 
-/// Whether a suspected member is alive after all.
+/// Checks with a TCP handshake whether the member `name` is alive at the address `at`. Gives up after `limit`.
 pub async fn probe(env: &Arc<Env>, name: &Arc<str>, at: SocketAddr, limit: Duration) -> Verdict {
     match connect(env, at, &Addressee::Named(Arc::clone(name)), Purpose::Probe, Expect::Carillon, limit).await {
         Ok((_, handshake)) => {
@@ -122,7 +126,7 @@ pub async fn probe(env: &Arc<Env>, name: &Arc<str>, at: SocketAddr, limit: Durat
     }
 }
 
-/// The accepting side's handshake.
+/// Runs the accepting side's handshake. A stream that turns out to be memberlist's is returned without one.
 pub async fn accept(env: &Arc<Env>, stream: Box<dyn Stream>, from: SocketAddr) -> Result<Accepted, StreamError> {
     let handshake = async {
         let mut stream = match &env.config.tls {
@@ -177,7 +181,9 @@ async fn admit(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
     if env.shared().open { Ok(()) } else { Err(Refused::NotAMember) }
 }
 
-/// If two live nodes use one name, the younger is rejected.
+/// Checks that the node that sent `hello` is not this process, and that no other live node uses its name. If it has
+/// this node's name, the younger of the two is refused. If it has a peer's name, it is refused if that peer still
+/// answers.
 async fn check_name(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
     let identity = &hello.identity;
     let (own, known) = {
@@ -196,7 +202,7 @@ async fn check_name(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
     }
 
     let Some((address, instance)) = known else { return Ok(()) };
-    // It is the same process, or has restarted at the same address.
+    // The known peer is the same process, or has restarted at the same address.
     if instance == Some(hello.instance) || address == identity.address {
         return Ok(());
     }
@@ -234,7 +240,8 @@ fn own_hello(env: &Env, addressee: Addressee, purpose: Purpose) -> Hello {
     }
 }
 
-/// A node that cannot decrypt a frame just closes the stream, so name the likely cause.
+/// Adds the likely cause to an error that says that the stream ended unexpectedly. A node that cannot decrypt a frame
+/// just closes the stream.
 fn explain_eof(error: StreamError) -> StreamError {
     match error {
         StreamError::Io(error) if error.kind() == io::ErrorKind::UnexpectedEof => {

@@ -1,4 +1,5 @@
-//! Long-lived message streams: one outgoing per peer, opened on demand, and the listener for incoming streams.
+//! Long-lived message streams, called *links*: one outgoing stream per peer, opened on demand. This module also has the
+//! listener for all incoming streams.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -20,16 +21,17 @@ use crate::cluster::{
     wire::{Addressee, Hello, Message, Purpose},
 };
 
-/// Messages that wait for a stream. A batch of deltas is one message.
+/// The maximum number of messages that are queued for one stream. A batch of deltas is one message.
 const QUEUE_MAX: usize = 64;
-/// An outgoing stream is closed after this long without a message.
+/// The time without a message after which an outgoing stream is closed.
 const IDLE: Duration = Duration::from_secs(60);
-/// Streams opened by others.
+/// The maximum number of concurrent streams that other nodes have opened to this one.
 const INCOMING_MAX: usize = 512;
-/// Pause after `accept` fails, for example for lack of file descriptors.
+/// The pause after `accept` has failed, for example for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Opens a stream and returns its queue. Reports [`Event::LinkClosed`] when it ends.
+/// Opens a message stream to the peer `name` at `to`, and returns its send queue. Reports [`Event::LinkClosed`] when
+/// the stream ends.
 pub fn open(env: &Arc<Env>, name: &Arc<str>, to: SocketAddr) -> mpsc::Sender<Bytes> {
     let (sender, receiver) = mpsc::channel(QUEUE_MAX);
     let env = Arc::clone(env);
@@ -77,7 +79,7 @@ async fn run_outgoing(
     tokio::select! { biased; result = write => result, result = read => result }
 }
 
-/// Accepts streams until aborted.
+/// Accepts incoming streams, and serves each in a task of its own. Runs until its task is aborted.
 pub async fn serve(env: Arc<Env>, mut listener: Box<dyn Listener>) {
     let permits = Arc::new(Semaphore::new(INCOMING_MAX));
     loop {
@@ -121,7 +123,8 @@ async fn serve_stream(env: &Arc<Env>, stream: Box<dyn Stream>, from: SocketAddr)
     Ok(())
 }
 
-/// Like [`run_outgoing`], but leaves closing an idle stream to the peer.
+/// Runs a message stream that a peer opened. It works like [`run_outgoing`], but leaves it to the peer to close an idle
+/// stream.
 async fn run_incoming(
     env: &Arc<Env>,
     frames: Frames,

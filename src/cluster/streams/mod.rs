@@ -1,5 +1,5 @@
-//! TCP between nodes. Each stream runs in a task of its own: `handshake`, then `link` or `exchange`. `frames`, `seal`
-//! and `tls` wrap its bytes.
+//! TCP between nodes. Each stream runs in a task of its own: it starts with a `handshake`, and then carries either
+//! messages (`link`) or one state `exchange`. `frames`, `keyring` and `tls` frame and encrypt its bytes.
 
 pub(super) mod exchange;
 pub(super) mod frames;

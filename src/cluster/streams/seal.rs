@@ -1,8 +1,9 @@
-//! Authenticated encryption with a shared secret (`--cluster.secret-file`).
+//! Authenticated encryption with a shared secret (`--cluster.secret-file`). Traffic that is encrypted in this way is
+//! called *sealed*.
 //!
-//! XChaCha20-Poly1305 with random nonces; the header is associated data. The first key encrypts and any key decrypts,
-//! which allows rotation, also from and to no secret. [`Replays`] drops repeated packets; a frame is bound to its
-//! stream, direction and index.
+//! The cipher is XChaCha20-Poly1305 with random nonces, and the header is associated data. The first key encrypts and
+//! any key decrypts. That allows rotating a secret, and also adding or removing one. [`ReplayFilter`] drops replayed
+//! packets. A frame cannot be replayed, because it is bound to its stream, direction and index.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -16,7 +17,7 @@ use crate::base::random::Random;
 
 const NONCE_BYTES: usize = 24;
 
-/// A line of the secret file: a secret that nodes share, or `none`.
+/// A key derived from one line of the secret file. The line `none` gives a key that stands for no encryption.
 #[derive(Clone)]
 pub struct SecretKey(Option<XChaCha20Poly1305>);
 
@@ -38,8 +39,10 @@ impl fmt::Debug for SecretKey {
 }
 
 impl SecretKey {
+    /// Derives a key from `secret`.
+    ///
     /// # Errors
-    /// Fewer than 16 bytes.
+    /// Fails if `secret` has fewer than 16 bytes.
     pub fn new(secret: &[u8]) -> Result<Self, KeyError> {
         if secret.len() < 16 {
             return Err(KeyError::TooShort);
@@ -49,10 +52,11 @@ impl SecretKey {
         Ok(SecretKey(Some(XChaCha20Poly1305::new(Key::from_slice(&key)))))
     }
 
-    /// The secrets of a file: one a line, one or two; empty lines and `#` comments are skipped.
+    /// Parses the text of a secret file, which has one or two secrets, one per line. Empty lines and `#` comments are
+    /// skipped.
     ///
     /// # Errors
-    /// None, too many, or too short ones.
+    /// Fails if there is no secret, if there are more than two, or if one is too short.
     pub fn parse(text: &str) -> Result<Vec<Self>, KeyError> {
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
         let key = |line: &str| {
@@ -69,7 +73,7 @@ impl SecretKey {
     }
 }
 
-/// The keys of a node; without any, nothing is sealed.
+/// The encryption keys of a node. Without any key, traffic is not encrypted.
 #[derive(Clone, Debug)]
 pub struct Seal {
     keys: Vec<SecretKey>,
@@ -81,17 +85,18 @@ impl Seal {
         Seal { keys, random }
     }
 
-    /// Whether this node seals what it sends.
+    /// Whether this node encrypts the traffic that it sends.
     pub fn is_on(&self) -> bool {
         matches!(self.keys.first(), Some(SecretKey(Some(_))))
     }
 
-    /// Whether it takes traffic that is sealed, or that is not.
+    /// Whether this node accepts encrypted traffic (if `is_sealed`) or plain traffic (otherwise).
     pub fn accepts(&self, is_sealed: bool) -> bool {
         is_sealed == self.is_on() || self.keys.iter().any(|SecretKey(key)| key.is_some() == is_sealed)
     }
 
-    /// Encrypts `body` and authenticates `head`.
+    /// Encrypts `body` with the first key, and authenticates `head` with it. Returns `body` unchanged if encryption is
+    /// off.
     pub fn seal(&self, head: &[u8], body: Vec<u8>) -> Vec<u8> {
         let Some(SecretKey(Some(key))) = self.keys.first() else { return body };
 
@@ -109,7 +114,7 @@ impl Seal {
         out
     }
 
-    /// The body, if one of the keys sealed it together with `head`.
+    /// Decrypts `sealed`. Returns `None` unless one of the keys encrypted it with `head` as the associated data.
     pub fn open(&self, head: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
         let (nonce, body) = sealed.split_at_checked(NONCE_BYTES)?;
         let payload = || Payload { msg: body, aad: head };
@@ -117,7 +122,7 @@ impl Seal {
     }
 }
 
-/// Replay protection: a sliding window of packet numbers per sender.
+/// Replay protection: a sliding window of packet numbers for each sending process.
 #[derive(Debug, Default)]
 pub struct Replays {
     senders: BTreeMap<u64, Window>,
@@ -127,7 +132,7 @@ pub struct Replays {
 #[derive(Debug, Default)]
 struct Window {
     newest: u64,
-    /// Bit i: `newest - i` was seen.
+    /// A bitmap of the recent packet numbers. Bit `i` is set if the packet `newest - i` was seen.
     seen: u128,
     used: u64,
 }
@@ -135,7 +140,7 @@ struct Window {
 impl Replays {
     const SENDERS_MAX: usize = 1024;
 
-    /// Whether the packet is new; it counts as seen from now on.
+    /// Marks the packet `number` of the process `sender` as seen. Returns whether it is new.
     pub fn is_new(&mut self, sender: u64, number: u64) -> bool {
         self.uses += 1;
         if !self.senders.contains_key(&sender) && self.senders.len() >= Self::SENDERS_MAX {
@@ -152,7 +157,7 @@ impl Replays {
 }
 
 impl Window {
-    /// Returns false if the number was seen before, or is too old to tell.
+    /// Marks `number` as seen. Returns false if it was seen before, or is too old to tell.
     fn insert(&mut self, number: u64) -> bool {
         if number > self.newest {
             let shift = number - self.newest;

@@ -30,12 +30,12 @@ struct Setup {
     client: Client,
     versions: Versions,
     directory: PathBuf,
-    /// `None`: the dialed address.
+    /// The name to check a peer's certificate against. With `None`, the dialed IP address is used.
     server_name: Option<ServerName>,
     refusals: Refusals,
 }
 
-/// What is wrong with the file, or with one that it names.
+/// An error in the TLS configuration file, or in a file that it refers to.
 #[derive(Debug, thiserror::Error)]
 #[error("--cluster.tls-config: {0}")]
 pub struct TlsFileError(String);
@@ -56,7 +56,8 @@ struct Client {
     ca: Option<String>,
     cert: Option<String>,
     key: Option<String>,
-    /// Alertmanager has no secret manager that these could name, but takes them empty.
+    /// This key and the next two name secrets in a secret manager. Alertmanager has none, but accepts the keys if they
+    /// are empty, and so does Carillon.
     ca_ref: String,
     cert_ref: String,
     key_ref: String,
@@ -73,10 +74,11 @@ impl fmt::Debug for ClusterTls {
 }
 
 impl ClusterTls {
-    /// Reads the file and everything that it names, so that a mistake is found at the start.
+    /// Loads the TLS configuration at `path`. It also reads every file that the configuration refers to, so that a
+    /// mistake is found at the start.
     ///
     /// # Errors
-    /// What is wrong, and where.
+    /// Fails if a file cannot be read or is invalid. The message names the file or the section.
     pub fn load(path: &Path) -> Result<Self, TlsFileError> {
         let bytes = files::read_config(path).map_err(|error| TlsFileError(format!("{}: {error}", path.display())))?;
         let file: TlsFile = crate::go::yaml::from_str(&crate::net::settings::encoding::any_text(&bytes))
@@ -164,7 +166,8 @@ impl Setup {
         }
     }
 
-    /// The setting `key`, or the file that `key_file` names. An empty value is none.
+    /// Returns the PEM data of the setting `key`: the text `inline`, or else the content of the file at `path`. Returns
+    /// `None` if both are unset or empty.
     fn either(
         &self,
         key: &str,

@@ -1,5 +1,5 @@
-//! Nodes beside a memberlist member that only answers. `tests/server/migration.rs` and `tests/mixed` use real
-//! Alertmanagers.
+//! Tests of nodes in a cluster with a mock Alertmanager, which only answers. `tests/server/migration.rs` and
+//! `tests/mixed` use real Alertmanagers.
 
 use std::{net::SocketAddr, time::Duration};
 

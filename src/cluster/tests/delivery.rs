@@ -1,4 +1,4 @@
-//! Deltas, state exchange, questions and notices.
+//! Tests that changed records, state exchanges, questions and notices reach the peers.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! A peer that is gone is known for `--cluster.reconnect-timeout`, and no longer, however often the others are replaced.
+//! Tests that a peer that is gone is remembered for exactly `--cluster.reconnect-timeout`, however often the other
+//! nodes are replaced.
 
 use std::time::Duration;
 
@@ -28,7 +29,7 @@ async fn three(lab: &mut Lab, peers: &[&str]) -> [TestNode; 3] {
     nodes
 }
 
-/// Restarts n1 and n2 in turn, within about 20 s. No process is then left that saw what happened before.
+/// Restarts n1 and n2 in turn, within about 20 s. Afterwards, no running process has seen the earlier events itself.
 async fn roll(lab: &mut Lab, pair: [TestNode; 2], peers: &[&str]) -> [TestNode; 2] {
     let [first, second] = pair;
     [restart(lab, first, 1, peers).await, restart(lab, second, 2, peers).await]
@@ -124,7 +125,8 @@ fn a_seed_that_returns_is_found_before_and_after_the_timeout() {
     }
 }
 
-/// Its clock was ahead, so its successor takes it for a second node of the name.
+/// The dead node's clock was ahead, so its generation is higher. Its successor therefore takes it for a second live
+/// node with the same name.
 #[test]
 #[ignore = "long tier"]
 fn the_address_of_a_dead_namesake_is_not_dialed_for_ever() {

@@ -1,4 +1,4 @@
-//! Discovery through DNS, and peers that never answer.
+//! Tests of peer discovery through DNS, and of peers that never answer.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ fn every_record_of_a_headless_service_is_a_peer() {
         }
         until("all see all", 5 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
 
-        // Scaled up: the new one knows the old ones, and they need not know of it.
+        // The cluster is scaled up. The new node knows the old ones, and they need not know of it.
         lab.net.set_name("am.ns.svc", &[ip(1), ip(2), ip(3), ip(4)]);
         nodes.push(lab.start("d", 4, &["am.ns.svc.:9094"]).await);
         until("all see all", 5 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
@@ -77,7 +77,7 @@ fn a_peer_that_is_never_there_delays_settling_by_five_seconds() {
 #[test]
 fn a_peer_behind_a_service_address_is_one_member() {
     with_seeds(0..3, |mut lab| async move {
-        // The address that is configured is a name for this very node, and for the other.
+        // The flags list a host name for this node itself, and both a host name and the IP address of the other node.
         lab.net.set_name("self", &[ip(1)]);
         lab.net.set_name("other", &[ip(2)]);
         let a = lab.start("a", 1, &["self:9094", "other:9094", "10.0.0.2:9094"]).await;
@@ -104,7 +104,7 @@ fn a_pod_that_comes_back_with_a_new_address_is_the_same_member_and_the_old_addre
         lab.net.unplug(ip(3));
         sleep(5 * SECOND).await;
 
-        // The name still leads to the old address; the others do not know the new one.
+        // DNS still returns the old address, so the other nodes do not know the new one.
         let again = lab.start("c", 9, &["am:9094"]).await;
         let moved = || nodes.iter().all(|n| n.member("c").is_some_and(|c| c.is_live() && c.address.ip() == ip(9)));
         until("it is back", 3 * SECOND, moved).await;
@@ -188,7 +188,7 @@ fn a_lookup_that_is_brought_forward_is_no_pause() {
             lab.kill(c);
             until("c is down", 5 * SECOND, || a.downs.lock().unwrap().contains_key("c")).await;
 
-            // A pause would postpone the probes that find the next failure.
+            // A pause that is detected wrongly would postpone the probes that find the next failure.
             lab.kill(b);
             until("b is down", 5 * SECOND, || a.downs.lock().unwrap().contains_key("b")).await;
             assert_eq!(a.cluster.view().gaps, 0);

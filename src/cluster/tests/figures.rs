@@ -1,7 +1,9 @@
-//! The table in tests/bench/results.md, in virtual time: `cargo test figures -- --ignored --nocapture`.
+//! Measures the cluster's table in tests/bench/results.md, in virtual time: `cargo test figures -- --ignored
+//! --nocapture`.
 //!
-//! Datagrams and segments take 1 to 3 ms each way. Bytes are what nodes hand to their sockets, without the heads of IP,
-//! UDP and TCP. The burst: 1,000 new records of 300 bytes at once on one node. The stream: 100 such records a second.
+//! Datagrams and segments take 1 to 3 ms each way. Bytes are what nodes hand to their sockets, without the headers of
+//! IP, UDP and TCP. The "burst" is 1,000 new records of 300 bytes at once on one node. The "stream" is 100 such records
+//! a second.
 
 use std::{
     sync::{Arc, Mutex},
@@ -16,7 +18,7 @@ const SECOND: Duration = Duration::from_secs(1);
 const MILLI: Duration = Duration::from_millis(1);
 const RECORD_BYTES: usize = 300;
 
-/// Sample sizes for one cluster size.
+/// The sample sizes for one cluster size.
 struct Effort {
     nodes: u8,
     seeds: u64,
@@ -35,7 +37,7 @@ const EFFORTS: [Effort; 5] = [
 #[derive(Default)]
 struct Figures {
     deltas: Vec<Duration>,
-    /// Processes that die, and machines that hang.
+    /// The times until all nodes have noticed a dead process. `hangs` has the same for a machine that hangs.
     kills: Vec<Duration>,
     hangs: Vec<Duration>,
     bursts: Vec<Duration>,
@@ -45,7 +47,7 @@ struct Figures {
     burst_bytes: Vec<u64>,
 }
 
-/// Like `until`, with a finer resolution.
+/// Waits until `holds` returns true, and returns how long that took. It polls more often than `until`.
 async fn took(limit: Duration, mut holds: impl FnMut() -> bool) -> Duration {
     let began = Instant::now();
     while !holds() {
@@ -55,7 +57,7 @@ async fn took(limit: Duration, mut holds: impl FnMut() -> bool) -> Duration {
     began.elapsed()
 }
 
-/// Bytes per node and total packets since `before`.
+/// Returns the bytes sent per node and the total number of packets, since the counters were `before`.
 fn sent(lab: &Lab, before: &super::super::sim::Traffic, nodes: u8) -> (u64, u64) {
     let now = lab.net.traffic();
     let bytes = now.datagram_bytes + now.stream_bytes - before.datagram_bytes - before.stream_bytes;

@@ -10,7 +10,8 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Time allowed for membership and state to converge after the network heals.
 const HEALED: Duration = Duration::from_secs(3);
 
-/// Splits a cluster, changes state on both sides, heals it.
+/// Partitions the cluster into `groups` for `length`, changes the state on every node, and heals the partition. Asserts
+/// that members and state converge.
 async fn split_and_heal(nodes: &[TestNode], net: &super::super::sim::SimNet, groups: &[&[IpAddr]], length: Duration) {
     let all: Vec<_> = nodes.iter().collect();
     until("all see all", 10 * SECOND, || all_see(&all)).await;
@@ -28,12 +29,13 @@ async fn split_and_heal(nodes: &[TestNode], net: &super::super::sim::SimNet, gro
     let whole = || all_see(&all) && nodes.iter().all(|node| node.state.len() == count);
     let took = until("members and state are whole", HEALED, whole).await;
 
-    // The cluster stays whole.
+    // The cluster must not fall apart again.
     sleep(20 * SECOND).await;
     assert!(all_see(&all), "whole after {took:?}, and then not");
 }
 
-/// From too short to be noticed to longer than the longest back-off.
+/// Returns the length of the partition for `seed`. It ranges from too short to be noticed to longer than the longest
+/// backoff.
 fn length(seed: u64) -> Duration {
     let lengths = [1, 3, 5, 8, 13, 20, 33, 60, 125, 400];
     let second = usize::try_from(seed).map_or(1, |seed| lengths[seed % lengths.len()]);

@@ -142,7 +142,7 @@ fn forged_and_repeated_packets_change_nothing_in_a_sealed_cluster() {
     });
 }
 
-/// An unsealed packet of the right cluster, with noise for a message of any kind.
+/// Builds an unencrypted packet with a valid header, and with random bytes as the body of a message of `kind`.
 fn plain_packet(random: &Random, kind: u8) -> Vec<u8> {
     let mut packet = vec![0xCA, 0x52, 1, 0];
     packet.extend_from_slice(&super::super::wire::cluster_id(""));
@@ -153,7 +153,7 @@ fn plain_packet(random: &Random, kind: u8) -> Vec<u8> {
     let length = random.next_u64() % 200;
     packet.extend((0..length).map(|_| {
         let byte = random.next_u64().to_le_bytes()[0];
-        // Small numbers get further: they are tags and lengths.
+        // Small numbers get further in the decoder, because they are valid tags and lengths.
         if byte & 1 == 0 { byte % 12 } else { byte }
     }));
     packet

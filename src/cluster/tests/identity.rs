@@ -1,4 +1,4 @@
-//! Addresses that are wrong, or that pass from one node to another.
+//! Tests with advertised addresses that are wrong, and with addresses that pass from one node to another.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -21,7 +21,7 @@ fn advertising(address: &str, config: ClusterConfig) -> ClusterConfig {
     ClusterConfig { advertise: Some(address.parse::<SocketAddr>().unwrap()), ..config }
 }
 
-/// For a minute nobody is lost, and each node's records and questions reach all others.
+/// Asserts for a minute that no node is declared down, and that each node's records and questions reach all others.
 async fn assert_working(nodes: &[&TestNode]) {
     for round in 0..6 {
         for node in nodes {
@@ -151,7 +151,8 @@ fn a_node_of_another_installation_at_a_peers_old_address_is_not_joined() {
 #[test]
 #[ignore = "long tier"]
 fn a_successor_that_does_not_dial_back_is_joined_while_its_name_resolves() {
-    // A successor without peers is joined soon. One with peers of its own is joined when DNS cannot be out of date.
+    // A successor without peers is joined soon. One with peers of its own is joined only once DNS can no longer be out
+    // of date.
     for (peers, limit) in [(&[][..], 10), (&["first:9094"], 10), (&["10.0.0.9:9094"], 75)] {
         with_seeds(0..3, |mut lab| async move {
             lab.net.set_name("first", &[ip(1)]);
@@ -183,7 +184,7 @@ fn a_node_that_starts_while_dns_is_down_finds_its_peers_and_no_strangers() {
         lab.kill(c);
         let stranger = lab.start("stranger", 2, &[]).await;
 
-        // A copy of its directory, elsewhere and with other flags.
+        // This node runs on a copy of c's data directory, at another address and with other flags.
         let copy = ClusterConfig { found_before: found_before.clone(), ..config("copy", ip(8), &["other:9094"]) };
         let copy = start(&mut lab, copy).await;
 

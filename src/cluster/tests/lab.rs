@@ -1,4 +1,4 @@
-//! Test nodes with versioned records and an echoing handler.
+//! The test harness: cluster nodes with versioned records and a handler that echoes questions.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,13 +22,13 @@ use crate::base::{clock::Clock, random::Random};
 pub const PORT: u16 = 9094;
 pub const KIND: Kind = 1;
 
-/// Keys with versions; the higher version wins.
+/// A replicated state of keys with versions. When two records are merged, the higher version wins.
 pub struct Records {
     kinds: Vec<Kind>,
     held: Mutex<Held>,
 }
 
-/// By kind and key: version, and the whole record.
+/// Maps a record's kind and key to its version and its encoded form.
 type Held = BTreeMap<(Kind, String), (u64, Bytes)>;
 
 impl Records {
@@ -111,7 +111,7 @@ impl State for Records {
     }
 }
 
-/// Answers "name: question" and records notices.
+/// A handler that answers each question with "name: question", and records the notices that it gets.
 #[derive(Default)]
 pub struct Echo {
     pub name: String,
@@ -138,7 +138,7 @@ pub struct Lab {
     /// The record kinds of the nodes started next.
     pub kinds: Vec<Kind>,
     nodes: u64,
-    /// The wall clocks of all nodes start from one moment.
+    /// The moment from which the wall clocks of all nodes count. It is set when the first node starts.
     origin: Option<Instant>,
     generations: Arc<Mutex<BTreeMap<String, u64>>>,
 }
@@ -208,7 +208,7 @@ impl Lab {
         self.try_start(config(name, ip(host), peers), TimeDelta::zero(), None).await.unwrap()
     }
 
-    /// Nodes a, b, c, … at 10.0.0.1, 2, 3, …, each with all of them as peers.
+    /// Starts `count` nodes named a, b, c, … at 10.0.0.1, 10.0.0.2, …, each with all of them as peers.
     pub async fn cluster(&mut self, count: u8) -> Vec<TestNode> {
         self.cluster_with(count, |config| config).await
     }
@@ -227,19 +227,19 @@ impl Lab {
         nodes
     }
 
-    /// The nodes started next have empty disks.
+    /// Forgets the saved generations, as if the nodes that are started next had empty disks.
     pub fn forget_generations(&self) {
         self.generations.lock().unwrap().clear();
     }
 
-    /// Like SIGKILL.
+    /// Kills `node` without letting it leave, as SIGKILL does.
     pub fn kill(&self, node: TestNode) {
         self.net.kill(node.ip);
         drop(node);
     }
 }
 
-/// Holds no handle, which would keep the node running.
+/// Returns a function that reads the current members. It holds no handle, because that would keep the node running.
 fn watched(cluster: &Cluster) -> impl Fn() -> Vec<Member> + Send + use<> {
     let view = cluster.view_source();
     move || view.load().members.clone()
@@ -270,7 +270,7 @@ impl TestNode {
         self.put_with(key, version, size, Urgency::Normal);
     }
 
-    /// A small record of a kind that not every node knows.
+    /// Stores and broadcasts a small record of `kind`, which not every node needs to support.
     pub fn put_of(&self, kind: Kind, key: &str) {
         let record = self.state.put_of(kind, key, 1, &[7; 100]);
         self.cluster.broadcast(kind, key.as_bytes(), 1, record, Urgency::Normal);
@@ -297,7 +297,7 @@ pub fn all_see(nodes: &[&TestNode]) -> bool {
     nodes.iter().all(|node| node.live() == names)
 }
 
-/// Runs a test in virtual time, with each seed; with `CARILLON_SEEDS=20` with twenty times as many.
+/// Runs `test` in virtual time once for each of `seeds`. `CARILLON_SEEDS=20` runs twenty times as many seeds.
 pub fn with_seeds<F: Future<Output = ()>>(seeds: std::ops::Range<u64>, test: impl Fn(Lab) -> F) {
     let times: u64 = crate::base::random::count_from("CARILLON_SEEDS", 1);
     for seed in seeds.start..seeds.end * times {

@@ -182,7 +182,7 @@ fn a_second_live_node_of_a_name_is_refused_and_the_first_stays() {
         let nodes = lab.cluster(3).await;
         until("all see all", 5 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
 
-        // Once by way of another node, once by the owner of the name.
+        // The second node joins once through another node, and once through the owner of the name.
         for peer in ["10.0.0.2:9094", "10.0.0.1:9094"] {
             let refused = lab.try_start(config("a", ip(9), &[peer]), TimeDelta::zero(), None).await;
             assert!(matches!(refused, Err(ClusterError::NameTaken { .. })), "by {peer}");
@@ -274,7 +274,7 @@ fn a_paused_node_declares_nobody_down_and_settles_again() {
             watch.changed().await.unwrap();
         }
 
-        // Once settled, it has the change that it missed.
+        // Once the node has settled, it has the change that it missed.
         nodes[0].cluster.settled().await;
         assert_eq!(nodes[0].state.version("k"), Some(1));
 
@@ -357,7 +357,7 @@ fn a_node_that_is_starting_is_seen_as_such_until_it_has_settled() {
         let all_settled = || nodes.iter().all(|node| node.cluster.members().iter().all(|member| member.settled));
         until("all know that all are settled", 6 * SECOND, all_settled).await;
 
-        // It waits for a configured peer that does not exist.
+        // The new node settles slowly, because it waits for a configured peer that does not exist.
         let slow = lab.start("A", 9, &["10.0.0.1:9094", "10.0.0.77:9094"]).await;
         until("it is seen", 3 * SECOND, || nodes.iter().all(|node| node.member("A").is_some())).await;
         let is_seen_settled = |settled: bool| nodes.iter().all(|node| node.member("A").unwrap().settled == settled);

@@ -1,4 +1,4 @@
-//! A memberlist member that keeps silences and answers, but neither probes nor gossips.
+//! A mock Alertmanager: a memberlist member that keeps silences and answers requests, but neither probes nor gossips.
 
 use std::{
     collections::BTreeSet,
@@ -25,7 +25,7 @@ use crate::cluster::{
 pub struct Alertmanager {
     table: Mutex<Guest>,
     pub records: Mutex<BTreeSet<Vec<u8>>>,
-    /// The sender of each push-pull that only read.
+    /// The source address of each push-pull that only read the state and sent none.
     pub readers: Mutex<Vec<IpAddr>>,
 }
 
@@ -100,7 +100,7 @@ impl Alertmanager {
         answer
     }
 
-    /// Makes it known to a running node, as a third member's gossip would.
+    /// Announces this Alertmanager to the running node at `to`, as a third member's gossip would.
     pub async fn announce(&self, net: &SimNet, to: SocketAddr) {
         let own = self.table.lock().own().clone();
         let udp = net.host(ip(99)).bind(SocketAddr::new(ip(99), PORT)).await.unwrap();

@@ -1,5 +1,5 @@
-//! Whole clusters in virtual time over the simulated network. Each test runs with several seeds; a failure names
-//! the seed.
+//! Tests of whole clusters in virtual time over the simulated network. Each test runs with several seeds, and a failure
+//! names the seed.
 
 mod alertmanagers;
 mod delivery;

@@ -55,7 +55,8 @@ async fn a_sealed_cluster_runs_on_loopback() {
     until("both hold it", SECOND, || b.state.len() == 1).await;
 }
 
-/// A CA, and for each of two nodes a certificate for 127.0.0.1 with its key.
+/// Writes a CA, a certificate for 127.0.0.1 with its key, and a `tls.yml` that uses them, into `directory`. All nodes
+/// share that certificate.
 fn certificates(directory: &std::path::Path) {
     let mut authority = rcgen::CertificateParams::new(Vec::<String>::new()).unwrap();
     authority.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);

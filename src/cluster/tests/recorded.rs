@@ -1,5 +1,5 @@
-//! Traffic of released commits, recorded by `tests/stored/record-traffic`. A message that decodes and encodes to the
-//! same bytes shows that each release reads what the other writes.
+//! Tests against the traffic of released commits, recorded by `tests/stored/record-traffic`. If a message decodes and
+//! encodes to the same bytes, each release can read what the other writes.
 
 use std::collections::BTreeSet;
 
@@ -19,54 +19,54 @@ pub struct Recording {
     sealed: &'static str,
 }
 
-/// Of ebb53bc.
+/// The traffic of commit ebb53bc.
 pub const FIRST: Recording = Recording {
     plain: include_str!("../../../tests/stored/traffic-1/plain.txt"),
     sealed: include_str!("../../../tests/stored/traffic-1/sealed.txt"),
 };
-/// Of 88cf9f5.
+/// The traffic of commit 88cf9f5.
 pub const SECOND: Recording = Recording {
     plain: include_str!("../../../tests/stored/traffic-88cf9f5/plain.txt"),
     sealed: include_str!("../../../tests/stored/traffic-88cf9f5/sealed.txt"),
 };
-/// Of f27c0ab.
+/// The traffic of commit f27c0ab.
 pub const THIRD: Recording = Recording {
     plain: include_str!("../../../tests/stored/traffic-f27c0ab/plain.txt"),
     sealed: include_str!("../../../tests/stored/traffic-f27c0ab/sealed.txt"),
 };
-/// Of 8547c87.
+/// The traffic of commit 8547c87.
 pub const FOURTH: Recording = Recording {
     plain: include_str!("../../../tests/stored/traffic-8547c87/plain.txt"),
     sealed: include_str!("../../../tests/stored/traffic-8547c87/sealed.txt"),
 };
-/// Of 36bad68.
+/// The traffic of commit 36bad68.
 pub const FIFTH: Recording = Recording {
     plain: include_str!("../../../tests/stored/traffic-36bad68/plain.txt"),
     sealed: include_str!("../../../tests/stored/traffic-36bad68/sealed.txt"),
 };
-/// Of 0.5.0.
+/// The traffic of release 0.5.0.
 pub const SIXTH: Recording = Recording {
     plain: include_str!("../../../tests/stored/traffic-0.5.0/plain.txt"),
     sealed: include_str!("../../../tests/stored/traffic-0.5.0/sealed.txt"),
 };
-/// Of b6f6bc94.
+/// The traffic of commit b6f6bc94.
 pub const SEVENTH: Recording = Recording {
     plain: include_str!("../../../tests/stored/traffic-b6f6bc94/plain.txt"),
     sealed: include_str!("../../../tests/stored/traffic-b6f6bc94/sealed.txt"),
 };
-/// Of 0.6.0.
+/// The traffic of release 0.6.0.
 pub const EIGHTH: Recording = Recording {
     plain: include_str!("../../../tests/stored/traffic-0.6.0/plain.txt"),
     sealed: include_str!("../../../tests/stored/traffic-0.6.0/sealed.txt"),
 };
-/// Of 733f1b0f.
+/// The traffic of commit 733f1b0f.
 pub const NINTH: Recording = Recording {
     plain: include_str!("../../../tests/stored/traffic-733f1b0f/plain.txt"),
     sealed: include_str!("../../../tests/stored/traffic-733f1b0f/sealed.txt"),
 };
 pub const ALL: [Recording; 9] = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH];
 
-/// A datagram, a preface or a frame.
+/// One recorded datagram, preface or frame.
 pub struct Sent {
     pub section: &'static str,
     pub channel: &'static str,
@@ -76,7 +76,7 @@ pub struct Sent {
 }
 
 impl Sent {
-    /// The message in an unsealed datagram or frame.
+    /// Returns the encoded message in an unencrypted datagram or frame, or `None` for a preface.
     pub fn message(&self) -> Option<Bytes> {
         let start = if self.channel == "udp" { PACKET_HEAD_BYTES + BODY_HEAD_BYTES - 1 } else { 0 };
         (!self.is_preface).then(|| self.bytes.slice(start..))
@@ -104,7 +104,7 @@ impl Recording {
         messages.map(|bytes| (bytes.clone(), Message::decode(&bytes).unwrap()))
     }
 
-    /// When it was made, in Unix seconds.
+    /// Returns when the recording was made, in Unix seconds.
     pub fn time(&self) -> i64 {
         let wall = |(_, message)| if let Message::Hello(hello) = message { Some(hello.wall) } else { None };
         self.messages().find_map(wall).unwrap() / 1_000_000_000

@@ -1,4 +1,4 @@
-//! A peer that is down is forgotten when it is taken out of the flags, and only then.
+//! Tests that a peer that is down is forgotten early if it is removed from `--cluster.peer`, and only then.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ async fn three(lab: &mut Lab, peers: &[&str]) -> [TestNode; 3] {
     nodes
 }
 
-/// The node keeps its disk.
+/// Restarts `node` with the new flags `peers`. The node keeps the addresses that it has saved.
 async fn restart(lab: &mut Lab, node: TestNode, peers: &[&str]) -> TestNode {
     sleep(10 * SECOND).await;
     let found_before = node.cluster.view().found.clone();
@@ -51,7 +51,8 @@ fn a_replaced_machine_is_forgotten_by_all_when_the_flags_no_longer_lead_to_it() 
             lab.kill(third);
             sleep(120 * SECOND).await;
 
-            // It hears of the dead node, is not restarted, and has never had a flag for it.
+            // The successor hears of the dead node from its peers. It is never restarted, and its own flags have never
+            // listed the dead node.
             let successor = lab.start("n4", 4, new).await;
             sleep(5 * SECOND).await;
             assert!(misses_the_third(&successor));

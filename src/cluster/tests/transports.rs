@@ -1,7 +1,7 @@
-//! Why questions and notices use UDP beside the stream. Both variants run on streams that stall as TCP does. A payload
-//! too large for a datagram, but within one segment, forces a message onto the stream.
+//! Measures why questions and notices use UDP in addition to the stream. Both variants run on streams that stall as TCP
+//! does. To force a message onto the stream, its payload is made too large for a datagram, but still fits one segment.
 //!
-//! The table in docs/developing/cluster-protocol.md: `cargo test --lib figures_with -- --ignored --nocapture`.
+//! `cargo test --lib figures_with -- --ignored --nocapture` prints the figures for docs/developing/cluster-protocol.md.
 
 use std::{cell::RefCell, time::Duration};
 
@@ -17,26 +17,27 @@ use super::{
 };
 
 const SECOND: Duration = Duration::from_secs(1);
-/// A claim expires if it is not renewed for this long.
+/// The time after which a claim, a node's statement that it is sending a notification, expires unless it is renewed.
 const CLAIM_AGE_MAX: Duration = Duration::from_secs(4);
 const SECONDS_PER_SEED: u32 = 600;
 
 #[derive(Clone, Copy, Debug)]
 struct Case {
     loss: f64,
-    /// 300 kB of changed records once a minute, as from a thousand new alerts.
+    /// Whether 300 kB of changed records are sent once a minute, as a thousand new alerts would cause.
     bursts: bool,
     udp: bool,
 }
 
-/// Of one message of each sort a second.
+/// Counts the messages that missed their deadline, when one message of each sort is sent every second.
 #[derive(Debug, Default)]
 struct Missed {
-    /// Not answered within a second.
+    /// The number of questions that were not answered within a second.
     questions: usize,
-    /// Gaps between periodic notices in which a claim would have expired.
+    /// The number of gaps between periodic notices in which a claim would have expired.
     renewals: usize,
-    /// One-time notices not delivered within a second. Phases and `Leaving` travel the same way.
+    /// The number of one-time notices that were not delivered within a second. `Settling` and `Leaving` travel the same
+    /// way.
     notices: usize,
 }
 

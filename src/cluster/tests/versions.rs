@@ -24,26 +24,26 @@ use super::{
 };
 
 const SECOND: Duration = Duration::from_secs(1);
-/// Records that only the newer release knows.
+/// A record kind that only the newer release knows.
 const LATER_KIND: Kind = 9;
 const PREFACE_BYTES: usize = 29;
-/// Before the message in a packet.
+/// The number of bytes that precede the message in a datagram.
 const PACKET_BYTES: usize = 28;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Release {
-    /// Speaks this version and the next: more fields, more kinds of messages.
+    /// A release that speaks this protocol version and the next, with more fields and more kinds of messages.
     Newer,
-    /// Lacks `Settling`, `Reconnect` and `Heartbeat`.
+    /// A release that lacks the messages `Settling`, `Reconnect` and `Heartbeat`.
     Older,
 }
 
 impl Release {
-    /// What it sends in place of a message of ours.
+    /// Returns the messages that this release would send in place of the current release's `message`.
     fn rewrite(self, message: &[u8]) -> Vec<Vec<u8>> {
         let kind = message.first().copied().unwrap_or(0);
         match (self, kind) {
-            // foca's, which cannot change, and the end of a list.
+            // SWIM packets cannot change, and `Done` has no fields.
             (_, 1 | 2) => vec![message.to_vec()],
             (Release::Newer, _) => vec![b"\xC8something else".to_vec(), [message, b"more fields"].concat()],
             (Release::Older, 15..=17) => Vec::new(),
@@ -51,7 +51,7 @@ impl Release {
                 let Ok(Message::Hello(hello)) = Message::decode(&message.to_vec().into()) else { panic!("a Hello") };
                 let hello = Hello { addressee: Addressee::Anyone, gone_ms: Vec::new(), dropped: Vec::new(), ..*hello };
                 let message = Message::Hello(Box::new(hello)).encode();
-                // Phase, features, addressee, ages and dropped addresses, a byte each.
+                // Cut off the phase, features, addressee, ages and dropped addresses, which take a byte each.
                 vec![message[..message.len() - 5].to_vec()]
             }
             (Release::Older, 8 | 9) => vec![message[..message.len() - 1].to_vec()],
@@ -68,7 +68,7 @@ impl Release {
     }
 }
 
-/// The network of a node of that release.
+/// A network that makes its node look like one of `release`, by rewriting the node's messages.
 struct Foreign {
     net: Arc<dyn Network>,
     release: Release,
@@ -199,7 +199,7 @@ async fn write_frame(to: &mut (impl AsyncWriteExt + Unpin), message: &[u8]) -> i
     to.flush().await
 }
 
-/// Three nodes, of which the last ones are of another release.
+/// Starts three nodes. The first `ours` nodes run the current release, and the rest imitate `release`.
 async fn cluster(lab: &mut Lab, release: Release, ours: u8) -> Vec<TestNode> {
     let peers = ["10.0.0.1:9094", "10.0.0.2:9094", "10.0.0.3:9094"];
     let mut nodes = Vec::new();
@@ -217,7 +217,7 @@ async fn cluster(lab: &mut Lab, release: Release, ours: u8) -> Vec<TestNode> {
     nodes
 }
 
-/// Small, large and many records reach all nodes without errors.
+/// Asserts that small, large and many records reach all nodes without errors.
 async fn works_as_one(lab: &Lab, nodes: &[TestNode], ours: u8) {
     for node in nodes {
         node.put(&format!("small of {}", node.name), 1, 300);
@@ -232,7 +232,7 @@ async fn works_as_one(lab: &Lab, nodes: &[TestNode], ours: u8) {
     let is_whole = |node: &TestNode| holds(node) && node.state.len() >= 309;
     until("all hold all", 2 * SECOND, || nodes.iter().all(is_whole)).await;
 
-    // In this time each node compares its state with each other, and probes it.
+    // In this time, each node compares its state with every other node, and probes it.
     sleep(30 * SECOND).await;
     assert!(all_see(&nodes.iter().collect::<Vec<_>>()), "seed {}", lab.seed);
     for node in nodes {
@@ -257,7 +257,7 @@ async fn works_as_one(lab: &Lab, nodes: &[TestNode], ours: u8) {
     assert_eq!(count, 2);
 }
 
-/// The last node leaves, and the others notice.
+/// Lets the last node leave, and waits until the others have noticed.
 async fn last_node_leaves(nodes: &[TestNode]) {
     let leaving = nodes[2].cluster.clone();
     tokio::spawn(async move { leaving.leave().await });
@@ -286,7 +286,7 @@ fn unknown_records_are_forwarded_between_newer_nodes() {
         until("it is carried", SECOND, || nodes[2].state.version_of(LATER_KIND, "later").is_some()).await;
         lab.net.heal();
 
-        // Among themselves they exchange it as well.
+        // The newer nodes also exchange such a record among themselves if it is not broadcast.
         nodes[2].state.put_of(LATER_KIND, "unsaid", 1, &[1; 10]);
         until("it is exchanged", 60 * SECOND, || nodes[1].state.version_of(LATER_KIND, "unsaid").is_some()).await;
         assert_eq!(nodes[0].metrics.malformed_total.get(), 0);

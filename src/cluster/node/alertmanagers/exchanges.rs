@@ -1,4 +1,4 @@
-//! Schedules push-pulls: one at a time for each address, with a pause between them. No I/O.
+//! Schedules the push-pulls with Alertmanagers: one at a time for each address, with a pause between them. No I/O.
 
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use super::link::PAUSE_FACTOR;
 
 const ADDRESSES_MAX: usize = 512;
-/// Each holds a copy of the state.
+/// The maximum number of concurrent push-pulls. Each holds a copy of the state in memory.
 const RUNNING_MAX: usize = 8;
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(3);
@@ -17,12 +17,12 @@ pub(super) struct Exchanges(BTreeMap<SocketAddr, Exchange>);
 
 struct Exchange {
     is_wanted: bool,
-    /// The earliest next start; `None` while one is running.
+    /// The earliest time at which the next push-pull may start, or `None` while one is running.
     next_at: Option<Instant>,
 }
 
 impl Exchanges {
-    /// Asks for an exchange that starts after this call.
+    /// Requests a push-pull with `to`. If one is already running, another follows it.
     pub fn request(&mut self, to: SocketAddr, now: Instant) {
         if self.0.len() < ADDRESSES_MAX || self.0.contains_key(&to) {
             let exchange = self.0.entry(to).or_insert(Exchange { is_wanted: true, next_at: Some(now) });
@@ -30,7 +30,7 @@ impl Exchanges {
         }
     }
 
-    /// The addresses to dial now.
+    /// Returns the addresses whose push-pull is due, and marks those push-pulls as running.
     pub fn take_due(&mut self, now: Instant) -> Vec<SocketAddr> {
         let may_start = |exchange: &Exchange| exchange.next_at.is_some_and(|at| at <= now);
         self.0.retain(|_, exchange| exchange.is_wanted || !may_start(exchange));

@@ -1,4 +1,4 @@
-//! What is pending for one live Alertmanager: records to send, and reads of its state. No I/O.
+//! The pending work for one live Alertmanager: records to send to it, and reads of its state. No I/O.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -11,17 +11,20 @@ use crate::cluster::{
 };
 
 const QUEUE_BYTES_MAX: usize = 8 << 20;
-/// The pause after a read or an exchange, as a multiple of its duration.
+/// The length of the pause after a read or a push-pull, as a multiple of the time that it took.
 pub(super) const PAUSE_FACTOR: u32 = 9;
-/// A slow read of a small state was delayed by the network, and then gossip is being lost too.
+/// The maximum pause after a read, per byte of state. If a small state was slow to read, the network delayed it. Gossip
+/// is then being lost too, so the next read must not wait long.
 const PAUSE_PER_BYTE_MAX: Duration = Duration::from_micros(5);
 const PAUSE_AFTER_FAILURE_MAX: Duration = Duration::from_secs(5);
-/// Routine reads average at most this, which costs an Alertmanager about half a second of CPU time an hour.
+/// The maximum average rate of routine reads from one Alertmanager. It costs the Alertmanager about half a second of
+/// CPU time an hour.
 const ROUTINE_BYTES_PER_SECOND: f64 = 2048.0;
-/// How far routine reads may run ahead of that average.
+/// The burst allowance of routine reads, as the time by which they may run ahead of their average rate.
 const ROUTINE_BURST: Duration = Duration::from_secs(512);
 
-/// Dropped when a read has ended. Its receiver waits until all clones are.
+/// A token that a read of an Alertmanager's state holds until it ends. The caller waits on the channel's receiver until
+/// all clones are dropped.
 pub(in crate::cluster) type ReadGuard = mpsc::Sender<()>;
 
 pub(super) struct Link {
@@ -30,16 +33,18 @@ pub(super) struct Link {
     send_at: Option<Instant>,
     /// The number of records in flight.
     sending: usize,
-    /// When the running read began, and who waits for it.
+    /// The start time of the running read and the guards of the callers that wait for it, or `None` if no read is
+    /// running.
     reading: Option<(Instant, Vec<ReadGuard>)>,
     read_at: Instant,
-    /// When the reads so far will have averaged out to the routine rate.
+    /// The time at which the reads so far will have averaged out to the rate limit of routine reads.
     budget_at: Instant,
     pub exchanged_at: Option<Instant>,
     pub tcp_works: Option<bool>,
 }
 
-/// What became of a request to read.
+/// The outcome of a request to read an Alertmanager's state: a new read starts, the running read is shared, or the
+/// request is skipped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Read {
     Start,
@@ -62,7 +67,7 @@ impl Link {
         }
     }
 
-    /// Queues a record to be sent by `at`. Returns false if the queue is full.
+    /// Queues a record to be sent no later than `at`. Returns false if the queue is full.
     pub fn push(&mut self, (key, record): &Record, at: Instant) -> bool {
         let fits = self.queued_bytes + record.len() <= QUEUE_BYTES_MAX;
         if fits {
@@ -73,12 +78,13 @@ impl Link {
         fits
     }
 
-    /// The number of records that are queued or in flight.
+    /// Returns the number of records that are queued or in flight.
     pub fn lag(&self) -> usize {
         self.sending + self.queue.values().map(Vec::len).sum::<usize>()
     }
 
-    /// One batch is in flight at a time, so that a burst needs few connections.
+    /// Returns when the next batch is due, or `None` if nothing is queued or a batch is in flight. Only one batch is in
+    /// flight at a time, so that a burst needs few connections.
     pub fn deadline(&self) -> Option<Instant> {
         if self.sending == 0 { self.send_at } else { None }
     }
@@ -101,7 +107,8 @@ impl Link {
         self.tcp_works = Some(succeeded);
     }
 
-    /// An Alertmanager can only send its whole state, so reads are rationed.
+    /// Decides whether a request to read the Alertmanager's state starts a read, shares the running one, or is skipped.
+    /// Reads are rate-limited, because an Alertmanager can only send its whole state.
     pub fn read(&mut self, reason: ReadReason, guard: &ReadGuard, now: Instant) -> Read {
         if reason == ReadReason::Routine && self.budget_at > now + ROUTINE_BURST {
             return Read::Skipped;
@@ -122,7 +129,8 @@ impl Link {
         }
     }
 
-    /// `bytes` is `None` if the read failed.
+    /// Ends the running read, and computes when the next one may start. `bytes` is the size of the state, or `None` if
+    /// the read failed.
     pub fn on_read(&mut self, bytes: Option<usize>, now: Instant) {
         let Some((began, _)) = self.reading.take() else { return };
 

@@ -1,5 +1,5 @@
-//! This node's membership among Alertmanagers: drives the [`Guest`], sends it records, and starts its streams. While no
-//! Alertmanager is known it has no timers and sends nothing.
+//! This node's membership in a cluster of Alertmanagers: drives the [`MemberTable`], sends records to the
+//! Alertmanagers, and starts the streams to them. While no Alertmanager is known, it has no timers and sends nothing.
 
 mod exchanges;
 mod link;
@@ -34,31 +34,35 @@ use crate::cluster::{
     peers::{Peer, Peers, Status},
 };
 
-/// More records than this are forwarded in a batch, which waits this long for further ones.
+/// The maximum number of records that are forwarded as single packets. More go in a TCP batch, which waits
+/// `FORWARD_WAIT` for further records.
 const FORWARDED_PACKETS_MAX: usize = 8;
 const FORWARD_WAIT: Duration = Duration::from_millis(100);
-/// Under TLS a packet is lost only with its connection, while each batch costs a handshake.
+/// Under TLS, how long the batch is delayed that repeats a record already sent as a packet. There, a packet is lost
+/// only if its connection breaks, while each batch costs a TLS handshake.
 const TLS_BATCH_WAIT: Duration = Duration::from_secs(5);
 /// How long an address that no member advertises counts as reached after an Alertmanager answered there.
 const ALIAS_REACHED_FOR: Duration = Duration::from_secs(60);
-/// UDP counts as broken after this long without an ack.
+/// The time without an ack after which UDP to an Alertmanager counts as broken.
 const UDP_TIMEOUT: Duration = Duration::from_secs(10);
 const TCP_PINGS_MAX: usize = 64;
 
 pub(super) struct Alertmanagers {
     env: Arc<Env>,
     guest: Guest,
-    /// By the addresses of the live Alertmanagers.
+    /// The pending sends and reads for each live Alertmanager, by its address.
     links: BTreeMap<SocketAddr, Link>,
-    /// The live Carillon nodes that understand memberlist's packets.
+    /// The addresses of the live Carillon peers that understand memberlist's packets.
     other_guests: Vec<SocketAddr>,
     exchanges: Exchanges,
-    /// The next periodic exchange.
+    /// When the next periodic push-pull is due.
     exchange_at: Instant,
-    /// When an Alertmanager answered at an address that none advertises.
+    /// The addresses at which an Alertmanager has answered although none advertises them, each with the time of the
+    /// answer.
     aliases: BTreeMap<SocketAddr, Instant>,
     tcp_pings: Arc<Semaphore>,
-    /// This node's incarnation, and the live Alertmanagers, at the last [`Alertmanagers::advance`].
+    /// This node's incarnation at the last [`Alertmanagers::advance`]. `live` holds the live Alertmanagers at that
+    /// time. Both serve to detect changes.
     incarnation: u32,
     live: BTreeSet<(String, SocketAddr)>,
     is_mixed: bool,
@@ -66,7 +70,8 @@ pub(super) struct Alertmanagers {
 
 impl Alertmanagers {
     pub fn new(env: Arc<Env>, own: &Identity, now: Instant) -> Self {
-        // In seconds, so that a restart outbids the previous process, and any Alertmanager of the same name.
+        // The generation in seconds gives a restarted node a higher incarnation than its previous process, and than any
+        // Alertmanager of the same name.
         let incarnation = u32::try_from(own.generation / 1000).unwrap_or(1);
         Alertmanagers {
             guest: Guest::new(&own.name, own.address, incarnation, META, now),
@@ -87,12 +92,12 @@ impl Alertmanagers {
         self.links.keys().copied()
     }
 
-    /// Whether the address leads to a live Alertmanager.
+    /// Whether `address` leads to a live Alertmanager.
     pub fn is_at(&self, address: SocketAddr) -> bool {
         self.links.contains_key(&address) || self.aliases.contains_key(&address)
     }
 
-    /// The addresses of Carillon nodes that only the Alertmanagers know.
+    /// Returns the addresses of the Carillon nodes that the Alertmanagers list as members and that are not in `peers`.
     pub fn unknown_peers(&self, peers: &Peers) -> Vec<SocketAddr> {
         let unknown =
             self.guest.members().filter(|member| member.is_carillon() && peers.get(&member.node.name).is_none());
@@ -103,7 +108,7 @@ impl Alertmanagers {
         self.links.values().filter_map(Link::deadline).chain(self.guest.deadline()).min()
     }
 
-    /// Does everything that is due. Returns whether the live Alertmanagers have changed.
+    /// Runs the pings, push-pulls and sends that are due. Returns whether the set of live Alertmanagers has changed.
     pub fn advance(&mut self, transport: &mut Transport, now: Instant) -> bool {
         self.guest.advance(now);
         let changed = self.follow_members(now);
@@ -126,13 +131,14 @@ impl Alertmanagers {
         }
     }
 
-    /// This process did not run for `delay`.
+    /// Handles a pause in which this process did not run for `delay`: postpones the members' timeouts, and requests a
+    /// push-pull with each Alertmanager.
     pub fn on_pause(&mut self, delay: Duration, now: Instant) {
         self.guest.postpone(delay);
         self.exchange_with_all(now);
     }
 
-    /// Sends a local change to every live Alertmanager.
+    /// Sends a local change to every live Alertmanager, if it is a silence or a log entry.
     pub fn send(&mut self, change: &Change, transport: &mut Transport, now: Instant) {
         let Some(key) = records::key_of(&self.env, change.kind) else { return };
         if self.links.is_empty() {
@@ -147,7 +153,8 @@ impl Alertmanagers {
         self.queue(&[record], send_at);
     }
 
-    /// Merges the state of each Alertmanager that may be read now.
+    /// Starts fetching and merging the state of each Alertmanager whose rate limit allows it. Each read holds a clone
+    /// of `guard` until it ends.
     pub fn read(&mut self, reason: ReadReason, guard: &ReadGuard, now: Instant) {
         for (&to, link) in &mut self.links {
             match link.read(reason, guard, now) {
@@ -160,7 +167,7 @@ impl Alertmanagers {
         }
     }
 
-    /// Informs the Alertmanagers. One that misses it finds out by probing.
+    /// Tells the live Alertmanagers that this node leaves. One that misses the message finds out by probing.
     pub async fn leave(&self) {
         let leaves: Vec<_> =
             self.links.keys().map(|to| streams::leave(&self.env, *to, self.guest.own().clone())).collect();
@@ -186,7 +193,7 @@ impl Alertmanagers {
 
     pub fn on_event(&mut self, event: StreamEvent, transport: &mut Transport, now: Instant) {
         match event {
-            // Another node has this node's name.
+            // This node takes no part while another node has its name.
             StreamEvent::Members(..) | StreamEvent::Ping(..) if !self.env.shared().open => {}
             // Sending a reply fails only if its stream has ended.
             StreamEvent::Members(theirs, reply) => {
@@ -216,7 +223,9 @@ impl Alertmanagers {
         }
     }
 
-    /// Lets the two member tables learn from each other.
+    /// Reconciles memberlist's member table with `peers`, the table of Carillon nodes. It marks the peers that an
+    /// Alertmanager has replaced, announces the Alertmanagers to the peers, and confirms suspicions of peers that are
+    /// gone.
     pub fn reconcile(&mut self, peers: &mut Peers, transport: &mut Transport, now: Instant) {
         self.other_guests =
             peers.live().filter(|peer| peer.speaks_memberlist()).map(|peer| peer.identity.address).collect();
@@ -224,7 +233,8 @@ impl Alertmanagers {
         for member in self.guest.probed().filter(|member| member.is_confirmed(now) && !member.is_silent(now)) {
             peers.on_replaced(&member.node.name, member.node.address, now);
 
-            // A guest does not gossip, so peers would not learn of an Alertmanager that joined through this node.
+            // This node does not gossip in memberlist, so its peers would otherwise not learn of an Alertmanager that
+            // joined through it.
             let packet = Message::Alive(member.node.clone()).encode(&self.env.config.label);
             for to in &self.other_guests {
                 transport.send_memberlist(*to, &packet);
@@ -240,7 +250,7 @@ impl Alertmanagers {
         self.update_is_mixed(peers, now);
     }
 
-    /// Logs when the first Alertmanager has come, and when the last has gone.
+    /// Logs when the first Alertmanager has joined the cluster, and when the last one is gone.
     fn update_is_mixed(&mut self, peers: &Peers, now: Instant) {
         let first = self.current(peers, now).next().map(|member| member.node.clone());
         let was_mixed = std::mem::replace(&mut self.is_mixed, first.is_some());
@@ -256,11 +266,12 @@ impl Alertmanagers {
         }
     }
 
-    /// The Alertmanagers for the view, sorted by name.
+    /// Returns the Alertmanagers as members for the view, sorted by name.
     pub fn members(&self, peers: &Peers, now: Instant) -> Vec<Member> {
         self.current(peers, now).map(|remote| self.member(remote, now)).collect()
     }
 
+    /// Returns the Alertmanagers that are no longer members, but that the others may still count for their positions.
     /// See [`View::replaced`](crate::cluster::View::replaced).
     pub fn replaced(&self, peers: &Peers, now: Instant) -> Vec<String> {
         let is_member =
@@ -268,7 +279,7 @@ impl Alertmanagers {
         self.guest.counted(now).map(|member| &member.node.name).filter(|name| !is_member(name)).cloned().collect()
     }
 
-    /// The Alertmanagers whose name or address has not passed to another process.
+    /// Returns the Alertmanagers whose name or address has not passed to another process.
     fn current(&self, peers: &Peers, now: Instant) -> impl Iterator<Item = &Remote> {
         self.guest.probed().filter(move |member| {
             let name = &member.node.name;
@@ -289,7 +300,8 @@ impl Alertmanagers {
         };
         let state = match (remote.is_live(now), remote.is_silent(now)) {
             (false, _) => MemberState::Down,
-            // Without UDP it is pinged only when it has become silent.
+            // Without UDP, a member is pinged over TCP only once it has become silent, so its silence is no sign of a
+            // failure.
             (true, true) if udp != Some(false) => MemberState::Suspect,
             (true, _) => MemberState::Alive,
         };
@@ -309,7 +321,8 @@ impl Alertmanagers {
         }
     }
 
-    /// Keeps a link for each live Alertmanager. Returns whether they have changed.
+    /// Adds a link for each Alertmanager that has become live, and removes the links of those that are gone. Returns
+    /// whether the set of live Alertmanagers has changed.
     fn follow_members(&mut self, now: Instant) -> bool {
         let current = || self.guest.live(now).map(|member| (&member.node.name, member.node.address));
         let changed = !current().eq(self.live.iter().map(|(name, address)| (name, *address)));
@@ -360,10 +373,11 @@ impl Alertmanagers {
         });
     }
 
-    /// Sends one Alertmanager's records to all members, because its gossip reaches three at most. Carillon nodes
-    /// get what does not go in packets by their next comparison.
+    /// Forwards `records`, which came from one Alertmanager, to all members, because an Alertmanager's own gossip
+    /// reaches three members at most. Carillon peers get only the records that go in packets. They get the rest after
+    /// their next comparison of state.
     fn forward(&mut self, mut records: Vec<Record>, transport: &mut Transport, now: Instant) {
-        // A single Alertmanager is where the records came from.
+        // If there is only one Alertmanager, the records came from it.
         let has_others = self.links.len() > 1;
         if records.len() <= FORWARDED_PACKETS_MAX {
             records.retain(|record| {
@@ -381,7 +395,7 @@ impl Alertmanagers {
         }
     }
 
-    /// Returns false if the record does not fit.
+    /// Sends a record in one packet to each address in `to`. Returns false if the record does not fit in a packet.
     fn send_packet<'a>(
         &self,
         (key, record): &Record,
@@ -418,7 +432,8 @@ impl Alertmanagers {
     }
 
     fn start_exchanges(&mut self, now: Instant) {
-        // The packets of a refutation may be lost, and Alertmanagers send no records to a member that they think dead.
+        // A raised incarnation means that this node has refuted a report of its death. The packets of that refutation
+        // may be lost, and Alertmanagers send no records to a member that they think dead.
         if self.incarnation != self.guest.own().incarnation {
             self.incarnation = self.guest.own().incarnation;
             self.exchange_with_all(now);
@@ -460,7 +475,7 @@ fn count_read(env: &Env, result: &str) {
     env.metrics.alertmanager_reads_total.with_label_values(&[result]).inc();
 }
 
-/// Runs a stream in a task of its own, and reports its result.
+/// Runs the memberlist request `stream` in a task of its own, and reports its result to the node's task.
 fn spawn<F>(env: &Arc<Env>, stream: impl FnOnce(Arc<Env>) -> F)
 where
     F: Future<Output = Option<StreamEvent>> + Send + 'static,
