@@ -1,5 +1,5 @@
-//! Resolved alerts that have left their groups. A node that missed the end may still notify one as firing; then it has
-//! to rejoin its group, or the receiver's incident stays open.
+//! Remembers the resolved alerts that have left their groups. A peer that missed a resolution may still notify the
+//! alert as firing. The alert then has to rejoin its group here, or the receiver's incident would stay open.
 
 use std::collections::{HashMap, HashSet};
 
@@ -10,7 +10,8 @@ use crate::{
     state::nflog::{AlertHash, LastStatus, LogEntry},
 };
 
-/// Maps an alert's name in the log to its name in the store, for as long as the store has it.
+/// The resolved alerts that have left their groups and are still in the alert store. Maps each alert's hash in the
+/// notification log to its fingerprint in the store.
 #[derive(Default)]
 pub(crate) struct Finished(Mutex<HashMap<AlertHash, Fingerprint>>);
 
@@ -19,7 +20,8 @@ impl Finished {
         self.0.lock().insert(hash, fingerprint);
     }
 
-    /// Those that the receiver of this entry may believe to be firing, each with whether the entry has its end.
+    /// Returns the finished alerts that the receiver may still have as firing, according to the log `entry`. The flag
+    /// beside each alert says whether `entry` already records that a sender has ended that firing.
     pub fn open_in(&self, entry: &LogEntry) -> Vec<(Fingerprint, bool)> {
         let finished = self.0.lock();
         entry

@@ -19,8 +19,10 @@ impl Follower {
         Follower { started_at: parts.clock.now(), peer: parts.peer.clone() }
     }
 
-    /// Moves an open group to the flush times of its last message, whichever node sent it. Returns `false` if this
-    /// flush then has to wait for the next of those times.
+    /// Moves the group to the flush times of its newest notification, whichever node sent it, if that notification
+    /// listed one of the group's current firings. `is_first` says whether this is the group's first flush.
+    ///
+    /// Returns `false` if the current flush has to be skipped in favour of the next one on the new schedule.
     pub fn follow_log(
         &self,
         state: &mut GroupState,
@@ -37,9 +39,10 @@ impl Follower {
             return true;
         }
 
-        // Example: the last message is from 30, and the only node is down from 50 to 70. Nobody has made the flush at
-        // 60, so its first flush must not wait until 90. A peer that gave it the group's times has made that flush, and
-        // so have Alertmanagers that have been notifying the group.
+        // A first flush follows a notification from before this node's start only if somebody kept flushing the group.
+        // Example: the last notification is from 30, and the only node is down from 50 to 70. Nobody has made the flush
+        // at 60, so the first flush must not wait until 90. A peer that gave this node the group's times has made the
+        // flush at 60, and so have Alertmanagers that have been notifying the group.
         let is_current =
             !is_first || tick >= self.started_at || self.peer.outlook(&candidate.key, 0).follows_alertmanagers;
         if is_current && candidate.dedup(now).continues(facts) {

@@ -25,16 +25,16 @@ use crate::{
 };
 
 pub(crate) struct Group {
-    /// Of the group labels.
+    /// The fingerprint of the group labels.
     pub fingerprint: Fingerprint,
     pub labels: Labels,
-    /// `<route key>:<group labels>`, the name in the notification log and in payloads.
+    /// The group key, `<route key>:<group labels>`. It identifies the group in the notification log and in payloads.
     pub key: Arc<str>,
-    /// Unique among all groups that this node ever had.
+    /// A serial number that is unique among all groups that this node has ever had.
     pub number: u64,
-    /// Its index in the last sorted listing of all groups, which speeds up the next sort.
+    /// The group's index in the last sorted listing of all groups. Starting from that order speeds up the next sort.
     pub place: AtomicUsize,
-    /// Its description for the decision log, cached.
+    /// The group's key, labels and route as the decision log records them, cached. `None` until first needed.
     pub named: Mutex<Option<Arc<Named>>>,
     state: Mutex<GroupState>,
 }
@@ -42,34 +42,41 @@ pub(crate) struct Group {
 pub(crate) struct GroupState {
     pub route: Arc<RouteInfo>,
     pub members: Members,
-    /// After a change, `Groups::set_timer` has to follow.
+    /// The group's flush times. After changing them, call `Groups::set_timer`.
     pub schedule: Schedule,
-    /// The next flush, by the monotonic clock. Timers for other instants are stale.
+    /// The monotonic time of the next flush. A flush timer of this group for any other instant is stale, and is
+    /// ignored.
     pub wake: Instant,
-    /// The integrations for which a flush has found something due that is not delivered yet.
+    /// One record for each integration that has a due notification which is not delivered yet.
     pub pending: Vec<Pending>,
+    /// The number of times that the group was flushed.
     pub flushes: u64,
-    /// The current runs of equal decisions: one for the whole group, then one for each integration.
+    /// The counters with which the decision log folds repeated decisions into one entry. The first is for the whole
+    /// group, and one for each integration follows.
     pub runs: Vec<Run>,
-    /// Removed from the map. Callers must look the group up again.
+    /// Whether the group was removed from `Groups`. A caller that finds this set must look the group up again.
     pub removed: bool,
 }
 
+/// What a group remembers for one integration while a due notification is not delivered.
 pub(crate) struct Pending {
     pub key: LogKey,
     pub owed: Owed,
-    /// The receiver has refused a page with resolved or stored alerts, and the next attempt leaves those out.
+    /// Whether the next attempt leaves out resolved alerts and those that are only on disk. It is set when the receiver
+    /// has refused a notification that had such alerts beside a new firing.
     pub is_shortened: bool,
-    /// The last attempt found that something of its flush was muted since.
+    /// Whether the last attempt found that an alert which was due at the flush has been muted since.
     pub is_suspended: bool,
-    /// The receiver has refused the plainer forms too, since the last flush.
+    /// Whether the receiver has also refused the simplified forms of the message, such as plain text, since the last
+    /// flush.
     pub has_tried_forms: bool,
     /// How often the mail server has refused this node's login since the last flush.
     pub refused_logins: u32,
-    /// The last flush, by [`GroupState::flushes`], whose ends got an attempt of their own after a delivered message.
+    /// The number (see [`GroupState::flushes`]) of the last flush whose resolved alerts got an extra attempt because a
+    /// delivered message lacked them. Each flush gets at most one such attempt.
     pub followed_up: u64,
-    /// At the last flush, only firings that are over or stored were left. One Alertmanager has closed the group by
-    /// then.
+    /// Whether Alertmanager would already have deleted the group, as far as this integration is concerned. That is so
+    /// if the last flush found only alerts that are over or only on disk, and the receiver awaits no resolution.
     pub outlives_group: bool,
 }
 
@@ -80,13 +87,13 @@ impl Group {
     }
 
     pub fn lock(&self) -> MutexGuard<'_, GroupState> {
-        // Held while silences and inhibition rules are matched.
+        // The lock is held while silences and inhibition rules are matched, so the wait for it can be long.
         crate::base::blocking::lock(&self.state)
     }
 }
 
 impl GroupState {
-    /// The state of a group that has no alert and no timer yet.
+    /// Creates the state of a group that has no alert and no timer yet.
     pub fn new(route: Arc<RouteInfo>, now: Time, instant: Instant) -> Self {
         GroupState {
             route,
@@ -100,7 +107,8 @@ impl GroupState {
         }
     }
 
-    /// The run of the integration with this index, or of the whole group for `None`.
+    /// Returns the decision log's repetition counter for the integration at `index`, or for the whole group if `index`
+    /// is `None`.
     pub fn run(&mut self, place: Option<usize>) -> &mut Run {
         let place = place.map_or(0, |place| place + 1);
         if self.runs.len() <= place {
@@ -109,13 +117,15 @@ impl GroupState {
         &mut self.runs[place]
     }
 
-    /// The last flush.
+    /// Describes the group's last flush, for the dedup stage.
     pub fn flush(&self) -> Flush {
         self.schedule.last_flush(self.route.shares_name)
     }
 
-    /// Whether the group is over for some integration, so that the next alert gets `group_wait`. What another
-    /// integration has not delivered yet must not delay that page.
+    /// Whether Alertmanager would have deleted the group by now, judging by at least one of its integrations. The next
+    /// alert then waits for `group_wait` instead of `group_interval`.
+    ///
+    /// One integration is enough, because another one's undelivered notification must not delay a new alert.
     pub fn is_dormant(&mut self) -> bool {
         if !self.members.has_active() {
             return true;
@@ -151,16 +161,18 @@ impl GroupState {
         &mut self.pending[place]
     }
 
-    /// The state of each alert, for peers to compare with their own.
+    /// Returns a summary of each alert's state, which peers compare with their own copies before this node notifies.
+    /// `logged` is the integration's entry in the notification log.
     pub fn marks(&self, logged: Option<&LogEntry>, now: Time) -> Vec<Mark> {
         let mark = |member: &Member| {
             let alert = member.entry.lock();
 
-            // Peers send their copy of an alert that is marked as expired, so a doubtful one gets that mark.
-            // Example: this copy ended at 50, and the log has "firing" from 70. A peer may have a later firing with
-            // this number.
+            // A copy that may be outdated is reported as expired, because peers answer that with their own copy.
+            // Example: this copy ended at 50, and the log has "firing" from 70. A peer may have a later firing with the
+            // same firing number.
             let fired = || logged?.history(member.hash)?.fired.map(|fired| fired.sent);
-            // Example: this copy fires by a post from 40, and the log has an end at 50. A peer has the ended record.
+            // Example: this copy fires because of a post at 40, and the log has an end at 50. A peer has the resolved
+            // copy.
             let missed_end = || Fact::of(&alert, member.hash, now).with_missed_end(logged?.history(member.hash)?, now);
 
             let is_doubtful = if alert.explicit {

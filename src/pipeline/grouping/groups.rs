@@ -21,11 +21,11 @@ use crate::{
     pipeline::{parts::DispatcherParts, routing::tree::RouteIndex},
 };
 
-/// The route, and the fingerprint of the group labels.
+/// Identifies a group by the index of its route and the fingerprint of its group labels.
 pub(crate) type GroupId = (RouteIndex, Fingerprint);
 
-/// What a group takes beside its alerts: with its timer, its log entry, and a delivery and a claim while it is
-/// notified.
+/// The estimated memory of one group without its alerts. It includes the group's timer and log entry, and the delivery
+/// and claim that exist while it is notified.
 const GROUP_BYTES: usize = 2048;
 
 pub(crate) struct Groups {
@@ -53,7 +53,7 @@ impl Groups {
         self.by_id.lock().get(&id).cloned()
     }
 
-    /// In no particular order.
+    /// Returns all groups, in no particular order.
     pub fn all(&self) -> Vec<Arc<Group>> {
         self.by_id.lock().values().cloned().collect()
     }
@@ -62,7 +62,7 @@ impl Groups {
         self.by_id.lock().len() * GROUP_BYTES
     }
 
-    /// Returns `false`, and changes nothing, if there is a group with this id already.
+    /// Adds `group`. Returns `false`, and changes nothing, if a group with this `id` exists already.
     pub fn insert(&self, id: GroupId, group: &Arc<Group>) -> bool {
         let mut by_id = self.by_id.lock();
         if by_id.contains_key(&id) {
@@ -85,8 +85,8 @@ impl Groups {
         self.set_gauge(by_id.len());
     }
 
-    /// For a reload: `update` gives a group its new route, or returns `false` to remove it. Returns the groups that
-    /// stay.
+    /// Re-indexes the groups at a reload, and returns those that remain. `update` gives a group its new route, or
+    /// returns `false` to have the group removed.
     pub fn reroute(&self, mut update: impl FnMut(&Arc<Group>, &mut GroupState) -> bool) -> Vec<Arc<Group>> {
         let mut groups: Vec<Arc<Group>> = mem::take(&mut *self.by_id.lock()).into_values().collect();
         groups.retain(|group| {
@@ -121,7 +121,7 @@ impl Groups {
         shrink!(*self.by_id.lock());
     }
 
-    /// Sets `alertmanager_alerts`, once the start delay is over.
+    /// Updates the gauge `alertmanager_alerts`. Does nothing until `--dispatch.start-delay` is over.
     pub fn count_alerts(&self) {
         if self.clock.monotonic() < self.start_at {
             return;
@@ -146,7 +146,7 @@ impl Groups {
     }
 
     fn count_by_state(&self, now: Time) {
-        // An alert may be in several groups: the greatest state counts.
+        // An alert may be in several groups. It is counted once, with the greatest of its states.
         let mut by_alert: HashMap<Fingerprint, AlertState> = HashMap::new();
         for group in self.all() {
             for member in group.lock().members.iter().filter(|m| !m.entry.resolved_at(now)) {

@@ -1,4 +1,5 @@
-//! One alert joins one group: whether it may, and which kind of arrival that is. `schedule` then chooses the timer.
+//! Decides whether an alert joins a group, and what its [`Arrival`] means for the group's flush times. `schedule` then
+//! computes those times.
 
 use std::sync::Arc;
 
@@ -20,38 +21,40 @@ use crate::{
     state::nflog::{LogEntry, Nflog},
 };
 
-/// Why an alert is being placed.
+/// The reason why an alert is being added to its groups.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Trigger {
-    /// It is new or changed.
+    /// The alert is new or has changed.
     Event,
-    /// Its sender has repeated the end that this node had on disk.
+    /// The alert was loaded from disk as resolved, and its sender has now repeated the resolution.
     RepeatedEnd,
-    /// The process is starting.
+    /// The process is starting, and groups the alerts that it has loaded.
     Start,
-    /// It is resolved, and a peer has notified it as firing.
+    /// The alert is resolved here, but a peer has notified it as firing.
     Reopened,
-    /// It is over, and a peer's group still has it.
+    /// The alert is or was over, and a peer's group still has it. This node is catching up with that peer.
     Adopted,
-    /// The configuration is new. With `was_grouped`, the alert was in a group that the reload has removed.
+    /// The configuration was reloaded. `was_grouped` says whether the alert was in a group that the reload has removed.
     Reload { was_grouped: bool },
 }
 
-/// What an alert is to the group that it joins.
+/// The state in which an alert joins a group.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum JoinedAs {
-    /// A sender or a peer says that it fires.
+    /// A sender or a peer says that the alert fires.
     Firing,
-    /// Only a disk says that it fires.
+    /// The alert fires according to the disk, and no sender or peer has confirmed that yet.
     Stored,
-    /// Only a disk knew it until this post. It may fire or be over.
+    /// The alert was only on disk until this update confirmed it. It may be firing or over.
     Confirmed,
-    /// An Alertmanager has no such group, or has lost it in a restart, and begins it with this end.
+    /// The alert is over, and Alertmanager would create a new group for it, because it never had the group or has lost
+    /// it in a restart.
     OpeningEnd,
+    /// The alert is over, and none of the other cases applies.
     End,
 }
 
-/// An alert on its way into a group.
+/// An alert that is about to join a group, with the context that the decision needs.
 pub(super) struct Joining<'a> {
     pub nflog: &'a Nflog,
     pub group: &'a Group,
@@ -62,14 +65,15 @@ pub(super) struct Joining<'a> {
     pub now: Time,
 }
 
-/// An alert that is in its group now, with what it found there.
+/// The result of [`Joining::enter`]: how the alert has joined, and what state the group was in.
 pub(super) struct Joined {
     kind: JoinedAs,
     fact: Fact,
     was_muted: bool,
-    /// The group was dormant, and this alert is live.
+    /// Whether a sender or a peer has reported this alert to a dormant group, which Alertmanager would have deleted.
     wakes_group: bool,
     pub was_member: bool,
+    /// Whether the group was empty before.
     pub opens_group: bool,
 }
 
@@ -80,7 +84,8 @@ impl JoinedAs {
 }
 
 impl Joining<'_> {
-    /// Adds the alert to the members, or updates it there. Returns `None` for an end that the group has no use for.
+    /// Adds the alert to the group's members, or updates it there. Returns `None` if the alert is over and the group
+    /// has no reason to notify or log that.
     pub fn enter(&self, state: &mut GroupState, new: Member) -> Option<Joined> {
         let fingerprint = new.entry.fingerprint();
         let known = state.members.get_mut(fingerprint).map(|member| &*member);
@@ -108,7 +113,7 @@ impl Joining<'_> {
         Some(joined)
     }
 
-    /// What the alert means for the times of its group.
+    /// Classifies what the alert's arrival means for the group's flush times.
     pub fn arrival(&self, state: &mut GroupState, joined: &Joined) -> Arrival {
         if joined.opens_group {
             return self.opening();
@@ -122,10 +127,10 @@ impl Joining<'_> {
         if self.is_among_first(state, joined) { Arrival::AmongFirst } else { Arrival::Follows }
     }
 
-    /// The first flush that the alert asks for.
+    /// Returns the time of the first flush that a group would have if it began with this alert.
     pub fn tick(&self, joined: &Joined) -> Time {
         let onset = match joined.kind {
-            // An Alertmanager that has restarted knows only the post that has come now.
+            // A restarted Alertmanager would know only the current post, so the wait counts from that.
             JoinedAs::Confirmed | JoinedAs::OpeningEnd => {
                 Onset { starts_at: self.alert.newest_start(), accepted_at: self.alert.updated_at }
             }
@@ -134,7 +139,8 @@ impl Joining<'_> {
         onset.first_tick(self.route.route.group_wait, self.now)
     }
 
-    /// For a stored alert that is confirmed and still lacks its page: the flush that its first post asked for.
+    /// Returns the first flush time according to the alert's original post, from before the restart. Returns `None`
+    /// unless the alert was only on disk, is now confirmed as firing, is not muted, and still has to be notified.
     pub fn tick_before_restart(&self, joined: &Joined) -> Option<Time> {
         let is_confirmed_firing = joined.kind == JoinedAs::Confirmed && self.fires();
         if !is_confirmed_firing || joined.was_muted || self.is_told(&joined.fact) {
@@ -160,7 +166,7 @@ impl Joining<'_> {
     fn kind(&self, new: &Member, known: Option<&Member>) -> JoinedAs {
         let was_stored = match known {
             Some(member) => member.is_stored,
-            // A stored alert that has expired before any receiver had it is in no group.
+            // An alert from disk is in no group if it expired before any receiver was notified of it.
             None => self.fires() && self.trigger == Trigger::Event && new.entry.was_restored(),
         };
 
@@ -175,7 +181,8 @@ impl Joining<'_> {
         }
     }
 
-    /// Adds an alert that the group lacks. An end may be refused, or turn out to open the group.
+    /// Adds an alert that is not a member yet, and returns the final `kind`. An alert that is over may be rejected,
+    /// which gives `None`, or may turn out to open the group.
     fn add(&self, state: &mut GroupState, mut new: Member, mut kind: JoinedAs) -> Option<JoinedAs> {
         if kind == JoinedAs::End {
             let follows_restart = self.is_posted() && is_left_from_restart(state);
@@ -217,7 +224,7 @@ impl Joining<'_> {
 
     fn is_among_first(&self, state: &mut GroupState, joined: &Joined) -> bool {
         let is_reload = matches!(self.trigger, Trigger::Reload { .. });
-        // Of the alerts in one post, only the first sets the timer. Nor does a later post of a member move it.
+        // Of the alerts in one post, only the first sets the timer. A later post of a member does not move it either.
         let is_first_post = self.alert.accepted_at == self.alert.updated_at;
         let keeps_timer = self.is_posted() && (is_first_post || joined.was_member);
         let was_there = is_reload || (!keeps_timer && state.schedule.began_with(self.first_onset()));
@@ -225,7 +232,7 @@ impl Joining<'_> {
         match joined.kind {
             JoinedAs::Firing => was_there,
             JoinedAs::Confirmed => is_reload && self.fires(),
-            // `is_dormant` walks all stored members, so it is asked only if the timer would move.
+            // `is_dormant` scans all members that are only on disk, so it is called only if the timer would move.
             JoinedAs::Stored => was_there && state.schedule.waits_beyond(self.tick(joined)) && state.is_dormant(),
             JoinedAs::OpeningEnd | JoinedAs::End => false,
         }
@@ -235,18 +242,21 @@ impl Joining<'_> {
         log_entries(self.nflog, self.group, self.route)
     }
 
-    /// Whether the last message of each integration had this firing.
+    /// Whether the last notification of every integration listed this firing of the alert.
     fn is_told(&self, fact: &Fact) -> bool {
         self.logs().all(|log| Dedup::new(log.as_deref(), None, self.now).told(fact) == Told::Firing)
     }
 
-    /// Whether an alert that is over joins the group: if a receiver has it as firing, or if its end is news since the
-    /// last message. Senders repeat an end for 15 minutes, and peers send many old ones after a start.
+    /// Whether an alert that is over may join the group. It may if a receiver still has it as firing, or if it ended
+    /// after the last flush. `follows_restart` says whether a sender has posted it to a group that only alerts from
+    /// disk keep alive.
+    ///
+    /// Older resolutions are rejected, because senders repeat one for 15 minutes, and peers send many after a start.
     fn admits_end(&self, member: &mut Member, follows_restart: bool) -> bool {
         let fact = member.fact_without_hold(self.now);
 
         if let Some(log) = self.log_that_awaits(&fact) {
-            // A flush that this node has missed would have seen the end.
+            // If this node has missed a flush since the alert ended, record the end as that flush would have.
             let tick = self.last_tick_of(&log);
             if tick > fact.ends_at.max(fact.updated_at) && !member.sender_may_have_restarted() {
                 member.note_phase(&fact, tick);
@@ -262,7 +272,8 @@ impl Joining<'_> {
         }
     }
 
-    /// The entry of the first integration that has the alert as firing, and has to get or to note its end.
+    /// Returns the log entry of the first integration that has the alert as firing, and still has to send or log its
+    /// resolution. Returns `None` if there is no such integration.
     fn log_that_awaits(&self, end: &Fact) -> Option<Arc<LogEntry>> {
         self.logs().zip(self.route.integrations.iter()).find_map(|(log, integration)| {
             let log = log?;
@@ -271,29 +282,29 @@ impl Joining<'_> {
         })
     }
 
-    /// Whether no flush can have seen this end.
+    /// Whether the alert ended so recently that no flush on any node can have seen it as over.
     fn is_new_end(&self, end: &Fact, follows_restart: bool) -> bool {
         let logs: Vec<Arc<LogEntry>> = self.logs().flatten().collect();
         let is_logged = || logs.iter().any(|log| Dedup::new(Some(log), None, self.now).told(end) == Told::Over);
 
-        // Nobody has flushed a restarted group at the times of its last message.
+        // After a restart, no node has flushed the group on the schedule of its last notification.
         if follows_restart && !is_logged() {
             return true;
         }
 
-        // A script posts its end once, and may date it back.
+        // A script posts a resolution only once and may backdate it, so the time of the post counts.
         let counts_from_post = self.alert.is_event() && !is_logged();
         let ended_at = if counts_from_post { end.ends_at.max(end.updated_at) } else { end.ends_at };
         logs.iter().all(|log| self.last_tick_of(log) < ended_at)
     }
 
-    /// The latest flush time so far, on the grid of this entry's message.
+    /// Returns the latest flush time up to now, on the schedule of the last notification in `log`.
     fn last_tick_of(&self, log: &LogEntry) -> Time {
         grid::last_until(log.due_at, self.now, self.route.route.group_interval)
     }
 }
 
-/// The log entry of each integration.
+/// Returns the notification log's entry for each integration of `route`, or `None` for one that has no entry.
 pub(super) fn log_entries(
     nflog: &Nflog,
     group: &Group,
@@ -302,7 +313,7 @@ pub(super) fn log_entries(
     route.integrations.iter().map(|integration| nflog.peek(&integration.log_key(&group.key)))
 }
 
-/// Whether the group has stored alerts, and no live one.
+/// Whether the group is dormant and has members that are only on disk. A restarted Alertmanager would not have it.
 fn is_left_from_restart(state: &mut GroupState) -> bool {
     state.is_dormant() && state.members.iter().any(|member| member.is_stored)
 }

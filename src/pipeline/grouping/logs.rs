@@ -1,4 +1,4 @@
-//! The log entries with which a group is compared.
+//! Reads the notification log's entries with which a flush compares its group.
 
 use std::{cell::LazyCell, collections::HashSet, sync::Arc};
 
@@ -13,7 +13,7 @@ use crate::{
     state::nflog::{LogEntry, LogKey, Nflog, PAST_KEPT},
 };
 
-/// An integration of the group's receiver, with its log entry.
+/// An integration of the group's receiver, with its entry in the notification log.
 pub(crate) struct Candidate {
     pub integration: Arc<IntegrationInfo>,
     pub key: LogKey,
@@ -26,8 +26,8 @@ impl Candidate {
     }
 }
 
-/// Reads the entries for a flush, and keeps them in step with the group: they forget past alerts, and last as long
-/// as an incident is open.
+/// Reads the log entry of each integration for a flush. It also maintains the entries: it prunes alerts that have left
+/// the group, and renews an entry that would expire while the receiver has an alert as firing.
 pub(crate) fn candidates(
     nflog: &Nflog,
     group: &Group,
@@ -42,15 +42,15 @@ pub(crate) fn candidates(
         let key = integration.log_key(&group.key);
         let mut entry = if is_hidden { nflog.peek(&key) } else { nflog.entry(&key) };
 
-        // Routes with one name share the entry. This group has only some of its alerts then, and cannot tell which
-        // are past.
+        // Routes with the same key and receiver share the entry. This group then has only some of the entry's alerts,
+        // and cannot tell which ones may be pruned.
         let has_long_past = entry.as_ref().is_some_and(|entry| entry.histories().len() > facts.len() + PAST_KEPT);
         if has_long_past && !state.route.shares_name {
             entry = nflog.forget_past(&key, now, |alert| members.contains(&alert));
         }
 
-        // Under a mute or a long `repeat_interval` no message renews the entry. A new node does not get an expired one,
-        // and could not resolve its alerts.
+        // Under a mute or a long `repeat_interval`, no notification renews the entry. An expired entry is not sent to a
+        // new node, which then could not resolve the entry's alerts.
         let expires = |entry: &LogEntry| entry.expires_at - now < delta(state.route.route.group_interval);
         if entry.as_ref().is_some_and(|entry| expires(entry) && is_needed(entry, facts)) {
             nflog.renew(&key);
@@ -61,8 +61,8 @@ pub(crate) fn candidates(
     state.route.integrations.iter().map(candidate).collect()
 }
 
-/// Whether the receiver has one of these alerts as firing. An alert that only a disk knows does not count: peers may
-/// have resolved and forgotten it.
+/// Whether `entry` has one of the alerts in `snapshots` as firing. Alerts whose state is in doubt do not count: peers
+/// may have resolved and forgotten an alert that this node has only on disk.
 fn is_needed(entry: &LogEntry, facts: &[Fact]) -> bool {
     let is_certain = |fact: &Fact| fact.phase == Phase::Firing || fact.phase.is_resolved();
     facts.iter().any(|fact| is_certain(fact) && entry.has_as_firing(fact.hash))

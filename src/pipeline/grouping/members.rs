@@ -1,5 +1,5 @@
-//! The alerts of one group. Most groups hold a few, some a hundred thousand: a list that is sorted on demand, with an
-//! index by fingerprint only if it is long.
+//! The alerts of one group. Most groups have a few, but some have a hundred thousand. They are kept in a list that is
+//! sorted on demand, and is indexed by fingerprint only if it is long.
 
 use std::{mem, sync::Arc};
 
@@ -13,45 +13,48 @@ use crate::{
     state::nflog::AlertHash,
 };
 
+/// The number of members from which the list gets an index by fingerprint.
 const INDEX_FROM: usize = 24;
 
-/// An alert's state at its group's last flush, for `alertmanager_alerts{state}`. The greatest counts for an alert that
-/// is in several groups.
+/// An alert's state at its group's last flush, for `alertmanager_alerts{state}`. An alert that is in several groups is
+/// counted with the greatest of its states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AlertState {
-    /// Not flushed yet.
+    /// No flush has seen the alert yet.
     Unprocessed,
     Active,
-    /// Inhibited or silenced.
+    /// The alert is inhibited or silenced.
     Suppressed,
 }
 
-/// What an alert means for the life of its group.
+/// Whether a member keeps its group alive, or only waits to be removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// It fired when it came, or at the last flush.
+    /// The alert was firing when it joined, or at the last flush.
     Active,
-    /// A flush has found it resolved. It leaves when all integrations have succeeded.
+    /// A flush has found the alert resolved. It leaves the group when all integrations have been notified.
     Over,
-    /// Alertmanager's group would not have it: its "resolved" is muted or held. A group with only such alerts starts
-    /// over with its next one.
+    /// The alert is over and would not be in Alertmanager's group, for example because its "resolved" is muted or
+    /// postponed. A group with only idle members starts over with its next alert, and so waits for `group_wait`.
     Idle,
 }
 
-/// One alert in one group, with what the group remembers of it.
+/// One alert in one group, with the state that the group keeps for it.
 #[derive(Debug)]
 pub(crate) struct Member {
     pub entry: Arc<Entry>,
     pub hash: AlertHash,
     pub role: Role,
-    /// Only a disk knows it. An Alertmanager that has restarted lacks it, so its group starts over with the next post.
+    /// Whether the alert was loaded from disk, and no sender or peer has confirmed it since. A restarted Alertmanager
+    /// would not have such an alert, so its group waits for `group_wait` again after the next post.
     pub is_stored: bool,
     pub state: AlertState,
-    /// Muted at the last flush, by any stage.
+    /// Whether the last flush found the alert inhibited, silenced or muted by a time interval.
     pub muted: bool,
-    /// See [`Fact::seen_over`].
+    /// When a flush last found the alert over, or `None` if no flush has.
     seen_over: Option<Time>,
-    /// The configuration under which the alert was last routed here.
+    /// The `Epoch::number` of the configuration that last routed the alert to this group. A reload removes the members
+    /// that still have an older number.
     pub routed: u64,
 }
 
@@ -71,7 +74,7 @@ impl Member {
         }
     }
 
-    /// Its state at `now`, before the mute stages.
+    /// Returns the alert's state at `now`, before inhibitions, silences and time intervals are applied.
     #[inline]
     pub fn fact(&self, absence: &Absence, now: Time) -> Fact {
         let alert = self.entry.lock();
@@ -79,21 +82,24 @@ impl Member {
         Fact { seen_over: self.seen_over, ..Fact::in_phase(&alert, self.hash, phase) }
     }
 
-    /// Its state for a caller to which a held alert is the same as an expired one.
+    /// Returns the alert's state like [`Member::snapshot`], but as if this node had missed no post. An expired alert is
+    /// then never in [`Phase::Held`].
     pub fn fact_without_hold(&self, now: Time) -> Fact {
         let alert = self.entry.lock();
         let phase = Phase::without_hold(&alert, self.entry.source(), self.entry.grace_until(), now);
         Fact { seen_over: self.seen_over, ..Fact::in_phase(&alert, self.hash, phase) }
     }
 
-    /// When its phase changes without a post, so that its group needs an extra flush.
+    /// Returns the end of the alert's grace period if its `phase` changes then without a post, or else `None`. The
+    /// group needs an extra flush at that time.
     #[inline]
     pub fn waits_until(&self, phase: Phase) -> Option<Time> {
         let changes = phase == Phase::Awaited || (phase == Phase::Unconfirmed && self.entry.lock().outlasts_restart());
         if changes { self.entry.grace_until() } else { None }
     }
 
-    /// What a peer that was away has to know of it, if it is or was over.
+    /// Returns what this node's flushes know of the alert's end, for a peer that catches up after a start or a pause.
+    /// Returns `None` if the alert fires and no flush has found it over.
     pub fn shared(&self, now: Time) -> Option<PeerEnd> {
         if self.seen_over.is_none() && !self.entry.resolved_at(now) {
             return None;
@@ -102,8 +108,9 @@ impl Member {
         Some(PeerEnd { alert: self.entry.fingerprint().0, is_idle: self.role == Role::Idle, seen_over: self.seen_over })
     }
 
-    /// Takes over what a peer's flushes have found. That peer would have got a later firing, so a stored end is in no
-    /// doubt.
+    /// Takes over what a peer's flushes know of the alert's end.
+    ///
+    /// That also confirms a resolution that was only on disk, because the peer would have received any later firing.
     pub fn adopt(&mut self, theirs: PeerEnd, now: Time) {
         self.seen_over = theirs.seen_over;
         self.role = if !self.entry.resolved_at(now) {
@@ -123,19 +130,22 @@ impl Member {
         }
     }
 
+    /// Whether the alert is an unresolved one from disk whose sender may have restarted together with this node. No
+    /// flush may record the expiry of such an alert.
+    ///
     /// Example: this node and its Prometheus are down from 0 to 300, and the alert expires at 200. At 330 Prometheus
-    /// posts it with a new start, although it has fired all along. That must not page again, so no flush may note the
-    /// expiry.
+    /// posts it with a new start, although it has fired all along. That must not be notified as a new firing.
     pub fn sender_may_have_restarted(&self) -> bool {
         let alert = self.entry.lock();
         self.entry.source() == Source::Disk && !alert.is_event() && !alert.timeout && !alert.explicit
     }
 
-    /// Whether a flush has found this very end, and not that of an earlier firing.
+    /// Whether a flush has seen the end of the firing in `snapshot`, as opposed to the end of an earlier firing.
     fn has_seen_end(&self, fact: &Fact) -> bool {
         self.seen_over >= Some(fact.ends_at.max(fact.accepted_at))
     }
 
+    /// Whether the alert was last found to be over, so that the sweep may remove it from the group.
     pub fn may_leave(&self) -> bool {
         matches!(self.role, Role::Over | Role::Idle)
     }
@@ -147,13 +157,14 @@ impl Member {
             if self.muted && fact.muting != Muting::Interval { AlertState::Suppressed } else { AlertState::Active };
     }
 
-    /// Stores what the flush at `at` found.
+    /// Updates the member's role and `seen_over` from the `snapshot` that the flush at `at` has taken.
     pub fn note_phase(&mut self, fact: &Fact, at: Time) {
-        // After the clock was set back, a flush in the future would make this a new firing at every flush.
+        // After the clock was set back, a `seen_over` in the future would make this a new firing at every flush.
         self.seen_over = self.seen_over.min(Some(at));
 
-        // Example: the flush at 60 saw the end, and a peer gets the next firing at 119. If the flush at 120 noted the
-        // end again, that firing would seem to be the old one. So an idle alert keeps the first time.
+        // An idle alert keeps the time of the first flush that saw its end. Example: the flush at 60 saw the end, and a
+        // peer gets the next firing at 119. If the flush at 120 recorded the end again, the new firing would be
+        // mistaken for the old one.
         let is_seen = self.role == Role::Idle && self.has_seen_end(fact);
         self.role = match (fact.phase, self.role) {
             (Phase::Awaited | Phase::Held, _) | (Phase::Expired | Phase::Ended, Role::Idle) => Role::Idle,
@@ -172,13 +183,13 @@ impl Member {
 pub(crate) struct Members {
     list: Vec<Member>,
     index: Option<Box<Places>>,
-    /// Members were added since the last sort.
+    /// Whether members were added since the last sort.
     unsorted: bool,
-    /// Where [`Members::has_active`] last found one.
+    /// The index at which [`Members::has_active`] last found an active member. It looks there first.
     active_at: usize,
 }
 
-/// Indices into the list.
+/// Maps each member's fingerprint to its index in `Members::list`.
 #[derive(Debug)]
 struct Places(FingerprintMap<usize>);
 
@@ -204,7 +215,8 @@ impl Members {
         self.list.get_mut(place)
     }
 
-    /// Whether Alertmanager's group would have any of them. Asked for each alert of a storm.
+    /// Whether any member is neither idle nor only on disk, so that Alertmanager's group would have it too. This has to
+    /// be fast, because it is called for every alert of a storm.
     pub fn has_active(&mut self) -> bool {
         let is_active = |member: &Member| member.role != Role::Idle && !member.is_stored;
         if self.list.get(self.active_at).is_some_and(is_active) {
@@ -227,11 +239,11 @@ impl Members {
         }
     }
 
-    /// Adds an alert that is not in the list.
+    /// Appends `member`, which must not be in the list yet.
     pub fn push(&mut self, member: Member) {
         let fingerprint = member.entry.fingerprint();
         if self.list.is_empty() {
-            // Many groups never hold more than one.
+            // Many groups never have more than one member.
             self.list.reserve_exact(1);
         }
         self.unsorted = !self.list.is_empty();
@@ -246,8 +258,8 @@ impl Members {
         }
     }
 
-    /// Puts them into the order of notifications: by the labels `job`, then `instance` (alerts that have the label
-    /// come first), then by all labels.
+    /// Sorts the members into the order in which notifications list them: by the label `job`, then by `instance`, then
+    /// by all labels. Alerts that lack `job` or `instance` come after those that have it.
     pub fn sort(&mut self) {
         if !mem::take(&mut self.unsorted) {
             return;
@@ -262,7 +274,7 @@ impl Members {
         }
     }
 
-    /// The indices of the list, in the order of [`Members::sort`].
+    /// Returns the members' current indices, arranged in the order that [`Members::sort`] produces.
     fn sorted_places(&self) -> Vec<usize> {
         let mut jobs = Column::new("job");
         let mut instances = Column::new("instance");

@@ -1,15 +1,23 @@
-//! The aggregation groups: which alerts each has, and when it is flushed.
+//! The aggregation groups: which alerts each group has, and when it is flushed.
 //!
 //! | file | job |
 //! |---|---|
-//! | `schedule`, `members`, `group` | the times and the alerts of one group |
-//! | `timers`, `finished`, `groups` | all groups, their timers, and the alerts that have left them |
-//! | `target`, `logs` | a group's integrations, and their log entries |
-//! | `observer` | what the reports get to hear |
-//! | `joining` | decides whether one alert joins one group, and as what |
+//! | `schedule`, `members`, `group` | the flush times, the alerts and the remaining state of one group |
+//! | `timers`, `finished`, `groups` | the timers, the resolved alerts that have left their groups, and all groups |
+//! | `target`, `logs` | a group's integrations, and their entries in the notification log |
+//! | `observer` | the callbacks through which `pipeline::report` learns of changes in a group |
+//! | `joining` | decides whether one alert joins one group, and what that means for the group's flush times |
 //! | `placement` | adds an alert to one group for each of its routes |
-//! | `follow` | moves a group to the flush times of a peer's message |
-//! | `sweep` | removes resolved alerts, and the group with the last |
+//! | `follow` | moves a group to the flush times of a peer's notification |
+//! | `sweep` | removes resolved alerts, and then the group if it is empty |
+//!
+//! The folder uses these terms:
+//!
+//! * An alert is *only on disk* if it was loaded at the start, and no sender or peer has confirmed it since.
+//! * An expired alert is *held* if its "resolved" is postponed, because this node may have missed a later post.
+//! * A group *starts over* if it waits for `group_wait` again, like a new group. That happens where Alertmanager would
+//!   have deleted the group and created another.
+//! * A *tick* is the time for which a flush is scheduled.
 
 pub(super) mod finished;
 pub(super) mod follow;

@@ -1,4 +1,5 @@
-//! What becomes of the alerts of a group. `pipeline::report` listens, and nothing that it does affects a message.
+//! The callbacks through which `pipeline::report` learns what happens to the alerts of a group. They never affect a
+//! notification.
 
 use std::sync::Arc;
 
@@ -10,18 +11,20 @@ use crate::{
 };
 
 pub(crate) trait Observer: Send + Sync {
-    /// An alert has joined a group.
+    /// Called when an alert has joined a group.
     fn alert_grouped(&self, group: &Group, route: &RouteInfo, entry: &Entry);
 
+    /// Called when a sender has posted an alert that the group has already.
     fn alert_reposted(&self, group: &Group, route: &RouteInfo, entry: &Entry);
 
-    /// A resolved alert has left its group.
+    /// Called when a resolved alert has left its group.
     fn alert_resolved(&self, group: &Group, route: &RouteInfo, entry: &Entry);
 
-    /// A resolved alert is dropped although it was never notified.
+    /// Called when a resolved alert is dropped from its group because its resolution could not be notified in time.
     fn end_given_up(&self);
 
-    /// The retries for these firings, which are sorted, have failed. Those that are over will not be tried again.
+    /// Called when the retries for the firing alerts in `failed`, which is sorted, have ended without a delivery. An
+    /// alert among them that is over by now will not be tried again.
     fn never_delivered(
         &self,
         group: &Group,

@@ -39,7 +39,8 @@ pub(crate) struct Placer {
     silences: Arc<Silences>,
     groups: Arc<Groups>,
     observer: Arc<dyn Observer>,
-    /// The next [`Group::number`]. Starts at the time in nanoseconds, so that a restart repeats none.
+    /// The next [`Group::number`]. It starts at the current time in nanoseconds, so that no number is reused after a
+    /// restart.
     next_number: AtomicU64,
 }
 
@@ -63,12 +64,12 @@ impl Placer {
         self.join_all(epoch, entry, trigger);
     }
 
-    /// Adds a resolved alert to those of its groups in which its end is due.
+    /// Puts a resolved alert back into those of its groups that still have to notify or log its resolution.
     pub fn place_if_due(&self, epoch: &Epoch, entry: &Arc<Entry>) {
         self.join_all(epoch, entry, Trigger::Reopened);
     }
 
-    /// The groups that have the alert, each with its route.
+    /// Returns the groups that have `entry` as a member, each with its route.
     pub fn groups_of<'e>(&self, epoch: &'e Epoch, entry: &Entry) -> Vec<(Arc<Group>, &'e RouteInfo)> {
         let holding = |index: &RouteIndex| {
             let route: &RouteInfo = epoch.route(*index)?;
@@ -81,7 +82,8 @@ impl Placer {
         paths.routes.iter().filter_map(holding).collect()
     }
 
-    /// Removes these very entries. One that was posted again meanwhile is another, and stays.
+    /// Removes the evicted `entries` from their groups. Entries are compared by pointer, so an alert that was posted
+    /// again meanwhile has a new entry and stays.
     pub fn evict(&self, epoch: &Epoch, entries: &[Arc<Entry>]) {
         let gone: HashSet<*const Entry> = entries.iter().map(Arc::as_ptr).collect();
         let groups = entries.iter().flat_map(|entry| self.groups_of(epoch, entry));
@@ -109,17 +111,20 @@ impl Placer {
         }
     }
 
-    /// Adds an alert that a peer's group of this route has.
+    /// Adds `entry` to its group under `route` because a peer's group has it. Does nothing if `route` does not match
+    /// the alert.
     pub fn place_as_peer(&self, epoch: &Epoch, route: &Arc<RouteInfo>, entry: &Arc<Entry>) {
         if epoch.router.paths_of(entry.fingerprint(), entry.labels()).routes.contains(&route.index) {
             self.join_route(epoch, route, entry, Trigger::Adopted);
         }
     }
 
-    /// Removes the ends that came from peers, unless the peer's group still has them or a receiver awaits them.
-    /// Example: an alert ends at 40, before any message, and leaves its group. A new node gets its record at 70, and no
-    /// log entry says that it is past. So do the ends from before the peer's last flush, which a paused node finds in
-    /// its socket.
+    /// Removes the resolved alerts that a peer's group has already finished with, while this node catches up with that
+    /// peer. An alert stays if `peer_has` it, or if a receiver still has it as firing.
+    ///
+    /// Example: an alert is resolved at 40, before any notification, and leaves its group. A new node gets its record
+    /// at 70, and no log entry says that it was dealt with. The same goes for resolutions from before
+    /// `peer_flushed_at`, which a paused node finds in its socket.
     pub fn drop_past_ends(
         &self,
         group: &Arc<Group>,
@@ -145,8 +150,11 @@ impl Placer {
         }
     }
 
-    /// A peer keeps an end that its flush has found, and sends nothing, only after a refusal. The log tells for which
-    /// integrations the group is over, so that it starts over here as it does there.
+    /// Marks the integrations for which a group of only resolved alerts is finished, while this node catches up with a
+    /// peer that is not sending. The group then starts over with its next alert here, as it does on that peer.
+    ///
+    /// Such a peer keeps an alert that its flush found resolved only if a receiver has refused the notification. The
+    /// notification log shows which integrations still await a resolution.
     pub fn note_refused_ends(&self, group: &Group, state: &mut GroupState) {
         let has_unsent_end = state.members.iter().any(|member| member.role == Role::Over);
         if !has_unsent_end || !state.members.iter().all(Member::may_leave) {
@@ -189,7 +197,7 @@ impl Placer {
         Arc::new(Group::new(tree::group_fingerprint(&route.route, entry.labels()), labels, key, number, state))
     }
 
-    /// Adds the alert to the group or updates it there, and sets the timer if that has changed the next flush.
+    /// Adds the alert to `group` or updates it there, and resets the group's timer if the next flush has moved.
     fn join(&self, group: &Arc<Group>, state: &mut GroupState, new: Member, trigger: Trigger) {
         let now = self.clock.now();
         let route = state.route.clone();
@@ -234,7 +242,8 @@ impl Placer {
         }
     }
 
-    /// A whole mute may fall between two retries, which would then not know that the alert has ended under it.
+    /// Suspends the retries of an undelivered firing that has just ended, if it is silenced or inhibited. A short mute
+    /// may begin and end between two retries, which would then not know that the alert ended while it was muted.
     fn suspend_if_muted(&self, state: &mut GroupState, entry: &Entry, hash: AlertHash, now: Time) {
         let stages = MuteStages { inhibitor: &state.route.inhibitor, silences: &self.silences, interval: None, now };
         if stages.mute(entry.fingerprint(), entry.labels()).is_some() {
@@ -244,8 +253,8 @@ impl Placer {
         }
     }
 
-    /// Routes all alerts under a new configuration. Groups whose route is unchanged keep their schedule, and the others
-    /// are made anew.
+    /// Routes all `alerts` under a new configuration, at the start or at a reload. Groups whose route is unchanged keep
+    /// their schedule, and the others are created anew.
     pub fn load(&self, epoch: &Epoch, alerts: &[Arc<Entry>], is_start: bool) {
         let mut homeless = HashSet::new();
         let kept = self.carry_over(epoch, &mut homeless);
@@ -269,8 +278,10 @@ impl Placer {
         }
     }
 
-    /// Moves groups with an unchanged route to the new configuration and returns them; removes the others. Those that
-    /// are past their `group_wait` get an extra flush, as in Alertmanager.
+    /// Moves the groups whose route is unchanged to the new configuration, and returns them. Those that are past their
+    /// `group_wait` get an extra flush, as in Alertmanager.
+    ///
+    /// All other groups are removed, and their alerts are added to `ungrouped`.
     fn carry_over(&self, epoch: &Epoch, homeless: &mut HashSet<Fingerprint>) -> Vec<Arc<Group>> {
         let mut successors: HashMap<RouteIndex, Option<Arc<RouteInfo>>> = HashMap::new();
         let now = self.clock.now();
@@ -299,7 +310,8 @@ impl Placer {
     }
 }
 
-/// Whether a sender has resolved the alert, and no message of this group has to say so.
+/// Whether `member` is an explicitly resolved alert that this group no longer has to notify. That is so if no receiver
+/// has it as firing, and it either ended before the flush at `flushed_at`, or is idle and came from a peer.
 fn is_past_end(member: &Member, flushed_at: Option<Time>, logs: &[Arc<LogEntry>]) -> bool {
     let Some(end) = explicit_end(&member.entry) else {
         return false;

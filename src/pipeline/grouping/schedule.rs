@@ -1,9 +1,9 @@
-//! When a group is flushed (docs/developing/notifying.md). Pure: events go in, and the time of the next flush comes
-//! out.
+//! Computes when a group is flushed (docs/developing/notifying.md). Pure: events go in, and the time of the next flush
+//! comes out.
 //!
 //! As in Alertmanager, a group is first flushed `group_wait` after its first alert, and then every `group_interval`,
-//! whether anything is due or not. These times (ticks) form a grid. Nodes with different grids all move to that of the
-//! newest message.
+//! whether anything is due or not. Each of these times is a *tick*, and together they form the group's *grid*. Nodes
+//! whose grids differ all move to the grid of the newest notification.
 
 use std::time::Duration;
 
@@ -21,43 +21,47 @@ use crate::{
     },
 };
 
-/// The times of one group.
+/// The flush times of one group.
 #[derive(Clone, Copy, Debug)]
 pub struct Schedule {
+    /// The time of the next flush.
     next: Time,
-    /// Any tick of the grid.
+    /// One of the group's regular flush times. All others lie a whole number of `group_interval`s from it.
     anchor: Time,
-    /// The tick that the last flush stood for. A reload or a grace period adds flushes between the ticks.
+    /// The regular flush time that the last flush belongs to. It differs from `flushed_at` after an extra flush, which
+    /// a reload or the end of a grace period adds between two regular ones.
     last_tick: Time,
-    /// See [`Flush::since`].
+    /// When the group started over or was reloaded. Notifications of earlier flushes do not count as this group's.
+    /// `None` means that all of them may count.
     since: Option<Time>,
-    /// When the first alert came.
+    /// When the group got its first alert.
     began_at: Time,
     flushed_at: Option<Time>,
 }
 
-/// What an alert that joins a group means for its times.
+/// What the arrival of an alert means for its group's flush times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Arrival {
-    /// It is the first alert of a new group.
+    /// The alert is the first of a new group.
     Opens,
-    /// It is the first alert of a group that a reload has made.
+    /// The alert is the first of a group that a reload has created.
     OpensAtReload,
-    /// It is over, and brings its group back because a peer's message of the flush at `last_tick` has it as firing.
+    /// The alert is over, and recreates its group because a peer has notified it as firing in the flush at `last_tick`.
     Reopens { last_tick: Time },
-    /// An Alertmanager would no longer have the group, and would begin a new one with this alert.
+    /// Alertmanager would have deleted the group, and would create a new one for this alert.
     StartsOver {
-        /// Stored alerts still fire, so a first flush that they wait for takes place all the same.
+        /// Whether alerts that are only on disk still fire. A first flush that they are waiting for then takes place
+        /// all the same.
         keeps_wait: bool,
     },
-    /// Some node had it when the group began here. Example: a peer got alert a at 0, and this node gets b at 1 and a
-    /// at 2. On both, `group_wait` counts from 0.
+    /// Some node already had the alert when the group began here, so the first flush may move forward. Example: a peer
+    /// got alert a at 0, and this node gets b at 1 and a at 2. On both nodes, `group_wait` counts from 0.
     AmongFirst,
-    /// It waits for the next flush.
+    /// The alert changes no flush time, and waits for the group's next flush.
     Follows,
 }
 
-/// When an alert began, and when it reached a node.
+/// When an alert began, and when a node accepted it.
 #[derive(Clone, Copy, Debug)]
 pub struct Onset {
     pub starts_at: Time,
@@ -65,8 +69,8 @@ pub struct Onset {
 }
 
 impl Onset {
-    /// The first flush of a group that begins with this alert. One that has fired for longer than `group_wait` does not
-    /// wait again.
+    /// Returns the time of the first flush for a group that begins with this alert. An alert that has fired for longer
+    /// than `group_wait` is flushed at once.
     pub fn first_tick(self, group_wait: Duration, now: Time) -> Time {
         if self.starts_at + delta(group_wait) < now {
             now
@@ -77,17 +81,20 @@ impl Onset {
 }
 
 impl Schedule {
-    /// A new group. A peer may have begun it earlier, so its first flush looks for that peer's message.
+    /// Creates the schedule of a new group. A peer may have begun the group earlier, so earlier notifications may count
+    /// as this group's.
     pub fn new(first_tick: Time, now: Time) -> Self {
         Schedule { next: first_tick, anchor: first_tick, last_tick: now, since: None, began_at: now, flushed_at: None }
     }
 
-    /// A group that starts over, whatever was sent for it before.
+    /// Creates the schedule of a group that waits for `group_wait` again, and ignores all notifications from before
+    /// `now`.
     fn anew(first_tick: Time, now: Time) -> Self {
         Schedule { since: Some(now), ..Schedule::new(first_tick, now) }
     }
 
-    /// A group that goes on from a peer's message of the flush at `tick`.
+    /// Creates a schedule that continues the flush times of a peer, whose last notification was from the flush at
+    /// `tick`.
     fn continuing(tick: Time, interval: Duration, now: Time) -> Self {
         let next = next_after(tick, now - TimeDelta::nanoseconds(1), interval);
         Schedule { anchor: tick, flushed_at: Some(tick), ..Schedule::new(next, now) }
@@ -97,7 +104,7 @@ impl Schedule {
         self.next
     }
 
-    /// `None` while the group waits for its first flush.
+    /// Returns the time of the last flush, or `None` while the group waits for its first.
     pub fn flushed_at(&self) -> Option<Time> {
         self.flushed_at
     }
@@ -106,7 +113,7 @@ impl Schedule {
         Flush { tick: self.last_tick, since: self.since, shares_entry }
     }
 
-    /// Whether some node had this alert when the group began here.
+    /// Whether some node had already accepted the alert with this `onset` when the group began here.
     pub fn began_with(&self, onset: Onset) -> bool {
         onset.accepted_at <= self.began_at
     }
@@ -116,12 +123,13 @@ impl Schedule {
         self.flushed_at.is_none() && tick < self.next
     }
 
-    /// Adds a flush before the next one. It moves no other.
+    /// Adds an extra flush at `at`, if that is before the next flush. The regular flush times do not move.
     pub fn add_flush(&mut self, at: Time) {
         self.next = self.next.min(at);
     }
 
-    /// Chooses the timer for an alert that would have its own first flush at `tick`.
+    /// Updates the flush times for an alert that has joined the group. `tick` is the first flush that a new group would
+    /// have for this alert.
     pub fn alert_arrived(&mut self, arrival: Arrival, tick: Time, interval: Duration, now: Time) {
         match arrival {
             Arrival::Opens => *self = Schedule::new(tick, now),
@@ -129,7 +137,8 @@ impl Schedule {
             Arrival::Reopens { last_tick } => *self = Schedule::continuing(last_tick, interval, now),
             Arrival::StartsOver { keeps_wait } => {
                 let before = std::mem::replace(self, Schedule::anew(tick, now));
-                // What is still retried belongs to the earlier flush, and must not pass for the new group's message.
+                // A notification that is still being retried belongs to the earlier flush, and must not count as the
+                // new group's.
                 self.last_tick = before.last_tick;
                 if keeps_wait && before.flushed_at.is_none() {
                     self.add_flush(before.next);
@@ -140,13 +149,15 @@ impl Schedule {
         }
     }
 
-    /// A stored alert that was due at `tick` does not wait a second time, for its `group_wait` or for a flush that fell
-    /// into the restart. The rest of its post gets a moment to follow.
+    /// Adds a flush for an alert from disk that was due at `tick` and is now confirmed. The alert thus does not wait a
+    /// second time for `group_wait`, or for a flush that was lost in the restart.
+    ///
+    /// The flush is at least [`SAME_FLUSH`] away, so that the other alerts of the same post can join first.
     pub fn stored_alert_confirmed(&mut self, tick: Time, now: Time) {
         self.add_flush(tick.max(now + SAME_FLUSH));
     }
 
-    /// Moves the next flush. If that is the first one, all later ones move with it.
+    /// Moves the next flush to `tick`. If that is the group's first flush, all later ones move with it.
     pub fn move_to(&mut self, tick: Time) {
         self.next = tick;
         if self.flushed_at.is_none() {
@@ -154,13 +165,14 @@ impl Schedule {
         }
     }
 
-    /// The timer has fired.
+    /// Records a flush at `now`, and schedules the next one.
     pub fn flushed(&mut self, interval: Duration, now: Time) {
         // A timer may fire an instant early. One that is much earlier means that the wall clock was set back.
         let moment = if self.next - now > SAME_FLUSH { now } else { now.max(self.next) };
 
         if now - self.next > delta(PAUSE_MISSES_FLUSHES) {
-            // As in Alertmanager, the grid moves with a late flush, unless a peer has sent that flush's message.
+            // As in Alertmanager, a late flush shifts all later ones. That is undone if a peer turns out to have sent
+            // this flush's notification.
             self.anchor = now;
             self.since = Some(self.next - CLOCK_ERROR);
         }
@@ -169,25 +181,27 @@ impl Schedule {
         self.move_grid(self.anchor, interval);
     }
 
-    /// Whether a message of the flush at `tick` lies on another grid.
+    /// Whether a flush at `tick` belongs to a different series of flush times than this group's last flush.
     pub fn differs_from(&self, tick: Time, interval: Duration) -> bool {
         last_until(tick, self.moment(), interval) != self.last_tick
     }
 
-    /// The flush has found a peer's message of the flush at `tick`. Returns `false` if it has to wait for that grid's
-    /// next tick.
+    /// Moves the flush times to those of a peer, whose notification from the flush at `tick` the current flush has
+    /// found. Returns `false` if the current flush has to be skipped in favour of the next of those times.
     pub fn peer_sent(&mut self, tick: Time, interval: Duration, is_first: bool) -> bool {
         self.move_grid(tick, interval);
         let is_about_to_come = self.next - self.moment() < SAME_FLUSH.min(delta(interval / 2));
         !is_about_to_come && (!is_first || self.last_tick == tick)
     }
 
-    /// The first flush has found that the message of the flush at `tick` belongs to an earlier group with this name.
+    /// Ignores the notification of the flush at `tick` from now on, because it belongs to an earlier group with the
+    /// same key.
     pub fn disown(&mut self, tick: Time) {
         self.since = Some(self.moment().min(tick + TimeDelta::nanoseconds(1)));
     }
 
-    /// As in Alertmanager, a reload gives an extra flush to a group that is past its `group_wait`.
+    /// Schedules an immediate flush after a reload, as Alertmanager does, unless the group is still in its
+    /// `group_wait`. With `has_new_interval`, the later flushes count from `now`.
     pub fn reloaded(&mut self, has_new_interval: bool, now: Time) {
         if self.flushed_at.is_none() {
             return;
@@ -200,12 +214,13 @@ impl Schedule {
         }
     }
 
-    /// The times for a peer that was away.
+    /// Returns the flush times in the form that is sent to a peer which catches up after a start or a pause.
     pub fn shared(&self) -> FlushTimes {
         FlushTimes { next: self.next, anchor: self.anchor, since: self.since, flushed_at: self.flushed_at }
     }
 
-    /// This node was away, and a peer has made the flushes meanwhile. The next one is at most `wait_max` away.
+    /// Takes over the flush times of a peer that kept flushing while this node was down or paused. The next flush is at
+    /// most `wait_max` after `now`.
     pub fn adopt(&mut self, theirs: FlushTimes, interval: Duration, wait_max: Duration, now: Time) {
         self.next = theirs.next.min(plus(now, nanos(wait_max)));
         self.anchor = theirs.anchor;
@@ -256,8 +271,8 @@ mod tests {
         let running = flushed(30.0, 30.0);
         let starts_over = |keeps_wait| Arrival::StartsOver { keeps_wait };
 
-        // The alert comes at 100. Each row has the tick that it asks for, the next two flushes, and whether the group
-        // disowns earlier messages.
+        // The alert arrives at 100. Each row has the schedule, the arrival, the alert's own first flush time, the next
+        // two flushes, and whether the group ignores earlier notifications.
         let table = [
             (waiting, Arrival::Opens, 130.0, [130.0, 430.0], false),
             (waiting, Arrival::OpensAtReload, 130.0, [130.0, 430.0], true),

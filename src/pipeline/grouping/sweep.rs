@@ -42,7 +42,7 @@ impl GroupSweeper {
         }
     }
 
-    /// Removes the resolved alerts that were only waiting for the delivery that has just ended.
+    /// Sweeps `group` after a delivery has ended, unless another integration still has a notification pending.
     pub fn delivered(&self, group: &Arc<Group>) {
         let absence = self.alerts.absence();
         let state = &mut *group.lock();
@@ -51,9 +51,11 @@ impl GroupSweeper {
         }
     }
 
-    /// As in Alertmanager, the alerts that a flush has found resolved leave once all integrations have succeeded, and
-    /// the group goes with the last. One whose "resolved" is muted or held stays, without keeping the group's timer
-    /// alive.
+    /// Removes the alerts that a flush has found resolved, once all integrations have been notified, as Alertmanager
+    /// does. Removes the group too if that leaves it empty.
+    ///
+    /// An alert whose "resolved" is muted or postponed stays for up to [`END_DUE_MAX`]. It is marked as idle, so that
+    /// the group's next alert waits only for `group_wait`.
     pub fn sweep(&self, group: &Arc<Group>, state: &mut GroupState, absence: &Absence, now: Time) {
         let route = state.route.clone();
         let is_settled = state.pending.is_empty();
@@ -64,8 +66,8 @@ impl GroupSweeper {
         let candidates: Vec<Candidate> = route.integrations.iter().map(candidate).collect();
         let logs: Vec<_> = candidates.iter().map(|one| (one.integration.send_resolved, one.dedup(now))).collect();
 
-        // Ended alerts must not cost a live one its place in memory. So while the budget is nearly full, they get only
-        // one `group_interval`.
+        // Resolved alerts must not take the memory that a firing one needs. So while the memory budget is nearly used
+        // up, they are kept for only one `group_interval`.
         let kept_for =
             if self.alerts.is_nearly_full() { delta(route.route.group_interval.max(EPISODE_MIN)) } else { END_DUE_MAX };
 
@@ -83,7 +85,7 @@ impl GroupSweeper {
                 (*takes_ends || !fact.phase.is_resolved()) && matches!(log.told(&fact), Told::Firing | Told::Open)
             };
             if !is_settled || logs.iter().any(is_awaited) {
-                // The end itself may be any old date, or stale from the disk.
+                // `ends_at` alone is not enough: a sender may have backdated it, or it may be a stale value from disk.
                 let since = fact.ends_at.max(fact.updated_at).max(absence.started_at.unwrap_or(Time::MIN_UTC));
                 let limit = if fact.phase.is_resolved() { kept_for + SAME_FLUSH } else { END_DUE_MAX };
                 let is_drill = is_drill_alert(member.entry.labels());
@@ -105,7 +107,8 @@ impl GroupSweeper {
             false
         });
 
-        // Where the receiver was not told, the log remembers the end, so that the next firing is a new one.
+        // Where the receiver still has an alert as firing, the log records its end, so that the next firing counts as
+        // new.
         for candidate in &candidates {
             self.nflog.note_ends(&candidate.key, &ends);
         }

@@ -1,4 +1,4 @@
-//! The addressee of a notification.
+//! Identifies where a notification goes: a group and one of its integrations.
 
 use std::sync::Arc;
 
@@ -17,7 +17,8 @@ pub(crate) struct Target {
 }
 
 impl Target {
-    /// Looks the key up in the current configuration. `None` if the group or the integration was removed.
+    /// Finds the integration of `group` that `key` names, under the current configuration. Returns `None` if the group
+    /// or the integration was removed.
     pub fn find(group: Arc<Group>, key: &LogKey) -> Option<Self> {
         let route = {
             let state = group.lock();

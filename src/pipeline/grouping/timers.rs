@@ -1,5 +1,5 @@
-//! The timers of all groups and deliveries, in one heap. A timer is never cancelled: its owner ignores it if it is
-//! stale.
+//! The timers of all groups and deliveries, in one heap. A timer is never cancelled. Instead, its owner ignores it if
+//! it is stale when it expires.
 
 use std::{cmp::Reverse, collections::BinaryHeap, sync::Arc};
 
@@ -12,7 +12,7 @@ use crate::{base::shrink::shrink, state::nflog::LogKey};
 #[derive(Default)]
 pub(crate) struct Timers {
     state: Mutex<Agenda>,
-    /// Interrupts [`Timers::sleep`].
+    /// Wakes the task in [`Timers::sleep`] when an earlier timer is set, or when the timers are interrupted or stopped.
     changed: Notify,
 }
 
@@ -24,19 +24,19 @@ struct Agenda {
 
 pub(crate) enum Timer {
     Flush(Arc<Group>),
-    /// A delivery's back-off, or its wait for peers, is over.
+    /// Resumes a delivery whose backoff, or whose wait for the peers, is over.
     Resume(Box<LogKey>),
-    /// A delivery may have waited in its lane for long enough.
+    /// Starts the attempts that have waited long enough for a slot under their integration's concurrency limit.
     Lanes,
-    /// A delivery that waits in its lane has reached its floor.
+    /// Forces an attempt that still waits for a slot to start, because its send deadline has come.
     Floor(Box<LogKey>),
 }
 
 /// What the timer task does next.
 pub(crate) enum Next {
-    /// A timer, with the instant that it was set for.
+    /// Handle this expired timer. The instant is the one that the timer was set for.
     Expired(Instant, Timer),
-    /// Until the earliest timer, if there is one.
+    /// Sleep until the earliest timer expires. `None` means that no timer is set.
     Sleep(Option<Instant>),
     Stopped,
 }
@@ -49,12 +49,12 @@ impl Timers {
         }
     }
 
-    /// Ends [`Timers::sleep`]. It takes no lock.
+    /// Wakes the task that waits in [`Timers::sleep`]. It does not take the timers' lock.
     pub fn interrupt(&self) {
         self.changed.notify_one();
     }
 
-    /// No timer expires from now on.
+    /// Stops all timers for good: [`Timers::next`] returns [`Next::Stopped`] from now on.
     pub fn stop(&self) {
         self.state.lock().stopped = true;
         self.changed.notify_one();
@@ -72,7 +72,8 @@ impl Timers {
         }
     }
 
-    /// Returns at `until`, or when an earlier timer is set or the timers are stopped.
+    /// Sleeps until `until`, or without a limit if that is `None`. Returns early when an earlier timer is set, or when
+    /// the timers are interrupted or stopped.
     pub async fn sleep(&self, until: Option<Instant>) {
         let elapsed = async {
             match until {
@@ -108,7 +109,7 @@ impl<T> Default for Queue<T> {
 }
 
 impl<T> Queue<T> {
-    /// Returns whether the item is now the earliest.
+    /// Adds `what` with the time `at`. Returns whether it is now the earliest item.
     fn push(&mut self, at: Instant, what: T) -> bool {
         let first = self.next_at().is_none_or(|next| at < next);
         self.arrivals += 1;
@@ -116,7 +117,7 @@ impl<T> Queue<T> {
         first
     }
 
-    /// The earliest item, if its time is not after `now`.
+    /// Removes and returns the earliest item, unless its time is after `now`.
     fn pop_due(&mut self, now: Instant) -> Option<(Instant, T)> {
         if self.next_at()? > now {
             return None;
