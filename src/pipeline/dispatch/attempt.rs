@@ -1,4 +1,5 @@
-//! Takes one attempt through the stages wait and send, and writes its notification to the log.
+//! Runs one delivery attempt: waits until this node may send, sends, and records the notification in the notification
+//! log. These are Alertmanager's `WaitStage`, `DedupStage`, one try of `RetryStage`, and `SetNotifiesStage`.
 
 use std::{panic::AssertUnwindSafe, sync::Arc};
 
@@ -39,7 +40,7 @@ impl Courier {
         }
     }
 
-    /// A panic of the integration is returned as a failure.
+    /// Runs `attempt` until it ends or the shutdown abandons it. A panic in the integration is returned as a failure.
     pub async fn run(&self, attempt: &mut Attempt) -> Outcome {
         tokio::select! {
             // A response that has arrived wins over the shutdown.
@@ -54,14 +55,14 @@ impl Courier {
     async fn notify(&self, attempt: &mut Attempt) -> Outcome {
         let _room = self.sender.room_for(attempt).await;
 
-        // Wait, and dedup with what the peers knew.
+        // The wait stage, followed by dedup against the state that the peers have sent.
         let (mut content, permit) = match self.arbiter.may_notify(attempt).await {
             Verdict::Go(content, permit) => (content, permit),
             Verdict::NotDue(not_due) => return Outcome::NotDue(not_due),
             Verdict::Wait(wait) => return Outcome::Wait(wait),
         };
 
-        // Send.
+        // The send stage.
         content.notification.was_deferred = attempt.deferred_until.is_some();
         content.notification.cannot_wait = self.sender.cannot_wait(attempt, &content);
         let (times, receipt) = match self.send(attempt, &content, permit).await {
@@ -69,7 +70,8 @@ impl Courier {
             Err(outcome) => return outcome,
         };
 
-        // Gossip. It does not wait for the disk: a crash before the write causes a duplicate either way.
+        // Alertmanager's SetNotifies stage: record the notification, which also queues it for the peers. This does not
+        // wait for the disk, because a crash before the write causes a duplicate either way.
         let faults = content.notification.faults.text();
         let cut = content.notification.faults.take_cut();
         let _span = report::log_write_span();
@@ -78,7 +80,8 @@ impl Courier {
         Outcome::Notified { entry, faults, cut }
     }
 
-    /// Returns when the request began and when it was accepted, or else how the attempt ends.
+    /// Sends `content` to the integration. Returns when the request began, when it was answered, and the receipt. If
+    /// the receiver has not accepted it, the error is the attempt's outcome.
     async fn send(
         &self,
         attempt: &mut Attempt,

@@ -1,5 +1,6 @@
-//! After a start or a long pause, a node takes its groups' times from a peer that has made the flushes meanwhile.
-//! Without such a peer it flushes as an Alertmanager would, and the log prevents duplicates.
+//! Catching up: after a start or a long pause, a node takes its groups' flush times from a peer that kept flushing
+//! meanwhile. Without such a peer, it flushes as a restarted Alertmanager would, and the notification log prevents
+//! duplicates.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -19,7 +20,8 @@ use crate::{
     state::alert_store::Alerts,
 };
 
-/// So many groups and ends fit into one answer. Further groups keep the times that this node has given them.
+/// The maximum number of groups and ended alerts, together, that are sent to a peer. For groups that do not fit, the
+/// peer keeps its own flush times.
 const SHARED_MAX: usize = 50_000;
 
 pub(super) struct CatchUp {
@@ -29,7 +31,7 @@ pub(super) struct CatchUp {
     placer: Arc<Placer>,
     groups: Arc<Groups>,
     deliveries: Arc<Deliveries>,
-    /// When the last run began.
+    /// When the last completed catch-up began, or `None` before the first.
     done_at: Mutex<Option<Instant>>,
 }
 
@@ -50,7 +52,9 @@ impl CatchUp {
         !self.peer.is_alone() && self.done_at.lock().is_none_or(|at| Some(at) < self.alerts.pauses().returned_at())
     }
 
-    /// No group may be flushed meanwhile. A process that is paused again and again waits for nothing.
+    /// Asks the peers for their groups, and adopts their flush times. The caller must flush no group meanwhile.
+    ///
+    /// A process that is paused again and again skips this, so that its flushes do not wait.
     pub async fn run(&self, epoch: &RwLock<Epoch>) {
         let began = self.clock.monotonic();
         if self.peer.position().others > 0 && !self.alerts.pauses().is_starved() {
@@ -71,7 +75,8 @@ impl CatchUp {
         *self.done_at.lock() = Some(began);
     }
 
-    /// The groups that have more than stored alerts; `None` while this node has to catch up itself.
+    /// Returns the groups to send to a peer that catches up, leaving out alerts that are only on disk. Returns `None`
+    /// while this node has to catch up itself.
     pub fn shared(&self) -> Option<Vec<PeerGroup>> {
         let now = self.clock.now();
         if self.is_needed() {
@@ -128,7 +133,8 @@ impl CatchUp {
 
         let interval = route.route.group_interval;
         state.schedule.adopt(theirs.times, interval, interval.max(route.route.group_wait), now);
-        // If the peer is still sending, this node has to find that message due too, or it could not take it over.
+        // If the peer is still sending, flush now. This node has to find that notification due too, or it could not
+        // take over.
         if theirs.is_sending && theirs.times.flushed_at.is_some() {
             state.schedule.add_flush(now);
         } else {

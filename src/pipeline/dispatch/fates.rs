@@ -1,5 +1,8 @@
-//! What has become of an undelivered alert, and of the alarm that reports it. The answers rest on the configuration,
-//! the alerts, the silences and the notification log, so all nodes give the same.
+//! Looks up what has become of an undelivered alert, and of the `NotificationUndelivered` alert (the *alarm*) that
+//! reports it. A *fallback* is a route that takes such alarms.
+//!
+//! The answers depend on the configuration, the alerts, the silences and the notification log. All nodes share those,
+//! and so give the same answers.
 
 use std::{sync::Arc, time::Duration};
 
@@ -29,26 +32,28 @@ use crate::{
     },
 };
 
+/// What has become of an alert whose delivery has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fate {
-    /// It fires, and the receiver still lacks it.
+    /// The alert still fires, and the receiver has not been notified of it.
     Waiting,
-    /// It has ended, and the receiver never had it.
+    /// The alert has ended, and the receiver was never notified of it.
     Over,
-    /// It was delivered, is muted, or no longer goes to that receiver.
+    /// The alert needs no reporting any more: it was delivered, is muted, or is no longer routed to that receiver.
     Settled,
 }
 
-/// When a new alarm would be sent.
+/// The timers of the fallback route that decide when a new `NotificationUndelivered` alert would be sent.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AlarmTimers {
     pub group_wait: Duration,
-    /// The `group_interval`, if the alarm would join a group that exists. It is zero if that group will be gone
-    /// within `group_wait`.
+    /// The route's `group_interval` if the alert would join an existing group, or `None` if it would create one. It is
+    /// zero if the existing group will be gone within `group_wait`.
     pub joins_interval: Option<Duration>,
 }
 
-/// One moment of the dispatcher. A reload waits until it is dropped.
+/// A view of the dispatcher's state at `now`, for queries about undelivered alerts. It holds the configuration's read
+/// lock, so a reload waits until it is dropped.
 pub(crate) struct Fates<'a> {
     pub(super) epoch: RwLockReadGuard<'a, Epoch>,
     pub(super) groups: &'a Groups,
@@ -58,12 +63,13 @@ pub(crate) struct Fates<'a> {
 }
 
 impl Fates<'_> {
-    /// Of an alert whose delivery has failed at `failed_at`.
+    /// Returns the status of `entry`, whose delivery to `watched` failed at `failed_at`.
     pub fn of(&self, entry: &Entry, watched: &Watched, failed_at: Time) -> Fate {
         let alert = entry.alert();
         let fires = entry.may_fire(self.now);
 
-        // Several routes may lead to the receiver. One that is not due yet must not keep the alarm firing.
+        // Several routes may lead to the receiver. Once one has delivered, another that is not due yet must not keep
+        // the alarm firing.
         let mut is_delivered = false;
         let mut lacking = Vec::new();
         let routes = self.epoch.router.walk(&alert.labels).into_iter().filter_map(|index| self.epoch.route(index));
@@ -86,7 +92,7 @@ impl Fates<'_> {
 
         match self.mute(&alert.labels) {
             None if fires => Fate::Waiting,
-            // Its inhibitor may have come after its end.
+            // An ended alert counts even if it is inhibited now, because the inhibition may have begun after its end.
             None | Some(Mute::Inhibited { .. }) if !fires => Fate::Over,
             _ => Fate::Settled,
         }
@@ -96,7 +102,8 @@ impl Fates<'_> {
         self.groups.get((route.index, tree::group_fingerprint(&route.route, labels)))
     }
 
-    /// Whether the receiver has got this firing. A peer may have delivered it before this node has failed.
+    /// Whether `log` shows that the receiver was notified of the current firing of `alert`. A peer may have delivered
+    /// it even before this node failed at `failed_at`.
     fn has_firing(&self, route: &RouteInfo, log: &LogEntry, alert: &Alert, failed_at: Time) -> bool {
         let hash = AlertHash::of(&alert.labels);
         let Some(fired) = last_fired(log, hash) else { return false };
@@ -107,12 +114,13 @@ impl Fates<'_> {
             return fired >= alert.accepted_at;
         }
 
-        // The first test spares a pass over the entry for each alert of a storm.
+        // The cheap first test avoids a scan of the log entry for each alert of a storm.
         fired == log.notified_at
             && Dedup::new(Some(log), None, self.now).told(&self.fact(route, alert, hash)) == Told::Firing
     }
 
-    /// The alert as delivery sees it. Only its group knows whether it has ended since the last delivered message.
+    /// Returns the alert's state as the dedup stage sees it. That comes from its group if possible, because only the
+    /// group knows whether the alert has ended since the last notification.
     fn fact(&self, route: &RouteInfo, alert: &Alert, hash: AlertHash) -> Fact {
         let in_group = self.group(route, &alert.labels).and_then(|group| {
             let mut state = group.lock();
@@ -127,7 +135,8 @@ impl Fates<'_> {
         stages.mute(labels.fingerprint(), labels)
     }
 
-    /// Those of the fallback route that waits least. `None` if no fallback route takes such an alarm.
+    /// Returns the timers of the fallback route with the shortest `group_wait`, among those that match the labels
+    /// `alarm`. Returns `None` if no fallback route matches.
     pub fn timers(&self, alarm: &Labels) -> Option<AlarmTimers> {
         let first = self.fallbacks(alarm).min_by_key(|one| one.route.group_wait)?;
         let group_wait = first.route.group_wait;
@@ -141,7 +150,8 @@ impl Fates<'_> {
         Some(AlarmTimers { group_wait, joins_interval: self.group(first, alarm).map(interval) })
     }
 
-    /// Whether the alarm is muted, or some fallback has got it and each other one has had its turn.
+    /// Whether the `NotificationUndelivered` alert `alarm` has done its job. That is so if it is muted, or if one
+    /// fallback route has delivered it and the `group_wait` of all others has passed.
     pub fn is_reported(&self, alarm: &Alert) -> bool {
         let hash = AlertHash::of(&alarm.labels);
         let has_it = |route: &RouteInfo| {

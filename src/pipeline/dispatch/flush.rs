@@ -1,4 +1,4 @@
-//! Takes a group through one flush: the stages find what is due, and `delivery` gets it.
+//! Runs one flush of a group: the stages find which notifications are due, and `delivery` takes them over.
 
 use std::sync::Arc;
 
@@ -60,7 +60,8 @@ impl Flusher {
         }
     }
 
-    /// Handles the group's timer that was set for `at`. Returns the attempts that the caller has to run.
+    /// Flushes `group`, unless the timer that was set for `at` is stale. Returns the attempts that the caller has to
+    /// run.
     pub fn flush(&self, group: &Arc<Group>, at: Instant) -> Vec<Attempt> {
         let absence = self.alerts.absence();
         let state = &mut *group.lock();
@@ -99,7 +100,8 @@ impl Flusher {
         attempts
     }
 
-    /// Runs the dedup stage for each integration, and submits what is due.
+    /// Runs the dedup stage for each integration, and submits the due notifications for delivery. Returns the attempts
+    /// that can start now.
     fn dispatch(
         &self,
         group: &Arc<Group>,
@@ -132,7 +134,8 @@ impl Flusher {
         reason.is_some()
     }
 
-    /// Stores in each member what the flush has found, and removes the resolved ones that nothing waits for.
+    /// Records in each member which phase the flush has found, and removes the resolved members that no notification
+    /// still needs.
     fn note_phases(
         &self,
         group: &Arc<Group>,
@@ -150,7 +153,8 @@ impl Flusher {
         let made_at = if has_ends { candidates.iter().filter_map(made_at).max() } else { None };
 
         for (member, fact) in state.members.iter_mut().zip(&found.facts) {
-            // If another node has made this flush already, what ended since then belongs to the next one.
+            // If another node has already made this flush, an alert that has ended since then belongs to the next
+            // flush.
             let ended_later = fact.phase.is_over() && made_at.is_some_and(|at| fact.ends_at > at);
             if !ended_later {
                 member.note_phase(fact, now);

@@ -1,16 +1,16 @@
-//! Drives routing, grouping, the stages and delivery, and tells `report` what they did. Nothing here knows HTTP, disks
-//! or gossip.
+//! The dispatcher: drives routing, grouping, the stages and delivery, and tells `report` what they did. Nothing here
+//! knows HTTP, disks or gossip.
 //!
-//! [`Dispatcher`] is the interface, and `runner` has the tasks. `flush` takes a group through one flush, and `attempt`
-//! takes what is due to its receiver. `catch_up` gets the flush times from a peer after a start or a pause. `fates`
-//! answers the questions of the fallback.
+//! [`Dispatcher`] is the interface, and `runner` has the tasks. `flush` runs one flush of a group, and `attempt` runs
+//! one attempt to deliver a due notification. `catch_up` gets the flush times from a peer after a start or a pause.
+//! `undelivered` has the queries behind the alert `NotificationUndelivered`.
 //!
-//! A refresh of an alert passes none of them: groups share the alert's [`Entry`] with the store and read it when they
-//! flush.
+//! A post that only refreshes an alert needs no work here, because groups share the alert's [`Entry`] with the store
+//! and read it when they flush.
 //!
 //! Lock order: the configuration (`epoch`), a group, the deliveries; all other locks are taken last. The configuration
-//! is read-locked while alerts are placed or groups are read, and write-locked while a reload routes all alerts again.
-//! docs/developing/concurrency.md has the whole order.
+//! is read-locked while alerts are added to groups or groups are read, and write-locked while a reload routes all
+//! alerts again. docs/developing/concurrency.md has the whole order.
 
 mod attempt;
 mod catch_up;
@@ -65,7 +65,7 @@ pub use super::{
     views::{GroupSnapshot, GroupView, IntegrationLog, IntegrationStatus, Selection},
 };
 
-/// Groups alerts and notifies their receivers. Cheap to clone; all clones are one dispatcher.
+/// Groups alerts and notifies their receivers. Clones are cheap, and share the same state.
 #[derive(Clone)]
 pub struct Dispatcher(Arc<Inner>);
 
@@ -90,7 +90,8 @@ struct Inner {
 }
 
 impl Dispatcher {
-    /// Nothing is dispatched before [`Dispatcher::start`], but the configuration's series and gauges exist.
+    /// Creates the dispatcher, and the metric series of its configuration. Nothing is flushed before
+    /// [`Dispatcher::start`].
     #[must_use]
     pub fn new(parts: DispatcherParts, plan: &Plan) -> Self {
         let epoch = Arc::new(RwLock::new(Epoch::new(plan, 1, &parts.metrics)));
@@ -136,13 +137,13 @@ impl Dispatcher {
         }
     }
 
-    /// Checks for ever that flushes move. They are stalled when not one has finished within `limit`. A backlog is no
-    /// stall.
+    /// Returns a watchdog future that never completes. It marks the dispatcher as stalled while the flush task has made
+    /// no progress for `limit`. A task that is working through a backlog is not stalled.
     pub fn watch(&self, limit: Duration) -> impl Future<Output = ()> + use<> {
         self.0.runner.clone().watch(limit)
     }
 
-    /// What [`Dispatcher::watch`] has found. It takes no lock.
+    /// Whether the watchdog ([`Dispatcher::watch`]) currently finds the flush task stalled. It takes no lock.
     #[must_use]
     pub fn is_stalled(&self) -> bool {
         self.0.runner.is_stalled()
@@ -178,8 +179,10 @@ impl Dispatcher {
         }
     }
 
-    /// Applies a new configuration. `alerts` lists the store; it is called under the configuration's lock, so that no
-    /// alert is missed. Groups whose route did not change keep their schedule and their deliveries.
+    /// Applies a new configuration. Groups whose route did not change keep their schedule and their deliveries.
+    ///
+    /// `alerts` returns all alerts of the store. It is called under the configuration's lock, so that no alert is
+    /// missed.
     pub fn reload(&self, plan: &Plan, alerts: &dyn Fn() -> Vec<Arc<Entry>>) {
         let mut epoch = self.0.epoch.write();
         let new = Epoch::new(plan, epoch.number + 1, &self.0.metrics);
@@ -192,8 +195,10 @@ impl Dispatcher {
         self.0.deliveries.reloaded(&epoch);
     }
 
-    /// These alerts were dropped from the store. `current` looks one up there: an alert that was posted again meanwhile
-    /// has a new entry, which is not forgotten.
+    /// Drops what the router, the inhibitor and the groups remember of alerts that were removed from the store.
+    ///
+    /// `current` looks an alert up in the store. An alert that was posted again meanwhile has a new entry there, which
+    /// the inhibitor keeps.
     pub fn forget(&self, fingerprints: &[Fingerprint], current: impl Fn(Fingerprint) -> Option<Arc<Entry>>) {
         let epoch = blocking::read(&self.0.epoch);
         epoch.router.forget(fingerprints);
@@ -207,31 +212,34 @@ impl Dispatcher {
         }
     }
 
-    /// Takes alerts out of their groups that gave way in the store, whatever is due for them.
+    /// Removes the evicted `entries` from their groups, even if a notification is due.
     pub fn evict(&self, entries: &[Arc<Entry>]) {
         self.0.placer.evict(&blocking::read(&self.0.epoch), entries);
         self.0.change_count.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// What the groups take of the memory budget.
+    /// Returns the estimated memory of all groups, without their alerts. It counts against the memory budget for
+    /// alerts.
     #[must_use]
     pub fn groups_bytes(&self) -> usize {
         self.0.groups.bytes()
     }
 
-    /// The inhibition rules in force, with the alerts that they know. Waits while a configuration is loaded.
+    /// Returns the current configuration's inhibitor, with its rules and source alerts. Blocks during a reload.
     #[must_use]
     pub fn inhibitor(&self) -> Arc<Inhibitor> {
         Arc::clone(&blocking::read(&self.0.epoch).inhibitor)
     }
 
-    /// Whether a group still holds the alert. A group holds a resolved alert until it has been notified.
+    /// Whether any group still has the alert. A resolved alert stays in its group until its resolution has been
+    /// notified.
     #[must_use]
     pub fn holds(&self, entry: &Entry) -> bool {
         !self.0.placer.groups_of(&blocking::read(&self.0.epoch), entry).is_empty()
     }
 
-    /// Those of the log's keys that belong to no group. Before the start that is not known of any.
+    /// Returns those of the notification log's `keys` that belong to no current group. Returns an empty set before
+    /// [`Dispatcher::start`], because the groups are not known yet.
     #[must_use]
     pub fn unused_keys(&self, mut keys: HashSet<LogKey>) -> HashSet<LogKey> {
         if !self.0.started.load(Ordering::Relaxed) {
@@ -247,12 +255,14 @@ impl Dispatcher {
         keys
     }
 
-    /// Records an event for each group that has this posted alert already. To be called before [`Self::observe`].
+    /// Tells the event recorder that the alert was posted again, once for each group that already has it. Call this
+    /// before [`Self::observe`].
     pub fn report_repost(&self, entry: &Entry) {
         self.0.placer.report_repost(&blocking::read(&self.0.epoch), entry);
     }
 
-    /// The alerts of the group that a peer asks about. `None` if there is no such group, or it has another key here.
+    /// Returns the alerts of the group that a peer asks about. Returns `None` if this node has no such group, or if its
+    /// group key differs from the one in `key`.
     #[must_use]
     pub fn members_of(&self, route: usize, group: Fingerprint, key: &LogKey) -> Option<Vec<Arc<Entry>>> {
         let index = tree::RouteIndex(u32::try_from(route).ok()?);
@@ -265,17 +275,18 @@ impl Dispatcher {
         Some(state.members.iter().map(|member| member.entry.clone()).collect())
     }
 
-    /// The groups for a peer that was away; `None` while this node has to catch up itself.
+    /// Returns the groups' flush times and ended alerts, for a peer that catches up after a start or a pause. Returns
+    /// `None` while this node has to catch up itself.
     #[must_use]
     pub fn shared_groups(&self) -> Option<Vec<PeerGroup>> {
         let _no_reload = blocking::read(&self.0.epoch);
         self.0.catch_up.shared()
     }
 
-    /// Puts alerts back into their groups that a sender has resolved, and that a peer's log entry has as firing.
-    /// `current` looks one up in the store.
+    /// Puts resolved alerts back into their groups if a peer's log entry, `logged`, has them as firing, so that their
+    /// resolution is notified. Only explicitly resolved alerts count. `current` looks an alert up in the store.
     pub fn reopen(&self, key: &LogKey, logged: &LogEntry, current: impl Fn(Fingerprint) -> Option<Arc<Entry>>) {
-        // For an integration that takes no resolutions, a noted end is all that there is to do.
+        // An integration without `send_resolved` only needs the end recorded in its log entry.
         let takes_ends = LazyCell::new(|| blocking::read(&self.0.epoch).sends_resolved(key));
 
         for (alert, has_end) in self.0.groups.finished.open_in(logged) {
@@ -291,7 +302,7 @@ impl Dispatcher {
         }
     }
 
-    /// Makes a delivery that waits for peers decide again.
+    /// Wakes the delivery for `key` if it is waiting for peers, so that it decides again whether to send.
     pub fn reconsider(&self, key: &LogKey) {
         self.0.deliveries.wake(key);
     }
@@ -301,15 +312,17 @@ impl Dispatcher {
         blocking::read(&self.0.epoch).router.prefetch(alerts);
     }
 
-    /// The receivers of the alert's routes in tree order, repetitions included.
+    /// Returns the receiver of each route that matches the alert, in the order of the routing tree. A receiver may
+    /// occur more than once.
     #[must_use]
     pub fn receivers_of(&self, fingerprint: Fingerprint, labels: &Labels) -> Arc<[Arc<str>]> {
         blocking::read(&self.0.epoch).router.paths_of(fingerprint, labels).receivers.clone()
     }
 
-    /// Groups with their alerts, sorted by labels, then by receiver. `select` is asked once for each group, by its
-    /// labels and its receiver. Groups without any alert that is wanted are left out. Waits while a configuration is
-    /// loaded.
+    /// Returns the groups with their alerts, sorted by group labels and then by receiver. Blocks during a reload.
+    ///
+    /// `select` is called once for each group, with its labels and receiver, and chooses which of its alerts to
+    /// include. A group with no chosen alert is left out.
     #[must_use]
     pub fn groups<W: Fn(&Labels) -> bool>(
         &self,
@@ -320,7 +333,8 @@ impl Dispatcher {
         GroupView::sorted(self.0.groups.all(), |group| GroupView::of(group, now, &self.0.external_url, &select))
     }
 
-    /// Ends that are held back at the moment.
+    /// Reports whether resolutions of expired alerts are being postponed because of unreachable peers, until when, and
+    /// for which peers. Returns `None` if none is postponed at `now`.
     #[must_use]
     pub fn held_ends(&self, now: Time) -> Option<HeldEnds> {
         let mut held = self.0.reporter.held_ends().filter(|held| held.until > now)?;
@@ -329,7 +343,7 @@ impl Dispatcher {
         (!held.peers.is_empty()).then_some(held)
     }
 
-    /// All groups, in no order. Waits while a configuration is loaded.
+    /// Returns a snapshot of every group, in no particular order. Blocks during a reload.
     #[must_use]
     pub fn group_snapshots(&self, now: Time) -> Vec<GroupSnapshot> {
         let epoch = blocking::read(&self.0.epoch);
@@ -338,24 +352,26 @@ impl Dispatcher {
         groups.into_iter().filter_map(|group| GroupSnapshot::of(group, now)).collect()
     }
 
-    /// Grows when an alert is added, changed or resolved by a post or a peer. A refresh does not count.
+    /// Returns a counter that grows whenever a post or a peer adds, changes or resolves an alert, and when alerts are
+    /// evicted. A refresh does not count.
     #[must_use]
     pub fn change_count(&self) -> u64 {
         self.0.change_count.load(Ordering::Relaxed)
     }
 
-    /// Notifications whose last attempt on this node failed, and those that are queued behind them.
+    /// Returns the deliveries whose last attempt on this node has failed, and those that are queued behind them.
     #[must_use]
     pub fn failing_deliveries(&self) -> Vec<(LogKey, DeliveryStatus)> {
         self.0.deliveries.failing()
     }
 
-    /// Whether any receiver has a fallback.
+    /// Whether any receiver has a fallback, which is a route for `NotificationUndelivered` that watches it.
     pub(crate) fn has_watches(&self) -> bool {
         !blocking::read(&self.0.epoch).watches.is_empty()
     }
 
-    /// The firings that this node has failed to deliver to such receivers since the last call.
+    /// Takes the firing alerts that this node has failed to deliver since the last call, for the receivers that have a
+    /// fallback.
     pub(crate) fn take_missed(&self) -> MissedByIntegration {
         self.0.deliveries.missed.take()
     }
@@ -365,19 +381,20 @@ impl Dispatcher {
         Fates { epoch: blocking::read(epoch), groups, nflog, silences, now }
     }
 
-    /// The log entry of each integration of the group's receiver.
+    /// Returns the notification log's entry for each integration of the group's receiver.
     #[must_use]
     pub fn log_entries(&self, group: &GroupSnapshot) -> Vec<IntegrationLog> {
         self.0.inspector.log_entries(group)
     }
 
-    /// The status of each integration of the group's receiver, in the order of the configuration.
+    /// Returns the status of each integration of the group's receiver, in the order of the configuration.
     #[must_use]
     pub fn integration_statuses(&self, group: &GroupSnapshot) -> Vec<IntegrationStatus> {
         self.integration_statuses_for(group, None)
     }
 
-    /// The same, including when `alert` was last notified.
+    /// Returns the statuses like [`Dispatcher::integration_statuses`], each with the time at which `alert` was last
+    /// notified.
     #[must_use]
     pub fn integration_statuses_for(&self, group: &GroupSnapshot, alert: Option<&Labels>) -> Vec<IntegrationStatus> {
         self.0.inspector.statuses(group, alert)
@@ -389,14 +406,16 @@ impl Dispatcher {
         blocking::read(&self.0.epoch).router.walk(labels).into_iter().map(|index| index.0 as usize).collect()
     }
 
-    /// What keeps these labels from up to `limit` further receivers, the nearest first.
+    /// Explains why an alert with these `labels` does not reach other receivers. Returns at most `limit` receivers, and
+    /// the one that it misses most narrowly comes first.
     #[must_use]
     pub fn misses_of(&self, labels: &Labels, limit: usize) -> Vec<Miss> {
         let router = Arc::clone(&blocking::read(&self.0.epoch).router);
         router.misses(labels, limit)
     }
 
-    /// Frees unused capacity; call it every `--dispatch.maintenance-interval`. Empty groups are removed without it.
+    /// Frees unused capacity. Call it every `--dispatch.maintenance-interval`. Empty groups are removed at once, and do
+    /// not wait for this call.
     pub fn maintain(&self) {
         blocking::read(&self.0.epoch).router.shrink();
         self.0.groups.shrink();
@@ -404,14 +423,15 @@ impl Dispatcher {
         self.0.reporter.sweep();
     }
 
-    /// Sets `alertmanager_alerts`, once groups run: to be called before a scrape.
+    /// Updates the gauge `alertmanager_alerts`. Call it before a scrape. Does nothing until the dispatcher has started.
     pub fn count_alerts(&self) {
         if self.0.started.load(Ordering::Relaxed) {
             self.0.groups.count_alerts();
         }
     }
 
-    /// To be called before a scrape, which does not wait for a reload.
+    /// Updates the gauge `alertmanager_notification_failing_seconds`. Call it before a scrape. Does nothing during a
+    /// reload, so that the scrape does not block.
     pub fn measure_failures(&self) {
         if let Some(epoch) = self.0.epoch.try_read() {
             self.0.reporter.failing(&epoch, &self.0.deliveries.failing());

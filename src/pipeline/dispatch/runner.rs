@@ -34,7 +34,7 @@ use crate::{
 /// The timer task yields to other tasks after this many timers.
 const TIMERS_IN_A_ROW_MAX: usize = 8;
 
-/// So many checks in a row make a stall.
+/// The number of consecutive watchdog checks without progress after which the timer task counts as stalled.
 const CHECKS: u32 = 6;
 
 pub(super) struct Runner {
@@ -47,9 +47,9 @@ pub(super) struct Runner {
     bookkeeper: Arc<Bookkeeper>,
     sweeper: Arc<GroupSweeper>,
     reporter: Arc<Reporter>,
-    /// Set by each round of the timer task.
+    /// Whether the timer task has gone through its loop since the watchdog's last check.
     has_moved: AtomicBool,
-    /// How many checks in a row have found that it has not moved.
+    /// The number of consecutive watchdog checks that have found no progress.
     missed_checks: AtomicU32,
 }
 
@@ -106,7 +106,8 @@ impl Runner {
         }
     }
 
-    /// Waits for the next timer. After a pause of the process, the posts that have queued up are read first.
+    /// Sleeps until the next timer, or until a pause of the process has ended. After a pause it sleeps a little longer,
+    /// so that the posts that have queued up are read before the next flush.
     async fn sleep(&self, until: Option<Instant>) {
         tokio::select! {
             biased;
@@ -121,8 +122,8 @@ impl Runner {
         }
     }
 
-    /// See [`super::Dispatcher::watch`]. It counts checks and not time, so that a pause of the whole process is no
-    /// stall.
+    /// The watchdog behind [`super::Dispatcher::watch`]. It counts checks instead of measuring time, so that a pause of
+    /// the whole process is not mistaken for a stall.
     pub async fn watch(self: Arc<Self>, limit: Duration) {
         loop {
             self.timers.interrupt();
@@ -146,7 +147,8 @@ impl Runner {
         self.missed_checks.load(Ordering::Relaxed) >= CHECKS
     }
 
-    /// See [`super::Dispatcher::shutdown`].
+    /// Stops flushes and new attempts, and waits for the running attempts. Those still running after `grace` are
+    /// abandoned.
     pub async fn shutdown(&self, grace: Duration) {
         self.deliveries.stop();
         self.timers.stop();
@@ -197,7 +199,7 @@ impl Runner {
         });
     }
 
-    /// An attempt from start to end.
+    /// Runs `attempt`, records and reports its outcome, and releases its concurrency slot.
     async fn attempt(&self, attempt: &mut Attempt) {
         let span = self.reporter.attempt_span(attempt);
         let outcome = span.enter(self.courier.run(attempt)).await;

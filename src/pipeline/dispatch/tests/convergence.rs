@@ -1,5 +1,5 @@
-//! Whatever happens to a node, in the end every receiver has the current state, and nothing that should have been
-//! notified is lost. Random histories, each from a seed.
+//! Runs random sequences of posts, faults, reloads and restarts, each from a seed. In the end, every receiver must have
+//! the current state of every alert.
 
 use std::collections::{HashMap, HashSet};
 
@@ -36,7 +36,7 @@ impl Dice {
     }
 }
 
-/// The last notified state of each alert: whether it fires.
+/// Maps each alert's name to whether the receiver was last notified of it as firing.
 fn last_states(hook: &Hook) -> HashMap<String, bool> {
     let mut last_states = HashMap::new();
     for received in hook.requests().iter().filter(|received| received.accepted) {
@@ -76,7 +76,7 @@ async fn history(seed: u64) {
 
     w.hook(0).script([]);
     w.hook(1).script([]);
-    // A hanging attempt is cut off after a minute, a doubled limit later.
+    // Leave time for hanging attempts: the first is cut off after a minute, and the limit then doubles.
     w.at(now + 3000.0).await;
 
     let all = last_states(&w.hook(0));
@@ -104,7 +104,7 @@ async fn in_the_end_every_receiver_has_the_current_state() {
     }
 }
 
-/// More of them with `CARILLON_SEEDS`.
+/// Returns the number of seeds to run, which `CARILLON_SEEDS` can override.
 fn seeds() -> u64 {
     crate::base::random::count_from("CARILLON_SEEDS", 12)
 }

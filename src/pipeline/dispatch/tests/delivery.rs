@@ -2,7 +2,7 @@
 
 use super::world::{Answer, Setup, World};
 
-/// When the requests began, in seconds. There must be exactly `N`.
+/// Returns the second at which each request began. Panics unless there were exactly `N` requests.
 fn starts<const N: usize>(w: &World) -> [f64; N] {
     w.hook(0).requests().iter().map(|received| received.at).collect::<Vec<_>>().try_into().unwrap()
 }

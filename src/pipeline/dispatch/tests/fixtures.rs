@@ -8,7 +8,7 @@ use crate::{
     state::silence::{Draft, MatcherText, Query, Silences},
 };
 
-/// Silences what `matcher` fits from now on.
+/// Creates a silence for `matcher` that lasts from now to `until`.
 pub async fn silence(silences: &Silences, matcher: &str, until: Time) {
     let matchers = Matchers::new(parse_matchers(ParseMode::Utf8, matcher).unwrap());
     let text = |m: &Matcher| MatcherText { op: m.op(), name: m.name().to_owned(), value: m.value().to_owned() };

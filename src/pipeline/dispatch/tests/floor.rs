@@ -1,4 +1,4 @@
-//! Each mechanism is broken on purpose, and the page arrives.
+//! The send deadline: each reason to wait is made to last for ever, and the notification must still be sent.
 
 use std::time::Duration;
 
@@ -10,6 +10,9 @@ use crate::state::nflog::LogKey;
 
 const FORCED: &str = "notifications_forced_total";
 
+/// Fires one alert among `peers`, and runs for `seconds`. Returns the accepted notifications, and how many of them the
+/// send deadline has forced.
+///
 /// The alert is due at second 30. An Alertmanager in the second position would send at 45.
 async fn page(peers: Scripted, seconds: f64) -> (Vec<String>, u64) {
     let w = World::new(Setup { peer: peers.peer(), ..Setup::new(30.0, 300.0, 3600.0) });

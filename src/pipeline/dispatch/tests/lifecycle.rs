@@ -1,4 +1,4 @@
-//! What outlives reloads, restarts and shutdowns.
+//! How groups and deliveries behave across reloads, restarts and shutdowns.
 
 use std::time::Duration;
 
@@ -35,7 +35,8 @@ async fn an_end_that_was_notified_makes_no_group_after_a_restart() {
     assert_eq!(w.hook(0).requests().len(), 2);
 }
 
-/// What seems to fire after a restart, and was notified as resolved, does not cut short the wait of others.
+/// An alert that the disk has as firing, but that was notified as resolved, does not shorten a new alert's
+/// `group_wait`.
 #[tokio::test(start_paused = true)]
 async fn an_alert_that_comes_soon_after_a_restart_waits_as_ever() {
     for is_before_groups in [false, true] {
@@ -60,7 +61,7 @@ async fn an_alert_that_comes_soon_after_a_restart_waits_as_ever() {
 
 #[tokio::test(start_paused = true)]
 async fn old_resolved_alerts_from_peers_do_not_cut_short_the_wait_of_others() {
-    // An end that a sender posts first begins the group, as in Alertmanager.
+    // A resolved alert that a sender posts first creates the group, as in Alertmanager.
     for (order, is_from_peer, at) in
         [(["old", "b"], true, 10), (["b", "old"], true, 10), (["b", "old"], false, 10), (["old", "b"], false, 8)]
     {
@@ -144,7 +145,7 @@ async fn an_open_group_moves_to_the_ticks_at_which_another_node_notified_it() {
     w.fire(&["b"]);
     w.at(140.0).await;
 
-    // Not at 31: the receiver was notified of the group at 24.
+    // Not at 31, because the other node's flush at 24 has moved the schedule.
     let expected = ["1.0 first notification: a", "34.0 new alerts added: a b", "134.0 repeat interval elapsed: a b"];
     assert_eq!(w.hook(0).accepted(), expected);
 }
@@ -171,7 +172,7 @@ async fn a_group_whose_route_changed_does_not_send_what_is_in_flight() {
     w.fire(&["a"]);
     w.at(1.0).await;
 
-    // Other group labels make another group, of the same key since the alert lacks the label.
+    // A different `group_by` creates a new group. Its key is the same, because the alert lacks the label.
     w.reload(Setup { group_by: vec!["zone"], ..setup });
     w.at(20.5).await;
     assert_eq!(w.hook(0).requests().len(), 1);
@@ -360,7 +361,7 @@ async fn the_same_holds_if_it_seems_to_have_expired_and_the_group_was_notified_b
 
 #[tokio::test(start_paused = true)]
 async fn an_end_from_before_the_restart_that_is_posted_first_holds_up_nothing() {
-    // Until when the disk says that it fires, and since when its sender says so.
+    // `until` is the alert's end on disk, and `since` is the start that its sender gives after the restart.
     for (until, since) in [(60.0, 0.5), (60.0, 1.0), (51.0, 52.0)] {
         let w = World::new(Setup::new(0.4, 60.0, 36000.0));
         let post = |w: &World, name: &str, starts: f64, ends: f64| {
@@ -482,7 +483,7 @@ async fn an_end_that_is_due_in_a_removed_group_is_notified_by_the_one_that_takes
     assert_eq!(w.hook(0).accepted()[3..], ["10.0 all alerts resolved:  / c", "13.0 first notification: b / a"]);
 }
 
-/// A process that was stopped, and a machine that was suspended: its monotonic clock did not move.
+/// The jump of the virtual clock by 45 s stands for a process that was stopped for that long.
 #[tokio::test(start_paused = true)]
 async fn what_expired_during_a_pause_is_held_until_its_sender_can_have_repeated_it() {
     let w = World::new(Setup { resolve_timeout: 20.0, ..Setup::new(1.0, 10.0, 3600.0) });
@@ -610,7 +611,8 @@ async fn a_logged_end_that_a_script_repeats_after_its_collection_joins_no_group(
     assert_eq!((w.hook(0).accepted().len(), w.groups()), (2, 0));
 }
 
-/// A rule gives a link, so its alert is no event.
+/// Posts an alert with a `generatorURL`, as a Prometheus rule does. Without one it would count as a script's single
+/// post.
 fn post_rule(w: &World, name: &str, starts: f64, ends: f64) {
     let mut posted = w.posted(&[("alertname", name)], Some(w.time(starts)), Some(w.time(ends)));
     posted.generator_url = "http://prometheus/".into();

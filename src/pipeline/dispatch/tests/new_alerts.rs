@@ -5,7 +5,7 @@ use super::{
     world::{Received, Setup, World},
 };
 
-/// The names of the new alerts in each accepted message.
+/// Returns the names of the newly firing alerts in each accepted notification.
 fn news(w: &World, hook: usize) -> Vec<String> {
     let names = |request: &Received| {
         assert_eq!(request.alerts.len(), request.known.len());

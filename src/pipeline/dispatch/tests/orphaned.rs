@@ -14,7 +14,7 @@ async fn ends_wait_for_it_and_what_fires_does_not() {
     w.fire(&["a", "b"]);
     w.at(5.0).await;
 
-    // One is ended, the other runs out.
+    // Alert `a` is resolved explicitly, and `b` expires.
     w.resolve(&["a"]);
     w.put(&[w.posted(&[("alertname", "b")], Some(w.time(0.0)), Some(w.time(9.0)))]);
     w.at(12.0).await;

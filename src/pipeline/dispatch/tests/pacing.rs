@@ -2,7 +2,8 @@
 
 use super::world::{Setup, World};
 
-/// The integration admits nothing before second 100, and `a` has been due since second 1.
+/// Returns a world at second 30, in which `a` has been due since second 1, and the integration's rate limit allows
+/// nothing before second 100.
 async fn waiting() -> World {
     let world = World::new(Setup::new(1.0, 10.0, 3600.0));
     world.hook(0).admit_from(100.0);

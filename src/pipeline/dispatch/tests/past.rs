@@ -1,11 +1,11 @@
-//! What a notification costs does not depend on how many came before it.
+//! The cost of a notification does not grow with the number of earlier notifications.
 
 use std::time::Duration;
 
 use super::world::{Setup, World};
 use crate::state::nflog::Nflog;
 
-/// The record of the log entry is what a notification writes to disk and sends to each peer.
+/// The size of the encoded log entry matters, because each notification writes it to disk and sends it to every peer.
 #[tokio::test(start_paused = true)]
 #[ignore = "long tier"]
 async fn thirty_days_of_ever_new_alerts_leave_the_record_as_it_was_on_the_first() {
@@ -23,7 +23,7 @@ async fn thirty_days_of_ever_new_alerts_leave_the_record_as_it_was_on_the_first(
 
             w.resolve(&names);
             w.hop(1).await;
-            // Posts right after a pause may be from its backlog.
+            // Posts right after a pause would be treated as having queued up during it.
             tokio::time::sleep(Duration::from_secs(5)).await;
         }
 

@@ -1,4 +1,4 @@
-//! What a flush has found due keeps its retries, through a short mute and when its group starts over.
+//! A due notification keeps being retried through a short mute, and when its group begins a new `group_wait`.
 
 use super::{
     fixtures::silence,
@@ -11,7 +11,8 @@ fn messages(w: &World) -> Vec<String> {
     accepted.map(|request| format!("{}/{}", request.firing.join(" "), request.resolved.join(" "))).collect()
 }
 
-/// Silences the alert `a` between two seconds, and returns at the second one. No request meanwhile may have it.
+/// Silences the alert `a` from second `from` to second `until`, and waits until then. Asserts that no request in
+/// between lists the alert.
 async fn mute(w: &World, from: f64, until: f64) {
     w.at(from).await;
     silence(&w.silences, "alertname=a", w.time(until)).await;
@@ -145,7 +146,7 @@ async fn suspended_retries_leave_other_changes_to_the_next_flush() {
     }
 }
 
-/// A group whose alert `source` inhibits `target`.
+/// Returns a world in which the alert `source` inhibits the alert `target`.
 fn world_with_inhibition() -> World {
     let rule = serde_json::json!({"source_matchers": ["alertname=source"], "target_matchers": ["alertname=target"]});
     World::new(Setup { inhibit: vec![rule], ..Setup::new(0.0, 300.0, 3600.0) })

@@ -1,4 +1,4 @@
-//! The cluster around the second of two nodes, with the faults that a test chooses.
+//! A mock cluster in which this node is the second of two, with the faults that a test chooses.
 
 use std::{sync::Arc, time::Duration};
 
@@ -27,7 +27,8 @@ pub struct Scripted {
     pub in_flight_until: Option<Instant>,
     /// Until when the receiver may accept the request of a node that has died.
     pub orphan_until: Option<Instant>,
-    /// Until when each of the Alertmanagers before this node is a member. Each takes 5 s.
+    /// When each of the Alertmanagers that go before this node leaves the cluster. Until then, each adds 5 s to this
+    /// node's wait.
     pub alertmanagers_until: [Option<Instant>; 2],
 }
 

@@ -1,4 +1,4 @@
-//! `--silences.send-resolved`.
+//! How resolutions pass silences with `--silences.send-resolved`.
 
 use super::{
     fixtures::silence,

@@ -1,4 +1,4 @@
-//! The timelines of tests/alertmanager/pipeline.md that concern one node, and what groups do besides.
+//! The single-node timelines of tests/alertmanager/pipeline.md, and further behaviour of groups over time.
 
 use super::{
     fixtures,
@@ -337,7 +337,7 @@ async fn what_fired_and_ended_inside_a_mute_interval_is_never_notified() {
     assert!(w.metric("notifications_suppressed_total{reason=\"mute_time_interval\"}") >= 20);
 }
 
-/// The interval begins after 60 s, between the flushes at 50 and 110 s.
+/// The mute interval begins at second 60, between the flushes at 50 and 110.
 #[tokio::test(start_paused = true)]
 async fn a_mute_interval_that_begins_during_retries_counts_from_the_next_flush() {
     for (back_at, expected) in [(65.0, &["first notification: due"][..]), (115.0, &[])] {
@@ -453,7 +453,7 @@ async fn a_muted_end_does_not_hold_up_a_new_alert_of_its_group() {
     assert_eq!(w.hook(0).accepted()[3], "201.0 first notification: third");
 }
 
-/// The table of what happens when a silence ends, with a group interval of 10 s.
+/// Goes through the ways in which a silence can end, with a `group_interval` of 10 s.
 #[tokio::test(start_paused = true)]
 async fn what_still_fires_when_its_silence_ends_is_notified_again_once() {
     let w = World::new(Setup::new(0.0, 10.0, 3600.0));

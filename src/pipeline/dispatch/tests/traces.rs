@@ -7,7 +7,7 @@ use crate::{
 };
 
 fn traced(setup: Setup, fraction: f64) -> (World, Recorder) {
-    // The clock of the world: it begins at this moment too.
+    // The tracer's clock starts at the same time as the clock of `World`.
     let clock = Clock::simulated(Time::from_timestamp(1_800_000_000, 0).unwrap());
     let (tracer, recorder) = recording_tracer(&clock, fraction);
     (World::new(Setup { tracer, ..setup }), recorder)

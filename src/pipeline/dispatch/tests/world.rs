@@ -1,5 +1,5 @@
-//! A node's dispatch in virtual time: a whole node, with receivers that record their requests
-//! and answer from a script.
+//! The test fixture: one whole node in virtual time, with mock receivers that record their requests and answer from a
+//! script.
 
 use std::{
     borrow::Cow,
@@ -29,12 +29,12 @@ use crate::{
     state::{alert_store::Alerts, nflog::Nflog, silence::Silences},
 };
 
-/// What a receiver does with the next request; when the script is over, it takes everything at once.
+/// How a mock receiver answers one request. Once its script is used up, it accepts every request at once.
 #[derive(Clone, Debug)]
 pub enum Answer {
     Accept,
     AcceptAfter(f64),
-    /// Has the message at once, and says so later.
+    /// Receives the whole message at once, and confirms it after this many seconds.
     ConfirmAfter(f64),
     Status(u16),
     /// Answers 503 after this many seconds.
@@ -42,7 +42,7 @@ pub enum Answer {
     RetryAfter(u64),
     /// A mail server defers one of several addresses.
     DeferOne,
-    /// The same, for greylisting.
+    /// A mail server greylists one of several addresses.
     GreylistOne,
     Hang,
     Panic,
@@ -51,7 +51,7 @@ pub enum Answer {
 /// A request that reached a receiver.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Received {
-    /// Seconds since the start of the world, when the request began.
+    /// When the request began, in seconds since the start of the test.
     pub at: f64,
     pub reason: &'static str,
     pub firing: Vec<String>,
@@ -62,11 +62,12 @@ pub struct Received {
     pub known: Vec<bool>,
 }
 
+/// A mock integration that records its requests and answers them from a script.
 pub struct Hook {
     began: Instant,
     clock: Clock,
     script: Mutex<VecDeque<Answer>>,
-    /// Answers 503 until then, and always to messages of these alerts.
+    /// The second until which all requests get a 503, and the names of the alerts whose firing always gets one.
     refuses: Mutex<(f64, Vec<String>)>,
     admits_from: Mutex<Option<Instant>>,
     requests: Mutex<Vec<Received>>,
@@ -78,7 +79,7 @@ impl Hook {
         *self.script.lock().unwrap() = answers.into_iter().collect();
     }
 
-    /// Makes it a paced integration that has no room before this second.
+    /// Gives the integration a rate limit that allows no request before second `seconds`.
     pub fn admit_from(&self, seconds: f64) {
         *self.admits_from.lock().unwrap() = Some(self.began + Duration::from_secs_f64(seconds));
     }
@@ -88,7 +89,7 @@ impl Hook {
         self.refuses.lock().unwrap().0 = seconds;
     }
 
-    /// Answers 503 to messages that have one of these.
+    /// Answers 503 to every notification in which one of the alerts `names` is firing.
     pub fn refuse(&self, names: &[&str]) {
         self.refuses.lock().unwrap().1 = names.iter().map(|name| (*name).to_owned()).collect();
     }
@@ -102,12 +103,13 @@ impl Hook {
         self.requests.lock().unwrap().clone()
     }
 
-    /// Most requests at one moment.
+    /// Returns the highest number of requests that were in flight at the same time.
     pub fn most_at_once(&self) -> usize {
         self.in_flight.lock().unwrap().1
     }
 
-    /// `2.0 first notification: a b / c` for each request that was accepted.
+    /// Returns a line for each accepted request, such as `2.0 first notification: a b / c`. It has the second, the
+    /// reason, the firing alerts, and the resolved ones after the slash.
     pub fn accepted(&self) -> Vec<String> {
         self.requests().iter().filter(|received| received.accepted).map(Received::line).collect()
     }
@@ -213,7 +215,7 @@ fn refused(status: u16, retry_after: Option<Duration>) -> NotifyError {
     }
 }
 
-/// Settings of a world. Times in seconds.
+/// The configuration and flags of a [`World`]. Times are in seconds.
 #[derive(Clone)]
 pub struct Setup {
     pub wait: f64,
@@ -223,13 +225,14 @@ pub struct Setup {
     pub resolve_timeout: f64,
     pub start_delay: f64,
     pub silences_send_resolved: bool,
-    /// Receiver `team` has one webhook for each: its `send_resolved`.
+    /// The `send_resolved` of each webhook of the receiver `team`.
     pub hooks: Vec<bool>,
     pub inhibit: Vec<Value>,
-    /// Whether all alerts take a route below the root, which `mute` mutes at these times of the day.
+    /// Whether all alerts take a child route of the root. The route is muted between the two times of day in `mute`, if
+    /// that is set.
     pub has_interval: bool,
     pub mute: Option<(&'static str, &'static str)>,
-    /// Further receivers, each below the root with `continue` and the matcher `to=~".*NAME.*"`.
+    /// The names of further receivers. Each gets a child route with `continue` and the matcher `to=~".*NAME.*"`.
     pub others: Vec<&'static str>,
     pub tracer: Tracer,
     pub peer: Peer,
@@ -257,7 +260,7 @@ impl Setup {
         }
     }
 
-    /// The configuration file.
+    /// Returns the text of the configuration file.
     fn text(&self) -> String {
         let ms = |seconds: f64| format!("{:.0}ms", seconds * 1000.0);
         let receiver = |name: &str, hooks: &[bool]| {
@@ -269,7 +272,7 @@ impl Setup {
         let child =
             |name: &&str| json!({"receiver": name, "matchers": [format!("to=~\".*{name}.*\"")], "continue": true});
         let mut routes: Vec<Value> = self.others.iter().map(child).collect();
-        // The root cannot be muted.
+        // The root route cannot have time intervals.
         if self.has_interval {
             let intervals = if self.mute.is_some() { vec!["mute"] } else { vec![] };
             routes.push(json!({"mute_time_intervals": intervals}));
@@ -331,7 +334,8 @@ impl Outside {
     }
 }
 
-/// Without a cluster and an event recorder, neither a start nor a reload waits for anything.
+/// Runs `work`, which must complete without waiting. A start and a reload do, as there is no cluster and no event
+/// recorder.
 fn at_once<T>(work: impl Future<Output = T>) -> T {
     tokio::task::unconstrained(work).now_or_never().unwrap()
 }
@@ -388,18 +392,18 @@ impl World {
         }
     }
 
-    /// A new process over the same disk.
+    /// Restarts the node on the same disk.
     pub async fn restarted(self) -> Self {
         self.restarted_and_posted(&[]).await
     }
 
-    /// The same; these posts come before groups are made.
+    /// Restarts the node on the same disk, and puts `posts` into the store before the dispatcher builds its groups.
     pub async fn restarted_and_posted(self, posts: &[Posted<'static>]) -> Self {
         self.stop().await;
         Self::boot(self.setup, self.outside, posts)
     }
 
-    /// A new process over a disk that Alertmanager wrote: it keeps no alerts.
+    /// Restarts the node with only the notification log and the silences on its disk, as Alertmanager would leave it.
     pub async fn restarted_without_alerts(self) -> Self {
         self.stop().await;
 
@@ -410,7 +414,7 @@ impl World {
         Self::boot(self.setup, Outside { disk, ..self.outside }, &[])
     }
 
-    /// A new process without clustering, over a disk that a cluster's node wrote.
+    /// Restarts the node without clustering, on a disk that looks as if a cluster's node had written it.
     pub async fn restarted_outside_its_cluster(self) -> Self {
         self.outside.disk.set_file("carillon.node", b"name n0\ngeneration 1\n".to_vec());
         self.restarted().await
@@ -427,12 +431,12 @@ impl World {
         at_once(self.node.reload()).unwrap();
     }
 
-    /// Lets time pass until this second of the world.
+    /// Lets virtual time pass until `seconds` after the start of the test.
     pub async fn at(&self, seconds: f64) {
         tokio::time::sleep_until(self.began + Duration::from_secs_f64(seconds)).await;
     }
 
-    /// Lets hours pass, of which the node runs a second each.
+    /// Lets `hours` pass quickly. The node runs for one second of each hour, and is paused for the rest.
     pub async fn hop(&self, hours: usize) {
         for _ in 0..hours {
             tokio::time::advance(Duration::from_secs(3599)).await;
@@ -444,7 +448,7 @@ impl World {
         self.start + delta(Duration::from_secs_f64(seconds))
     }
 
-    /// The hook at this place of receiver `team`.
+    /// Returns the webhook at `index` of the receiver `team`.
     pub fn hook(&self, place: usize) -> Arc<Hook> {
         self.hook_of("team", place)
     }
@@ -459,7 +463,7 @@ impl World {
         self.put(&posts);
     }
 
-    /// Posts that these ended now.
+    /// Posts the alerts `names` as resolved now.
     pub fn resolve(&self, names: &[&str]) {
         let now = self.clock.now();
         let posts: Vec<_> = names
@@ -505,7 +509,8 @@ impl World {
         line.and_then(|line| line.rsplit(' ').next()?.parse().ok()).unwrap_or(0)
     }
 
-    /// `total requests failed_requests failed_notifications{reason}` of webhooks.
+    /// Returns the webhooks' counters of notifications, requests, failed requests, and notifications that failed with
+    /// `reason`.
     pub fn counts(&self, reason: &str) -> [u64; 4] {
         [
             self.metric("notifications_total{integration=\"webhook\"}"),
@@ -515,7 +520,7 @@ impl World {
         ]
     }
 
-    /// As the API shows them.
+    /// Returns all groups as the API shows them.
     pub fn shown(&self) -> Vec<GroupView> {
         self.dispatcher.groups(|_, _| Selection::<fn(&Labels) -> bool>::All)
     }
