@@ -1,5 +1,6 @@
-//! Notifying beside Alertmanagers, which cannot be asked and know no claims (docs/developing/mixed-cluster.md). This
-//! node waits for their positions, and reads their state before it sends.
+//! Coordinates notifications with the Alertmanagers of a mixed cluster (docs/developing/mixed-cluster.md). An
+//! Alertmanager cannot be asked whether it is sending. So this node waits until the turns of the Alertmanagers before
+//! it have passed, and fetches their silences and notification log (a *read*) before it sends.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -23,18 +24,22 @@ use crate::{
     },
 };
 
-/// The time for a read in all, as for the question that runs beside it.
+/// The overall timeout for fetching the Alertmanagers' state. It equals the timeout for asking the peers, which happens
+/// concurrently.
 const READ_LIMIT: Duration = Duration::from_secs(1);
-/// How long the reader waits for the Alertmanagers on behalf of a peer, and how long that peer waits for the reader.
+/// The timeout for fetching the Alertmanagers' state on behalf of a peer.
 const READ_FOR_PEER_LIMIT: Duration = Duration::from_millis(500);
+/// How long this node waits for the peer that fetches the Alertmanagers' state on its behalf.
 const READER_LIMIT: Duration = Duration::from_millis(600);
-/// Beyond this, a group counts as theirs only while its last notification is.
+/// The maximum size of `Alertmanagers::their_groups`. For a key that does not fit, the Alertmanagers go first only
+/// while its last notification is from one of them.
 const THEIR_GROUPS_MAX: usize = 200_000;
 
 pub(super) struct Alertmanagers {
     membership: Arc<Membership>,
     nflog: Arc<Nflog>,
-    /// The keys that an Alertmanager has notified since their group opened.
+    /// The log keys that an Alertmanager has notified since their group began to fire. The Alertmanagers go first for
+    /// these.
     their_groups: Mutex<BTreeSet<KeyId>>,
 }
 
@@ -43,23 +48,26 @@ impl Alertmanagers {
         Alertmanagers { membership, nflog, their_groups: Mutex::default() }
     }
 
-    /// What to add to this node's delay among the Carillon nodes.
+    /// Returns how long this node has to wait for Alertmanagers before it notifies `key`. That is added to its wait for
+    /// the other Carillon nodes.
     pub fn delay(&self, key: &LogKey, roster: &Roster) -> Duration {
         self.view().map_or(Duration::ZERO, |view| delay(&view, roster, self.is_their_group(key)))
     }
 
-    /// How much longer the delay is for a group of theirs than for another.
+    /// Returns how much longer this node waits if all Alertmanagers go first than if the nodes go in the order of their
+    /// names.
     pub fn delay_to_go_last(&self, roster: &Roster) -> Duration {
         let Some(view) = self.view() else { return Duration::ZERO };
         delay(&view, roster, true).saturating_sub(delay(&view, roster, false))
     }
 
-    /// Whether there are live Alertmanagers, and the group is theirs.
+    /// Whether live Alertmanagers go before this node for `key`, because one of them has been notifying its group.
     pub fn go_first(&self, key: &LogKey) -> bool {
         self.view().is_some_and(|view| view.live_alertmanagers().next().is_some()) && self.is_their_group(key)
     }
 
-    /// For display: inserts the live Alertmanagers into the order of the Carillon nodes.
+    /// Inserts the live Alertmanagers into `order`, the order in which the Carillon nodes notify `key`. Only used for
+    /// display.
     pub fn insert_into(&self, order: &mut Vec<Name>, key: &LogKey) {
         let Some(view) = self.view() else { return };
         let go_first = self.is_their_group(key);
@@ -70,15 +78,18 @@ impl Alertmanagers {
         }
     }
 
-    /// Why to read before notifying these keys; `None` without a live Alertmanager.
+    /// Returns the reason for fetching the Alertmanagers' state before `keys` are notified, or `None` if no
+    /// Alertmanager is alive.
     pub fn read_reason<'a>(&self, mut keys: impl Iterator<Item = &'a LogKey>, roster: &Roster) -> Option<ReadReason> {
         let is_behind = *self.view()?.live_alertmanagers().next()?.name < *roster.me;
         let takes_over = is_behind || keys.any(|key| self.is_their_group(key));
         Some(if takes_over { ReadReason::Takeover } else { ReadReason::Routine })
     }
 
-    /// Merges what the Alertmanagers know about these questions. The first Carillon node reads for all, so that the
-    /// load on the Alertmanagers does not grow with their number. If it cannot, this node reads.
+    /// Fetches the Alertmanagers' silences and log entries for the notifications in `asks`, and merges them.
+    ///
+    /// The first Carillon node fetches on behalf of all, so that the load on the Alertmanagers does not grow with the
+    /// number of Carillon nodes. If that node fails to, this node fetches the state itself.
     pub async fn read(&self, reason: ReadReason, asks: Asks, roster: &Roster, records: &Records) {
         let read = async {
             if let Some(reader) = roster.ready.first().filter(|reader| **reader != roster.me) {
@@ -109,7 +120,8 @@ impl Alertmanagers {
         let _ = timeout(limit, read).await;
     }
 
-    /// Reads on behalf of a peer. Returns false if this node does not reach every Alertmanager in time.
+    /// Fetches the Alertmanagers' state on behalf of a peer. Returns `false` if this node does not reach every
+    /// Alertmanager in time.
     pub async fn read_for_peer(&self, reason: ReadReason) -> bool {
         let Some(view) = self.view() else { return false };
         let Some(cluster) = self.membership.cluster() else { return false };
@@ -118,7 +130,7 @@ impl Alertmanagers {
         reaches_all && timeout(READ_FOR_PEER_LIMIT, cluster.read_alertmanagers(reason)).await.is_ok()
     }
 
-    /// `None` unless the cluster has Alertmanagers.
+    /// Returns the cluster's view if it has Alertmanagers. Otherwise clears `their_groups` and returns `None`.
     fn view(&self) -> Option<Arc<View>> {
         let view = self.membership.view().filter(|view| !view.alertmanagers.is_empty());
         if view.is_none() {
@@ -127,8 +139,11 @@ impl Alertmanagers {
         view
     }
 
-    /// Whether the Alertmanagers go first for this key, whatever their names. The flush times of such a group count
-    /// from their log entry, which is the very moment at which they send: a node that went first there would race them.
+    /// Whether an Alertmanager has notified `key` since its group began to fire. All Alertmanagers then go first,
+    /// whatever their names.
+    ///
+    /// Such a group's flush times count from the Alertmanager's log entry, which is the very moment at which they send.
+    /// A node that went first would race them.
     fn is_their_group(&self, key: &LogKey) -> bool {
         let open = self.nflog.peek(key).filter(|entry| due::says_firing(entry));
         let id = KeyId::of(key);
@@ -146,20 +161,23 @@ impl Alertmanagers {
     }
 }
 
-/// An Alertmanager waits one peer timeout for each member before it, of either program. This node's turn comes one peer
-/// timeout after that of the last Alertmanager that goes before it.
+/// Computes how long this node waits for the Alertmanagers that go before it, which with `goes_last` are all of them.
+///
+/// An Alertmanager waits one peer timeout for each member before it, whether that is an Alertmanager or a Carillon
+/// node. This node's turn comes one peer timeout after that of the last Alertmanager before it.
 fn delay(view: &View, roster: &Roster, goes_last: bool) -> Duration {
     let is_before = |name: &str| goes_last || *name < *roster.me;
     let Some(last) = view.live_alertmanagers().filter(|member| is_before(&member.name)).last() else {
         return Duration::ZERO;
     };
 
-    // They may take longer than this node to find a member dead. Counting it does no harm if none of them comes later.
+    // The Alertmanagers may still count a member that this node has found dead. Counting it here too does no harm if no
+    // Alertmanager comes after this node.
     let none_follows = view.live_alertmanagers().all(|member| is_before(&member.name));
     let replaced = view.replaced.iter().filter(|name| none_follows && **name < last.name);
     let mut wait = replaced.fold(Duration::ZERO, |wait, _| wait.saturating_add(roster.patience));
 
-    // The turn among the Carillon nodes has a step for each one before this node, which must not count twice.
+    // The wait among the Carillon nodes already has a step for each one before this node, which must not count twice.
     let mut counted = Duration::ZERO;
     for (member, program) in view.all().into_iter().filter(|(member, _)| member.name <= last.name) {
         if member.is_live() || none_follows {
@@ -178,8 +196,9 @@ mod tests {
     use super::*;
     use crate::cluster::{Member, MemberState};
 
-    /// The whole wait in seconds. Members in order: `A` Alertmanager, `a` one that is down, `r` one that was replaced,
-    /// `C` Carillon, `c` one that is settling, `*` this node.
+    /// Returns this node's whole wait in seconds. `members` has a letter for each member, in name order: `A` is an
+    /// Alertmanager, `a` one that is down, `r` one that was replaced, `C` a Carillon node, `c` one that is still
+    /// settling, and `*` this node.
     fn turn(members: &str, goes_last: bool) -> u64 {
         let mut view = View::default();
         for (index, kind) in members.char_indices() {

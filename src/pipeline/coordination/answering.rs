@@ -1,4 +1,4 @@
-//! Answers peers' requests and receives their claims.
+//! Answers the peers' requests, and receives their claims (statements that they are about to notify or are notifying).
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -32,7 +32,8 @@ pub(super) struct Answerer {
     pub alertmanagers: Arc<Alertmanagers>,
 }
 
-/// The room in one message of answers. Alerts have their own, so that they crowd out no log entry.
+/// The bytes that are left for records in one message of answers. Alerts have a separate budget, so that they cannot
+/// crowd out a log entry.
 struct Rooms {
     log: Room,
     alerts: Room,
@@ -95,7 +96,8 @@ impl Handler for Answerer {
 }
 
 impl Answerer {
-    /// The nodes whose conflicting claims this node has approved, each with the indexes of the questions concerned.
+    /// Finds the *rivals* of the asker `from`: other nodes that this node has already allowed to send the same
+    /// notifications. Maps each rival to the indices of the conflicting questions in `asks`.
     fn rivals(&self, from: &Name, asks: &Asks) -> BTreeMap<Name, Vec<usize>> {
         let roster = self.membership.roster();
         let mut rivals: BTreeMap<Name, Vec<usize>> = BTreeMap::new();
@@ -108,7 +110,8 @@ impl Answerer {
         rivals
     }
 
-    /// Forwards the questions to the rivals, which the asker may be unable to reach, and then answers.
+    /// Forwards the conflicting questions to the `rivals`, and then answers the asker `from`. The asker may be unable
+    /// to reach the rivals itself.
     async fn answer_after(self, rivals: BTreeMap<Name, Vec<usize>>, from: Name, asks: Asks) -> Option<Bytes> {
         let forward = rivals.into_iter().map(|(rival, indexes)| self.forward(rival, indexes, &from, &asks));
         futures_util::future::join_all(forward).await;

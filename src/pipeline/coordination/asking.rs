@@ -1,5 +1,6 @@
-//! Asks the peers before a notification. Questions within a few milliseconds share one message, and the answers are
-//! merged before the pipeline decides.
+//! Asks the peers for their consent before a notification is sent, and for any state that this node lacks. Such a
+//! request is a *question*. Questions within a few milliseconds share one message, and the answers are merged before
+//! the pipeline decides whether to send.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -28,12 +29,12 @@ use crate::{
     state::outbox::Kind,
 };
 
-/// How long a question waits for others to share its message.
+/// How long a question is delayed, so that further questions can be batched into the same message.
 const WINDOW: Duration = Duration::from_millis(2);
-/// Questions in one message.
+/// The maximum number of questions in one message.
 const BATCH_MAX: usize = 512;
 
-/// The questions that wait for the [`Asker`].
+/// The queue of questions that the [`Asker`] has yet to send to the peers.
 #[derive(Default)]
 pub(super) struct Questions {
     waiting: Mutex<Vec<WaitingQuestion>>,
@@ -55,7 +56,7 @@ struct WaitingQuestion {
     answers: oneshot::Sender<Answered>,
 }
 
-/// A question that has been sent.
+/// A question that was sent to the peers, with the channel on which its attempt awaits the result.
 struct Asked {
     key: KeyId,
     log_count: u64,
@@ -88,7 +89,8 @@ impl Asker {
         }
     }
 
-    /// Sends one message and merges the answers.
+    /// Sends `batch` to the peers in one message, and merges their answers. Then tells each waiting attempt what share
+    /// of the members has answered.
     async fn ask_batch(self: Arc<Self>, batch: Vec<WaitingQuestion>) {
         let roster = self.membership.roster();
         let began = self.clock.monotonic();
@@ -109,7 +111,8 @@ impl Asker {
         }
     }
 
-    /// Claims each key. Returns the questions as this node keeps them, their message, and the peers to send it to.
+    /// Takes a claim on the log key of each question in `batch`. Returns the local record of each question, the message
+    /// to send, and the names of the peers to send it to.
     fn prepare(
         &self,
         batch: Vec<WaitingQuestion>,
@@ -146,7 +149,7 @@ impl Asker {
         (asked, Asks { silences: self.records.silences_sum(), asks }, peers)
     }
 
-    /// Merges the answers as they arrive. Returns who has answered.
+    /// Merges the answers as they arrive. Returns the names of the peers that have answered.
     async fn collect(&self, mut answers: cluster::Answers, asked: &[Asked], roster: &Roster) -> BTreeSet<String> {
         let mut answered = BTreeSet::new();
         while let Some((from, bytes)) = answers.next().await {

@@ -1,5 +1,8 @@
-//! Drives the claim protocol (`notify::peer::claims`): gives it the time, the members, the log and the peers' messages,
-//! and sends what it returns. Nothing else touches it.
+//! Drives the claim protocol (`notify::peer::claims`), by which the nodes agree on who sends a notification. A *claim*
+//! is a node's statement that it is asking or sending for one log key.
+//!
+//! The protocol itself does no I/O. This module, its only user, feeds it the time, the members, the notification log
+//! and the peers' messages, and sends the claims that it returns.
 
 use std::{sync::Arc, time::Duration};
 
@@ -30,7 +33,7 @@ use crate::{
 };
 
 const RENEWALS_PER_PACKET: usize = 16;
-/// How long a changed claim waits for others to share its message.
+/// How long a changed claim is delayed, so that further claims can be batched into the same message.
 const BATCH_WINDOW: Duration = Duration::from_millis(2);
 
 pub(super) struct ClaimDriver {
@@ -44,10 +47,10 @@ pub(super) struct ClaimDriver {
     limit_reached: IntCounter,
 }
 
-/// This node's attempts.
+/// The methods that this node's own delivery attempts call.
 impl ClaimDriver {
     pub fn new(clock: Clock, membership: Arc<Membership>, replica: &Replica, metrics: &Metrics) -> Self {
-        // From the clock, so that sequence numbers keep rising across restarts.
+        // The first sequence number comes from the clock, so that the numbers keep rising across restarts.
         let first_seq = clock.now().timestamp_nanos_opt().unwrap_or_default().max(0).cast_unsigned();
         ClaimDriver {
             clock,
@@ -65,7 +68,11 @@ impl ClaimDriver {
         self.protocol.lock().outlook(KeyId::of(key), log_count, &self.membership.roster(), self.clock.monotonic())
     }
 
-    /// `delay` is the wait behind Alertmanagers. As they do, a node waits once, and not before each retry.
+    /// Returns how long the peers' claims and this node's position delay the notification for `key`, which has been due
+    /// since `base`.
+    ///
+    /// `delay` is the additional wait for Alertmanagers. As in Alertmanager, it applies only to the first attempt, and
+    /// not to retries.
     pub fn others(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> Others {
         let roster = self.membership.roster();
         let mut protocol = self.protocol.lock();
@@ -83,7 +90,8 @@ impl ClaimDriver {
         }
     }
 
-    /// The claim that goes with a question, and the unreachable peers that are asked too, because they may be sending.
+    /// Records that this node is asking its peers about `key`, and returns the claim to send with the question. Also
+    /// returns the unreachable peers that have to be asked too, because they may still be sending.
     pub fn ask(
         &self,
         key: KeyId,
@@ -139,9 +147,10 @@ impl ClaimDriver {
     }
 }
 
-/// The peers' questions and claims, and what happens to the peers.
+/// The methods that handle the peers' questions and claims, and changes of membership.
 impl ClaimDriver {
-    /// The nodes that a question has to be forwarded to before it is answered.
+    /// Returns the nodes that this node has already allowed to send the notification which `from` now claims. The
+    /// question has to be forwarded to them before it is answered.
     pub fn rivals(&self, from: &Name, claim: &Claim, log_count: u64, roster: &Roster) -> Vec<Name> {
         self.protocol.lock().rivals(from, claim, log_count, roster, self.clock.monotonic())
     }
@@ -154,7 +163,7 @@ impl ClaimDriver {
         self.protocol.lock().answer(from, claim, log_count, roster, self.clock.monotonic())
     }
 
-    /// Returns the keys that this node should decide again.
+    /// Stores the claims that the peer `from` has announced. Returns the keys whose waiting deliveries should be woken.
     pub fn on_updates(&self, from: &str, updates: ClaimUpdates) -> Vec<LogKey> {
         let now = self.clock.monotonic();
         let roster = self.membership.roster();
@@ -170,7 +179,7 @@ impl ClaimDriver {
         released
     }
 
-    /// Releases the claims whose notification the log records.
+    /// Releases the claims on `key` whose notification is now in the notification log.
     pub fn on_log_entry(&self, key: &LogKey) {
         let Some(entry) = self.nflog.peek(key) else { return };
         let now = self.clock.now();
@@ -178,7 +187,7 @@ impl ClaimDriver {
 
         self.protocol.lock().note_logged(KeyId::of(key), entry.log_count, |holder, began| {
             let began = self.pauses.earliest_sent(began);
-            // Both clocks may be off, and the claim took time to get here.
+            // Allow for the error of both clocks, and for the time that the claim took to arrive.
             let began = now - delta(monotonic.saturating_duration_since(began)) - NETWORK_DELAY;
             entry.has_notification_by(Writer::named(holder), began)
         });
@@ -188,13 +197,13 @@ impl ClaimDriver {
         self.protocol.lock().peer_lost(name, now);
     }
 
-    /// Returns the keys that this node should decide again.
+    /// Handles a change in the order of the nodes. Returns the keys of all waiting deliveries, which should be woken.
     pub fn on_new_order(&self) -> Vec<LogKey> {
         self.protocol.lock().waiting()
     }
 }
 
-/// Sending.
+/// The methods that send this node's claims to the peers.
 impl ClaimDriver {
     pub async fn run(self: Arc<Self>) {
         loop {

@@ -29,7 +29,7 @@ pub(super) fn ask_peers(membership: Arc<Membership>) -> AskPeers {
     })
 }
 
-/// The payload, if the response matches the subject.
+/// Returns the payload of `response`, or `None` if it does not answer a query about `subject`.
 fn about(subject: Subject, response: PeerResponse) -> Option<Bytes> {
     match (subject, response) {
         (Subject::Decisions, PeerResponse::Decisions(Blob(answer)))

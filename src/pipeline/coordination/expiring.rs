@@ -1,7 +1,9 @@
-//! Asks the peers for a later end when half of an alert's life is over. Behind a load balancer, where each refresh
-//! reaches only one node, this keeps the alert firing on the others, also if that node dies.
+//! Asks the peers for a later `endsAt` when half of an alert's lifetime, from its last post to its end, is over. Behind
+//! a load balancer, each refresh reaches only one node. Asking keeps the alert firing on the other nodes, even if that
+//! node dies.
 //!
-//! With the same request, a node that catches up fetches the old ends that a peer has yet to notify.
+//! A node that catches up after a start uses the same request to fetch old resolved alerts that a peer has yet to
+//! notify.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -21,11 +23,11 @@ use crate::{
     state::outbox::Kind,
 };
 
-/// Time between scans of all alerts.
+/// The shortest and the longest time between two scans of all alerts.
 const SCAN_MIN: Duration = Duration::from_secs(1);
 const SCAN_MAX: Duration = Duration::from_secs(10);
 const ASK_LIMIT: Duration = Duration::from_secs(1);
-/// Alerts per request.
+/// The maximum number of alerts in one request.
 const ASKED_MAX: usize = 4096;
 
 pub(super) async fn run(clock: Clock, membership: Arc<Membership>, records: Arc<Records>) {
@@ -40,7 +42,9 @@ pub(super) async fn run(clock: Clock, membership: Arc<Membership>, records: Arc<
     }
 }
 
-/// The firing alerts to ask for, and the time until the next scan. Those that get no later end are asked for again.
+/// Returns the firing alerts to ask the peers about, and the time until the next scan. Each alert is given as its
+/// fingerprint, its firing number and its end in Unix milliseconds. An alert that gets no later end is returned again
+/// by the next scan.
 fn ending(records: &Records, now: Time) -> (Vec<(u64, u64, i64)>, Duration) {
     let margin = now + delta(FETCH_BEFORE_END);
     let mut next = SCAN_MAX;
@@ -51,12 +55,13 @@ fn ending(records: &Records, now: Time) -> (Vec<(u64, u64, i64)>, Duration) {
         let Some(end) = alert.ends_at.filter(|end| *end > now && !alert.explicit) else { continue };
         next = next.min((end - margin).to_std().unwrap_or_default());
 
-        // The node that gets a post shares it unasked if the life is long, or if it is a script's second one.
+        // No need to ask early if the lifetime is long, or if a script has posted the alert once: the node that gets
+        // the next post sends it to its peers anyway.
         let life = end - alert.updated_at;
         let mut is_stale = false;
         if life <= SHORT_LIFE && !alert.is_event() {
             next = next.min((life / 8).to_std().unwrap_or_default());
-            // A copy from a peer is asked for one scan earlier, so that it always has half a life left.
+            // A copy from a peer is asked for one scan earlier, so that it always has half of its lifetime left.
             let eighths = if entry.source() == Source::Sender { 4 } else { 5 };
             is_stale = end - now < life / 8 * eighths;
         }
@@ -87,12 +92,12 @@ async fn ask(membership: &Membership, records: &Records, ending: Vec<(u64, u64, 
     }
 }
 
-/// Gets the ended alerts that this node lacks and the peer's groups still have, such as one whose "resolved" waits
-/// under a silence. Exchanges carry only recent ends.
+/// Fetches from `peer` the ended alerts that its `groups` still have and this node lacks, such as one whose "resolved"
+/// waits under a silence. The regular exchange of state carries only recently ended alerts.
 pub(super) async fn fetch_owed_ends(membership: &Membership, records: &Records, peer: &str, groups: &[PeerGroup]) {
     let ends: BTreeSet<u64> = groups.iter().flat_map(|group| &group.ends).map(|end| end.alert).collect();
     let lacking = ends.into_iter().filter(|alert| records.alerts().get(Fingerprint(*alert)).is_none());
-    // Every copy is newer than period 0.
+    // Every copy is newer than firing number 0, so the peer sends whichever it has.
     let lacking: Vec<_> = lacking.map(|alert| (alert, 0, 0)).collect();
 
     let requests: Vec<_> = lacking.chunks(ASKED_MAX).map(|part| PeerRequest::Expiring(part.to_vec())).collect();
@@ -105,7 +110,7 @@ pub(super) async fn fetch_owed_ends(membership: &Membership, records: &Records, 
     }
 }
 
-/// The records of the listed alerts for which this node has newer information.
+/// Answers a peer's `Expiring` request: returns the encoded alerts from `list` of which this node has a newer copy.
 pub(super) fn answer(records: &Records, list: &[(u64, u64, i64)], now: Time) -> Vec<Blob> {
     let mut room = Room::new();
     let mut newer = Vec::new();
@@ -119,7 +124,8 @@ pub(super) fn answer(records: &Records, list: &[(u64, u64, i64)], now: Time) -> 
     newer
 }
 
-/// Whether this copy is newer than a peer's firing one, which has this period and this end in Unix milliseconds.
+/// Whether `entry` is newer than a peer's firing copy of the alert, which has `firing_number` and ends at `end` (in
+/// Unix milliseconds).
 fn is_newer(entry: &Entry, period: u64, end: i64, now: Time) -> bool {
     let mark = mark_of(entry, now);
     if mark.period != period {

@@ -1,5 +1,6 @@
-//! Peers with another configuration. The same receiver may be somebody else there, so their alerts are not taken. That
-//! is normal for the minute of a rolling change, and worth knowing otherwise.
+//! Tracks the peers whose configuration differs from this node's. Their alerts are ignored, because a receiver of the
+//! same name may be somebody else there. A mismatch is normal for a minute during a rolling change, and worth a warning
+//! otherwise.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -8,13 +9,14 @@ use tokio::time::Instant;
 
 use crate::base::{clock::Clock, metrics::Metrics};
 
-/// While alerts differ, a peer offers them at every comparison of state, which is more often than this.
+/// How long a peer is reported as mismatched after its last ignored alert. A peer offers such alerts again at every
+/// comparison of state, which happens more often than this.
 const SHOWN_FOR: Duration = Duration::from_secs(90);
 
 pub(super) struct Foreign {
     clock: Clock,
     metrics: Arc<Metrics>,
-    /// When each last offered an alert.
+    /// When each mismatched peer last offered an alert, by the peer's name.
     seen: Mutex<BTreeMap<String, Instant>>,
 }
 
@@ -23,7 +25,7 @@ impl Foreign {
         Foreign { clock, metrics, seen: Mutex::default() }
     }
 
-    /// An alert of `peer` was not taken.
+    /// Records that an alert from `peer` was ignored. Logs a warning unless `peer` is already known to be mismatched.
     pub fn note(&self, peer: &str) {
         self.metrics.foreign_alerts_total.inc();
 

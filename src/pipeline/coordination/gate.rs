@@ -1,5 +1,7 @@
-//! Holds notifications back until the node has settled, and again after the process was paused. Says for how long a
-//! node without state hopes for that of its peers.
+//! Blocks notifications until the node has *settled*, which means that it has exchanged state with its peers. The gate
+//! closes again after the process was paused.
+//!
+//! It also says until when a node that started without any state keeps searching for peers that have some.
 
 use std::{
     sync::{Arc, OnceLock},
@@ -15,9 +17,11 @@ use crate::{
     state::replication::Replica,
 };
 
-/// Waiters also poll, because a wake-up can fall between their check and their wait.
+/// The interval at which a waiter checks the gate again. It has to poll, because a wake-up can fall between its check
+/// and its wait.
 const POLL: Duration = Duration::from_millis(250);
-/// How long a node without `--cluster.peer` waits for others to dial it: in gossip intervals, and at most.
+/// The number of gossip intervals for which a node without `--cluster.peer` waits for other nodes to dial it.
+/// `SEED_WAIT_MAX` caps that wait.
 const SEED_INTERVALS: u32 = 10;
 const SEED_WAIT_MAX: Duration = Duration::from_secs(3);
 
@@ -43,7 +47,7 @@ impl Gate {
     }
 
     pub fn on_join(&self, config: &ClusterConfig, replica: &Replica) {
-        // Only the first start on a directory counts, or a node that crashes again and again would never page.
+        // Only the first start on a data directory counts, or a node in a crash loop would never notify.
         let is_first_start = config.generation == 0;
         self.began_empty
             .get_or_init(|| is_first_start && replica.nflog.is_empty() && replica.silences.all().is_empty());
@@ -60,6 +64,8 @@ impl Gate {
         is_settled && closed_until <= Some(self.clock.monotonic())
     }
 
+    /// Returns until when DNS may still hide peers that have the state which this node lacks. Returns `None` if the
+    /// node did not start empty, or is not searching.
     pub fn search_until(&self) -> Option<Instant> {
         if self.began_empty.get() == Some(&true) { self.membership.view()?.search_until } else { None }
     }

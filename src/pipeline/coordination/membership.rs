@@ -1,4 +1,5 @@
-//! The cluster handle, and what coordination derives from its view: the order of the nodes and which are missing.
+//! Holds the handle to the cluster, and derives from its member list the order of the nodes and which peers are
+//! missing.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,14 +22,15 @@ use crate::{
 };
 
 pub(super) struct Membership {
-    /// Empty before joining and after stopping.
+    /// The running cluster. It is empty before joining and after stopping.
     cluster: ArcSwapOption<Cluster>,
     peer_timeout: Duration,
     roster: ArcSwap<Roster>,
-    /// The live ones.
+    /// The names of the live Alertmanagers.
     alertmanagers: Mutex<Vec<Name>>,
-    /// Name and generation of the live members.
+    /// The name and generation of each live member at the last check. A new generation means a restart.
     processes: Mutex<Vec<(Name, u64)>>,
+    /// The members that have recently gone down, left or restarted, each with the time at which that was noticed.
     lost: Mutex<Vec<(Name, Instant)>>,
     saved: Mutex<Option<SavedPeers>>,
 }
@@ -66,7 +68,9 @@ impl Membership {
         self.roster.load_full()
     }
 
-    /// Beside Alertmanagers this node may have to go last (docs/developing/mixed-cluster.md).
+    /// Returns this node's position among the live members, and the waits that follow from it. In a cluster with
+    /// Alertmanagers it assumes the last position, because this node may have to go last
+    /// (docs/developing/mixed-cluster.md).
     pub fn position(&self) -> Position {
         let roster = self.roster.load();
         let alertmanagers = self.alertmanagers.lock().len();
@@ -93,7 +97,8 @@ impl Membership {
         roster.live.iter().filter(|name| **name != roster.me).map(ToString::to_string).collect()
     }
 
-    /// Returns whether the order of the nodes has changed.
+    /// Updates the lists of live nodes, settled nodes and Alertmanagers from `view`. Returns whether any of them has
+    /// changed.
     pub fn update_order(&self, own_name: &str, view: &View) -> bool {
         let live: Vec<_> = view.live().map(name_of).collect();
         let ready: Vec<_> = view.ready().map(name_of).collect();
@@ -134,8 +139,8 @@ impl Membership {
         gone
     }
 
-    /// Peers that were declared down a moment ago. When a partition heals, every node is briefly declared down, and
-    /// each would otherwise act as if it were alone.
+    /// Returns the peers that were declared down within [`RECENTLY_LOST`], and are still asked before a notification.
+    /// When a partition heals, every node is briefly declared down, and each would otherwise act as if it were alone.
     pub fn recently_lost(&self, now: Instant) -> Vec<String> {
         let down = self.down();
         let lost = self.lost.lock();
@@ -165,7 +170,9 @@ impl Membership {
         self.view().iter().flat_map(|view| &view.members).filter(|member| !member.is_live()).map(name_of).collect()
     }
 
-    /// Sends each peer its own request. A peer that is down, too slow or too old for the request yields `None`.
+    /// Sends each peer the request that `request` builds for its name, and returns all responses. The response is
+    /// `None` for a peer that is down, does not answer within `limit`, or runs a release that does not know the
+    /// request.
     pub async fn ask_all(
         &self,
         request: impl Fn(&str) -> PeerRequest,
@@ -192,14 +199,15 @@ impl Membership {
     }
 }
 
-/// See [`Position::takeover`]. The last node's turn begins after one step for each of its peers. A quarter more gives
-/// that node time to claim the notification.
+/// Returns the extra wait of a node that got an alert only from its peers ([`Position::takeover`]). The last node's
+/// turn begins after one `step` for each of its peers. A quarter more gives that node time to claim the notification.
 fn takeover(step: Duration, ready_peers: u32) -> Duration {
     step * ready_peers * 5 / 4
 }
 
-/// See [`Position::head_start`]. Each node between the first and this one costs only a sixteenth of a step, so the
-/// nodes follow each other closely and still keep their order.
+/// Returns how much is taken off this node's wait for a new firing that was posted to it ([`Position::head_start`]).
+/// Each node between the first and this one then costs only a sixteenth of a `step`, so the nodes follow each other
+/// closely and still keep their order.
 fn head_start(step: Duration, nodes_between: u32) -> Duration {
     step * nodes_between * 15 / 16
 }

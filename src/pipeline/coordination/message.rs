@@ -1,5 +1,5 @@
-//! The payloads of questions, answers and notices (docs/developing/cluster-protocol.md). They are bincode, so the order
-//! of fields and variants is part of the protocol.
+//! The payloads of the requests, responses and notices between nodes (docs/developing/cluster-protocol.md). They are
+//! encoded with bincode, so the order of fields and variants is part of the protocol.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,40 +15,44 @@ use crate::{
     state::outbox::Kind,
 };
 
-/// Raised when an old node could misunderstand a new one.
+/// The version byte at the start of every payload. Raise it when an old node could misunderstand a new one.
 const VERSION: u8 = 1;
-/// Groups up to this size list their alerts one by one.
+/// The maximum number of alerts that a question lists one by one. A larger group is sent as a digest.
 const LISTED_MAX: usize = 16;
 
-/// A question.
+/// A request from one node to another.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum PeerRequest {
     Asks(Asks),
-    /// Alerts that are about to expire: fingerprint, period, end in Unix milliseconds.
+    /// Asks for newer copies of alerts that are about to expire. Each is given as its fingerprint, its firing number
+    /// and its end in Unix milliseconds.
     Expiring(Vec<(u64, u64, i64)>),
-    /// Questions of the named node, forwarded because they conflict with the receiver's claim.
+    /// The named node's requests for permission to notify, which a third node forwards because they conflict with the
+    /// recipient's claim.
     Forwarded(String, Asks),
-    /// For the decision log.
+    /// An encoded query of the recipient's decision log.
     Decisions(Blob),
-    /// Which peers the receiver reaches.
+    /// Asks which peers the recipient reaches.
     Reachability,
-    /// For the decision log: when each silence last suppressed a notification.
+    /// An encoded query of the decision log for when each silence last suppressed a notification.
     SilenceActivity(Blob),
-    /// Asks the receiver to read the Alertmanagers' state. The claims in the questions are ignored.
+    /// Asks the recipient to fetch the Alertmanagers' state on the sender's behalf. The claims in the [`Asks`] are
+    /// ignored.
     ReadAlertmanagers(ReadReason, Asks),
-    /// Asks for the receiver's groups, if the content of its configuration has this hash.
+    /// Asks for the flush times of the recipient's groups. It answers only if the content of its configuration has this
+    /// hash.
     Groups(u64),
 }
 
-/// Asks for permission to notify, and for records that the asker lacks.
+/// A batch of requests for permission to notify, which also ask for any records that the asking node lacks.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Asks {
-    /// A hash of all silences.
+    /// A hash of all silences of the asking node.
     pub silences: u64,
     pub asks: Vec<Ask>,
 }
 
-/// The question for one group and integration.
+/// The request for permission to notify one integration of one group.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Ask {
     pub claim: Claim,
@@ -56,19 +60,21 @@ pub(super) struct Ask {
     pub receiver: String,
     pub integration: String,
     pub index: u32,
-    /// Where the group is, if the configurations are the same.
+    /// The index of the group's route. With `group`, the fingerprint of the group labels, it finds the group on a peer
+    /// that has the same configuration.
     pub route: u64,
     pub group: u64,
-    /// A hash of the log entry; 0 if there is none.
+    /// A hash of the asking node's log entry, or 0 if it has none.
     pub log: u64,
     pub alerts: Marks,
 }
 
-/// The asker's state of the group's alerts.
+/// The state of a group's alerts on the asking node, from which a peer can tell which alerts to send back.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Marks {
-    /// Fingerprint and number of the mark.
+    /// Each alert's fingerprint, with its firing number and status as [`number`] combines them.
     Listed(Vec<(u64, u64)>),
+    /// A digest of the same pairs, for a group with more than [`LISTED_MAX`] alerts.
     Digest(Digest),
 }
 
@@ -79,35 +85,36 @@ pub(super) enum PeerResponse {
     Decisions(Blob),
     Reachability(Blob),
     SilenceActivity(Blob),
-    /// The records that the asker may lack after the Alertmanagers were read.
+    /// The answer to [`PeerRequest::ReadAlertmanagers`]: the silences and log entries that the asking node may lack.
     Read {
         silences: Vec<Blob>,
         log: Vec<Blob>,
     },
-    /// The answerer's time in Unix milliseconds, and its groups.
+    /// The answering node's current time in Unix milliseconds, and its groups.
     Groups(i64, Vec<PeerGroup>),
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Answers {
-    /// Records of silences that the asker may lack.
+    /// The encoded silences that the asking node may lack.
     pub silences: Vec<Blob>,
-    /// In the order of the questions.
+    /// One answer for each [`Ask`], in the same order.
     pub answers: Vec<Answer>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Answer {
     pub yes: bool,
-    /// Of the answering node.
+    /// The answering node's own claim on this notification, if it has one.
     pub own: Option<Claim>,
-    /// Of third nodes.
+    /// The claims of third nodes that the answering node knows of.
     pub others: Vec<RelayedClaim>,
     pub log: Option<Blob>,
     pub alerts: Vec<Blob>,
 }
 
-/// Claims with their holders; `None` is the sender.
+/// A notice with new or renewed claims. Each comes with the name of the node that holds it, where `None` means the node
+/// that sent the notice.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ClaimUpdates {
     pub claims: Vec<(Option<String>, Claim)>,
@@ -129,7 +136,7 @@ pub(super) fn encode<T: Serialize>(message: &T) -> bytes::Bytes {
     codec::encode(&(VERSION, message)).into()
 }
 
-/// `None` if malformed or of another version.
+/// Decodes a payload. Returns `None` if it is malformed or has another version.
 pub(super) fn decode<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Option<T> {
     let (first, _) = bytes.split_first()?;
     if *first != VERSION {
@@ -147,7 +154,8 @@ impl Marks {
         }
     }
 
-    /// Selects the local alerts that the asker lacks or has in an older state.
+    /// Returns a predicate that selects the alerts which the asking node lacks, or may have in an older state. `mine`
+    /// has the summaries of this node's alerts in the group.
     pub fn lacking<'a>(&'a self, mine: &'a [Mark]) -> Box<dyn Fn(&Mark) -> bool + 'a> {
         match self {
             Marks::Listed(list) => Box::new(move |mark| match list.iter().find(|(alert, _)| *alert == mark.alert.0) {
@@ -166,7 +174,7 @@ fn digest(marks: &[Mark]) -> Digest {
     Digest::of_hashes(marks.iter().map(|mark| (mark.alert.0, number(mark))))
 }
 
-/// Combines period and state so that a greater number is newer.
+/// Combines an alert's firing number and status into one number, which is greater for a newer state.
 pub(super) fn number(mark: &Mark) -> u64 {
     let state = match mark.state {
         Life::Expired => 0,
@@ -176,7 +184,9 @@ pub(super) fn number(mark: &Mark) -> u64 {
     mark.period.saturating_mul(4).saturating_add(state)
 }
 
-/// A firing alert is also sent against a resolved one of the same period: only the full records show which is later.
+/// Whether this node's copy of an alert should be sent to a peer, given the [`number`] of each copy. A newer copy is
+/// sent. So is a firing copy if the peer has the same firing as resolved, because only the full records show which is
+/// later.
 fn is_better(mine: u64, theirs: u64) -> bool {
     let is_rival = mine % 4 == 1 && theirs == mine.saturating_add(1);
     mine > theirs || is_rival

@@ -1,5 +1,12 @@
 //! Connects the cluster, which only moves bytes, with a node's state and notification pipeline, which know nothing of
-//! the network. This file builds the parts and starts their tasks. A part uses only parts above it:
+//! the network.
+//!
+//! Before a node notifies, it sends its peers a *question*, which asks for their consent and for any state that it
+//! lacks. A *claim* is a node's statement that it is asking or sending for one group and integration. A node has
+//! *settled* when it has exchanged state with its peers since its start or its last pause. A *record* is an encoded
+//! silence, log entry or alert.
+//!
+//! This file builds the parts and starts their tasks. A part uses only parts above it:
 //!
 //! | part | job |
 //! |---|---|
@@ -7,16 +14,17 @@
 //! | `gate` | whether this node may notify yet |
 //! | `publish` | sends local changes |
 //! | `claims` | drives the claim protocol |
-//! | `foreign` | peers with another configuration |
+//! | `mismatched_peers` | tracks peers with another configuration |
 //! | `records` | merges peers' records and finds those that peers lack; the cluster's `State` |
 //! | `alertmanagers` | waits for Alertmanagers in the cluster, and reads their state |
 //! | `asking` | the question before each notification (docs/developing/notifying.md) |
 //! | `expiring`, `reachability`, `decision_queries` | the other requests to peers |
 //! | `answering` | answers all requests; the cluster's `Handler` |
-//! | `monitor` | follows the view and the clock |
+//! | `monitor` | reacts to changes of membership, renews claims and corrects the clock |
 //! | `peer` | the pipeline's interface to all this |
 //!
-//! What the pipeline calls is built first. What calls the pipeline is built at [`Coordinator::join`], when that exists.
+//! The parts that the pipeline calls are built in [`Coordinator::new`]. The parts that call the pipeline are built in
+//! [`Coordinator::join`], when the pipeline exists.
 
 mod alertmanagers;
 mod answering;
@@ -75,22 +83,22 @@ pub use self::{
     restart_state::recall_addresses,
 };
 
-/// What a [`Coordinator`] is built from.
+/// The dependencies of a [`Coordinator`].
 pub struct CoordinatorParts {
-    /// The corrected clock that the rest of the node uses.
+    /// The clock that the rest of the node uses, with `correction` applied.
     pub clock: Clock,
     pub correction: Correction,
     pub metrics: Arc<Metrics>,
     pub replica: Replica,
-    /// Receives the replica's local changes.
+    /// The queue of local changes to `replica` that have to be sent to the peers.
     pub outbox: Outbox,
     /// Answers peers' queries of the decision log.
     pub decisions: Reader,
-    /// `--cluster.peer-timeout`.
+    /// The value of `--cluster.peer-timeout`.
     pub peer_timeout: Duration,
 }
 
-/// This node's side of the cluster. Clones share it.
+/// Connects this node's state and notification pipeline to the cluster. Clones share the same state.
 #[derive(Clone)]
 pub struct Coordinator {
     clock: Clock,
@@ -109,7 +117,7 @@ pub struct Coordinator {
 }
 
 impl Coordinator {
-    /// Starts nothing until [`Coordinator::join`].
+    /// Creates the coordinator. No task runs until [`Coordinator::join`].
     #[must_use]
     pub fn new(parts: CoordinatorParts) -> Self {
         let clock = parts.clock;
@@ -147,7 +155,7 @@ impl Coordinator {
         self.membership.set_saved_peers(SavedPeers::load(disk, self.clock.monotonic()));
     }
 
-    /// The handle for the notification pipeline.
+    /// Returns the handle through which the notification pipeline uses the cluster.
     #[must_use]
     pub fn peer(&self) -> Peer {
         let Coordinator { clock, membership, claims, gate, alertmanagers, questions, records, .. } = self.clone();
@@ -164,10 +172,11 @@ impl Coordinator {
         }))
     }
 
-    /// Joins the cluster. Peers' alerts reach the dispatcher from now on; it may be started afterwards.
+    /// Joins the cluster and starts the coordinator's tasks. Peers' alerts reach the dispatcher from now on, even if it
+    /// has not been started yet.
     ///
     /// # Errors
-    /// Those of [`Cluster::start`].
+    /// Fails if [`Cluster::start`] fails.
     pub async fn join(&self, config: ClusterConfig, parts: ClusterParts, intake: &Intake) -> Result<(), ClusterError> {
         let Coordinator { clock, publisher, claims, replica, foreign, .. } = self.clone();
         let records = Arc::new(Records { clock, replica, foreign, claims, publisher, intake: intake.clone() });
@@ -227,24 +236,25 @@ impl Coordinator {
         self.membership.cluster().map_or_else(Vec::new, |cluster| cluster.strangers().into())
     }
 
-    /// The peers whose alerts this node does not take, because they have another configuration.
+    /// Returns the names of the peers whose alerts this node has recently ignored, because their configuration differs.
     #[must_use]
     pub fn foreign_peers(&self) -> Vec<String> {
         self.foreign.peers()
     }
 
-    /// Whether this node may notify.
+    /// Whether this node has exchanged state with its peers since its start or its last pause, and so may notify.
     #[must_use]
     pub fn is_settled(&self) -> bool {
         self.gate.is_open()
     }
 
-    /// Which peers each known node reaches, sorted by name and including this node. Takes at most a second.
+    /// Asks every known node which peers it reaches. Returns one report for each node, including this one, sorted by
+    /// name. Takes at most a second.
     pub async fn reachability(&self) -> Vec<Reachability> {
         reachability::collect(&self.membership, &self.replica.config_hash).await
     }
 
-    /// Lets the decision log query the peers' logs.
+    /// Returns the callback with which the decision log queries the peers' decision logs.
     #[must_use]
     pub fn ask_peers(&self) -> AskPeers {
         decision_queries::ask_peers(self.membership.clone())

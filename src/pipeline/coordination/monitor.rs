@@ -1,4 +1,5 @@
-//! Reacts to changes of membership and to the passing of time: positions, claim renewals, pauses, clock correction.
+//! Reacts to changes of membership and to the passing of time. It updates the order of the nodes, renews claims, feeds
+//! the detection of pauses, and corrects the clock.
 
 use std::sync::{
     Arc,
@@ -86,15 +87,15 @@ impl Monitor {
         }
     }
 
-    /// Applies [`View::clock_correction`].
+    /// Adjusts this node's clock to the time on which the majority of the members agrees ([`View::clock_correction`]).
     fn correct_clock(&self, view: &View) {
-        // The correction holds while the peers' clocks are measured again.
+        // Keep the current correction until a peer's clock has been measured again.
         let is_measured = view.members.iter().any(|member| member.clock_offset.is_some());
         if !is_measured && view.members.len() > 1 {
             return;
         }
 
-        // A pair drops the correction, since no majority can have made it.
+        // A cluster of two nodes drops an earlier correction, because it cannot have a majority for one.
         let is_pair = view.settled && view.members.len() + view.absent.len() < 3;
         let current = self.correction.get();
         let wanted = if is_pair { view.clock_correction() } else { view.clock_correction_after(current) };

@@ -1,4 +1,4 @@
-//! The cluster as the notification pipeline sees it.
+//! Implements [`Neighbours`], the notification pipeline's interface to the cluster.
 
 use std::{
     fmt,

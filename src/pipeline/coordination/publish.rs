@@ -22,9 +22,9 @@ use crate::{
     },
 };
 
-/// Changes taken out of the outbox in one go.
+/// The maximum number of changes that are taken from the outbox at a time.
 const DRAIN_MAX: usize = 1024;
-/// The delay per position.
+/// How long a node delays sending an alert for each node before it in name order. `WAIT_MAX` caps the total.
 const WAIT_STEP: Duration = Duration::from_millis(40);
 const WAIT_MAX: Duration = Duration::from_millis(200);
 
@@ -44,7 +44,8 @@ struct Unpublished {
     alerts: HashMap<Fingerprint, Summary>,
 }
 
-/// The fields in which two nodes' copies of an alert must agree. Expiry and acceptance times may differ.
+/// The fields by which two nodes' copies of an alert count as the same state. Expiry and acceptance times are left out,
+/// because they differ between nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Summary {
     period: u64,
@@ -93,7 +94,8 @@ impl Publisher {
         }
     }
 
-    /// Before this node leaves: sends everything that waits, and the ends that only refreshes have moved.
+    /// Sends all queued changes before this node leaves the cluster. Also sends the firing alerts that were refreshed,
+    /// because the peers may not know their latest `endsAt`.
     pub fn hand_over(&self) {
         self.publish(true);
 
@@ -128,7 +130,8 @@ impl Publisher {
         }
     }
 
-    /// The delayed alerts that are due, and when the next one is.
+    /// Takes the delayed alerts whose delay is over at `now`, or every one if `all` is set. Also returns when the next
+    /// delay ends, or `None` if no alert is left.
     fn take_due(&self, now: Instant, all: bool) -> (Vec<Arc<Entry>>, Option<Instant>) {
         let mut waiting = self.waiting.lock();
         let mut due = Vec::new();
@@ -143,7 +146,8 @@ impl Publisher {
         (due, waiting.order.front().map(|(at, _)| *at))
     }
 
-    /// Sends what is due, or everything. Returns when to call again.
+    /// Drains the outbox, and sends every change whose delay is over, or every change if `all` is set. Returns when to
+    /// call again, or `None` if no alert is delayed.
     fn publish(&self, all: bool) -> Option<Instant> {
         let now = self.clock.monotonic();
         loop {

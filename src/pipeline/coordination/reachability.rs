@@ -14,27 +14,29 @@ use crate::{
     state::replication::ConfigHashes,
 };
 
-/// Short, because a user is waiting.
+/// The timeout for the peers' answers. It is short, because a user is waiting for the page.
 const ANSWER_LIMIT: Duration = Duration::from_secs(1);
-/// More members than this are not taken from an answer.
+/// The maximum number of members that are read from one answer.
 const MEMBERS_MAX: usize = 1_024;
 
 /// One node's view of the others.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reachability {
     pub node: String,
-    /// `None` if the node is down, did not answer in time, or does not support the request.
+    /// The other members as `node` sees them. It is `None` if the node is down, did not answer in time, or does not
+    /// support the request.
     pub sees: Option<Vec<SeenMember>>,
-    /// Equal to the asking node's if their configurations are the same. `None` also from releases that do not say.
+    /// The hash of the node's configuration, which equals the asking node's if both configurations have the same
+    /// content. It is `None` if the node did not answer, or runs a release that sends no hash.
     pub config_hash: Option<u64>,
 }
 
-/// How a member is seen by another one.
+/// The state and connectivity of one member, as another node sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SeenMember {
     pub name: String,
     pub state: MemberState,
-    /// As in [`Member`].
+    /// Whether the member's UDP packets arrive. This and the following fields mean the same as in [`Member`].
     pub udp: Option<bool>,
     pub tcp: Option<bool>,
     pub udp_took: Option<Duration>,
@@ -47,7 +49,8 @@ struct ReachabilityMessage {
     sees: Vec<SeenMessage>,
     #[prost(fixed64, optional, tag = "2")]
     config_hash: Option<u64>,
-    /// Absent from releases that know only the hash of the text.
+    /// The hash of the configuration's content. Older releases omit it, and send only `config_hash`, the hash of the
+    /// text.
     #[prost(fixed64, optional, tag = "3")]
     content_hash: Option<u64>,
 }
@@ -56,15 +59,16 @@ struct ReachabilityMessage {
 struct SeenMessage {
     #[prost(string, tag = "1")]
     name: String,
-    /// 1: alive, 2: suspect, 3: down.
+    /// The member's state: 1 is alive, 2 is suspect, and 3 is down.
     #[prost(uint32, tag = "2")]
     state: u32,
-    /// Absent: not tried yet.
+    /// Whether the member's UDP packets arrive. It is absent if that is not known yet.
     #[prost(bool, optional, tag = "3")]
     udp: Option<bool>,
     #[prost(bool, optional, tag = "4")]
     tcp: Option<bool>,
-    /// Round trips; absent: not measured yet, or of an earlier release.
+    /// The latest round-trip time over UDP. It is absent if it was not measured yet, or if an earlier release sent the
+    /// message.
     #[prost(uint64, optional, tag = "5")]
     udp_microseconds: Option<u64>,
     #[prost(uint64, optional, tag = "6")]
@@ -130,7 +134,8 @@ fn write(seen_members: &[SeenMember], own: &ConfigHashes) -> Bytes {
     message.encode_to_vec().into()
 }
 
-/// `None` if malformed.
+/// Decodes the answer of `node` into the members that it sees and the hash of its configuration. Returns `None` if
+/// `bytes` is malformed.
 fn read(bytes: &[u8], node: &str, own: &ConfigHashes) -> Option<(Vec<SeenMember>, Option<u64>)> {
     let message = ReachabilityMessage::decode(bytes).ok()?;
 

@@ -1,4 +1,5 @@
-//! The replicated state as peers see it: digests, the records that they lack, and the effects of merging theirs.
+//! Exposes the replicated state to the cluster. It computes digests, finds the *records* (encoded silences, log entries
+//! and alerts) that a peer lacks, and merges the peers' records into this node's state and pipeline.
 
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -30,11 +31,11 @@ use crate::{
     },
 };
 
-/// The most silences in one answer.
+/// The maximum number of silences in one answer.
 const SILENCES_MAX: usize = 256;
 
-/// The bytes that are left for records in one answer, which has to fit into a message. What is left out arrives as a
-/// delta, or with the next exchange.
+/// The number of bytes that are left for records in one answer, which has to fit into a message. Records that do not
+/// fit reach the peer later, by gossip or with the next exchange of state.
 pub(super) struct Room(usize);
 
 impl Room {
@@ -42,13 +43,15 @@ impl Room {
         Room(cluster::RECORD_BYTES_MAX / 2)
     }
 
+    /// Deducts the size of `record` from the budget and returns the record, or returns `None` if it does not fit.
     pub fn fit(&mut self, record: Blob) -> Option<Blob> {
         self.0 = self.0.checked_sub(record.0.len())?;
         Some(record)
     }
 }
 
-/// Set when the node joins its cluster. It is weak because the records own the pipeline, which owns its holder.
+/// A reference to the [`Records`] that is set when the node joins its cluster. It is weak to avoid a cycle: the records
+/// own the pipeline, which owns this reference.
 pub(super) type JoinedRecords = Arc<OnceLock<Weak<Records>>>;
 
 pub(super) struct Records {
@@ -108,7 +111,7 @@ impl cluster::State for Records {
 }
 
 impl Records {
-    /// Makes the group of this key decide again.
+    /// Wakes the delivery for `key` if it is waiting for peers, so that it decides again whether to send.
     pub fn wake_group(&self, key: &LogKey) {
         self.intake.dispatcher.reconsider(key);
     }
@@ -121,12 +124,12 @@ impl Records {
         self.replica.nflog.peek(key)
     }
 
-    /// The record of an alert, for peers.
+    /// Encodes an alert for sending to a peer.
     pub fn share(&self, entry: &Entry) -> Blob {
         Blob(self.replica.share(entry).into())
     }
 
-    /// The record of a log entry, if there is room.
+    /// Encodes a log entry for an answer. Returns `None` if it exceeds `budget`, or is too large for a single record.
     pub fn share_entry(key: &LogKey, entry: &LogEntry, room: &mut Room) -> Option<Blob> {
         if !Nflog::is_one_record(entry) {
             return None;
@@ -144,7 +147,8 @@ impl Records {
         }
     }
 
-    /// Merges a peer's record and informs the parts concerned. `None` if it is malformed.
+    /// Merges a peer's record into the local state, and tells the pipeline what has changed. Returns `None` if the
+    /// record is malformed.
     pub fn apply(&self, kind: Kind, record: &[u8]) -> Option<Merged> {
         let merged =
             self.replica.merge(kind, record, self.clock.now(), |entry| self.intake.dispatcher.holds(entry)).ok()?;
@@ -182,12 +186,13 @@ impl Records {
         self.replica.digest(kind, scope, self.clock.now())
     }
 
-    /// A hash of all silences.
+    /// Returns a hash of all silences, which nodes compare before a notification.
     pub fn silences_sum(&self) -> u64 {
         self.digest_of(Kind::Silence, Scope::Core).number()
     }
 
-    /// The silences to send to a peer whose hash differs.
+    /// Returns the recently updated silences, encoded and newest first. They are sent to a peer whose hash of all
+    /// silences differs.
     pub fn recent_silences(&self) -> Vec<Bytes> {
         let horizon = self.clock.now() - delta(RECENT_SILENCE);
         let mut recent = self.replica.silences.all();
@@ -197,7 +202,8 @@ impl Records {
         recent.iter().take(SILENCES_MAX).map(|silence| Silences::encode(silence).into()).collect()
     }
 
-    /// The alerts of the group that the asker lacks, or has wrong.
+    /// Returns the encoded alerts of the group in `ask` that the asking node lacks or may have in an older state, as
+    /// far as they fit into `budget`.
     pub fn alerts_for(&self, ask: &Ask, key: &LogKey, room: &mut Room) -> Vec<Blob> {
         let now = self.clock.now();
         let entries = self.entries_for(ask, key);
@@ -208,7 +214,8 @@ impl Records {
         sent.map_while(|(_, entry)| room.fit(self.share(entry))).collect()
     }
 
-    /// The group's local alerts, and those that the asker lists.
+    /// Returns the members of the local group that `ask` refers to, and this node's copies of any other alerts that
+    /// `ask` lists.
     fn entries_for(&self, ask: &Ask, key: &LogKey) -> Vec<Arc<Entry>> {
         let group = Fingerprint(ask.group);
         let route = usize::try_from(ask.route).unwrap_or(usize::MAX);

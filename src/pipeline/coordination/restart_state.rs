@@ -1,9 +1,9 @@
-//! State that survives a restart, for the time until a peer is reached.
+//! Saves the peers' names and addresses on disk, for the time between a restart and the first contact with a peer.
 //!
-//! *The peers' names.* A node that starts behind a partition must not resolve alerts just because it receives no
-//! refreshes (docs/developing/notifying.md).
+//! The names tell a node that starts behind a partition that peers are missing. It must not resolve alerts just because
+//! it receives no refreshes (docs/developing/notifying.md).
 //!
-//! *The peers' addresses*, for a start while DNS is down, and for one whose flags no longer lead to a dead peer.
+//! The addresses let a node find its peers while DNS is down, and notice that its flags no longer lead to a dead peer.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -14,13 +14,14 @@ use crate::{
     cluster::{Found, View},
 };
 
-/// Where it keeps the names, a line each.
+/// The file with the peers' names, one on each line.
 const PEERS_FILE: &str = "carillon.peers";
-/// Where it keeps the addresses: lines of host, address and node name, which may be empty.
+/// The file with the peers' addresses. Each line has a host, an address and a node name, which may be empty.
 const ADDRESSES_FILE: &str = "carillon.addresses";
-/// More names are not read.
+/// The maximum number of names or addresses that are read from a file.
 const PEERS_MAX: usize = 1000;
-/// Saved peers are given up after this time (the default of `--cluster.reconnect-timeout`).
+/// How long after the start the saved peers count as missing if none is reached. It equals the default of
+/// `--cluster.reconnect-timeout`.
 const GONE_AFTER: Duration = Duration::from_secs(6 * 3600);
 
 fn write(disk: &dyn SmallFiles, file: &str, text: &str) {
@@ -30,7 +31,7 @@ fn write(disk: &dyn SmallFiles, file: &str, text: &str) {
     }
 }
 
-/// Skips lines that cannot be read.
+/// Loads the peers' addresses that were saved before the restart. Lines that cannot be parsed are skipped.
 pub fn recall_addresses(disk: &dyn SmallFiles) -> Vec<Found> {
     let found = |line: &str| {
         let (host, rest) = line.split_once(' ')?;
@@ -61,10 +62,12 @@ impl SavedPeers {
         SavedPeers { addresses: recall_addresses(&*disk), disk, missing: saved.clone(), saved, since: now }
     }
 
-    /// Saves the current peers. Any live peer supplies the full member table, which supersedes the saved names. They
-    /// are also given up when `--cluster.peer` leads only to this node and to Alertmanagers.
+    /// Saves the peers' names and addresses from `view`, if they have changed.
+    ///
+    /// The names from before the restart are kept until a live peer supplies the full member table, or until
+    /// `--cluster.peer` turns out to lead only to this node and to Alertmanagers.
     pub fn on_view(&mut self, view: &View) {
-        // Before the first lookup there are none, and the saved ones may be needed yet.
+        // Before the first DNS lookup the view has no addresses, and the saved ones may still be needed.
         let is_complete = !view.found.is_empty() || (view.names.is_empty() && !view.expects_peers);
         if is_complete && view.found != self.addresses {
             let whole = view.found.iter().filter(|found| !found.name.contains('\n'));
@@ -89,7 +92,8 @@ impl SavedPeers {
         }
     }
 
-    /// The peers from before the restart, until any peer is reached.
+    /// Returns the names of the peers from before the restart while none of them has been reached, and otherwise
+    /// nothing.
     pub fn missing(&self, now: Instant) -> Vec<Arc<str>> {
         if self.are_missing(now) { self.missing.iter().map(|name| name.as_str().into()).collect() } else { Vec::new() }
     }

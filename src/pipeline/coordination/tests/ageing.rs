@@ -1,4 +1,4 @@
-//! Clusters that are older than their retention.
+//! Clusters that have run for longer than `--data.retention`.
 
 use super::*;
 use crate::state::outbox::Kind;
@@ -10,7 +10,7 @@ receivers: [{name: team, webhook_configs: [{url: 'http://127.0.0.1/'}]}]
 const ALL: [usize; 3] = [0, 1, 2];
 
 impl World {
-    /// The retention is 100 s, and each node has its maintenance at another time.
+    /// Starts a cluster with a retention of 100 s, whose nodes run their maintenance at different times.
     async fn short_lived() -> Self {
         let mut world = World::named(["n0", "n1", "n2"], ONE_GROUP, [0; 3]).await;
         world.flags = " --data.retention=100s --data.maintenance-interval=45s --alerts.gc-interval=45s";
@@ -142,7 +142,7 @@ async fn an_incident_stays_open_while_all_nodes_are_down_for_longer_than_the_ret
     }
     world.pass(300.0).await;
 
-    // The stop runs a maintenance before any flush has renewed the entry.
+    // Stopping the node runs the maintenance before any flush has renewed the log entry.
     world.restart(0).await;
     world.end(0, secs(1.0)).await;
     world.restart(0).await;
@@ -162,7 +162,7 @@ async fn a_node_without_peers_frees_the_keys_of_its_digests() {
     world.open("A").await;
     world.silence(0, "Other").await;
 
-    // A digest for a time in the past frees nothing itself.
+    // Computing a digest for a time in the past expires no key, so the check itself frees nothing.
     let held = world.node(0).whole.api.intake.keeper.outbox().held().unwrap();
     let are_empty = || [Kind::Log, Kind::Silence].map(|kind| held.digest(kind, Time::UNIX_EPOCH).is_empty());
     assert_eq!(are_empty(), [false, false]);

@@ -6,7 +6,7 @@ use crate::{
     state::nflog::LogKey,
 };
 
-/// Three nodes, and an Alertmanager with a silence that it has not gossiped.
+/// Starts three nodes, and an Alertmanager with a silence that it has not gossiped.
 async fn mixed_cluster() -> (World, Arc<Alertmanager>) {
     let elsewhere = World::new([0; 3]).await;
     elsewhere.silence(0, "Disk").await;
@@ -20,7 +20,7 @@ async fn mixed_cluster() -> (World, Arc<Alertmanager>) {
     (world, theirs)
 }
 
-/// Asks as before a notification. Returns the number of silences that the node has then.
+/// Makes `node` ask its peers, as it does before a notification. Returns the number of silences that it has afterwards.
 async fn ask(node: &Node) -> usize {
     let key = LogKey { group_key: "{}:{}".into(), receiver: "team".into(), integration: "webhook".into(), index: 0 };
     let question = Question { key, route: 0, group: Fingerprint(0), seen: None, alerts: vec![], limit: secs(10.0) };

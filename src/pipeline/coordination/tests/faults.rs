@@ -246,7 +246,7 @@ async fn an_end_that_was_notified_while_a_node_was_down_is_not_undone_by_its_ret
     assert_eq!(world.messages(), ["a/", "/a"]);
 }
 
-/// `node outcome: why`, newest first.
+/// Formats each decision of `page` as `node outcome: why`, newest first.
 fn decided(page: &Page) -> Vec<String> {
     page.decisions.iter().map(|d| format!("{} {}: {}", d.node, d.outcome.as_str(), d.why.as_str())).collect()
 }
@@ -307,7 +307,7 @@ async fn a_node_that_came_back_replicates_posts_that_only_it_gets() {
     world.fire(&[1, 2], "a");
     world.pass(30.0).await;
 
-    // On its disk the alert has expired. The peers' copies expire soon too.
+    // The alert has expired on the restarted node's disk, and the peers' copies expire soon too.
     world.restart(0).await;
     for _ in 0..12 {
         world.pass(15.0).await;
@@ -319,7 +319,7 @@ async fn a_node_that_came_back_replicates_posts_that_only_it_gets() {
 #[tokio::test(start_paused = true)]
 #[ignore = "long tier"]
 async fn two_nodes_that_see_each_other_through_a_third_only_notify_once() {
-    // Within the second in which the first one waits for the other's answer, and just after it.
+    // The second post comes within the second for which one node waits for the other's answer, or just after it.
     for millis in [0, 300, 970, 1030, 1100] {
         let world = World::new([0; 3]).await;
         world.set(Behaviour::TakeAfter(5.0));

@@ -42,12 +42,12 @@ const CONFIG: &str = "
 route: {receiver: team, group_by: [alertname], group_wait: 10s, group_interval: 30s, repeat_interval: 4h}
 receivers: [{name: team, webhook_configs: [{url: 'http://127.0.0.1/'}]}]
 ";
-/// Unix seconds.
+/// The time at which each test starts, in Unix seconds.
 const START: i64 = 1_800_000_000;
 const PORT: u16 = 9094;
 const SERVICE: &str = "am";
 
-/// What the receiver does with requests.
+/// How the mock receiver answers requests.
 #[derive(Clone, Copy, Debug)]
 enum Behaviour {
     Take,
@@ -58,9 +58,9 @@ enum Behaviour {
     RefuseLogin,
     /// A mail server defers one of several addresses.
     DeferOne,
-    /// The node with this index gets no connection, and learns that at once.
+    /// The node with this index cannot connect, and fails at once.
     ClosedFor(usize),
-    /// Each node needs so many seconds before it can write.
+    /// The number of seconds that each node needs to connect, by the node's index.
     ConnectAfter([f64; 3]),
 }
 
@@ -73,7 +73,7 @@ struct Pager {
     attempts: Mutex<usize>,
 }
 
-/// One node's integration.
+/// The mock integration through which one node sends to the [`Pager`].
 struct PagerClient {
     node: usize,
     pager: Arc<Pager>,
@@ -154,9 +154,9 @@ struct World {
     skews: Vec<i64>,
     names: [&'static str; 3],
     config: &'static str,
-    /// Further flags of the nodes that start from now on.
+    /// Extra command-line flags for the nodes that are started from now on.
     flags: &'static str,
-    /// A node that has an address here is a pod, and finds its peers by the name [`SERVICE`].
+    /// The pod address of each node that runs as a pod. Such a node finds its peers by the DNS name [`SERVICE`].
     pods: [Option<IpAddr>; 3],
 }
 
@@ -165,7 +165,8 @@ fn ip(node: usize) -> IpAddr {
 }
 
 impl World {
-    /// Three nodes that are one cluster; `group_wait` 10 s, `group_interval` 30 s, one alert a group.
+    /// Starts a cluster of three nodes, with a `group_wait` of 10 s, a `group_interval` of 30 s and a group for each
+    /// alert name. `skews` has the offset of each node's clock in seconds.
     async fn new(skews: [i64; 3]) -> Self {
         Self::named(["n0", "n1", "n2"], CONFIG, skews).await
     }
@@ -248,7 +249,7 @@ impl World {
         self.nodes[index].as_ref().unwrap()
     }
 
-    /// `kill -9`.
+    /// Kills the node at `index`, as `kill -9` would.
     async fn kill(&mut self, index: usize) {
         let node = self.nodes[index].take().unwrap();
         node.coordinator.stop();
@@ -261,7 +262,7 @@ impl World {
         self.nodes[index] = self.boot(index).await;
     }
 
-    /// SIGTERM.
+    /// Stops the node at `index` as SIGTERM would, giving its running attempts `grace` to finish.
     async fn end(&mut self, index: usize, grace: Duration) {
         let node = self.nodes[index].take().unwrap();
         node.whole.api.dispatcher.shutdown(grace).await;
@@ -273,7 +274,7 @@ impl World {
         tokio::time::sleep(secs(seconds)).await;
     }
 
-    /// Silences the alert for an hour, on one node.
+    /// Creates a silence of one hour for the alert `name`, on the node at `index`.
     async fn silence(&self, index: usize, name: &str) {
         let draft = Draft {
             id: None,
@@ -291,7 +292,7 @@ impl World {
         self.node(index).silences.set(draft, &Default::default()).await.unwrap();
     }
 
-    /// Posts to these nodes that the alert fires, for a minute unless it is posted again.
+    /// Posts the alert `name` to the nodes at `indexes`. It fires for a minute unless it is posted again.
     fn fire(&self, indexes: &[usize], name: &str) {
         let now = self.clock.now();
         self.post(indexes, name, now, now + delta(secs(60.0)));

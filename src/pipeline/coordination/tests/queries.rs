@@ -14,7 +14,7 @@ use crate::{
 
 const ALL: [usize; 3] = [0, 1, 2];
 
-/// How `from` sees `to`, if it answered.
+/// Returns how the node `from` sees the node `to`, or `None` if `from` did not answer.
 fn seen<'o>(reachability: &'o [Reachability], from: &str, to: &str) -> Option<&'o SeenMember> {
     let report = reachability.iter().find(|report| report.node == from).unwrap();
     report.sees.as_ref()?.iter().find(|seen| seen.name == to)
@@ -64,7 +64,7 @@ async fn a_node_that_hangs_is_waited_for_a_second_at_most() {
 
 #[test]
 fn a_release_that_does_not_know_a_question_has_no_answer_to_it() {
-    /// `Request` before the last two variants were added.
+    /// [`PeerRequest`] as it was before `Reachability` and the later variants were added.
     #[derive(Debug, serde::Serialize, serde::Deserialize)]
     enum Earlier {
         Asks,
@@ -102,14 +102,14 @@ async fn silence_activity_is_collected_from_all_nodes() {
     let ids = [id.clone(), "none".into()];
     assert_eq!(world.node(1).reader.silence_activity(&ids).await.get(&id), None, "nothing was there to keep quiet");
 
-    // It fires for a minute: flushes at 10 and 40 s, and one that finds it resolved.
+    // The alert fires for a minute. It is flushed at 10 and 40 s, and once more when it has expired.
     world.fire(&ALL, "a");
     world.pass(45.0).await;
     let found = world.node(1).reader.silence_activity(&ids).await;
     assert_eq!((seconds_ago(&world, &found, &id), found.get("none")), (Some((5, 1)), None));
     assert!(found.unanswered.is_empty() && found.since.is_some());
 
-    // A node that joins later gets it from its peers.
+    // A node that joins later gets the activity from its peers.
     world.kill(2).await;
     world.disks[2] = MemoryDisk::new();
     world.pass(600.0).await;

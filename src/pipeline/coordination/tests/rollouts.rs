@@ -1,4 +1,4 @@
-//! Pods without disks are replaced, while a cache of DNS still has the addresses of the old ones.
+//! Pods without disks are replaced, while a DNS cache still has the addresses of the old pods.
 
 use std::net::IpAddr;
 
@@ -13,7 +13,8 @@ use crate::{
 const ALL: [usize; 3] = [0, 1, 2];
 
 impl World {
-    /// `old` was notified, and `silenced` was not. From then on DNS has the addresses of that moment.
+    /// Starts a cluster that has notified the alert `old` and suppressed the alert `silenced`. DNS keeps the nodes'
+    /// current addresses until `renew_dns` is called again.
     async fn before_rollout() -> Self {
         let world = World::new([0; 3]).await;
         world.silence(0, "silenced").await;
@@ -47,7 +48,7 @@ impl World {
         }
     }
 
-    /// Deletes all pods, and creates the first. Returns when that began.
+    /// Deletes all pods, and creates a new first pod. Returns the second at which that pod began to start.
     async fn only_one_is_left(&mut self) -> f64 {
         for index in ALL {
             self.end(index, secs(5.0)).await;
@@ -58,7 +59,7 @@ impl World {
         began
     }
 
-    /// Posts alerts that have been firing for long.
+    /// Posts the alerts `names` to all nodes, with a start from long before the test.
     fn repeat(&self, names: &[&str]) {
         let start = Time::from_timestamp(START - 600, 0).unwrap();
         for name in names {

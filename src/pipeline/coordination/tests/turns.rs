@@ -1,4 +1,5 @@
-//! Where haste does harm, the nodes take turns one peer timeout (15 s) apart. Elsewhere they hand over at once.
+//! Which node tries next after a failure. Where a fast retry would do harm, the nodes take turns one peer timeout
+//! (15 s) apart. Otherwise the next node tries at once.
 
 use super::*;
 
@@ -13,7 +14,7 @@ route: {receiver: team, group_by: [alertname], group_wait: 10s, group_interval: 
 receivers: [{name: team, webhook_configs: [{url: 'http://127.0.0.1/'}]}]
 ";
 
-/// A world at the first flush of an alert that these nodes got.
+/// Starts a cluster, posts an alert to `nodes`, and runs until the alert's first flush.
 async fn at_flush(config: &'static str, nodes: &[usize], behaviour: Behaviour) -> World {
     let world = World::named(["n0", "n1", "n2"], config, [0; 3]).await;
     world.set(behaviour);
@@ -22,7 +23,7 @@ async fn at_flush(config: &'static str, nodes: &[usize], behaviour: Behaviour) -
     world
 }
 
-/// Checks that the page comes within this time, and only once.
+/// Asserts that the alert is notified within `seconds`, and only once.
 async fn assert_one_page_within(world: &World, seconds: f64, case: &str) {
     world.pass(seconds).await;
     assert_eq!(world.messages(), ["a/"], "{case}");

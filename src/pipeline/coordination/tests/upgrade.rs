@@ -18,7 +18,7 @@ const ANSWER: u8 = 4;
 const NOTICE: u8 = 5;
 const COMPARED: u8 = 9;
 
-/// The field after the sender's name and the nonce.
+/// Decodes the field of `message` that follows the sender's name and the nonce.
 fn payload<T: DeserializeOwned>(message: &[u8]) -> T {
     decode::<(String, u64, T)>(&message[1..]).unwrap().2
 }
@@ -64,7 +64,7 @@ async fn a_node_of_88cf9f5_joins_shares_its_state_and_is_not_repeated() {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_of_f27c0ab_joins_shares_its_state_and_is_not_repeated() {
-    // Its alerts name its configuration, and only a node with the same one takes them.
+    // The recorded alerts carry the hash of the old node's configuration, and only a node with the same one takes them.
     replay(&recorded::THIRD, include_str!("../../../../tests/stored/traffic-f27c0ab/config.json")).await;
 }
 

@@ -1,4 +1,4 @@
-//! What Why says of a request whose node went down.
+//! What the page Why says about a request whose node went down while sending it.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use crate::{
 const ALL: [usize; 3] = [0, 1, 2];
 
 impl World {
-    /// n0 has been sending the page of `a` for 3 s, and the receiver needs 8 s.
+    /// Returns a cluster in which n0 has been sending the notification of `a` for 3 s, to a receiver that needs 8 s.
     async fn during_request() -> Self {
         let world = World::new([0; 3]).await;
         world.set(Behaviour::TakeAfter(8.0));
@@ -29,7 +29,8 @@ impl World {
         world
     }
 
-    /// n0 has just begun such a request. Its peers have got the post a moment after it.
+    /// Returns a cluster in which n0 has just begun to notify `a`, to a receiver that needs 8 s. Its peers got the post
+    /// a moment after n0.
     async fn with_late_peers() -> Self {
         let world = World::new([0; 3]).await;
         world.set(Behaviour::TakeAfter(8.0));
@@ -43,12 +44,12 @@ impl World {
         world
     }
 
-    /// The sentences of this node's answer that tell of a possible duplicate of `a`.
+    /// Returns the sentences in which the page Why of the node at `index` warns of a possible duplicate of `a`.
     async fn doubts(&self, index: usize) -> Vec<String> {
         self.why_says(index, "a", "may have come twice").await
     }
 
-    /// The sentences with these words in this node's answer about an alert.
+    /// Returns the sentences that contain `words` from the page Why for `alert`, on the node at `index`.
     pub(super) async fn why_says(&self, index: usize, alert: &str, words: &str) -> Vec<String> {
         let api = self.node(index).whole.api.clone();
         let ui = Ui::new(UiParts { api, random: Random::seeded(1), external_url: String::new(), flags: Vec::new() });
