@@ -1,4 +1,5 @@
-//! The posts with which a node raises, refreshes and resolves an alert of its own.
+//! Builds the posts with which a node raises, refreshes and resolves an *alarm*, an alert that Carillon generates
+//! itself.
 
 use std::borrow::Cow;
 
@@ -9,8 +10,9 @@ use crate::{
     base::clock::Time,
 };
 
-/// The lifetime of each post of an alarm, and the time between posts.
+/// How long an alert that Carillon raises itself keeps firing after each post.
 pub(super) const ALARM_LIFE: TimeDelta = TimeDelta::minutes(5);
+/// The interval at which such an alert is posted again while it fires.
 pub(super) const ALARM_REFRESH: TimeDelta = TimeDelta::minutes(1);
 
 pub(super) fn post(

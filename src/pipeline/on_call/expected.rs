@@ -1,7 +1,7 @@
 //! Decides when `ExpectedAlertMissing`, the *alarm*, is raised, refreshed and resolved. Reads no clock and changes
 //! nothing.
 //!
-//! The only state is the alerts themselves, which are on disk and with the peers already.
+//! The only state is in the alerts themselves, which are already saved to disk and replicated to the peers.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -18,7 +18,8 @@ use crate::{
     state::alert_store::Alerts,
 };
 
-/// Part of the summary of every alarm that Carillon raises.
+/// The text that the summary of every `ExpectedAlertMissing` raised by Carillon contains. It tells those from ones that
+/// a user has posted.
 const NOT_RECEIVED: &str = "has not been received since";
 
 /// An expected alert from one sender, for display.
@@ -30,18 +31,18 @@ pub struct ExpectedAlert {
     pub state: ExpectedState,
 }
 
-/// Whether an expected alert arrives.
+/// Whether an expected alert is still arriving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExpectedState {
-    /// It fires, and was last posted `at`.
+    /// The alert fires, and was last posted at `at`.
     Received { at: Time },
-    /// It ended at `since`.
+    /// The alert has not been firing since `since`.
     Missing { since: Time },
-    /// This node knows no alert of this name, so no alarm can be raised for it.
+    /// This node knows no alert of this name, so it cannot raise `ExpectedAlertMissing` for it.
     NeverReceived,
 }
 
-/// The state of all expected alerts, by name and labels.
+/// Returns the state of all expected alerts, sorted by name and labels.
 #[must_use]
 pub fn expected_alerts(config: &Config, alerts: &Alerts, now: Time) -> Vec<ExpectedAlert> {
     let expectations = Expectations::of(&config.route);
@@ -62,22 +63,24 @@ pub fn expected_alerts(config: &Config, alerts: &Alerts, now: Time) -> Vec<Expec
     list
 }
 
-/// One sender's expected alert and its alarm, as far as the store has them.
+/// One sender's expected alert and the `ExpectedAlertMissing` (the alarm) that belongs to it. The store may lack
+/// either.
 pub(super) struct Heartbeat {
-    /// Those of the alarm.
+    /// The labels of the `ExpectedAlertMissing` alert.
     labels: Labels,
-    /// Several if they differ only in labels that the alarm replaces.
+    /// The expected alerts in the store that map to `labels`. There are several if they differ only in labels that
+    /// `ExpectedAlertMissing` overwrites, such as `severity`.
     pub sources: Vec<Sighting>,
     pub alarm: Option<Alert>,
 }
 
-/// An expected alert at the time of the sweep.
+/// An expected alert's entry in the store, with a copy of the alert taken at the time of the sweep.
 pub(super) struct Sighting {
     pub entry: Arc<Entry>,
     pub alert: Alert,
 }
 
-/// What to post for an alarm.
+/// A post that raises, refreshes or resolves an `ExpectedAlertMissing` alert.
 pub(super) enum AlarmPost {
     Raise(Posted<'static>),
     Refresh(Posted<'static>),
@@ -85,7 +88,7 @@ pub(super) enum AlarmPost {
 }
 
 impl Heartbeat {
-    /// In the order of their labels.
+    /// Collects the heartbeats of all expected alerts and `ExpectedAlertMissing` alerts in the store, sorted by labels.
     pub fn all(expectations: &Expectations, alerts: &Alerts, now: Time) -> Vec<Heartbeat> {
         if expectations.is_empty() {
             return Vec::new();
@@ -100,7 +103,7 @@ impl Heartbeat {
             if alert.name() != MISSING_ALERT {
                 heartbeat.sources.push(Sighting { entry, alert });
             } else if alert.resolved_at(now) || is_raised_by_sweep(&alert) {
-                // It may have run out only because no sweep could refresh it.
+                // An alarm in its grace period may have expired only because no sweep could refresh it.
                 let is_in_doubt = !alert.explicit && entry.is_in_grace(now);
                 let ends_at = if is_in_doubt { alert.ends_at.max(entry.grace_until()) } else { alert.ends_at };
                 heartbeat.alarm = Some(Alert { ends_at, ..alert });
@@ -115,7 +118,8 @@ impl Heartbeat {
         self.labels.get(EXPECTED_LABEL).unwrap_or_default()
     }
 
-    /// An alarm fires for `retention` at most.
+    /// Returns the post that this sweep has to make for the heartbeat's `ExpectedAlertMissing`, or `None` if none is
+    /// needed. That alert fires for at most `retention`.
     pub fn action(&self, retention: TimeDelta, now: Time) -> Option<AlarmPost> {
         match self.firing_alarm(now) {
             Some(alarm) => self.refresh_or_resolve(alarm, retention, now),
@@ -145,7 +149,7 @@ impl Heartbeat {
             return None;
         }
 
-        // A start before the end of the last alarm would count as a late post of that one.
+        // With a start before the end of the previous alarm, the post would be taken for a late post of that alarm.
         let starts_at = end(&source.alert).max(resolved.map_or(Time::MIN_UTC, end)).min(now);
         let post = post(&self.labels, &source.annotations(), &source.alert.generator_url, starts_at, now + ALARM_LIFE);
         Some(AlarmPost::Raise(post))
@@ -159,7 +163,8 @@ impl Heartbeat {
         self.sources.iter().max_by_key(|source| (end(&source.alert), source.entry.fingerprint()))
     }
 
-    /// That the expected alert fires is not enough: a restored copy may be from before the alarm.
+    /// Whether the expected alert has been arriving again since `alarm` was raised. A firing copy alone does not show
+    /// that, because it may have been restored from before the alarm.
     fn is_back(&self, alarm: &Alert, now: Time) -> bool {
         self.sources.iter().any(|source| {
             source.outlasts_grace(now) || (!source.alert.resolved_at(now) && source.last_post() >= alarm.starts_at)
@@ -181,17 +186,19 @@ impl Heartbeat {
 }
 
 impl Sighting {
-    /// Whether it fires for longer than a grace period can last.
+    /// Whether the alert will keep firing for longer than the longest grace period, [`GRACE_MAX`].
     pub fn outlasts_grace(&self, now: Time) -> bool {
         !self.alert.explicit && end(&self.alert) - now > GRACE_MAX
     }
 
-    /// Not after the end, because Prometheus repeats a resolution for 15 minutes.
+    /// Returns the time of the alert's last post, but no later than its end. Prometheus keeps repeating a resolution
+    /// for 15 minutes.
     fn last_post(&self) -> Time {
         self.alert.updated_at.min(end(&self.alert))
     }
 
-    /// Whether its end is another one than the end that this resolved alarm was raised for.
+    /// Whether the expected alert has fired again since the resolved `alarm` was raised, so that its current end needs
+    /// a new alarm.
     fn has_fired_since(&self, alarm: &Alert) -> bool {
         self.last_post() > alarm.newest_start() || end(&self.alert) > end(alarm)
     }
@@ -209,7 +216,8 @@ impl Sighting {
     }
 }
 
-/// An alarm that somebody posts to try the route must run out like any other alert.
+/// Whether Carillon has raised `alarm` itself. One that a user posts to test the route is not refreshed, and expires
+/// like any other alert.
 fn is_raised_by_sweep(alarm: &Alert) -> bool {
     alarm.annotations.get("summary").is_some_and(|summary| summary.contains(NOT_RECEIVED))
 }

@@ -1,9 +1,12 @@
-//! The periodic sweep that extends acknowledgements, continues recurring silences, and watches expected alerts and
-//! receivers (docs/on-call.md).
+//! The periodic *sweep* that extends acknowledgements, continues recurring silences, and watches for missing alerts and
+//! failing receivers (docs/on-call.md).
 //!
-//! Every node sweeps, and all come to the same result. What a sweep writes are ordinary silences and alerts, which run
-//! out when no node renews them. The rules are in `silence::renewal` and in `expected`; `routes` reads from the
-//! configuration which alerts are expected. `undelivered` has sweeps of its own in between.
+//! An *expected alert*, or *heartbeat*, is one that must keep arriving, such as `Watchdog`. An *alarm* is an alert that
+//! Carillon raises itself: `ExpectedAlertMissing` or `NotificationUndelivered`.
+//!
+//! Every node sweeps, and all come to the same result. A sweep writes ordinary silences and alerts, which expire when
+//! no node renews them. The rules are in `silence::renewal` and in `expected`, and `routes` reads from the
+//! configuration which alerts are expected. `undelivered` runs its own, more frequent sweeps in between.
 
 mod alarm_post;
 mod expected;
@@ -38,12 +41,13 @@ pub use self::{
 pub use super::routing::watches::{WatchFault, Watched, is_watched};
 
 const INTERVAL: Duration = Duration::from_secs(15);
-/// An expected alert that has not arrived for this long after it was configured is logged.
+/// How long after an expected alert was configured a warning is logged, if it has never arrived.
 const NEVER_RECEIVED_AFTER: Duration = Duration::from_secs(15 * 60);
-/// A resolved `NotificationUndelivered` is kept so long, for a node whose turn at its alerts comes late.
+/// How long a resolved `NotificationUndelivered` is kept from garbage collection. A node that fails later to deliver
+/// the same alerts must still see that they were reported.
 const ALARM_KEPT: Duration = Duration::from_secs(15 * 60);
 
-/// What a [`Sweeper`] is made from.
+/// The dependencies and settings of a [`Sweeper`].
 pub struct SweeperParts {
     pub clock: Clock,
     pub started_at: Time,
@@ -51,31 +55,35 @@ pub struct SweeperParts {
     pub intake: Intake,
     pub peer: Peer,
     pub external_url: Arc<str>,
-    /// A shadow delivers nothing, so it reports nothing as undelivered.
+    /// Whether the node runs as a shadow. A shadow delivers nothing, so it reports nothing as undelivered.
     pub is_shadow: bool,
-    /// `--data.retention`: the longest time for which `ExpectedAlertMissing` fires.
+    /// The value of `--data.retention`, which is also the longest time for which `ExpectedAlertMissing` fires.
     pub retention: Duration,
 }
 
-/// Runs the sweep of one node.
+/// Periodically extends acknowledgements, continues recurring silences, and raises alerts for missing expected alerts
+/// and undelivered notifications.
 pub struct Sweeper {
     parts: SweeperParts,
     started: Instant,
     state: Mutex<BetweenSweeps>,
 }
 
-/// What is kept between sweeps. None of it has to survive a restart.
+/// The state that the [`Sweeper`] keeps from one sweep to the next. None of it has to survive a restart.
 #[derive(Default)]
 struct BetweenSweeps {
     config_hash: Option<u64>,
     expectations: Expectations,
-    /// When to warn about each name; `None` once it was received or the warning is logged.
+    /// For each expected alert name, when to warn that it has never arrived. It is `None` once the alert has arrived or
+    /// the warning was logged.
     warn_at: BTreeMap<String, Option<Instant>>,
-    /// The alerts that the last sweep was finished with, and the ends that they had then.
+    /// The resolved alerts that the last sweep no longer needed, each with its `endsAt` at that time. They may be
+    /// garbage-collected unless their end has changed since.
     released: FingerprintMap<Option<Time>>,
-    /// The ends with which expected alerts were last written to disk.
+    /// The `endsAt` with which each expected alert was last written to disk.
     saved: FingerprintMap<Option<Time>>,
-    /// The ends that raise no alarm. See [`Sweeper::retire`].
+    /// The expired heartbeat alerts that must not raise `ExpectedAlertMissing`, each with its `endsAt`. See
+    /// [`Sweeper::retire`].
     retired: FingerprintMap<Option<Time>>,
 }
 
@@ -85,7 +93,7 @@ impl Sweeper {
         Arc::new(Sweeper { started: parts.clock.monotonic(), parts, state: Mutex::default() })
     }
 
-    /// Sweeps for as long as it is polled, but only while the node has the state of its peers.
+    /// Runs the sweeps for ever. Each sweep first waits until the node has exchanged state with its peers.
     pub async fn run(self: Arc<Self>) {
         let SweeperParts { clock, intake, peer, external_url, .. } = &self.parts;
         let watch_parts = WatchParts { clock, started_at: self.parts.started_at, intake, peer, external_url };
@@ -95,7 +103,7 @@ impl Sweeper {
                 settling.await;
             }
 
-            // Asking for the absence begins the grace periods after a pause.
+            // Called for its side effect: after a pause, it starts the alerts' grace periods.
             let _ = intake.alerts.absence();
             let now = clock.now();
             self.watch_expected(now);
@@ -124,8 +132,11 @@ impl Sweeper {
             && state.released.get(&entry.fingerprint()) != Some(&entry.lock().ends_at)
     }
 
-    /// Takes heartbeats that ran out long ago and that only the wall screen needs. Those that no route expects raise no
-    /// alarm when one does later. They leave the disk then, so that they raise none after a restart either.
+    /// Marks those of `heartbeats` that have expired and that no route expects, so that they raise no
+    /// `ExpectedAlertMissing` if a route expects them later. They are then also deleted from the disk, so that they
+    /// raise none after a restart either.
+    ///
+    /// The caller passes heartbeat alerts that expired long ago, and are kept only for the wall screen.
     pub fn retire(&self, heartbeats: &[Arc<Entry>], now: Time) {
         let mut state = self.state();
         state.retired.retain(|fingerprint, _| self.parts.intake.alerts.get(*fingerprint).is_some());
@@ -138,7 +149,8 @@ impl Sweeper {
         }
     }
 
-    /// Leaves out the retired heartbeats that have left the disk.
+    /// Returns `entries` without the alerts that were retired ([`Sweeper::retire`]) and that a route now expects. Those
+    /// were deleted from the disk, and must not be written back.
     #[must_use]
     pub fn without_retired(&self, mut entries: Vec<Arc<Entry>>) -> Vec<Arc<Entry>> {
         let state = self.state();
@@ -146,7 +158,7 @@ impl Sweeper {
         entries
     }
 
-    /// The state, brought up to date with the configuration.
+    /// Locks the state, and first updates the expected alerts if the configuration has changed.
     fn state(&self) -> MutexGuard<'_, BetweenSweeps> {
         let mut state = crate::base::blocking::lock(&self.state);
         let loaded = self.parts.config.load();
@@ -194,12 +206,13 @@ impl Sweeper {
             intake.keeper.persist_changes(&unsaved);
         }
         if !posts.is_empty() {
-            // What is refused is counted and logged.
+            // `accept` itself counts and logs any post that it refuses.
             intake.accept(&posts, now);
         }
     }
 
-    /// A sender that is known only from before this node's start gets time to post again.
+    /// Whether it is too soon after this node's start to report `heartbeat` as missing. A sender whose last known post
+    /// is from before the start gets [`GRACE_MAX`] to post again.
     fn is_too_early_for(&self, heartbeat: &Heartbeat) -> bool {
         let SweeperParts { clock, started_at, .. } = &self.parts;
         delta(clock.monotonic() - self.started) < GRACE_MAX
@@ -240,8 +253,11 @@ impl BetweenSweeps {
         }
     }
 
-    /// The expected alerts whose end has moved. Refreshes normally stay in the memory of one node, but a daily job does
-    /// not post again after that node's crash, and the old end would raise a false alarm.
+    /// Returns the expected alerts whose `endsAt` has moved since they were last written to disk, and marks them as
+    /// written.
+    ///
+    /// A refresh normally stays in the memory of one node. But a daily job does not post again after that node's crash,
+    /// and the old end would then raise a false alarm.
     fn take_unsaved(&mut self, heartbeats: &[Heartbeat], now: Time) -> Vec<(Arc<Entry>, Change)> {
         let before = std::mem::take(&mut self.saved);
         let sources = heartbeats.iter().flat_map(|heartbeat| &heartbeat.sources);
@@ -258,7 +274,8 @@ impl BetweenSweeps {
         unsaved
     }
 
-    /// A resolved alarm has to outlast the resolved alerts that it was raised for, or they would raise it again.
+    /// Allows the resolved alerts of `heartbeat` to be garbage-collected. Its resolved `ExpectedAlertMissing` has to be
+    /// kept for longer than the resolved alerts that caused it, or they would raise it again.
     fn release(&mut self, heartbeat: &Heartbeat, now: Time) {
         let sources = || heartbeat.sources.iter().map(|source| &source.alert);
         let alarm = heartbeat.alarm.iter().filter(|alarm| {

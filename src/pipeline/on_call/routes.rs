@@ -1,4 +1,5 @@
-//! Which alerts the routes of a configuration expect.
+//! Reads from the routing tree which alerts are *expected*, which means that `ExpectedAlertMissing` is raised when they
+//! stop arriving.
 
 use std::collections::BTreeMap;
 
@@ -12,11 +13,11 @@ use crate::{
 
 /// The name of the alert that is raised when an expected alert stops.
 pub const MISSING_ALERT: &str = "ExpectedAlertMissing";
-/// Its label with the name of the expected alert.
+/// The label of `ExpectedAlertMissing` that holds the name of the expected alert.
 pub const EXPECTED_LABEL: &str = "expected";
 const SEVERITY: &str = "critical";
 
-/// Why a route for `ExpectedAlertMissing` expects nothing.
+/// A mistake in a route for `ExpectedAlertMissing`, because of which the route watches no alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RouteFault {
     #[error("this route for {MISSING_ALERT} lists no names: nothing is expected by it")]
@@ -26,7 +27,7 @@ pub enum RouteFault {
 }
 
 impl RouteFault {
-    /// Checks the route's own matchers, not its children.
+    /// Returns the mistake in the matchers of `route`, or `None` if there is none. Child routes are not checked.
     #[must_use]
     pub fn of(route: &Route) -> Option<RouteFault> {
         names(route).err()
@@ -70,8 +71,9 @@ impl Expectations {
         self.0.keys().map(String::as_str)
     }
 
-    /// The labels of the `ExpectedAlertMissing` that an alert belongs to: its own if it is one, or those that it would
-    /// raise. `None` if no route expects it.
+    /// Returns the labels of the `ExpectedAlertMissing` that would be raised if the alert with `labels` stopped
+    /// arriving. For an `ExpectedAlertMissing` itself, returns its own labels. Returns `None` if no route expects the
+    /// alert.
     pub fn alarm_labels(&self, labels: &Labels) -> Option<Labels> {
         let name = labels.get("alertname")?;
         let (routes, alarm) = if name == MISSING_ALERT {
@@ -85,7 +87,8 @@ impl Expectations {
     }
 }
 
-/// The names that the route's own matchers list; none for an ordinary route.
+/// Returns the alert names that the matchers of `route` declare as expected. The list is empty unless it is a route for
+/// `ExpectedAlertMissing`.
 fn names(route: &Route) -> Result<Vec<&str>, RouteFault> {
     let on = |label: &'static str| route.matchers.iter().filter(move |matcher| matcher.name() == label);
     if !on("alertname").any(|matcher| matcher.op() == MatchOp::Equal && matcher.value() == MISSING_ALERT) {

@@ -1,4 +1,5 @@
-//! An alarm that some node has raised: which alerts it covers, and when it is refreshed or resolved.
+//! An existing `NotificationUndelivered` alert (an *alarm*): which undelivered alerts it covers, and when it is
+//! refreshed or resolved.
 
 use chrono::TimeDelta;
 
@@ -15,32 +16,39 @@ use crate::{
     state::alert_store::Alerts,
 };
 
-/// An alarm that has run out while all nodes were down goes on, unless that is longer ago.
+/// How long after its expiry an alarm is still resumed. An alarm expires without being resolved if all nodes were down.
 const RESUMED_WITHIN: TimeDelta = TimeDelta::hours(1);
-/// The log entry or the silence for which a peer has resolved an alarm may arrive so much later than that end.
+/// How long an alarm that a peer has resolved still covers its alerts. The log entry or silence that caused the
+/// resolution may arrive that much later.
 const REASON_FOLLOWS_WITHIN: TimeDelta = TimeDelta::seconds(10);
-/// A node remembers so many collected alerts for each open alarm. That bounds its memory while the fallback fails too.
+/// The maximum number of garbage-collected alerts that a node remembers for each firing alarm. That bounds its memory
+/// while the fallback receiver fails too.
 const COLLECTED_MAX: usize = 100;
 
+/// A `NotificationUndelivered` alert that some node has raised, as one sweep sees it.
 pub struct Alarm {
     pub alert: Alert,
-    /// No node has resolved it.
+    /// Whether the alarm is to keep firing: no node has resolved it, and it has not been expired for
+    /// [`RESUMED_WITHIN`].
     pub is_open: bool,
+    /// Whether the fallback receivers were notified of the alarm, or it is muted or too old to wait for that.
     pub is_reported: bool,
+    /// Whether the alarm also stands for alerts that its description only counts.
     pub has_unlisted: bool,
-    /// This node knows of a stored alert that it covers, and that still needs it.
+    /// Whether this sweep has found an alert in the store that the alarm covers, and that still needs the alarm.
     pub is_needed: bool,
-    /// How many collected alerts this sweep has found for it.
+    /// The number of garbage-collected alerts that this sweep has found the alarm to cover.
     collected: usize,
     listed: Vec<Fingerprint>,
-    /// The lowest severity among those.
+    /// The lowest severity among the `listed` alerts, or `None` if none of them is in the store.
     lowest: Option<Level>,
     ends_at: Time,
     is_stored: bool,
 }
 
 impl Alarm {
-    /// `None` if it lists no alert, so that somebody else must have posted it.
+    /// Parses the `NotificationUndelivered` alert in `entry`. Returns `None` if its description lists no alert, which
+    /// means that Carillon did not raise it.
     pub fn read(entry: &Entry, alerts: &Alerts, fates: &Fates<'_>) -> Option<Alarm> {
         let alert = entry.alert();
         let ends_at = alert.ends_at?;
@@ -63,7 +71,8 @@ impl Alarm {
         })
     }
 
-    /// Whether the firing needs no further alarm.
+    /// Whether this alarm already reports the undelivered firing in `failure`, so that no further alarm is needed for
+    /// it.
     pub fn covers(&self, missed: &Missed, fate: Fate, now: Time) -> bool {
         if !self.counts(missed) && !self.listed.contains(&missed.entry.fingerprint()) {
             return false;
@@ -73,8 +82,10 @@ impl Alarm {
         self.is_open || (missed.due_at <= self.ends_at && (has_just_ended || !self.is_needed_for(fate)))
     }
 
-    /// Whether the firing would have been among the unlisted ones, had its failure been known when the alarm was raised.
-    /// Only such a test can tell, because a list of a storm's alerts would have no bound.
+    /// Whether the firing in `failure` counts as one of the alarm's unlisted alerts. It does if it would have been
+    /// among them, had its failure been known when the alarm was raised.
+    ///
+    /// This has to be inferred, because a complete list of a storm's alerts would be unbounded.
     fn counts(&self, missed: &Missed) -> bool {
         self.has_unlisted
             && missed.due_at <= self.alert.accepted_at
@@ -89,25 +100,28 @@ impl Alarm {
     pub fn is_needed_for(&self, fate: Fate) -> bool {
         match fate {
             Fate::Waiting => true,
-            // The alarm fires until the log has its message. Otherwise it would end within its own `group_wait`.
+            // The alarm fires until the log shows that it was notified. Otherwise it would end within its own
+            // `group_wait`.
             Fate::Over => !self.is_reported,
             Fate::Settled => false,
         }
     }
 
-    /// Counts a covered alert that garbage collection has removed, and says whether there is room to remember it.
-    /// Such an alert needs a new alarm if this one ends before it is reported.
+    /// Counts a garbage-collected alert that this alarm covers, and returns whether it may be remembered under
+    /// [`COLLECTED_MAX`]. Such an alert needs a new alarm if this one ends before it is reported.
     pub fn try_keep_collected(&mut self) -> bool {
         self.collected += 1;
         self.collected <= COLLECTED_MAX
     }
 
-    /// Resolves an open alarm that no alert needs. Otherwise it takes the settled alerts out, and keeps it firing.
+    /// Returns the post that updates this alarm, or `None` if none is needed now. The post resolves the alarm if no
+    /// alert needs it. Otherwise it refreshes the alarm, and drops the alerts that were delivered or muted from its
+    /// description.
     pub fn next_post(&self, watched: &Watched, alerts: &Alerts, fates: &Fates<'_>) -> Option<Posted<'static>> {
         let Alert { labels, annotations, generator_url, starts_at, .. } = &self.alert;
         let post = |annotations: &Labels, ends_at| post(labels, annotations, generator_url, *starts_at, ends_at);
         if !self.is_open {
-            // The "resolved" of an end from disk waits until its sender repeats it.
+            // A resolution from disk is notified only once its sender repeats it, and here the sender is this node.
             return (self.is_stored && self.alert.explicit).then(|| post(annotations, self.ends_at));
         }
 
@@ -121,7 +135,8 @@ impl Alarm {
             }
         }
 
-        // An alarm that lists no stuck alert any more would mislead. A node that knows the others raises a new one.
+        // An alarm whose listed alerts are all cleared would mislead. A node that knows of unlisted ones resolves it,
+        // and raises a new one.
         let lists_none = settled.len() == self.listed.len();
         let is_replaced = lists_none && self.is_needed && !self.is_reported;
 

@@ -1,10 +1,12 @@
-//! Raises `NotificationUndelivered`, the *alarm*, for alerts that a watched receiver has not got
-//! (docs/on-call-rules.md). Each node notes the new firings of its failed requests (`delivery::missed`), and compares
-//! them with the alarms that it has in each sweep.
+//! Raises `NotificationUndelivered`, the *alarm*, for alerts that could not be delivered to a *watched* receiver
+//! (docs/on-call-rules.md). A receiver is watched if it has a *fallback*, a route that takes its alarms. Each node
+//! records the new firings of its failed requests, and compares them with the existing alarms every few seconds, in a
+//! *sweep*. An alarm *covers* the alerts that it reports, and is *open* until a node resolves it.
 //!
-//! Any node that has failed raises an alarm, because a request that hangs fails on one node only. A node resolves an
-//! alarm only by facts that all nodes share: the log, a mute or an end. If it did so because it sees no failure, a node
-//! that has not tried yet would resolve its peer's alarm. The alarms are the only state that has to survive a node.
+//! Any node whose request has failed raises an alarm, because a request that hangs fails on one node only. A node
+//! resolves an alarm only because of state that all nodes share: the notification log, a mute, or the alert's end. If
+//! seeing no failure were enough, a node that has not tried yet would resolve its peer's alarm. The alarms are the only
+//! state that has to survive a node.
 
 mod alarm;
 mod raising;
@@ -32,10 +34,11 @@ use crate::{
 };
 
 const INTERVAL_MS: u128 = 3000;
-/// For each watched integration. Further alerts wait until one of these alarms is resolved, or they are collected.
+/// The maximum number of firing `NotificationUndelivered` alerts for each watched integration. Further undelivered
+/// alerts wait until one of those is resolved, or until they are garbage-collected themselves.
 const OPEN_ALARMS_MAX: usize = 100;
 
-/// What the watch of one node works with.
+/// The dependencies of an [`UndeliveredWatcher`].
 pub(super) struct WatchParts<'a> {
     pub clock: &'a Clock,
     pub started_at: Time,
@@ -44,12 +47,13 @@ pub(super) struct WatchParts<'a> {
     pub external_url: &'a Arc<str>,
 }
 
-/// What is kept between sweeps.
+/// Raises, refreshes and resolves `NotificationUndelivered` alerts (alarms), and keeps its state between those sweeps.
 #[derive(Default)]
 pub(super) struct Watch {
     failed: BTreeMap<Watched, FailedFirings>,
     alarms: Vec<Fingerprint>,
-    /// The dispatcher's count of changes when the store was searched for `alarms`.
+    /// The dispatcher's `change_count` when the store was last searched for `alarms`. The search is repeated only after
+    /// a change.
     searched_at: Option<u64>,
 }
 
@@ -58,14 +62,16 @@ type FailedFirings = BTreeMap<Fingerprint, FailedFiring>;
 
 struct FailedFiring {
     missed: Missed,
-    /// It is over and reported. It is remembered because its retries go on, and may outlast its alarm.
+    /// Whether the alert is over and has been reported. It is still remembered, because its retries go on and may
+    /// outlast its alarm.
     is_done: bool,
-    /// Garbage collection has removed it while an open alarm covered it.
+    /// Whether the alert was garbage-collected while a firing alarm covered it.
     is_collected: bool,
 }
 
 impl Watch {
-    /// Sweeps until shortly before `end`. Without a fallback route it returns at once.
+    /// Checks for undelivered alerts every few seconds, and returns when the next check would be after `end`. Returns
+    /// at once if there is no fallback route, no alarm and no failure.
     pub async fn sweep_until(&mut self, end: Instant, parts: &WatchParts<'_>) {
         while parts.intake.dispatcher.has_watches() || !self.alarms.is_empty() || !self.failed.is_empty() {
             let turn = parts.next_turn();
@@ -99,7 +105,7 @@ impl Watch {
         drop(fates);
 
         if !posts.is_empty() {
-            // What is refused is counted and logged.
+            // `accept` itself counts and logs any post that it refuses.
             parts.intake.accept(&posts, now);
         }
     }
@@ -109,7 +115,7 @@ impl Watch {
         let fires = |alert: &Fingerprint| parts.intake.alerts.get(*alert).is_some_and(|one| one.may_fire(fates.now));
         for failed in self.failed.values_mut() {
             failed.retain(|alert, firing| !firing.is_done || is_over(alert));
-            // A collected alert that fires again needs an alarm of its own.
+            // A garbage-collected alert that fires again needs an alarm of its own.
             failed.retain(|alert, firing| !firing.is_collected || !fires(alert));
         }
 
@@ -126,7 +132,8 @@ impl Watch {
         }
     }
 
-    /// The oldest come first.
+    /// Reads the `NotificationUndelivered` alerts from the store, grouped by the integration that they report on. The
+    /// oldest come first in each list.
     fn read_alarms(&mut self, intake: &Intake, fates: &Fates<'_>) -> BTreeMap<Watched, Vec<Alarm>> {
         let changes = intake.dispatcher.change_count();
         if self.searched_at.replace(changes) != Some(changes) {
@@ -148,10 +155,11 @@ impl Watch {
     }
 }
 
-/// The alerts that firing alarms list. Garbage collection keeps them, because only their labels tell whether they are
-/// delivered or muted later.
+/// Returns the undelivered alerts that firing `NotificationUndelivered` alerts (alarms) list. Garbage collection has to
+/// keep them, because their labels are needed to tell whether they are delivered or muted later.
 ///
-/// An alarm that also counts unlisted alerts keeps none. A silence for the listed ones would end it for all.
+/// An alarm that also counts unlisted alerts contributes none. Otherwise a silence for the listed alerts would resolve
+/// the alarm for all.
 #[must_use]
 pub fn listed_as_undelivered(intake: &Intake, now: Time) -> BTreeSet<Fingerprint> {
     let mut listed = BTreeSet::new();
@@ -173,8 +181,10 @@ pub fn listed_as_undelivered(intake: &Intake, now: Time) -> BTreeSet<Fingerprint
 }
 
 impl WatchParts<'_> {
-    /// The nodes sweep one after the other, so that each knows the alarms of the one before. Two that swept together
-    /// might divide the alerts differently, and raise different alarms for them.
+    /// Returns the time of this node's next sweep, which is staggered by the node's position.
+    ///
+    /// The nodes sweep one after the other, so that each knows the alarms that the previous one has raised. Two nodes
+    /// that swept together might divide the alerts differently, and raise different alarms for them.
     fn next_turn(&self) -> Instant {
         let position = self.peer.position();
         let place = position.wait.as_millis().checked_div(position.peer_timeout.as_millis()).unwrap_or(0);
@@ -185,7 +195,8 @@ impl WatchParts<'_> {
         self.clock.monotonic() + Duration::from_millis(left as u64)
     }
 
-    /// All that one sweep posts for one watched integration.
+    /// Returns the posts of one sweep for the integration `watched`: updates of its existing `alarms`, and new alarms
+    /// for the firings in `failed` that none of them covers.
     fn posts(
         &self,
         watched: &Watched,
@@ -214,7 +225,8 @@ impl WatchParts<'_> {
         posts
     }
 
-    /// Forgets the firings that need no alarm, notes in each alarm whether one needs it, and returns the others.
+    /// Returns the firings in `failed` that need an alarm and are not covered by any of `alarms`. It also removes from
+    /// `failed` the firings that need no alarm any more, and sets `is_needed` on each alarm that a firing still needs.
     fn find_uncovered(
         &self,
         watched: &Watched,
@@ -237,7 +249,8 @@ impl WatchParts<'_> {
             if let Some(alarm) = alarms.iter_mut().find(|alarm| alarm.covers(missed, fate, fates.now)) {
                 *is_done = !alarm.is_needed_for(fate);
                 if alarm.is_open && (*is_collected || stored.is_none()) {
-                    // Only some collected alerts are kept, so they must not replace an alarm that stands for all.
+                    // Only some garbage-collected alerts are remembered, so they must not cause the replacement of an
+                    // alarm that stands for all of them.
                     *is_collected = true;
                     return alarm.try_keep_collected();
                 }

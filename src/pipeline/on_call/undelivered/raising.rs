@@ -1,4 +1,5 @@
-//! Makes alarms of the undelivered alerts that none covers: how many, and when.
+//! Raises `NotificationUndelivered` alerts (*alarms*) for the undelivered alerts that no alarm covers yet. It decides
+//! how many alarms to raise, and when.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -19,19 +20,22 @@ use crate::{
     },
 };
 
-/// More alarms than this within [`STORM_WINDOW`] make a storm, in which alerts share an alarm.
+/// The maximum number of separate alarms within [`STORM_WINDOW`]. More than that is a *storm*, in which all undelivered
+/// alerts share one alarm.
 const SINGLE_ALARMS_MAX: usize = 4;
 const STORM_WINDOW: TimeDelta = TimeDelta::minutes(5);
-/// With the default peer timeout, the next node has had its turn at a refused message by then.
+/// The time after a failure by which the next node has tried a refused notification too, with the default peer timeout.
 const TAKEOVER: Duration = Duration::from_secs(20);
-/// The groups of one flush have all failed by then, so that an alarm lists the most severe alerts of all.
+/// The minimum wait after a failure before an alarm is raised. By then all groups of one flush have failed, so that the
+/// alarm can list the most severe alerts of them all.
 const GATHERED: Duration = Duration::from_secs(1);
-/// An alarm may be sent so much later than `group_wait` after the failure.
+/// How much later than `group_wait` after the failure an alarm may be sent.
 const LATENESS_MAX: Duration = Duration::from_secs(15);
 
+/// Builds the new alarms for one watched integration.
 pub struct Raising<'a> {
     pub watched: &'a Watched,
-    /// Those that it has already.
+    /// The alarms already raised for `watched`.
     pub alarms: &'a [Alarm],
     pub fates: &'a Fates<'a>,
     pub has_peers: bool,
@@ -39,7 +43,8 @@ pub struct Raising<'a> {
 }
 
 impl Raising<'_> {
-    /// One alarm for each alert name, or in a storm one for all. The most severe alert comes first.
+    /// Returns the posts that raise alarms for the `uncovered` firings: one alarm for each alert name, or a single one
+    /// if that would make too many. Each alarm lists its most severe alert first.
     pub fn posts(&self, mut uncovered: Vec<&Missed>) -> Vec<Posted<'static>> {
         sort_for_listing(&mut uncovered);
         let mut by_name: BTreeMap<&str, Vec<&Missed>> = BTreeMap::new();
@@ -55,14 +60,15 @@ impl Raising<'_> {
         }
     }
 
-    /// How many more alarms make no storm.
+    /// Returns the number of separate alarms that may still be raised before [`SINGLE_ALARMS_MAX`] is reached.
     fn room(&self) -> usize {
         let is_recent = |alarm: &&Alarm| alarm.is_open && self.fates.now - alarm.alert.accepted_at < STORM_WINDOW;
         let weight = |alarm: &Alarm| if alarm.has_unlisted { SINGLE_ALARMS_MAX } else { 1 };
         SINGLE_ALARMS_MAX.saturating_sub(self.alarms.iter().filter(is_recent).map(weight).sum())
     }
 
-    /// `None` if it is too early.
+    /// Returns the post that raises one alarm for `alerts`. Returns `None` if it is too early, or if no fallback route
+    /// would take the alarm.
     fn post(&self, alerts: &[&Missed], is_storm: bool) -> Option<Posted<'static>> {
         let now = self.fates.now;
         let first = alerts.first()?;
@@ -78,7 +84,8 @@ impl Raising<'_> {
         Some(post(&labels, &text::annotations(self.watched, alerts), &link, failed_at, now + ALARM_LIFE))
     }
 
-    /// Labels that no known alarm has. Two nodes that raise an alarm for the same firing choose the same.
+    /// Returns the labels for a new alarm, with an id that makes them differ from those of all known alarms. The id is
+    /// derived from the firing in `first`, so two nodes that raise an alarm for the same firing choose the same labels.
     fn new_labels(&self, first: &Missed, title: &str) -> Option<Labels> {
         let firing = xxh64(&first.entry.fingerprint().digits(), first.entry.lock().period);
         let labels = |number: u64| {
@@ -91,7 +98,8 @@ impl Raising<'_> {
     }
 }
 
-/// Sorts by severity. Within a severity, each name comes once before any comes twice, because only ten alerts are listed.
+/// Sorts `alerts` by severity, the most severe first. Within a severity, each name comes once before any comes twice,
+/// because an alarm lists only ten alerts.
 fn sort_for_listing(alerts: &mut Vec<&Missed>) {
     alerts.sort_by_cached_key(|missed| missed.entry.labels().clone());
 
@@ -108,10 +116,12 @@ fn sort_for_listing(alerts: &mut Vec<&Missed>) {
     alerts.extend(ranked.into_iter().map(|(_, missed)| missed));
 }
 
-/// Whether an alarm that is raised now is sent about `group_wait` after the failure.
+/// Whether to raise an alarm now, `failed_for` after the failure, so that it is sent about `group_wait` after the
+/// failure.
 ///
-/// An alarm starts at the failure. So it is flushed at once if it is older than `group_wait`, and otherwise waits for all
-/// of that. It is raised early where it can be, because only a raised alarm survives this node.
+/// An alarm's `startsAt` is the time of the failure. So it is flushed at once if it is older than `group_wait`, and
+/// otherwise waits for a whole `group_wait`. It is raised early where possible, because only a raised alarm survives
+/// this node.
 fn is_time(failed_for: Duration, timers: AlarmTimers, is_storm: bool, has_peers: bool) -> bool {
     let AlarmTimers { group_wait, joins_interval } = timers;
     let least = if has_peers || is_storm { TAKEOVER } else { GATHERED };

@@ -1,23 +1,26 @@
-//! What an alarm says. Its description has a line for each alert, which ends with that alert's fingerprint. So any node
-//! can read from the alarm which alerts it is about, also after a restart. The labels and the wording are therefore a
-//! stored format, of which `tests/stored/alarms-0c946763` has a recording. Pure.
+//! Writes and parses the texts of a `NotificationUndelivered` alert (an *alarm*). Pure.
+//!
+//! The description has a line for each undelivered alert, which ends with that alert's fingerprint. So any node can
+//! read from the alarm which alerts it is about, even after a restart. The labels and the wording are therefore a
+//! stored format, of which `tests/stored/alarms-0c946763` has a recording.
 
 use crate::{
     alert::{Alert, Fingerprint, Labels, label_set},
     pipeline::{delivery::missed::Missed, routing::watches::Watched},
 };
 
-/// Further alerts are only counted.
+/// The maximum number of alerts that a description lists. Further alerts are only counted.
 const LISTED_MAX: usize = 10;
 const NAME_CHARS_MAX: usize = 100;
 const LABELS_CHARS_MAX: usize = 600;
 const TEXT_CHARS_MAX: usize = 300;
 
-/// The label with the name of the undelivered alert.
+/// The label of `NotificationUndelivered` that holds the name of the undelivered alert.
 pub const ALERT_LABEL: &str = "alert";
 const DESCRIPTION: &str = "description";
 
-/// The value of the label `alert`, which is what a default title shows.
+/// Returns the value of the label `alert`, which default templates show in the title. It is the first alert's name,
+/// followed by "and N more" if the names differ.
 pub fn title(alerts: &[&Missed]) -> String {
     let name = alerts.first().map_or("", |first| first.entry.name());
     let shown = if name.is_empty() { "unnamed".to_owned() } else { one_line(name, NAME_CHARS_MAX) };
@@ -29,8 +32,8 @@ pub fn title(alerts: &[&Missed]) -> String {
     }
 }
 
-/// Whether the title stands for alerts of several names. A name may itself end in " more", but then the first line of
-/// the description begins with the whole title.
+/// Whether an alarm's `title` stands for alerts of several names, as in "A and 2 more". An alert's name may itself end
+/// in " more", but then the first line of the description begins with the whole title.
 pub fn is_mixed(title: &str, annotations: &Labels) -> bool {
     title.ends_with(" more") && !lines(annotations).next().is_some_and(|line| line.starts_with(title))
 }
@@ -43,7 +46,7 @@ pub fn annotations(watched: &Watched, alerts: &[&Missed]) -> Labels {
 
     let cause = one_line(alerts.first().map_or("", |first| &first.error), TEXT_CHARS_MAX);
     let summary = format!("{} could not be delivered to {}", title(alerts), watched.receiver);
-    // Default templates sort by name, so a text that is cut keeps the cause.
+    // Default templates sort annotations by name, so `cause` comes first and survives if the text is truncated.
     Labels::from_sorted(&[("cause", cause), (DESCRIPTION, lines.join("\n")), ("summary", summary)])
 }
 
@@ -77,12 +80,12 @@ pub fn listed(annotations: &Labels) -> impl Iterator<Item = Fingerprint> {
     lines(annotations).filter_map(fingerprint_in)
 }
 
-/// Whether the alarm is also about alerts that it only counts.
+/// Whether the description ends with a count of further alerts that it does not list.
 pub fn has_unlisted(annotations: &Labels) -> bool {
     lines(annotations).any(|line| fingerprint_in(line).is_none())
 }
 
-/// The annotations without the lines of these alerts.
+/// Returns `annotations` with the lines of `alerts` removed from the description.
 pub fn without(annotations: &Labels, alerts: &[Fingerprint]) -> Labels {
     let is_kept = |line: &&str| fingerprint_in(line).is_none_or(|alert| !alerts.contains(&alert));
     let description = lines(annotations).filter(is_kept).collect::<Vec<_>>().join("\n");
