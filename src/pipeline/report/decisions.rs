@@ -37,13 +37,15 @@ use crate::{
     },
 };
 
-/// This many failures of a delivery get an entry each. After that, failures with the same error are only counted.
+/// The number of failed attempts of one delivery that each get their own entry in the decision log. Later failures with
+/// the same error are only counted.
 const FAILURES_LISTED: u32 = 10;
 
-/// A peer's notification that is dated up to this much before a flush still belongs to that flush.
+/// The tolerance for clock differences: a peer's notification that is dated up to this long before a flush still
+/// belongs to that flush.
 const CLOCK_NOISE: TimeDelta = TimeDelta::seconds(1);
 
-/// The alerts of one notification are logged within this time.
+/// The tolerance within which alerts' times in a log entry count as belonging to the same notification.
 const ONE_NOTIFICATION: TimeDelta = TimeDelta::milliseconds(1);
 
 pub(super) struct DecisionWriter {
@@ -67,7 +69,8 @@ impl DecisionWriter {
         }
     }
 
-    /// Records that the whole group is muted, or else one entry for each integration for which nothing is due.
+    /// Records a flush in the decision log. That is a single entry if all alerts of the group are muted, and otherwise
+    /// one for each integration in `not_due`.
     pub fn flush<'a>(
         &self,
         group: &Group,
@@ -166,7 +169,7 @@ impl DecisionWriter {
         let mut is_witnessed = false;
         match &record.outcome {
             attempt::Outcome::Notified { entry: logged, .. } => {
-                // The run remembers this notification, so that no later flush records it again.
+                // Mark this notification as recorded, so that no later flush records it again.
                 run.is_new(logged.notified_at);
                 entry = Some(&**logged);
             }
@@ -176,10 +179,11 @@ impl DecisionWriter {
             _ => {}
         }
 
-        // Without `send_resolved`, a message about firing alerts only notes the ends in the log.
+        // Without `send_resolved`, a message leaves out the resolved alerts, which are only written to the notification
+        // log.
         let omits_ends = decision.outcome == Outcome::Notified && !integration.send_resolved;
 
-        // An alert may have changed while the request was in flight.
+        // The status comes from the log entry, because an alert may have changed while the request was in flight.
         let sent_as = |hash, current| {
             if sent.binary_search(&hash).is_err() {
                 return None;
@@ -203,8 +207,8 @@ impl DecisionWriter {
         *state.run(place) = run;
     }
 
-    /// Records the entry's last notification if a peer sent it, once, so that it is known when that peer is gone.
-    /// Returns whether it did.
+    /// Records the last notification of the log `entry` in the decision log, if a peer sent it and it is not recorded
+    /// yet. Returns whether it was recorded now. The notification thus stays known when that peer is gone.
     fn witness(
         &self,
         group: &Group,
@@ -246,7 +250,7 @@ impl DecisionWriter {
         true
     }
 
-    /// The part of the entry that follows from the attempt's outcome.
+    /// Builds the decision for a finished attempt from its outcome. The caller adds the request and the alerts.
     fn decision_of(&self, record: &Record<'_>, moment: Moment) -> Box<Decision> {
         let Target { group, route, integration, key } = &record.attempt.target;
         let request = record.attempt.request.as_ref();
@@ -275,7 +279,7 @@ impl DecisionWriter {
                     WaitReason::Muted => (Outcome::Deferred, Why::Muted),
                     WaitReason::BackOff | WaitReason::PeerRetries => (Outcome::Deferred, Why::BackOff),
                     WaitReason::Search => {
-                        // With this reason, a time would say that an end is held.
+                        // With this reason, `until` would be read as the time up to which a resolution is postponed.
                         until = None;
                         (Outcome::Deferred, Why::PeersUnreachable)
                     }
@@ -310,7 +314,11 @@ impl DecisionWriter {
         decision
     }
 
-    /// `sent_as` gets an alert with its status now, and returns the status with which it was sent, if it was.
+    /// Adds the group's alerts and their totals to `decision`. In a large group, the `causes` of the notification are
+    /// listed first.
+    ///
+    /// `sent_as` gets an alert's hash and current status. It returns the status with which the alert was sent, or
+    /// `None` if it was not sent.
     fn with_alerts(
         &self,
         mut decision: Box<Decision>,
@@ -344,7 +352,7 @@ impl DecisionWriter {
             let is_resolved = member.fact(&absence, now).phase.is_resolved();
             let alert = entry.lock();
             let starts_at = shown_start(&alert);
-            // The end of an alert from disk may be stale, so one that is in doubt is not recorded.
+            // An end is recorded only once it is certain, because that of an alert from disk may be stale.
             let ends_at = if is_resolved { alert.ends_at } else { None };
             drop(alert);
 
@@ -371,7 +379,8 @@ impl DecisionWriter {
         decision
     }
 
-    /// The peer that holds a valid claim.
+    /// Returns the peer that has a valid claim on `key`, which means that it is asking or sending, or `None` if no peer
+    /// has.
     fn holder(&self, key: &LogKey) -> Option<Claim> {
         let log_count = self.nflog.peek(key).map_or(0, |entry| entry.log_count);
         let (holder, phase) = self.peer.order(key, log_count).holder?;
@@ -383,7 +392,8 @@ impl DecisionWriter {
         Some(Claim { holder, phase })
     }
 
-    /// The peer that has notified since `tick`, if any.
+    /// Returns the name of the peer that sent the last notification in `entry`. Returns `None` if this node sent it, or
+    /// if it is from before `tick`.
     fn notified_by_peer(&self, entry: Option<&LogEntry>, tick: Time) -> Option<Arc<str>> {
         let entry = entry.filter(|entry| entry.notified_at >= tick - CLOCK_NOISE)?;
 
@@ -398,7 +408,7 @@ impl DecisionWriter {
     }
 }
 
-/// One moment by both clocks.
+/// One moment on both the wall clock and the monotonic clock, for converting between them.
 #[derive(Clone, Copy)]
 struct Moment {
     now: Time,
@@ -419,8 +429,9 @@ impl Moment {
     }
 }
 
-/// Of a large group only the first members are listed: the causes of the message, then the other sent alerts, the
-/// newest first.
+/// Returns the group's members in the order in which a decision lists them. Only the first [`ALERTS_MAX`] are listed,
+/// so a larger group is sorted: first the `causes` of the notification, then the other sent alerts, then unmuted ones,
+/// each with the newest first.
 fn in_listed_order<'a>(
     state: &'a GroupState,
     causes: &[AlertHash],
@@ -448,7 +459,8 @@ fn with_cut(mut decision: Box<Decision>, outcome: &attempt::Outcome) -> Box<Deci
     decision
 }
 
-/// A post with only `endsAt` gets that as its start, so its acceptance is shown instead.
+/// Returns the start to show for `alert`. A post with only `endsAt` gets that as its start, so a start that lies after
+/// the last post is replaced by the time of acceptance.
 fn shown_start(alert: &crate::alert::Alert) -> Time {
     if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at }
 }
@@ -474,7 +486,8 @@ fn describe_request(record: &Record<'_>, request: &Request, moment: Moment) -> A
     }
 }
 
-/// Consecutive decisions with the same signature are only counted. `None` if this one always gets an entry.
+/// Returns the signature of an attempt's decision. Consecutive decisions with the same signature are only counted.
+/// Returns `None` if this decision always gets its own entry.
 fn repeatable(record: &Record<'_>, decision: &Decision, sent: &[AlertHash]) -> Option<Signature> {
     let holder = decision.claim.as_ref().map_or("", |claim| &claim.holder);
     let signature = Signature::new().with_text(decision.why.as_str()).with_text(holder);
@@ -490,13 +503,15 @@ fn repeatable(record: &Record<'_>, decision: &Decision, sent: &[AlertHash]) -> O
     }
 }
 
-/// An alert may fire again during a long outage. Its new firing needs an entry, though the message has the same alerts.
+/// Adds the start times of the group's alerts to `signature`. An alert may fire again during a long outage, and its new
+/// firing needs its own entry although the message has the same alerts.
 fn with_starts(signature: Signature, state: &GroupState) -> Signature {
     let starts = state.members.iter().map(|member| shown_start(&member.entry.lock()).timestamp());
     signature.with(starts.fold(0, i64::wrapping_add).cast_unsigned())
 }
 
-/// A hash of everything that a flush's entry shows. Consecutive flushes with the same one are only counted.
+/// Returns a hash of everything that a flush's entry in the decision log shows. Consecutive flushes with the same hash
+/// are only counted.
 fn signature_of(found: &Evaluation) -> Signature {
     let mut signature = Signature::new().with(found.suppressed.marks());
     for name in &found.muted_by {
@@ -509,7 +524,7 @@ fn signature_of(found: &Evaluation) -> Signature {
     })
 }
 
-/// The index among the receiver's integrations.
+/// Returns the index of `integration` among the integrations of the route's receiver.
 fn place_of(route: &RouteInfo, integration: &Arc<IntegrationInfo>) -> Option<usize> {
     route.integrations.iter().position(|other| Arc::ptr_eq(other, integration))
 }
@@ -531,7 +546,8 @@ fn decision(
     decision
 }
 
-/// Made once for a group, and again when a reload has changed the name of its route.
+/// Returns the group's description for the decision log. It is cached in the group, and built again after a reload has
+/// replaced the route's id.
 fn named(group: &Group, route: &RouteInfo) -> Arc<Named> {
     let mut named = group.named.lock();
     match &*named {

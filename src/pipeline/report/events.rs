@@ -1,4 +1,4 @@
-//! What happens to alerts in their groups, for the event recorder.
+//! Reports to the event recorder what happens to alerts in their groups.
 
 use std::sync::Arc;
 
@@ -50,7 +50,7 @@ impl EventWriter {
         self.events.record(|| Event::AlertResolved { alert: entry.alert(), group: named(group, route) });
     }
 
-    /// One event for each silence or inhibition rule that mutes an alert at this flush.
+    /// Records an event for each silence or inhibition rule that mutes an alert at this flush.
     pub fn record_mutes(&self, state: &GroupState, now: Time) {
         if !self.events.is_recording() {
             return;
@@ -83,7 +83,7 @@ impl EventWriter {
         }
     }
 
-    /// The event to record if the receiver accepts the content. `None` if the recorder is off.
+    /// Builds the event to record if the receiver accepts `content`. Returns `None` if the event recorder is off.
     pub fn notification_event(&self, target: &Target, content: &Content) -> Option<Event> {
         if !self.events.is_recording() {
             return None;

@@ -1,5 +1,5 @@
-//! Log lines about flushes and attempts. Where Alertmanager logs the same event the text is the same: people alert on
-//! it.
+//! Writes the log lines about flushes and attempts. Where Alertmanager logs the same event, the text is the same,
+//! because people alert on it.
 
 use parking_lot::Mutex;
 
@@ -23,7 +23,7 @@ pub(super) struct LogWriter {
     held_ends: Mutex<Option<HeldEnds>>,
 }
 
-/// A line with the fields that identify a [`Target`].
+/// Logs a line with the fields that identify a [`Target`].
 macro_rules! log {
     ($level:ident, $target:expr, $($rest:tt)+) => {
         tracing::$level!(
@@ -130,7 +130,8 @@ impl LogWriter {
         );
     }
 
-    /// Warns once for each set of unreachable peers, and again when the previous deadline has passed.
+    /// Warns that resolutions are postponed because peers are unreachable. It warns once for each set of peers, and
+    /// again when the previous deadline has passed.
     fn ends_held(&self, held: &HeldEnds) {
         let previous = self.held_ends.lock().replace(held.clone());
         if previous.is_none_or(|previous| previous.peers != held.peers || previous.until < self.clock.now()) {

@@ -1,8 +1,9 @@
-//! Describes flushes and attempts: log lines, metrics, spans, the event recorder and the decision log.
+//! Reports flushes and delivery attempts to the log, the metrics, the traces, the event recorder and the decision log.
 //!
 //! The dispatcher says what happened, and does not know where it is written. Nothing here affects what is sent.
-//! An attempt is reported from its [`Record`]. Only its request is observed while it runs, because a request that hangs
-//! has to show in the metrics, and because its span is passed on to the receiver.
+//!
+//! An attempt is reported when it has ended, from its [`Record`]. Only its request is observed while it runs, because a
+//! request that hangs has to show in the metrics, and because its span is passed on to the receiver.
 
 mod decisions;
 mod events;
@@ -60,20 +61,22 @@ impl Reporter {
         }
     }
 
-    /// The floor sends this notification.
+    /// Counts and logs a notification that is sent without waiting any longer for the peers, because its send deadline
+    /// has passed.
     pub fn forced(&self, target: &Target) {
         self.metrics.notifications_forced_total.inc();
         self.log.forced(target);
     }
 
-    /// The mute stages have run over a group.
+    /// Counts the alerts that a flush has found muted, and records an event for each silence or inhibition that mutes
+    /// one.
     pub fn evaluated(&self, state: &GroupState, found: &Evaluation) {
         found.suppressed.count(&self.metrics);
         self.events.record_mutes(state, found.now);
     }
 
-    /// A group is flushed; `not_due` lists the integrations for which no attempt follows. Returns the span of the
-    /// flush.
+    /// Reports a flush of `group`, and returns the flush's span. `not_due` lists the integrations that have nothing to
+    /// send, each with its entry in the notification log.
     pub fn flush<'a>(
         &self,
         group: &Group,
@@ -87,12 +90,13 @@ impl Reporter {
         spans::flush(&self.tracer, group, found)
     }
 
-    /// The span to run an attempt in.
+    /// Starts the span in which `attempt` runs.
     pub fn attempt_span(&self, attempt: &Attempt) -> Span {
         spans::attempt(&self.tracer, attempt)
     }
 
-    /// Runs `call`, which sends `content` to the integration, and reports it.
+    /// Runs `call`, which sends `content` to the integration, and reports the request to the metrics, the trace and the
+    /// event recorder.
     pub async fn request<F: Future<Output = Response>>(
         &self,
         target: &Target,
@@ -104,7 +108,7 @@ impl Reporter {
         count_episode(target, request);
         counters.requests.inc();
 
-        // Built now: the group may change while the request is in flight.
+        // The event is built now, because the group may change while the request is in flight.
         let event = self.events.notification_event(target, content);
         let span = spans::request(&self.tracer, target, content);
 
@@ -126,12 +130,12 @@ impl Reporter {
         response
     }
 
-    /// The content is only written to the notification log. It still counts as a notification.
+    /// Counts a notification that is only written to the notification log, and needs no request.
     pub fn request_skipped(target: &Target, request: &Request) {
         count_episode(target, request);
     }
 
-    /// An attempt has ended; `span` is the one that it ran in.
+    /// Reports a finished attempt. `span` is the span that it ran in.
     pub fn attempt(&self, record: &Record<'_>, span: &Span) {
         if let Some(reason) = record.follow_up.episode_failed {
             record.attempt.target.integration.counters.count_failure(reason);
@@ -141,8 +145,8 @@ impl Reporter {
         self.decisions.attempt(record);
     }
 
-    /// Sets `alertmanager_notification_failing_seconds`. Unlike a rate of failures, it does not depend on how often
-    /// attempts come.
+    /// Sets `alertmanager_notification_failing_seconds` to the age of the oldest of the `failing` deliveries in each
+    /// series. Unlike a rate of failures, this gauge does not depend on how often attempts are made.
     pub fn failing(&self, epoch: &Epoch, failing: &[(LogKey, DeliveryStatus)]) {
         let metrics = &self.metrics;
         let now = self.clock.now();
@@ -162,12 +166,13 @@ impl Reporter {
         }
     }
 
-    /// What the last attempt that held back expired alerts reported.
+    /// Returns the latest report of resolutions that were postponed because peers are unreachable, or `None` if there
+    /// has been none.
     pub fn held_ends(&self) -> Option<HeldEnds> {
         self.log.held_ends()
     }
 
-    /// Forgets integrations that have not failed for a long time.
+    /// Drops the log throttling state of integrations that have not failed for a long time.
     pub fn sweep(&self) {
         self.log.sweep();
     }
@@ -207,7 +212,8 @@ impl Observer for Reporter {
             members.map(|member| member.entry.alert()).filter(|alert| alert.resolved_at(now)).collect();
 
         if let Some(first) = lost.first() {
-            // A drill reports its own losses, and this counter would raise an alert for them.
+            // A drill (`carillonctl drill`) reports its own undelivered alerts, and this counter would raise an alert
+            // for them.
             let real = lost.iter().filter(|alert| !is_drill_alert(&alert.labels)).count();
             self.metrics.alerts_undelivered_total.inc_by(real as u64);
             self.log.never_delivered(group, integration, first, lost.len());

@@ -1,7 +1,7 @@
-//! The spans of a flush and its attempts, under Alertmanager's names.
+//! The trace spans of a flush and its attempts, with the names that Alertmanager uses.
 //!
-//! The span of a flush is open until the attempts that it started have ended. Later attempts are its children too,
-//! although it is closed by then: no span is open while a delivery sleeps.
+//! The span of a flush stays open until the attempts that the flush started have ended. Later attempts are its children
+//! too, although it is closed by then. No span is open while a delivery waits for its next attempt.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::{
     },
 };
 
-/// The write to the notification log.
+/// Starts the span for writing a notification to the notification log.
 pub fn log_write_span() -> Span {
     trace::child("notify.SetNotifiesStage.Exec")
 }

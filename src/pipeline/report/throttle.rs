@@ -1,4 +1,5 @@
-//! Limits log lines about a failing integration: the first failure at once, then one line a minute for all. Pure.
+//! Throttles the log lines about a failing integration: the first failure is logged at once, and later ones are summed
+//! up in one line a minute. Pure.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -14,12 +15,12 @@ pub(super) struct Throttle(HashMap<Lane, Streak>);
 struct Streak {
     since: Instant,
     logged_at: Instant,
-    /// Failures since the last line.
+    /// The number of failures since the last log line.
     unlogged: u64,
 }
 
 impl Throttle {
-    /// Counts a failure. If a line is to be logged now, returns how many failures it covers.
+    /// Counts a failure. Returns the number of failures to report if a line should be logged now, and otherwise `None`.
     pub fn add(&mut self, lane: &Lane, now: Instant) -> Option<u64> {
         let Some(streak) = self.0.get_mut(lane) else {
             self.0.insert(lane.clone(), Streak { since: now, logged_at: now, unlogged: 0 });
@@ -35,8 +36,11 @@ impl Throttle {
         Some(std::mem::take(&mut streak.unlogged))
     }
 
-    /// Handles a success. Returns how long the integration had been failing, but only if the last line is a minute old:
-    /// a receiver that refuses some messages must not cause a line for each that it accepts.
+    /// Handles a success. Returns how long the integration had been failing if its recovery should be logged, and
+    /// otherwise `None`.
+    ///
+    /// A recovery counts only when the last line is a minute old. Otherwise a receiver that refuses some messages would
+    /// cause a line for each one that it accepts.
     pub fn end(&mut self, lane: &Lane, now: Instant) -> Option<Duration> {
         if self.0.is_empty() {
             return None;
@@ -51,7 +55,7 @@ impl Throttle {
         Some(now.saturating_duration_since(since))
     }
 
-    /// Forgets receivers that have not failed for long.
+    /// Forgets the integrations for which no failure was logged in the last ten minutes.
     pub fn sweep(&mut self, now: Instant) {
         self.0.retain(|_, streak| now < streak.logged_at + 10 * INTERVAL);
     }
