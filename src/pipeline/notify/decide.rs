@@ -1,5 +1,8 @@
-//! Whether this node may notify a key now: "Order" of docs/developing/notifying.md as a pure function, called again
-//! whenever an input has changed.
+//! Decides whether this node may send a notification now. This is the section "Order" of docs/developing/notifying.md
+//! as a pure function, which is called again whenever an input has changed.
+//!
+//! A node waits for its *turn*, which follows from its position in the cluster, and then asks its peers. If none
+//! objects, the node has the *claim*: the peers leave the notification to it.
 
 use tokio::time::Instant;
 
@@ -14,23 +17,24 @@ use crate::base::{
     durations::{ROUNDS_PAUSE, SEARCH_CHECK},
 };
 
-/// After this many rounds of asking without getting the claim, the attempt waits for [`ROUNDS_PAUSE`].
+/// The number of times that an attempt may ask the peers without getting the claim, before it pauses for
+/// [`ROUNDS_PAUSE`].
 const ROUNDS_MAX: u32 = 3;
 
-/// What an attempt has to send. All times are monotonic.
+/// The notification that an attempt has to send, as far as the decision depends on it.
 #[derive(Clone, Copy, Debug)]
 pub struct Task {
-    /// `None` if nothing is due.
+    /// Why the notification has to be sent; `None` if nothing is due.
     pub reason: Option<Reason>,
-    /// When it became due.
+    /// When the notification became due.
     pub since: Instant,
-    /// The end of this node's back-off.
+    /// When this node's backoff ends; `None` if this node has not failed.
     pub retry_at: Option<Instant>,
-    /// It is only written to the log.
+    /// Whether nothing is sent and only the notification log is written, because `send_resolved` is off.
     pub log_only: bool,
-    /// Only other nodes got the posts that make it due.
+    /// Whether the alerts that cause the notification were posted only to other nodes.
     pub is_takeover: bool,
-    /// See [`predates`].
+    /// Whether this is the group's first message, and all of its alerts began before this node started.
     pub predates_node: bool,
 }
 
@@ -41,14 +45,15 @@ pub struct Situation {
     pub task: Task,
     pub outlook: Outlook,
     pub others: Others,
-    /// When the retries of the oldest owed firing end. It matters only while a peer retries.
+    /// When the retries of the oldest undelivered firing end. It is set only while a peer is retrying.
     pub owed_until: Option<Instant>,
-    /// See [`super::peer::Neighbours::search_until`].
+    /// Until when this node, which started without state, searches for peers; `None` if it does not search.
     pub search_until: Option<Instant>,
-    /// The peers were asked in this attempt, and all have answered or timed out.
+    /// Whether the peers were asked in this attempt, and all have answered or timed out.
     pub asked: bool,
 }
 
+/// What an attempt does next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision {
     /// Nothing is due.
@@ -58,7 +63,7 @@ pub enum Decision {
     Send,
 }
 
-/// Something is due, but this node may not send it yet.
+/// The decision that a due notification may not be sent yet: until when, and why.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wait {
     pub until: Instant,
@@ -67,36 +72,38 @@ pub struct Wait {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WaitReason {
-    /// A peer is asking or sending, or has left a request in flight.
+    /// A peer is asking or sending, or a request that a peer abandoned may still reach the receiver.
     Claimed,
-    /// After a failure, or for the rate limit of a chat.
+    /// This node backs off after a failure, or waits for the rate limit of a chat service.
     BackOff,
-    /// A peer has an earlier position.
+    /// A peer's turn comes before this node's.
     Position,
-    /// A peer that got the post has failed, and retries.
+    /// A peer that got the alerts from their sender has failed, and is retrying.
     PeerRetries,
-    /// What the flush has found due was muted since.
+    /// The alerts that the flush found due have been muted since.
     Muted,
-    /// This node is empty, and peers that it has yet to find may have sent or silenced the message.
+    /// This node started without state. Peers that it has not found yet may have sent or silenced the message.
     Search,
 }
 
 impl Task {
-    /// What is only logged waits for no back-off, because its group cannot close before it.
+    /// Returns the end of the backoff that applies. A notification that is only logged ignores the backoff, because its
+    /// group cannot be removed until the log is written.
     fn back_off_until(&self) -> Option<Instant> {
         if self.log_only { None } else { self.retry_at }
     }
 }
 
-/// Whether this is a group's first message, and all of its alerts began before the node did.
+/// Whether `notification` is a group's first message, and all of its alerts began before `started_at`, which is the
+/// start of this node.
 #[must_use]
 pub fn predates(notification: &Notification, started_at: Time) -> bool {
     notification.reason == Reason::FirstNotification
         && notification.alerts.iter().all(|alert| alert.starts_at < started_at)
 }
 
-/// Returns the instant from which the nodes' turns count, and the new floor. If that instant is later than the flush,
-/// the floor moves with it.
+/// Returns the instant from which the nodes' turns count, and the updated send deadline. If the turns begin later than
+/// the flush, the deadline is postponed with them.
 #[must_use]
 pub fn turns_begin(
     task: &Task,
@@ -112,7 +119,7 @@ pub fn turns_begin(
     let is_page = task.reason.is_some_and(Reason::is_page);
     let peer_has_failed = outlook.failures > 0;
     let usual = if task.is_takeover {
-        // The nodes that got the post go first. Their configuration may send this receiver's messages elsewhere.
+        // The nodes that got the post go first, because their configuration may give this receiver another destination.
         task.since + position.takeover
     } else if is_page && !peer_has_failed {
         task.since.checked_sub(position.head_start).unwrap_or(task.since)
@@ -124,7 +131,8 @@ pub fn turns_begin(
     if begin > task.since {
         floor.not_before(begin + position.wait);
     }
-    // Example: only the last node got the post, and was refused. The first node's turn has to come after that one's.
+    // Example: only the last node got the post, and its request was rejected. The first node's turn has to come after
+    // the last node's.
     if task.is_takeover && peer_has_failed {
         floor.not_before(task.since + position.wait + position.peer_timeout);
     }
@@ -132,8 +140,8 @@ pub fn turns_begin(
     (begin, floor)
 }
 
-/// Returns what to do, and the new floor. The first rule that applies wins. Only an empty node's search and the retries
-/// of a peer that got the post move the floor.
+/// Returns what the attempt does next, and the updated send deadline. The first rule that applies wins. Only two rules
+/// postpone the deadline: a new node's search for peers, and the retries of a peer that got the post.
 #[must_use]
 pub fn decide(situation: &Situation, mut floor: Floor) -> (Decision, Floor) {
     let Situation { now, task, outlook, others, owed_until, search_until, asked } = *situation;
@@ -143,7 +151,7 @@ pub fn decide(situation: &Situation, mut floor: Floor) -> (Decision, Floor) {
         return (Decision::Skip, floor);
     }
 
-    // Senders repeat old alerts to a new pod, which knows neither their silences nor that they were notified.
+    // Senders repeat old alerts to a new node, which knows neither their silences nor that they were notified.
     if task.predates_node
         && let Some(end) = search_until
         && now < end
@@ -164,7 +172,8 @@ pub fn decide(situation: &Situation, mut floor: Floor) -> (Decision, Floor) {
         return (wait(until, WaitReason::PeerRetries), floor);
     }
 
-    // After a peer has failed, this node's turn includes the peer's back-off. What is only logged does not wait for it.
+    // After a peer has failed, this node's turn includes the peer's backoff. A notification that is only logged does
+    // not wait for that backoff.
     let latest_turn = if task.log_only && outlook.failures > 0 { task.since } else { floor.moment() };
     let turn = others.turn.min(latest_turn);
 
@@ -179,8 +188,8 @@ pub fn decide(situation: &Situation, mut floor: Floor) -> (Decision, Floor) {
     (decision, floor)
 }
 
-/// A peer has got the claim, after this node has asked so many times. `None` means that this node decides again at
-/// once.
+/// Returns the pause after a peer won the claim, when this node has asked `rounds` times. Returns `None` while `rounds`
+/// is below `ROUNDS_MAX`, and the node then decides again at once.
 #[must_use]
 pub fn after_lost_claim(rounds: u32, now: Instant) -> Option<Wait> {
     (rounds >= ROUNDS_MAX).then_some(Wait { until: now + ROUNDS_PAUSE, reason: WaitReason::Claimed })
@@ -214,7 +223,7 @@ mod tests {
         Situation { now, task, outlook: Outlook::default(), others, owed_until: None, search_until: None, asked: false }
     }
 
-    /// The floor is too far away to matter.
+    /// Calls the real `decide` with a send deadline that is too far away to matter.
     fn decide(s: &Situation) -> Decision {
         let (decision, _) = super::decide(s, Floor::new(moment(s.now, 1_000_000), Duration::ZERO));
         decision
@@ -268,8 +277,8 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever the barriers are, following the decisions leads to Send in a few steps, right after the last
-        /// barrier.
+        /// Whatever the waits are, following the decisions leads to `Send` in a few steps, as soon as the last wait
+        /// ends.
         #[test]
         fn a_delivery_is_sent_once_every_barrier_has_passed(
             now in 0u64..100_000,

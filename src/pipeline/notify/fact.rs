@@ -1,4 +1,6 @@
-//! One alert at one flush, and what a receiver was told of it. Pure.
+//! The state of one alert at one flush, and how it compares with what the receiver was last sent. Pure.
+//!
+//! A *firing* is one span of an alert, from its start to its resolution (its *end*). Times in examples are seconds.
 
 use crate::{
     alert::{
@@ -12,17 +14,18 @@ use crate::{
     state::nflog::{AlertHash, End, Fired, History, LastStatus, Resolved, Writer},
 };
 
-/// What the mute stages make of an alert.
+/// How the inhibit, time and silence stages mute an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Muting {
     None,
-    /// Only acknowledgements match it, since this time. They mute it only while it fires.
+    /// Only acknowledgements match the alert, the first of them since this time. An acknowledgement is a silence that
+    /// mutes an alert only while it fires.
     Acknowledged(Time),
-    /// Only silences match it, and `--silences.send-resolved` lets its end pass.
+    /// The alert is silenced, but `--silences.send-resolved` lets its resolution through.
     UntilResolved,
-    /// Only a time interval mutes it.
+    /// Only a time interval of the route mutes the alert.
     Interval,
-    /// It is inhibited or silenced.
+    /// The alert is inhibited or silenced, and so is its resolution.
     Suppressed,
 }
 
@@ -34,33 +37,34 @@ pub struct Fact {
     pub muting: Muting,
     pub period: u64,
     pub accepted_at: Time,
-    /// The last post.
+    /// When the alert was last posted.
     pub updated_at: Time,
-    /// The newest start that a sender gave in this period. One that lies ahead orders no firings, so the acceptance
-    /// stands for it.
+    /// The latest `startsAt` that a sender gave for this firing. A start in the future says nothing about the order of
+    /// firings, so `accepted_at` replaces it.
     pub newest_start: Time,
     pub ends_at: Time,
-    /// When a flush of this node last found the alert over.
+    /// When a flush on this node last found that the alert had ended; `None` if none has.
     pub seen_over: Option<Time>,
 }
 
-/// What a receiver was told of an alert, compared with this node's copy.
+/// How a receiver was last notified of an alert, relative to the firing that this node has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Told {
-    /// Nothing about this firing.
+    /// The receiver has had no notification of this firing.
     Nothing,
-    /// The last message had it as firing.
+    /// The last message listed the alert as firing.
     Firing,
-    /// The receiver may believe that it fires. But a later message lacked it, or this is another firing.
+    /// The receiver may believe that the alert fires, but is not up to date. For example, a later message lacked the
+    /// alert, or the alert has resolved and fired again since.
     Open,
-    /// The last message had the end of an earlier firing.
+    /// The last message listed the resolution of an earlier firing.
     EarlierEnd,
-    /// The receiver has the end of this firing, or something later.
+    /// The receiver was notified of the resolution of this firing, or of a later firing.
     Over,
 }
 
 impl Fact {
-    /// An unmuted alert, taken at its word.
+    /// Returns the snapshot of an unmuted alert. Its phase follows from its `endsAt` alone, as if no post was missed.
     #[must_use]
     pub fn of(alert: &Alert, hash: AlertHash, now: Time) -> Self {
         Fact::in_phase(alert, hash, alert.plain_phase(now))
@@ -95,7 +99,7 @@ impl Fact {
         }
     }
 
-    /// The end to log, which is never before the start of the firing that it ended.
+    /// Returns the alert's resolution as the notification log records it. Its time is never before the firing's start.
     #[must_use]
     pub fn end(&self) -> End {
         let explicit = self.phase == Phase::Ended;
@@ -107,14 +111,15 @@ impl Fact {
         firings::began_after(self.accepted_at, self.newest_start, end)
     }
 
-    /// This fact with an explicit end that the log has and this copy has missed.
+    /// Returns this snapshot as resolved, if `history` has a sender's resolution that this node's copy of the alert has
+    /// missed. Otherwise returns `None`.
     ///
-    /// Example: this node's last post is from 40, and a peer has notified "resolved at 50". A post after 50 would show
-    /// that the alert fires again.
+    /// Example: this node's last post is from 40, and a peer has notified "resolved at 50". Only a post after 50 would
+    /// show that the alert fires again.
     #[must_use]
     #[inline]
     pub fn with_missed_end(&self, history: &History, now: Time) -> Option<Fact> {
-        // An Alertmanager's entry does not say why or when an alert ended, only when it said so.
+        // An Alertmanager's entry does not say why or when an alert ended, only when the resolution was notified.
         let notified = history.resolved.as_ref().filter(|end| match end.writer {
             Writer::UNKNOWN => {
                 self.updated_at <= end.sent
@@ -133,7 +138,8 @@ impl Fact {
         Some(Fact { phase: self.phase.after_logged_end()?, ends_at: end, ..*self })
     }
 
-    /// `is_in_last` says whether what was answered at a time belongs to the last message.
+    /// Returns how the alert was last notified, according to `history`. `is_in_last` says whether a request that was
+    /// answered at the given time belongs to the group's last message.
     #[inline]
     pub(super) fn told(&self, history: &History, is_in_last: impl Fn(Time) -> bool) -> Told {
         match history.last_status() {
@@ -156,9 +162,9 @@ impl Fact {
         // Example: "firing" is sent at 30, the flush at 60 finds the alert resolved, and it fires again at 70.
         let is_between = |end: Time| fired.sent < end && self.began_after(end);
 
-        // Had it fired again at 60.1, the message of that flush would have had it as firing, so it is the same firing.
-        // That still holds when the second server of a Prometheus pair gives it a start at 120. The acceptance is the
-        // earliest on any node, so it may be at 59.9 although this node read the post at 60.1.
+        // If the alert had fired again at 60.1, the message of that flush would have listed it as firing, so it counts
+        // as the same firing. That still holds when the second server of a Prometheus pair gives it a start at 120.
+        // `accepted_at` is the earliest on any node, so it may be 59.9 although this node read the post at 60.1.
         let overtook = |at: Time| !self.began_after(at + CLOCK_ERROR) || (self.accepted_at - at).abs() <= CLOCK_ERROR;
 
         self.seen_over.is_some_and(|at| is_between(at) && !overtook(at))
@@ -169,7 +175,7 @@ impl Fact {
         self.end().ends_at <= end.ends_at || !self.began_after(end.ends_at)
     }
 
-    /// Whether another node has notified a later firing than this ended one.
+    /// Whether this ended firing is older than the one that another node notified in `fired`.
     fn is_older_than(&self, fired: &Fired) -> bool {
         if fired.writer == Writer::UNKNOWN {
             return self.phase == Phase::Ended && firings::precedes_alertmanagers(self.updated_at, fired.sent);

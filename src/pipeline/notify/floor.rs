@@ -1,10 +1,15 @@
-//! The floor: a few seconds after an Alertmanager in this node's position would send, this node sends.
+//! The send deadline: this node sends at the latest a few seconds after an Alertmanager in its position would. Pure.
 //!
-//! Everything that Carillon does before it sends rests on an assumption: that the node will settle, that a claim will
-//! end, that a lane will move. The floor knows none of them, so that a wrong one costs a duplicate and never a page.
-//! Only these come before it: the log, another process's request in flight, the retries of a peer that got the post,
-//! the group's own back-off, a service's rate limit, room for a large message, an empty node's search for its peers,
-//! and one more wait after a pause ("The floor" in docs/developing/notifying.md). Pure.
+//! Every wait before sending rests on an assumption: that gossip will settle, that a peer will finish sending, that a
+//! slot for the attempt will become free. The deadline ignores those assumptions, so that a wrong one causes a
+//! duplicate and never a lost notification. Only the following cancel or postpone the deadline
+//! (docs/developing/notifying.md):
+//!
+//! * a log entry which shows that the notification was sent;
+//! * another process's request in flight, and the retries of a peer that got the alert from its sender;
+//! * the group's own backoff, a service's rate limit, and the wait for memory for a large message;
+//! * the search for peers by a node that started without state;
+//! * one more wait after the process was paused.
 
 use std::time::Duration;
 
@@ -12,61 +17,67 @@ use tokio::time::Instant;
 
 use crate::base::durations::{ATTEMPT_LIMIT_MAX, FLOOR_SLACK, FLOOR_SLACK_STARVED};
 
-/// The latest moment of one notification's next attempt.
+/// The latest time for the next attempt of one notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Floor {
-    /// When an Alertmanager would send.
+    /// When an Alertmanager would send, plus any postponements. The deadline is a few seconds later.
     moment: Instant,
-    /// Requests in flight move `moment`, but not beyond this.
+    /// The latest time to which peers' requests in flight can postpone `moment`.
     bound: Instant,
+    /// Whether a pause of the process has postponed the deadline already.
     was_paused: bool,
+    /// Whether the process is being paused again and again.
     is_starved: bool,
 }
 
 impl Floor {
-    /// For a notification that an Alertmanager would send at `moment`. `timeout` is that of the integration.
+    /// Returns the deadline of a notification that an Alertmanager would send at `moment`. `timeout` is the
+    /// integration's request timeout.
     #[must_use]
     pub fn new(moment: Instant, timeout: Duration) -> Self {
         Floor { moment, bound: moment + ATTEMPT_LIMIT_MAX.max(timeout), was_paused: false, is_starved: false }
     }
 
-    /// From then on this node does not wait for its turn.
+    /// Returns the time from which this node no longer waits for its turn among the nodes.
     #[must_use]
     pub fn moment(&self) -> Instant {
         self.moment
     }
 
-    /// From then on this node asks its peers without having settled; `None`: at once.
+    /// Returns the time from which this node asks its peers even if gossip has not settled. `None` means at once,
+    /// because the process is being paused again and again.
     #[must_use]
     pub fn asks_at(&self) -> Option<Instant> {
         (!self.is_starved).then_some(self.moment + FLOOR_SLACK / 3)
     }
 
-    /// From then on this node waits for nothing.
+    /// Returns the deadline itself, from which this node sends without waiting for its peers.
     #[must_use]
     pub fn at(&self) -> Instant {
         self.moment + if self.is_starved { FLOOR_SLACK_STARVED } else { FLOOR_SLACK }
     }
 
-    /// Another process has said that its request is in flight, which is believed until `until`.
+    /// Postpones the deadline because another process reports a request in flight. The report is valid until `until`.
     pub fn in_flight(&mut self, until: Instant) {
         self.moment = self.moment.max(until.min(self.bound));
     }
 
-    /// The group's back-off or the service's rate limit allows no attempt before `at`.
+    /// Postpones the deadline because no attempt is allowed before `at`, for example by a backoff or a rate limit.
+    /// Unlike [`Self::in_flight`], this has no upper limit.
     pub fn not_before(&mut self, at: Instant) {
         let delay = at.saturating_duration_since(self.moment);
         self.moment += delay;
         self.bound += delay;
     }
 
-    /// The receiver works again, so no node's back-off counts any more.
+    /// Undoes any postponement beyond `now`, because the backoff of all nodes has ended early.
     pub fn end_back_off(&mut self, now: Instant) {
         self.moment = self.moment.min(now);
     }
 
-    /// This process went on after a pause. It gets one more chance to learn what its peers did meanwhile, but only one.
-    /// If it is paused again and again, that chance is short.
+    /// Postpones the deadline because this process resumed at `at` after a pause, and needs time to learn what its
+    /// peers did meanwhile. Only one pause counts. With `is_starved`, the process is being paused again and again, and
+    /// gets less time.
     pub fn woke(&mut self, at: Instant, is_starved: bool) {
         self.is_starved |= is_starved;
         if at > self.moment && !self.was_paused {

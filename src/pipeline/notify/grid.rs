@@ -1,4 +1,4 @@
-//! Times that lie a whole number of intervals apart, as the flushes of a group do. Pure.
+//! Arithmetic on a *grid*: times that are a whole number of intervals apart, as the flushes of a group are. Pure.
 
 use std::time::Duration;
 
@@ -6,8 +6,8 @@ use chrono::TimeDelta;
 
 use crate::base::clock::Time;
 
-/// The first moment of the grid through `anchor` that lies after `now`; at most one interval away, also
-/// when the wall clock was set back.
+/// Returns the first time after `now` that is a whole number of `interval`s from `anchor`. It is at most one `interval`
+/// away, even if the wall clock was set back.
 #[must_use]
 pub fn next_after(anchor: Time, now: Time, interval: Duration) -> Time {
     let interval = nanos(interval);
@@ -15,7 +15,7 @@ pub fn next_after(anchor: Time, now: Time, interval: Duration) -> Time {
     plus(now, interval - since)
 }
 
-/// The last moment of the grid through `anchor` that lies not after `now`.
+/// Returns the last time at or before `now` that is a whole number of `interval`s from `anchor`.
 #[must_use]
 pub fn last_until(anchor: Time, now: Time, interval: Duration) -> Time {
     plus(now, -span(anchor, now).rem_euclid(nanos(interval)))

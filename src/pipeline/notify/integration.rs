@@ -1,4 +1,4 @@
-//! One configured integration of one receiver, ready to deliver, with the counters it moves.
+//! One configured integration of a receiver, and its metrics.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,28 +10,28 @@ use crate::{
     integrations::{Degradation, Faults},
 };
 
-/// One integration of a receiver, as the application built it.
+/// One integration of a receiver: its notifier, and the settings that the pipeline needs.
 #[derive(Clone)]
 pub struct Integration {
-    /// `webhook`, `email` …: as in the configuration model.
+    /// The kind of integration as the configuration names it, such as `webhook` or `email`.
     pub kind: &'static str,
-    /// Within the list of its kind in the receiver, from 0.
+    /// The position among the receiver's integrations of this kind, from 0.
     pub index: usize,
     pub send_resolved: bool,
-    /// Its own limit of a request.
+    /// The configured `timeout` of a request; `None` if the integration has none.
     pub timeout: Option<Duration>,
-    /// Changes when its settings do.
+    /// A hash of the integration's settings, which shows whether a reload has changed them.
     pub settings_hash: u64,
     pub notifier: Arc<dyn Notifier>,
 }
 
-/// The series of one integration, looked up once.
+/// The metric series of one integration, cached to avoid a lookup by labels for each notification.
 pub(crate) struct Counters {
     pub notifications: IntCounter,
     pub requests: IntCounter,
     pub requests_failed: IntCounter,
     pub latency: Histogram,
-    /// In the order of [`FailureReason::ALL`].
+    /// The failed notifications for each reason, in the order of [`FailureReason::ALL`].
     failed: Vec<IntCounter>,
     degraded: [(Degradation, IntCounter); Degradation::ALL.len()],
 }
@@ -58,7 +58,7 @@ impl Counters {
         }
     }
 
-    /// A notification with these faults was accepted.
+    /// Counts each way in which an accepted notification was degraded.
     pub fn count_faults(&self, faults: &Faults) {
         for (kind, counter) in &self.degraded {
             if faults.has(*kind) {
@@ -67,7 +67,7 @@ impl Counters {
         }
     }
 
-    /// One notification ended without success.
+    /// Counts one notification that failed for `reason`.
     pub fn count_failure(&self, reason: FailureReason) {
         let place = FailureReason::ALL.iter().position(|known| *known == reason);
         if let Some(counter) = place.and_then(|place| self.failed.get(place)) {

@@ -1,8 +1,8 @@
-//! Limits concurrent attempts, and spaces the retries of groups that can wait. Pure.
+//! Limits concurrent attempts, and spaces out the retries of groups that are not urgent. Pure.
 //!
-//! Each integration of each receiver is a lane, which runs a few dozen attempts at once so that a burst reuses its
-//! connections. That is an economy and no right of way: a job that has waited for [`LANE_WAIT_MAX`] starts beside the
-//! others, so groups that hang or fail delay no other. The only hard limit is that of the file descriptors.
+//! Each integration of each receiver runs a few dozen attempts at once, so that a burst reuses its connections. That
+//! limit is soft: a job that has been queued for two seconds starts regardless, so groups that hang or fail delay no
+//! other. The only hard limit is the total, which follows from the number of file descriptors.
 
 use std::{
     collections::{HashMap, HashSet, VecDeque},
@@ -17,14 +17,14 @@ use crate::base::{
     shrink::shrink,
 };
 
-/// Concurrent attempts for one integration, while none has to wait for long.
+/// The soft limit on concurrent attempts for one integration. A job that has been queued too long may exceed it.
 const RUNNING_PER_LANE: usize = 64;
-/// Concurrent attempts in all, if the descriptors allow it.
+/// The maximum number of concurrent attempts of all integrations, if there are enough file descriptors.
 const RUNNING_MAX: usize = 4096;
-/// Further attempts that only the floor may start.
+/// The number of slots beyond the total limit, for attempts whose send deadline has passed.
 const RESERVE: usize = 64;
 
-/// Which integration of which receiver.
+/// Identifies one integration of one receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Lane {
     pub receiver: Arc<str>,
@@ -34,24 +34,25 @@ pub struct Lane {
 
 #[derive(Debug)]
 struct LaneState<J> {
-    /// The waiting jobs with their arrival: first attempts, then retries.
+    /// The waiting jobs, each with the time at which it was queued. Queue 0 has first attempts, and queue 1 retries.
     queues: [VecDeque<(J, Instant)>; 2],
     running: usize,
-    /// Jobs whose last attempt failed, and whether another job's success has already triggered their retry. If they
-    /// fail after that, the message is at fault and not the receiver.
+    /// The jobs whose last attempt failed, each with whether another job's success has already triggered its retry. If
+    /// a job fails after such a retry, its message is at fault and not the receiver.
     failing: HashMap<J, bool>,
-    /// Those of them that share probes, and the last turn that was given out.
+    /// The failing jobs that take turns to probe the receiver: see [`AttemptLimiter::share_probe`].
     probing: HashSet<J>,
+    /// The latest retry time that was given to one of the `probing` jobs.
     last_probe: Option<Instant>,
 }
 
-/// Jobs that run or wait. `J` is whatever the caller needs to start one.
+/// Counts the running attempts, and queues the jobs that exceed the limits. `J` identifies a job to the caller.
 #[derive(Debug)]
 pub struct Lanes<J> {
     states: HashMap<Lane, LaneState<J>>,
-    /// Lanes with waiting jobs, each once, in round-robin order.
+    /// The integrations that have queued jobs, each once, in round-robin order.
     rotation: VecDeque<Lane>,
-    /// The jobs in the queues that still wait.
+    /// The queued jobs that have not been started yet.
     waiting: HashSet<J>,
     running: usize,
     running_max: usize,
@@ -80,7 +81,7 @@ impl<J> LaneState<J> {
 }
 
 impl<J: Clone + Eq + Hash> Lanes<J> {
-    /// Attempts get a third of the descriptors: the web server may take half.
+    /// Creates a limiter that lets attempts use a third of `open_files_max`, because the web server may take half.
     #[must_use]
     pub fn new(open_files_max: Option<u64>) -> Self {
         let third = open_files_max.map_or(usize::MAX, |max| usize::try_from(max / 3).unwrap_or(usize::MAX));
@@ -99,12 +100,13 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
         self.running
     }
 
-    /// Whether there is room for a first attempt, and for a retry. Retries leave half of all slots to first attempts.
+    /// Returns whether the total limit allows another first attempt, and whether it allows another retry. Retries leave
+    /// half of all slots to first attempts.
     fn room(&self) -> [bool; 2] {
         [self.running < self.running_max, self.running < self.running_max / 2]
     }
 
-    /// Returns whether `job` may start at once; otherwise queues it.
+    /// Takes a slot for `job` and returns `true` if it may start at once. Otherwise queues it and returns `false`.
     pub fn enter(&mut self, lane: &Lane, job: &J, now: Instant) -> bool {
         let room = self.room();
         let state = self.states.entry(lane.clone()).or_default();
@@ -125,8 +127,8 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
         false
     }
 
-    /// Starts a waiting job out of turn. Returns `false` if even the reserve is used up; an idle lane may always run
-    /// one.
+    /// Takes a slot for a queued `job` ahead of its turn, from the reserve if need be. Returns `false` if the job is
+    /// not queued or the reserve is used up. An integration without a running job always gets a slot.
     pub fn force(&mut self, lane: &Lane, job: &J) -> bool {
         let state = self.states.entry(lane.clone()).or_default();
         let has_room = self.running < self.running_max + RESERVE || state.running == 0;
@@ -139,7 +141,7 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
         true
     }
 
-    /// A job of this lane has ended.
+    /// Releases the slot of a job that has ended.
     pub fn leave(&mut self, lane: &Lane) {
         if let Some(state) = self.states.get_mut(lane) {
             state.running = state.running.saturating_sub(1);
@@ -150,7 +152,8 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
         }
     }
 
-    /// The next waiting job that may start now, and its lane; it counts as running from here on.
+    /// Takes a slot for the next queued job that may start at `now`, and returns the job with its integration. `None`
+    /// if no job may start.
     pub fn start_next(&mut self, now: Instant) -> Option<(Lane, J)> {
         let room = self.room();
         for _ in 0..self.rotation.len() {
@@ -160,7 +163,7 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
             let has_slot = state.running < RUNNING_PER_LANE;
             let mut job = None;
             for (queue, has_room) in state.queues.iter_mut().zip(room) {
-                // A job that was started out of turn is still in its queue.
+                // Skip the jobs that `force` has started, since it leaves them in their queues.
                 while queue.pop_front_if(|(job, _)| !self.waiting.contains(job)).is_some() {}
                 if job.is_none() && has_room {
                     job = queue.pop_front_if(|(_, since)| has_slot || *since + LANE_WAIT_MAX <= now);
@@ -185,8 +188,9 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
         self.states.entry(lane.clone()).or_default().failing.entry(job.clone()).or_insert(false);
     }
 
-    /// The turn of a failed job that can wait, from `at` on. However many there are, a receiver that is dead for days
-    /// gets few requests, and the first that succeeds releases all.
+    /// Returns the retry time of a failed `job` that is not urgent: `at` or later, and at least [`PROBE_GAP`] after the
+    /// previous job of this kind. These jobs take turns to probe the receiver, so one that is down for days gets few
+    /// requests however many jobs wait. The first success retries them all.
     pub fn share_probe(&mut self, lane: &Lane, job: &J, at: Instant) -> Instant {
         let state = self.states.entry(lane.clone()).or_default();
         let turn = match state.last_probe {
@@ -199,12 +203,12 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
         turn
     }
 
-    /// Returns whether the job shared probes.
+    /// Removes `job` from the jobs that take turns to probe the receiver. Returns whether it was one of them.
     pub fn stop_sharing(&mut self, lane: &Lane, job: &J) -> bool {
         self.states.get_mut(lane).is_some_and(|state| state.probing.remove(job))
     }
 
-    /// Records a success. Returns the jobs that failed before and should be retried at once.
+    /// Records the success of `job`. Returns the integration's failed jobs that should now be retried at once.
     pub fn succeeded(&mut self, lane: &Lane, job: &J) -> Vec<J> {
         let Some(state) = self.states.get_mut(lane).filter(|state| !state.failing.is_empty()) else {
             return Vec::new();
@@ -272,7 +276,7 @@ mod tests {
         crate::base::clock::Clock::system().monotonic()
     }
 
-    /// How many of the jobs start at once.
+    /// Submits `jobs` to the integration of the receiver `name`, and returns how many of them start at once.
     fn enter(lanes: &mut Lanes<usize>, name: &str, jobs: std::ops::Range<usize>, at: Instant) -> usize {
         jobs.filter(|job| lanes.enter(&lane(name), job, at)).count()
     }

@@ -1,4 +1,6 @@
-//! How Alertmanagers in the cluster change this node's turn (docs/developing/mixed-cluster.md). Pure.
+//! How Alertmanagers in the same cluster delay this node's turn to send (docs/developing/mixed-cluster.md). Pure.
+//!
+//! Times in examples are seconds.
 
 use std::time::Duration;
 
@@ -7,19 +9,21 @@ use tokio::time::Instant;
 use super::{Notification, Reason, grid, peer::Position};
 use crate::base::{clock::Time, durations::FLUSH_LATENESS};
 
-/// Why the Alertmanagers go first for one notification.
+/// Why the cluster's Alertmanagers may send a notification before this node does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Precedence {
     None,
-    /// Its alerts began before this node did, so the Alertmanagers' turns have begun already.
+    /// Some of the alerts began before this node started, so the Alertmanagers' waits have begun already.
     GotAlertsFirst,
-    /// The Alertmanagers have been notifying the group, and their next flush comes so much after this node's.
+    /// The Alertmanagers have been notifying the group. The value is the time from this node's flush to their next one.
     NextFlushIn(Duration),
 }
 
 impl Precedence {
+    /// Returns the precedence for a group that the Alertmanagers have been notifying, last at `their_flush`.
+    ///
     /// Example: the Alertmanagers flush a group at 0, 300 and 600. This node starts at 400, lacks some alerts, and
-    /// flushes at 430. Its turn counts from 600, as theirs do.
+    /// flushes at 430. Its wait counts from 600, as theirs do.
     #[must_use]
     pub fn of_open_group(their_flush: Time, own_flush: Time, group_interval: Duration) -> Self {
         let after = their_flush.clamp(own_flush - FLUSH_LATENESS, own_flush);
@@ -27,7 +31,7 @@ impl Precedence {
         Precedence::NextFlushIn((next - own_flush).to_std().unwrap_or_default())
     }
 
-    /// For a group that no Alertmanager has been notifying, on a node that began at `started_at`.
+    /// Returns the precedence for a group that no Alertmanager has been notifying. `started_at` is this node's start.
     #[must_use]
     pub fn of_other_group(notification: &Notification, started_at: Time) -> Self {
         let is_late = notification.reason == Reason::FirstNotification
@@ -35,7 +39,8 @@ impl Precedence {
         if is_late { Precedence::GotAlertsFirst } else { Precedence::None }
     }
 
-    /// When the turns begin for what has been due `since`. Without Alertmanagers that is at `usual`.
+    /// Returns the instant from which the nodes' waits count, for a notification that became due at `since`. `usual` is
+    /// that instant in a cluster without Alertmanagers.
     pub(super) fn turns_begin(self, since: Instant, usual: Instant, position: &Position) -> Instant {
         match self {
             Precedence::None => usual,
@@ -45,9 +50,12 @@ impl Precedence {
     }
 }
 
-/// The wait for the Alertmanagers before this node, which does not shrink while there are any. Example: two of them
-/// wait until 0 and 15, and this node until 30. The first leaves at 5. The second still sends at 15, so this node stays
-/// at 30.
+/// Returns how long this node waits for the Alertmanagers that come before it. `so_far` is the previous result, and
+/// `by_present_members` is the wait that the current members require. The wait does not shrink while any of those
+/// Alertmanagers is left.
+///
+/// Example: two Alertmanagers wait until 0 and 15, and this node until 30. The first leaves at 5. The second still
+/// sends at 15, so this node stays at 30.
 #[must_use]
 pub fn delay(so_far: Duration, by_present_members: Duration) -> Duration {
     if by_present_members.is_zero() { Duration::ZERO } else { so_far.max(by_present_members) }

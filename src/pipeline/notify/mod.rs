@@ -1,21 +1,23 @@
-//! The rules of notifying: what is due for an integration, whether this node may send it now, and when to retry.
+//! The rules of notifying: what an integration has to be sent (is *due*), whether this node may send it now, and when
+//! to retry.
 //!
 //! Delivery is level-triggered, so there is no queue of old messages. The group's unmuted alerts are compared with the
-//! notification log, and the difference is due until some node has sent it. The rules are pure, one file each:
+//! notification log, and the difference is due until some node has sent it. The rules are pure, and each file has one
+//! topic:
 //!
 //! * [`mute`]: inhibition, active time, mute time and silences;
-//! * `fact`: what a receiver was told of one alert;
-//! * [`due`]: the difference, and the notification's reason;
-//! * [`owed`]: the firings that stay due through the retries of their flush;
-//! * [`decide`](mod@decide): skip, wait, ask the peers, or send;
-//! * [`migration`]: how Alertmanagers in the cluster change that;
-//! * [`grid`]: the times of flushes;
-//! * [`floor`]: when it is sent whatever else says wait;
-//! * [`retry`]: back-off, time limits and the counting of failures;
-//! * [`lanes`]: how many attempts may run at once.
+//! * `snapshot`: one alert at one flush, and how it was last notified;
+//! * [`dedup`]: the comparison with the log, and the notification's reason;
+//! * [`undelivered`]: the firing alerts that stay due during the retries of their flush, even if they resolve;
+//! * [`decide`](mod@decide): whether to skip, wait, ask the peers, or send;
+//! * [`migration`]: how Alertmanagers in the cluster change this node's wait;
+//! * [`grid`]: arithmetic on flush times;
+//! * [`send_deadline`]: the time at which this node stops waiting for its peers and sends;
+//! * [`retry`]: backoff, timeouts and the counting of failures;
+//! * [`limiter`]: how many attempts may run at once.
 //!
-//! [`peer`] is the interface to the cluster. `grouping`, `stages` and `delivery` apply these rules.
-//! Nothing here knows gossip, HTTP routes or disks.
+//! [`peer`] is the interface to the cluster. `grouping`, `stages` and `delivery` apply these rules. Nothing here
+//! depends on gossip, HTTP routes or disks.
 
 pub mod decide;
 pub mod due;

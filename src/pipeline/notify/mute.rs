@@ -1,5 +1,6 @@
 //! The stages that mute alerts, in their order: inhibition, active time, mute time, silence. They depend only on labels
-//! and time, so they treat resolved alerts like firing ones. An acknowledgement mutes an alert only while it fires.
+//! and time, so they treat resolved alerts like firing ones. The exception is an acknowledgement, which is a silence
+//! that mutes an alert only while it fires.
 
 use std::{collections::BTreeMap, hash::Hasher as _, sync::Arc};
 
@@ -11,7 +12,7 @@ use crate::{
     state::silence::{SilenceId, Silences},
 };
 
-/// The stage that muted an alert; label `reason` of `alertmanager_notifications_suppressed_total`.
+/// The stage that muted an alert. It is the label `reason` of `alertmanager_notifications_suppressed_total`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Suppression {
     Inhibition,
@@ -40,12 +41,12 @@ impl Suppression {
 pub enum Mute {
     Inhibited {
         source: Fingerprint,
-        /// Index in the list of rules.
+        /// The index of the inhibition rule in the configuration.
         rule: usize,
     },
-    /// Its route is muted, by this stage.
+    /// A time interval mutes the alert's route. The value says whether it is an active or a mute interval.
     Interval(Suppression),
-    /// By id. With their start, if all are acknowledgements.
+    /// The silences with these ids match the alert. If all are acknowledgements, the time is the start of the first.
     Silenced(Vec<SilenceId>, Option<Time>),
 }
 
@@ -59,7 +60,7 @@ impl Mute {
         }
     }
 
-    /// A hash of the cause.
+    /// Returns a hash of the inhibiting alert and rule, of the time stage, or of the silences' ids.
     fn mark(&self) -> u64 {
         match self {
             Mute::Inhibited { source, rule } => source.0.wrapping_add(*rule as u64),
@@ -75,7 +76,7 @@ impl Mute {
     }
 }
 
-/// The time intervals of one route, by name. They are not inherited.
+/// The active and mute time intervals of one route, with their names. Child routes do not inherit them.
 #[derive(Clone, Debug, Default)]
 pub struct Intervals {
     active: Vec<(Arc<str>, Arc<TimeInterval>)>,
@@ -95,8 +96,8 @@ impl Intervals {
         Intervals { active: found(&route.active_time_intervals), mute: found(&route.mute_time_intervals) }
     }
 
-    /// What mutes the route at this moment: the stage, and the names of the intervals to blame. Outside all of
-    /// its active intervals a route is muted by all of them.
+    /// Returns the stage that mutes the route at `at`, and the names of the intervals responsible; `None` if the route
+    /// is not muted. A route that is outside all of its active intervals is muted by all of them.
     #[must_use]
     pub fn muting(&self, at: Time) -> Option<(Suppression, Vec<Arc<str>>)> {
         let names = |intervals: &[(Arc<str>, Arc<TimeInterval>)], wanted: &dyn Fn(&TimeInterval) -> bool| {
@@ -113,17 +114,17 @@ impl Intervals {
     }
 }
 
-/// The stages at one moment, for the alerts of one group.
+/// The inputs of the muting stages for the alerts of one group at one time.
 pub struct MuteStages<'a> {
     pub inhibitor: &'a Inhibitor,
     pub silences: &'a Silences,
-    /// What mutes the route, from [`Intervals::muting`].
+    /// The time stage that mutes the route, from [`Intervals::muting`]; `None` if neither does.
     pub interval: Option<Suppression>,
     pub now: Time,
 }
 
 impl MuteStages<'_> {
-    /// The first stage that mutes the alert.
+    /// Returns what mutes the alert in the first stage that does so; `None` if the alert is not muted.
     #[must_use]
     pub fn mute(&self, fingerprint: Fingerprint, labels: &Labels) -> Option<Mute> {
         if let Some((source, rule)) = self.inhibitor.inhibited_by(labels, self.now) {
@@ -138,10 +139,10 @@ impl MuteStages<'_> {
     }
 }
 
-/// The alerts muted in one flush.
+/// A summary of the alerts that one flush found muted: their number and their causes.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Suppressed {
-    /// By stage.
+    /// The number of muted alerts, indexed by [`Suppression`].
     counts: [u64; 4],
     marks: u64,
 }
@@ -158,13 +159,13 @@ impl Suppressed {
         self.counts[stage as usize] > 0
     }
 
-    /// A hash of the causes, in order.
+    /// Returns a hash of what muted each alert, which shows whether two flushes muted for the same causes.
     #[must_use]
     pub fn marks(&self) -> u64 {
         self.marks
     }
 
-    /// Adds them to the counter; a series appears on its first use.
+    /// Adds the muted alerts to `alertmanager_notifications_suppressed_total`. A series appears on its first use.
     pub fn count(&self, metrics: &Metrics) {
         for (stage, count) in Suppression::ALL.into_iter().zip(self.counts) {
             if count > 0 {

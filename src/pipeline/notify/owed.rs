@@ -1,9 +1,10 @@
-//! The firings that flushes have found due for one integration, and that are not delivered yet. Pure.
+//! Tracks the firing alerts that a flush has found due for one integration, and that no node has delivered yet. Pure.
 //!
-//! Alertmanager retries the content of a flush until the next one. So an alert that fires at the flush at 30 and ends
-//! at 40 is still sent as firing when its receiver comes back at 50. Here each attempt has the current content, and
-//! this list keeps such a firing in it. A firing is given up only after a failure: a wait for a peer or a rate limit
-//! loses nothing. One that is muted meanwhile stays owed only if it still fires when the mute ends.
+//! Alertmanager retries the content of a flush until the next flush. So an alert that fires at the flush at 30 s and
+//! resolves at 40 s is still sent as firing when its receiver recovers at 50 s. Carillon rebuilds the content for each
+//! attempt, and this list keeps such an alert in the message as firing. A firing is given up only after a failure,
+//! never because of a wait for a peer or a rate limit. A firing that is muted meanwhile stays in the list only if the
+//! alert still fires when the mute ends.
 
 use std::sync::Arc;
 
@@ -12,41 +13,45 @@ use tokio::time::Instant;
 use super::fact::{Fact, Muting};
 use crate::state::nflog::{AlertHash, LogEntry};
 
+/// The undelivered firings of one group at one integration, each with the deadline of its retries.
 #[derive(Debug, Default)]
 pub struct Owed {
-    /// Sorted by hash.
+    /// The firings, sorted by the hash of their alert.
     firings: Vec<Firing>,
     last_answer: FailureKind,
 }
 
-/// What the receiver answered to a request that has failed.
+/// How the receiver answered a request that failed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum FailureKind {
-    /// The request was cut off, or this node has made none yet.
+    /// There was no answer: the request was cancelled, or this node has made none yet.
     #[default]
     None,
-    /// The request may be repeated.
+    /// The request failed with an error that allows a retry.
     Error,
-    /// The request was refused for good, perhaps for an alert in it.
+    /// The request was rejected permanently, perhaps because of one of its alerts. The peers may still deliver it until
+    /// `peers_try_until`.
     Refusal { peers_try_until: Instant },
 }
 
-/// It is kept small, because a storm needs one for each alert and integration.
+/// One undelivered firing. The struct is kept small, because an alert storm needs one for each alert and integration.
 #[derive(Debug)]
 struct Firing {
     alert: AlertHash,
-    /// The alert's last "firing" in the log at the flush, in nanoseconds. That changes when any node delivers it.
+    /// When the alert was last notified as firing, as the log had it at the flush, in nanoseconds since 1970. A later
+    /// time in the log shows that some node has delivered this firing.
     logged: i64,
     term: Arc<Term>,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Term {
-    /// The retries of its flush end at this instant.
+    /// The firing is retried until this instant.
     RetriedUntil(Instant),
-    /// The same, and the alert was silenced or inhibited when it was last seen.
+    /// Like `RetriedUntil`, but the alert was silenced or inhibited when it was last evaluated.
     Suspended(Instant),
-    /// This node has given it up. It counts as never delivered from this instant, when the peers have tried too.
+    /// This node has given the firing up. It counts as never delivered from this instant, by which the peers have tried
+    /// too.
     LostFrom(Instant),
 }
 
@@ -68,7 +73,8 @@ impl Firing {
 }
 
 impl Owed {
-    /// Adds the firings that a flush has found due. Returns whether any of them is new here.
+    /// Adds `alerts`, which a flush has found due as firing, to be retried until `until`. Drops the firings that
+    /// `entry` shows as delivered. Returns whether any of `alerts` is new to the list.
     pub fn add(&mut self, alerts: impl Iterator<Item = AlertHash>, entry: Option<&LogEntry>, until: Instant) -> bool {
         self.firings.retain(|firing| firing.is_undelivered(entry));
         let before = self.firings.len();
@@ -76,7 +82,7 @@ impl Owed {
         let term = Arc::new(Term::RetriedUntil(until));
         self.firings.extend(alerts.map(|alert| Firing { alert, logged: logged(entry, alert), term: term.clone() }));
 
-        // An alert that was owed already keeps its latest deadline.
+        // An alert that was in the list already keeps the later of its deadlines.
         self.firings.sort_unstable_by_key(|firing| (firing.alert, std::cmp::Reverse(firing.retried_until())));
         self.firings.dedup_by_key(|firing| firing.alert);
         self.firings.shrink_to_fit();
@@ -89,7 +95,7 @@ impl Owed {
         self.deadline(alert, entry).is_some()
     }
 
-    /// When the retries of this firing end; `None` if it is not owed.
+    /// Returns when the retries of `alert` end; `None` if it is not in the list, was delivered, or was given up.
     #[must_use]
     pub fn deadline(&self, alert: AlertHash, entry: Option<&LogEntry>) -> Option<Instant> {
         let firing = &self.firings[self.place(alert)?];
@@ -100,7 +106,7 @@ impl Owed {
         self.firings.binary_search_by_key(&alert, |firing| firing.alert).ok()
     }
 
-    /// Notes that the alert is silenced or inhibited.
+    /// Suspends the retries of `alert`, because it is silenced or inhibited.
     pub fn suspend(&mut self, alert: AlertHash) {
         if let Some(place) = self.place(alert)
             && let Term::RetriedUntil(until) = *self.firings[place].term
@@ -109,8 +115,8 @@ impl Owed {
         }
     }
 
-    /// Suspends the firings that are muted. Of those whose mute has ended, it forgets the ones that are over, and
-    /// returns whether there were any.
+    /// Suspends the firings that are silenced or inhibited in `snapshots`, and resumes those whose mute has ended. A
+    /// firing that ended while it was suspended is dropped instead. Returns whether any was dropped.
     pub fn follow_mutes(&mut self, facts: &[Fact]) -> bool {
         let mut over = Vec::new();
         for fact in facts {
@@ -132,20 +138,22 @@ impl Owed {
         !over.is_empty()
     }
 
-    /// When the retries of the oldest undelivered firing end.
+    /// Returns the earliest deadline of the firings that are still retried; `None` if there is no such firing.
     #[must_use]
     pub fn first_deadline(&self, entry: Option<&LogEntry>) -> Option<Instant> {
         self.firings.iter().filter(|firing| firing.is_undelivered(entry)).filter_map(Firing::retried_until).min()
     }
 
-    /// Whether this node's last request got an error. If not, its firings have only waited, behind a peer or a request
-    /// that hangs.
+    /// Whether this node's last request failed with an error. If not, the firings have only been waiting, for a peer or
+    /// for a request that hangs.
     #[must_use]
     pub fn got_error(&self) -> bool {
         self.last_answer != FailureKind::None
     }
 
-    /// A request with these alerts, which are sorted, has failed. Returns whether that ended the retries of any firing.
+    /// Records the failure of a request that began at `began` with the alerts `sent`, which must be sorted. Gives up
+    /// the firings whose deadline had passed by then, and after a permanent rejection also those in `sent`. Returns
+    /// whether any firing was given up.
     pub fn failed(&mut self, sent: &[AlertHash], began: Instant, answer: FailureKind) -> bool {
         self.last_answer = answer;
         let (refused, lost_from) = match answer {
@@ -157,7 +165,7 @@ impl Owed {
         let mut has_ended = false;
         for firing in &mut self.firings {
             let Some(until) = firing.retried_until() else { continue };
-            // A firing that was muted meanwhile is in no request, and its retries end all the same.
+            // The deadline applies even to a firing that was muted meanwhile, and so was not in the request.
             if until <= began || refused.binary_search(&firing.alert).is_ok() {
                 firing.term = given_up.clone();
                 has_ended = true;
@@ -172,7 +180,8 @@ impl Owed {
         !self.firings.is_empty()
     }
 
-    /// Removes the firings that all nodes have given up, and returns those that none has delivered, sorted.
+    /// Removes the firings that this node has given up and that the peers have had time to try. Returns the alerts
+    /// among them that no node has delivered, sorted.
     pub fn take_given_up(&mut self, entry: Option<&LogEntry>, now: Instant) -> Vec<AlertHash> {
         let failed = self.firings.extract_if(.., |firing| matches!(*firing.term, Term::LostFrom(at) if at <= now));
         failed.filter(|firing| firing.is_undelivered(entry)).map(|firing| firing.alert).collect()

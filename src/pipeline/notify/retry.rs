@@ -1,11 +1,13 @@
-//! How failures of one key are followed up: back-off, the limit of one attempt, and the accounting of an episode
-//! ("Retries" in docs/developing/notifying.md). Alertmanager counts for each flush (tests/alertmanager/pipeline.md).
+//! The backoff after failed attempts, their timeouts, and how the metrics count them ("Retries" in
+//! docs/developing/notifying.md).
 //!
-//! Here the back-off counts the key's failures on all nodes, and across flushes. It is [`FIRST_BACK_OFF`] after the
-//! first failure, grows by the factor 1.5 with each further one, varies by ± 50 %, and is at most [`longest_wait`].
+//! Alertmanager restarts its backoff at each flush (tests/alertmanager/pipeline.md). Here the backoff counts a
+//! notification's failures on all nodes, and across flushes. It is [`FIRST_BACK_OFF`] after the first failure, grows by
+//! the factor 1.5 with each further one, varies by ± 50 %, and is at most [`longest_wait`].
 //!
-//! The nodes take turns within that one back-off, while Alertmanagers each retry by themselves. So that a new firing
-//! gets as many attempts as they would make, k nodes use the factor 1 + 0.5 / k, and a k-th of the longest wait.
+//! The nodes take turns within that one backoff, whereas Alertmanagers each retry independently. So that a new firing
+//! alert gets as many attempts as k Alertmanagers would make, k nodes use the factor 1 + 0.5 / k, and a k-th of the
+//! longest wait.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -17,19 +19,19 @@ use crate::base::durations::{
     RETRY_PAUSE,
 };
 
-/// One Alertmanager waits longer by this share after each failure.
+/// The fraction by which a single Alertmanager's backoff grows with each failure.
 const GROWTH: f64 = 0.5;
-/// Jitter: ± 50 %.
+/// The jitter of the backoff, as a fraction in either direction.
 const SPREAD: f64 = 0.5;
-/// When its receiver is back, a back-off goes on as after so many failures. The shorter waits before that would not
-/// spread a backlog over a rate limit, and would only cost requests.
+/// The number of failures to which a backoff is reduced when its receiver recovers. The shorter waits of a full reset
+/// would not spread a backlog over a rate limit, and would only cost requests.
 const STEPS_AFTER_OUTAGE: u32 = 6;
 
-/// So many answers show how long a receiver usually takes.
+/// The minimum number of latencies from which a timeout is estimated.
 const ANSWERS_MIN: usize = 3;
 const ANSWERS_KEPT: usize = 32;
 
-/// How long the last accepted requests of one integration took on this node.
+/// The latencies of the last successful requests of one integration on this node.
 #[derive(Debug, Default)]
 pub struct Pace(VecDeque<Duration>);
 
@@ -39,8 +41,8 @@ impl Pace {
         self.0.push_front(took);
     }
 
-    /// How long a request may plausibly take, which is four times the longest recent one. `None` if there is too
-    /// little to go by.
+    /// Returns how long a request can be expected to take at most, which is four times the longest recent latency.
+    /// `None` if there are too few samples.
     #[must_use]
     pub fn plausible(&self) -> Option<Duration> {
         if self.0.len() < ANSWERS_MIN {
@@ -49,24 +51,24 @@ impl Pace {
         Some(self.estimate())
     }
 
-    /// The same from however few answers; zero without any.
+    /// Like [`Self::timeout_estimate`], but from any number of samples. Returns zero if there is none.
     #[must_use]
     pub fn estimate(&self) -> Duration {
         self.0.iter().max().map_or(Duration::ZERO, |longest| *longest * 4)
     }
 }
 
-/// The waits between the attempts of all nodes for one key.
+/// The parameters of the backoff that all nodes share for one notification.
 #[derive(Clone, Copy, Debug)]
 pub struct BackOff {
-    /// The longest wait of one sender.
+    /// The longest wait between attempts, if one node retries alone.
     pub longest: Duration,
-    /// The attempts are as frequent as those of so many senders that each retry by themselves. It is at least 1.
+    /// The number of independently retrying Alertmanagers whose combined rate of attempts is matched. At least 1.
     pub senders: u32,
 }
 
 impl BackOff {
-    /// The wait after the attempt number `failures` (from 1) has failed; `random` is uniform in [0, 1).
+    /// Returns the wait after failure number `failures`, counted from 1. `random` is uniform in [0, 1).
     fn after(self, failures: u32, random: f64) -> Duration {
         let steps = i32::try_from(failures.saturating_sub(1).min(64)).unwrap_or(64);
         let factor = 1.0 + GROWTH / f64::from(self.senders);
@@ -74,15 +76,15 @@ impl BackOff {
 
         let spread = Duration::from_secs_f64(plain * (1.0 - SPREAD + 2.0 * SPREAD * random));
 
-        // The longest wait has jitter too, or all groups that have reached it would retry in step. Several senders
-        // get less of it, so that they make no more requests than as many Alertmanagers.
+        // The longest wait has jitter too, or all groups that have reached it would retry in step. The jitter only
+        // shortens the wait, so several nodes get less of it, and make no more requests than as many Alertmanagers.
         let jitter = SPREAD / f64::from(self.senders).powi(2) * (1.0 - random);
         spread.min((self.longest / self.senders).mul_f64(1.0 - jitter))
     }
 }
 
-/// Whether more frequent attempts do no harm. Each request without an answer may be a copy, and a rate limit asks for
-/// fewer.
+/// Whether more frequent retries after `error` do no harm. They do harm if the request may have arrived, since each
+/// retry could be a duplicate, and if the receiver is rate-limiting.
 #[must_use]
 pub fn allows_haste(error: &NotifyError) -> bool {
     error.progress != Progress::Ambiguous && error.reason != FailureReason::RateLimited
@@ -94,18 +96,18 @@ pub fn longest_wait(group_interval: Duration) -> Duration {
     (group_interval * 4 / 5).clamp(LONGEST_WAIT.start, LONGEST_WAIT.end)
 }
 
-/// The retry state of a key, from its first failure until it is notified or no longer due.
+/// The retry state of one notification, from its first failure until it is sent or no longer due.
 #[derive(Clone, Debug)]
 pub struct Failures {
-    /// Attempts that failed since the last success, over all episodes.
+    /// The number of this node's failed attempts since the last success or reload.
     count: u32,
-    /// How many failures of all nodes count for the back-off.
+    /// The number of failures on all nodes that determines the backoff.
     steps: u32,
-    /// How many failures of the peers add nothing more to `steps`.
+    /// The number of the peers' failures that `steps` already accounts for.
     elsewhere: u32,
-    /// How long the next attempt may take.
+    /// The timeout of the next attempt.
     pub attempt_limit: Duration,
-    /// The next attempt is due then.
+    /// When the next attempt is made; `None` before the first failure.
     pub retry_at: Option<Instant>,
     last_text: Option<String>,
 }
@@ -117,8 +119,8 @@ impl Default for Failures {
 }
 
 impl Failures {
-    /// Records an attempt that failed at `now` and may be repeated, and sets `retry_at`. The back-off counts from the
-    /// failure, however long the attempt took. It grows with the failures `elsewhere` too.
+    /// Records an attempt that failed at `now` and may be retried, and sets `retry_at`. The backoff counts from the
+    /// failure, however long the attempt took. It also grows with `peer_failures`, the peers' total of failed attempts.
     pub fn add(&mut self, error: &NotifyError, now: Instant, elsewhere: u32, back_off: BackOff, random: f64) {
         self.count = self.count.saturating_add(1);
         self.steps = self.steps.saturating_add(1).saturating_add(elsewhere.saturating_sub(self.elsewhere));
@@ -134,26 +136,29 @@ impl Failures {
         }
     }
 
-    /// Replaces the current back-off with the shortest wait, for an attempt that was cut off to send newer content.
+    /// Replaces the current backoff with the shortest wait, after a request was cancelled in order to send newer
+    /// content.
     pub fn skip_back_off(&mut self, now: Instant) {
         self.retry_at = Some(now + RETRY_PAUSE);
     }
 
-    /// Restarts the back-off from its first step.
+    /// Restarts the backoff from its first step.
     pub fn reset(&mut self) {
         self.count = 0;
         self.steps = 0;
         self.elsewhere = 0;
     }
 
-    /// The outage is over, so its failures say nothing about the next one, which is often a rate limit.
+    /// Shortens later backoffs because the receiver has recovered. The failures of an outage say nothing about the next
+    /// failure, which is often a rate limit.
     pub fn shorten_back_off(&mut self) {
         self.steps = self.steps.min(STEPS_AFTER_OUTAGE);
-        // Each peer retries its whole backlog at once too, which would bring the long waits back.
+        // Ignore the peers' failures from now on. Each peer retries its whole backlog at once too, which would bring
+        // the long waits back.
         self.elsewhere = u32::MAX;
     }
 
-    /// Attempts that failed since the last success, or since the configuration changed.
+    /// Returns the number of this node's failed attempts since the last success or reload.
     #[must_use]
     pub fn count(&self) -> u32 {
         self.count
@@ -165,20 +170,21 @@ impl Failures {
         self.last_text.as_deref()
     }
 
-    /// Call it when an attempt was cut off at its limit, so that a slow receiver is not cut off on every attempt.
+    /// Doubles the timeout of the next attempt, up to a maximum. Call it after a timeout, so that a slow receiver does
+    /// not time out on every attempt.
     pub fn double_limit(&mut self) {
         self.attempt_limit = (self.attempt_limit * 2).min(ATTEMPT_LIMIT_MAX);
     }
 }
 
-/// One notification as the metrics count it: from its first attempt until a success or a deadline. After the deadline
-/// it counts as failed, and the next attempt starts a new episode.
+/// The attempts that the metrics count as one notification: from a first attempt until a success or a deadline. After
+/// the deadline the notification counts as failed, and the next attempt starts a new episode.
 #[derive(Clone, Debug)]
 pub struct Episode {
     deadline: Instant,
     pub attempts: u32,
     pub last_reason: Option<FailureReason>,
-    /// Already counted as a failed notification.
+    /// Whether the episode has already been counted as a failed notification.
     pub is_counted: bool,
 }
 
@@ -193,14 +199,14 @@ impl Episode {
         now >= self.deadline
     }
 
-    /// Under which reason the episode counts as failed.
+    /// Returns the `reason` label under which the episode is counted if it fails.
     #[must_use]
     pub fn failure(&self) -> FailureReason {
         self.last_reason.unwrap_or(FailureReason::ContextDeadlineExceeded)
     }
 }
 
-/// The error of an attempt that was cut off.
+/// Returns the error for a request that was cancelled after `limit` without an answer.
 #[must_use]
 pub fn cut_off(limit: Duration) -> NotifyError {
     NotifyError {
@@ -215,7 +221,7 @@ pub fn cut_off(limit: Duration) -> NotifyError {
     }
 }
 
-/// The error of an attempt that had no connection yet when a peer delivered.
+/// Returns the error for a request that was still connecting after `waited`, when a peer delivered the notification.
 #[must_use]
 pub fn overtaken(waited: Duration) -> NotifyError {
     let message = format!("not connected within {} s, and another node has delivered meanwhile", waited.as_secs());

@@ -7,7 +7,7 @@ fn at(seconds: i64) -> Time {
     Time::from_timestamp(1_800_000_000 + seconds, 0).unwrap()
 }
 
-/// An alert of the first period that was accepted at 0.
+/// Returns an alert in its first firing, accepted at second 0 and resolved at the second `ended`, if given.
 fn fact(hash: u64, ended: Option<i64>) -> Fact {
     Fact {
         hash: AlertHash(hash),
@@ -30,7 +30,7 @@ fn standing_in(entry: Option<&LogEntry>, fact: &Fact) -> Standing {
     dedup(entry).standing(fact).0
 }
 
-/// The log after one notification for each pair of second and facts.
+/// Returns the log entry after a series of notifications, each given by its second and its alerts.
 fn history(log_count: &[(i64, &[Fact])]) -> LogEntry {
     written_by("n", None, log_count)
 }
@@ -248,7 +248,7 @@ fn an_end_that_others_know_ends_a_firing_of_before_it_however_it_is_numbered_her
 
 #[test]
 fn a_logged_end_does_not_outlast_later_posts() {
-    // A clock that was ahead has dated the end after the next firing began.
+    // A clock that was ahead has dated the resolution later than the start of the next firing.
     let closed = history(&[(30, &[fact(1, None)]), (60, &[fact(1, Some(150))])]);
     let next = Fact { period: 2, accepted_at: at(70), newest_start: at(70), updated_at: at(160), ..fact(1, None) };
     assert_eq!(standing_in(Some(&closed), &next), Standing::NewFiring);
@@ -466,7 +466,8 @@ fn a_firing_that_the_last_message_lacked_is_due() {
     assert_eq!(reason(Some(&closed), &[a], true, 90), Some(Reason::FirstNotification));
 }
 
-/// Alert 1 was paged at 30. One node sends `page` from 60 to 63, and another, unaware of that, sends `message`.
+/// Returns the log entry after two overlapping requests. Alert 1 was notified at 30. One node then sends
+/// `firing_message` from 60 to 63, and another node, unaware of that, sends `message` during `span`.
 fn overlapping(page: &[Fact], message: &[Fact], span: (i64, i64)) -> LogEntry {
     let open = history(&[(30, &[fact(1, None)])]);
     let mut entry = after_request("n", Some(&open), (60, 63), page);

@@ -1,4 +1,4 @@
-//! The values that nodes exchange about which of them is notifying.
+//! The values that nodes exchange to agree on which of them sends a notification.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,7 +10,7 @@ use crate::state::nflog::LogKey;
 /// The name of a node.
 pub type Name = Arc<str>;
 
-/// The hash of a log key.
+/// The hash of a notification log key, which identifies one integration of one group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct KeyId(u64);
 
@@ -27,7 +27,8 @@ impl KeyId {
     }
 }
 
-/// What a node is doing with a key.
+/// What a node is doing about a notification: nothing, asking its peers for permission, sending, or waiting after a
+/// failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ClaimPhase {
     None,
@@ -36,47 +37,54 @@ pub enum ClaimPhase {
     Failing,
 }
 
-/// A node's state for one key. Times are in milliseconds, relative to when the claim was sent.
+/// A node's announcement of its attempt for one notification log key. Durations are in milliseconds, and relative to
+/// the moment at which the claim was sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claim {
     pub key: KeyId,
-    /// Rises with each claim of the node, over restarts as well.
+    /// The sequence number. It rises with each claim that the node sends, also across restarts.
     pub seq: u64,
     pub phase: ClaimPhase,
-    /// The log entry's count of notifications when sending began.
+    /// The number of notifications in the log entry when the attempt began. A higher count in the log releases the
+    /// claim.
     pub log_count: u64,
-    /// Since the attempt began; 0 if it failed.
+    /// The time since the attempt began. It is 0 after a failure, unless the request was cancelled and may still
+    /// arrive.
     pub age: u64,
-    /// How long the attempt may take. After a failure, 0 lets nodes take over that did not get the post.
+    /// How long the attempt may take. After a failure, 0 means that even nodes that did not get the post may take over.
     pub limit: u64,
-    /// Until others may try, when failing.
+    /// After a failure, the time until other nodes may try.
     pub retry_in: u64,
+    /// How often the node has failed and left the next attempt to the other nodes.
     pub hand_overs: u32,
+    /// Whether the node has failed and keeps the next attempt for itself.
     pub incumbent: bool,
 }
 
-/// This node's view of the cluster. Names are sorted.
+/// This node's view of the cluster's members. The lists of names are sorted.
 #[derive(Clone, Debug)]
 pub struct Roster {
     pub me: Name,
     /// The reachable nodes, this one included.
     pub live: Vec<Name>,
-    /// Those of them that have settled, and this node. A starting node has no position and delays no other.
+    /// The reachable nodes whose gossip has settled, and this node. A node that is starting has no position, and delays
+    /// no other.
     pub ready: Vec<Name>,
-    /// The delay for each position.
+    /// The wait for each node that comes before this one.
     pub step: Duration,
-    /// How long a refused node retries before it hands over (`--cluster.peer-timeout`).
+    /// `--cluster.peer-timeout`: how long a node retries after error responses before it lets its peers try.
     pub patience: Duration,
 }
 
-/// A third node's name and claim, and the milliseconds since the claim was received.
+/// A claim that is passed on for a third node: the node's name, its claim, and the milliseconds since the claim was
+/// received.
 pub type RelayedClaim = (String, Claim, u64);
 
-/// The answer to a question about one key.
+/// The answer to a peer that has asked for permission to send a notification.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Reply {
     pub yes: bool,
-    /// Of the answering node, if it has one.
+    /// The answering node's own claim for the key; `None` if it has none.
     pub own: Option<Claim>,
     pub others: Vec<RelayedClaim>,
 }
@@ -85,7 +93,7 @@ pub(super) fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// A duration from a peer, capped at one day: no valid one is longer.
+/// Converts milliseconds from a peer to a duration. It is capped at one day, since no valid duration is longer.
 pub(super) fn span(millis: u64) -> Duration {
     Duration::from_millis(millis.min(86_400_000))
 }

@@ -1,8 +1,13 @@
-//! The claim protocol (docs/developing/notifying.md), without I/O: the time, the members and the peers' messages go in,
-//! and the claims to send and the keys to wake come out.
+//! The protocol by which the nodes agree on which of them sends a notification (docs/developing/notifying.md). It does
+//! no I/O: the time, the members and the peers' messages go in, and the claims to broadcast and the deliveries to wake
+//! come out.
 //!
-//! Keys are identified by their hash. A peer's claim is stored with the *local* time at which it was received, so no
-//! rule depends on another node's clock.
+//! Before it sends, a node asks all peers for permission, which is called a *question*. A *claim* is a node's
+//! announcement that it is asking, is sending, or has failed, and that node is the claim's *holder*. Claims are made
+//! for a *key* of the notification log, which is identified by its hash. `log_count` is always the number of
+//! notifications that the key's local log entry has counted.
+//!
+//! A peer's claim is stored with the *local* time at which it was received, so no rule depends on another node's clock.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -24,32 +29,35 @@ use crate::{
 
 pub use super::claim::{Claim, ClaimPhase, KeyId, Name, RelayedClaim, Reply, Roster};
 
-/// Refusals after which a peer tries, in case only this node's path to the receiver is broken.
+/// The number of consecutive failures after which a node lets a peer try, in case only its own path to the receiver is
+/// broken.
 const REFUSALS_MAX: u32 = 3;
-/// How long after the end of its wait a delivery that has not asked again is taken to be gone.
+/// How long a waiting delivery is remembered after its wait has ended. If it has not asked again by then, it is assumed
+/// to be gone.
 const WAITING_KEPT: Duration = Duration::from_secs(120);
-/// The most keys that are tracked. Beyond it, peers' claims for new keys are ignored.
+/// The maximum number of keys that are tracked. Beyond it, peers' claims for new keys are ignored.
 pub(super) const KEYS_MAX: usize = 200_000;
 
-/// All claims that this node knows.
+/// The state of the claim protocol: this node's and the peers' claims for all keys.
 #[derive(Debug, Default)]
 pub struct Claims {
     keys: HashMap<KeyId, KeyState>,
     seq: u64,
     /// The number of own claims in [`ClaimPhase::Sending`].
     sending: usize,
-    /// See [`Claims::take_ignored`].
+    /// How often a new key was ignored because of `KEYS_MAX`, since the last [`Claims::take_ignored`].
     ignored: u64,
 }
 
 impl Claims {
-    /// `seq_floor` must be above every sequence number that this node has ever used.
+    /// Creates an empty state. `first_seq` must be above every sequence number that this node has ever used.
     #[must_use]
     pub fn new(seq_floor: u64) -> Self {
         Claims { keys: HashMap::new(), seq: seq_floor, sending: 0, ignored: 0 }
     }
 
-    /// What delays a notification that has been due since `base`.
+    /// Returns how long peers' claims and this node's position delay a notification whose turns count from `base`. If
+    /// there is a delay, remembers `key` so that its delivery can be woken early.
     pub fn others(&mut self, key: &LogKey, log_count: u64, base: Instant, roster: &Roster, now: Instant) -> Others {
         let id = KeyId::of(key);
         if !self.keys.contains_key(&id) {
@@ -75,7 +83,8 @@ impl Claims {
         Others { claim_until, turn }
     }
 
-    /// This node begins to ask. Returns the claim that goes with the question.
+    /// Records that this node begins to ask its peers for permission to send. Returns the claim to send with the
+    /// question.
     pub fn ask(&mut self, key: KeyId, log_count: u64, limit: Duration, now: Instant) -> Claim {
         let state = self.keys.entry(key).or_default();
         // An earlier cancelled request is not part of this attempt.
@@ -87,7 +96,8 @@ impl Claims {
         self.next_claim(key, &own, now)
     }
 
-    /// Returns whether the step is allowed, and the claim to broadcast.
+    /// Applies `step` to this node's claim for `key`. Returns whether the step is allowed, and the claim to broadcast,
+    /// if any.
     pub fn step(&mut self, key: KeyId, step: Step, roster: &Roster, now: Instant) -> (bool, Option<Claim>) {
         let claim = match step {
             Step::Begin { log_count } => return (self.begin(key, log_count, roster, now), None),
@@ -107,7 +117,8 @@ impl Claims {
         (true, claim)
     }
 
-    /// Claims know nothing of Alertmanagers.
+    /// Returns what the peers have announced about their attempts for `key`. The fields about Alertmanagers keep their
+    /// defaults, because Alertmanagers make no claims.
     #[must_use]
     pub fn outlook(&self, key: KeyId, log_count: u64, roster: &Roster, now: Instant) -> Outlook {
         Outlook {
@@ -120,10 +131,10 @@ impl Claims {
         }
     }
 
-    /// After the answers: returns whether this node may send, and if so turns its claim into a sending one.
+    /// Returns whether this node may send, now that the peers have answered. If so, changes its claim to sending.
     ///
-    /// It may not if the log has advanced since it asked. Peers with the newer entry consider the question closed, and
-    /// may have agreed to another node since.
+    /// The node may not send if the log has advanced since it asked. Peers with the newer entry consider the question
+    /// closed, and may have given permission to another node since.
     pub(super) fn begin(&mut self, key: KeyId, log_count: u64, roster: &Roster, now: Instant) -> bool {
         let Some(state) = self.keys.get_mut(&key) else { return false };
         let is_claimed = state.valid_until(log_count, roster, now).is_some();
@@ -140,7 +151,7 @@ impl Claims {
         true
     }
 
-    /// This node sends, whatever the peers have said. They learn it with the next renewal.
+    /// Records that this node sends without the peers' consent. They learn of it when the claim is next renewed.
     pub(super) fn force(&mut self, key: KeyId, log_count: u64, limit: Duration, now: Instant) {
         let failing = self.take_own(key).and_then(|own| own.failing).map(|failed| Failed { given_up: false, ..failed });
         let own = OwnClaim { phase: ClaimPhase::Sending, started: now, log_count, limit, yielded: false, failing };
@@ -149,38 +160,40 @@ impl Claims {
         self.sending += 1;
     }
 
-    /// Until when the valid claims of peers that are sending hold.
+    /// Returns when the last valid claim of a sending peer expires; `None` if no peer is sending.
     #[must_use]
     pub(super) fn in_flight_until(&self, key: KeyId, log_count: u64, now: Instant) -> Option<Instant> {
         let sending = self.keys.get(&key)?.others.iter().filter(|remote| remote.phase == ClaimPhase::Sending);
         sending.filter_map(|remote| remote.valid_until(log_count, now)).max()
     }
 
-    /// A lower bound of how often reachable peers have failed with this key.
+    /// Returns a lower bound of how often reachable peers have failed to deliver the notification for `key`.
     pub(super) fn failures(&self, key: KeyId, log_count: u64, roster: &Roster) -> u32 {
         self.keys.get(&key).map_or(0, |state| state.hand_overs(log_count, roster))
     }
 
-    /// Whether this node has failed to deliver what is due for this key.
+    /// Whether this node has failed to deliver the notification that is due for `key`.
     #[must_use]
     pub fn has_failed(&self, key: KeyId) -> bool {
         self.keys.get(&key).and_then(|state| state.own.as_ref()).is_some_and(|own| own.failing.is_some())
     }
 
-    /// The longest time limit that a failing peer has announced.
+    /// Returns the longest timeout that a peer has announced after a failure; `None` if no peer has failed.
     pub(super) fn limit(&self, key: KeyId) -> Option<Duration> {
         let failing = self.keys.get(&key)?.others.iter().filter(|remote| remote.phase == ClaimPhase::Failing);
         failing.map(|remote| remote.limit).max()
     }
 
-    /// Raises the total time limit of the running attempt. Peers learn it with the next renewal.
+    /// Raises the total timeout of this node's running attempt to `limit`. Peers learn of it when the claim is next
+    /// renewed.
     pub(super) fn extend(&mut self, key: KeyId, limit: Duration) {
         if let Some(own) = self.keys.get_mut(&key).and_then(|state| state.own.as_mut()) {
             own.limit = own.limit.max(limit);
         }
     }
 
-    /// Drops the own claim because the key is notified or no longer due. Returns the claim to broadcast, if any.
+    /// Drops this node's claim, because the notification was sent or is no longer due. With `announce`, returns the
+    /// claim that tells the peers so, if they knew of the dropped one.
     pub(super) fn release(&mut self, key: KeyId, announce: bool, now: Instant) -> Option<Claim> {
         if let Some(state) = self.keys.get_mut(&key) {
             state.waiting = None;
@@ -191,13 +204,15 @@ impl Claims {
             return None;
         }
 
-        // Only the end of a question names its start, which tells earlier releases that no request followed it.
+        // Only a withdrawn question keeps its start time. That tells older Carillon versions that no request followed
+        // the question.
         let started = if own.phase == ClaimPhase::Asking { own.started } else { now };
         let released = OwnClaim { phase: ClaimPhase::None, failing: None, started, ..own };
         Some(self.next_claim(key, &released, now))
     }
 
-    /// Withdraws the own claim for now. Keeps the record of failures, and the waiting delivery.
+    /// Withdraws this node's claim for now, but remembers its failures and the waiting delivery. Returns the claim to
+    /// broadcast, if the peers knew of the withdrawn one.
     pub(super) fn step_back(&mut self, key: KeyId, now: Instant) -> Option<Claim> {
         let mut own = self.take_own(key)?;
         let was_announced = own_is_announced(own.phase);
@@ -214,8 +229,8 @@ impl Claims {
 
     /// Records a failed or cancelled attempt. Returns the claim to broadcast.
     ///
-    /// A refused node retries by itself at first. Then each peer tries once, since only this node's path may be broken.
-    /// When all have failed they take turns, with one shared back-off.
+    /// A node that got an error response retries by itself at first. Then each peer tries once, since only this node's
+    /// path may be broken. When all have failed, they take turns with one shared backoff.
     pub(super) fn fail(&mut self, key: KeyId, failing: Failing, roster: &Roster, now: Instant) -> Claim {
         let own = self.take_own(key);
         let began = own.as_ref().map_or(now, |own| own.started);
@@ -289,7 +304,7 @@ impl Claims {
         }
     }
 
-    /// Answers the question of `asker`, given the local log entry's count of notifications.
+    /// Answers the node `asker`, which asks for permission to send with `claim`.
     pub fn answer(&mut self, asker: &Name, claim: &Claim, log_count: u64, roster: &Roster, now: Instant) -> Reply {
         let has_rivals = !self.rivals(asker, claim, log_count, roster, now).is_empty();
         let Some(state) = self.keys.get_mut(&claim.key) else {
@@ -306,7 +321,7 @@ impl Claims {
             _ => !has_rivals,
         };
 
-        // A recently started node does not know the orphaned requests, not even its own.
+        // Orphaned requests are included because a recently started node does not know them, not even its own.
         let orphans = state.orphans.claims(claim.key, now);
         let mut others: Vec<_> = orphans.map(|(holder, claim)| (holder, claim, millis(CLAIM_AGE_MAX))).collect();
         for remote in &mut state.others {
@@ -325,8 +340,9 @@ impl Claims {
         Reply { yes, own, others }
     }
 
-    /// The nodes that the question of `asker` has to be forwarded to first: those with a later position that got a
-    /// "yes" from here. The asker may not reach them, and they are either sending by now or have to yield.
+    /// Records `claim`, and returns the nodes to which the question of `asker` has to be forwarded before it is
+    /// answered. These nodes come later in the order, and got a "yes" from this node. The asker may be unable to reach
+    /// them, and each is either sending by now or has to yield.
     pub fn rivals(&mut self, asker: &Name, claim: &Claim, log_count: u64, roster: &Roster, now: Instant) -> Vec<Name> {
         self.receive(asker, claim, Duration::ZERO, now);
         let theirs = Rank::new(claim.incumbent, claim.hand_overs, asker);
@@ -343,7 +359,7 @@ impl Claims {
         state.others.iter().filter(is_rival).map(|remote| remote.holder.clone()).collect()
     }
 
-    /// Records the answer of `holder` to a forwarded question.
+    /// Records that `holder` has answered a forwarded question. `own` is the claim in its answer.
     pub fn consulted(&mut self, holder: &Name, key: KeyId, own: Option<&Claim>, now: Instant) {
         if let Some(claim) = own.filter(|claim| claim.key == key) {
             self.receive(holder, claim, Duration::ZERO, now);
@@ -355,21 +371,23 @@ impl Claims {
         }
     }
 
-    /// Records a "no" to this node's question about `key`.
+    /// Records that a peer has answered this node's question about `key` with "no", which makes this node wait briefly.
     pub fn refused(&mut self, key: KeyId, now: Instant) {
         if let Some(state) = self.keys.get_mut(&key) {
             state.refused_until = Some(now + WAIT_AFTER_NO);
         }
     }
 
-    /// Invalidates a question from before `woke_at`: this process was paused since, so the answers are stale.
+    /// Invalidates this node's question if it began before `woke_at`, the end of a pause of this process. The answers
+    /// are stale in that case.
     pub fn invalidate_question(&mut self, key: KeyId, woke_at: Instant) {
         if let Some(own) = self.keys.get_mut(&key).and_then(|state| state.own.as_mut()) {
             own.yielded |= own.started < woke_at;
         }
     }
 
-    /// Stores a claim that `holder` made `age` ago. Returns the key of a waiting delivery that it unblocks.
+    /// Stores a claim that `holder` sent `age` ago. Returns the key of a waiting local delivery, if the claim unblocks
+    /// one.
     pub fn receive(&mut self, holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Option<LogKey> {
         if self.is_full_for(claim.key) {
             return None;
@@ -410,12 +428,13 @@ impl Claims {
         is_full
     }
 
-    /// How often a key found no room since the last call.
+    /// Returns how often a new key was ignored since the last call, because the maximum number of keys was reached.
     pub fn take_ignored(&mut self) -> u64 {
         std::mem::take(&mut self.ignored)
     }
 
-    /// `holder` has stopped or is unreachable: its requests in flight become orphans.
+    /// Records that the peer `holder` has stopped or is unreachable. Its requests in flight become orphans, which may
+    /// still reach the receiver.
     pub fn peer_lost(&mut self, holder: &Name, now: Instant) {
         for state in self.keys.values_mut() {
             let open = state.others.iter().find(|remote| remote.holder == *holder && remote.is_open());
@@ -425,10 +444,10 @@ impl Claims {
         }
     }
 
-    /// Stores a claim that a third node relayed. `holder` may be an earlier process of this node.
+    /// Stores a claim of `holder` that a third node has relayed. `holder` may be an earlier process of this node.
     pub fn receive_relayed(&mut self, holder: &Name, me: &Name, claim: &Claim, age: Duration, now: Instant) {
         if Orphans::is_orphan(claim) {
-            // Earlier releases also relay questions, which no request need have followed.
+            // Older Carillon versions also relay questions as orphans, although no request may have followed them.
             if claim.phase != ClaimPhase::Sending || self.is_full_for(claim.key) {
                 return;
             }
@@ -439,8 +458,9 @@ impl Claims {
         }
     }
 
-    /// Handles a new log entry. `wrote` says whether it has a notification from a node's attempt that began at the
-    /// given instant. Other senders keep their claims: two nodes may both have begun during a partition.
+    /// Updates the claims for `key` after its log entry has changed. `wrote(node, began)` says whether the entry has
+    /// the notification of the attempt that `node` began at `began`. Other nodes that are sending keep their claims,
+    /// because two nodes may both have begun during a partition.
     pub fn note_logged(&mut self, key: KeyId, log_count: u64, wrote: impl Fn(&str, Instant) -> bool) {
         let Some(state) = self.keys.get_mut(&key) else { return };
 
@@ -457,8 +477,8 @@ impl Claims {
         state.orphans.release(wrote);
     }
 
-    /// Until when a request that nobody waits for may still reach the receiver: an orphaned one, or one that is
-    /// overdue.
+    /// Returns until when an orphaned or overdue request of another process may still reach the receiver; `None` if
+    /// there is no such request.
     #[must_use]
     pub(super) fn orphaned_until(&self, key: KeyId, now: Instant) -> Option<Instant> {
         let state = self.keys.get(&key)?;
@@ -476,7 +496,7 @@ impl Claims {
         self.keys.values_mut().filter_map(|state| state.waiting.take()).collect()
     }
 
-    /// Unreachable peers that may still be sending.
+    /// Returns the unreachable peers that may still be sending for `key`.
     pub fn unreachable_holders(&self, key: KeyId, log_count: u64, roster: &Roster, now: Instant) -> Vec<Name> {
         let Some(state) = self.keys.get(&key) else { return Vec::new() };
         let may_send = |remote: &&PeerClaim| {
@@ -488,7 +508,7 @@ impl Claims {
         state.others.iter().filter(may_send).map(|remote| remote.holder.clone()).collect()
     }
 
-    /// For display: the peer whose claim is valid the longest, and its phase.
+    /// Returns the peer whose claim for `key` is valid the longest, and the claim's phase. It is only for display.
     #[must_use]
     pub fn holder(&self, key: KeyId, log_count: u64, now: Instant) -> Option<(Name, ClaimPhase)> {
         let valid = |remote: &PeerClaim| {
@@ -499,7 +519,7 @@ impl Claims {
         Some((holder, phase))
     }
 
-    /// For display: the ready nodes by position.
+    /// Returns the settled nodes in the order in which they may send for `key`. It is only for display.
     #[must_use]
     pub fn order(&self, key: KeyId, log_count: u64, roster: &Roster) -> Vec<Name> {
         let mut names = roster.ready.clone();
@@ -514,7 +534,7 @@ impl Claims {
         self.sending > 0
     }
 
-    /// The claims that are to be renewed: those of requests in flight.
+    /// Returns a fresh claim for each of this node's requests in flight, to be broadcast before the last one expires.
     pub fn renewals(&mut self, now: Instant) -> Vec<Claim> {
         if self.sending == 0 {
             return Vec::new();
@@ -531,7 +551,7 @@ impl Claims {
     pub fn sweep(&mut self, now: Instant) {
         self.keys.retain(|_, state| {
             state.others.retain(|remote| remote.is_needed(now));
-            // After a permanent refusal no delivery is left to release it.
+            // After a permanent failure, no delivery is left that would release this node's claim.
             state.own.take_if(|own| {
                 own.phase == ClaimPhase::Failing
                     && own.failing.is_some_and(|failed| failed.retry_at + FAILURE_KEPT <= now)
@@ -559,7 +579,7 @@ impl Claims {
     }
 }
 
-/// Whether peers know of an own claim in this phase.
+/// Whether a claim of this node in `phase` blocks the peers, so that its withdrawal has to be broadcast.
 fn own_is_announced(phase: ClaimPhase) -> bool {
     matches!(phase, ClaimPhase::Asking | ClaimPhase::Sending)
 }

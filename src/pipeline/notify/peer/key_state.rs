@@ -1,4 +1,5 @@
-//! The state of one key: this node's claim and the peers' claims.
+//! The claims for one notification log key: this node's and the peers'. A *claim* is a node's announcement that it is
+//! asking for permission to send, is sending, or has failed. Its *holder* is that node.
 
 use std::{cmp::Reverse, time::Duration};
 
@@ -13,72 +14,80 @@ use crate::{
     state::nflog::LogKey,
 };
 
-/// This node's claim.
+/// The state of this node's own attempt for one key, from which its claims are built.
 #[derive(Clone, Debug)]
 pub struct OwnClaim {
     pub phase: ClaimPhase,
     pub started: Instant,
     pub log_count: u64,
     pub limit: Duration,
-    /// The question is void: a peer with an earlier position asked meanwhile, or this process was paused.
+    /// Whether the answers to this node's question no longer count: a peer with an earlier position has asked
+    /// meanwhile, or this process was paused.
     pub yielded: bool,
     pub failing: Option<Failed>,
 }
 
-/// This node's record of failed attempts.
+/// This node's record of its failed attempts for one key.
 #[derive(Clone, Copy, Debug)]
 pub struct Failed {
     pub retry_at: Instant,
     pub hand_overs: u32,
     pub incumbent: bool,
+    /// Whether the last request was cancelled in flight, so that the receiver may still accept it.
     pub given_up: bool,
-    /// Others need not wait for this node's next attempt.
+    /// Whether peers may try at once, without waiting for `retry_at`.
     pub is_next_free: bool,
-    /// This node did not get the post, or does not retry before the next flush.
+    /// Whether even peers that did not get the post may take over. They may if this node did not get the post either,
+    /// or does not retry before the next flush.
     pub is_open_to_all: bool,
-    /// Refusals in a row, and when the first of these attempts began.
+    /// The number of consecutive failures.
     pub refusals: u32,
+    /// When the first of those failed attempts began.
     pub since: Instant,
 }
 
-/// A peer's claim, in local time.
+/// A peer's claim, with its times converted to this node's monotonic clock.
 #[derive(Clone, Debug)]
 pub struct PeerClaim {
     pub holder: Name,
     pub seq: u64,
     pub phase: ClaimPhase,
     pub log_count: u64,
+    /// When the claim was last received, by this node or by the node that relayed it.
     pub at: Instant,
     pub started: Instant,
     pub limit: Duration,
     pub retry_at: Instant,
     pub hand_overs: u32,
     pub incumbent: bool,
-    /// This node said yes to its question, and does not know the result yet.
+    /// Whether this node gave the peer permission to send, and does not know yet whether the peer went on to send.
     pub agreed: bool,
-    /// The log has this attempt's notification.
+    /// Whether the log has the notification of this attempt.
     pub is_logged: bool,
-    /// The log entry's count when it last advanced without this attempt's notification.
+    /// The log entry's count after other nodes' notifications that were logged during this attempt. Those do not
+    /// release the claim.
     pub concurrent_count: u64,
 }
 
+/// Everything that the claim protocol knows about one key.
 #[derive(Debug, Default)]
 pub struct KeyState {
     pub own: Option<OwnClaim>,
     pub others: Vec<PeerClaim>,
     pub orphans: Orphans,
+    /// Until when this node waits because a peer has answered its question with "no".
     pub refused_until: Option<Instant>,
-    /// A local delivery waits for the peers, and is woken when they yield.
+    /// The key of a local delivery that waits for the peers, and has to be woken when a peer withdraws or fails.
     pub waiting: Option<LogKey>,
-    /// When that wait ends by itself.
+    /// When the wait of the `waiting` delivery ends if nothing wakes it.
     pub waits_until: Option<Instant>,
 }
 
-/// A node's place in the order of the nodes for one key. The lowest rank goes first, and the fields are compared from
-/// top to bottom ("Position" in docs/developing/notifying.md).
+/// A node's sort key in the order in which nodes may send a notification. The lowest rank goes first, and the fields
+/// are compared from top to bottom ("Position" in docs/developing/notifying.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank<'a> {
-    /// A node that has failed and keeps the next attempt for itself goes before all others.
+    /// Whether the node has failed and keeps the next attempt for itself. Such a node goes before all others.
     incumbent: Reverse<bool>,
     /// How often the node has failed and left the next attempt to the others.
     hand_overs: u32,
@@ -90,14 +99,14 @@ impl<'a> Rank<'a> {
         Rank { incumbent: Reverse(incumbent), hand_overs, name }
     }
 
-    /// Nodes that have not failed are ordered by name alone.
+    /// Returns the rank of a node that has not failed. Such nodes are ordered by name alone.
     pub fn without_failures(name: &'a str) -> Self {
         Rank { incumbent: Reverse(false), hand_overs: 0, name }
     }
 }
 
 impl PeerClaim {
-    /// The claim that `holder` made `age` ago.
+    /// Converts `claim`, which `holder` sent `age` before `now`, to local time.
     pub fn received(holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Self {
         let at = now.checked_sub(age).unwrap_or(now);
         PeerClaim {
@@ -117,7 +126,8 @@ impl PeerClaim {
         }
     }
 
-    /// This newly received claim, with what still holds of its holder's claim `before`.
+    /// Returns this newly received claim, with the local knowledge that carries over from `before`, the previous claim
+    /// of the same peer.
     pub fn succeeding(self, before: &PeerClaim) -> Self {
         // A retry time in the past is sent as 0. Receiving it again must not move it, or the delays that count from it
         // would never end.
@@ -143,12 +153,12 @@ impl PeerClaim {
         matches!(self.phase, ClaimPhase::Asking | ClaimPhase::Sending)
     }
 
-    /// Whether the log has advanced past the claim.
+    /// Whether the claim is obsolete, because the log entry with `log_count` has a newer notification.
     pub fn is_released(&self, log_count: u64) -> bool {
         log_count > self.log_count.max(self.concurrent_count)
     }
 
-    /// It may have sent something that is not in the log.
+    /// Whether the peer may have sent a notification that is not in the log yet.
     pub fn is_open(&self) -> bool {
         !self.is_logged && (self.phase == ClaimPhase::Sending || (self.phase == ClaimPhase::Asking && self.agreed))
     }
@@ -157,15 +167,15 @@ impl PeerClaim {
         self.started + self.limit + CLAIM_OVERDUE
     }
 
-    /// When it expires unless it is renewed; `None` if it is not valid.
+    /// Returns when the claim expires unless it is renewed; `None` if it does not block other nodes at `now`.
     pub fn valid_until(&self, log_count: u64, now: Instant) -> Option<Instant> {
         let expires = (self.at + CLAIM_AGE_MAX).min(self.overdue_at());
         let is_valid = self.is_active() && !self.is_released(log_count) && now < expires;
         is_valid.then_some(expires)
     }
 
-    /// The claim for relaying. Its count includes concurrent notifications, or a node that has those would consider it
-    /// released.
+    /// Returns the claim in the form in which it is relayed to other nodes. Its `log_count` includes concurrent
+    /// notifications, or a node that has those in its log would consider the claim released.
     pub fn claim(&self, key: KeyId) -> Claim {
         Claim {
             key,
@@ -183,7 +193,7 @@ impl PeerClaim {
     pub fn is_needed(&self, now: Instant) -> bool {
         match self.phase {
             ClaimPhase::None => now < self.at + CLAIM_AGE_MAX,
-            // It is kept a little longer, so that a packet that was overtaken is not taken for a new claim.
+            // A logged claim is kept a little longer, so that a reordered packet is not taken for a new claim.
             ClaimPhase::Asking | ClaimPhase::Sending if self.is_logged => now < self.at + 2 * CLAIM_AGE_MAX,
             ClaimPhase::Asking | ClaimPhase::Sending => now < self.at + ASK_UNREACHABLE_FOR,
             ClaimPhase::Failing => now < self.retry_at + FAILURE_KEPT,
@@ -209,7 +219,7 @@ impl KeyState {
         claim.max(self.refused_until.filter(|until| *until > now))
     }
 
-    /// Reachable peers that have failed to deliver the notification that is still due.
+    /// Returns the claims of the reachable peers that have failed to deliver the notification that is still due.
     pub fn failing(&self, log_count: u64, roster: &Roster) -> impl Iterator<Item = &PeerClaim> {
         self.others.iter().filter(move |remote| {
             remote.phase == ClaimPhase::Failing
@@ -218,7 +228,7 @@ impl KeyState {
         })
     }
 
-    /// See [`super::Outlook::retried_until`].
+    /// Returns until when a live peer that got the post can be expected to retry; `None` if no such peer is retrying.
     pub fn retried_until(&self, log_count: u64, roster: &Roster, now: Instant) -> Option<Instant> {
         let retrying = self.failing(log_count, roster).filter(|remote| !remote.limit.is_zero());
         retrying.map(|remote| remote.retry_at + RETRIES_WITHIN).max().filter(|until| now < *until)
@@ -228,15 +238,15 @@ impl KeyState {
         self.failing(log_count, roster).map(|remote| remote.hand_overs).sum()
     }
 
-    /// Whether some ready peer has not tried yet.
+    /// Whether some settled peer has not yet failed and handed the notification over.
     pub fn has_untried(&self, log_count: u64, roster: &Roster) -> bool {
         let has_tried =
             |name: &Name| self.failing(log_count, roster).any(|remote| remote.holder == *name && remote.hand_overs > 0);
         roster.ready.iter().any(|name| *name != roster.me && !has_tried(name))
     }
 
-    /// The instant from which the delays of positions count: after failures, the latest retry time of any reachable
-    /// node.
+    /// Returns the instant from which the nodes' turns count. That is `base`, or the latest retry time of any reachable
+    /// node that has failed, if that is later.
     pub fn base(&self, log_count: u64, base: Instant, roster: &Roster) -> Instant {
         let own = self.own.as_ref().and_then(|own| own.failing).map(|failed| failed.retry_at);
         self.failing(log_count, roster).map(|remote| remote.retry_at).chain(own).fold(base, Instant::max)
@@ -259,7 +269,7 @@ pub fn rank_of(failing: Option<Failed>, me: &str) -> Rank<'_> {
     }
 }
 
-/// The delay that this node's position gives it.
+/// Returns how long this node waits for its turn: one `roster.step` for each settled node with a lower `rank`.
 pub fn turn_of<'a>(roster: &'a Roster, rank: impl Fn(&'a str) -> Rank<'a>) -> Duration {
     let mine = rank(&roster.me);
     let before = roster.ready.iter().filter(|name| ***name != *roster.me && rank(name) < mine).count();

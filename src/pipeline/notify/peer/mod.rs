@@ -1,8 +1,10 @@
 //! The pipeline's interface to the cluster.
 //!
-//! Before a notification the pipeline waits until this node has settled and its turn has come, asks the peers, and
-//! reports each step of its attempt (docs/developing/notifying.md). The protocol behind that is [`claims::Claims`],
-//! which does no I/O; `coordination::claims` drives it.
+//! Before it sends a notification, the pipeline waits until gossip has settled and this node's *turn* has come, which
+//! follows from its position. It then asks the peers for permission (a *question*), and reports each step of its
+//! attempt (docs/developing/notifying.md). A *claim* is a node's announcement that it is asking or sending for a *key*,
+//! which is one integration of one group. [`claims::Claims`] implements the protocol without I/O, and
+//! `coordination::claims` drives it.
 
 mod claim;
 pub mod claims;
@@ -25,58 +27,65 @@ use crate::{
     state::nflog::{LogEntry, LogKey},
 };
 
-/// The handle to the other nodes, if there are any.
+/// The pipeline's handle to the other nodes. Without a cluster, it permits every notification at once.
 #[derive(Clone, Debug)]
 pub struct Peer(Option<Arc<dyn Neighbours>>);
 
-/// The other nodes, as the pipeline needs them. `log_count` is the log entry's count of notifications.
+/// The operations that the pipeline needs from the cluster. In all methods, `log_count` is the number of notifications
+/// that the local log entry for `key` has counted.
 pub trait Neighbours: fmt::Debug + Send + Sync {
-    /// `None` if this node may notify; else a future that is ready when it may.
+    /// Returns a future that is ready when gossip has settled, so that this node may notify. `None` if it may already.
     fn settling(&self) -> Option<BoxFuture<'_, ()>>;
 
-    /// This node has started without silences and log, and until then DNS may hide the peers that have them.
+    /// Returns until when this node searches for peers; `None` if it does not search. A node that started without
+    /// silences and log does so, because stale DNS answers may hide the peers that have them.
     fn search_until(&self) -> Option<Instant> {
         None
     }
 
     fn position(&self) -> Position;
 
+    /// Returns what the peers have announced about their attempts for `key`.
     fn outlook(&self, key: &LogKey, log_count: u64) -> Outlook;
 
-    /// What delays a notification that has been due since `base`, and whose first attempt waits `delay` for
-    /// Alertmanagers. If something does, the group is woken when that ends.
+    /// Returns how long peers' claims and this node's position delay a notification whose turns count from `base`.
+    /// `delay` is an extra wait for Alertmanagers, which applies only to the first attempt. A delayed delivery is woken
+    /// early if a peer gives up its claim.
     fn others(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> Others;
 
-    /// Asks all peers before sending. Returns when all have answered or timed out, and what they knew is merged.
+    /// Asks all peers for permission to send. Completes when all have answered or timed out, and the records in their
+    /// answers are merged.
     fn ask(&self, question: Question) -> BoxFuture<'_, Answered>;
 
-    /// Returns `false` if the step is [`Step::Begin`] and a peer goes first.
+    /// Reports a step of this node's attempt for `key`. Returns `false` only if the step is [`Step::Begin`] and this
+    /// node did not get the claim.
     fn step(&self, key: &LogKey, step: Step) -> bool;
 
-    /// The nodes by position, and the peer with a valid claim.
+    /// Returns the order in which the nodes may send for `key`, and the peer with a valid claim.
     fn order(&self, key: &LogKey, log_count: u64) -> Order;
 
     fn members(&self) -> PeerNames;
 
-    /// Asks for the groups of a peer that has this node's configuration. There are none if no such peer answers.
+    /// Fetches the groups' schedules from a peer that has this node's configuration. Empty if no such peer answers.
     fn groups(&self) -> BoxFuture<'_, Vec<PeerGroup>> {
         Box::pin(async { Vec::new() })
     }
 }
 
-/// What a peer's flushes have made of a group, as far as the log does not say so.
+/// A group's state on a peer, as far as the notification log does not show it. A node that was down or paused adopts
+/// it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct PeerGroup {
     /// The route's index and the fingerprint of the group's labels.
     pub id: (u32, u64),
     pub times: FlushTimes,
-    /// A message of its last flush is still under way.
+    /// Whether the peer is still delivering a notification of the group.
     pub is_sending: bool,
-    /// Its alerts that are over, or that a flush has found so.
+    /// The group's alerts that have ended, or that a flush has found ended before.
     pub ends: Vec<PeerEnd>,
 }
 
-/// A group's schedule, as it travels.
+/// A group's flush schedule, in the form in which it is sent to peers.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct FlushTimes {
     #[serde(with = "ts_nanoseconds")]
@@ -89,50 +98,54 @@ pub struct FlushTimes {
     pub flushed_at: Option<Time>,
 }
 
+/// What a peer's group remembers of an alert that has ended.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct PeerEnd {
     pub alert: u64,
-    /// It does not keep its group's timer alive.
+    /// Whether the alert no longer keeps its group's timer running, because its resolution is muted or delayed.
     pub is_idle: bool,
-    /// When a flush last found it over.
+    /// When a flush last found that the alert had ended; `None` if none has.
     #[serde(with = "ts_nanoseconds_option")]
     pub seen_over: Option<Time>,
 }
 
-/// What the peers have said about one key.
+/// What the peers have announced about their attempts to send one notification.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Outlook {
-    /// Until when another process's word holds that its request is in flight.
+    /// Until when another process's report of a request in flight is valid; `None` if there is no valid report.
     pub in_flight_until: Option<Instant>,
-    /// Until when resolved alerts are held back because of an orphaned request. If the receiver accepted that request
-    /// after them, it would be left with "firing".
+    /// Until when resolutions are delayed because a request that its node abandoned may still arrive; `None` if there
+    /// is no such request. If it arrived after a resolution, the receiver would be left with "firing".
     pub ends_wait_until: Option<Instant>,
-    /// The time limit of an attempt, if a peer has announced one after a failure.
+    /// The longest timeout for the next attempt that a peer has announced after a failure; `None` if no peer has
+    /// failed.
     pub limit: Option<Duration>,
     /// A lower bound of how often peers have failed to deliver this notification.
     pub failures: u32,
-    /// Until when the word of a live peer holds that it got the post and will try again.
+    /// Until when a live peer that got the alerts from their sender can be expected to retry; `None` if no such peer is
+    /// retrying.
     pub retried_until: Option<Instant>,
-    /// Live Alertmanagers have been notifying this open group, and so go first (docs/developing/mixed-cluster.md).
+    /// Whether live Alertmanagers have been notifying this group, and so send first (docs/developing/mixed-cluster.md).
     pub follows_alertmanagers: bool,
-    /// What the Alertmanagers before this node add to its wait, by the members of this moment.
+    /// How much longer this node waits because of the Alertmanagers that currently come before it.
     pub delay: Duration,
 }
 
-/// A step of this node's attempt.
+/// A step of this node's attempt, which changes its claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// After the answers: turns the asking claim into a sending one.
+    /// The peers have answered, and this node wants to send. If that is allowed, its claim goes from asking to sending.
     Begin { log_count: u64 },
-    /// Claims the key for a request that is sent without the peers' consent.
+    /// This node sends without the peers' consent, and claims the key for a request that may take `limit`.
     Force { log_count: u64, limit: Duration },
-    /// Raises the total time limit of the request in flight, so that the peers keep waiting.
+    /// The request in flight may take this long in total, so the peers have to keep waiting.
     Extend(Duration),
-    /// After [`AttemptEnd::Notified`] the log entry, which has to be there already, is what releases the claim.
+    /// The attempt has ended. For [`AttemptEnd::Notified`] the log entry must have been written already, because the
+    /// entry is what releases the claim on the peers.
     End(AttemptEnd),
 }
 
-/// Empty without a cluster.
+/// The order in which the nodes may send for one key, and the peer with a valid claim. Empty without a cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Order {
     pub nodes: Vec<claims::Name>,
@@ -142,51 +155,52 @@ pub struct Order {
 #[derive(Clone, Debug, Default)]
 pub struct PeerNames {
     pub known: Vec<claims::Name>,
-    /// Peers that cannot be asked. They may still receive alerts that have expired here.
+    /// The peers that are down or missing. They may still get posts of alerts that have expired on this node.
     pub unreachable: Vec<claims::Name>,
 }
 
-/// What the peers' claims and this node's position allow for one key.
+/// How long this node has to wait for its peers before it may ask to send a notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Others {
-    /// A peer is asking or sending. Its claim expires at this instant unless it is renewed.
+    /// When the claim of a peer that is asking or sending expires, unless it is renewed; `None` if no claim is valid.
     pub claim_until: Option<Instant>,
-    /// The earliest instant that this node's position allows.
+    /// The earliest instant at which this node's position allows it to ask.
     pub turn: Instant,
 }
 
-/// Where an Alertmanager would be in this node's place.
+/// This node's position in the cluster, and the waits that follow from it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Position {
-    /// How long it would wait for the members before it.
+    /// How long an Alertmanager in this position would wait: one `peer_timeout` for each member before it.
     pub wait: Duration,
     pub peer_timeout: Duration,
-    /// The live members besides this node.
+    /// The number of live members besides this node.
     pub others: u32,
-    /// What to add to the wait of a node that did not get the post, so that each node that did has had its turn.
+    /// The extra wait if this node has the alerts only from peers. It lets each node that got the post have its turn
+    /// first.
     pub takeover: Duration,
-    /// What to take from the wait of a node that got the post of a new firing, so that it closely follows the second
-    /// node. Behind a load balancer, no node before it may have got that post.
+    /// How much earlier this node's turn comes if it got the post of a new firing alert, so that it closely follows the
+    /// second node. Behind a load balancer, it may be that no node before it got the post.
     pub head_start: Duration,
-    /// What to add to this node's wait so that every live Alertmanager goes first.
+    /// The extra wait that lets every live Alertmanager send before this node.
     pub delay_to_go_last: Duration,
 }
 
-/// Asks a peer for permission to notify, and for any state of the group that this node lacks.
+/// A request to the peers for permission to notify, and for any state of the group that this node lacks.
 #[derive(Clone, Debug)]
 pub struct Question {
     pub key: LogKey,
-    /// The route's index and the fingerprint of the group's labels, by which peers with the same configuration find the
-    /// group.
+    /// The route's index. With `group`, the fingerprint of the group's labels, it lets a peer with the same
+    /// configuration find the group.
     pub route: usize,
     pub group: Fingerprint,
     pub seen: Option<Arc<LogEntry>>,
     pub alerts: Vec<Mark>,
-    /// How long the peers are to believe that the request is in flight.
+    /// The claim's lease: how long the peers should assume that the request is in flight.
     pub limit: Duration,
 }
 
-/// A summary of one alert's state on this node.
+/// A summary of one alert's state on this node, by which a peer finds out whether it has a newer state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Mark {
     pub alert: Fingerprint,
@@ -197,9 +211,9 @@ pub struct Mark {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Life {
     Firing,
-    /// Its `endsAt` passed without a new post.
+    /// The alert's `endsAt` passed without a new post.
     Expired,
-    /// A sender resolved it.
+    /// A sender, such as Prometheus, resolved the alert.
     Ended,
 }
 
@@ -217,11 +231,11 @@ impl Life {
 /// How an attempt ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AttemptEnd {
-    /// The notification is in the log.
+    /// The notification was sent, and is in the log.
     Notified,
-    /// Nothing is due any more.
+    /// Nothing has to be sent any more.
     NotDue,
-    /// A peer goes first, or it is too early.
+    /// This node withdraws for now, because a peer goes first or it is too early to send.
     SteppedBack,
     Failed(Failing),
 }
@@ -231,30 +245,31 @@ pub enum AttemptEnd {
 pub struct Failing {
     pub retry_at: Instant,
     pub hand_over: HandOver,
-    /// This node does not try again before the next flush.
+    /// Whether the failure is permanent, so that this node does not try again before the next flush.
     pub permanent: bool,
-    /// This node did not get the post.
+    /// Whether the alerts were posted only to other nodes.
     pub is_takeover: bool,
-    /// The request was cancelled in flight, so the receiver may still accept it.
+    /// Whether the request was cancelled in flight, so that the receiver may still accept it.
     pub given_up: bool,
-    /// How long the next attempt may take.
+    /// The timeout of the next attempt.
     pub limit: Duration,
     pub log_count: u64,
 }
 
-/// When the next node may try.
+/// When another node may try, after this node's attempt has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HandOver {
-    /// This node retries a few times first: the receiver has answered with an error that may pass.
+    /// After this node has retried a few times. This is for a receiver that answered with a temporary error.
     AfterRetries,
-    /// The request was not sent, or was cut off.
+    /// At once. This is for a request that was not sent or got no answer.
     AtOnce,
-    /// At [`Failing::retry_at`], as the next Alertmanager would: the request is not retried, or still connects.
+    /// At [`Failing::retry_at`], as the next Alertmanager would. This is for a permanent failure, a refused mail login,
+    /// and a request that is still connecting.
     InTurn,
 }
 
 impl Peer {
-    /// A node without a cluster.
+    /// Returns the handle for a node without a cluster.
     #[must_use]
     pub fn alone() -> Self {
         Peer(None)
@@ -270,7 +285,7 @@ impl Peer {
         self.0.is_none()
     }
 
-    /// Short for [`Step::End`].
+    /// Reports that this node's attempt for `key` has ended. Short for [`Step::End`].
     pub fn end(&self, key: &LogKey, end: AttemptEnd) {
         self.step(key, Step::End(end));
     }
@@ -284,7 +299,7 @@ impl std::ops::Deref for Peer {
     }
 }
 
-/// Permits everything at once.
+/// The [`Neighbours`] of a node without a cluster, which permit everything at once.
 #[derive(Debug)]
 struct Alone;
 

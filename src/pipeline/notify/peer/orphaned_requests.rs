@@ -1,5 +1,5 @@
-//! Requests that were in flight when their node stopped or cancelled them. The receiver may still accept them, and an
-//! old "firing" would then undo a "resolved" that was sent meanwhile.
+//! Tracks *orphans*: requests that were in flight when their node stopped or cancelled them. The receiver may still
+//! accept such a request, and its old "firing" would then undo a "resolved" that was sent meanwhile.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use tokio::time::Instant;
 use super::claim::{Claim, ClaimPhase, KeyId, Name, millis};
 use crate::base::durations::ORPHAN_LIFE_MAX;
 
-/// The sequence number that marks an orphan between nodes. No real claim has it.
+/// The sequence number that marks a relayed claim as an orphaned request. No real claim has this number.
 const ORPHANED: u64 = 0;
 
-/// The orphaned requests of one key, at most one for each node.
+/// The orphaned requests for one notification log key, at most one for each node.
 #[derive(Debug, Default)]
 pub(super) struct Orphans(Vec<Orphan>);
 
@@ -23,7 +23,7 @@ struct Orphan {
 }
 
 impl Orphans {
-    /// Records the request that `holder` began at `started`.
+    /// Records as orphaned the request that the node `holder` began at `started` with the timeout `limit`.
     pub fn adopt(&mut self, holder: &Name, started: Instant, limit: Duration, now: Instant) {
         let until = started + limit.min(ORPHAN_LIFE_MAX);
         if until > now {
@@ -36,12 +36,12 @@ impl Orphans {
         self.0.iter().filter(move |orphan| orphan.until > now)
     }
 
-    /// Drops the requests whose notifications are in the log, by node and start time.
+    /// Drops the requests whose notifications are in the log. `is_logged` gets each request's node and start time.
     pub fn release(&mut self, is_logged: impl Fn(&str, Instant) -> bool) {
         self.0.retain(|orphan| !is_logged(&orphan.holder, orphan.started));
     }
 
-    /// When the last of them expires; `None` if there is none.
+    /// Returns the latest time at which an orphaned request may still arrive; `None` if none may.
     pub fn until(&self, now: Instant) -> Option<Instant> {
         self.open(now).map(|orphan| orphan.until).max()
     }
@@ -54,7 +54,7 @@ impl Orphans {
         self.0.is_empty()
     }
 
-    /// The orphans in the form in which they are relayed to peers.
+    /// Returns the orphaned requests as claims with their nodes' names, for relaying to peers.
     pub fn claims(&self, key: KeyId, now: Instant) -> impl Iterator<Item = (String, Claim)> {
         self.open(now).map(move |orphan| {
             let claim = Claim {
@@ -72,7 +72,7 @@ impl Orphans {
         })
     }
 
-    /// Whether a relayed claim stands for an orphan.
+    /// Whether the relayed `claim` describes an orphaned request.
     pub fn is_orphan(claim: &Claim) -> bool {
         claim.seq == ORPHANED
     }

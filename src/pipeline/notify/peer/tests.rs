@@ -1,4 +1,4 @@
-//! The rules of claims, one by one.
+//! Tests of the claim protocol, one for each rule.
 
 use super::{HandOver, claims::*, *};
 use crate::base::clock::Clock;
@@ -26,7 +26,7 @@ fn roster(me: &str) -> Roster {
     Roster { me: me.into(), live: all.clone(), ready: all, step: secs(2.0), patience: secs(15.0) }
 }
 
-/// A failure that is handed over at once.
+/// Returns a failure after which the next node may try at once.
 fn failing(retry_at: Instant) -> Failing {
     Failing {
         retry_at,
@@ -39,7 +39,7 @@ fn failing(retry_at: Instant) -> Failing {
     }
 }
 
-/// Three nodes' claims.
+/// The member list and the claims of each of the three nodes a, b and c.
 struct Three(Vec<(Roster, Claims)>);
 
 impl Three {
@@ -148,7 +148,7 @@ fn a_node_between_two_that_do_not_see_each_other_passes_the_question_on_before_i
 
     let b = three.ask(1, now);
     assert!(three.answer(2, "b", &b, now).yes);
-    // b has a second without a to answer it, and is sending by then.
+    // Node b cannot reach a. It waits a second for a's answer, and then sends.
     assert!(three.begin(1, now));
 
     let a = three.ask(0, now);
@@ -236,7 +236,7 @@ fn an_incumbent_retries_and_others_wait_for_its_retry() {
     assert_eq!(three.others(0, now, now).turn, now + secs(7.0));
     assert_eq!(three.others(1, now + secs(5.0), now).turn, now + secs(5.0));
 
-    // While it is unreachable it delays no other node.
+    // While b is unreachable, it delays no other node.
     three.0[0].0.live.retain(|name| &**name != "b");
     three.0[0].0.ready.retain(|name| &**name != "b");
     assert_eq!(three.others(0, now, now).turn, now);
@@ -297,7 +297,7 @@ fn what_a_dead_node_sent_may_arrive_for_a_minute() {
     claims.peer_lost(&"a".into(), at);
     assert_eq!(until(claims), Some(now + MINUTE));
 
-    // A node that started later learns of it by asking, even the sender itself.
+    // A node that started later learns of the orphaned request by asking, even the node that had sent it.
     for asker in ["a", "c"] {
         let mut started = Claims::new(100);
         let reply = claims.answer(&asker.into(), &started.ask(id(), 0, MINUTE, at), 0, roster, at);
@@ -307,7 +307,7 @@ fn what_a_dead_node_sent_may_arrive_for_a_minute() {
         assert_eq!(until(&started), Some(now + MINUTE), "{asker}");
     }
 
-    // It was delivered after all; the log entry only arrived after the node was found dead.
+    // The request was delivered after all. Its log entry only arrived after the node was found dead.
     claims.note_logged(id(), 1, |holder, began| holder == "a" && began == now);
     assert_eq!(until(claims), None);
 }
@@ -340,7 +340,7 @@ fn a_claim_is_soon_forgotten_only_if_its_notification_is_in_the_log() {
     }
 }
 
-/// Two nodes that were apart have both begun to send.
+/// Two nodes have both begun to send during a partition.
 #[test]
 fn a_claim_outlasts_a_concurrent_senders_log_entry() {
     let now = now();
@@ -356,19 +356,19 @@ fn a_claim_outlasts_a_concurrent_senders_log_entry() {
     a.note_logged(id(), 1, |holder, _| holder == "c");
     assert!(a.others(&key(), 1, at, roster, at).claim_until.is_some());
 
-    // Also on a node that receives the claim only now.
+    // The claim is also valid on a node that receives it only now.
     three.0[1].1.note_logged(id(), 1, |holder, _| holder == "c");
     let sends = three.0[1].1.renewals(at);
     let (roster, c) = &mut three.0[2];
     c.receive(&"b".into(), &sends[0], Duration::ZERO, at);
     assert!(c.others(&key(), 1, at, roster, at).claim_until.is_some());
 
-    // Its own entry ends it.
+    // Only the log entry of b's own notification releases b's claim.
     c.note_logged(id(), 2, |holder, _| holder == "b");
     assert!(c.others(&key(), 2, at, roster, at).claim_until.is_none());
 }
 
-/// A third node relays a request that began before the log's newest entry, and is still under way.
+/// A third node relays the claim of a request that began before the log's newest entry, and is still in flight.
 #[test]
 fn a_relayed_claim_outlasts_a_concurrent_senders_log_entry() {
     let now = now();
@@ -384,7 +384,7 @@ fn a_relayed_claim_outlasts_a_concurrent_senders_log_entry() {
     c.note_logged(id(), 1, |holder, _| holder == "a");
     assert!(c.others(&key(), 1, at, roster, at).claim_until.is_some());
 
-    // The relayed claim has a count that the same entry does not release.
+    // The relayed claim has the newer `log_count`, so the same log entry does not release it.
     let asks = three.0[0].1.ask(id(), 1, MINUTE, at);
     let relayed = three.0[2].1.answer(&"a".into(), &asks, 1, &self::roster("c"), at).others;
     assert_eq!(
@@ -405,7 +405,7 @@ fn a_request_that_was_given_up_may_arrive_and_one_that_failed_does_not() {
         let failing = Failing { given_up, ..failing(at) };
         three.0[0].1.fail(id(), failing, &roster("a"), at);
 
-        // Announced again a while later, in an answer.
+        // The failure is announced again a while later, in an answer.
         let later = at + secs(5.0);
         let question = three.ask(1, later);
         let own = three.answer(0, "b", &question, later).own.unwrap();
@@ -413,7 +413,7 @@ fn a_request_that_was_given_up_may_arrive_and_one_that_failed_does_not() {
         claims.receive(&"a".into(), &own, Duration::ZERO, later);
         assert_eq!(claims.orphaned_until(id(), later), given_up.then_some(now + MINUTE));
 
-        // Another question is no request.
+        // A later question that is withdrawn leaves no orphaned request.
         let much_later = now + secs(70.0);
         three.ask(0, much_later);
         let claim = three.0[0].1.step_back(id(), much_later + secs(0.5)).unwrap();
@@ -468,7 +468,7 @@ fn a_node_that_waits_for_its_turn_is_woken_when_the_one_before_fails() {
     assert_eq!(three.0[1].1.receive(&"a".into(), &claim, Duration::ZERO, now), Some(key()));
 }
 
-/// A refusal of node `place` at `now`, which it would follow up 5 s later; the others receive its claim.
+/// Lets node `index` fail with an error response at `now`, with a retry 5 s later. The other nodes receive its claim.
 fn refuse(three: &mut Three, place: usize, permanent: bool, now: Instant) -> Claim {
     let hand_over = if permanent { HandOver::InTurn } else { HandOver::AfterRetries };
     let failing = Failing { hand_over, permanent, ..failing(now + secs(5.0)) };
@@ -515,7 +515,7 @@ fn a_node_that_is_refused_three_times_lets_the_others_try() {
     assert_eq!(three.others(2, now, later).turn, later, "one attempt each");
 
     refuse(&mut three, 2, false, later);
-    // The receiver itself is down: one attempt after each back-off, by turns.
+    // All have failed, so the receiver itself is down. The nodes take turns, with one attempt after each backoff.
     assert_eq!(three.others(0, now, later).turn, later + secs(5.0));
     assert_eq!(three.others(1, now, later).turn, later + secs(7.0));
 
