@@ -28,43 +28,50 @@ use crate::{
     },
 };
 
-/// One notification, ready to be sent.
+/// The result of the dedup stage for one integration: the notification to send, if any, and what is needed to log it.
 pub(crate) struct Content {
-    /// `None` if nothing is due.
+    /// Why the notification has to be sent; `None` if there is nothing to send.
     pub reason: Option<Reason>,
-    /// The silence whose end made it due again.
+    /// The silence whose end caused this repeat; `None` if the notification has another cause.
     pub silence_ended: Option<SilenceId>,
-    /// In a group that is too large for the decision log, the first alerts that have caused the message.
+    /// The first alerts that caused the message. It is filled only if the group is too large for the decision log to
+    /// list all alerts.
     pub causes: Vec<AlertHash>,
     pub notification: Notification,
-    /// Only resolved alerts are due and `send_resolved` is off: the log is written, and nothing is sent.
+    /// Whether only the notification log is written and nothing is sent, because all alerts are resolved and
+    /// `send_resolved` is off.
     pub log_only: bool,
-    /// All alerts that make it due were posted to other nodes only.
+    /// Whether all alerts that cause the message were posted only to other nodes.
     pub is_takeover: bool,
-    /// It lists a firing that only a disk knows, and that the receiver has already.
+    /// Whether the message lists a firing alert that the receiver already has, and that was loaded from disk and not
+    /// posted since.
     pub has_stored: bool,
-    /// It lists an owed firing that is over.
+    /// Whether the message lists an alert as firing that has ended, because its firing is still undelivered.
     pub has_past_firing: bool,
-    /// It lacks something that the flush has found due, because that was muted since.
+    /// Whether the message lacks something that the last flush found due, because that has been muted since.
     pub has_suspended: bool,
+    /// The log entry with which the alerts were compared.
     pub seen: Option<Arc<LogEntry>>,
-    /// Resolved alerts were left out because of an orphaned request, and may be sent from this instant.
+    /// Until when resolved alerts are left out, because a request that its node abandoned may still arrive and undo
+    /// their resolution. `None` if they do not have to wait.
     pub ends_wait_until: Option<Instant>,
-    /// The first alert that is held for unreachable peers is notified as resolved at this time at the latest.
+    /// The latest time at which the first held alert is notified as resolved; `None` if no notified alert is held. An
+    /// expired alert is *held* while an unreachable peer may have a later post of it.
     pub held_until: Option<Time>,
-    /// With those that are only logged.
+    /// The resolutions in the message, including those that are only logged because `send_resolved` is off.
     pub ends: Vec<End>,
     firing: Vec<(AlertHash, u64)>,
     due: Time,
 }
 
+/// Runs the dedup stage, and builds the [`Content`] of notifications.
 pub(crate) struct Composer {
     pub silences: Arc<Silences>,
     alerts: Arc<Alerts>,
     external_url: Arc<str>,
 }
 
-/// The settings that decide what is due for an integration.
+/// Returns the settings of `route` and `integration` that the dedup stage depends on.
 pub(crate) fn terms(route: &RouteInfo, integration: &IntegrationInfo) -> Terms {
     Terms {
         send_resolved: integration.send_resolved,
@@ -82,7 +89,8 @@ impl Composer {
         }
     }
 
-    /// Why a message is due, with the silence whose end is the cause.
+    /// Returns why a message has to be sent, or `None` if none has to. The second value is the silence whose end causes
+    /// a repeat, if that is the reason.
     pub fn reason(
         &self,
         state: &GroupState,
@@ -103,8 +111,8 @@ impl Composer {
         (reason, silence.take())
     }
 
-    /// Compares the group with the log entry `seen`, and builds the message. Until `ends_wait_until`, it has no
-    /// resolved alerts.
+    /// Compares the group with the log entry `prior_entry`, and builds the message. If `ends_wait_until` is set,
+    /// resolved alerts are left out.
     pub fn content(
         &self,
         target: &Target,
@@ -193,7 +201,8 @@ impl Composer {
 }
 
 impl Content {
-    /// Adds the alerts that the message lists.
+    /// Adds the alerts that the message lists. `omits_ends` leaves out resolved alerts. `omits_only_on_disk` leaves out
+    /// firing alerts that are known only from disk and that the receiver already has.
     fn fill(
         &mut self,
         state: &GroupState,
@@ -205,8 +214,8 @@ impl Content {
         self.notification.alerts.reserve(found.facts.len());
         self.notification.known.reserve(found.facts.len());
 
-        // Stored alerts, and owed firings that are over, come last. A limit such as `max_alerts` cuts them off before a
-        // live one.
+        // Alerts that are known only from disk, and undelivered firings that have ended, come last. A limit such as
+        // `max_alerts` then truncates them before any alert that surely fires.
         let mut last = Vec::new();
         for (member, fact) in state.members.iter().zip(&found.facts) {
             let (standing, fact @ Fact { hash, phase, .. }) = dedup.standing(fact);
@@ -256,7 +265,7 @@ impl Content {
         }
     }
 
-    /// Whether an alert of this standing is one of those that have made the message due.
+    /// Whether an alert with `dedup_status` is among the causes of this message, given the message's reason.
     fn is_caused_by(&self, standing: Standing) -> bool {
         match self.reason {
             Some(Reason::FirstNotification | Reason::NewAlertsAdded) => standing == Standing::NewFiring,
@@ -265,7 +274,7 @@ impl Content {
         }
     }
 
-    /// Renders the route's labels over all alerts, and then removes those that the integration does not take.
+    /// Renders the route's labels over all alerts, and then removes the resolved alerts if `send_resolved` is off.
     fn finish(&mut self, route: &RouteInfo, terms: Terms) {
         if !route.route.labels.is_empty() {
             self.notification.route_labels = route_labels(route, &self.notification);
@@ -282,7 +291,7 @@ impl Content {
         self.log_only = alerts.is_empty();
     }
 
-    /// Whether it has a firing that the receiver lacks.
+    /// Whether the message has a firing alert that is new to the receiver.
     pub fn is_page(&self) -> bool {
         self.reason.is_some_and(Reason::is_page)
     }
@@ -296,12 +305,12 @@ impl Content {
         self.ends.iter().map(|end| end.alert)
     }
 
-    /// The log entry's count of notifications.
+    /// Returns the number of notifications that the log entry had counted before this one.
     pub fn log_count(&self) -> u64 {
         self.seen.as_deref().map_or(0, |entry| entry.log_count)
     }
 
-    /// The record to write to the log after the delivery.
+    /// Converts the content into the record that is written to the notification log after a successful request.
     pub fn into_log_record(
         self,
         (sent, done): (Time, Time),
@@ -322,7 +331,7 @@ impl Content {
     }
 }
 
-/// See [`Content::held_until`].
+/// Returns the latest time at which the first held alert is notified as resolved: see [`Content::held_until`].
 fn held_until(found: &Evaluation, dedup: &Dedup<'_>) -> Option<Time> {
     found
         .facts
@@ -333,7 +342,7 @@ fn held_until(found: &Evaluation, dedup: &Dedup<'_>) -> Option<Time> {
         .min()
 }
 
-/// Renders the route's labels, and logs those that fail.
+/// Renders the route's label templates for `notification`, and logs an error for each template that fails.
 fn route_labels(route: &RouteInfo, notification: &Notification) -> Labels {
     let whole = Notification { reason: Reason::Unknown, ..notification.clone() };
     let configured = route.route.label_templates();

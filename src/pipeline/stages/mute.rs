@@ -1,4 +1,4 @@
-//! The stages inhibit, mute and silence, for a whole group.
+//! Runs the inhibit, time and silence stages over all alerts of a group.
 
 use std::sync::Arc;
 
@@ -15,20 +15,21 @@ use crate::{
     state::silence::Silences,
 };
 
-/// A group at one moment, after the stages inhibit, mute and silence.
+/// The result of the inhibit, time and silence stages for one group at one time.
 pub(crate) struct Evaluation {
     pub now: Time,
-    /// One for each member, in the members' order.
+    /// A snapshot of each alert of the group, in the order of the group's members.
     pub facts: Vec<Fact>,
     pub suppressed: Suppressed,
     /// Names of the time intervals that mute the route.
     pub muted_by: Vec<Arc<str>>,
-    /// When the first grace period ends that keeps an alert back: its own, or that of a source that inhibits it.
+    /// The earliest end of a grace period that delays an alert: the alert's own, or that of the source that inhibits
+    /// it. A grace period is the time that a sender gets to post an alert again after this node was down.
     pub grace_until: Option<Time>,
 }
 
-/// Inhibit, mute, silence. As in Alertmanager, time intervals count as they were at the flush. One that has begun since
-/// mutes only the alerts that came since.
+/// Runs the inhibit, time and silence stages over the group's alerts at `now`. As in Alertmanager, time intervals are
+/// evaluated at the time of the last flush. An interval that has begun since mutes only the alerts that arrived since.
 pub(crate) fn evaluate(state: &mut GroupState, silences: &Silences, absence: &Absence, now: Time) -> Evaluation {
     state.members.sort();
     let route = &state.route;
@@ -59,7 +60,7 @@ pub(crate) fn evaluate(state: &mut GroupState, silences: &Silences, absence: &Ab
         let mute = stages.mute(fingerprint, labels);
 
         let mut waits_until = member.waits_until(fact.phase);
-        // An owed firing outlasts the start of a time interval, but not that of a silence.
+        // An undelivered firing may still be sent after a time interval begins, but not after a silence does.
         let is_owed_and_silenced =
             || !state.pending.is_empty() && !silences.silencing(fingerprint, labels, now).0.is_empty();
         fact.muting = match &mute {

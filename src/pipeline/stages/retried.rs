@@ -1,5 +1,5 @@
-//! An attempt between two flushes has the group's alerts of its own moment. These rules tie it to what the last flush
-//! has found.
+//! Builds the content of an attempt that runs between two flushes, such as a retry. The attempt sees the group's
+//! current alerts and silences. These rules keep it from sending changes that should wait for the next flush.
 
 use std::{mem, sync::Arc};
 
@@ -24,7 +24,7 @@ use crate::{
     state::nflog::LogEntry,
 };
 
-/// One integration of a group, between two flushes.
+/// The state from which the content for one integration of a group is rebuilt between two flushes.
 pub(crate) struct Retried<'a> {
     pub target: &'a Target,
     pub state: &'a mut GroupState,
@@ -33,8 +33,9 @@ pub(crate) struct Retried<'a> {
 }
 
 impl Retried<'_> {
-    /// The message of this moment. Once a mute has suspended the retries, only what the flush has found makes it due.
-    /// While an alert of the group is inhibited, a new alert does too.
+    /// Builds the message from the group's current state. Once a silence or an inhibition has suspended the retries,
+    /// only what the last flush found due causes a message. The exception is a new firing alert while an alert of the
+    /// group is inhibited.
     pub fn content(mut self, composer: &Composer, mut found: Evaluation, ends_wait_until: Option<Instant>) -> Content {
         let has_dropped = self.pending().is_some_and(|pending| pending.owed.follow_mutes(&found.facts));
         let has_suspended = self.has_suspended(&found);
@@ -46,8 +47,8 @@ impl Retried<'_> {
         content.has_suspended = has_suspended;
 
         let has_met_mute = has_suspended || was_suspended || has_dropped;
-        // A silence shows that a person knows of the trouble, and an inhibition does not. The new alert may be the
-        // critical one that has replaced an undelivered warning. Ends wait for their flush even then, or a short
+        // A silence shows that a person knows of the problem, and an inhibition does not. The new alert may be the
+        // critical one that has replaced an undelivered warning. Resolutions wait for their flush even then, or a short
         // recovery would close the incident.
         let may_replace_inhibited = content.is_page() && found.suppressed.has(Suppression::Inhibition);
         if has_met_mute && !may_replace_inhibited && !content.log_only && !self.has_unmuted(&found) {
@@ -57,9 +58,9 @@ impl Retried<'_> {
         content
     }
 
-    /// Leaves out what has to wait for the next flush: the alerts that the last flush found muted, and those with
-    /// which the group has started over. An alert that the receiver has as firing is exempt: it pages nobody, and a
-    /// message without it might close its incident.
+    /// Marks as muted the alerts that have to wait for the next flush: those that the last flush found muted, and those
+    /// that are in `group_wait` because the group has started over. An alert that the receiver has as firing is exempt.
+    /// It pages nobody, and a message without it might close its incident.
     fn keep_back(&self, found: &mut Evaluation) {
         let dedup = Dedup::new(self.entry.as_deref(), None, found.now);
         let has_started_over = self.state.schedule.flushed_at().is_none();
@@ -72,21 +73,23 @@ impl Retried<'_> {
         }
     }
 
-    /// Whether an undelivered firing, end or repeat of the last flush is kept back only by a mute that has begun since.
+    /// Whether a firing, resolution or repeat of the last flush is undelivered, and blocked only by a mute that has
+    /// begun since.
     fn has_suspended(&self, found: &Evaluation) -> bool {
         let is_retried = |fact: &Fact| self.owed_until(fact).is_some_and(|until| self.now < until);
         self.of_flush(found).any(|(_, fact)| fact.muting != Muting::None && is_retried(fact))
             || self.has_end_or_repeat(found, Fact::is_muted)
     }
 
-    /// Whether an undelivered firing, end or repeat of the last flush may be sent.
+    /// Whether a firing, resolution or repeat of the last flush is undelivered, and not blocked by a mute.
     fn has_unmuted(&self, found: &Evaluation) -> bool {
         let may_be_sent = |fact: &Fact| matches!(fact.muting, Muting::None | Muting::Interval);
         found.facts.iter().any(|fact| may_be_sent(fact) && self.owed_until(fact).is_some())
             || self.has_end_or_repeat(found, |fact| !fact.is_muted())
     }
 
-    /// Whether the last flush has found an end or a repeat due among the selected alerts, whatever mutes them now.
+    /// Whether a resolution or a repeat of the last flush is still due among the alerts that `is_selected` accepts, if
+    /// their current muting is ignored.
     fn has_end_or_repeat(&self, found: &Evaluation, is_selected: fn(&Fact) -> bool) -> bool {
         let dedup = Dedup::new(self.entry.as_deref(), None, found.now);
         let terms = content::terms(&self.state.route, &self.target.integration);
@@ -103,7 +106,7 @@ impl Retried<'_> {
         !facts.is_empty() && dedup.reason(&facts, terms, self.state.flush(), None).is_some()
     }
 
-    /// The alerts that the last flush has not found muted.
+    /// Returns the alerts that were not muted at the last flush, each with its current snapshot.
     fn of_flush<'f>(&'f self, found: &'f Evaluation) -> impl Iterator<Item = (&'f Member, &'f Fact)> {
         self.state.members.iter().zip(&found.facts).filter(|(member, _)| !member.muted)
     }
