@@ -1,5 +1,5 @@
-//! One attempt to notify one integration of one group, as plain data: `Deliveries` creates it, `Courier` runs it, and
-//! `Reporter` describes it.
+//! One attempt to notify one integration of one group, as plain data. `Deliveries` creates it, `AttemptRunner` runs it,
+//! and `Reporter` logs and counts it.
 
 use std::{sync::Arc, time::Duration};
 
@@ -20,64 +20,68 @@ use crate::{
     },
 };
 
-/// An attempt that has a slot in its lane.
+/// One try to send a notification, from the wait stage to the receiver's answer. It occupies a slot of the
+/// `AttemptLimiter`.
 pub(crate) struct Attempt {
     pub target: Target,
     /// When the notification became due.
     pub since: Instant,
     /// How many attempts failed before this one.
     pub failures: u32,
-    /// The request before this attempt got no answer.
+    /// Whether the previous request got no answer.
     pub follows_unanswered: bool,
-    /// Until when a mail waits for an address that the server defers.
+    /// Until when a mail is retried for a recipient that the server defers; `None` if no recipient was deferred.
     pub deferred_until: Option<Instant>,
-    /// The end of this node's back-off.
+    /// When this node's backoff ends; `None` if this node has not failed.
     pub retry_at: Option<Instant>,
-    /// The time limit of the request, unless a peer has announced a longer one.
+    /// The timeout of the request, unless a peer has announced a longer one.
     pub limit: Duration,
     pub floor: Floor,
-    /// The longest wait for Alertmanagers since the notification became due.
+    /// The longest wait for the cluster's Alertmanagers that has applied since the notification became due.
     pub delay: Duration,
-    /// The floor has started it, or has let it send.
+    /// Whether the send deadline has cut short one of this attempt's waits.
     pub is_forced: bool,
     /// The trace of the flush that found the notification due.
     pub trace: Option<trace::Context>,
-    /// Keeps the span of that flush open, if the flush started this attempt itself.
+    /// The span of that flush, which stays open while the attempt runs. It is empty unless the flush itself started
+    /// this attempt.
     pub flush_span: Span,
-    /// The last flush before its content was built, by its number in the group.
+    /// The group's count of flushes when the content was built; `None` before it is built.
     pub flush: Option<u64>,
-    /// The content that this flush built. An attempt that had to wait builds its own.
+    /// The content that the flush built, if it started this attempt. An attempt that had to wait builds its own.
     pub prepared: Option<Content>,
-    /// Set when sending begins.
+    /// The request of this attempt; `None` until sending begins.
     pub request: Option<Request>,
 }
 
-/// What an attempt sends.
+/// A summary of the request that an attempt sends.
 pub(crate) struct Request {
     pub reason: Option<Reason>,
-    /// The silence whose end made the notification due.
+    /// The silence whose end caused this repeat; `None` if the notification has another cause.
     pub silence_ended: Option<SilenceId>,
-    /// See [`Content::causes`].
+    /// The first alerts that caused the message, in a large group only: see [`Content::causes`].
     pub causes: Vec<AlertHash>,
-    /// Sorted.
+    /// The hashes of all firing and resolved alerts in the message, sorted.
     pub alerts: Vec<AlertHash>,
-    /// See [`Content::log_only`].
+    /// Whether only the notification log is written, and nothing is sent.
     pub log_only: bool,
-    /// See [`Content::is_takeover`].
+    /// Whether all alerts that cause the message were posted only to other nodes.
     pub is_takeover: bool,
-    /// See [`Content::has_suspended`].
+    /// Whether the message lacks something that the last flush found due, because that has been muted since.
     pub has_suspended: bool,
     pub sent: Time,
     pub began: Instant,
     pub episode: EpisodeChange,
 }
 
-/// How a request affects the count of notifications: see [`crate::pipeline::notify::retry::Episode`].
+/// How a request changes the notification metrics. They count the attempts of one
+/// [`Episode`](crate::pipeline::notify::retry::Episode) as one notification.
 #[derive(Clone, Copy)]
 pub(crate) struct EpisodeChange {
-    /// The request is the first of an episode.
+    /// Whether the request is the first of an episode, and so counts as a new notification.
     pub begins: bool,
-    /// The previous episode timed out with this reason, and has not been counted as failed yet.
+    /// The reason under which the previous episode has to be counted as failed, because its deadline has passed; `None`
+    /// if there is nothing to count.
     pub previous_failed: Option<FailureReason>,
 }
 
@@ -85,49 +89,52 @@ pub(crate) struct EpisodeChange {
 pub(crate) enum Response {
     Accepted(Receipt),
     Failed(Failure),
-    /// Cancelled by the shutdown.
+    /// The shutdown cancelled the request.
     Abandoned,
 }
 
 /// How an attempt ended.
 pub(crate) enum Outcome {
     Notified {
-        /// The log entry with this notification in it.
+        /// The log entry after this notification was recorded.
         entry: Arc<LogEntry>,
-        /// Why it was not sent as configured.
+        /// A description of how the message was degraded; `None` if it was sent as configured.
         faults: Option<String>,
         cut: Cut,
     },
     NotDue(NotDue),
     Wait(Wait),
     Failed(Failure),
-    /// Cancelled by the shutdown.
+    /// The shutdown cancelled the attempt.
     Abandoned,
 }
 
-/// Nothing is due any more.
+/// The details of an attempt that found nothing left to send.
 #[derive(Default)]
 pub(crate) struct NotDue {
     /// The log entry that the alerts were compared with.
     pub entry: Option<Arc<LogEntry>>,
-    /// Expired alerts that would be due if all peers were reachable.
+    /// The resolutions that would be sent if all peers were reachable; `None` if there are none.
     pub held_ends: Option<HeldEnds>,
 }
 
-/// Expired alerts are not notified as resolved, because peers that may still receive them are unreachable.
+/// Describes expired alerts whose resolution is delayed (*held*), because unreachable `peers` may still get posts of
+/// them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeldEnds {
-    /// The first of them is notified then at the latest.
+    /// The latest time at which the first of these alerts is notified as resolved.
     pub until: Time,
     pub peers: Vec<Arc<str>>,
 }
 
 pub(crate) struct Failure {
     pub error: NotifyError,
+    /// Why this node cancelled the request; `None` if the request failed in another way.
     pub cut_off: Option<CutOff>,
-    /// The receiver has refused the page for good, and gets a shorter one next.
+    /// Whether the receiver has permanently rejected the content of a message with a new firing alert, and the next
+    /// attempt sends a shorter message.
     pub is_shortened: bool,
-    /// The mail server has refused the login, and this node tries it again before the next flush.
+    /// Whether the mail server has refused the login, and this node tries again before the next flush.
     pub repeats_login: bool,
 }
 
@@ -146,24 +153,24 @@ impl Failure {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CutOff {
     AtLimit,
-    /// It lacks alerts that have arrived since it began, or a reload has changed its integration.
+    /// The request lacks alerts that have arrived since it began, or a reload has changed its integration.
     Outdated,
 }
 
-/// The state of the delivery when the attempt ended.
+/// The state of a delivery at the end of an attempt, for the logs and metrics.
 #[derive(Default)]
 pub(crate) struct FollowUp {
-    /// Attempts that failed before this one. A reload resets the count, even during an attempt.
+    /// The number of attempts that failed before this one. A reload resets the count, even during an attempt.
     pub earlier_failures: u32,
-    /// Requests of the current episode, this one included.
+    /// The number of requests, this one included, that the metrics count as the current notification.
     pub requests: u32,
-    /// After a failure: when the next attempt is made, and whether a peer may make it.
+    /// When the next attempt is made, and whether a peer may make it; `None` unless the attempt failed.
     pub failing: Option<Failing>,
-    /// This failure makes the episode a failed notification.
+    /// The reason under which the metrics now count the notification as failed; `None` if they do not.
     pub episode_failed: Option<FailureReason>,
 }
 
-/// A finished attempt.
+/// A finished attempt with its outcome, as it is passed to `Reporter`.
 pub(crate) struct Record<'a> {
     pub attempt: &'a Attempt,
     pub outcome: Outcome,

@@ -1,4 +1,5 @@
-//! Counts the requests of one delivery as Alertmanager's metrics count notifications. No decision depends on it.
+//! Groups the requests of one delivery into *episodes*, each of which Alertmanager's metrics count as one notification.
+//! No decision depends on them.
 
 use std::time::Duration;
 
@@ -22,7 +23,7 @@ impl Episodes {
         EpisodeChange { begins, previous_failed }
     }
 
-    /// Books the outcome in the episode.
+    /// Records `outcome` in the current episode, and returns what the logs and metrics need to know of the attempt.
     pub fn end_attempt(&mut self, outcome: &Outcome, earlier_failures: u32) -> FollowUp {
         let mut episode_failed = None;
         if let Outcome::Failed(failure) = outcome {

@@ -1,5 +1,5 @@
-//! Collects the firings that this node has failed to deliver to a watched receiver, until `on_call::undelivered` takes
-//! them. No delivery depends on them.
+//! Collects the firing alerts that this node has failed to deliver to a receiver that has a fallback route.
+//! `on_call::undelivered` takes them from here to raise `NotificationUndelivered`. No delivery depends on them.
 
 use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
 
@@ -23,13 +23,15 @@ use crate::{
     state::nflog::LogEntry,
 };
 
-/// A chat that has blocked its sender gets no request that could fail. So a longer wait for it counts as a failure.
+/// The longest wait for a chat's rate limit that does not count as a failure. A chat service that has blocked this
+/// client gets no request that could fail.
 const PACED_WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// A firing whose first attempt has failed.
+/// A firing alert whose first delivery attempt has failed.
 pub(crate) struct Missed {
     pub entry: Arc<Entry>,
-    /// When it became due. The nodes agree on that, although they fail one after the other.
+    /// When the notification of the alert became due. The nodes agree on this time, although they fail one after the
+    /// other.
     pub due_at: Time,
     pub failed_at: Time,
     pub error: Arc<str>,
@@ -41,7 +43,7 @@ pub(crate) type MissedByIntegration = BTreeMap<Watched, BTreeMap<Fingerprint, Mi
 pub(crate) struct MissedFirings(Mutex<MissedByIntegration>);
 
 impl MissedFirings {
-    /// If the attempt has failed, notes its firings that the receiver still lacks, going by the log `entry`.
+    /// If `attempt` has failed, records its firing alerts that the receiver still lacks according to the log `entry`.
     pub fn note(
         &self,
         attempt: &Attempt,

@@ -1,14 +1,16 @@
-//! Takes a notification from due to logged. "Retries" in docs/developing/notifying.md has the rules for failures.
+//! The wait and retry stages: takes a notification that a flush has found due, and sends it. A *delivery* consists of
+//! all *attempts* to send one notification. "Retries" in docs/developing/notifying.md has the rules for failures.
 //!
 //! | file | job |
 //! |---|---|
-//! | `attempt`, `state` | one attempt as data, and one delivery as a machine |
-//! | `episodes`, `refusals` | what the metrics and the pages need to know of failures |
-//! | `missed` | what a fallback needs to know of them |
-//! | `queue` | says when a delivery gets its next attempt |
-//! | `pending` | notes in the group what is owed, when a delivery begins and when an attempt ends |
+//! | `attempt` | the data of one attempt, and its outcome |
+//! | `state` | the state machine of one delivery |
+//! | `episodes`, `refusals` | record failures for the metrics and the web pages |
+//! | `failed_first_attempts` | records failures for the `NotificationUndelivered` alert |
+//! | `queue` | schedules the attempts of all deliveries |
+//! | `pending` | records in the group what is undelivered, when a delivery begins and when an attempt ends |
 //! | `wait` | the wait stage: asks the peers whether this node may send |
-//! | `permit` | keeps the claim true while the request runs, and lends the turn of one that still connects |
+//! | `permit` | enforces a request's timeout, and lets peers try while the request is still connecting |
 //! | `send` | the send stage: calls the integration |
 
 pub(super) mod attempt;

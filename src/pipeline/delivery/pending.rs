@@ -1,4 +1,5 @@
-//! Keeps a group's record of what each integration is owed in step with its deliveries.
+//! Keeps each group's `Pending` records, which say what is undelivered for each integration, consistent with the
+//! deliveries.
 
 use std::sync::Arc;
 
@@ -36,9 +37,11 @@ use crate::{
     state::nflog::{LogEntry, LogKey, Nflog},
 };
 
-/// A larger group is copied for each of several integrations only when there is room for its message.
+/// The maximum number of alerts for which a flush builds the messages of several integrations at once. A larger group's
+/// message is built by its attempt, once there is memory for it.
 const PREPARED_ALERTS_MAX: usize = 1000;
 
+/// Updates a group's [`Pending`] records at each flush and at the end of each attempt.
 pub(crate) struct Bookkeeper {
     clock: Clock,
     nflog: Arc<Nflog>,
@@ -60,7 +63,8 @@ impl Bookkeeper {
         }
     }
 
-    /// Notes the firings that are owed now, and starts or urges their delivery. Returns the attempt if it can start.
+    /// Records the new firing alerts of a flush as undelivered, and starts a delivery or updates the existing one.
+    /// Returns the attempt if one can start at once.
     pub fn submit(
         &self,
         group: &Arc<Group>,
@@ -105,7 +109,8 @@ impl Bookkeeper {
         Some(attempt)
     }
 
-    /// Until when the last Alertmanager of a cluster would retry what the group's last flush has found.
+    /// Returns when the retries of the group's last flush end, which is when the last Alertmanager of a cluster would
+    /// stop retrying.
     fn end_of_retries(&self, state: &GroupState, now: Time) -> Instant {
         let position = self.peer.position();
         let spent = (now - state.flush().tick).to_std().unwrap_or_default();
@@ -113,7 +118,8 @@ impl Bookkeeper {
         self.clock.monotonic() + left + position.peer_timeout * position.others
     }
 
-    /// A flush has found nothing due for this integration, so a delivery that still waits decides again.
+    /// Handles a flush that found nothing due for the integration: clears its pending record, and wakes a waiting
+    /// delivery so that it can end.
     pub fn withdraw(&self, group: &Group, state: &mut GroupState, candidate: &Candidate) {
         let Candidate { key, integration, entry } = candidate;
         if self.settle(group, state, integration, key, entry.as_deref()) {
@@ -121,7 +127,8 @@ impl Bookkeeper {
         }
     }
 
-    /// Nothing is due for this integration. Returns whether something was until now.
+    /// Removes the integration's pending record because nothing is due, and reports the firings that were never
+    /// delivered. Returns whether there was a record.
     fn settle(
         &self,
         group: &Group,
@@ -134,7 +141,8 @@ impl Bookkeeper {
         let pending = &mut state.pending[place];
         let given_up = pending.owed.take_given_up(entry, self.clock.monotonic());
 
-        // A later flush reports what the peers have made of a firing that was refused here.
+        // The record stays while peers may still deliver a firing that was rejected here. A later flush reports the
+        // result.
         if pending.owed.keep_refused(entry) {
             pending.outlives_group = true;
         } else {
@@ -146,15 +154,15 @@ impl Bookkeeper {
         true
     }
 
-    /// By when each peer has had its turn at a message that is refused now, and the last one has its answer.
+    /// Returns the time by which each peer has tried a message that was rejected just now, and the last has its answer.
     fn end_of_turns(&self) -> Instant {
         let position = self.peer.position();
         let turns = if position.others == 0 { 0 } else { position.others + 1 };
         self.clock.monotonic() + position.peer_timeout * turns
     }
 
-    /// Books the end of an attempt in its group and in its delivery. It holds the group's lock, so that no flush comes
-    /// between.
+    /// Records the outcome of `attempt` in its group and in its delivery. Holds the group's lock throughout, so that no
+    /// flush comes between the two.
     pub fn conclude(&self, attempt: &Attempt, outcome: &Outcome) -> FollowUp {
         let Target { group, integration, key, .. } = &attempt.target;
         let state = &mut *group.lock();
@@ -169,8 +177,8 @@ impl Bookkeeper {
 
         let has_given_up = self.book_failure(pending, attempt, outcome);
 
-        // Example: a slow request with "firing" lasts from 0 to 70, and the flush at 60 finds the end. Alertmanager
-        // sends it at 70.
+        // Example: a slow request with "firing" lasts from 0 s to 70 s, and the flush at 60 s finds the alert resolved.
+        // Alertmanager sends the resolution at 70 s.
         let has_ends_left = matches!(outcome, Outcome::Notified { .. })
             && integration.send_resolved
             && lacks_an_end(entry.as_deref(), &state.members, self.clock.now())
@@ -185,7 +193,7 @@ impl Bookkeeper {
             && attempt.request.as_ref().is_some_and(|request| request.has_suspended);
         let goes_on = has_ends_left || has_firings_left || has_muted_left;
 
-        // In a group that has started over, the first flush settles what is left.
+        // In a group that has started over, the first flush clears the pending record.
         let has_started_over = !state.removed && state.schedule.flushed_at().is_none();
         let may_owe_more = goes_on || has_flushed_since || has_started_over;
         if matches!(outcome, Outcome::Notified { .. } | Outcome::NotDue(_)) && !may_owe_more {
@@ -194,13 +202,14 @@ impl Bookkeeper {
 
         let follow_up = self.deliveries.finish(attempt, outcome, goes_on);
         if has_given_up {
-            // Perhaps nothing is due any more, and the group must not outlive its last alert by a back-off.
+            // Perhaps nothing is due any more, and the group must not outlive its last alert by a backoff.
             self.deliveries.wake(key);
         }
         follow_up
     }
 
-    /// Notes a failure of this node or of a peer, if the outcome is one. Returns whether a firing is given up by it.
+    /// Records in `pending` that this node's request has failed, or that it waits for a failing peer. Other outcomes
+    /// are ignored. Returns whether a firing was given up as a result.
     fn book_failure(&self, pending: &mut Pending, attempt: &Attempt, outcome: &Outcome) -> bool {
         match (outcome, &attempt.request) {
             (Outcome::Failed(failure), Some(request)) => {
@@ -223,12 +232,13 @@ impl Bookkeeper {
     }
 }
 
-/// Whether the receiver lacks an unmuted end that a flush has found.
+/// Whether a flush has found an unmuted alert resolved, and the receiver has not been notified of that yet.
 fn lacks_an_end(entry: Option<&LogEntry>, members: &Members, now: Time) -> bool {
     let dedup = Dedup::new(entry, None, now);
     members.iter().filter(|member| member.may_leave() && !member.muted).any(|member| {
         let (standing, fact) = dedup.standing(&member.fact_without_hold(now));
-        // An idle alert that has only expired may be held.
+        // An idle alert that has merely expired does not count: its resolution may be held back because a post may have
+        // been missed.
         standing.is_end() && (member.role == Role::Over || fact.phase == Phase::Ended)
     })
 }

@@ -1,7 +1,9 @@
-//! The right to send one request, from the peers' consent until the receiver's answer.
+//! Supervises a request while it runs: enforces its timeout, and keeps this node's *claim* accurate, which tells the
+//! peers that this node is sending.
 //!
-//! A request that still connects has sent nothing, so it need not keep the peers away. It lends its turn, and asks
-//! again before it writes. Of several nodes that connect slowly, the first that has a connection sends.
+//! A request that is still connecting has sent nothing, so it need not block the peers. This node then *lends* them its
+//! turn, and asks them again before it writes the message. Of several nodes that connect slowly, the first with a
+//! connection sends.
 
 use std::{sync::Arc, time::Duration};
 
@@ -26,30 +28,35 @@ use crate::{
     state::nflog::Nflog,
 };
 
+/// This node's permission to send one request, from the end of the wait stage until the receiver's answer.
 pub(crate) struct Permit {
     pub clock: Clock,
     pub peer: Peer,
     pub nflog: Arc<Nflog>,
-    /// How long the request may take in all.
+    /// The total timeout of the request.
     pub limit: Duration,
-    /// The limit of its claim.
+    /// The lease of this node's claim: how long the peers wait for the request.
     pub believed: Duration,
 }
 
-/// A turn that is lent to the peers.
+/// The state of a request that is still connecting, and has let the peers try meanwhile. The request cannot write its
+/// message until this is dropped.
 struct Loan {
     _hold: Hold,
-    /// From then on the request writes without the peers' consent.
+    /// The time from which the request may write its message without the peers' consent.
     floor: Instant,
 }
 
 impl Permit {
-    /// A paced chat's request may carry other groups' messages too, and their turns are not lent with this one.
+    /// Returns the handle that tracks whether the request is still connecting. Connecting gets more time if peers can
+    /// try meanwhile. That excludes a rate-limited chat: its request may carry other groups' messages too, whose turns
+    /// are not lent with this one.
     pub fn connecting(&self, target: &Target) -> Connecting {
         Connecting::new(self.has_peers() && !target.integration.notifier.is_paced())
     }
 
-    /// Runs beside the request, and keeps its claim true. Returns when the request has to be cut off.
+    /// Runs beside the request, lending this node's turn while the request connects and taking it back afterwards.
+    /// Returns the failure when the request has to be cancelled: at its timeout, or because a peer has delivered.
     pub async fn supervise(
         mut self,
         target: &Target,
@@ -88,7 +95,8 @@ impl Permit {
         }
     }
 
-    /// If the request still connects, lets the next node try one peer timeout after it began.
+    /// Lets the next node try one peer timeout after `began`, and keeps the request from writing. Returns `None` if the
+    /// request is no longer connecting, or there is no cluster.
     fn lend(&self, target: &Target, content: &Content, connecting: &Connecting, began: Instant) -> Option<Loan> {
         if self.peer.is_alone() {
             return None;
@@ -108,7 +116,8 @@ impl Permit {
         Some(Loan { _hold: hold, floor: self.clock.monotonic() + FLOOR_SLACK })
     }
 
-    /// Asks the peers again. Returns whether this node has the claim, and may write.
+    /// Asks the peers again, once the request has connected. Returns whether this node has the claim and may write its
+    /// message. After `send_deadline` it needs no consent, unless a peer is sending or has delivered.
     async fn take_back(&self, target: &Target, content: &Content, floor: Instant) -> bool {
         self.peer.ask(question(target, content, self.believed, self.clock.now())).await;
 
@@ -134,7 +143,7 @@ impl Permit {
     }
 }
 
-/// Asks for a claim with this limit.
+/// Builds the request to the peers for permission to send `content`. `limit` is the lease of the claim.
 pub(super) fn question(target: &Target, content: &Content, limit: Duration, now: Time) -> Question {
     Question {
         key: target.key.clone(),

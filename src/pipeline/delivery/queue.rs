@@ -1,11 +1,11 @@
-//! The notifications that are due, and when each gets its next attempt.
+//! The queue of the notifications that are due, which schedules their attempts and retries.
 //!
-//! A delivery lasts from the flush that finds a notification due until it is sent, no longer due, or refused
-//! permanently (the next flush then finds it again). There is at most one for a key. It is queued in its lane, running
-//! an attempt, or asleep on a timer; only a running one has a task.
+//! A *delivery* lasts from the flush that finds a notification due until the notification is sent, is no longer due, or
+//! is rejected permanently (the next flush then finds it again). There is at most one for each notification log key. A
+//! delivery is queued for a slot, running an attempt, or asleep on a timer. Only a running one has a task.
 //!
-//! An [`Attempt`] that is returned from here occupies a slot in its lane. The caller has to run it, and then call
-//! [`Deliveries::finish`] and [`Deliveries::release_slot`].
+//! An [`Attempt`] that is returned from here occupies a slot of the [`AttemptLimiter`]. The caller has to run it, and
+//! then call [`Deliveries::finish`] and [`Deliveries::release_slot`].
 
 use std::{
     collections::{HashMap, HashSet},
@@ -51,12 +51,14 @@ use crate::{
     state::nflog::{LogKey, Nflog},
 };
 
-/// After so many failures, a group in which nothing fires any more shares probes with others of its kind.
+/// The number of failures after which a group without firing alerts stops retrying on its own schedule, and takes turns
+/// with other such groups: see [`AttemptLimiter::share_probe`].
 const FAILURES_UNTIL_SHARED: u32 = 3;
 
-/// A larger cluster retries as one of three nodes does.
+/// The maximum number of peers that count for the rate of retries. A larger cluster retries like one of three nodes.
 const PEERS_COUNTED_MAX: u32 = 2;
 
+/// All deliveries in progress on this node.
 pub(crate) struct Deliveries {
     clock: Clock,
     random: Random,
@@ -67,7 +69,7 @@ pub(crate) struct Deliveries {
     started: Instant,
     jobs: Mutex<Jobs>,
     pub missed: MissedFirings,
-    /// Signalled when the last slot is released.
+    /// Signalled when the last running attempt releases its slot.
     idle: Notify,
 }
 
@@ -78,16 +80,16 @@ struct Jobs {
     stopped: bool,
 }
 
-/// A delivery, with what its attempts need.
+/// A delivery, with the group and the integration that its attempts are for.
 struct Job {
     delivery: Delivery,
     episodes: Episodes,
     group: Arc<Group>,
-    /// As it was configured at the last attempt.
+    /// The integration as it was configured at the last attempt.
     integration: Arc<IntegrationInfo>,
-    /// Nothing in the group fired at its last flush.
+    /// Whether all of the group's alerts had ended or were muted at its last flush.
     is_over: bool,
-    /// Ends the request of the running attempt.
+    /// The signal that cancels the request of the running attempt.
     cancel: Arc<Notify>,
     trace: Option<trace::Context>,
 }
@@ -141,8 +143,12 @@ impl Deliveries {
         }
     }
 
-    /// Starts a delivery for what a flush found due, or updates the one in progress. A new firing does not wait for a
-    /// back-off, and one that has ended gets a last attempt at `last_call`.
+    /// Starts a delivery for a notification that a flush has found due, or updates the one in progress. Returns the
+    /// first attempt of a new delivery, if a slot is free.
+    ///
+    /// A delivery in progress is retried by `last_attempt_at`, when the retries of an earlier flush's firings end.
+    /// Without that time, `has_new_firing` cuts its backoff short. `is_over` says that no unmuted alert of the group
+    /// fires.
     pub fn submit(
         &self,
         target: Target,
@@ -184,7 +190,7 @@ impl Deliveries {
         Some(Attempt { flush_span: flush_span.clone(), ..job.begin_attempt(target, now) })
     }
 
-    /// Passes the event to the key's delivery, and does what that says.
+    /// Passes `event` to the delivery for `key`, and performs the resulting action.
     fn handle(&self, jobs: &mut Jobs, key: &LogKey, event: Event<'_>) {
         let Some(job) = jobs.by_key.get_mut(key) else { return };
         match job.delivery.on(event, self.clock.monotonic()) {
@@ -194,7 +200,8 @@ impl Deliveries {
         }
     }
 
-    /// Handles the [`Timer::Resume`] that was set for `at`.
+    /// Handles the [`Timer::Resume`] that was set for `at`. Returns the delivery's next attempt, unless the timer is
+    /// stale, the delivery has ended, or no slot is free.
     pub fn resume(&self, key: &LogKey, at: Instant) -> Option<Attempt> {
         let is_current = |job: &&Job| job.delivery.stage() == Stage::Asleep(at);
         let group = self.jobs.lock().by_key.get(key).filter(is_current)?.group.clone();
@@ -216,7 +223,8 @@ impl Deliveries {
         Some(job.begin_attempt(target, self.clock.monotonic()))
     }
 
-    /// Handles a [`Timer::Floor`]: starts the delivery if it still waits in its lane.
+    /// Handles the timer for a delivery's send deadline. If the delivery is still queued, returns an attempt that
+    /// starts ahead of its turn.
     pub fn force(&self, key: &LogKey) -> Option<Attempt> {
         let now = self.clock.monotonic();
         let is_overdue = |job: &&Job| job.delivery.stage() == Stage::Queued && job.delivery.floor().at() <= now;
@@ -237,7 +245,7 @@ impl Deliveries {
         Some(Attempt { is_forced: true, ..job.begin_attempt(target, now) })
     }
 
-    /// The next queued delivery that the limits allow to start.
+    /// Returns an attempt for the next queued delivery that the limits allow to start; `None` if there is none.
     pub fn next_queued(&self) -> Option<Attempt> {
         loop {
             let mut jobs = self.jobs.lock();
@@ -249,7 +257,7 @@ impl Deliveries {
             self.count_running(&jobs);
             let group = jobs.by_key.get(&key).map(|job| job.group.clone());
 
-            // A group must not be locked under the lock of the jobs.
+            // Lock order: a group must not be locked while the jobs are.
             drop(jobs);
             let target = group.and_then(|group| Target::find(group, &key));
             let mut jobs = self.jobs.lock();
@@ -264,7 +272,8 @@ impl Deliveries {
         }
     }
 
-    /// Registers a request. The returned signal asks to cancel it. `None` if there is no such delivery.
+    /// Records that the request for `target` begins. Returns the signal that cancels the request, and the request's
+    /// effect on the metrics. `None` if the delivery has ended.
     pub fn begin_request(&self, target: &Target) -> Option<(Arc<Notify>, EpisodeChange)> {
         let mut jobs = self.jobs.lock();
         let job = jobs.by_key.get_mut(&target.key)?;
@@ -275,13 +284,14 @@ impl Deliveries {
         Some((job.cancel.clone(), episode))
     }
 
-    /// Ends the delivery or schedules its next attempt, and ends this node's claim. With `goes_on`, there is more to
-    /// send than the attempt had.
+    /// Records the outcome of `attempt`: ends the delivery or schedules its next attempt, and tells the peers.
+    /// `goes_on` says that there is more to send than the attempt had, so that a new delivery follows at once.
     pub fn finish(&self, attempt: &Attempt, outcome: &Outcome, goes_on: bool) -> FollowUp {
         let Target { key, integration, .. } = &attempt.target;
         let now = self.clock.monotonic();
 
-        // The claim ends under the lock. Otherwise the key's next attempt could start first, and lose its claim.
+        // The peers are told under the lock. Otherwise the key's next attempt could start first, and this call would
+        // end that attempt's claim.
         let jobs = &mut *self.jobs.lock();
         let mut follow_up = FollowUp::default();
         if let Some(Job { delivery, episodes, .. }) = jobs.by_key.get_mut(key) {
@@ -325,12 +335,13 @@ impl Deliveries {
         follow_up
     }
 
-    /// Makes a delivery that sleeps, or is about to, decide again. Its back-off still applies.
+    /// Makes the delivery for `key` run the wait stage again, if it sleeps or is about to. Its backoff still applies.
     pub fn wake(&self, key: &LogKey) {
         self.handle(&mut self.jobs.lock(), key, Event::Woken);
     }
 
-    /// Retries at once what has failed, and cancels the requests of integrations that are changed or gone.
+    /// Handles a reload: retries failed deliveries at once, and cancels the requests of integrations that were changed
+    /// or removed.
     pub fn reloaded(&self, epoch: &Epoch) {
         let mut jobs = self.jobs.lock();
         jobs.lanes.reset();
@@ -352,7 +363,7 @@ impl Deliveries {
         }
     }
 
-    /// After a reload: moves deliveries of removed groups to the new group with the same key and receiver.
+    /// Moves each delivery whose group a reload has removed to the new group with the same key and receiver.
     pub fn move_to_successors(&self, groups: &Groups) {
         let mut stale: Vec<(LogKey, Arc<Group>)> =
             self.jobs.lock().by_key.iter().map(|(key, job)| (key.clone(), job.group.clone())).collect();
@@ -379,7 +390,8 @@ impl Deliveries {
         Some(job.delivery.status(self.clock.now(), self.clock.monotonic()))
     }
 
-    /// See [`crate::pipeline::dispatch::Dispatcher::failing_deliveries`].
+    /// Returns the deliveries that are failing on this node, those that are queued at the same integrations, and recent
+    /// permanent failures.
     pub fn failing(&self) -> Vec<(LogKey, DeliveryStatus)> {
         fn integration(key: &LogKey) -> (&str, &str, u32) {
             (&key.receiver, &key.integration, key.index)
@@ -411,7 +423,7 @@ impl Deliveries {
         }
     }
 
-    /// No attempt starts from now on.
+    /// Prevents any further attempt from starting.
     pub fn stop(&self) {
         self.jobs.lock().stopped = true;
     }
@@ -427,13 +439,14 @@ impl Deliveries {
         }
     }
 
-    /// The floor of a notification that is due at `due`.
+    /// Returns the send deadline of a notification that becomes due at `due`.
     fn floor_from(&self, due: Instant, integration: &IntegrationInfo) -> Floor {
         let settled = if self.peer.is_alone() { due } else { due.max(self.started + ALERTMANAGER_SETTLES) };
         Floor::new(settled + self.peer.position().wait, integration.timeout)
     }
 
-    /// Takes a slot in the lane, or queues the key and returns `false`.
+    /// Takes a slot for an attempt and returns `true`. If none is free, queues the delivery, sets its timers, and
+    /// returns `false`.
     fn take_slot(&self, jobs: &mut Jobs, target: &Target, floor: Floor) -> bool {
         if jobs.stopped {
             return false;
@@ -455,7 +468,8 @@ impl Deliveries {
         self.metrics.notifications_in_flight.set(i64::try_from(jobs.lanes.running()).unwrap_or(i64::MAX));
     }
 
-    /// Schedules the retry, if there is one. Returns what the peers need to know.
+    /// Records `failure`, and schedules the retry if there is one. Returns what the peers need to know; `None` if the
+    /// delivery has ended.
     fn fail(&self, jobs: &mut Jobs, attempt: &Attempt, failure: &Failure) -> Option<Failing> {
         let Attempt { target, request, .. } = attempt;
         let is_takeover = request.as_ref().is_some_and(|request| request.is_takeover);
@@ -475,7 +489,8 @@ impl Deliveries {
                 self.metrics.limit_reached_total.with_label_values(&["refusals"]).inc();
             }
 
-            // This node waits for the next flush. The peers try one by one, and so outlast a short refusal.
+            // This node waits for the next flush. The peers try one by one, so the cluster gets past a rejection that
+            // lasts only briefly.
             return Some(Failing {
                 retry_at: now + self.peer.position().peer_timeout,
                 hand_over: HandOver::InTurn,
@@ -487,8 +502,8 @@ impl Deliveries {
             });
         }
 
-        // Nodes that all fail share one back-off, and take turns. Alertmanagers each retry by themselves, so a page
-        // gets as many attempts as they would make.
+        // Nodes that all fail share one backoff, and take turns. Alertmanagers each retry independently, so the backoff
+        // of a new firing alert is shortened until it gets as many attempts as they would make.
         let position = self.peer.position();
         let peers = position.others.min(PEERS_COUNTED_MAX);
         let senders = if is_page && retry::allows_haste(&failure.error) { 1 + peers } else { 1 };
@@ -519,7 +534,7 @@ impl Deliveries {
         })
     }
 
-    /// Lets the peers take over at once.
+    /// Returns the failure to announce for an attempt that the shutdown cancelled. It lets the peers take over at once.
     fn abandoned(&self, key: &LogKey) -> Failing {
         let log_count = self.notifications_logged(key);
         Failing {
@@ -534,7 +549,7 @@ impl Deliveries {
     }
 
     fn notified_at(&self, key: &LogKey) -> Option<Time> {
-        // An entry that has only notes is dated 1970.
+        // An entry that records no notification yet is dated 1970.
         self.nflog.peek(key).map(|entry| entry.notified_at).filter(|at| *at > Time::UNIX_EPOCH)
     }
 
@@ -543,7 +558,7 @@ impl Deliveries {
     }
 }
 
-/// When the next node may try after a failure that this node retries.
+/// Returns when another node may try after a `failure` that this node retries.
 fn hand_over_after(failure: &Failure) -> HandOver {
     let may_be_own_path = failure.cut_off.is_some() || failure.error.progress == Progress::NotSent;
     if may_be_own_path {

@@ -1,5 +1,5 @@
-//! Recent permanent failures, such as a revoked token. They end their delivery, so they are remembered here for the
-//! web pages. No decision depends on them.
+//! Remembers recent permanent failures (*refusals*), such as a revoked token, for the web pages. A permanent failure
+//! ends its delivery, so nothing else remembers it. No decision depends on these records.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -11,9 +11,9 @@ use crate::{
     state::nflog::LogKey,
 };
 
-/// Further refusals are not remembered.
+/// The maximum number of notifications whose permanent failure is remembered.
 const KEYS_MAX: usize = 4_096;
-/// Allows for the time that the next attempt takes.
+/// How long a failure is remembered beyond `group_interval`, to allow for the time that the next attempt takes.
 const MARGIN: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
@@ -21,16 +21,17 @@ pub(crate) struct Refusals(HashMap<LogKey, Refusal>);
 
 struct Refusal {
     since: Instant,
-    /// The next flush tries again before this, if the notification is still due.
+    /// When the record expires. If the notification is still due, the next flush tries again before then.
     until: Instant,
     count: u32,
     error: String,
-    /// The time of the last notification. It changes when any node succeeds, an Alertmanager too.
+    /// When the group was last notified successfully, as of this failure. A different time in the log shows that some
+    /// node or Alertmanager has succeeded since.
     notified_at: Option<Time>,
 }
 
 impl Refusals {
-    /// Returns false at the limit.
+    /// Records a permanent failure for `key`. Returns `false` if it is dropped because `KEYS_MAX` is reached.
     pub fn add(
         &mut self,
         key: &LogKey,
@@ -51,12 +52,13 @@ impl Refusals {
         true
     }
 
-    /// Forgets notifications that have been delivered or are no longer tried.
+    /// Forgets the failures of notifications that have been delivered since, or are no longer tried.
     pub fn prune(&mut self, now: Instant, notified_at: impl Fn(&LogKey) -> Option<Time>) {
         self.0.retain(|key, refusal| refusal.until > now && refusal.notified_at == notified_at(key));
     }
 
-    /// `now` and `instant` are the same moment on the two clocks.
+    /// Returns each remembered failure as a status for display. `now` and `instant` are the current time on the wall
+    /// clock and on the monotonic clock.
     pub fn statuses(&self, now: Time, instant: Instant) -> impl Iterator<Item = (LogKey, DeliveryStatus)> {
         self.0.iter().map(move |(key, refusal)| {
             let status = DeliveryStatus {

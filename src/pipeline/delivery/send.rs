@@ -27,17 +27,19 @@ use crate::{
     state::{alert_store::Alerts, nflog::Nflog},
 };
 
-/// Groups with more bytes of alerts share the room for messages.
+/// The size of a group's alerts, in bytes, from which its message has to reserve memory.
 const LARGE_BYTES: usize = 1 << 20;
 
-/// The room for messages has so many parts, whatever the budget is at the moment.
+/// The number of semaphore permits that stand for the whole memory budget, whatever its current size is.
 const ROOM_PARTS: u32 = 1024;
 
-/// A refused mail login gets so many attempts in one flush. Each node makes one, and the first node the rest. A claim
-/// does not name the error, so each node of a larger cluster tries once.
+/// The number of attempts that a cluster makes in one flush if a mail server refuses the login. Each node makes one,
+/// and the first node makes the rest. Nodes do not tell each other the error, so each node of a larger cluster tries
+/// once.
 const LOGINS_PER_FLUSH: u32 = 3;
 
-/// A large message's share of the room. The next message gets it only after the system has this one's memory back.
+/// The memory that is reserved for one large message. Dropping it returns freed memory to the operating system, before
+/// the next message can reserve any.
 pub(crate) struct RoomPermit<'a> {
     _parts: SemaphorePermit<'a>,
 }
@@ -48,10 +50,11 @@ impl Drop for RoomPermit<'_> {
     }
 }
 
+/// Makes the requests to integrations, and classifies their results.
 pub(crate) struct Sender {
     clock: Clock,
     alerts: Arc<Alerts>,
-    /// Together, large messages in flight have no more alerts than the memory budget holds.
+    /// Limits the large messages in flight, so that their alerts together fit into the memory budget.
     room: Semaphore,
     nflog: Arc<Nflog>,
     peer: Peer,
@@ -81,7 +84,8 @@ impl Sender {
         let _ = self.abandon.subscribe().wait_for(|abandon| *abandon).await;
     }
 
-    /// Waits only if a group that fills much of the budget goes to several integrations.
+    /// Reserves memory for the message of `attempt`. Returns `None` if the message is small or memory is plentiful. It
+    /// has to wait only if a group that fills much of the budget goes to several integrations.
     pub async fn room_for(&self, attempt: &mut Attempt) -> Option<RoomPermit<'_>> {
         if self.alerts.memory_used() < self.alerts.memory_max() / 8 {
             return None;
@@ -100,27 +104,29 @@ impl Sender {
         room.map(|parts| RoomPermit { _parts: parts })
     }
 
-    /// Whether a mail has waited for a deferred address long enough, or this may be the last attempt of a firing.
+    /// Whether a mail has to go to the accepted recipients now, without the deferred ones. It has to if it has waited
+    /// long enough for them, or if this may be the last attempt for a firing that has ended.
     pub fn cannot_wait(&self, attempt: &Attempt, content: &Content) -> bool {
         let now = self.clock.monotonic();
         let Target { group, key, .. } = &attempt.target;
         let retried_until = || group.lock().pending(key)?.owed.first_deadline(content.seen.as_deref());
 
-        // No request follows the deadline if quiet hours begin there, or if this node then waits for a peer.
+        // No request follows the retry deadline if a mute time interval begins there, or if this node then waits for a
+        // peer.
         let may_be_last =
             content.has_past_firing && retried_until().is_none_or(|until| until <= now + LONGEST_WAIT.end);
         may_be_last || attempt.deferred_until.is_some_and(|until| now >= until)
     }
 
-    /// Registers the request. The returned signal asks to cancel it. `None` means that its delivery has ended
-    /// meanwhile.
+    /// Records that the request begins. Returns its summary and the signal that cancels it; `None` if the delivery has
+    /// ended meanwhile.
     pub fn begin(&self, target: &Target, content: &Content) -> Option<(Request, Arc<Notify>)> {
         let (cancel, episode) = self.deliveries.begin_request(target)?;
         let request = Request::new(content, self.clock.now(), self.clock.monotonic(), episode);
         Some((request, cancel))
     }
 
-    /// Calls the integration and waits for its answer, the permit's limit, `cancel` or the shutdown.
+    /// Calls the integration, and waits for its answer, the timeout of `permit`, the `cancel` signal or the shutdown.
     pub async fn call(
         &self,
         target: &Target,
@@ -147,7 +153,8 @@ impl Sender {
         }
     }
 
-    /// Returns when the receiver accepted the request, or else how the attempt ends.
+    /// Processes the `response` to a request. Returns the time of the answer and the receipt if the receiver accepted
+    /// the request, and otherwise the attempt's outcome as the error.
     pub fn end(
         &self,
         target: &Target,
@@ -165,13 +172,13 @@ impl Sender {
         };
 
         if failure.as_ref().is_none_or(|failure| failure.error.progress == Progress::Ambiguous) {
-            // The receiver may have got these ends, so a later firing has to count as a new one.
+            // The receiver may have got these resolutions, so a later firing has to count as a new one.
             self.nflog.note_ends(&target.key, &content.ends);
         }
         let Some(mut failure) = failure else { return Err(Outcome::Abandoned) };
 
-        // Resolved and stored alerts must not make a page too large for its receiver, so it is tried once more without
-        // them.
+        // Resolved alerts, and alerts known only from disk, must not make a message with a new firing too large for its
+        // receiver. So the message is tried once more without them.
         let has_ends = target.integration.send_resolved && !content.ends.is_empty();
         let can_be_shorter = content.is_page() && (content.has_stored || has_ends);
         if can_be_shorter && failure.error.may_be_content && !failure.error.retry {
@@ -185,7 +192,7 @@ impl Sender {
         Err(Outcome::Failed(failure))
     }
 
-    /// Returns whether this node has another attempt before the next flush.
+    /// Counts a refused mail login. Returns whether this node tries again before the next flush.
     fn count_refused_login(&self, target: &Target) -> bool {
         let position = self.peer.position();
         let state = &mut *target.group.lock();

@@ -1,4 +1,4 @@
-//! One delivery as a machine: an [`Event`] goes in, and an [`Action`] comes out. Pure.
+//! The state machine of one delivery: an [`Event`] goes in, and an [`Action`] comes out. Pure.
 
 use std::time::Duration;
 
@@ -17,77 +17,82 @@ use crate::{
     },
 };
 
+/// The state of one notification across its attempts, from the flush that finds it due until it is sent or dropped.
 pub(crate) struct Delivery {
     stage: Stage,
     /// When the notification became due.
     since: Instant,
     failures: Failures,
     floor: Floor,
-    /// The longest wait for Alertmanagers so far.
+    /// The longest wait for the cluster's Alertmanagers that has applied so far.
     delay: Duration,
-    /// A flush wants a request by then, whatever the back-off of any node says.
+    /// The time by which a flush wants the next request, regardless of any node's backoff; `None` if no flush does.
     urged: Option<Instant>,
-    /// No request comes before this: the receiver has asked for that, or may still be handling the last one.
+    /// The earliest time to which `retry_by` can bring the next request forward. The receiver has sent `Retry-After`,
+    /// or may still be handling the last request.
     asked_for: Option<Instant>,
-    /// The last request got no answer.
+    /// Whether the last request got no answer.
     is_unanswered: bool,
-    /// A mute has suspended it since its last failure.
+    /// Whether a silence or an inhibition has suspended the delivery since its last failure.
     was_muted: bool,
-    /// When a mail server first deferred an address.
+    /// When a mail server first deferred a recipient; `None` if none has.
     deferred_since: Option<Instant>,
-    /// One of those replies has said that the deferral will pass.
+    /// Whether a mail server has said that its deferral is temporary, as with greylisting.
     was_throttled: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// Waits for a slot in its lane.
+    /// The delivery waits for a slot of the `AttemptLimiter`.
     Queued,
-    /// Its attempt waits for the peers. With `is_woken`, something that it may wait for has changed meanwhile.
+    /// An attempt is in the wait stage. `is_woken` says that a reason to wait may have changed meanwhile, so the
+    /// attempt's result may be stale.
     Asking { is_woken: bool },
-    /// With `lacks_news`, a flush has found a new firing since the request began.
+    /// A request is in flight. `lacks_new_firing` says that a flush has found a new firing alert since it began.
     Sending { began: Instant, lacks_news: bool },
-    /// Waits for the timer of this instant. Its other timers are stale.
+    /// The delivery waits for the timer that is set for this instant. Its other timers are stale.
     Asleep(Instant),
 }
 
 #[derive(Clone, Copy)]
 pub(crate) enum Event<'a> {
-    /// A flush has found something due again. `urged` is when it wants the next request at the latest.
+    /// Another flush has found the notification due. `retry_by` is the latest time at which that flush wants the next
+    /// request.
     Flushed {
         has_news: bool,
         urged: Option<Instant>,
         group_interval: Duration,
     },
-    /// A peer's claim, the log or the members have changed.
+    /// A peer's attempt, the notification log or the membership has changed, so a wait may be over.
     Woken,
-    /// Another group has reached the receiver.
+    /// Another group's request to the same integration has succeeded.
     ReceiverIsBack,
-    /// The new configuration may have mended what failed. With `has_changed`, the integration has other settings.
+    /// The configuration was reloaded, which may have fixed the failure. `has_changed` says that the integration was
+    /// changed or removed.
     Reloaded {
         has_changed: bool,
     },
-    /// Its sleep is over, and it needs a slot in its lane.
+    /// The delivery's timer has expired, and it needs a slot for its next attempt.
     Resumed,
     AttemptBegins,
     RequestBegins,
-    /// The attempt has ended with this floor, and this wait for Alertmanagers.
+    /// The attempt has ended. The delivery keeps its send deadline and its wait for Alertmanagers for the next attempt.
     AttemptEnded {
         floor: Floor,
         delay: Duration,
     },
     /// The attempt may not send before this instant.
     Waits(Instant),
-    /// All that it has to send is muted.
+    /// Everything that the delivery has to send is muted.
     Muted,
-    /// The request has failed, which begins a back-off: see [`Failures::add`].
+    /// The request has failed, which starts a backoff: see [`Failures::add`].
     Failed {
         failure: &'a Failure,
         elsewhere: u32,
         back_off: BackOff,
         random: f64,
     },
-    /// The lane allows the failed request to be repeated at `retry_at`. The next attempt has this floor.
+    /// The failed request is scheduled for a retry at `retry_at`, with a new send deadline.
     Retries {
         failure: &'a Failure,
         retry_at: Instant,
@@ -102,11 +107,11 @@ pub(crate) enum Action {
     CancelRequest,
 }
 
-/// A delivery in progress.
+/// The status of a notification that is not delivered yet, as the API and the web pages show it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DeliveryStatus {
     pub since: Time,
-    /// Attempts that failed since the last success.
+    /// The number of attempts that have failed since the last success.
     pub failures: u32,
     pub error: Option<String>,
     pub next_try: Option<Time>,
@@ -159,12 +164,13 @@ impl Delivery {
         self.is_unanswered
     }
 
-    /// A reload resets the count of failures, but not this. After a mute, only a new failure counts.
+    /// Whether the delivery counts as failing. A reload resets the count of failures, but not this. After a mute has
+    /// suspended the delivery, only a new failure counts.
     pub fn has_failed(&self) -> bool {
         self.failures.last_text().is_some() && !self.was_muted
     }
 
-    /// The only way in which a delivery changes.
+    /// Applies `event`, and returns what the caller has to do. This is the only way in which a delivery changes.
     pub fn on(&mut self, event: Event<'_>, now: Instant) -> Action {
         match event {
             Event::Flushed { urged, .. } => self.urged = urged.or(self.urged),
@@ -204,14 +210,15 @@ impl Delivery {
         self.react(event, now)
     }
 
-    /// The part of an event's effect that depends on the stage.
+    /// Applies the part of the effect of `event` that depends on the current stage.
     fn react(&mut self, event: Event<'_>, now: Instant) -> Action {
         match (event, self.stage) {
             (Event::Flushed { has_news, group_interval, .. }, Stage::Sending { began, lacks_news }) => {
                 let lacks_news = lacks_news || has_news;
                 self.stage = Stage::Sending { began, lacks_news };
 
-                // The time doubles with each failure, so that a slow receiver gets through in the end.
+                // An outdated request is cancelled after this time. It doubles with each failure, so that a slow
+                // receiver gets a message in the end.
                 let after = group_interval.max(CUT_OFF_AFTER_MIN).saturating_mul(1 << self.failures.count().min(10));
                 if lacks_news && now + CLOCK_DRIFT >= began + after { Action::CancelRequest } else { Action::None }
             }
@@ -234,7 +241,7 @@ impl Delivery {
         }
     }
 
-    /// Sleeps until `retry_at`, or less long if a flush has urged the delivery.
+    /// Schedules the retry after `failure`: sleeps until `retry_at`, or until `retry_by` if that is earlier.
     fn retry(&mut self, failure: &Failure, retry_at: Instant, floor: Floor, now: Instant) -> Action {
         if failure.cut_off == Some(CutOff::AtLimit) {
             self.failures.double_limit();
@@ -264,7 +271,7 @@ impl Delivery {
         self.urged.map(|at| at.max(self.asked_for.unwrap_or(at)))
     }
 
-    /// Ends the back-off at `at` at the latest. A node that has not failed has none, so its floor stays.
+    /// Ends the backoff at `at` at the latest. A node that has not failed has no backoff, so its send deadline stays.
     fn end_back_off(&mut self, at: Instant) {
         if let Some(retry_at) = &mut self.failures.retry_at {
             *retry_at = at.min(*retry_at);
@@ -272,7 +279,8 @@ impl Delivery {
         }
     }
 
-    /// `now` and `instant` are the same moment on the two clocks.
+    /// Returns the delivery's status for display. `now` and `instant` are the current time on the wall clock and on the
+    /// monotonic clock.
     pub fn status(&self, now: Time, instant: Instant) -> DeliveryStatus {
         DeliveryStatus {
             since: now - delta(instant.saturating_duration_since(self.since)),

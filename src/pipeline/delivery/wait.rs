@@ -1,5 +1,8 @@
-//! The wait stage ("Order" in docs/developing/notifying.md): settle, wait for this node's turn, ask the
-//! peers, claim. The floor ends all of that when an Alertmanager would have sent. Without a cluster nothing here waits.
+//! The wait stage ("Order" in docs/developing/notifying.md). An attempt waits for gossip to settle and for this node's
+//! turn, and then asks the peers. If none objects, this node has the *claim*: the peers leave the notification to it.
+//!
+//! The send deadline ends these waits a few seconds after an Alertmanager would have sent. A node without a cluster
+//! skips them.
 
 use std::{sync::Arc, time::Duration};
 
@@ -38,6 +41,7 @@ use crate::{
     },
 };
 
+/// Decides for each attempt whether this node sends now, waits, or has nothing left to send.
 pub(crate) struct Arbiter {
     clock: Clock,
     started_at: Time,
@@ -47,9 +51,10 @@ pub(crate) struct Arbiter {
     composer: Composer,
 }
 
+/// The result of the wait stage.
 #[allow(clippy::large_enum_variant, reason = "never stored, and the large variant is the usual one")]
 pub(crate) enum Verdict {
-    /// This node holds the claim until `Deliveries::finish`. The content includes what the peers knew.
+    /// This node sends, and holds the claim until `Deliveries::finish`. The content includes what the peers knew.
     Go(Content, Permit),
     NotDue(NotDue),
     Wait(Wait),
@@ -67,7 +72,8 @@ impl Arbiter {
         }
     }
 
-    /// Whether to send now, and what: by agreement with the peers, or else by the floor.
+    /// Returns whether this node sends now, and with which content. It sends if the peers agree, or else once the send
+    /// deadline has passed.
     pub async fn may_notify(&self, attempt: &mut Attempt) -> Verdict {
         if self.peer.is_alone() {
             return self.agree(attempt).await;
@@ -75,7 +81,7 @@ impl Arbiter {
 
         loop {
             self.raise_floor(attempt);
-            // An attempt that begins at its floor, such as one that slept until then, may still ask once.
+            // An attempt that begins at its send deadline, such as one that slept until then, may still ask once.
             let deadline = attempt.floor.at().max(self.clock.monotonic() + 2 * QUESTION_LIMIT);
             let agreed = timeout_at(deadline, self.agree(attempt)).await;
 
@@ -102,7 +108,7 @@ impl Arbiter {
         self.peer.outlook(key, log_count)
     }
 
-    /// Tells the floor of the few things that come before it.
+    /// Postpones the attempt's send deadline if a peer has a request in flight, or if this process was paused.
     fn raise_floor(&self, attempt: &mut Attempt) {
         if let Some(until) = self.outlook(&attempt.target.key).in_flight_until {
             attempt.floor.in_flight(until);
@@ -112,7 +118,8 @@ impl Arbiter {
         }
     }
 
-    /// Sends what is due by this node's own knowledge. No peer has confirmed an expiry, so one may be held.
+    /// Claims the notification without the peers' consent, with the content that this node knows. No peer has confirmed
+    /// that expired alerts have really ended, so their resolutions may be left out for now.
     async fn force(&self, attempt: &mut Attempt) -> Verdict {
         let Some(content) = self.content_now(attempt, Answered::Few) else {
             return without_content(attempt, self.clock.monotonic());
@@ -131,12 +138,13 @@ impl Arbiter {
         self.go(attempt, content)
     }
 
-    /// Asks the peers, merges what they know, and claims the key if a notification is still due.
+    /// Waits for gossip to settle, asks the peers, merges what they know, and claims the notification if it is still
+    /// due.
     async fn agree(&self, attempt: &mut Attempt) -> Verdict {
         let mut prepared = attempt.prepared.take();
         if let Some(settling) = self.peer.settling() {
-            // A process that is paused again and again has to settle anew after each pause. Its floor gives it no time
-            // for that, so it asks its peers at once.
+            // A process that is paused again and again has to settle anew after each pause. Its send deadline leaves no
+            // time for that, so it asks its peers at once.
             let deadline = attempt.floor.asks_at().unwrap_or(attempt.since);
             if timeout_at(deadline, settling).await.is_err() {
                 attempt.is_forced = true;
@@ -194,14 +202,15 @@ impl Arbiter {
         }
     }
 
-    /// One round of asking the peers.
+    /// Asks all peers once for permission to send `content`, and returns whether all, most or few of them answered.
     async fn ask(&self, attempt: &Attempt, content: &Content) -> Answered {
         let limit = self.believed(attempt, content);
         let question = permit::question(&attempt.target, content, limit, self.clock.now());
         trace::child("notify.WaitStage.Exec").enter(self.peer.ask(question)).await
     }
 
-    /// Asks a paced integration for room in its next message.
+    /// Reserves room in the next message of a rate-limited chat integration. If there is none, postpones the send
+    /// deadline and returns the wait. Other integrations are always admitted.
     async fn admit(&self, attempt: &mut Attempt, content: &Content) -> Result<(), Wait> {
         let Target { integration, key, .. } = &attempt.target;
         if !integration.notifier.is_paced() || content.log_only {
@@ -219,8 +228,8 @@ impl Arbiter {
         Err(Wait { until, reason: WaitReason::BackOff })
     }
 
-    /// Gathers the inputs of the decision. The peers' part depends on when the turns begin, so this also updates the
-    /// attempt's floor and its wait for Alertmanagers.
+    /// Gathers the inputs of [`decide::decide`]. The wait for the peers depends on when the nodes' turns begin, so this
+    /// also updates the attempt's send deadline and its wait for Alertmanagers.
     fn situation(&self, attempt: &mut Attempt, content: &Content, asked: bool) -> Situation {
         let Content { reason, log_only, is_takeover, .. } = *content;
         let predates_node = decide::predates(&content.notification, self.started_at);
@@ -287,8 +296,8 @@ impl Arbiter {
         Verdict::Go(content, permit)
     }
 
-    /// After how long this node cuts its request off. The limit doubles with each such attempt, for a receiver that is
-    /// merely slow; one that is known to be faster gets no longer than Alertmanager would give it.
+    /// Returns the timeout of the attempt's request. It doubles after each timeout, in case the receiver is merely
+    /// slow. A receiver that is known to be faster gets no more time than Alertmanager would give it.
     fn limit(&self, attempt: &Attempt) -> Duration {
         let Target { integration, route, key, .. } = &attempt.target;
         let doubled = attempt.limit.max(self.outlook(key).limit.unwrap_or_default());
@@ -301,15 +310,18 @@ impl Arbiter {
         limit.max(integration.timeout + TIMEOUT_MARGIN)
     }
 
-    /// The limit of the claim, which peers believe for [`CLAIM_OVERDUE`] longer. They take a new firing over when the
-    /// receiver has had the time that it may plausibly need, and at least the peer timeout; nothing else is worth a
-    /// duplicate.
+    /// Returns the lease of this node's claim: how long the peers wait for the request, not counting the
+    /// [`CLAIM_OVERDUE`] that they add.
+    ///
+    /// The lease is normally the request's timeout. For a new firing alert it is shorter: the peers take over after the
+    /// time that the receiver's recent latencies suggest, but not before the peer timeout. No other message is worth
+    /// the risk of a duplicate.
     fn believed(&self, attempt: &Attempt, content: &Content) -> Duration {
         let integration = &attempt.target.integration;
         let limit = self.limit(attempt);
         let least = self.peer.position().peer_timeout.max(integration.timeout);
 
-        // A second request costs nothing where the service merges it with the first.
+        // A duplicate does no harm if the service merges it with the first request, so a rough estimate will do.
         let plausible = if integrations::merges_copies(integration.kind()) {
             Some(integration.pace.lock().estimate())
         } else {
@@ -323,7 +335,8 @@ impl Arbiter {
         }
     }
 
-    /// The content of this moment; `None` if the group was removed, or a reload has made it anew.
+    /// Builds the content from the group's current state. Returns `None` if the group was removed, or if a reload has
+    /// recreated it and it has not been flushed yet.
     fn content_now(&self, attempt: &mut Attempt, answered: Answered) -> Option<Content> {
         let target = &attempt.target;
         let absence = Absence { answered, ..self.alerts.absence() };
@@ -347,8 +360,9 @@ fn without_content(attempt: &mut Attempt, now: Instant) -> Verdict {
     wait_for_first_flush(attempt, now).map_or(Verdict::NotDue(NotDue::default()), Verdict::Wait)
 }
 
-/// After a request without an answer, the delivery of a group that has started over lasts until the first flush. A new
-/// one would forget the failure, and this node would go first again on a path that may hang.
+/// Returns a wait until the group's next flush, if the last request got no answer and the group has started over since.
+/// The wait keeps the delivery alive. A new delivery would forget the failure, and this node would again go first on a
+/// network path that may hang.
 fn wait_for_first_flush(attempt: &mut Attempt, now: Instant) -> Option<Wait> {
     let state = attempt.target.group.lock();
     if state.removed || state.schedule.flushed_at().is_some() || !attempt.follows_unanswered {
