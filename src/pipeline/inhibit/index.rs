@@ -7,16 +7,17 @@ use crate::alert::{
     matcher::{Literals, Matcher},
 };
 
-/// The source or the target side of all rules. A rule is indexed under each value that one of its matchers allows for a
-/// label. Rules without such a matcher are candidates for every alert.
+/// An index of either the source or the target matchers of all rules. For each rule, one matcher with a fixed set of
+/// values is chosen, and the rule is indexed under each of the values. Rules without such a matcher are candidates for
+/// every alert.
 #[derive(Debug, Default)]
 pub(super) struct Index {
     by_name: Vec<(Box<str>, ByValue)>,
-    /// Ascending.
+    /// The indices of the rules that are candidates for every alert, ascending.
     everywhere: Vec<usize>,
 }
 
-/// The rules under each value of one label, ascending.
+/// Maps each value of one label to the indices of the rules that are indexed under it, ascending.
 type ByValue = HashMap<Box<str>, Vec<usize>>;
 
 impl Index {
@@ -71,12 +72,12 @@ impl Index {
     }
 }
 
-/// The values that the matcher allows, if it lists them.
+/// Returns the values that `matcher` accepts; `None` unless they are a fixed set.
 fn requirement(matcher: &Matcher) -> Option<Literals<'_>> {
     matcher.literals()
 }
 
-/// How many rules could be indexed under each name and value.
+/// Counts, for each label name and value, the rules that could be indexed under it.
 fn crowding<'a>(rules: &[&'a [Matcher]]) -> HashMap<(&'a str, &'a str), usize> {
     let mut crowd = HashMap::new();
     for matcher in rules.iter().flat_map(|matchers| matchers.iter()) {
@@ -87,7 +88,7 @@ fn crowding<'a>(rules: &[&'a [Matcher]]) -> HashMap<(&'a str, &'a str), usize> {
     crowd
 }
 
-/// How many candidates a lookup would find if the rule were indexed under this matcher's values.
+/// Returns the most candidates that a lookup could find if a rule were indexed under the values of `matcher`.
 fn cost(matcher: &Matcher, crowd: &HashMap<(&str, &str), usize>) -> usize {
     requirement(matcher)
         .into_iter()

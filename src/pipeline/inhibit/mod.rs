@@ -34,15 +34,15 @@ use crate::{
 #[derive(Debug)]
 pub struct Inhibitor {
     rules: Vec<Rule>,
-    /// The rules as configured.
+    /// The rules as configured, in the same order as `rules`.
     given: Vec<Arc<InhibitRule>>,
     by_source: Index,
     by_target: Index,
-    /// The distinct `equal` lists, each sorted. Many rules share one.
+    /// The distinct `equal` lists of the rules, each sorted. Many rules share one list.
     equals: Vec<Vec<String>>,
     hasher: RandomState,
     sources: RwLock<Sources>,
-    /// The possible targets that this node knew before its start.
+    /// The alerts that this node knew before its start and that may be targets of a rule.
     restored: RwLock<HashMap<Fingerprint, Arc<Entry>>>,
 }
 
@@ -58,7 +58,7 @@ struct Rule {
 struct Lookup<'a> {
     labels: &'a Labels,
     now: Time,
-    /// The slots that have to be tidied.
+    /// The keys of the slots whose active and inactive sources have to be sorted again after this search.
     untidy: Vec<u64>,
 }
 
@@ -91,7 +91,7 @@ impl Inhibitor {
         }
     }
 
-    /// Records a new or changed alert. Idempotent.
+    /// Records a new or changed alert as a source of the rules that it matches. Idempotent.
     pub fn observe(&self, entry: &Arc<Entry>) {
         let labels = entry.labels();
         let mut found: Vec<Place> = Vec::new();
@@ -119,8 +119,8 @@ impl Inhibitor {
         self.restored.write().remove(&fingerprint);
     }
 
-    /// The source that inhibits these labels at `now`, and its rule's index. The first rule wins, and within it the
-    /// active source with the lowest fingerprint.
+    /// Returns the source alert that inhibits `labels` at `now`, and the index of the rule; `None` if nothing inhibits
+    /// them. The first rule wins, and within it the firing source with the lowest fingerprint.
     #[must_use]
     pub fn inhibited_by(&self, labels: &Labels, now: Time) -> Option<(Fingerprint, usize)> {
         if self.rules.is_empty() {
@@ -144,13 +144,13 @@ impl Inhibitor {
         self.find(&mut lookup)
     }
 
-    /// The rule with this index.
+    /// Returns the configured rule at `index`, as [`Inhibitor::inhibited_by`] reports it.
     #[must_use]
     pub fn rule(&self, index: usize) -> Option<Arc<InhibitRule>> {
         self.given.get(index).cloned()
     }
 
-    /// The source alert that [`Inhibitor::inhibited_by`] returned.
+    /// Returns the source alert with `fingerprint`, as [`Inhibitor::inhibited_by`] reports it.
     #[must_use]
     pub fn source(&self, fingerprint: Fingerprint) -> Option<Arc<Entry>> {
         self.read().entry(fingerprint).cloned()
@@ -182,7 +182,8 @@ impl Inhibitor {
         found
     }
 
-    /// The sources that have the same values for this list of `equal` labels, with their hash.
+    /// Returns the slot of the sources that agree with the looked-up labels on the list `equals[equal]`, with the
+    /// slot's key. `None` if there is no such source.
     fn slot<'s>(&self, sources: &'s Sources, equal: usize, lookup: &mut Lookup<'_>) -> Option<(u64, &'s Slot)> {
         let hash = self.equal_hash(equal, lookup.labels);
         let slot = sources.slots.get(&hash)?;
@@ -192,7 +193,7 @@ impl Inhibitor {
         Some((hash, slot))
     }
 
-    /// The source and index of the first rule in this slot that inhibits.
+    /// Returns the source and the index of the first rule that inhibits the looked-up labels with a source in `slot`.
     fn first_in(&self, (hash, slot): (u64, &Slot), lookup: &mut Lookup<'_>) -> Option<(Fingerprint, usize)> {
         let mut from = 0;
         while let Some(index) = slot.rule_from(from) {
@@ -205,7 +206,8 @@ impl Inhibitor {
         None
     }
 
-    /// The first source of this rule that fires and may inhibit these labels.
+    /// Returns the first firing source in `slot` that inhibits the looked-up labels by the rule at `index`, together
+    /// with `index`.
     fn active_source(
         &self,
         index: usize,
@@ -220,8 +222,9 @@ impl Inhibitor {
         let is_equal =
             |source: &Labels| equal.iter().all(|name| source.get(name).unwrap_or("") == labels.get(name).unwrap_or(""));
 
-        // Example: a node restarts at 0 with source S on disk, which may have ended meanwhile. S inhibits what is only
-        // on disk too. Until its grace period ends at 120, it also inhibits what it did before, but nothing new.
+        // Example: a node restarts at 0 s with a source on disk, which may have ended meanwhile. The source inhibits
+        // targets that are known only from disk too. Until its grace period ends at 120 s, it also inhibits targets
+        // that fired before the restart, but no new ones.
         let target = LazyCell::new(|| self.restored.read().get(&labels.fingerprint()).cloned());
         let reaches = |source: &Entry| {
             !source.may_be_stale(lookup.now)
@@ -254,7 +257,7 @@ impl Inhibitor {
         found.map(|source| (source, index))
     }
 
-    /// `equal` is an index into `equals`.
+    /// Returns the key of the slot for `labels`: a hash of their values for the names in `equals[equal]`.
     fn equal_hash(&self, equal: usize, labels: &Labels) -> u64 {
         let mut hasher = self.hasher.build_hasher();
         equal.hash(&mut hasher);
@@ -273,8 +276,9 @@ impl Inhibitor {
     }
 }
 
-/// Whether one side of a rule applies to an alert. A broad rule must not let an undelivered alert mute its own alarm, or
-/// be muted by it, so only a side that names the alarm applies to that.
+/// Whether `side`, the source or target matchers of a rule, applies to an alert with `labels`. It applies to Carillon's
+/// own `NotificationUndelivered` alert only if it names that alert. Otherwise a broad rule could let that alert and the
+/// undelivered one inhibit each other.
 fn takes(side: &Matchers, labels: &Labels) -> bool {
     side.matches(labels) && (!own::is_undelivered_alarm(labels) || own::name_undelivered_alarm(side))
 }

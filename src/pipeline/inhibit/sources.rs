@@ -1,5 +1,5 @@
-//! The alerts that match the source side of some rule. A lookup passes over few that cannot inhibit: those that match
-//! both sides are filed apart, and so are those that have run out, if there are many.
+//! The alerts that match the source side of some inhibition rule. Two kinds are stored separately, so that a lookup has
+//! to skip few sources: those that match both sides of their rule, and, if there are many, those that have ended.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -13,16 +13,17 @@ use crate::{
     base::{clock::Time, shrink::shrink},
 };
 
-/// A lookup that passes over more sources that are over has them put aside.
+/// The maximum number of ended sources that a lookup may skip before they are moved to [`Slot::inactive`].
 pub(super) const PASSED_MAX: usize = 32;
-/// Those are looked at again so often. A grace period, or a clock that is set back, revives one without a change.
+/// The interval at which inactive sources are checked again. A grace period, or a clock that is set back, can make one
+/// active again without any change to the alert.
 const RECHECK_AFTER: TimeDelta = TimeDelta::seconds(1);
 
 #[derive(Debug, Default)]
 pub(super) struct Sources {
-    /// By the hash of the labels that have to be equal.
+    /// The sources, grouped by the hash of their values for a rule's `equal` labels.
     pub slots: HashMap<u64, Slot>,
-    /// Where each source is in `slots`.
+    /// Where each source is stored in `slots`, once for each rule that it matches.
     places: HashMap<Fingerprint, Vec<Place>>,
 }
 
@@ -30,17 +31,18 @@ pub(super) struct Sources {
 pub(super) struct Place {
     pub rule: usize,
     pub equal: u64,
-    /// The source also matches the target side, so it cannot inhibit alerts that match both sides.
+    /// Whether the source also matches the rule's target side. If so, it cannot inhibit alerts that match both sides.
     pub is_target: bool,
 }
 
-/// The rule, [`Place::is_target`], and the source.
+/// The sort key of a source in a slot: the rule's index, [`Location::is_target`], and the source's fingerprint.
 type Key = (usize, bool, Fingerprint);
 
+/// The sources that have the same values for one list of `equal` labels.
 #[derive(Debug, Default)]
 pub(super) struct Slot {
     sources: BTreeMap<Key, Arc<Entry>>,
-    /// Over at `checked_at`.
+    /// The sources that had ended at `checked_at`. Lookups do not visit them.
     aside: BTreeMap<Key, Arc<Entry>>,
     checked_at: Time,
 }
@@ -50,12 +52,13 @@ impl Slot {
         self.sources.len()
     }
 
-    /// The first rule from this index on that has a source here.
+    /// Returns the first rule at or after `index` that has an active source in this slot.
     pub fn rule_from(&self, index: usize) -> Option<usize> {
         self.sources.range((index, false, Fingerprint(0))..).next().map(|((rule, ..), _)| *rule)
     }
 
-    /// In the order of fingerprints.
+    /// Returns the sources of `rule` that also match its target side, or those that do not, as `is_target` says. They
+    /// are sorted by fingerprint.
     pub fn of(&self, rule: usize, is_target: bool) -> impl Iterator<Item = &Arc<Entry>> {
         let range = (rule, is_target, Fingerprint(0))..=(rule, is_target, Fingerprint(u64::MAX));
         self.sources.range(range).map(|(_, entry)| entry)
@@ -67,6 +70,7 @@ impl Slot {
         !self.aside.is_empty() && (now - self.checked_at > RECHECK_AFTER || self.checked_at - now > RECHECK_AFTER * 60)
     }
 
+    /// Moves the sources that have ended to `inactive`, and moves back those that may fire again.
     pub fn tidy(&mut self, now: Time) {
         let revived: Vec<_> = self.aside.extract_if(.., |_, entry| entry.may_fire(now)).collect();
         self.aside.extend(self.sources.extract_if(.., |_, entry| !entry.may_fire(now)));

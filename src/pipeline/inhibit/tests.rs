@@ -26,7 +26,7 @@ fn rule(source: &str, target: &str, equal: &[&str]) -> InhibitRule {
     }
 }
 
-/// `a=1 b=2`
+/// Parses labels from a text such as `a=1 b=2`.
 fn labels(text: &str) -> Labels {
     Labels::from_pairs(text.split(' ').filter_map(|pair| pair.split_once('=')))
 }
@@ -152,12 +152,12 @@ fn many_sources_that_ran_out_are_passed_over_once_and_come_back() {
     assert_eq!(inhibited(&inhibitor, "t=1", 200), None);
     assert_eq!(inhibitor.read().slots.values().map(Slot::len).sum::<usize>(), 0);
 
-    // A post is observed, and counts at once.
+    // A new post is passed to `observe`, and reactivates the source at once.
     sources[7].lock().ends_at = Some(at(210));
     inhibitor.observe(&sources[7]);
     assert_eq!(inhibited(&inhibitor, "t=1", 200), Some((sources[7].fingerprint(), 0)));
 
-    // A grace period is not.
+    // A grace period is not passed to `observe`. The periodic recheck finds it.
     sources[8].set_grace(Some(at(300)));
     assert_eq!(inhibited(&inhibitor, "t=1", 220), Some((sources[8].fingerprint(), 0)));
 }
@@ -196,7 +196,7 @@ fn a_rule() -> impl Strategy<Value = InhibitRule> {
     (a_side(), a_side(), equal).prop_map(|(source, target, equal)| rule(source, target, equal))
 }
 
-/// One of all alerts that have some of three labels with one of two values.
+/// Returns label set `number` of the 27 in which each of the labels a, b and c is absent, `x` or `y`.
 fn numbered(number: usize) -> String {
     let value = |place: u32| ["", "x", "y"][number / 3usize.pow(place) % 3];
     let pairs = ["a", "b", "c"].into_iter().zip(0..).filter(|(_, place)| !value(*place).is_empty());
