@@ -1,6 +1,8 @@
-//! Why an alert does not reach a receiver: the label that its route needs, and the earlier routes without `continue`.
+//! Explains why an alert does not reach a receiver: its route needs another label value, or earlier routes without
+//! `continue` take the alert.
 //!
-//! Each answer is tried by the router's own walk, so the alert does reach the receiver once all of it is mended.
+//! Each explanation is checked with the router's own walk, so the alert does reach the receiver once all of its causes
+//! are fixed.
 
 use std::{collections::HashSet, sync::Arc};
 
@@ -14,43 +16,45 @@ use crate::{
     config::model::Route,
 };
 
-/// Each trial walks the tree, which may have thousands of routes.
+/// The maximum number of routes that one call tries. Each trial walks the tree, which may have thousands of routes.
 const TRIALS_MAX: usize = 64;
 
-/// All that keeps an alert from ending at a route.
+/// The reasons why an alert does not reach one route of `receiver`.
 #[derive(Debug)]
 pub struct Miss {
     pub receiver: Arc<str>,
-    /// One label has to fulfil this, with whichever value. `None`: the route matches.
+    /// The matcher that one label of the alert would have to satisfy, with any value that it accepts. `None` if the
+    /// alert matches the route already.
     pub needs: Option<Matcher>,
-    /// These come first and have no `continue`. They take the alert, or can once it fulfils `needs`.
+    /// The earlier routes without `continue` that take the alert, or could take it once it satisfies `needs`.
     pub taken_by: Vec<Arc<Route>>,
 }
 
-/// A route that matches together with all above it, but for one label at most.
+/// A route that the alert matches, along with all of its ancestors, if at most one label is changed to satisfy `needs`.
 struct NearRoute<'r> {
     index: RouteIndex,
     needs: Option<&'r Matcher>,
 }
 
-/// A walk as if the alert fulfilled `needs`, and the routes before those of `path` had `continue`.
+/// A walk of the tree as if the alert satisfied `needs`, and the routes that come before `path` had `continue`.
 struct Trial<'a> {
     labels: &'a Labels,
     needs: Option<&'a Matcher>,
-    /// From the root to the route that is tried.
+    /// The routes from the root down to the route that is tried.
     path: Vec<RouteIndex>,
     taken_by: Vec<RouteIndex>,
 }
 
 impl Router {
-    /// The nearest miss of up to `limit` receivers that the alert does not reach, nearest first.
+    /// Explains for up to `limit` receivers why an alert with `labels` does not reach them. Each receiver gets its
+    /// closest mismatch, and the closest of all comes first.
     #[must_use]
     pub fn misses(&self, labels: &Labels, limit: usize) -> Vec<Miss> {
         let mut candidates = Vec::new();
         collect(self.root(), labels, &mut Vec::new(), &mut candidates);
         candidates.sort_by_key(|candidate| distance(candidate.needs, labels));
 
-        // No label and no `continue` would let another route have this alert.
+        // `NotificationUndelivered` takes only fallback routes, so no label and no `continue` would give it another.
         if is_undelivered_alarm(labels) && !self.fallbacks_of(labels).is_empty() {
             candidates.retain(|candidate| self.fallbacks().contains(&candidate.index));
         }
@@ -78,12 +82,13 @@ impl Router {
             }
         }
 
-        // A miss with two causes is named only if its receiver has no simpler one.
+        // A mismatch with two causes is reported only if its receiver has no simpler one.
         double.retain(|miss| settled.insert(Arc::clone(&miss.receiver)));
         single.into_iter().chain(double).take(limit).collect()
     }
 
-    /// `None` if a route below it can take the alert.
+    /// Simulates the changes that would take the alert to `candidate`, and returns them. Returns `None` if the alert
+    /// would still not end there, because a child route may take it.
     fn try_out(&self, candidate: &NearRoute<'_>, labels: &Labels) -> Option<Miss> {
         let path = path_to(self.root(), candidate.index);
         let mut trial = Trial { labels, needs: candidate.needs, path, taken_by: Vec::new() };
@@ -112,7 +117,8 @@ impl Walker for Trial<'_> {
         (!is_supposed).then(|| self.labels.get(label).unwrap_or_default())
     }
 
-    /// A route that only some of the values would match counts as matching, so that the answer holds for all of them.
+    /// Whether `node` may match. A route that accepts only some of the values that satisfy `needs` counts as matching,
+    /// so that the result holds for all of those values.
     fn matches(&self, node: &Node) -> bool {
         node.matchers.iter().all(|matcher| match self.needs {
             Some(needs) if needs.name() == matcher.name() => !excludes(needs, matcher),
@@ -129,13 +135,14 @@ impl Walker for Trial<'_> {
     }
 }
 
-/// Adds the candidates from `node` down. `matchers` are those of the routes above it.
+/// Appends to `found` the routes in the subtree of `node` that `labels` match with at most one label changed.
+/// `matchers` are those of the node's ancestors.
 fn collect<'r>(node: &'r Node, labels: &Labels, matchers: &mut Vec<&'r Matcher>, found: &mut Vec<NearRoute<'r>>) {
     let inherited = matchers.len();
     matchers.extend(node.matchers.iter());
 
     let failing: Vec<&Matcher> = matchers.iter().copied().filter(|matcher| !matcher.matches(labels)).collect();
-    // With another name it would be another alert.
+    // A different `alertname` is never suggested, because that would be another alert.
     let is_near = failing.iter().all(|matcher| matcher.name() == failing[0].name() && matcher.name() != "alertname");
     if is_near {
         let is_enough = |needs: &&Matcher| {
@@ -163,7 +170,8 @@ fn path_to(root: &Node, wanted: RouteIndex) -> Vec<RouteIndex> {
     path.map(|node| node.index).collect()
 }
 
-/// A value that is wrong only in its letter case is nearest, and then comes a route that matches.
+/// Ranks a mismatch, lowest first: 0 if a label's value is wrong only in its letter case, 1 if no label has to change,
+/// and 2 otherwise.
 fn distance(needs: Option<&Matcher>, labels: &Labels) -> u8 {
     let Some(needs) = needs else { return 1 };
 
@@ -172,7 +180,7 @@ fn distance(needs: Option<&Matcher>, labels: &Labels) -> u8 {
     if is_wrong_case { 0 } else { 2 }
 }
 
-/// Whether all values of `needs` are known to match `other`.
+/// Whether every value that `needs` accepts is known to match `other`.
 fn implies(needs: &Matcher, other: &Matcher) -> bool {
     match needs.literals() {
         Some(values) => values.iter().all(|value| other.matches_value(value)),
@@ -181,7 +189,7 @@ fn implies(needs: &Matcher, other: &Matcher) -> bool {
     }
 }
 
-/// Whether no value of `needs` is known to match `other`.
+/// Whether it is known that no value that `needs` accepts matches `other`.
 fn excludes(needs: &Matcher, other: &Matcher) -> bool {
     if let Some(values) = needs.literals() {
         return !values.iter().any(|value| other.matches_value(value));
@@ -240,7 +248,7 @@ mod tests {
         })
     }
 
-    /// Up to four levels. Some roots have enough children to look them up by value.
+    /// Generates routing trees of up to four levels. Some roots have enough children to index them by value.
     fn trees() -> impl Strategy<Value = Arc<Route>> {
         let matcher = (select(&["a", "a", "a", "b", "c"][..]), select(&CONDITIONS[..]));
         let matchers = vec(matcher.prop_map(|(name, condition)| format!("{name}{condition}")), 0..3);
@@ -267,7 +275,7 @@ mod tests {
         Router::new(tree).paths_of(labels.fingerprint(), labels).receivers.to_vec()
     }
 
-    /// The alert with each value that fulfils `needs`.
+    /// Returns one variant of the alert for each test value that satisfies `needs`.
     fn mended(values: [&str; 3], needs: Option<&Matcher>) -> Vec<Labels> {
         let Some(needs) = needs else { return vec![alert(values)] };
 

@@ -1,5 +1,5 @@
-//! Finds the routes of an alert. `tree` walks the routing tree, `misses` says why that walk did not reach a receiver,
-//! `watches` finds the receivers that have a fallback, and `plan` gives each route its integrations.
+//! Finds the routes of an alert. `tree` walks the routing tree, and `mismatches` explains why an alert did not reach a
+//! receiver. `watches` finds the receivers that have a fallback route, and `plan` gives each route its integrations.
 
 pub(super) mod misses;
 pub(super) mod plan;

@@ -1,5 +1,5 @@
-//! One configuration, made ready for dispatch: the router, and for each route its receiver's integrations,
-//! its time intervals, and what else a flush needs. Replaced as a whole by a reload.
+//! A configuration in the form that the dispatcher uses: the router, and for each route its receiver's integrations,
+//! its time intervals, and whatever else a flush needs. A reload replaces it as a whole.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -25,15 +25,16 @@ use crate::{
     template::Templates,
 };
 
-/// What dispatch needs of one configuration, and what the application built from it.
+/// The dispatcher's input at a start or reload: parts of the configuration, and the inhibitor, templates and
+/// integrations built from it.
 pub struct Plan {
     pub route: Arc<Route>,
-    /// In the order of the file, unused ones included.
+    /// All receivers in the order of the configuration file, including those that no route uses.
     pub receivers: Vec<Arc<Receiver>>,
     pub time_intervals: BTreeMap<String, Arc<TimeInterval>>,
     pub inhibitor: Arc<Inhibitor>,
     pub templates: Arc<Templates>,
-    /// By receiver name, in the order of the configuration. A receiver that is not here delivers nothing.
+    /// Each receiver's integrations, in the order of the configuration. A receiver without an entry sends nothing.
     pub integrations: HashMap<Arc<str>, Vec<Integration>>,
 }
 
@@ -56,15 +57,15 @@ impl Plan {
     }
 }
 
-/// One configuration in force. `number` rises with each reload.
+/// The dispatcher's form of the configuration that is in force between two reloads. `number` rises with each reload.
 pub(crate) struct Epoch {
     pub number: u64,
     pub router: Arc<Router>,
-    /// In the order of [`RouteIndex`].
+    /// All routes, indexed by [`RouteIndex`].
     pub routes: Vec<Arc<RouteInfo>>,
     pub inhibitor: Arc<Inhibitor>,
     pub watches: Watches,
-    /// Indices into `routes`, ascending.
+    /// For each route key and receiver, the indices into `routes` of the routes that have them, ascending.
     by_route_name: HashMap<RouteName, Vec<usize>>,
     by_receiver: HashMap<Arc<str>, Arc<[Arc<IntegrationInfo>]>>,
 }
@@ -82,20 +83,20 @@ pub(crate) struct RouteInfo {
     pub route: Arc<Route>,
     pub receiver: Arc<Receiver>,
     pub integrations: Arc<[Arc<IntegrationInfo>]>,
-    /// Another route has the same key and receiver, so their groups share log entries.
+    /// Whether another route has the same key and receiver, so that their groups share log entries.
     pub shares_name: bool,
     pub intervals: Intervals,
     pub inhibitor: Arc<Inhibitor>,
     pub templates: Arc<Templates>,
 }
 
-/// An integration with its metrics and its lane.
+/// An integration with its runtime state: its metrics, its recent latencies, and its key in the `AttemptLimiter`.
 pub(crate) struct IntegrationInfo {
     pub notifier: Arc<dyn Notifier>,
     pub send_resolved: bool,
-    /// A fallback route has to hear of its failures.
+    /// Whether a fallback route exists for this integration, so that its failures have to be collected.
     pub is_watched: bool,
-    /// Zero if it has none.
+    /// The configured `timeout` of a request; zero if the integration has none.
     pub timeout: Duration,
     pub settings_hash: u64,
     pub pace: Mutex<Pace>,
@@ -105,12 +106,12 @@ pub(crate) struct IntegrationInfo {
 }
 
 impl Epoch {
-    /// The integrations in use, each once for each of its routes.
+    /// Returns the integrations in use. An integration occurs once for each route of its receiver.
     pub fn integrations(&self) -> impl Iterator<Item = &Arc<IntegrationInfo>> {
         self.routes.iter().flat_map(|route| route.integrations.iter())
     }
 
-    /// Unchanged integrations are as fast as they were before the reload.
+    /// Moves the recent latencies of each unchanged integration over from `old`, the configuration before the reload.
     pub fn inherit_paces(&self, old: &Epoch) {
         let mut old: HashMap<_, _> = old.integrations().map(|one| ((&one.lane, one.settings_hash), one)).collect();
         for new in self.integrations() {
@@ -120,14 +121,15 @@ impl Epoch {
         }
     }
 
-    /// Whether the integration of this key takes resolutions. One that is not known may.
+    /// Whether the integration of `key` has `send_resolved` on. Returns `true` for an integration that is not
+    /// configured.
     pub fn sends_resolved(&self, key: &LogKey) -> bool {
         let Some(integrations) = self.by_receiver.get(&key.receiver) else { return true };
         let found = integrations.iter().find(|each| each.log_key(&key.group_key) == *key);
         found.is_none_or(|integration| integration.send_resolved)
     }
 
-    /// Also sets the gauges that count receivers and integrations in use.
+    /// Prepares `plan` for dispatch. Also sets the gauges that count the receivers and integrations in use.
     pub fn new(plan: &Plan, number: u64, metrics: &Metrics) -> Self {
         let router = Arc::new(Router::new(&plan.route));
         let used = used_receivers(plan);
@@ -161,13 +163,12 @@ impl Epoch {
         Epoch { number, router, routes, inhibitor: plan.inhibitor.clone(), watches, by_route_name, by_receiver }
     }
 
-    /// The route at `index`.
     pub fn route(&self, index: RouteIndex) -> Option<&Arc<RouteInfo>> {
         self.routes.get(index.0 as usize)
     }
 
-    /// The route that replaces `old`: same matchers, receiver and grouping. Only routes that share a name go by their
-    /// place.
+    /// Returns the route that replaces `old` after a reload: the one with the same matchers, receiver and grouping. If
+    /// several routes have the same key and receiver, the route's id, which includes its position, must match too.
     pub fn successor(&self, old: &RouteInfo) -> Option<&Arc<RouteInfo>> {
         let namesakes = self.by_route_name.get(&name_of(&old.route))?;
         namesakes.iter().filter_map(|index| self.routes.get(*index)).find(|new| {
@@ -192,7 +193,7 @@ fn integrations_by_receiver(
     watches: &Watches,
     metrics: &Metrics,
 ) -> HashMap<Arc<str>, Arc<[Arc<IntegrationInfo>]>> {
-    // Without names of receivers in the metrics, all integrations of a kind have the same series.
+    // Unless the metrics have a label for the receiver's name, all integrations of one kind share their series.
     let mut series = HashMap::new();
     let mut by_receiver = HashMap::with_capacity(used.len());
 
@@ -249,12 +250,12 @@ impl IntegrationInfo {
         }
     }
 
-    /// For example `webhook`.
+    /// Returns the kind of integration, such as `webhook`.
     pub fn kind(&self) -> &Arc<str> {
         &self.kind
     }
 
-    /// As in log lines, beside the receiver: `webhook[0]`.
+    /// Returns the integration's name within its receiver as log lines show it, such as `webhook[0]`.
     pub fn name(&self) -> String {
         format!("{}[{}]", self.lane.kind, self.lane.index)
     }

@@ -22,10 +22,10 @@ use crate::{
     state::alert_store::Routing,
 };
 
-/// From this many children on, a node looks them up by value instead of trying each.
+/// The minimum number of child routes for which a node builds an index by label value, instead of trying each child.
 const INDEX_FROM: usize = 8;
 
-/// Index of a route in the depth-first order of its tree, root first.
+/// The index of a route in the depth-first order of the routing tree. The root has index 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RouteIndex(pub u32);
 
@@ -38,50 +38,52 @@ pub(super) struct Node {
     by_value: Option<ChildrenByValue>,
 }
 
-/// What walks the tree: an alert's labels, or a trial of what would happen after an edit.
+/// The input of a walk of the routing tree: an alert's labels, or a simulation with a changed label and changed routes.
 pub(super) trait Walker {
-    /// Empty if the label is absent, and `None` if its value is open.
+    /// Returns the value of `label`, which is empty if the label is absent. `None` means that it may have any of
+    /// several values.
     fn value_of(&self, label: &str) -> Option<&str>;
 
     fn matches(&self, node: &Node) -> bool;
 
-    /// Asked when `child` has matched and has no `continue`.
+    /// Returns whether the walk skips the remaining children of `parent`. It is called when `child` has matched and has
+    /// no `continue`.
     fn stops_at(&mut self, parent: &Node, child: &Node) -> bool;
 }
 
-/// Children that can only match one of a few values of one label, by value.
+/// An index of a route's children by the values of one label that their matchers require.
 #[derive(Debug)]
 struct ChildrenByValue {
     label: Box<str>,
-    /// Indices into `children`, ascending.
+    /// For each value of `label`, the indices of the children that accept it, ascending.
     places: HashMap<Box<str>, Vec<usize>>,
-    /// Indices of the children that have to be tried in any case, ascending.
+    /// The indices of the children that require no fixed values of `label`, and so are always tried, ascending.
     rest: Vec<usize>,
 }
 
-/// The routing tree of one configuration, with its cache.
+/// The routing tree of one configuration, with a cache of each alert's routes.
 #[derive(Debug)]
 pub struct Router {
     root: Node,
     routes: Vec<Arc<Route>>,
-    /// The routes that name `NotificationUndelivered`, and those below them.
+    /// The fallback routes: those whose matchers name `NotificationUndelivered`, and their descendants.
     fallbacks: HashSet<RouteIndex>,
     known: Mutex<PathCache>,
 }
 
-/// Where an alert goes.
+/// The routes that an alert matches, and their receivers.
 #[derive(Debug)]
 pub struct Paths {
-    /// In tree order; never empty.
+    /// The matching routes, in tree order. There is always at least one.
     pub routes: Box<[RouteIndex]>,
-    /// The names of their receivers, repetitions included.
+    /// The name of each route's receiver. A name may occur more than once.
     pub receivers: Arc<[Arc<str>]>,
 }
 
 #[derive(Debug, Default)]
 struct PathCache {
     by_alert: FingerprintMap<Arc<Paths>>,
-    /// Each distinct result, by its routes.
+    /// Each distinct result, keyed by its routes, so that alerts with the same routes share one allocation.
     answers: HashMap<Box<[RouteIndex]>, Arc<Paths>>,
 }
 
@@ -109,7 +111,7 @@ impl Router {
         &self.root
     }
 
-    /// Where a known or new alert goes.
+    /// Returns the routes and receivers of an alert, and caches them under `fingerprint`.
     pub fn paths_of(&self, fingerprint: Fingerprint, labels: &Labels) -> Arc<Paths> {
         if let Some(paths) = self.lock().by_alert.get(&fingerprint) {
             return paths.clone();
@@ -128,7 +130,7 @@ impl Router {
         paths
     }
 
-    /// See [`crate::pipeline::dispatch::Dispatcher::prefetch`].
+    /// Loads the cached routes of `alerts` into the CPU cache, for calls of [`Self::paths_of`] that follow.
     pub fn prefetch(&self, alerts: impl Iterator<Item = Fingerprint>) {
         let known = self.lock();
         black_box(alerts.filter(|alert| known.by_alert.contains_key(alert)).count());
@@ -140,7 +142,8 @@ impl Router {
         Paths { routes, receivers }
     }
 
-    /// For the memory budget: tells alerts apart by their receivers.
+    /// Returns a function that hashes the receivers of a label set. The alert store's memory budget uses it to tell
+    /// alerts apart by their receivers.
     pub fn destinations(self: &Arc<Self>) -> Routing {
         let router = Arc::clone(self);
         Routing::new(move |labels| {
@@ -148,16 +151,17 @@ impl Router {
         })
     }
 
-    /// Walks the tree, bypassing the cache.
+    /// Returns the indices of the routes that `labels` match, in tree order. It bypasses the cache.
     #[must_use]
     pub fn walk(&self, mut labels: &Labels) -> Vec<RouteIndex> {
         let mut found = Vec::new();
         if !self.root.walk(&mut labels, &mut found) {
-            // Only a fallback: the configuration rejects a root with matchers.
+            // This is only a safeguard: the configuration rejects a root with matchers.
             found.push(self.root.index);
         }
 
-        // A route that copies all alerts would get an alarm after its own `group_wait`, and so for each short failure.
+        // `NotificationUndelivered` takes only its fallback routes. A route that copies all alerts would send it after
+        // that route's own `group_wait`, and so for every short failure.
         let is_fallback = |index: &RouteIndex| self.fallbacks.contains(index);
         if found.iter().any(is_fallback) && is_undelivered_alarm(labels) {
             found.retain(is_fallback);
@@ -165,18 +169,18 @@ impl Router {
         found
     }
 
-    /// The routes whose receivers get an alert, in tree order. It bypasses the cache.
+    /// Returns the routes that `labels` match, in tree order. It bypasses the cache.
     pub fn routes_of<'r>(&'r self, labels: &Labels) -> impl Iterator<Item = &'r Arc<Route>> + use<'r> {
         self.walk(labels).into_iter().filter_map(|index| self.routes.get(index.0 as usize))
     }
 
-    /// [`Self::routes_of`] as a list.
+    /// Returns the routes that `labels` match, like [`Self::routes_of`], but as a vector.
     #[must_use]
     pub fn targets(&self, labels: &Labels) -> Vec<&Route> {
         self.routes_of(labels).map(Arc::as_ref).collect()
     }
 
-    /// The fallback routes among the routes of an alert.
+    /// Returns the routes that `labels` match and that are fallback routes, which exist for `NotificationUndelivered`.
     #[must_use]
     pub fn fallbacks_of(&self, labels: &Labels) -> Vec<&Route> {
         let fallbacks = self.walk(labels).into_iter().filter(|index| self.fallbacks.contains(index));
@@ -224,7 +228,8 @@ impl Node {
         }
     }
 
-    /// Appends the routes below and including this node; returns whether there is any.
+    /// Appends the matching routes of this subtree to `found`. Returns whether this node matches, in which case at
+    /// least one route was appended.
     pub fn walk(&self, walker: &mut impl Walker, found: &mut Vec<RouteIndex>) -> bool {
         if !walker.matches(self) {
             return false;
@@ -271,7 +276,7 @@ impl Walker for &Labels {
 }
 
 impl ChildrenByValue {
-    /// By the label that most children name with known values; `None` if that is not worth it.
+    /// Indexes `children` by the label for which most of them require fixed values. Returns `None` if too few do.
     fn new(children: &[Node]) -> Option<Self> {
         if children.len() < INDEX_FROM {
             return None;
@@ -311,7 +316,7 @@ impl ChildrenByValue {
         }
     }
 
-    /// Indices of the children that may match, ascending.
+    /// Returns the indices of the children that may match an alert whose label has `value`, ascending.
     fn candidates<'s>(&'s self, value: &str) -> impl Iterator<Item = usize> + use<'s> {
         let named: &[usize] = self.places.get(value).map_or(&[], Vec::as_slice);
 
@@ -325,18 +330,20 @@ impl ChildrenByValue {
     }
 }
 
-/// The labels that name an alert's group on this route, as a fingerprint and as a set.
+/// Returns the fingerprint of [`group_labels`], without building the label set.
 #[must_use]
 pub fn group_fingerprint(route: &Route, labels: &Labels) -> Fingerprint {
     crate::alert::fingerprint_of(labels.iter().filter(|(name, _)| groups_by(route, name)))
 }
 
+/// Returns the subset of `labels` by which `route` groups alerts.
 #[must_use]
 pub fn group_labels(route: &Route, labels: &Labels) -> Labels {
     if route.group_by_all { labels.clone() } else { labels.restricted(|name| groups_by(route, name)) }
 }
 
-/// The name of that group in the notification log and in payloads.
+/// Returns the key of the group that `route` puts an alert with `labels` into, as the notification log and payloads
+/// show it.
 #[must_use]
 pub fn group_key(route: &Route, labels: &Labels) -> Arc<str> {
     key_of_group(route, &group_labels(route, labels))
@@ -358,7 +365,7 @@ mod tests {
     use super::*;
     use crate::alert::matcher::{ParseMode, parse_matchers};
 
-    /// `(matchers, continue, children)`; a route is named by its place: `0`, `0.1` …
+    /// A route for tests: `(matchers, continue, children)`. Its receiver is named by its position: `0`, `0.1` …
     struct Sketch(&'static str, bool, Vec<Sketch>);
 
     fn build(name: &str, Sketch(matchers, continue_, children): &Sketch) -> Arc<Route> {
@@ -439,7 +446,7 @@ mod tests {
         ["", r#"a="1""#, r#"a="2""#, r#"a="""#, r#"a=~"1|3""#, r#"a!="1""#, r#"b="1""#, r#"a=~"x.*""#];
 
     proptest! {
-        /// With and without the index of children a node gives the same answer.
+        /// A walk finds the same routes with and without the index of children.
         #[test]
         fn the_index_changes_no_answer(
             children in proptest::collection::vec((0usize..MATCHERS.len(), any::<bool>()), 0..30),

@@ -1,5 +1,8 @@
-//! Which receivers have a fallback. A *fallback route* names `NotificationUndelivered`, or lies below one that does. A
-//! receiver is *watched* if that alert would reach an integration by such a route.
+//! Finds the receivers that have a fallback.
+//!
+//! When a delivery keeps failing, Carillon raises the alert `NotificationUndelivered`, which is called the *alarm*
+//! here. A *fallback route* names that alert in its matchers, or is a descendant of a route that does. A receiver is
+//! *watched* if its alarm would reach an integration through a fallback route.
 
 use std::{
     collections::{BTreeSet, HashSet},
@@ -15,17 +18,17 @@ use crate::{
     config::{Config, Receiver, Route},
 };
 
-/// The integrations of one kind in one receiver.
+/// What a fallback route can watch for failures: the integrations of one kind in one receiver.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Watched {
     pub receiver: Arc<str>,
     pub kind: Arc<str>,
 }
 
-/// The fallback routes of one configuration.
+/// The fallback routes of one configuration, and the integrations that they watch.
 #[derive(Default)]
 pub(crate) struct Watches {
-    /// Those whose receiver has an integration.
+    /// The fallback routes whose receiver has at least one integration.
     routes: HashSet<RouteIndex>,
     watched: BTreeSet<Watched>,
 }
@@ -42,20 +45,21 @@ pub enum WatchFault {
 }
 
 impl Watched {
-    /// Of an alarm with these labels.
+    /// Returns the integrations that a `NotificationUndelivered` alert with `labels` is about; `None` if the label
+    /// `receiver` or `integration` is missing.
     #[must_use]
     pub fn of_alarm(labels: &Labels) -> Option<Self> {
         Some(Watched { receiver: labels.get("receiver")?.into(), kind: labels.get("integration")?.into() })
     }
 
-    /// The labels that all its alarms have, and `more`.
+    /// Returns the labels that every `NotificationUndelivered` alert about these integrations has, plus `more`.
     #[must_use]
     pub fn alarm_labels(&self, more: &[(&str, &str)]) -> Labels {
         let common = [("alertname", UNDELIVERED_ALERT), ("integration", &*self.kind), ("receiver", &*self.receiver)];
         Labels::from_pairs(common.into_iter().chain(more.iter().copied()))
     }
 
-    /// All that a fallback route can watch: the integrations that get other alerts than the alarm.
+    /// Returns all integrations that a fallback route can watch: those of the receivers that an ordinary route uses.
     #[must_use]
     pub fn possible(config: &Config, router: &Router) -> BTreeSet<Watched> {
         let routes = (0..).map(RouteIndex).zip(router.routes());
@@ -67,7 +71,7 @@ impl Watched {
         all
     }
 
-    /// The integrations of all receivers that a route uses.
+    /// Returns the integrations of all receivers that any route uses, fallback routes included.
     #[must_use]
     pub fn candidates(root: &Route, receivers: &[Arc<Receiver>]) -> BTreeSet<Watched> {
         let used = root.used_receivers();
@@ -104,7 +108,8 @@ impl Watches {
         !self.is_empty() && self.watched.contains(&Watched { receiver: receiver.clone(), kind: kind.into() })
     }
 
-    /// The fallback routes that take an alarm with these labels.
+    /// Returns the fallback routes that a `NotificationUndelivered` alert with the labels `alarm` reaches, and whose
+    /// receiver has an integration.
     pub fn routes_of(&self, router: &Router, alarm: &Labels) -> Vec<RouteIndex> {
         let mut found = router.walk(alarm);
         found.retain(|index| self.routes.contains(index));
@@ -112,7 +117,8 @@ impl Watches {
     }
 }
 
-/// Whether a fallback route watches the receiver that an alarm's labels name, and its integration if they name one.
+/// Whether a fallback route watches the receiver in the `receiver` label of `alarm`. If `alarm` has an `integration`
+/// label, that kind of integration must be watched.
 #[must_use]
 pub fn is_watched(config: &Config, alarm: &Labels) -> bool {
     let router = Router::new(&config.route);
@@ -125,7 +131,7 @@ pub fn is_watched(config: &Config, alarm: &Labels) -> bool {
 }
 
 impl WatchFault {
-    /// The faulty routes, each by its id.
+    /// Returns the id and the fault of each route that names `NotificationUndelivered` but cannot work.
     #[must_use]
     pub fn all(config: &Config) -> Vec<(Arc<str>, WatchFault)> {
         let routes: Vec<&Route> = naming_routes(&config.route).collect();
@@ -160,7 +166,7 @@ impl WatchFault {
         Some(fault)
     }
 
-    /// How to correct the route.
+    /// Returns advice for the user on how to correct the route.
     #[must_use]
     pub fn advice(&self) -> &'static str {
         match self {
