@@ -1,5 +1,5 @@
-//! The one door for changed alerts. Whatever a post, a peer or the collection does in the store passes here, and
-//! reaches the disk, the peers, the inhibition rules, the groups and the silences.
+//! The single entry point for changes of alerts. Every change in the alert store, whether by a post, a peer or garbage
+//! collection, is passed on from here to the disk, the peers, the inhibitor, the groups and the silences.
 
 use std::sync::{
     Arc,
@@ -19,15 +19,16 @@ use crate::{
     },
 };
 
-/// Who has changed alerts.
+/// Where a change of alerts came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// The peers are told.
+    /// A client, such as Prometheus, posted the change to this node. This node gossips it to the peers.
     Sender,
-    /// It tells the other peers itself.
+    /// A peer sent the change. That peer informs the other peers itself.
     Peer,
 }
 
+/// Stores posted alerts, and propagates changes in the alert store to the rest of the node.
 #[derive(Clone)]
 pub struct Intake {
     pub alerts: Arc<Alerts>,
@@ -40,7 +41,7 @@ pub struct Intake {
     pub last_eviction_minute: Arc<AtomicI64>,
 }
 
-/// At level `debug`, in Alertmanager's form: `alert=Hello[d2c6efc][active]`.
+/// Logs each posted alert at level `debug`, in Alertmanager's format: `alert=Hello[d2c6efc][active]`.
 fn log_received(batch: &[Posted<'_>], now: Time) {
     if !tracing::enabled!(tracing::Level::DEBUG) {
         return;
@@ -53,15 +54,16 @@ fn log_received(batch: &[Posted<'_>], now: Time) {
     }
 }
 
-/// For what is logged once a minute. `last` holds the minute since 1970.
+/// Returns whether `now` is in another minute than the previous call, to limit a log message to one a minute. `last`
+/// stores that minute, counted from 1970.
 pub fn is_new_minute(last: &AtomicI64, now: Time) -> bool {
     let minute = now.timestamp() / 60;
     last.swap(minute, Ordering::Relaxed) != minute
 }
 
 impl Intake {
-    /// Accepts posted alerts, and returns for how many there was no room. Refreshes change only the times in the shared
-    /// entry; other changes go on to [`Intake::changed`].
+    /// Stores posted alerts, and returns how many were refused for lack of memory. A post that only refreshes a known
+    /// alert updates the times in its shared entry. All other changes go on to [`Intake::changed`].
     pub fn accept(&self, batch: &[Posted<'_>], now: Time) -> usize {
         log_received(batch, now);
         let outcome = self.alerts.put(batch, now);
@@ -85,7 +87,7 @@ impl Intake {
         outcome.refused
     }
 
-    /// Why `count` alerts were refused.
+    /// Returns the error message for `count` alerts that were refused for lack of memory.
     #[must_use]
     pub fn refusal(&self, count: usize) -> String {
         format!("new alerts were refused ({count}), all others accepted: {}", self.shortage())
@@ -124,7 +126,8 @@ impl Intake {
         }
     }
 
-    /// The store has taken these changes.
+    /// Propagates `changes`, which the alert store has already applied, to the disk, the peers and the dispatcher. Then
+    /// enforces the memory budget.
     pub fn changed(&self, changes: &[(Arc<Entry>, Change)], origin: Origin, now: Time) {
         match origin {
             Origin::Sender => self.keeper.persist_changes(changes),
@@ -136,7 +139,8 @@ impl Intake {
         }
         self.dispatcher.observe(changes);
 
-        // An alert may have given way before it got here, and would stay in its groups for ever.
+        // An alert may have been evicted before the dispatcher saw its change. It would then stay in its groups for
+        // ever.
         let is_gone =
             |entry: &&Arc<Entry>| self.alerts.get(entry.fingerprint()).is_none_or(|held| !Arc::ptr_eq(&held, entry));
         if self.alerts.is_crowded(now) {
@@ -147,7 +151,7 @@ impl Intake {
         self.keep_budget(now);
     }
 
-    /// Counts the groups, and removes the alerts that have given way.
+    /// Charges the groups' memory to the budget for alerts, and removes the alerts that the store has evicted.
     pub fn keep_budget(&self, now: Time) {
         loop {
             let evicted = self.alerts.take_evicted(self.dispatcher.groups_bytes(), now);
@@ -164,7 +168,8 @@ impl Intake {
         }
     }
 
-    /// The store has dropped these alerts, and no group holds them.
+    /// Removes the alerts in `gone` from the disk, the inhibitor and the caches. The store must have dropped them
+    /// already, and no group may still contain them.
     pub fn removed(&self, gone: &[Fingerprint]) {
         self.keeper.remove(gone);
         self.dispatcher.forget(gone, |fingerprint| self.alerts.get(fingerprint));

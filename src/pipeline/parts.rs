@@ -1,4 +1,4 @@
-//! What all parts of the dispatcher are built from.
+//! The dependencies that the components of the dispatcher share.
 
 use std::sync::Arc;
 
@@ -21,13 +21,13 @@ pub struct DispatcherParts {
     pub silences: Arc<Silences>,
     pub peer: Peer,
     pub alerts: Arc<Alerts>,
-    /// The limit of file descriptors; `None`: there is none.
+    /// The process's limit on open file descriptors; `None` if there is no limit.
     pub open_files_max: Option<u64>,
     pub decisions: Decisions,
     pub events: Events,
     pub tracer: Tracer,
     /// `--web.external-url` without a trailing slash.
     pub external_url: Arc<str>,
-    /// Process start plus `--dispatch.start-delay`: no group is flushed earlier.
+    /// The earliest time of any flush: the start of the process plus `--dispatch.start-delay`.
     pub start_at: Instant,
 }

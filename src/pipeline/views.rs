@@ -21,17 +21,18 @@ use crate::{
 #[derive(Clone)]
 pub struct GroupSnapshot {
     pub key: Arc<str>,
-    /// Index of the route in the depth-first order of its tree.
+    /// The index of the route in the depth-first order of the routing tree.
     pub route_index: usize,
     pub route: Arc<Route>,
     pub receiver: Arc<Receiver>,
     pub labels: Labels,
-    /// Includes resolved alerts that are still due.
+    /// The group's alerts, including resolved ones whose resolution has yet to be notified.
     pub entries: Vec<Arc<Entry>>,
     pub next_flush: Time,
-    /// It has been flushed at least once.
+    /// Whether the group has been flushed at least once.
     pub has_flushed: bool,
-    /// What mutes the route at the moment asked for, with the names of the intervals.
+    /// The stage and the names of the time intervals that mute the route at the time of the snapshot; `None` if the
+    /// route is not muted.
     pub muted_by: Option<(Suppression, Vec<Arc<str>>)>,
     group: Arc<Group>,
 }
@@ -39,44 +40,46 @@ pub struct GroupSnapshot {
 /// The status of one integration for one group.
 #[derive(Clone, Debug, PartialEq)]
 pub struct IntegrationStatus {
-    /// For example `webhook`; `index` counts the receiver's integrations of that kind.
+    /// The kind of integration, such as `webhook`. `index` is its position among the receiver's integrations of that
+    /// kind.
     pub kind: &'static str,
     pub index: usize,
     /// When the last notification was accepted, and which node sent it.
     pub last_notified: Option<(Time, Writer)>,
-    /// Some alert was last notified as firing.
+    /// Whether the receiver may believe that some alert of the group still fires.
     pub is_open: bool,
     pub delivery: Option<DeliveryStatus>,
-    /// Names of the nodes by position; empty without a cluster.
+    /// The names of the nodes, in the order in which they may send. Empty without a cluster.
     pub order: Vec<Arc<str>>,
-    /// The peer that holds a claim.
+    /// The peer that has announced that it is about to send or is sending, and which of the two; `None` if no peer has.
     pub holder: Option<(Arc<str>, claims::ClaimPhase)>,
-    /// When the requested alert was last notified as firing, and as resolved.
+    /// When the alert passed to `Inspector::statuses` was last notified as firing. `resolved` is the same for its
+    /// resolution.
     pub fired: Option<Time>,
     pub resolved: Option<Time>,
 }
 
 impl IntegrationStatus {
-    /// When the requested alert was last notified as firing, unless a resolution has followed.
+    /// Returns when the alert was last notified as firing; `None` if it never was, or was notified as resolved since.
     #[must_use]
     pub fn notified_firing(&self) -> Option<Time> {
         self.fired.filter(|fired| self.resolved < Some(*fired))
     }
 }
 
-/// What the notification log has for one integration of one group.
+/// The notification log's key and entry for one integration of one group.
 pub struct IntegrationLog {
     pub key: LogKey,
     pub entry: Option<Arc<LogEntry>>,
     pub send_resolved: bool,
 }
 
-/// Which alerts of a group a reader wants.
+/// Which alerts of a group a listing includes.
 #[derive(Clone, Copy, Debug)]
 pub enum Selection<W> {
     None,
     All,
-    /// Those whose labels it accepts.
+    /// The alerts whose labels the predicate accepts.
     By(W),
 }
 
@@ -86,21 +89,21 @@ pub struct GroupView {
     pub key: Arc<str>,
     pub labels: Labels,
     pub receiver: Arc<Receiver>,
-    /// `None` if the route has no labels.
+    /// The inputs for rendering the route's `labels`; `None` if the route has no labels.
     label_source: Option<Box<LabelSource>>,
     /// Names of the time intervals that mute the group at the time of the request.
     pub muted_by: Vec<Arc<str>>,
-    /// In the order of notifications: by job, then instance, then all labels. Includes resolved alerts that are still
-    /// due.
+    /// The selected alerts, sorted as in notifications: by job, then instance, then all labels. Includes resolved
+    /// alerts whose resolution has yet to be notified.
     pub alerts: Vec<(Fingerprint, Arc<Entry>)>,
 }
 
-/// What the labels of a group's route are rendered from.
+/// The inputs for rendering the `labels` of a group's route.
 #[derive(Clone)]
 struct LabelSource {
     route: Arc<RouteInfo>,
     external_url: Arc<str>,
-    /// All alerts of the group, whichever the reader has selected. Empty if the labels are plain texts.
+    /// All alerts of the group, not only the selected ones. Empty if no label is a template.
     entries: Vec<Arc<Entry>>,
 }
 
@@ -120,8 +123,8 @@ impl LabelSource {
 }
 
 impl GroupView {
-    /// Renders the route's labels over the firing alerts, muted or not. A label that fails is left out, and only a
-    /// notification logs that.
+    /// Renders the route's label templates over the firing alerts, muted or not. A label whose template fails is left
+    /// out. The error is logged only when a notification is built, not here.
     #[must_use]
     pub fn route_labels(&self, now: Time) -> Labels {
         let Some(source) = &self.label_source else { return Labels::default() };
@@ -144,7 +147,8 @@ impl GroupView {
         labels
     }
 
-    /// Sorts the views of the groups that `view` selects.
+    /// Applies `view` to each group, and returns the views sorted by labels, receiver and group key. A group for which
+    /// `view` returns `None` is left out.
     pub(crate) fn sorted(mut groups: Vec<Arc<Group>>, view: impl Fn(&Group) -> Option<Self>) -> Vec<Self> {
         // Starting from the order of the previous listing makes the second sort nearly linear.
         groups.sort_by_cached_key(|group| group.place.load(Ordering::Relaxed));
@@ -161,7 +165,8 @@ impl GroupView {
         views.into_iter().map(|(view, _)| view).collect()
     }
 
-    /// See [`crate::pipeline::dispatch::Dispatcher::groups`].
+    /// Builds the view of `group` with the alerts that `select` chooses. Returns `None` if the group was removed or no
+    /// alert is chosen.
     pub(crate) fn of<W: Fn(&Labels) -> bool>(
         group: &Group,
         now: Time,
@@ -209,7 +214,7 @@ impl GroupView {
 }
 
 impl GroupSnapshot {
-    /// A stable id: the hash of the group's key and receiver.
+    /// Returns the group's stable id, which is the hash of its key and its receiver's name.
     #[must_use]
     pub fn id(&self) -> Fingerprint {
         crate::alert::fingerprint_of([(&*self.key, &*self.receiver.name)].into_iter())
@@ -293,7 +298,7 @@ impl Inspector {
     }
 }
 
-/// The node that sent the entry's last notification.
+/// Returns the hash of the name of the node that sent the last notification in `entry`.
 pub(crate) fn last_writer(entry: &LogEntry) -> Writer {
     let sends = entry.histories().flat_map(|(_, record)| {
         let fired = record.fired.as_ref().map(|sent| (sent.done, sent.writer));
