@@ -35,7 +35,7 @@ pub(super) struct Place {
     pub is_target: bool,
 }
 
-/// The sort key of a source in a slot: the rule's index, [`Location::is_target`], and the source's fingerprint.
+/// The sort key of a source in a slot: the rule's index, [`SourceLocation::is_target`], and the source's fingerprint.
 type Key = (usize, bool, Fingerprint);
 
 /// The sources that have the same values for one list of `equal` labels.
