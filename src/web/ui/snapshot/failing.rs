@@ -17,7 +17,7 @@ pub struct FailingReceiver {
     pub name: Arc<str>,
     pub since: Time,
     pub error: String,
-    /// Active alerts in the groups that wait for it.
+    /// The number of active alerts in the groups whose delivery to this receiver fails.
     pub alerts: usize,
 }
 
@@ -29,7 +29,7 @@ pub fn find(dispatcher: &Dispatcher, groups: &mut [Group], alerts: &[ShownAlert]
         return Vec::new();
     }
 
-    // Those that were not tried yet come last.
+    // Deliveries that have had no attempt yet come last.
     deliveries.sort_by_key(|(_, status)| (status.failures == 0, status.since));
 
     let mut receivers: BTreeMap<&str, (FailingReceiver, HashSet<usize>)> = BTreeMap::new();
@@ -69,8 +69,8 @@ pub fn find(dispatcher: &Dispatcher, groups: &mut [Group], alerts: &[ShownAlert]
     found
 }
 
-/// Undelivered notifications of restored alerts. No attempt is made until the alerts are confirmed, so no delivery
-/// knows of them.
+/// Returns a status for each integration of `group` that has not been notified of an active alert that was loaded from
+/// disk. No attempt is made until such an alert is confirmed, so the dispatcher has no delivery for it.
 fn from_before_restart(dispatcher: &Dispatcher, group: &Group, alerts: &[ShownAlert]) -> Vec<(LogKey, DeliveryStatus)> {
     let members = group.members.iter().filter_map(|at| alerts.get(*at));
     let (restored, deadlines): (Vec<_>, Vec<_>) = members
@@ -102,12 +102,13 @@ fn from_before_restart(dispatcher: &Dispatcher, group: &Group, alerts: &[ShownAl
     missed.collect()
 }
 
-/// An integration's error as the pages word it. The log and the API keep Alertmanager's text.
+/// Rewords an integration's error for the pages. The log and the API keep Alertmanager's text.
 pub fn plain_error(error: &str) -> String {
     on_one_line(error).replacen("unexpected status code ", "answered ", 1)
 }
 
-/// An error has the receiver's answer in it, whose line breaks would be shown as escapes.
+/// Collapses the whitespace of `error`. An error includes the receiver's response, whose line breaks would be shown as
+/// escapes.
 pub fn on_one_line(error: &str) -> String {
     Vec::from_iter(error.split_ascii_whitespace()).join(" ")
 }

@@ -1,5 +1,5 @@
-//! A snapshot of all alerts with their states and groups. Taken for each request; with many alerts, cached for two
-//! seconds and shared between requests.
+//! A snapshot of all alerts with their states and groups. Each request takes a new one. With many alerts, a snapshot is
+//! cached for two seconds and shared between requests.
 
 pub(super) mod failing;
 mod shown;
@@ -33,27 +33,27 @@ use crate::{
     web::api::Handles,
 };
 
-/// Snapshots are cached from this number of alerts on.
+/// The number of alerts from which snapshots are cached.
 const CACHE_FROM: usize = 5_000;
 const CACHE_AGE_MAX: Duration = Duration::from_secs(2);
-/// The oldest snapshot that suggestions use.
+/// The maximum age of a snapshot that is used for suggestions.
 const STALE_AGE_MAX: Duration = Duration::from_secs(300);
-/// kube-prometheus fires it only to inhibit other alerts.
+/// The name of an alert that kube-prometheus fires only to inhibit other alerts.
 const INFO_INHIBITOR: &str = "InfoInhibitor";
 
 /// All unresolved alerts, each once, and their groups.
 pub struct Snapshot {
     pub now: Time,
-    /// See [`Silences::may_acknowledge`].
+    /// Whether acknowledgements are enabled. See [`Silences::may_acknowledge`].
     pub may_acknowledge: bool,
     pub alerts: Vec<ShownAlert>,
     pub groups: Vec<Group>,
-    /// Alerts that nobody has resolved, whose end has passed, and that are still in a group.
+    /// The alerts that are still in a group, and whose `endsAt` has passed without a sender resolving them.
     pub expired: BTreeMap<Fingerprint, Arc<Entry>>,
     by_fingerprint: FingerprintMap<usize>,
-    /// The silences that match an alert.
+    /// The silences that currently silence at least one alert, by id.
     pub silences: HashMap<SilenceId, Arc<Silence>>,
-    /// How many alerts each of them matches.
+    /// The number of alerts that each of `silences` matches.
     pub silenced_counts: HashMap<SilenceId, usize>,
     pub failing: Vec<FailingReceiver>,
     /// When any alert was last posted or refreshed.
@@ -99,7 +99,8 @@ impl Snapshot {
                 let alert = entry.lock();
                 let ends_at = alert.ends_at;
                 let updated_at = alert.updated_at;
-                // A post with only `endsAt` gets that as its start.
+                // An alert that is posted with only `endsAt` gets that time as its start, so show when it arrived
+                // instead.
                 let starts_at = if alert.starts_at > updated_at { alert.accepted_at } else { alert.starts_at };
                 drop(alert);
 
@@ -132,7 +133,7 @@ impl Snapshot {
 
             if !members.is_empty() {
                 let id = info.id();
-                // Without labels, only the route says what the alerts have in common.
+                // Groups without labels are not merged, because only the route says what their alerts have in common.
                 let merged_id = if info.labels.is_empty() { id } else { info.labels.fingerprint() };
                 snapshot.groups.push(Group { id, info, members, merged_id, failure: None, failed_tries: Vec::new() });
             }
@@ -166,7 +167,8 @@ impl Snapshot {
         alert.silenced_by.iter().filter_map(|id| self.silences.get(id).map(Arc::as_ref))
     }
 
-    /// The alert's newest acknowledgement, since one person can take over from another.
+    /// Returns the newest acknowledgement of `alert`. There can be several, since one person can take over from
+    /// another.
     pub fn acknowledgement<'s>(&'s self, alert: &'s ShownAlert) -> Option<&'s Silence> {
         self.silences_of(alert)
             .filter(|silence| silence.acknowledgement().is_some())
@@ -194,7 +196,8 @@ impl Snapshot {
     }
 }
 
-/// The receiver's name does not count: a real alert that is routed there by mistake must not vanish.
+/// Whether the alert is a heartbeat, which fires when all is well. Its receiver plays no part, so that a real alert
+/// that is routed to the heartbeats' receiver by mistake stays visible.
 fn is_heartbeat(labels: &Labels, expected: &Expectations) -> bool {
     let name = labels.get("alertname").unwrap_or_default();
     has_heartbeat_name(name) || name == INFO_INHIBITOR || expected.names().any(|other| other == name)
@@ -205,11 +208,11 @@ fn is_heartbeat(labels: &Labels, expected: &Expectations) -> bool {
 pub struct SnapshotCache {
     sources: Arc<Sources>,
     state: Arc<Mutex<CacheState>>,
-    /// Held while a request takes a large snapshot, so that those that come meanwhile share it.
+    /// Held while a request takes a large snapshot, so that concurrent requests wait for it and share it.
     turn: Arc<tokio::sync::Mutex<()>>,
 }
 
-/// What snapshots are taken from.
+/// The parts of the node that a snapshot reads.
 struct Sources {
     clock: Clock,
     config: Arc<ArcSwap<Loaded>>,
@@ -223,14 +226,15 @@ struct CacheState {
     cached: Option<Cached>,
     /// Incremented after a change, so that a snapshot begun earlier is not cached.
     generation: u64,
-    /// A background refresh is running.
+    /// Whether a background refresh is running.
     is_refreshing: bool,
 }
 
 struct Cached {
     made_at: Instant,
     snapshot: Arc<Snapshot>,
-    /// Empties the cache at [`STALE_AGE_MAX`]: a snapshot keeps its alerts in memory. Aborted when dropped.
+    /// The task that empties the cache after [`STALE_AGE_MAX`], because a snapshot keeps its alerts in memory. It is
+    /// aborted when dropped.
     _expiry: JoinSet<()>,
 }
 
@@ -246,7 +250,7 @@ impl SnapshotCache {
         SnapshotCache { sources: Arc::new(sources), state: Arc::default(), turn: Arc::default() }
     }
 
-    /// Whether there are so many alerts that snapshots are cached.
+    /// Whether there are enough alerts for snapshots to be cached.
     pub fn is_large(&self) -> bool {
         self.sources.alerts.len() >= CACHE_FROM
     }
@@ -264,7 +268,7 @@ impl SnapshotCache {
         }
     }
 
-    /// A snapshot of this moment. It replaces the cached one and any that is being taken.
+    /// Takes a new snapshot. It replaces the cached one, and supersedes any that is being taken.
     pub async fn fresh_snapshot(&self) -> Arc<Snapshot> {
         if !self.is_large() {
             return Arc::new(Snapshot::of(&self.sources));
@@ -274,8 +278,8 @@ impl SnapshotCache {
         self.refresh(self.generation()).await
     }
 
-    /// For suggestions, which must be fast: may return a snapshot that is minutes old, and then refreshes it in the
-    /// background.
+    /// Returns a snapshot for suggestions, which must be fast. The snapshot may be minutes old. In that case a
+    /// background task refreshes the cache, and its handle is returned if this call started it.
     pub async fn stale_snapshot(&self) -> (Arc<Snapshot>, Option<JoinHandle<()>>) {
         if !self.is_large() {
             return (Arc::new(Snapshot::of(&self.sources)), None);
@@ -301,7 +305,8 @@ impl SnapshotCache {
         }))
     }
 
-    /// `generation` is the value at the time of the request.
+    /// Takes a snapshot on a blocking thread. It is cached only if the cache's generation still equals `generation`,
+    /// the value at the time of the request.
     async fn refresh(&self, generation: u64) -> Arc<Snapshot> {
         let worker = Arc::clone(&self.sources);
         let made = tokio::task::spawn_blocking(move || Arc::new(Snapshot::of(&worker))).await;
@@ -324,7 +329,7 @@ impl SnapshotCache {
         snapshot
     }
 
-    /// Called after a change, so that the next page shows it.
+    /// Empties the cache. Called after a change, so that the next page shows the change.
     pub fn clear(&self) {
         let mut state = self.lock();
         state.cached = None;
@@ -355,26 +360,29 @@ pub struct Delivery {
     pub next_flush: Time,
 }
 
-/// See [`Delivery`].
+/// How far the notification of a group has got.
 pub enum DeliveryState {
-    /// When, by which node if that is known, and how many of the shown alerts have joined since.
+    /// The last notification was sent `at` that time, `by` that node if known. `unsent` is the number of shown alerts
+    /// that have joined the group since.
     Notified { at: Time, by: Option<String>, unsent: usize },
-    /// Since when, what the last answer was, how many tries, and when the next one is.
+    /// Attempts are failing. Has the start of the failure, the last error, the number of attempts, and the time of the
+    /// next one.
     Failing { since: Time, error: String, tries: u32, next: Option<Time> },
     /// An attempt is in flight.
     Sending,
     /// The first flush has not happened yet.
     Waiting,
-    /// Flushed without a notification: all alerts were suppressed, or another node sends.
+    /// The group was flushed without a notification: all alerts were suppressed, or another node sends.
     NotSent,
-    /// By a time interval.
+    /// The group is muted by a time interval.
     Muted,
-    /// Its receiver has no integration.
+    /// The group's receiver has no integration.
     NoIntegration,
 }
 
 impl Delivery {
-    /// `nodes`: the names by which writers of the log are known.
+    /// Returns the state of the notifications of `group`. `nodes` has the node names among which the sender of the last
+    /// notification is looked up, since the log has only a hash of its name.
     pub fn of(dispatcher: &Dispatcher, group: &Group, now: Time, nodes: &[String]) -> Self {
         let info = &group.info;
         let integrations = dispatcher.integration_statuses(info);

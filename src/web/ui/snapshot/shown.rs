@@ -16,41 +16,43 @@ use crate::{
     web::ui::severities::Severity,
 };
 
-/// An alert with its silences and inhibition.
+/// An unresolved alert in a snapshot, with what suppresses it and the groups that it is in.
 #[derive(Clone)]
 pub struct ShownAlert {
     pub entry: Arc<Entry>,
     pub severity: Severity,
-    /// It is meant to fire, so it is not counted as firing while it is active.
+    /// Whether the alert is a heartbeat, which is meant to fire. An active heartbeat is not counted as firing.
     pub is_heartbeat: bool,
     pub starts_at: Time,
-    /// After a restart or a pause, it causes no notification before this time unless it is posted again.
+    /// Set after a restart or a pause of the node: the alert causes no notification before this time unless it is
+    /// posted again.
     pub unconfirmed_until: Option<Time>,
     pub silenced_by: Vec<SilenceId>,
-    /// One of its silences is an acknowledgement.
+    /// Whether one of the alert's silences is an acknowledgement.
     pub is_acknowledged: bool,
-    /// The source, and the index of the rule.
+    /// The fingerprint of the inhibiting alert, and the index of the inhibit rule.
     pub inhibited_by: Option<(Fingerprint, usize)>,
-    /// It is in a group that is not muted by time.
+    /// Whether at least one of the alert's groups is not muted by a time interval.
     pub is_unmuted: bool,
-    /// Its first group; every alert has one.
+    /// The index of the alert's first group in the snapshot. Every alert has a group.
     pub group: usize,
-    /// Its other groups, from routes with `continue`.
+    /// The indices of the alert's other groups, which come from routes with `continue`.
     pub more_groups: Vec<usize>,
 }
 
-/// A group and its alerts.
+/// An aggregation group and its alerts.
 pub struct Group {
-    /// Its `entries` are only the resolved alerts.
+    /// The dispatcher's snapshot of the group. Only the resolved alerts are left in its `entries`.
     pub info: GroupSnapshot,
     pub id: Fingerprint,
-    /// Indices of [`Snapshot::alerts`], in no order.
+    /// The group's unresolved alerts, as indices of [`Snapshot::alerts`], in no order.
     pub members: Vec<usize>,
     /// The id of the group in the default view, which merges routing groups with the same labels.
     pub merged_id: Fingerprint,
-    /// Its oldest notification that cannot be delivered.
+    /// The status of the group's oldest failing delivery, or `None` if none fails.
     pub failure: Option<Box<DeliveryStatus>>,
-    /// Those of each integration that was tried, also if a final refusal has ended its delivery.
+    /// The failing delivery of each integration that has had an attempt, including deliveries that a permanent error
+    /// has ended.
     pub failed_tries: Vec<(LogKey, DeliveryStatus)>,
 }
 
@@ -58,7 +60,8 @@ pub struct Group {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AlertState {
     Active,
-    /// A kind of `Silenced` that only lists tell apart: see `Member::state` in `list::grouping`.
+    /// Silenced by an acknowledgement. Only lists distinguish this from `Silenced`: see `Member::state` in
+    /// `list::grouping`.
     Acknowledged,
     Silenced,
     Inhibited,
@@ -68,7 +71,7 @@ pub enum AlertState {
 impl AlertState {
     pub const SUPPRESSED: [Self; 4] = [Self::Acknowledged, Self::Silenced, Self::Inhibited, Self::Muted];
 
-    /// The icon's name and the value in URLs.
+    /// Returns the state's value in URLs, which is also the name of its icon.
     pub fn id(self) -> &'static str {
         match self {
             AlertState::Active => "active",
@@ -91,7 +94,7 @@ impl AlertState {
 }
 
 impl ShownAlert {
-    /// Indices of [`Snapshot::groups`].
+    /// Returns the alert's groups, as indices of [`Snapshot::groups`].
     pub fn group_indices(&self) -> impl Iterator<Item = usize> {
         std::iter::once(self.group).chain(self.more_groups.iter().copied())
     }
@@ -104,7 +107,8 @@ impl ShownAlert {
         self.labels().get("alertname").unwrap_or("")
     }
 
-    /// When the integration of this log entry last got the alert; `None` if this firing is still due.
+    /// Returns when the alert was last notified as firing, according to the notification log's `entry`. Returns `None`
+    /// if its current firing has not been notified.
     pub fn notified_at(&self, entry: Option<&LogEntry>, now: Time) -> Option<Time> {
         let hash = AlertHash::of(self.labels());
         let LastStatus::Fired(fired) = entry?.status(hash) else { return None };
@@ -113,7 +117,7 @@ impl ShownAlert {
         (Dedup::new(entry, None, now).standing(&fact).0 != Standing::NewFiring).then_some(fired.sent)
     }
 
-    /// The state in a group that is `muted` or not. A silence takes precedence, then an inhibition.
+    /// Returns the alert's state in a group that is `muted` or not. A silence takes precedence, then an inhibition.
     pub fn state_in(&self, muted: bool) -> AlertState {
         if !self.silenced_by.is_empty() {
             AlertState::Silenced
@@ -126,7 +130,7 @@ impl ShownAlert {
         }
     }
 
-    /// The state over all groups: muted only if all of them are.
+    /// Returns the alert's state across all its groups. It is muted only if all of them are muted.
     pub fn state(&self) -> AlertState {
         self.state_in(!self.is_unmuted)
     }
@@ -147,7 +151,7 @@ impl Group {
         alert.state_in(self.is_muted())
     }
 
-    /// Whether it is muted by time.
+    /// Whether the group is muted by a time interval.
     pub fn is_muted(&self) -> bool {
         self.info.muted_by.is_some()
     }
