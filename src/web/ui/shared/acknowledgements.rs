@@ -1,4 +1,4 @@
-//! Who is on an alert, and whether that is the reader.
+//! Tells whether an alert was acknowledged by the current user or by somebody else.
 
 use crate::{
     state::silence::Silence,
@@ -8,15 +8,15 @@ use crate::{
     },
 };
 
-/// More alerts than this are acknowledged only after a question.
+/// The maximum number of alerts that one click acknowledges. For more, a page asks for confirmation first.
 pub const AT_ONCE_MAX: usize = 10;
 
-/// Whether somebody other than the reader is on the alert.
+/// Whether the newest acknowledgement of `alert` is by somebody other than the current user.
 pub fn is_taken(request: &PageRequest, snapshot: &Snapshot, alert: &ShownAlert) -> bool {
     snapshot.acknowledgement(alert).is_some_and(|silence| is_of_colleague(request, silence))
 }
 
-/// Whether this is an acknowledgement by somebody other than the reader.
+/// Whether `silence` is an acknowledgement by somebody other than the current user.
 pub fn is_of_colleague(request: &PageRequest, silence: &Silence) -> bool {
     silence.acknowledgement().is_some() && author(request) != Some(&*silence.created_by)
 }

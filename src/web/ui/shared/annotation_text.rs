@@ -5,12 +5,14 @@ use crate::{
     web::ui::html::{Html, Linked, Shown, cut, html, sole_url},
 };
 
-/// Characters of the summary in a closed row.
+/// The maximum number of characters of the summary in a collapsed row.
 pub const SUMMARY_MAX: usize = 400;
-/// An annotation becomes a button if it is a URL and its name contains one of these words.
+/// The buttons for links, each as a word and the button's text. An annotation becomes a button if its value is a URL
+/// and its name contains the word.
 const LINK_BUTTONS: [(&str, &str); 3] = [("runbook", "Runbook"), ("playbook", "Playbook"), ("dashboard", "Dashboard")];
 
-/// The annotations that become buttons, and the rest. The summary is repeated only if it has links.
+/// Splits `annotations` into those that become buttons, as text and URL, and the rest. The rest includes the summary
+/// only if that has links or is too long for a row.
 pub fn split_annotations(annotations: &Labels) -> (Vec<(&'static str, String)>, Labels) {
     let summary = cut(&summary(annotations), SUMMARY_MAX);
     let mut links = Vec::new();
@@ -36,7 +38,7 @@ pub fn summary(annotations: &Labels) -> String {
     text.trim().to_owned()
 }
 
-/// All annotations, URLs as links.
+/// Renders the name and value of each annotation, with URLs as links.
 pub fn annotations(annotations: &Labels) -> Vec<(Html, Html)> {
     let value = |text: &str| {
         let links = Html::of(Linked(text));

@@ -17,7 +17,7 @@ use crate::{
     },
 };
 
-/// A phrase with one link in it.
+/// A phrase that says what suppresses an alert, with one link in it.
 pub struct Cause {
     before: Html,
     href: String,
@@ -26,7 +26,8 @@ pub struct Cause {
 }
 
 impl Cause {
-    /// `by …` or `during …`; `None` if nothing suppresses the alert in this group.
+    /// Returns the cause that suppresses `alert` in `group`, worded as `by …` or `during …`. Returns `None` if nothing
+    /// suppresses it.
     pub fn of(cx: &Context<'_>, alert: &ShownAlert, group: &Group) -> Option<Self> {
         Self::silence(cx, alert).or_else(|| Self::inhibition(cx, alert)).or_else(|| Self::interval(cx, group))
     }
@@ -43,7 +44,7 @@ impl Cause {
         }
     }
 
-    /// The silence that ends last.
+    /// Names the silence of `alert` that ends last, and counts the others.
     fn silence(cx: &Context<'_>, alert: &ShownAlert) -> Option<Self> {
         let last = cx.snapshot.silences_of(alert).max_by_key(|silence| silence.ends_at);
         let id = last.map(|silence| &silence.id).or(alert.silenced_by.first())?;
@@ -64,7 +65,7 @@ impl Cause {
         })
     }
 
-    /// Names the source by the labels that tell it apart, and the rule by its name if it has one.
+    /// Names the inhibiting alert by its distinguishing labels, and the rule by its name or else its number.
     fn inhibition(cx: &Context<'_>, alert: &ShownAlert) -> Option<Self> {
         let (source, rule_index) = alert.inhibited_by?;
         let rule = cx.config.inhibit_rules.get(rule_index);
@@ -97,12 +98,12 @@ impl Cause {
         })
     }
 
-    /// Puts `lead` and a space in front.
+    /// Puts `lead` and a space before the phrase.
     pub fn led_by(self, lead: impl Piece) -> Self {
         Cause { before: html!("{} {}", lead, self.before), ..self }
     }
 
-    /// For use inside clickable elements.
+    /// Returns the phrase without its link, for use inside a clickable element.
     pub fn without_link(&self) -> Html {
         html!("{}{}{}", self.before, self.name, self.after)
     }

@@ -1,4 +1,4 @@
-//! Chooses the few labels by which an alert can be told from the others of a list.
+//! Chooses the few labels that distinguish an alert from the other alerts of a list.
 
 use std::collections::HashMap;
 
@@ -8,14 +8,14 @@ use crate::{
     web::ui::html::{Html, cut, join, label},
 };
 
-/// Characters of a label's value. The names of Kubernetes objects and of hosts fit.
+/// The maximum number of characters shown of a label's value. The names of Kubernetes objects and of hosts fit.
 pub const VALUE_MAX: usize = 256;
-/// Alerts from which [`Names`] learns how common a label is.
+/// The maximum number of alerts that [`Names`] samples to estimate how common a label is.
 const SAMPLE: usize = 500;
-/// Alerts of one name that [`Names`] compares.
+/// The maximum number of alerts with the same `alertname` that [`Names`] compares.
 const NAMESAKES_MAX: usize = 50;
 
-/// Names the alerts of a list of any length.
+/// Builds short, distinct display names for the alerts of a list of any length.
 pub struct Names<'l> {
     sampled: usize,
     counts: HashMap<(&'l str, &'l str), usize>,
@@ -40,12 +40,12 @@ impl<'l> Names<'l> {
         Names { sampled: sample.len(), counts, namesakes }
     }
 
-    /// The alert's name, the affected thing, and what else tells it from the others.
+    /// Returns the display name of `alert`: its `alertname`, the affected object, and any other distinguishing labels.
     pub fn of(&self, alert: &'l Labels) -> String {
         name_with(alert, &self.labels_of(alert))
     }
 
-    /// The labels in [`Names::of`].
+    /// Returns the labels that [`Names::of`] shows after the `alertname`.
     pub fn labels_of(&self, alert: &'l Labels) -> Vec<(&'l str, &'l str)> {
         let count = |pair: &(&'l str, &'l str)| self.counts.get(pair).copied().unwrap_or(0);
         let (mut candidates, mut others): (Vec<_>, Vec<_>) =
@@ -72,7 +72,7 @@ impl<'l> Names<'l> {
         chosen
     }
 
-    /// The labels in [`Names::of`], and the severity if only that differs from another alert.
+    /// Renders the labels of [`Names::labels_of`], and the severity if only that distinguishes `alert` from another.
     pub fn html(&self, alert: &'l Labels) -> Html {
         let mut pairs = self.labels_of(alert);
         let severity = alert.get("severity");
@@ -83,7 +83,7 @@ impl<'l> Names<'l> {
         join(pairs.iter().map(|(name, value)| Html::of(label(name, &cut(value, VALUE_MAX)))), " ")
     }
 
-    /// The alerts of the same name that have all of `pairs`.
+    /// Returns the listed alerts that have the `alertname` of `alert` and all labels in `pairs`.
     fn alike(&self, alert: &'l Labels, pairs: &[(&str, &str)]) -> Vec<&'l Labels> {
         let namesakes = self.namesakes.get(&alert.get("alertname")).into_iter().flatten().copied();
         namesakes.filter(|other| pairs.iter().all(|(name, value)| other.get(name) == Some(*value))).collect()

@@ -1,4 +1,4 @@
-//! Which alerts are wanted: matchers, plain words, a receiver, states.
+//! The filter of a list of alerts: matchers, search words, a receiver and states.
 
 use std::collections::BTreeSet;
 
@@ -12,22 +12,22 @@ use crate::{
     web::ui::snapshot::{AlertState, Group, ShownAlert},
 };
 
-/// One item of the filter as the user wrote it.
+/// One parsed term of a filter.
 #[derive(Debug)]
 pub enum Item {
     Matcher(Matcher),
-    /// Each is somewhere in the names, values or annotations; lower case.
+    /// Search words, in lower case. Each must occur in a name or value of the alert's labels or annotations.
     Words(Vec<String>),
     Bad(MatcherError),
 }
 
-/// An alert must match all parts.
+/// A parsed filter. An alert must match all of its parts.
 #[derive(Debug, Default)]
 pub struct Filter {
-    /// Each item's text in the URL, and its parsed form.
+    /// The filter's terms, each as its text in the URL and its parsed form.
     pub items: Vec<(String, Item)>,
     pub receiver: Option<(String, Result<Anchored, MatcherError>)>,
-    /// Empty: all states, with suppressed groups listed separately.
+    /// The states to list. If empty, all states are listed, with the suppressed groups in a separate section.
     pub states: Vec<AlertState>,
 }
 
@@ -47,7 +47,7 @@ impl Filter {
         filter
     }
 
-    /// Adds the terms of these texts. An expression that takes the filter beyond its limits becomes an error.
+    /// Adds the terms in `texts`. A regex that takes the filter beyond its size limits becomes an [`Item::Bad`].
     pub fn extend<'t>(&mut self, texts: impl Iterator<Item = &'t str>, mode: ParseMode) {
         self.items.extend(texts.flat_map(|text| items_of(text, mode)));
 
@@ -72,7 +72,7 @@ impl Filter {
         })
     }
 
-    /// In lower case, each once.
+    /// Returns the distinct search words, in lower case.
     pub fn words(&self) -> BTreeSet<&str> {
         let words = self.items.iter().flat_map(|(_, item)| match item {
             Item::Words(words) => words.as_slice(),
@@ -81,7 +81,7 @@ impl Filter {
         words.map(String::as_str).collect()
     }
 
-    /// The invalid items: text and error.
+    /// Returns the text and the error of each invalid term, and of an invalid receiver pattern.
     pub fn bad(&self) -> impl Iterator<Item = (&str, &MatcherError)> {
         let items = self.items.iter().filter_map(|(text, item)| match item {
             Item::Bad(why) => Some((text.as_str(), why)),
@@ -92,12 +92,12 @@ impl Filter {
         items.chain(receiver)
     }
 
-    /// By labels and text, whatever its state.
+    /// Whether `alert` matches all matchers and words. The states and the receiver are not checked.
     pub fn matches(&self, alert: &ShownAlert) -> bool {
         self.matches_without(alert, None)
     }
 
-    /// As if item number `without` were not there.
+    /// Like [`Self::matches`], but ignores the item at the index `without`.
     pub fn matches_without(&self, alert: &ShownAlert, without: Option<usize>) -> bool {
         self.items.iter().enumerate().all(|(index, (_, item))| Some(index) == without || item.matches(alert))
     }
@@ -109,7 +109,7 @@ impl Filter {
         }
     }
 
-    /// Whether an alert in this state is wanted, as part of a group that is muted by time or not.
+    /// Whether `alert` is in one of the filter's states. `muted` says whether a time interval mutes its group.
     pub fn wants(&self, alert: &ShownAlert, muted: bool) -> bool {
         self.states.is_empty()
             || self.states.iter().any(|state| match state {
@@ -149,12 +149,13 @@ fn words_of(term: &str) -> Vec<String> {
     words.filter(|word| !word.is_empty()).map(str::to_lowercase).collect()
 }
 
-/// Each term of `text`, and its parsed form.
+/// Splits `text` into terms, and returns each term with its parsed form.
 pub fn items_of(text: &str, mode: ParseMode) -> Vec<(String, Item)> {
     let text = text.trim();
     let terms = terms::split(text);
 
-    // Other programs link to a list in braces, for which Alertmanager chooses one grammar as a whole.
+    // Other programs link to a list in braces. Alertmanager chooses one grammar for such a list as a whole, so try that
+    // first.
     if text.starts_with('{')
         && terms.iter().all(|term| terms::double_quoted(term).is_none() && karma_hint(term).is_none())
         && let Ok(matchers) = parse_matchers(mode, text)
@@ -170,7 +171,8 @@ pub fn items_of(text: &str, mode: ParseMode) -> Vec<(String, Item)> {
     terms.into_iter().flat_map(|term| without_braces(term, mode)).map(item).collect()
 }
 
-/// Writes a term so that it needs no braces around it: a value with spaces gets quotes.
+/// Rewrites `term` so that it means the same outside braces. A value with spaces gets quotes, and other text with
+/// spaces is split into several terms.
 pub fn without_braces(term: &str, mode: ParseMode) -> Vec<String> {
     let parts = terms::split(term);
     if parts.len() <= 1 {
@@ -183,9 +185,10 @@ pub fn without_braces(term: &str, mode: ParseMode) -> Vec<String> {
     }
 }
 
-/// The terms of the filter if the bare words behind a value without quotes were part of that value.
+/// Returns the terms of `texts` as if the bare words after an unquoted value belonged to that value. `team=db disk`
+/// gives `team="db disk"`.
 pub fn with_words_quoted<'t>(texts: impl Iterator<Item = &'t str>, mode: ParseMode) -> Vec<String> {
-    // A text stays as it was typed where it can, because its terms lack the commas between them.
+    // Keep a text as it was typed where possible, because splitting it into terms loses the commas.
     let piece = |text: &str| {
         if text.contains('{') {
             Vec::from_iter(items_of(text, mode).into_iter().map(|(term, _)| term)).join(" ")
@@ -199,8 +202,8 @@ pub fn with_words_quoted<'t>(texts: impl Iterator<Item = &'t str>, mode: ParseMo
     terms.into_iter().flat_map(|term| without_braces(term, ParseMode::Fallback)).collect()
 }
 
-/// What to do instead, if the term is one of karma's special filters. Those have no quotes, so `@cluster="a"` is a
-/// matcher.
+/// Returns advice on what to do instead if `term` is one of karma's special filters, such as `@state=active`. Those
+/// have no quotes, so `@cluster="a"` is an ordinary matcher.
 pub fn karma_hint(term: &str) -> Option<String> {
     if terms::has_quoted_value(term) {
         return None;
@@ -238,7 +241,7 @@ pub fn quoted(value: &str) -> String {
     out
 }
 
-/// Whether the word is somewhere in the alert.
+/// Whether `word` (in lower case) occurs in a name or value of the alert's labels or annotations.
 fn has_word(alert: &ShownAlert, word: &str) -> bool {
     let has = |labels: &Labels| has_value(labels, word) || labels.names().any(|name| contains(name, word));
     if has(alert.labels()) {
@@ -249,18 +252,18 @@ fn has_word(alert: &ShownAlert, word: &str) -> bool {
     has(&annotations)
 }
 
-/// Whether some value has `word` (in lower case) in it.
+/// Whether a value of `labels` contains `word` (in lower case), ignoring case.
 pub fn has_value(labels: &Labels, word: &str) -> bool {
     may_have_value(labels, word) && labels.iter().any(|(_, value)| contains(value, word))
 }
 
-/// A fast check over the concatenated values. May return a false positive.
+/// A fast precheck for [`has_value`] that searches the concatenated values. It may return a false positive.
 pub fn may_have_value(labels: &Labels, word: &str) -> bool {
     let text = labels.values_text();
     !text.is_ascii() || !word.is_ascii() || has_bytes(text.as_bytes(), word.as_bytes())
 }
 
-/// Whether `text` has `word` (in lower case) in it, whatever its case.
+/// Whether `text` contains `word` (in lower case), ignoring case.
 pub fn contains(text: &str, word: &str) -> bool {
     if !text.is_ascii() || !word.is_ascii() {
         return text.to_lowercase().contains(word);
@@ -268,7 +271,8 @@ pub fn contains(text: &str, word: &str) -> bool {
     has_bytes(text.as_bytes(), word.as_bytes())
 }
 
-/// Both are ASCII, `word` in lower case. Searches for the first byte, because this runs on millions of texts.
+/// Like [`contains`], for an ASCII `text` and `word`. It scans for the first byte, because this runs on millions of
+/// texts.
 fn has_bytes(text: &[u8], word: &[u8]) -> bool {
     let Some((first, rest)) = word.split_first() else { return true };
 
@@ -353,7 +357,7 @@ mod tests {
             prop_assert_eq!(items(&[&matcher.to_string()]), [format!("matcher {matcher}")]);
         }
 
-        /// The links of a page repeat each term in a parameter of its own.
+        /// The links of a page repeat each term in a parameter of its own, so a term must parse the same way alone.
         #[test]
         fn a_term_means_the_same_in_the_next_link(text in r#"(a|b|1| | |,|=|=|!=|=~|"a b"|'a b'){0,10}"#) {
             let terms: Vec<String> = items_of(&text, ParseMode::Fallback).into_iter().map(|(term, _)| term).collect();

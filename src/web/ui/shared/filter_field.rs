@@ -1,12 +1,13 @@
-//! The filter's terms as chips that can be edited or removed, and the field for one more.
+//! The filter's input: its terms as chips that can be edited or removed, and a text field for a further term.
 
 use super::filter::Filter;
 use crate::web::ui::{address::Address, context::Context, html::shown_text};
 
-/// The links of a chip repeat all other terms, so later terms share the last chip.
+/// The maximum number of chips. Further terms share the last chip, because the links of each chip repeat all other
+/// terms.
 const CHIPS_MAX: usize = 32;
 
-/// For `chips.html`.
+/// The chips and the text field of a filter, for `chips.html`.
 pub struct FilterField {
     pub chips: Vec<Chip>,
     /// The term that is being edited.
@@ -17,12 +18,12 @@ pub struct Chip {
     pub shown: String,
     /// The URL of the page without the term.
     pub remove: String,
-    /// The same, with the term in the field.
+    /// The URL of the page with the term moved into the text field.
     pub edit: String,
 }
 
 impl FilterField {
-    /// `page` has all parameters but the filter's terms.
+    /// Builds the chips of `filter`. `page` is the page's URL with all parameters except the filter's terms.
     pub fn new(cx: &Context<'_>, filter: &Filter, page: &Address) -> Self {
         let terms: Vec<&str> = filter.items.iter().map(|(term, _)| term.as_str()).collect();
         let chips = (0..terms.len().min(CHIPS_MAX)).map(|index| {

@@ -1,4 +1,5 @@
-//! The alerts that have expired on this node and may still fire. No page says that they are over.
+//! Lists the held alerts: those that have expired on this node but may still fire, because the node may have missed a
+//! post. No page calls them resolved.
 
 use super::{filter::Filter, naming::alert_summary};
 use crate::{
@@ -10,7 +11,7 @@ use crate::{
     },
 };
 
-/// Those that the filter's matchers accept, the most severe first.
+/// Returns the held alerts that the matchers of `filter` accept, the most severe first.
 pub fn matching<'s>(cx: &Context<'s>, filter: &Filter) -> Vec<&'s Entry> {
     let mut held = cx.held();
     held.retain(|entry| filter.matchers().all(|matcher| matcher.matches(entry.labels())));
@@ -31,7 +32,7 @@ pub fn text(cx: &Context<'_>, held: &[&Entry]) -> Html {
     )
 }
 
-/// Empty if there are none.
+/// Returns the warning box that lists the `held` alerts. Empty if there are none.
 pub fn headline(cx: &Context<'_>, held: &[&Entry]) -> Html {
     if held.is_empty() {
         return Html::default();

@@ -1,7 +1,7 @@
-//! Reads the matchers in a link from a message: all of them, or none.
+//! Parses the matchers in a link from a notification. Either all of them are accepted, or none.
 //!
-//! Templates escape label values in different ways, or not at all. Of several readings, one that matches a firing alert
-//! wins.
+//! Templates escape label values in different ways, or not at all. If a link can be parsed in several ways, the one
+//! that matches a firing alert wins.
 
 use crate::{
     alert::matcher::{Allowance, MatchOp, Matcher, ParseMode, parse_matcher, parse_matchers},
@@ -9,10 +9,11 @@ use crate::{
     web::ui::{address::Pairs, context::Context},
 };
 
-/// As many as the editor has lines.
+/// The maximum number of matchers in a link, which equals the editor's maximum number of lines.
 const MATCHERS_MAX: usize = 200;
 
-/// Each `filter` is one matcher, or several in braces. The error is the filter that cannot be read.
+/// Parses the `filter` parameters of `link`, each of which is one matcher or a list in braces. The error is the
+/// parameter that is invalid or exceeds the limits.
 pub fn matchers<'l>(cx: &Context<'_>, link: &'l Pairs) -> Result<Vec<Matcher>, &'l str> {
     let mut all = Vec::new();
     for text in link.all("filter").map(str::trim).filter(|text| !text.is_empty()) {
@@ -33,7 +34,7 @@ fn read(cx: &Context<'_>, text: &str) -> Option<Vec<Matcher>> {
     let parse = |mode, text: &str| -> Option<Vec<Matcher>> {
         let parsed = match (text.starts_with('{'), text.ends_with('}')) {
             (true, true) => parse_matchers(mode, text).ok()?,
-            // The classic grammar would take a list that is cut off.
+            // The classic grammar would accept a truncated list.
             (true, false) => return None,
             (false, _) => vec![parse_matcher(mode, text).ok()?],
         };
@@ -61,7 +62,8 @@ fn read(cx: &Context<'_>, text: &str) -> Option<Vec<Matcher>> {
     if text.contains("\\u") { fitting.or(unescaped).or(own) } else { fitting.or(own) }
 }
 
-/// A `+` that the template did not escape has arrived as a space.
+/// Restores the `+` signs in the value of `matcher`, if only that makes it match an alert. A `+` that a template did
+/// not escape arrives as a space.
 fn with_plus_signs(cx: &Context<'_>, matcher: Matcher) -> Matcher {
     let mut values = cx.snapshot.alerts.iter().filter_map(|alert| alert.labels().get(matcher.name()));
     let may_have_had_plus = matcher.op() == MatchOp::Equal && matcher.value().contains(' ');

@@ -1,4 +1,4 @@
-//! What several pages filter by, work out or say. Nothing here knows of a page.
+//! Filters, computations and phrases that several pages use. Nothing here depends on a page.
 
 pub(super) mod acknowledgements;
 pub(super) mod annotation_text;

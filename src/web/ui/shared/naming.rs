@@ -1,13 +1,13 @@
-//! Names an alert by the labels that say what is affected.
+//! Names an alert by the labels that identify the affected object, such as a pod or a host.
 
 use std::net::SocketAddr;
 
 use crate::{alert::Labels, config::InhibitRule, web::ui::html::cut};
 
-/// Labels that name an inhibiting alert.
+/// The maximum number of labels in the name of an inhibiting alert.
 const SOURCE_LABELS_MAX: usize = 3;
 
-/// Labels that usually name the affected thing, best first.
+/// The labels that usually name the affected object, the best first.
 const IDENTIFYING: [&str; 15] = [
     "expected",
     "horizontalpodautoscaler",
@@ -25,15 +25,15 @@ const IDENTIFYING: [&str; 15] = [
     "instance",
     "container",
 ];
-/// Those of them that name a machine.
+/// The labels among [`IDENTIFYING`] that name a machine.
 pub const HOSTS: [&str; 4] = ["node", "host", "hostname", "instance"];
-/// Labels that say where an alert is or whose, but not what it is about.
+/// The labels that give an alert's location or owner, but not the affected object.
 pub const SCOPES: [&str; 8] = ["cluster", "datacenter", "dc", "env", "environment", "region", "team", "zone"];
 /// Labels that mean little to a reader, even if they are unique.
 const TECHNICAL: [&str; 8] =
     ["job", "prometheus", "prometheus_replica", "endpoint", "metrics_path", "uid", "container_id", "fstype"];
 
-/// All labels but `alertname` and `severity`, those that name the affected thing first.
+/// Returns all labels except `alertname` and `severity`, beginning with those that name the affected object.
 pub fn identifying(labels: &Labels) -> Vec<(&str, &str)> {
     let mut pairs: Vec<_> = labels.iter().filter(|(name, _)| !matches!(*name, "alertname" | "severity")).collect();
 
@@ -47,7 +47,7 @@ pub fn identifying(labels: &Labels) -> Vec<(&str, &str)> {
     pairs
 }
 
-/// Whether the label means little, or names the exporter and not the affected thing.
+/// Whether the label means little to a reader, or names the exporter rather than the affected object.
 pub fn is_technical(labels: &Labels, (name, value): (&str, &str)) -> bool {
     const OF_OBJECTS: &str = "kube-state-metrics";
     let is_of_objects = || labels.get("job") == Some(OF_OBJECTS);
@@ -62,13 +62,13 @@ pub fn is_technical(labels: &Labels, (name, value): (&str, &str)) -> bool {
     }
 }
 
-/// On Kubernetes, `instance` is the bare address of what another label names.
+/// Whether `instance` is only the IP address and port of a Kubernetes pod or node that another label names.
 fn is_address_of_pod_or_node(labels: &Labels, instance: &str) -> bool {
     let has = |name: &str| labels.get(name).is_some_and(|value| !is_technical(labels, (name, value)));
     has("namespace") && (has("pod") || has("node")) && instance.parse::<SocketAddr>().is_ok()
 }
 
-/// The labels that each name of the alert has: the affected thing, and its host.
+/// Returns the labels that every display name of the alert includes: the affected object and its host.
 pub fn affected(labels: &Labels) -> Vec<(&str, &str)> {
     let mut chosen: Vec<(&str, &str)> = Vec::new();
     for (name, value) in identifying(labels).into_iter().filter(|pair| is_subject(labels, *pair)) {
@@ -80,14 +80,14 @@ pub fn affected(labels: &Labels) -> Vec<(&str, &str)> {
     chosen
 }
 
-/// Names an inhibiting alert so that it cannot be taken for `target`, the alert that it inhibits. Other alerts play no
-/// part, so the name stays while they come and go.
+/// Names the inhibiting alert `source` so that it cannot be mistaken for `target`, the alert that it inhibits. Other
+/// alerts play no part, so the name is stable while they come and go.
 pub fn inhibition_source(source: &Labels, target: &Labels, rule: Option<&InhibitRule>) -> String {
     let is_namesake = source.get("alertname") == target.get("alertname");
     let is_compared = |name: &str| rule.is_some_and(|rule| rule.equal.iter().any(|equal| equal == name));
     let mut pairs = identifying(source);
 
-    // The NodeDown that inhibits the alerts of one node needs no more than that node.
+    // A NodeDown that inhibits the alerts of one node is identified by that node alone.
     if !is_namesake && pairs.first().is_some_and(|pair| is_subject(source, *pair) && is_compared(pair.0)) {
         return name_with(source, leading(&pairs));
     }
@@ -111,12 +111,12 @@ pub fn inhibition_source(source: &Labels, target: &Labels, rule: Option<&Inhibit
     name_with(source, &pairs)
 }
 
-/// Whether the label usually names the affected thing.
+/// Whether the label usually names the affected object.
 pub fn is_subject(labels: &Labels, pair: (&str, &str)) -> bool {
     IDENTIFYING.contains(&pair.0) && !is_technical(labels, pair)
 }
 
-/// What is affected, or else one other label.
+/// Returns the labels of [`affected`], or else the best other label.
 pub fn main_labels(labels: &Labels) -> Vec<(&str, &str)> {
     let mut pairs = affected(labels);
     if pairs.is_empty() {
@@ -125,19 +125,19 @@ pub fn main_labels(labels: &Labels) -> Vec<(&str, &str)> {
     pairs
 }
 
-/// An alert's name and its [`main_labels`].
+/// Returns an alert's name, followed by its [`main_labels`].
 pub fn alert_summary(labels: &Labels) -> String {
     name_with(labels, &main_labels(labels))
 }
 
-/// The first of these labels, with what it needs to be understood.
+/// Returns the first of `pairs`, and also the second if the first is a mount point.
 fn leading<'p, 'l>(pairs: &'p [(&'l str, &'l str)]) -> &'p [(&'l str, &'l str)] {
     // A mount point says nothing without its host.
     let shown = 1 + usize::from(pairs.first().is_some_and(|(label, _)| *label == "mountpoint"));
     &pairs[..shown.min(pairs.len())]
 }
 
-/// An alert's name, followed by these labels.
+/// Returns the `alertname` in `labels`, followed by `pairs` as `name=value`.
 pub fn name_with(labels: &Labels, pairs: &[(&str, &str)]) -> String {
     let name = labels.get("alertname").unwrap_or("an alert");
     pairs.iter().fold(cut(name, 60), |text, (label, value)| format!("{text} {label}={}", cut(value, 60)))

@@ -1,4 +1,4 @@
-//! Shows a list that grows with the configuration one part at a time.
+//! Pagination and search for lists that grow with the configuration. A *part* is one page of such a list.
 
 use std::ops::Range;
 
@@ -10,17 +10,17 @@ use crate::web::ui::{
     request::PageRequest,
 };
 
-/// Items of one part.
+/// The maximum number of items in one part of a list.
 pub const ITEMS_MAX: usize = 200;
 
-/// One list of a page.
+/// Paginates one list of a page.
 pub struct Paging<'a> {
     pub request: &'a PageRequest,
-    /// The page.
+    /// The path of the page that shows the list.
     pub path: &'a str,
-    /// The id of the list's element, and the parameter that has the number of the part.
+    /// The id of the list's HTML element. It is also the name of the query parameter with the number of the part.
     pub id: &'a str,
-    /// What the list has, in the plural.
+    /// The plural noun for the list's items, such as `routes`.
     pub items: &'a str,
 }
 
@@ -35,12 +35,13 @@ struct Links<'a> {
 }
 
 impl Paging<'_> {
-    /// Keeps the part that was asked for, and returns the links to its neighbours: nothing if the list is whole.
+    /// Reduces `list` to the requested part, and returns the links to the previous and next parts. The result is empty
+    /// if the list has only one part.
     pub fn cut<T>(&self, list: &mut Vec<T>) -> Html {
         self.cut_around(list, 0)
     }
 
-    /// If no part was asked for, keeps the one with the item at `index`.
+    /// Like [`Self::cut`], but keeps the part with the item at `index` if no part was requested.
     pub fn cut_around<T>(&self, list: &mut Vec<T>, index: usize) -> Html {
         let total = list.len();
         if total <= ITEMS_MAX {
@@ -69,7 +70,7 @@ impl Paging<'_> {
     }
 }
 
-/// The text by which a list is narrowed.
+/// The search text in the parameter `find`, which narrows a list.
 pub struct Find<'a> {
     pub text: &'a str,
     lowercase: String,
@@ -93,7 +94,7 @@ impl<'a> Find<'a> {
         self.text.is_empty() || name.to_lowercase().contains(&self.lowercase)
     }
 
-    /// Nothing if all of the `total` items are shown anyway.
+    /// Renders the search form. It is left out if nothing is searched and all `total` items fit into one part.
     pub fn form(&self, paging: &Paging<'_>, label: &str, total: usize) -> Html {
         if total <= ITEMS_MAX && self.text.is_empty() {
             return Html::default();

@@ -13,16 +13,17 @@ use crate::{
     },
 };
 
-/// Receivers that a list may have: more are slow to look through, and would make each page longer.
+/// The maximum number of receivers in the select. More are slow to look through, and would make each page longer.
 const LISTED_MAX: usize = 40;
-/// Suggestions at most.
+/// The maximum number of suggestions.
 const OFFERED: usize = 8;
 
-/// For `receivers.html`.
+/// The form control that chooses a receiver, for `receivers.html`.
 pub struct Receivers {
-    /// The value in the URL.
+    /// The current value of the parameter `receiver`.
     pub chosen: String,
-    /// Value, name, whether it is the chosen one. `None`: there are too many.
+    /// The options of the select, each as value, name and whether it is selected. `None` if there are too many
+    /// receivers for a select.
     pub listed: Option<Vec<(String, String, bool)>>,
     pub suggest: String,
 }
@@ -38,7 +39,8 @@ impl Receivers {
     }
 }
 
-/// Lists the receivers of `alerts` that have an integration, in the order of their routes.
+/// Lists the receivers of `alerts` that have an integration, in the order of their routes. Returns `None` if there are
+/// none.
 pub fn of_alerts(snapshot: &Snapshot, alerts: &[&ShownAlert]) -> Option<Html> {
     let groups = alerts.iter().flat_map(|alert| alert.group_indices()).filter_map(|index| snapshot.groups.get(index));
     let routes: BTreeSet<(usize, &str)> = groups
@@ -51,7 +53,7 @@ pub fn of_alerts(snapshot: &Snapshot, alerts: &[&ShownAlert]) -> Option<Html> {
     (!routes.is_empty()).then(|| listing(names.map(|(_, name)| html!("<b><bdi>{}</bdi></b>", Shown(name)))))
 }
 
-/// Makes `webhook` of `webhook[0]` if the receiver has no other integration of that kind.
+/// Shortens an `indexed` name such as `webhook[0]` to `webhook` if `receiver` has no other integration of that kind.
 pub fn integration_name(config: &Config, receiver: &str, indexed: &str) -> String {
     let is_sole = |kind: &&str| {
         let all = config.receiver(receiver).into_iter().flat_map(|receiver| &receiver.integrations);
@@ -77,7 +79,8 @@ fn listed(names: &[String], chosen: &str) -> Vec<(String, String, bool)> {
     listed
 }
 
-/// Receivers with `word` in their names, those with most alerts first: what to filter by, the name, how many alerts.
+/// Suggests receivers whose names contain `word`, those with the most alerts first. Each is given as the filter's
+/// value, the name to show, and the count of its alerts.
 pub fn offered(snapshot: &Snapshot, names: &[String], word: &str) -> Vec<(String, String, String)> {
     let word = word.to_lowercase();
     let mut alerts: HashMap<&str, usize> = HashMap::new();

@@ -1,4 +1,4 @@
-//! The bar of Why and Report: a filter, a receiver and a period, and the account of the past that they select.
+//! The search bar of Why and Report. Its filter, receiver and period select a part of the merged history.
 
 use chrono::TimeDelta;
 
@@ -12,7 +12,7 @@ use crate::{
     web::ui::{address::Address, context::Context, node_names::node_text, request::PageRequest, times::LocalTime},
 };
 
-/// Values of `since`: value, text, hours.
+/// The choices for the parameter `since`, each as value, label and number of hours.
 const SPANS: [(&str, &str, i64); 5] = [
     ("1h", "Last hour", 1),
     ("12h", "Last 12 h", 12),
@@ -22,7 +22,7 @@ const SPANS: [(&str, &str, i64); 5] = [
 ];
 const PARAMETERS: [&str; 9] = ["heartbeats", "filter", "receiver", "outcome", "by", "night", "since", "from", "to"];
 
-/// For `search_bar.html`.
+/// A parsed search of the history, and the data of `search_bar.html`.
 pub struct Search<'r> {
     request: &'r PageRequest,
     pub path: &'static str,
@@ -37,16 +37,16 @@ pub struct Search<'r> {
     pub errors: Vec<String>,
 }
 
-/// The select that a page adds to the bar.
+/// An extra select that a page adds to the search bar.
 pub struct Choice {
     pub name: &'static str,
     pub title: &'static str,
-    /// Value, text, and whether it is the current one.
+    /// The options, each as value, label and whether it is selected.
     pub options: Vec<(String, String, bool)>,
 }
 
 impl<'r> Search<'r> {
-    /// `span` is the value of `since` if the request has none.
+    /// Parses the search in the request for the page `path`. `span` is the default of the parameter `since`.
     pub fn read(cx: &Context<'r>, path: &'static str, span: &str) -> Self {
         let request = cx.request;
         let field = |name: &str| request.query.text(name).unwrap_or_default();
@@ -82,7 +82,7 @@ impl<'r> Search<'r> {
         }
     }
 
-    /// Empty if the request has errors.
+    /// Reads the history that this search selects. The result is empty if the request has errors.
     pub async fn account(&self, cx: &Context<'_>) -> Account {
         let now = self.request.time.now;
         if self.errors.is_empty() {
@@ -94,12 +94,12 @@ impl<'r> Search<'r> {
         }
     }
 
-    /// This search on the page `path`, without these parameters.
+    /// Returns the URL of this search on the page `path`, without the parameters in `names`.
     pub fn without(&self, path: &str, names: &[&str]) -> Address {
         address(self.request, path, |(name, _)| !names.contains(&name))
     }
 
-    /// The same with another period.
+    /// Returns the URL of this search on the page `path`, for the period from `from` to `until`.
     pub fn between(&self, path: &str, from: Time, until: Time) -> Address {
         let from = self.request.time.field(from);
         let to = self.request.time.field(until - TimeDelta::minutes(1));
@@ -112,7 +112,8 @@ fn address(request: &PageRequest, path: &str, keeps: impl Fn((&str, &str)) -> bo
     pairs.fold(request.to(path), |to, (name, value)| to.with(name, value))
 }
 
-/// The fields `from` and `to`. Without `from` the period is `hours` long.
+/// Parses the parameters `from` and `to` into the start and the optional end of the period. Without `from`, the period
+/// is `hours` long. Problems are added to `errors`.
 fn period(request: &PageRequest, hours: i64, errors: &mut Vec<String>) -> (Time, Option<Time>) {
     let mut read = |name: &str| {
         let at = request.time.read_field(request.query.text(name)?);
@@ -132,7 +133,7 @@ fn period(request: &PageRequest, hours: i64, errors: &mut Vec<String>) -> (Time,
     (from.unwrap_or(to.unwrap_or(request.time.now) - TimeDelta::hours(hours)), to)
 }
 
-/// Calls the nodes in the account's gaps as the pages do.
+/// Replaces the node names in the gaps of `history` with their display names.
 pub fn name_missing_nodes(cx: &Context<'_>, account: &mut Account) {
     for gap in &mut account.gaps {
         if let Gap::Node(name, _) = gap {
@@ -141,7 +142,8 @@ pub fn name_missing_nodes(cx: &Context<'_>, account: &mut Account) {
     }
 }
 
-/// What the account lacks. That a young record begins after the period is said by the heading that names its start.
+/// Describes the gaps of `history`. It leaves out that the logs begin after the start of the period, because the page's
+/// heading already gives their start.
 pub fn gaps(time: &LocalTime, account: &Account) -> Vec<String> {
     let from = time.short(account.from);
     account.gaps.iter().filter(|gap| **gap != Gap::Short).map(|gap| gap.text(from.text())).collect()

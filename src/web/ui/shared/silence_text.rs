@@ -1,4 +1,4 @@
-//! A silence in a few words, and its matchers.
+//! Short descriptions of a silence and of its matchers.
 
 use super::filter::quoted;
 use crate::{
@@ -7,12 +7,12 @@ use crate::{
     web::ui::html::{Html, Shown, cut, html, matcher},
 };
 
-/// What the author of an acknowledgement has written, if anything.
+/// Returns the note that the author of an acknowledgement wrote, or `None` if there is none or only the default.
 pub fn note_of(silence: &Silence) -> Option<&str> {
     silence.acknowledgement().filter(|note| !matches!(*note, "" | "acknowledged"))
 }
 
-/// A silence's comment and author.
+/// Describes `silence` in a few words: its comment and its author.
 pub fn silence_summary(silence: &Silence) -> Html {
     if silence.acknowledgement().is_some() {
         let name = if silence.created_by.is_empty() { "somebody" } else { &silence.created_by };
@@ -39,7 +39,8 @@ pub fn matchers(silence: &Silence) -> Vec<Html> {
     .collect()
 }
 
-/// How the pages show the value of [`crate::state::silence::LABEL_NAMES`] beside matchers on the labels `shown`.
+/// Renders the matcher on [`crate::state::silence::LABEL_NAMES`] as "no further labels". Label names that its `value`
+/// allows and that are not among `shown` are listed as exceptions.
 pub fn no_further_labels<'a>(value: &str, shown: impl Iterator<Item = &'a str>) -> Html {
     let rest = shown.fold(format!("{value}|"), |rest, name| rest.replace(&format!("|{}|", quoted(name)), "|"));
     let rest = rest.trim_matches('|').replace('|', ", ");

@@ -1,4 +1,5 @@
-//! Draws the last 24 hours of alerts as SVG. Recent time gets more room: the last hour is a fifth of the width.
+//! Draws the strip: an SVG timeline of when alerts fired in the last 24 hours. Recent time gets more space, so the last
+//! hour takes a fifth of the width.
 
 use std::fmt::Write as _;
 
@@ -14,13 +15,14 @@ use crate::{
     web::ui::html::Html,
 };
 
-/// The distance of a moment from the left edge, in units of which the strip has `width`.
+/// Returns the x coordinate of `at` in a strip that is `width` units wide.
 pub fn x(now: Time, at: Time, width: i64) -> i64 {
     let age = (now - at).clamp(TimeDelta::zero(), RECENT).num_seconds();
     width - (width * width * age / RECENT.num_seconds()).isqrt()
 }
 
-/// Path data for bars from `top` to `bottom`, each at least `least` wide.
+/// Returns the SVG path data of a bar for each of `spans`, from `top` to `bottom` and at least `least` wide.
+/// Overlapping bars are merged.
 pub fn bars(
     now: Time,
     spans: impl IntoIterator<Item = (Time, Time)>,
@@ -56,12 +58,12 @@ pub fn bars(
 struct Strip {
     width: i64,
     path: String,
-    /// The most firings that one of the alerts had.
+    /// The highest number of firings among the alerts.
     most: usize,
 }
 
-/// For a row of a list. Each alert is given by its ended firings and the start of its current one. If each
-/// fired once, the age beside the strip says it all, and there is none.
+/// Renders the strip for a row of a list. Each of `alerts` is given as its past firings and the start of its current
+/// one. The result is empty if each alert fired only once, because the age beside the strip is enough then.
 pub fn of_row(now: Time, alerts: impl Iterator<Item = (Vec<(Time, Time)>, Time)>) -> Html {
     const WIDTH: i64 = 192;
     let mut spans = Vec::new();

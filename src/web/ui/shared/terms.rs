@@ -13,13 +13,13 @@ pub fn split(text: &str) -> Vec<&str> {
     split_by(text, false)
 }
 
-/// As if each value without quotes went on over the words behind it, as it does in braces.
+/// Like [`split`], but an unquoted value also takes the words after it, as it does in braces.
 pub fn split_with_long_values(text: &str) -> Vec<&str> {
     split_by(text, true)
 }
 
 fn split_by(text: &str, has_long_values: bool) -> Vec<&str> {
-    // Prometheus shows an alert as a series of this name, with a label that it does not send.
+    // Prometheus shows an alert as the series `ALERTS`, with the label `alertstate`, which it does not send.
     let series = text.strip_prefix("ALERTS{");
     let mut in_braces = series.is_some();
     let mut rest = series.unwrap_or(text).trim_start_matches(is_separator);
@@ -43,12 +43,13 @@ fn split_by(text: &str, has_long_values: bool) -> Vec<&str> {
     terms
 }
 
-/// Whether the term is a matcher with its value in double quotes, as links have it.
+/// Whether `term` is a matcher whose value is in double quotes, as in generated links.
 pub fn has_quoted_value(term: &str) -> bool {
     value_of(term).is_some_and(|value| value.trim_start().starts_with('"'))
 }
 
-/// The matcher with double quotes, if it has one of the other two kinds that Prometheus allows.
+/// Rewrites a matcher whose value is in single quotes or backticks, which Prometheus allows, with double quotes.
+/// Returns `None` for any other `term`.
 pub fn double_quoted(term: &str) -> Option<String> {
     let value = value_of(term)?.trim_start();
     if value.starts_with('"') || !after_quoted(value)?.is_empty() {
@@ -68,7 +69,7 @@ fn is_separator(c: char) -> bool {
     c.is_whitespace() || c == ','
 }
 
-/// What follows the operator, if the text begins with a name and one.
+/// Returns what follows the operator, if `text` begins with a label name and an operator.
 fn value_of(text: &str) -> Option<&str> {
     let after_name = if text.starts_with('"') {
         after_quoted(text)?
@@ -80,7 +81,7 @@ fn value_of(text: &str) -> Option<&str> {
     ops.into_iter().find_map(|op| after_name.trim_start().strip_prefix(op.as_str()))
 }
 
-/// What follows the closing quotation mark, if the text begins with an opening one.
+/// Returns what follows the closing quotation mark, if `text` begins with a quoted string.
 fn after_quoted(text: &str) -> Option<&str> {
     let mut chars = text.chars();
     let quote = chars.next().filter(|c| QUOTES.contains(c))?;
@@ -96,19 +97,20 @@ fn after_quoted(text: &str) -> Option<&str> {
     None
 }
 
-/// Whether a matcher begins here. The `>=` of `a=x,>=5` begins none.
+/// Whether `text` begins with a matcher. The `>=5` in `a=x,>=5` is not one.
 fn begins_matcher(text: &str) -> bool {
     let text = text.strip_prefix('{').map_or(text, str::trim_start);
     let has_name = text.starts_with(|c: char| c.is_alphabetic() || matches!(c, '_' | '@' | '"'));
     has_name && value_of(text).is_some()
 }
 
-/// Never 0, because `text` begins with neither a separator nor the brace that is due.
+/// Returns the length in bytes of the first term of `text`. It is never 0, because the caller has removed leading
+/// separators and the expected brace.
 fn term_length(text: &str, in_braces: bool, has_long_values: bool) -> usize {
     let Some(value) = value_of(text) else { return word_length(text, in_braces) };
 
     let rest = match after_quoted(value.trim_start()) {
-        // What sticks to the closing mark is part of the term, which is then refused.
+        // Text directly after the closing quotation mark is part of the term, which is then rejected.
         Some(after) => after.trim_start_matches(|c| !(is_separator(c) || (in_braces && c == '}'))),
         None if value.trim_start().starts_with('"') => "",
         None => after_bare_value(value, in_braces, has_long_values),
@@ -129,7 +131,7 @@ fn word_length(text: &str, in_braces: bool) -> usize {
 }
 
 fn after_bare_value(value: &str, in_braces: bool, may_have_spaces: bool) -> &str {
-    // A pattern has braces of its own.
+    // A regex may have braces of its own, so track their depth.
     let mut depth = 0_usize;
     let start = value.len() - value.trim_start().len();
 

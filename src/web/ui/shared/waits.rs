@@ -1,4 +1,4 @@
-//! Until when notifications wait, for a time interval or for a node that settles.
+//! Computes how long notifications are delayed by a time interval, or by a node that has not settled.
 
 use crate::{
     alert::timeinterval::TimeInterval,
@@ -12,7 +12,8 @@ use crate::{
     },
 };
 
-/// When the intervals next end or, with `outside`, begin. Searches two weeks ahead.
+/// Returns the next time that none of `intervals` contains or, with `outside`, that one of them contains. Returns
+/// `None` if that is more than two weeks away.
 pub fn next_change(intervals: &[&TimeInterval], now: Time, outside: bool) -> Option<Time> {
     let holds = |at| intervals.iter().any(|interval| interval.contains(at)) != outside;
 
@@ -24,7 +25,8 @@ pub fn next_change(intervals: &[&TimeInterval], now: Time, outside: bool) -> Opt
     near.map(|ahead| minute + ahead).chain(far).find(|at| !holds(*at))
 }
 
-/// `, or until 04:01:00 at the latest`. Empty after that time, which happens when a paused node settles again.
+/// Returns a phrase such as `, or until 04:01:00 at the latest` for the end of the settle timeout. It is empty after
+/// that time, which happens when a paused node settles again.
 pub fn settles_by(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> Html {
     let by = started_at + delta(cluster.setup.settle_timeout);
     if by > time.now { html!(", or until {} at the latest", time.clock(by)) } else { Html::default() }

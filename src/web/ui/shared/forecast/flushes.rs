@@ -1,4 +1,5 @@
-//! Plays the coming flushes of one group for one integration, by the rules of `notify::due`. Pure.
+//! Simulates the coming flushes of one group for one integration, by the rules of `notify::dedup`. It has no side
+//! effects.
 
 use chrono::{Datelike as _, TimeDelta};
 
@@ -7,30 +8,31 @@ use crate::{
     state::silence::{END_KEPT_FOR, Window},
 };
 
-/// Notifications that are played before skipping to the time of interest, and jumps in the search for one.
+/// The maximum number of notifications that are simulated before skipping to the time of interest. It also limits the
+/// steps of the search for one notification.
 const STEPS_MAX: usize = 200;
 
-/// A firing alert that is not inhibited, or a resolution that is due.
+/// An alert in the simulation: either firing and not inhibited, or resolved with that notification still due.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub struct Member {
-    /// The forecast is about this alert. Others only move the group's repeats.
+    /// Whether the forecast is about this alert. Other alerts only shift the times of the group's repeats.
     pub is_wanted: bool,
     pub is_resolved: bool,
-    /// It is a resolution that `--silences.send-resolved` sends during a silence.
+    /// Whether the alert is resolved, and `--silences.send-resolved` lets that be notified during a silence.
     pub passes_silences: bool,
     pub silences: Vec<Window>,
-    /// `None` if the last notification lacked it.
+    /// When the alert was last notified, or `None` if the last notification did not include it.
     pub notified: Option<Time>,
     pub unconfirmed_until: Option<Time>,
 }
 
-/// A flush that notifies.
+/// A predicted notification.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Notification {
     pub at: Time,
-    /// Only `repeat_interval` causes it.
+    /// Whether only `repeat_interval` causes the notification.
     pub is_repeat: bool,
-    /// It is the first flush after the route was muted.
+    /// Whether this is the first flush after a time interval has muted the route.
     pub follows_mute: bool,
 }
 
@@ -39,12 +41,13 @@ pub struct Flushes<'a> {
     pub group_interval: TimeDelta,
     pub repeat_interval: TimeDelta,
     pub repeat_at: Time,
-    /// The first moment from the given one at which the route is not muted. `None` ends a search.
+    /// Returns the first time at or after its argument at which the route is not muted. `None` ends the search.
     pub unmuted_from: &'a dyn Fn(Time) -> Option<Time>,
 }
 
 impl Flushes<'_> {
-    /// The first notification at or after `from` that has a wanted member; `None` if none is in sight.
+    /// Returns the first notification at or after `from` that includes a member with `is_wanted`. Returns `None` if the
+    /// simulation finds none within its limits.
     pub fn first_notification(mut self, mut members: Vec<Member>, from: Time) -> Option<Notification> {
         members.sort_unstable();
         members.dedup();
@@ -77,7 +80,7 @@ impl Flushes<'_> {
     }
 
     fn caused_by(&self, member: &Member) -> Option<Notification> {
-        // A flush is added for the end of the wait.
+        // The dispatcher adds a flush at the time when an unconfirmed alert may notify.
         let mut at = member.unconfirmed_until.map_or(self.next, |until| until.max(self.next));
         let mut follows_mute = false;
         for _ in 0..STEPS_MAX {
@@ -98,7 +101,7 @@ impl Flushes<'_> {
         None
     }
 
-    /// The first coming flush at or after `from`.
+    /// Returns the time of the first coming flush at or after `from`.
     fn first_flush(&self, from: Time) -> Option<Time> {
         let step = self.group_interval.num_milliseconds().max(1);
         let offset = (from - self.next).num_milliseconds().max(0) / step * step;
@@ -110,8 +113,8 @@ impl Flushes<'_> {
     }
 }
 
-/// Silenced resolutions alone do not close the incident of an alert that still fires. If a message at `at` would do
-/// that, returns when the first of the group's silences ends.
+/// Returns the earliest end of the members' silences if a notification at `at` has to wait for it, and otherwise
+/// `None`. It waits if it has only silenced resolutions, and would close the incident of an alert that still fires.
 fn ends_wait_until(members: &[Member], at: Time) -> Option<Time> {
     let is_open = members.iter().any(|member| !member.is_resolved && member.notified.is_some());
     let are_all_silenced = members.iter().all(|member| !member.is_sent_at(at) || member.silenced_until(at).is_some());
@@ -132,7 +135,7 @@ impl Member {
         active.map(|silence| silence.ends_at).max()
     }
 
-    /// The end of the silences that keep this member out of a message at `at`.
+    /// Returns the end of the silences that keep this member out of a notification at `at`, if any do.
     fn held_until(&self, at: Time) -> Option<Time> {
         if self.passes_silences { None } else { self.silenced_until(at) }
     }
@@ -141,7 +144,8 @@ impl Member {
         self.held_until(at).is_none() && (self.notified.is_some() || self.unconfirmed_until <= Some(at))
     }
 
-    /// Whether the last notification lacked it, or a silence that lasted for `least` has ended since then.
+    /// Whether the member is due at `at`. It is due if the last notification did not include it, or if a silence that
+    /// lasted at least `least` has ended since.
     fn is_due_at(&self, at: Time, least: TimeDelta) -> bool {
         let Some(notified) = self.notified else { return true };
         self.silences.iter().any(|&Window { starts_at, ends_at }| {
@@ -159,7 +163,7 @@ mod tests {
         Time::UNIX_EPOCH + TimeDelta::minutes(minute)
     }
 
-    /// Notified at minute 20.
+    /// Returns a member that was notified at minute 20, and is silenced between the minutes `from` and `until`.
     fn silenced(from: i64, until: i64) -> Member {
         let silences = vec![Window { starts_at: at(from), ends_at: at(until) }];
         Member {

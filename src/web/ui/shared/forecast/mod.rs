@@ -34,25 +34,26 @@ use crate::{
     },
 };
 
-/// Other alerts of a group that are taken into account.
+/// The maximum number of other alerts of a group that are taken into account.
 const OTHERS_MAX: usize = 256;
-/// How far ahead schedules and time intervals are searched.
+/// The maximum number of days of time intervals, and of windows of a repeated silence, that are searched.
 const DAYS_MAX: usize = 35;
 
-/// The work for one request, in moments that are tested. Looking up an alert or a silence counts as [`LOOKUP_WORK`].
+/// The work budget of one request. Testing one point in time costs 1, and looking up an alert or a silence costs
+/// [`LOOKUP_WORK`].
 const WORK_MAX: usize = 2_000_000;
 const LOOKUP_WORK: usize = 10;
 
-/// For one request.
+/// Forecasts notifications for one request, within a work budget and with caches.
 pub struct Forecast<'a> {
     cx: &'a Context<'a>,
     dispatcher: &'a Dispatcher,
     ended: HashSet<&'a SilenceId>,
     draft: Vec<Window>,
-    /// The silences of each alert. A list of silences asks about the same alerts for each of them.
+    /// A cache of the silences that match each alert. A list of silences looks up the same alerts for each silence.
     matching: RefCell<FingerprintMap<Vec<Arc<Silence>>>>,
     windows: RefCell<HashMap<SilenceId, Vec<Window>>>,
-    /// By the hash of a route's time intervals and a muted moment: the end of that mute.
+    /// A cache of when mutes end. The key is the hash of a route's time intervals, and a time at which they mute.
     mutes: RefCell<BTreeMap<(u64, Time), Option<Time>>>,
     work: Cell<usize>,
 }
@@ -71,23 +72,25 @@ impl<'a> Forecast<'a> {
         }
     }
 
-    /// Assumes that these silences end now.
+    /// Makes the forecast assume that the silences `ids` end now.
     pub fn ending(self, ids: impl IntoIterator<Item = &'a SilenceId>) -> Self {
         Forecast { ended: ids.into_iter().collect(), ..self }
     }
 
-    /// Assumes a new silence for the alerts that are asked about.
+    /// Makes the forecast assume a new silence on the alerts in question, with the window `first` and an optional
+    /// repetition `schedule`.
     pub fn with_draft(self, first: Window, schedule: Option<Schedule>) -> Self {
         Forecast { draft: series(first, schedule), ..self }
     }
 
-    /// Names each receiver of `alerts` with its first notification of them from `from` on. Empty if there is none.
+    /// Returns a sentence that says when each receiver is first notified of `alerts`, at or after `from`. Empty if no
+    /// receiver can be forecast.
     pub fn text(&self, alerts: &[&ShownAlert], from: Time) -> Html {
         self.text_for(alerts, from, |_| true)
     }
 
-    /// The same after silences have ended. Alerts that stay `suppressed` are only counted, unless none is `active`:
-    /// their later times would hide when the others are notified.
+    /// Like [`Self::text`], for alerts whose silences end now. The alerts that stay `suppressed` are only counted,
+    /// unless none is `active`, because their later times would hide when the others are notified.
     pub fn text_after_end(&self, active: &[&ShownAlert], suppressed: &[&ShownAlert]) -> Html {
         let now = self.cx.request.time.now;
         let held = format!("{} suppressed by something else.", count(suppressed.len(), "alert stays", "alerts stay"));
@@ -98,7 +101,7 @@ impl<'a> Forecast<'a> {
         }
     }
 
-    /// [`Self::text`] for the groups that are `wanted`.
+    /// Like [`Self::text`], but only for the groups that `wanted` accepts.
     pub fn text_for(&self, alerts: &[&ShownAlert], from: Time, wanted: impl Fn(&Group) -> bool) -> Html {
         let Context { request, snapshot, .. } = *self.cx;
         let too_many = || html!("There are too many alerts for a forecast. Each alert’s Why page has one.");
@@ -113,7 +116,7 @@ impl<'a> Forecast<'a> {
             }
         }
 
-        // The first route, and the times of all groups, by receiver and wording.
+        // For each receiver and wording: the index of its first route, and the notification times of its groups.
         let mut by_receiver: BTreeMap<_, (usize, Vec<Time>)> = BTreeMap::new();
         for (group, alerts) in by_group.values().filter(|(group, _)| group.has_integrations() && wanted(group)) {
             let receiver = &*group.info.receiver.name;
@@ -145,13 +148,13 @@ impl<'a> Forecast<'a> {
         html!("If nothing else changes, {}.", listing(parts))
     }
 
-    /// Returns whether the request is still within [`WORK_MAX`].
+    /// Charges `work` to the request's budget, and returns whether the total is still within [`WORK_MAX`].
     fn spend(&self, work: usize) -> bool {
         self.work.set(self.work.get().saturating_add(work));
         self.work.get() <= WORK_MAX
     }
 
-    /// The earliest among the group's integrations.
+    /// Returns the earliest notification of `alerts` at or after `from`, among all integrations of `group`.
     fn first_notification(&self, group: &Group, alerts: &[&ShownAlert], from: Time) -> Option<Notification> {
         let snapshot = self.cx.snapshot;
         let route = &group.info.route;
@@ -165,7 +168,7 @@ impl<'a> Forecast<'a> {
             .take(OTHERS_MAX);
         let all = alerts.iter().map(|alert| (*alert, true)).chain(others.map(|alert| (alert, false)));
 
-        // A cached snapshot may have a flush that is just past.
+        // For "from now", start at the next flush, which may lie slightly in the past in a cached snapshot.
         let from = if from > self.cx.request.time.now { from } else { group.info.next_flush };
         let notifications = self.dispatcher.log_entries(&group.info).into_iter().filter_map(|log| {
             let entry = log.entry.as_deref();
@@ -263,7 +266,7 @@ impl<'a> Forecast<'a> {
     }
 }
 
-/// The words before and after the time.
+/// Returns the words before and after the time in a receiver's forecast.
 fn wording(cx: &Context<'_>, next: Option<Notification>, receiver_fails: bool) -> (&'static str, &'static str) {
     let Some(next) = next else {
         return (
@@ -282,14 +285,15 @@ fn wording(cx: &Context<'_>, next: Option<Notification>, receiver_fails: bool) -
 fn series(first: Window, schedule: Option<Schedule>) -> Vec<Window> {
     let mut windows: Vec<_> =
         successors(Some(first), |last| schedule?.window_after(last.ends_at)).take(DAYS_MAX).collect();
-    // Nothing is promised beyond the windows that are known.
+    // Later windows were not computed, so treat the last one as endless rather than promise a notification.
     if let [_, .., last] = &mut *windows {
         last.ends_at = Time::MAX_UTC;
     }
     windows
 }
 
-/// When the silence ends if its alerts keep firing. An acknowledgement is extended until then.
+/// Returns when `silence` ends if its alerts keep firing. An acknowledgement is then extended, up to [`ACK_MAX`] after
+/// its start.
 pub fn latest_end(silence: &Silence) -> Time {
     let extended = silence.acknowledgement().and_then(|_| silence.starts_at.checked_add_signed(ACK_MAX));
     extended.map_or(silence.ends_at, |extended| extended.max(silence.ends_at))
