@@ -1,4 +1,5 @@
-//! The buttons of a row or a group: acknowledge and silence, or hand back, extend and end the silence.
+//! The buttons of a row or a group: Acknowledge and Silence, or for silenced alerts Hand back (which ends an
+//! acknowledgement), Take over, Extend and End silence.
 
 use std::collections::BTreeMap;
 
@@ -17,25 +18,25 @@ use crate::{
     },
 };
 
-/// Silences that one button ends. With more, the URL would be too long.
+/// The maximum number of silences that one button ends. With more, the URL would be too long.
 const SILENCES_MAX: usize = 20;
 
-/// Where the buttons stand.
+/// Where in the list the buttons are shown.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Place {
     Row,
-    /// The head of a group whose rows are on the page, though perhaps out of sight.
+    /// In the head of a group whose rows are all in the page, though perhaps folded or off the screen.
     AboveRows,
-    /// The head of a group that lacks rows.
+    /// In the head of a group with alerts that have no row in the page.
     Head,
 }
 
 struct Action {
     text: &'static str,
     url: String,
-    /// The ids of the alerts that one click acts on. Empty for a link to a page that asks.
+    /// The ids of the alerts that one click acts on, joined by dots. Empty for a link to a confirmation page.
     rows: String,
-    /// How many alerts the silences that it ends cover, if more than one.
+    /// A text such as `3 alerts`, if the silences that the button ends cover more than one alert.
     covers: Option<String>,
 }
 
@@ -44,7 +45,7 @@ impl Action {
         Action { text, url: to.done(), rows: String::new(), covers: None }
     }
 
-    /// A button that changes the silences of these members.
+    /// Returns a button that changes the silences of `members` without a confirmation page.
     fn on_silences(text: &'static str, to: Address, members: &[Member<'_>]) -> Self {
         let rows = ids(members);
         Action { text, url: to.with("rows", &rows).done(), rows, covers: None }
@@ -58,12 +59,13 @@ struct Actions {
     is_of_group: bool,
 }
 
-/// `None` if the user may silence nothing of it.
+/// Renders the buttons of one alert's row. Returns `None` if the user may not silence the alert.
 pub fn of_alert(writer: &RowWriter<'_>, member: Member<'_>) -> Option<Html> {
     render(writer, &[member], Place::Row, |path| naming(writer.request.to(path), &[member]))
 }
 
-/// `None` if the user may silence nothing of it. With `has_rows`, the forms leave out alerts that join later.
+/// Renders the buttons of a group's head. Returns `None` if the user may silence none of its alerts. With `has_rows`,
+/// the links name the current alerts, so that they leave out alerts that join later.
 pub fn of_group(writer: &RowWriter<'_>, group: &ListGroup<'_>, has_rows: bool) -> Option<Html> {
     let members = group.members.as_slice();
     let place = if has_rows && members.len() <= ROWS_MAX { Place::AboveRows } else { Place::Head };
@@ -86,7 +88,7 @@ fn naming(to: Address, members: &[Member<'_>]) -> Address {
     members.iter().fold(to, |to, member| to.with("from", &member.id().to_string()))
 }
 
-/// `form` gives the address of a form for all of the members.
+/// Renders the buttons for `members`. `form` turns the path of a form into its URL for all of `members`.
 fn render(
     writer: &RowWriter<'_>,
     members: &[Member<'_>],
@@ -122,8 +124,8 @@ fn acknowledge(writer: &RowWriter<'_>, active: &[Member<'_>], place: Place, form
     if place == Place::Head { question } else { Action { rows: ids(active), ..question } }
 }
 
-/// The silences that the buttons change, each with the number of members that it matches. Acknowledgements go before
-/// other silences, and the reader's own before those of colleagues.
+/// Returns the silences that the buttons change, each with the number of `members` that it matches. Only one kind is
+/// returned: the user's own acknowledgements, or else those of colleagues, or else ordinary silences.
 fn changed_silences<'s>(writer: &RowWriter<'s>, members: &[Member<'s>]) -> Vec<(&'s Silence, usize)> {
     let snapshot = writer.snapshot;
     let mut silences: BTreeMap<&str, (&Silence, usize)> = BTreeMap::new();
@@ -173,7 +175,8 @@ fn for_silenced<'s>(writer: &RowWriter<'s>, members: &[Member<'s>], place: Place
     extend(writer, first, members, asks).into_iter().chain([end("End silence")]).collect()
 }
 
-/// `None` if the silence cannot be edited.
+/// Returns the button *Extend 2 h*, which opens the editor if `asks` is set. Returns `None` if the silence cannot be
+/// edited.
 fn extend(writer: &RowWriter<'_>, silence: &Silence, members: &[Member<'_>], asks: bool) -> Option<Action> {
     silence.matchers()?;
 
@@ -185,7 +188,8 @@ fn extend(writer: &RowWriter<'_>, silence: &Silence, members: &[Member<'_>], ask
     })
 }
 
-/// `None` if nobody else is on any of the members, or they are too many to name.
+/// Returns the link *Take over*. Returns `None` if nobody else has acknowledged any of `members`, or if they are too
+/// many for the URL.
 fn take_over(writer: &RowWriter<'_>, members: &[Member<'_>]) -> Option<Action> {
     if members.len() > AT_ONCE_MAX {
         return None;

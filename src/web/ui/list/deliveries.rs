@@ -10,10 +10,10 @@ use crate::web::ui::{
     times::LocalTime,
 };
 
-/// Further receivers are counted, unless they fail.
+/// The number of receivers shown by name. Later ones are only counted, unless they fail.
 const NAMED_MAX: usize = 4;
 
-/// One element for each receiver of the active members, in the order of the routes.
+/// Renders one element for each receiver of the active `members`, in the order of the routes.
 pub fn of(writer: &RowWriter<'_>, members: &[Member<'_>]) -> Html {
     // Each routing group with the index of one of its members.
     let mut routed: Vec<(&Group, usize)> = Vec::new();
@@ -57,7 +57,8 @@ pub fn of(writer: &RowWriter<'_>, members: &[Member<'_>]) -> Html {
     out
 }
 
-/// The state of a routing group for some of its alerts, which may have joined since its last notification.
+/// Returns the delivery state of `group` as it applies to `alerts`, which may have joined the group since its last
+/// notification.
 fn delivery<'s>(writer: &RowWriter<'_>, group: &Group, alerts: impl Iterator<Item = &'s ShownAlert>) -> Delivery {
     let now = writer.snapshot.now;
     let mut delivery = Delivery::of(writer.dispatcher, group, now, &writer.nodes);
@@ -74,7 +75,7 @@ fn delivery<'s>(writer: &RowWriter<'_>, group: &Group, alerts: impl Iterator<Ite
     delivery
 }
 
-/// Of a receiver's routing groups, the one with the lowest value is shown.
+/// Returns the sort key of `delivery`. Of a receiver's routing groups, the one with the lowest key is shown.
 fn urgency(delivery: &Delivery) -> (u8, i64) {
     match delivery.kind {
         DeliveryState::Failing { since, .. } => (0, since.timestamp()),
@@ -87,7 +88,8 @@ fn urgency(delivery: &Delivery) -> (u8, i64) {
     }
 }
 
-/// `part`: how many of the alerts go to this receiver, unless all do.
+/// Appends one receiver and its state to `out`. `part` is the number of alerts that go to this receiver, or `None` if
+/// all do.
 fn push(out: &mut Html, writer: &RowWriter<'_>, delivery: &Delivery, part: Option<usize>) {
     let (class, icon, state) = match delivery.kind {
         DeliveryState::Notified { .. } => (" ok", Icon("ok", "good"), "notified"),

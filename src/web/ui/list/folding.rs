@@ -1,4 +1,4 @@
-//! Which rows of an open group are in sight: all critical ones and a few others. The rest is folded.
+//! Decides which rows of an open group are visible: all critical ones and a few others. The rest are folded.
 
 use std::collections::HashSet;
 
@@ -8,17 +8,17 @@ use super::{
 };
 use crate::web::ui::snapshot::AlertState;
 
-/// Rows that a group shows besides its critical ones, unless critical alerts below it need the room.
+/// The number of non-critical rows that a group shows. It shows fewer if critical alerts below it need the space.
 pub const FEW: usize = 4;
-/// Lines of the list on the first screen of a laptop, below a headline.
+/// The number of list lines that fit on a laptop's screen below a headline, without scrolling.
 const SCREEN_LINES: usize = 19;
 
-/// The first [`ROWS_MAX`] members of a group, each part in order.
+/// The first [`ROWS_MAX`] members of a group, split into visible and folded rows. Each part keeps its order.
 #[derive(Default)]
 pub struct Folding<'s> {
     pub shown: Vec<Member<'s>>,
     pub rest: Vec<Member<'s>>,
-    /// Of a group that also has firing alerts.
+    /// The suppressed rows, which get a fold of their own if the group also has firing alerts.
     pub suppressed: Vec<Member<'s>>,
 }
 
@@ -46,7 +46,8 @@ impl<'s> Folding<'s> {
     }
 }
 
-/// The rows that stay with `few` others, and the rest. A name that has no row yet goes before one that has.
+/// Splits `rows` into visible and folded ones. Visible are those that `stays` accepts, and `few` others. Among the
+/// others, an alert name that has no row yet is preferred.
 fn split<'s>(
     rows: Vec<Member<'s>>,
     few: usize,
@@ -65,7 +66,8 @@ fn split<'s>(
     rows.into_iter().partition(|member| stays(member) || others.iter().any(|(_, other)| other.id() == member.id()))
 }
 
-/// For each group of a page, how many other rows it shows, so that the last urgent alert is on the first screen.
+/// Returns the number of non-critical rows to show for each of `groups`. It is reduced so that the last active critical
+/// alert is visible without scrolling.
 pub fn plan(query: &ListQuery, groups: &[ListGroup<'_>], are_open: &[bool]) -> Vec<usize> {
     let urgent =
         |group: &ListGroup<'_>| group.members.iter().take(ROWS_MAX).filter(|member| member.is_urgent()).count();

@@ -15,11 +15,11 @@ use crate::{
     },
 };
 
-/// Groups of a page, and rows of the table.
+/// The number of groups on a page, or of rows in the table view.
 const PAGE: usize = 50;
-/// Groups in the section at the bottom of the first page.
+/// The maximum number of suppressed groups at the bottom of the first page.
 const FOLDED_MAX: usize = 20;
-/// Rows of one group that are sent at once.
+/// The maximum number of rows that are rendered for one group.
 pub const ROWS_MAX: usize = 50;
 
 /// An alert, and the routing group that it is listed for.
@@ -42,17 +42,17 @@ impl Member<'_> {
         self.state() == AlertState::Active
     }
 
-    /// It is critical, and nobody is on it.
+    /// Whether the alert is critical, and neither acknowledged nor suppressed.
     pub fn is_urgent(&self) -> bool {
         self.alert.severity.is_critical() && self.is_active()
     }
 
-    /// It fires because all is well.
+    /// Whether the alert is an active heartbeat, which fires because all is well.
     pub fn is_heartbeat(&self) -> bool {
         self.alert.is_heartbeat && self.is_active()
     }
 
-    /// An alert that somebody works on still fires.
+    /// Whether the alert counts as firing: it is active or acknowledged.
     pub fn is_firing(&self) -> bool {
         self.state() <= AlertState::Acknowledged
     }
@@ -61,24 +61,25 @@ impl Member<'_> {
         filter.wants(self.alert, self.group.is_muted())
     }
 
-    /// Such an alert is shown first in its group on the page that confirms the acknowledgement.
+    /// Whether the page confirms the acknowledgement of this alert. The alert is then shown first in its group.
     pub fn is_just_acknowledged(&self, query: &ListQuery) -> bool {
         self.alert.is_acknowledged
             && self.alert.silenced_by.iter().any(|id| query.created.as_deref() == Some(id.as_str()))
     }
 
-    /// Sorts by state, then by severity, then the newest first.
+    /// Returns the sort key: by state, then by severity, then the newest first.
     fn order(&self) -> (AlertState, u8, Reverse<i64>) {
         (self.state(), self.alert.severity.rank(), Reverse(self.since()))
     }
 
-    /// In milliseconds.
+    /// Returns the alert's start, in milliseconds since 1970.
     pub fn since(&self) -> i64 {
         self.alert.starts_at.timestamp_millis()
     }
 }
 
-/// The alerts that match the filter, in any state. Each appears once, for the first of its routes that notifies.
+/// Returns the alerts that match `filter`, in any state. Each appears once, with the first of its routing groups that
+/// notifies.
 pub fn matching<'s>(filter: &Filter, snapshot: &'s Snapshot) -> Vec<Member<'s>> {
     let groups: Vec<Option<&Group>> =
         snapshot.groups.iter().map(|group| filter.matches_group(group).then_some(group)).collect();
@@ -100,7 +101,7 @@ pub struct ListGroup<'s> {
 }
 
 impl<'s> ListGroup<'s> {
-    /// The members that can get a row.
+    /// Returns the first [`ROWS_MAX`] members, which are those that get a row.
     pub fn rows(&self) -> impl Iterator<Item = Member<'s>> {
         self.members.iter().copied().take(ROWS_MAX)
     }
@@ -123,12 +124,13 @@ impl<'s> ListGroup<'s> {
     }
 }
 
-/// Among alerts above a warning, those that nobody is on come first. The others keep their place when they are acknowledged.
+/// Returns a sort rank from the severity's `rank` and the `state`. Above warning, acknowledged alerts come after the
+/// others of their level. Less severe alerts keep their position when they are acknowledged.
 fn urgency(rank: u8, state: AlertState) -> u8 {
     2 * rank + u8::from(rank <= Level::High as u8 && state == AlertState::Acknowledged)
 }
 
-/// The groups of all pages, in no order. `matching` is the result of [`matching`].
+/// Groups the alerts for all pages of the list, in no order. `matching` is the result of the function [`matching`].
 pub fn groups<'s>(query: &ListQuery, snapshot: &'s Snapshot, matching: &[Member<'s>]) -> Vec<ListGroup<'s>> {
     if query.view == View::Routes {
         return snapshot.groups.iter().filter_map(|group| routing_group(&query.filter, snapshot, group)).collect();
@@ -170,9 +172,9 @@ fn routing_group<'s>(filter: &Filter, snapshot: &'s Snapshot, group: &'s Group) 
 /// The part of a sorted list that is on the requested page.
 pub struct Section<T> {
     pub items: Vec<T>,
-    /// Of all pages.
+    /// The number of items on all pages.
     pub total: usize,
-    /// The cursor of the next page.
+    /// The cursor of the next page, or `None` on the last page.
     pub next: Option<SortKey>,
 }
 
@@ -184,7 +186,7 @@ impl<T> Section<T> {
         Section { items: items.into_iter().map(|(_, item)| item).collect(), total, next }
     }
 
-    /// `3 groups`, or `50 of 70 groups` if they have several pages.
+    /// Formats the number of items as `3 groups`, or as `50 of 70 groups` if there are several pages.
     pub fn size(&self, one: &str, many: &str) -> String {
         let total = count(self.total, one, many);
         if self.items.len() == self.total { total } else { format!("{} of {total}", number(self.items.len())) }
@@ -193,9 +195,9 @@ impl<T> Section<T> {
 
 /// The groups of the requested page, with their members in order.
 pub struct GroupPage<'s> {
-    /// Groups with active or acknowledged alerts; with a filter for states, all groups.
+    /// The groups with active or acknowledged alerts, or all groups if the filter selects states.
     pub main: Section<ListGroup<'s>>,
-    /// On the first page only.
+    /// The groups in which all alerts are suppressed. Only the first page has them.
     pub suppressed: Section<ListGroup<'s>>,
 }
 
@@ -217,7 +219,7 @@ impl<'s> GroupPage<'s> {
         page
     }
 
-    /// Counts the suppressed groups that find no room.
+    /// Returns a text that counts the suppressed groups that are not shown, such as `3 more groups`.
     pub fn more_suppressed(&self) -> String {
         count(self.suppressed.total - self.suppressed.items.len(), "more group", "more groups")
     }
@@ -239,11 +241,11 @@ pub fn table<'s>(query: &ListQuery, matching: &[Member<'s>]) -> Section<Member<'
     Section::of(wanted.map(keyed).collect(), query.after.as_ref(), PAGE)
 }
 
-/// Active alerts by severity, and the others by state.
+/// Counts the active alerts by severity, and the suppressed ones by state.
 #[derive(Default)]
 pub struct Counts {
     pub by_severity: SeverityCounts,
-    /// In the order of [`AlertState::SUPPRESSED`].
+    /// The number of alerts in each suppressed state, in the order of [`AlertState::SUPPRESSED`].
     by_state: [usize; 4],
 }
 
@@ -260,7 +262,7 @@ impl Counts {
         counts
     }
 
-    /// The suppressed states that occur.
+    /// Returns each suppressed state that has alerts, with their number.
     pub fn states(&self) -> impl Iterator<Item = (AlertState, usize)> {
         AlertState::SUPPRESSED.into_iter().zip(self.by_state).filter(|(_, n)| *n > 0)
     }

@@ -15,11 +15,11 @@ use crate::{
 /// How the list is laid out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum View {
-    /// By the labels of the routes, each alert once.
+    /// Grouped by the routes' group labels, with each alert listed once.
     Groups,
-    /// The routing groups.
+    /// The routing groups as the dispatcher has them. An alert can be in several.
     Routes,
-    /// One table.
+    /// One table without groups.
     Flat,
     /// Grouped by labels of the user's choice.
     Custom,
@@ -38,14 +38,15 @@ pub struct ListQuery {
     pub filter: Filter,
     pub view: View,
     pub sort: Sort,
-    /// Label names of [`View::Custom`]; none: no grouping.
+    /// The label names by which [`View::Custom`] groups. If empty, all alerts form one group.
     pub group_by: Vec<String>,
-    /// Groups to be opened.
+    /// The ids of the groups that the URL asks to expand.
     pub open: Vec<Fingerprint>,
     pub after: Option<SortKey>,
-    /// The list replaces itself when it changes.
+    /// Whether the list is shown as a wall screen, which replaces itself on every change.
     pub is_wall: bool,
-    /// The id of the silence whose creation the page confirms. Its live updates send it as `created`.
+    /// The id of the silence whose creation this page confirms, if any. The page's live updates pass it on as
+    /// `created`.
     pub created: Option<String>,
 }
 
@@ -53,14 +54,14 @@ pub struct ListQuery {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SortKey {
     rank: u8,
-    /// Newest first.
+    /// The negated start in milliseconds, so that the newest sorts first.
     age: i64,
     name: String,
     id: u64,
 }
 
 impl View {
-    /// The value in URLs; `None` for the default.
+    /// Returns the value of the parameter `view`, or `None` for the default view.
     fn id(self) -> Option<&'static str> {
         match self {
             View::Groups => None,
@@ -72,7 +73,7 @@ impl View {
 }
 
 impl Sort {
-    /// The value in URLs; `None` for the default.
+    /// Returns the value of the parameter `sort`, or `None` for the default order.
     fn id(self) -> Option<&'static str> {
         match self {
             Sort::Severity => None,
@@ -83,7 +84,7 @@ impl Sort {
 }
 
 impl SortKey {
-    /// `since` in milliseconds.
+    /// Builds the key of an alert or group for the order `sort`. `since` is its start, in milliseconds since 1970.
     pub fn new(sort: Sort, rank: u8, since: i64, name: &str, id: Fingerprint) -> Self {
         let (rank, age, name) = match sort {
             Sort::Severity => (rank, -since, String::new()),
@@ -108,7 +109,7 @@ impl SortKey {
     }
 }
 
-/// The first `count` of `items` that come after `after`, in order, and whether there are more.
+/// Reduces `items` to the first `count` after the cursor `after`, in order. Returns whether more items follow.
 pub fn page_of<T>(items: &mut Vec<(SortKey, T)>, after: Option<&SortKey>, count: usize) -> bool {
     if let Some(after) = after {
         items.retain(|(key, _)| key > after);
@@ -179,29 +180,29 @@ impl ListQuery {
         self.filter.items.iter().map(|(text, _)| text.as_str())
     }
 
-    /// The first page of this list, with `values` for the parameter `name`.
+    /// Returns the URL of this list's first page, with the parameter `name` set to `values`.
     fn replacing<'v>(&self, request: &PageRequest, name: &str, values: impl IntoIterator<Item = &'v str>) -> String {
         let others = self.parameters().into_iter().filter(|(other, _)| *other != name);
         let address = others.fold(request.to("alerts"), |to, (other, value)| to.with(other, &value));
         values.into_iter().fold(address, |to, value| to.with(name, value)).done()
     }
 
-    /// The first page of this list.
+    /// Returns the URL of this list's first page.
     pub fn here(&self, request: &PageRequest) -> Address {
         self.fragment(request, "alerts")
     }
 
-    /// The URL of a fragment with the same query.
+    /// Returns the URL of `path` with this list's query parameters.
     pub fn fragment(&self, request: &PageRequest, path: &str) -> Address {
         self.parameters().iter().fold(request.to(path), |to, (name, value)| to.with(name, value))
     }
 
-    /// The list with `text` as its last filter, without a duplicate.
+    /// Returns the URL of this list with `text` as the last term of its filter, without a duplicate.
     pub fn with_filter(&self, request: &PageRequest, text: &str) -> String {
         self.replacing(request, "filter", self.filters().filter(|filter| *filter != text).chain([text]))
     }
 
-    /// The list with these terms in place of its own.
+    /// Returns the URL of this list with `terms` in place of its filter's terms.
     pub fn with_terms(&self, request: &PageRequest, terms: &[String]) -> String {
         self.replacing(request, "filter", terms.iter().map(String::as_str))
     }
@@ -210,7 +211,7 @@ impl ListQuery {
         self.with_filter(request, &matcher_text(MatchOp::Equal, name, value))
     }
 
-    /// The list without its filter number `index`.
+    /// Returns the URL of this list without the filter's term at `index`.
     pub fn without_filter(&self, request: &PageRequest, index: usize) -> String {
         self.replacing(request, "filter", self.filters().take(index).chain(self.filters().skip(index + 1)))
     }

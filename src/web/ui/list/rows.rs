@@ -33,29 +33,29 @@ use crate::{
     },
 };
 
-/// The room for labels in a closed row, in characters.
+/// The width available for labels in a collapsed row, in characters.
 const LABELS_WIDTH: usize = 50;
-/// The room in a group's head for the labels that its alerts share, in characters.
+/// The width available in a group's head for the labels that its alerts share, in characters.
 const SHARED_LABELS_WIDTH: usize = 80;
 
-/// For `line.html`: the columns that groups and alerts have alike.
+/// The columns that a group's head and an alert's row have in common, for `line.html`.
 #[derive(Default)]
 pub struct Line {
-    /// It is critical, and nobody is on it.
+    /// Whether the alert is critical, and neither acknowledged nor suppressed.
     pub is_critical: bool,
     pub mark: Html,
-    /// The word of the severity, unless the mark says it.
+    /// The name of the severity. Empty if the icon in `mark` is enough.
     pub severity: Html,
     /// The alert name, unless the group above shows it. A group's head has its labels here.
     pub name: Option<Html>,
-    /// How many alerts a group has.
+    /// The number of a group's alerts as text, such as `5 alerts`. Empty in an alert's row.
     pub size: String,
     pub text: Html,
-    /// The labels that distinguish it, and how many others it has.
+    /// The labels that distinguish the alert or group. `more_labels` counts those that are left out.
     pub labels: Vec<Html>,
     pub more_labels: usize,
     pub time: Html,
-    /// Its notifications, or why there are none.
+    /// The state of the notifications, or the reason why they are suppressed.
     pub status: Html,
 }
 
@@ -70,29 +70,29 @@ impl Line {
     }
 }
 
-/// For `group.html`.
+/// One group of the list, for `group.html`.
 pub struct GroupView {
     pub id: String,
     pub is_open: bool,
     pub line: Line,
-    /// Without tags.
+    /// The group's name as plain text.
     pub plain_name: String,
-    /// The alert of a group of one. The head of the group is its row.
+    /// The row of the group's alert, if it has only one. The head of the group then serves as that row.
     pub only: Option<RowView>,
     pub rows: Vec<RowView>,
-    /// The rows that a long group folds, and their names.
+    /// The rows that a long group folds away. `rest_names` lists their alert names.
     pub rest: Vec<RowView>,
     pub rest_names: Html,
-    /// The suppressed rows of a group that also has others.
+    /// The suppressed rows of a group that also has firing ones. They are folded separately.
     pub folded: Vec<RowView>,
     pub more: Option<(String, String)>,
     /// URL and text of the link that opens a closed group.
     pub closed: (String, String),
     pub actions: Option<Html>,
     pub why: Option<String>,
-    /// If all alerts are suppressed for one reason, that reason with links.
+    /// If the group is collapsed and all its alerts are suppressed for one reason, that reason with its link.
     pub suppressed: Option<Html>,
-    /// Where its rows come from, for the script.
+    /// The URL from which the script fetches the group's rows.
     pub fragment: String,
 }
 
@@ -100,7 +100,7 @@ pub struct GroupView {
 #[template(path = "group_status.html")]
 struct GroupStatus {
     counts: Counts,
-    /// The size in the head already counts those that are suppressed.
+    /// Whether only some of the alerts fire. The size in the head then already counts the suppressed ones.
     is_mixed: bool,
     status: Html,
 }
@@ -118,20 +118,21 @@ impl GroupStatus {
     }
 }
 
-/// For `row.html`.
+/// One alert of the list, for `row.html`.
 pub struct RowView {
     pub id: String,
     pub line: Line,
-    /// Without tags.
+    /// The alert's name and main label values as plain text, for screen readers.
     pub plain_title: String,
-    /// For the script, which counts the folded rows by name.
+    /// The alert's name, for the script, which counts the folded rows by name.
     pub name: String,
     pub since: Moment,
     /// Why the alert is suppressed, with links.
     pub by_linked: Option<Html>,
     pub annotations: Vec<(Html, Html)>,
     pub labels: Vec<Html>,
-    /// The buttons that change something. Without them, the row cannot be selected either.
+    /// The buttons that change silences. `None` if the user may not silence the alert, and then the row has no checkbox
+    /// either.
     pub actions: Option<Html>,
     pub why: String,
     /// Text and URL of the runbook, the dashboard and the source.
@@ -149,8 +150,8 @@ impl RowWriter<'_> {
         &self.request.time
     }
 
-    /// The members must be in order. `open`: with its rows, of which `few` are in sight besides the critical ones.
-    /// `heads` chooses among the labels of the page's groups.
+    /// Builds the view of `group`, whose members must be sorted. If `open`, the view has rows, of which the critical
+    /// ones and `few` others are visible. `head_chooser` chooses the labels in the group's head.
     pub fn group(&self, group: &ListGroup<'_>, open: bool, few: usize, heads: &Title<'_>) -> GroupView {
         let id = group.id.to_string();
         let first = group.members.first();
@@ -196,7 +197,7 @@ impl RowWriter<'_> {
         members.iter().map(|member| self.row(member.alert, member.group, member.state(), title)).collect()
     }
 
-    /// For a group with more than [`ROWS_MAX`] members.
+    /// Returns the URL of the table view filtered to `group`. A group with more than [`ROWS_MAX`] members links to it.
     fn link_to_table(&self, group: &ListGroup<'_>) -> String {
         let mut address = self.query.here(self.request).with("view", "flat");
         for (name, value) in group.labels.iter() {
@@ -225,7 +226,7 @@ impl RowWriter<'_> {
         }
     }
 
-    /// The parts of a group's head that change with its members. `first` is the most urgent of them.
+    /// Builds the parts of a group's head that change with its members. `first` is the most urgent member.
     pub fn head(&self, group: &ListGroup<'_>, first: Member<'_>, heads: &Title<'_>) -> Line {
         let text = if group.labels.get("alertname").is_some() {
             Html::of(Prose(&cut(&summary(&first.alert.entry.lock().annotations), SUMMARY_MAX)))
@@ -243,7 +244,8 @@ impl RowWriter<'_> {
         }
     }
 
-    /// The strip and the age of `members`. `first` is the most urgent of them.
+    /// Renders the time column of `members`: the strip of recent firings, and the age. `first` is the most urgent
+    /// member.
     fn past(&self, first: Member<'_>, members: &[Member<'_>]) -> Html {
         let time = self.time();
         let firings = members
@@ -262,9 +264,9 @@ impl RowWriter<'_> {
         self.request.to(&format!("why/{}", alert.entry.fingerprint())).done()
     }
 
-    /// The group's counts, and its receivers or why it is suppressed.
+    /// Renders the status column of `group`: its counts, and its receivers or why it is suppressed.
     fn meta(&self, group: &ListGroup<'_>) -> Html {
-        // For a group of one, the mark and the reason say it all.
+        // A group of one needs no counts, because its icon and its reason say the same.
         let counts = if group.members.len() > 1 { Counts::of(&group.members) } else { Counts::default() };
         let status = match self.shared_reason(&group.members) {
             Some(reason) => html!("<span class=\"delivery\">{}</span>", reason.without_link()),
@@ -275,13 +277,14 @@ impl RowWriter<'_> {
         Html::render(&GroupStatus { counts, is_mixed: firing_part(&group.members).is_some(), status })
     }
 
-    /// The reason that all members have. One click can make several silences, which count as one if they read alike.
+    /// Returns the reason why all `members` are suppressed, or `None` if they have no common one. One click can create
+    /// several silences, which count as one reason if their descriptions are equal.
     fn shared_reason(&self, members: &[Member<'_>]) -> Option<Cause> {
         let (first, others) = members.split_first()?;
         let reason = self.reason(*first)?;
         let words = reason.without_link().text().to_owned();
 
-        // Thousands of alerts have few causes, and each is put into words once.
+        // Thousands of alerts have only a few distinct causes, so describe each cause once.
         let mut seen = HashSet::new();
         let mut distinct = others
             .iter()
@@ -291,7 +294,7 @@ impl RowWriter<'_> {
             .then_some(reason)
     }
 
-    /// The state of a suppressed alert and its cause.
+    /// Returns the state of a suppressed alert with its cause, or `None` if the alert is active.
     pub fn reason(&self, member: Member<'_>) -> Option<Cause> {
         let state = member.state();
         if state == AlertState::Active {
@@ -305,7 +308,8 @@ impl RowWriter<'_> {
         Some(cause.led_by(Icon(state.id(), "suppressed")))
     }
 
-    /// For the table: why the alert is suppressed, or else the delivery state of each receiver.
+    /// Renders the status cell of the table view: why the alert is suppressed, or else the delivery state of each
+    /// receiver.
     pub fn status_cell(&self, member: Member<'_>) -> Html {
         match self.reason(member) {
             Some(reason) => html!("<span class=\"suppressed\">{}</span>", reason),
@@ -319,7 +323,7 @@ impl RowWriter<'_> {
         let text = RowText::of(alert.labels(), &content.annotations);
         let (pairs, more_labels) = title.fitting(alert.labels(), &text, LABELS_WIDTH);
 
-        // A row is never empty.
+        // Show the name if the row would otherwise be empty.
         let name = title.name(alert.labels()).or((text.is_empty() && pairs.is_empty()).then(|| alert.name()));
         let values = text.stressed().chain(pairs.first().map(|(_, value)| *value));
         let plain_title = values.fold(alert.name().to_owned(), |title, value| format!("{title} {value}"));
@@ -360,18 +364,18 @@ impl RowWriter<'_> {
     }
 }
 
-/// The text of the link to the alerts of a group that have no row.
+/// Returns the text of the link from a group to the table view. `alerts` is the number of its alerts that have no row.
 pub fn beyond_rows(alerts: usize) -> String {
     if alerts == 0 { "as a table".to_owned() } else { format!("and {} more, as a table", number(alerts)) }
 }
 
-/// How many of a group's alerts count as firing above the list, if only some do.
+/// Returns the number of `members` that count as firing, or `None` if all or none of them do.
 fn firing_part(members: &[Member<'_>]) -> Option<usize> {
     let firing = members.iter().filter(|member| member.is_firing() && !member.is_heartbeat()).count();
     (firing > 0 && firing < members.len()).then_some(firing)
 }
 
-/// `5 alerts`, or `4 firing, 1 inhibited`.
+/// Formats the size of a group as `5 alerts`, or as `4 firing, 1 inhibited` if only some fire.
 fn size(members: &[Member<'_>]) -> String {
     let Some(firing) = firing_part(members) else { return count(members.len(), "alert", "alerts") };
 
@@ -393,7 +397,8 @@ fn alert_name(name: &str) -> Html {
     }
 }
 
-/// The alert name if it is a group label, then the other group labels, of which `heads` may choose some.
+/// Renders a group's name: the `alertname` if it is a group label, then the other group labels that `head_chooser`
+/// chooses.
 pub fn group_name(group: &ListGroup<'_>, heads: &Title<'_>) -> Html {
     if group.labels.is_empty() {
         return html!("<span class=\"dim\">No group labels</span>");
@@ -405,7 +410,8 @@ pub fn group_name(group: &ListGroup<'_>, heads: &Title<'_>) -> Html {
     join(name.into_iter().chain(pairs.into_iter().map(tinted_label)).chain(more), " ")
 }
 
-/// The names of a group's first members, the most urgent first, so that a closed group hides none of those.
+/// Lists the alert names of a group's first members, the most urgent first, so that a collapsed group hides no urgent
+/// name.
 fn member_names(group: &ListGroup<'_>) -> Html {
     let mut seen = HashSet::new();
     let firsts = group.rows().filter(|member| seen.insert(member.alert.name()));
@@ -415,7 +421,7 @@ fn member_names(group: &ListGroup<'_>) -> Html {
     }))
 }
 
-/// The most frequent comes first.
+/// Lists the alert names of `members` with their counts, the most frequent first.
 fn counted_names(members: &[Member<'_>]) -> Html {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     for name in members.iter().map(|member| member.alert.name()).filter(|name| !name.is_empty()) {
@@ -427,7 +433,7 @@ fn counted_names(members: &[Member<'_>]) -> Html {
     listing(counts.into_iter().map(|(name, n)| html!("{}{}", bdi(&cut(name, 60)), (n > 1).then(|| format!(" ×{n}")))))
 }
 
-/// Equal values have the same colour, so that the eye finds what rows share.
+/// Renders a label in a colour that depends on its value, so that equal values in different rows are easy to spot.
 fn tinted_label((name, value): (&str, &str)) -> Html {
     let tint = xxhash_rust::xxh64::xxh64(value.as_bytes(), 0) % 8;
     html!("<span data-tint=\"{}\">{}</span>", tint, label(name, &cut(value, VALUE_MAX)))

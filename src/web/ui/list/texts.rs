@@ -1,4 +1,5 @@
-//! The text of a row. It depends on the row's alert alone, so it stays while other alerts come and go.
+//! The text of a row, taken from the alert's annotations. It depends on that alert alone, so it is stable while other
+//! alerts come and go.
 
 use std::ops::Range;
 
@@ -13,18 +14,21 @@ use crate::{
     },
 };
 
-/// Bytes of a text within which a value stands for its label. A later one is too hard to find.
+/// The number of bytes at the start of a text in which a label's value can replace showing the label. A later
+/// occurrence is too hard to spot.
 const IN_SIGHT: usize = 100;
-/// Characters of a text with such a value. The style sheet never cuts that text, so it has to be short.
+/// The maximum number of characters of a text that has highlighted values. The style sheet never truncates such a text,
+/// so it has to be short.
 const UNCUT_MAX: usize = 200;
-/// A shorter value may be in a text by chance.
+/// The minimum length in bytes of a value that is searched in a text. A shorter value may occur by chance.
 const VALUE_MIN: usize = 4;
 
-/// The summary. If that is short and does not name the affected thing, the description follows it.
+/// The text of a row: the alert's summary. If that is short and does not name the affected object, the description
+/// follows it.
 #[derive(Default)]
 pub struct RowText {
     text: String,
-    /// Where the text has the values that name the affected thing, in order.
+    /// The sorted byte ranges of `text` that hold values naming the affected object.
     subjects: Vec<Range<usize>>,
 }
 
@@ -72,7 +76,7 @@ impl RowText {
         !self.subjects.is_empty()
     }
 
-    /// The values that stand out in the text, so that no label beside it has to repeat them.
+    /// Returns the label values that are highlighted in the text. The labels beside the text need not repeat them.
     pub fn stressed(&self) -> impl Iterator<Item = &str> {
         self.subjects.iter().filter_map(|place| self.text.get(place.clone()))
     }
@@ -81,7 +85,7 @@ impl RowText {
         self.stressed().any(|stressed| stressed == value)
     }
 
-    /// Whether the value is in a text that is never cut.
+    /// Whether the text contains `value` and has highlights, which means that the style sheet never truncates it.
     pub fn says(&self, value: &str) -> bool {
         self.names_subject() && find_word(&self.text, value).is_some()
     }
@@ -99,7 +103,8 @@ impl RowText {
         html
     }
 
-    /// For the opened row: the annotations that become buttons, and those that its line does not show.
+    /// Returns what the expanded row shows: the annotations that become buttons, and those that the collapsed row does
+    /// not show in full.
     pub fn body(&self, annotations: &Labels) -> (Vec<(&'static str, String)>, Labels) {
         let (links, others) = split_annotations(annotations);
         let summary = summary(annotations);
@@ -110,7 +115,7 @@ impl RowText {
                 return value == summary && !self.text.starts_with(value);
             }
 
-            // The line has neither links nor line breaks.
+            // The collapsed row shows neither links nor line breaks.
             let is_plain = !value.contains("://") && !value.contains('\n');
             !(is_plain && description(annotations) == Some(value) && self.text.ends_with(value))
         };
@@ -118,7 +123,8 @@ impl RowText {
     }
 }
 
-/// Many public rules end it with a dump of `$labels`, which is left to the opened row.
+/// Returns the annotation `description`, or else `message`. Many public rules end it with a dump of `$labels`, which is
+/// cut off here and left to the expanded row.
 fn description(annotations: &Labels) -> Option<&str> {
     let texts = ["description", "message"].into_iter().filter_map(|name| annotations.get(name));
     let text = texts.map(str::trim).find(|text| !text.is_empty())?;
@@ -127,7 +133,8 @@ fn description(annotations: &Labels) -> Option<&str> {
     (!prose.is_empty()).then_some(prose)
 }
 
-/// The first place where `value` is not a part of a longer name or number, as `db-1` is of `db-12` and `db-1.example`.
+/// Returns the first occurrence of `value` in `text` that is not part of a longer name or number, as `db-1` is part of
+/// `db-12` and `db-1.example`.
 fn find_word(text: &str, value: &str) -> Option<Range<usize>> {
     if value.len() < VALUE_MIN {
         return None;
@@ -142,7 +149,7 @@ fn find_word(text: &str, value: &str) -> Option<Range<usize>> {
     text.match_indices(value).map(|(start, _)| start..start + value.len()).find(is_whole)
 }
 
-/// Whether these characters beside a word make it a longer one.
+/// Whether the characters `beside` a word, read away from it, make it part of a longer word.
 fn continues(mut beside: impl Iterator<Item = char>) -> bool {
     match beside.next() {
         Some('-' | '_' | '.' | ':') => beside.next().is_some_and(char::is_alphanumeric),

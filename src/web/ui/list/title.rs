@@ -12,30 +12,30 @@ use crate::{
     web::ui::shared::naming::{HOSTS, SCOPES, affected, identifying, is_subject, is_technical},
 };
 
-/// Labels in a closed row.
+/// The usual maximum number of labels in a collapsed row.
 const ROW_LABELS: usize = 3;
-/// Shared labels in the head of a group.
+/// The maximum number of shared labels in the head of a group.
 const HEAD_LABELS: usize = 4;
 
-/// Chooses the labels of rows.
+/// Chooses which labels to show in a row or a group's head, by comparing it with the other rows.
 #[derive(Default)]
 pub struct Title<'s> {
     /// Names of labels that are not shown.
     hidden: Vec<&'s str>,
-    /// How many of the rows have each label.
+    /// The number of rows that have each name-value pair.
     counts: HashMap<(&'s str, &'s str), usize>,
     rows: Vec<&'s Labels>,
-    /// If the rows are groups, the first alert of each.
+    /// If the rows are groups, the labels of each group's first alert.
     firsts: Vec<&'s Labels>,
 }
 
 impl<'s> Title<'s> {
-    /// Prefers the labels that few of `rows` share.
+    /// Creates a chooser for `rows`. It prefers the labels that few of them share.
     pub fn among(rows: &[Member<'s>]) -> Self {
         Title::of_labels(rows.iter().map(|member| member.alert.labels()).collect())
     }
 
-    /// For the heads of these groups.
+    /// Creates a chooser for the heads of `groups`.
     pub fn among_groups(groups: impl Iterator<Item = &'s ListGroup<'s>>) -> Self {
         let (rows, firsts) =
             groups.filter_map(|group| Some((&group.labels, group.members.first()?.alert.labels()))).unzip();
@@ -50,8 +50,8 @@ impl<'s> Title<'s> {
         Title { hidden: Vec::new(), counts, rows, firsts: Vec::new() }
     }
 
-    /// The labels of a group's head, and how many more it has. A group of one also has those labels of its
-    /// alert that its `text` lacks.
+    /// Returns the labels to show in the head of `group`, and the number left out. A group of one also shows the main
+    /// labels of its alert that `text` does not mention.
     pub fn of_head<'l>(
         &self,
         group: &'l ListGroup<'_>,
@@ -79,7 +79,8 @@ impl<'s> Title<'s> {
             let is_new = !added.contains(pair) && !text.says(pair.1) && group.labels.get(pair.0).is_none();
             differs && is_new && !is_technical(labels, **pair) && !SCOPES.contains(&pair.0)
         };
-        // A host alone may be an exporter, and then it takes a topic and its partition to name the thing.
+        // A host alone may be just the exporter. Two more labels, such as a topic and its partition, may then be needed
+        // to name the object.
         let has_only_hosts = added.iter().all(|(name, _)| HOSTS.contains(name));
         let further = Vec::from_iter(own.iter().filter(is_telling).take(1 + usize::from(has_only_hosts)));
 
@@ -90,8 +91,8 @@ impl<'s> Title<'s> {
         (pairs, more)
     }
 
-    /// The labels that all alerts of a group share and that its rows leave out, such as a topic or a table. Those that
-    /// few other groups have come first, and the first one is returned even if it does not fit into `width`.
+    /// Returns the labels that all alerts of `group` share and that its rows leave out, such as a topic or a table. The
+    /// labels that few other groups have come first. The first label is returned even if it does not fit into `width`.
     pub fn shared_by<'l>(&self, group: &ListGroup<'l>, width: usize) -> Vec<(&'l str, &'l str)> {
         let [first, others @ ..] = group.members.as_slice() else { return Vec::new() };
         let labels = first.alert.labels();
@@ -115,13 +116,13 @@ impl<'s> Title<'s> {
         pairs
     }
 
-    /// Shows no label of these names.
+    /// Makes the chooser leave out the labels in `names`.
     pub fn hiding(mut self, names: impl IntoIterator<Item = &'s str>) -> Self {
         self.hidden.extend(names);
         self
     }
 
-    /// Also leaves out what the head of the group shows.
+    /// Creates a chooser for the rows of `group`. It leaves out the group labels, which the head shows.
     pub fn of(group: &'s ListGroup<'s>) -> Self {
         Title::among(group.members.get(..ROWS_MAX).unwrap_or(&group.members)).hiding(group.labels.names())
     }
@@ -131,8 +132,8 @@ impl<'s> Title<'s> {
         if self.hidden.contains(&"alertname") { None } else { labels.get("alertname") }
     }
 
-    /// The labels that fit into `width` characters beside `text`, and how many more the alert has. The affected
-    /// thing, its host, and what tells it from the other rows are shown even if they do not fit.
+    /// Returns the labels that fit into `width` characters beside `text`, and the number left out. The affected object,
+    /// its host, and the labels that distinguish the row are returned even if they do not fit.
     pub fn fitting<'l>(&self, labels: &'l Labels, text: &RowText, width: usize) -> (Vec<(&'l str, &'l str)>, usize) {
         let mut alike = self.rows.clone();
         alike.retain(|other| other.get("alertname") == labels.get("alertname"));
@@ -156,7 +157,8 @@ impl<'s> Title<'s> {
                 return false;
             }
 
-            // An exporter's host must not push out the things that it watches.
+            // A shared host uses up no width, so that an exporter's host does not push out the objects that it
+            // monitors.
             let is_shared_host = is_needed && alike.len() == before && HOSTS.contains(&name);
             if is_shared_host {
                 return true;
@@ -176,7 +178,7 @@ impl<'s> Title<'s> {
         (pairs, more)
     }
 
-    /// The labels of a row, the most telling first.
+    /// Returns the candidate labels of a row, the most informative first.
     fn labels<'l>(&self, labels: &'l Labels, affected: &[(&str, &str)]) -> Vec<(&'l str, &'l str)> {
         let shared_by = |pair: (&str, &str)| self.counts.get(&pair).copied().unwrap_or(0);
         let differs = |pair: &(&str, &str)| shared_by(*pair) < self.rows.len();
@@ -194,14 +196,15 @@ impl<'s> Title<'s> {
     }
 }
 
-/// Whether the mark and the age in the head of a group, which are those of `first`, stand for this member too.
+/// Whether `member` has the severity, state and name of `first`. The icon and age in a group's head are those of
+/// `first`, and then represent `member` too.
 pub fn is_like(first: Member<'_>, member: &Member<'_>) -> bool {
     member.alert.severity == first.alert.severity
         && member.state() == first.state()
         && member.alert.name() == first.alert.name()
 }
 
-/// The earliest start among the members that are like `first`.
+/// Returns the earliest start among the `members` that are like `first`. See [`is_like`].
 pub fn since(first: Member<'_>, members: &[Member<'_>]) -> Time {
     members.iter().fold(first.alert.starts_at, |since, member| {
         if member.alert.starts_at < since && is_like(first, member) { member.alert.starts_at } else { since }

@@ -1,4 +1,4 @@
-//! What all rows of one list are made from.
+//! The inputs that all rows of one list share.
 
 use super::list_query::ListQuery;
 use crate::{
