@@ -1,9 +1,9 @@
-//! Why an empty list on this node may not mean that nothing fires.
+//! Finds reasons why this node may lack alerts, so that an empty list need not mean that nothing fires.
 
 use super::full;
 use crate::web::ui::{context::Context, layout::Layout};
 
-/// `None` if this node knows no such reason.
+/// Returns why this node may lack alerts, or `None` if it knows of no reason.
 pub fn reason(cx: &Context<'_>, layout: &Layout) -> Option<String> {
     if layout.shadow.as_ref().is_some_and(|(_, standing)| standing.is_out_of_date) {
         return Some("its Alertmanager cannot be read".to_owned());

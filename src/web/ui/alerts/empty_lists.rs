@@ -31,9 +31,9 @@ use crate::{
     },
 };
 
-/// Values compared to correct a typo.
+/// The maximum number of label values that are compared to correct a typo.
 const VALUES_MAX: usize = 2_000;
-/// Heartbeats that get a line when they have run out.
+/// The maximum number of expired heartbeats that are listed.
 const HEARTBEATS_MAX: usize = 3;
 
 #[derive(Template)]
@@ -71,12 +71,12 @@ struct NoMatch<'a> {
     unfiltered: String,
 }
 
-/// An item of a filter that leaves no alert.
+/// One term of a filter that matches no alert, with ways to change it.
 struct Unmatched {
     shown: Html,
-    /// The URL of the list without it, and the number of alerts there.
+    /// The URL of the list without this term, and the number of alerts in that list.
     without: Option<(String, String)>,
-    /// A link to a similar label, and the number of its alerts.
+    /// A link to a label with a similar value, and the number of alerts that have it.
     meant: Option<(Html, String)>,
 }
 
@@ -94,7 +94,7 @@ pub fn unknown_labels(query: &ListQuery, alerts: &[Member<'_>]) -> Vec<Html> {
     unknown.take(3).map(note).collect()
 }
 
-/// A note for each invalid filter. The other filters still apply.
+/// Returns a note for each invalid term of the filter. The other terms still apply.
 pub fn mistakes(query: &ListQuery) -> Vec<Html> {
     let note = |(text, error): (&str, &MatcherError)| {
         let why = unfinished_pattern(error).unwrap_or_else(|| error.to_string());
@@ -103,7 +103,7 @@ pub fn mistakes(query: &ListQuery) -> Vec<Html> {
     query.filter.bad().map(note).collect()
 }
 
-/// A warning while this node has not settled and therefore does not notify.
+/// Returns a warning if this node has not settled yet. It sends nothing until it has exchanged state with its peers.
 pub fn catching_up(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> Option<Html> {
     if cluster.settled {
         return None;
@@ -143,7 +143,7 @@ pub fn all_clear(writer: &RowWriter<'_>, layout: &Layout, last_received_at: Opti
     verdict("", Icon("ok", "good"), title, &body)
 }
 
-/// Whether the list has no filter, and nothing but heartbeats fires.
+/// Whether the list has no filter, and no alerts but heartbeats fire.
 pub fn is_quiet(query: &ListQuery, members: &[Member<'_>]) -> bool {
     query.filter.is_empty() && members.iter().all(|member| !member.is_firing() || member.is_heartbeat())
 }
@@ -164,7 +164,8 @@ pub fn filtered_wall(writer: &RowWriter<'_>, layout: &Layout, last_received_at: 
     verdict(" q", Icon("info", "suppressed"), title, &body)
 }
 
-/// The headline of a wall screen, or of a quiet list without a filter, after a heartbeat has run out.
+/// Returns the warning that heartbeats have expired, if any have. Only a wall screen shows it, and an unfiltered list
+/// on which no alerts but heartbeats fire.
 pub fn heartbeats_ran_out(writer: &RowWriter<'_>, layout: &Layout, members: &[Member<'_>]) -> Option<Html> {
     let RowWriter { query, request, .. } = *writer;
     if !query.is_wall && !is_quiet(query, members) {
@@ -195,7 +196,8 @@ pub fn heartbeats_ran_out(writer: &RowWriter<'_>, layout: &Layout, members: &[Me
     Some(verdict(" w", Icon("wait", "warn"), html!("{} Alerts may be missing.", Shown(&title)), &body))
 }
 
-/// For a filter that matches nothing, if a bare word follows a value without quotes. Only its text decides.
+/// Suggests quotes if a bare word follows an unquoted value, as in `team=db disk`. It is for a filter that matches
+/// nothing, and looks only at the filter's text.
 pub fn quoting_hint(writer: &RowWriter<'_>) -> Option<Html> {
     let RowWriter { query, request, .. } = *writer;
     if query.filter.words().is_empty() {
@@ -224,7 +226,8 @@ fn doubt_line(writer: &RowWriter<'_>, layout: &Layout) -> Option<Html> {
     doubt::reason(&writer.cx, layout).map(|why| html!("<p>This node may lack alerts: {}.</p>", Shown(&why)))
 }
 
-/// How far a quiet list can be trusted.
+/// Returns the lines that say how far an empty list can be trusted: whether this node may lack alerts, and when it last
+/// received one.
 fn grounds(writer: &RowWriter<'_>, layout: &Layout, last_received_at: Option<Time>) -> Html {
     let time = &writer.request.time;
     let doubt = doubt_line(writer, layout);
@@ -237,7 +240,7 @@ fn verdict(class: &str, icon: Icon, title: impl Piece, body: &Html) -> Html {
     html!("<div class=\"verdict{}\">{}<h2 class=\"big\">{}</h2><div>{}</div></div>", class, icon, title, body)
 }
 
-/// Shown instead of an empty list. `url` is this server's.
+/// Returns the note that is shown instead of an empty list. `url` is this server's URL, for the setup instructions.
 pub fn nothing(last_received_at: Option<Time>, writer: &RowWriter<'_>, layout: &Layout, url: &str) -> Html {
     if !writer.query.filter.is_empty() {
         return nothing_matches(writer);
@@ -295,7 +298,8 @@ fn unmatched(writer: &RowWriter<'_>, index: usize) -> Unmatched {
     Unmatched { shown, without: Some((href, number(others.len()))), meant: meant(writer, index, &others) }
 }
 
-/// Corrects a typo in the filter's item `index`, by the alerts that the other items leave.
+/// Suggests a correction of the filter's term at `index`, as a link and its number of alerts. `alerts` are those that
+/// the other terms match.
 fn meant(writer: &RowWriter<'_>, index: usize, alerts: &[&ShownAlert]) -> Option<(Html, String)> {
     let items = &writer.query.filter.items;
     let (_, Item::Matcher(typed)) = &items[index] else { return None };
@@ -315,7 +319,8 @@ fn meant(writer: &RowWriter<'_>, index: usize, alerts: &[&ShownAlert]) -> Option
     Some((Html::of(LabelLink { name, value, href: &href }), number(matching)))
 }
 
-/// The value of a label that is most like a mistyped one, if it is like it at all.
+/// Returns the value of the label `name` among `alerts` that is closest to the mistyped `value`, or `None` if none is
+/// close enough.
 fn nearest<'s>(alerts: &[&'s ShownAlert], name: &str, value: &str) -> Option<&'s str> {
     let mut values: Vec<&str> = alerts.iter().filter_map(|alert| alert.labels().get(name)).collect();
     values.sort_unstable();

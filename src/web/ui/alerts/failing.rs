@@ -9,7 +9,7 @@ use crate::web::ui::{
     snapshot::failing::FailingReceiver,
 };
 
-/// Receivers that the headline names.
+/// The maximum number of receivers that the headline names.
 const NAMED_MAX: usize = 4;
 
 #[derive(Template)]
@@ -17,7 +17,7 @@ const NAMED_MAX: usize = 4;
 struct Headline<'a> {
     root: &'a str,
     title: String,
-    /// Each with its URL on the Status page, its number of alerts, and its error.
+    /// The named receivers, each with its URL on the Status page, its count of alerts, and its error.
     named: Vec<(&'a FailingReceiver, String, String, String)>,
     more: usize,
 }

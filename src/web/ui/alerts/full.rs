@@ -1,5 +1,4 @@
-//! The headline of the Alerts page while the memory for alerts is full, so that nobody takes the list for all that
-//! fires.
+//! The headline of the Alerts page while the memory for alerts is full. It warns that the list is incomplete.
 
 use askama::Template;
 use chrono::TimeDelta;
@@ -10,7 +9,7 @@ use crate::{
     web::ui::html::{self, Html},
 };
 
-/// Senders post again within this time.
+/// How long the headline stays after the memory was last full. Senders post their alerts again within this time.
 const SHOWN_FOR: TimeDelta = TimeDelta::minutes(5);
 
 #[derive(Template)]
@@ -20,7 +19,7 @@ struct Headline {
     largest: Option<String>,
 }
 
-/// Empty if all alerts have found room lately.
+/// Renders the headline. It is empty unless the memory was full within [`SHOWN_FOR`].
 pub fn headline(usage: Usage, now: Time) -> Html {
     if usage.full_at.is_none_or(|at| now - at > SHOWN_FOR) {
         return Html::default();

@@ -1,4 +1,5 @@
-//! Alerts that fire when all is well. The wall screen names them, and does not count them as firing.
+//! Heartbeats, which are alerts that fire when all is well. The wall screen names them, and does not count them as
+//! firing.
 
 use std::collections::BTreeSet;
 
@@ -25,18 +26,18 @@ pub fn take<'s>(query: &ListQuery, members: &mut Vec<Member<'s>>) -> BTreeSet<&'
     names
 }
 
-/// The heartbeats that are no longer posted and that nobody has silenced, each with its end, the oldest first.
+/// Returns the end and the labels of each heartbeat that has expired and is not silenced, the oldest first.
 ///
-/// A dead Prometheus concerns every team's screen. So the filter leaves a heartbeat out only by a label that tells its
-/// sender, such as `cluster`. Garbage collection keeps such a heartbeat for `--data.retention` (`app::maintenance`),
-/// or until the node restarts.
+/// A dead Prometheus concerns every team's screen. So `filter` excludes a heartbeat only by a label that identifies its
+/// sender, such as `cluster`. Garbage collection keeps an expired heartbeat for `--data.retention`
+/// (`app::maintenance`), or until the node restarts.
 pub fn ran_out(cx: &Context<'_>, filter: &Filter) -> Vec<(Time, Labels)> {
     let expected = Expectations::of(&cx.config.route);
     let held = cx.held();
     let now = cx.snapshot.now;
 
     let is_heartbeat = |labels: &Labels| match expected.alarm_labels(labels) {
-        // Once it is raised, `ExpectedAlertMissing` speaks for the heartbeat.
+        // Once `ExpectedAlertMissing` is raised, that alert reports the missing heartbeat.
         Some(alarm) => cx.stored_alert(alarm.fingerprint()).is_none(),
         None => labels.get("alertname").is_some_and(has_heartbeat_name),
     };

@@ -37,16 +37,18 @@ use crate::{
     },
 };
 
-/// Ids read from one request: more than a page shows, and few enough for the URL limits of proxies.
+/// The maximum number of ids read from one query parameter. It is more than a page shows, and few enough for the URL
+/// limits of proxies.
 const NAMED_MAX: usize = 400;
-/// In a longer list, the counts by label stay as the page was loaded. They would double the cost of an update.
+/// The maximum number of alerts for which the counts by label are updated live. In a longer list they stay as the page
+/// was loaded, because they would double the cost of an update.
 const FACETS_ALERTS_MAX: usize = 2_000;
 
 #[derive(Template)]
 #[template(path = "live.html")]
 struct LiveFragment {
     overview: Overview,
-    /// The counts by label were left out, though the list may have some.
+    /// Whether the counts by label were not computed, so that the page keeps those that it has.
     keeps_facets: bool,
     layout: Layout,
     list: LiveList,
@@ -55,24 +57,25 @@ struct LiveFragment {
 #[derive(Default)]
 struct LiveList {
     groups: Vec<LiveGroup>,
-    /// Of the table.
+    /// The rows of the table view. Empty in other views.
     rows: Vec<LiveAlert>,
-    /// The counts below the list.
+    /// The count below the list, such as `50 of 70 groups`.
     size: String,
     more_suppressed: String,
 }
 
 struct LiveGroup {
     id: String,
-    /// False if the group still exists but has moved to another page.
+    /// Whether the group is on the requested page. False if it still exists but has moved to another page.
     is_listed: bool,
-    /// `None` if the browser shows none of its alerts.
+    /// The group's current head. `None` if the browser shows neither the group nor any of the alerts that the head
+    /// would describe.
     head: Option<LiveHead>,
-    /// The head is about `alerts` alone.
+    /// Whether the head describes only `alerts`, rather than all alerts of the group.
     is_of_rows: bool,
-    /// Those that the browser shows, in this group or in another.
+    /// The group's alerts that the browser shows, under this group or under another.
     alerts: Vec<LiveAlert>,
-    /// The number of all its alerts.
+    /// The number of all alerts in the group.
     size: usize,
 }
 
@@ -80,7 +83,7 @@ struct LiveHead {
     line: Line,
     is_firing: bool,
     since: Moment,
-    /// Counts the alerts of the group that have no row.
+    /// The text of the link that counts the group's alerts without a row.
     beyond: String,
     actions: Html,
     why: String,
@@ -93,7 +96,7 @@ struct LiveAlert {
     is_urgent: bool,
     text: Html,
     annotations: Vec<(Html, Html)>,
-    /// Why the alert is suppressed; in the table, also its delivery state.
+    /// Why the alert is suppressed. In the table view, an active alert has its delivery state here.
     by: Html,
     actions: Html,
 }
@@ -101,7 +104,7 @@ struct LiveAlert {
 /// The groups and alerts that the browser shows.
 struct Shown {
     groups: HashSet<Fingerprint>,
-    /// The groups whose rows are all in `alerts`.
+    /// The groups for which the browser has listed every row in `alerts`.
     with_rows: HashSet<Fingerprint>,
     alerts: HashSet<Fingerprint>,
 }
@@ -149,7 +152,7 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     html_answer(StatusCode::OK, format!("<div data-version=\"{version}\">{text}</div>"))
 }
 
-/// The groups of the page, and those that have moved off it.
+/// Builds the update for the groups of the page, and for shown groups that have moved to another page.
 fn groups<'s>(writer: &RowWriter<'s>, shown: &Shown, matching: &[Member<'s>]) -> LiveList {
     let all = grouping::groups(writer.query, writer.snapshot, matching);
     let mut off_page: Vec<_> = all.iter().filter(|group| shown.groups.contains(&group.id)).cloned().collect();
@@ -202,7 +205,7 @@ fn group(
     }
 }
 
-/// The rows of the page, and those that have moved off it.
+/// Builds the update for the table rows of the page, and for shown rows that have moved to another page.
 fn table(writer: &RowWriter<'_>, shown: &Shown, matching: &[Member<'_>]) -> LiveList {
     let page = grouping::table(writer.query, matching);
     let listed = &page.items;

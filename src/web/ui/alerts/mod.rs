@@ -37,10 +37,10 @@ use super::{
 };
 use crate::{alert::Fingerprint, base::clock::Time, pipeline::dispatch::Dispatcher, web::api::Answer};
 
-/// With up to this many alerts, all groups are open.
+/// The maximum number of alerts for which all groups start open.
 const SHORT_LIST_MAX: usize = 50;
-/// A longer list opens only groups in which all alerts are critical, and only this many rows, so that the first screen
-/// shows many groups.
+/// The maximum number of rows that start open in a longer list, so that the first screen shows many groups. Only groups
+/// in which all alerts are critical are opened.
 const CRITICAL_ROWS_MAX: usize = 10;
 /// The width of the table's column for labels, in characters. The first label is shown even if it is wider.
 const TABLE_LABELS_WIDTH: usize = 31;
@@ -55,17 +55,18 @@ struct AlertsPage<'a> {
     list: List,
     next: Option<String>,
     first: Option<String>,
-    /// The URL of this list, without page and wall-screen mode.
+    /// The URL of this list's first page, without wall-screen mode.
     view_url: String,
     /// `--web.external-url`, if it was given.
     external_url: Option<&'a str>,
     live: String,
     is_wall: bool,
-    /// Only heartbeats fire on a short list, so the script keeps the notes current: one of them may run out.
+    /// Whether the list is short and only heartbeats fire. The script then keeps the notes current, because a heartbeat
+    /// may expire.
     has_only_heartbeats: bool,
-    /// The wall screen has no filter bar, so it shows the filter as text.
+    /// The filter as text, for the wall screen, which has no filter bar.
     wall_filter: String,
-    /// Their names, on the wall screen.
+    /// The names of the active heartbeats, for the wall screen.
     heartbeats: Html,
     wall_toggle: String,
 }
@@ -76,13 +77,13 @@ struct Bar {
     receivers: Receivers,
     /// Hidden fields of the form.
     kept: Vec<(&'static str, String)>,
-    /// Name, URL, and whether it is the current one.
+    /// The links to the views, each as name, URL and whether it is the current view.
     views: Vec<(&'static str, String, bool)>,
     silence: Option<String>,
-    /// Why the filter cannot become a silence.
+    /// Why the filter cannot be turned into a silence, if it cannot.
     no_silence: Option<&'static str>,
     suggest: String,
-    /// The labels of the custom grouping.
+    /// The comma-separated label names of the custom grouping. `None` in other views.
     custom: Option<String>,
 }
 
@@ -92,7 +93,7 @@ struct List {
     suppressed: Option<Suppressed>,
     table: Option<Table>,
     wall: wall::Wall,
-    /// How many groups or rows there are, and their order.
+    /// The footer: the number of groups or rows, and a description of their order.
     foot: Option<(String, &'static str)>,
     next: Option<SortKey>,
 }
@@ -193,7 +194,7 @@ pub fn page(
     render(StatusCode::OK, &page)
 }
 
-/// The rows of one group, for the script.
+/// Responds with the rows of one group, which the script fetches when the group is opened.
 pub fn group_rows(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let query = ListQuery::read(request, cx.mode);
@@ -236,7 +237,8 @@ fn filter_bar(cx: &Context<'_>, query: &ListQuery) -> Bar {
     }
 }
 
-/// The part of the filter that a silence cannot keep. Without it, the silence would match more than the list shows.
+/// Returns why `filter` cannot be turned into a silence, or `None` if it can. A silence cannot select by word, receiver
+/// or state, so it would match more than the list shows.
 fn lost_in_silence(filter: &Filter) -> Option<&'static str> {
     let all_states = [AlertState::Active, AlertState::Silenced, AlertState::Inhibited, AlertState::Muted];
     let hides_states = !filter.states.is_empty() && !all_states.iter().all(|state| filter.states.contains(state));

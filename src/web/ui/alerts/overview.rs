@@ -1,5 +1,5 @@
-//! What stands above the list of alerts and covers all its pages: failing receivers, and counts by severity, state and
-//! label.
+//! The overview above the list of alerts, which covers all its pages: failing receivers, and counts by severity, state
+//! and label. The counts of one label's values are a *facet*.
 
 use std::{cmp::Reverse, collections::HashMap};
 
@@ -21,39 +21,41 @@ use crate::{
     },
 };
 
-/// A shorter list needs no counts by label.
+/// The minimum number of alerts for which counts by label are shown.
 const FACETS_FROM: usize = 10;
 const FACETS_MAX: usize = 5;
 const FACET_VALUES_MAX: usize = 6;
-/// Characters of the values of one label: two lines on a phone. Two values are always shown.
+/// The maximum total number of characters of one label's values, which is two lines on a phone. Two values are always
+/// shown.
 const FACET_WIDTH: usize = 64;
-/// Alerts sampled to choose the labels. The counts are exact.
+/// The number of alerts that are sampled to choose the labels. The counts themselves are exact.
 const SAMPLE: usize = 500;
 /// Labels that people filter by, best first.
 const PREFERRED: [&str; 7] = ["team", "cluster", "env", "environment", "namespace", "service", "alertname"];
-/// Alerts of each serious level that the script compares to find new ones.
+/// The maximum number of critical alerts, and of high ones, that the script compares to find new ones.
 const NEWEST_MAX: usize = 50;
 
-/// For `sum.html`, `facets.html` and `critical.html`.
+/// The headlines and counts above the list, for `sum.html`, `facets.html` and `critical.html`.
 pub struct Overview {
     pub failing: Html,
     pub title: String,
-    /// What a count of zero covers, unless that is everything.
+    /// Words that qualify a count of zero, such as ` on this node`. Empty if the count needs no qualification.
     pub scope: &'static str,
     pub severities: Vec<CountLink>,
-    /// Counts the alerts whose severities are too many to name.
+    /// A text that counts the alerts whose severities are too many to name.
     pub other_severities: Option<String>,
-    /// Among those that fire.
+    /// The count of acknowledged alerts, which are included in those that fire.
     pub acknowledged: Option<CountLink>,
     pub suppressed: Vec<CountLink>,
-    /// They have rows, and do not count as firing.
+    /// The count of heartbeats. They have rows, but do not count as firing.
     pub heartbeats: Option<String>,
     pub facets: Vec<Facet>,
-    /// Each level has its own list, so that a storm of high alerts hides no critical one.
+    /// The newest critical alerts and the newest high ones. The lists are separate so that a storm of high alerts hides
+    /// no critical one.
     pub serious: [Newest; 2],
 }
 
-/// A number of alerts, and the list of them.
+/// A count of alerts that links to the list of those alerts.
 pub struct CountLink {
     pub href: String,
     pub icon: Html,
@@ -68,10 +70,10 @@ pub struct Facet {
     pub more: usize,
 }
 
-/// The newest active alerts of one level.
+/// The newest active alerts of one severity level.
 pub struct Newest {
     pub alerts: Vec<SeriousAlert>,
-    /// If alerts were left out, the start of the newest of those, in milliseconds.
+    /// If alerts were left out, the start of the newest of them, in milliseconds since 1970.
     pub cutoff: Option<i64>,
 }
 
@@ -79,12 +81,12 @@ pub struct SeriousAlert {
     pub id: String,
     pub name: String,
     pub severity: String,
-    /// In milliseconds.
+    /// The alert's start, in milliseconds since 1970.
     pub since: i64,
 }
 
 impl Overview {
-    /// `matching`: the alerts that match the filter, in any state.
+    /// Builds the overview of `matching`, the alerts that match the filter in any state.
     pub fn of(
         cx: &Context<'_>,
         layout: &Layout,
@@ -140,7 +142,8 @@ impl Overview {
     }
 }
 
-/// The words that limit a statement about the list, with a space before them.
+/// Returns the words that qualify a statement about the list, such as ` with this filter`, with a leading space. Empty
+/// if none are needed.
 pub fn scope(cx: &Context<'_>, layout: &Layout, query: &ListQuery) -> &'static str {
     let is_filtered = !query.filter.items.is_empty() || query.filter.receiver.is_some();
     match (doubt::reason(cx, layout).is_some(), is_filtered) {
@@ -210,7 +213,7 @@ fn facets(request: &PageRequest, query: &ListQuery, members: &[Member<'_>]) -> V
     let mut labels: Vec<(&str, Column<'_>, HashMap<&str, usize>)> =
         facet_names(members).into_iter().map(|name| (name, Column::new(name), HashMap::new())).collect();
 
-    // Neighbours are usually in one routing group, so they share most values.
+    // Adjacent alerts are usually in one routing group and share most values, so count runs of equal values.
     for neighbours in members.chunks(256) {
         for (_, column, counts) in &mut labels {
             let values: Vec<&str> = neighbours.iter().filter_map(|member| column.get(member.alert.labels())).collect();

@@ -28,22 +28,26 @@ use crate::{
     },
 };
 
-/// Concurrent streams. Hidden browser tabs close theirs, except in wall-screen mode.
+/// The maximum number of concurrent streams. Hidden browser tabs close their streams, except in wall-screen mode.
 const LISTENERS_MAX: usize = 256;
-/// Time between checks for changes; longer with many alerts.
+/// The time between two checks for changes. With many alerts, [`CHECK_INTERVAL_LARGE`] applies instead.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const CHECK_INTERVAL_LARGE: Duration = Duration::from_secs(5);
-/// A new or resolved alert brings the next check forward. The dispatcher's counter is read this often.
+/// How often the dispatcher's change counter is read. A new or resolved alert changes it, which triggers an early
+/// check.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The shortest time between such checks. It grows with the number of alerts, which bounds the CPU time of checks.
+/// The minimum time between two early checks. The actual gap grows with the number of alerts, which bounds the CPU time
+/// of checks.
 const EARLY_GAP_MIN: Duration = Duration::from_millis(500);
 const EARLY_GAP_PER_ALERT: Duration = Duration::from_micros(25);
-/// Among more alerts, some text changes all the time. Pages then get new texts when they ask by themselves.
+/// The maximum number of alerts for which a changed annotation causes an event. Among more alerts, some text changes
+/// all the time, so pages get new texts only when they poll.
 const TEXTS_WATCHED_MAX: usize = 2_000;
-/// Checks without a change before a keep-alive is sent.
+/// The number of checks without a change after which a keep-alive is sent.
 const IDLE_CHECKS_MAX: u32 = 5;
 
-/// Sets the reconnection delay in milliseconds, and makes the page fetch what it has missed.
+/// The first event of a stream. It sets the reconnection delay in milliseconds, and makes the page fetch what it has
+/// missed.
 const HELLO: &[u8] = b"retry: 5000\ndata: news\n\n";
 const KEEP_ALIVE: &[u8] = b"data: still\n\n";
 const CHANGED: &[u8] = b"data: news\n\n";
@@ -61,7 +65,7 @@ pub struct Listeners {
 struct Streams {
     all: Vec<mpsc::Sender<Bytes>>,
     watcher: Option<AbortHandle>,
-    /// The server is shutting down.
+    /// Whether the server is shutting down, so that no stream is accepted any more.
     is_closed: bool,
 }
 
@@ -93,7 +97,8 @@ impl Listeners {
         answer
     }
 
-    /// `None` at the limit and during shutdown.
+    /// Registers a new stream, and starts the watcher task if needed. Returns `None` at [`LISTENERS_MAX`] and during
+    /// shutdown.
     fn add(&self) -> Option<mpsc::Receiver<Bytes>> {
         let mut streams = self.streams();
         streams.all.retain(|stream| !stream.is_closed());
@@ -113,7 +118,7 @@ impl Listeners {
         Some(receiver)
     }
 
-    /// Returns false if no listener is left; the watcher must then stop.
+    /// Sends `event`, if any, to all open streams. Returns false if none is left, and the watcher must then stop.
     fn broadcast(&self, event: Option<&'static [u8]>) -> bool {
         let mut streams = self.streams();
         streams.all.retain(|stream| !stream.is_closed());

@@ -28,20 +28,21 @@ use crate::{
     },
 };
 
-/// Suggestions at most.
+/// The maximum number of suggestions.
 const OFFERED: usize = 8;
-/// With more alerts, frequencies are estimated from a sample.
+/// The maximum number of alerts that are counted exactly. With more, frequencies are estimated from a sample of this
+/// size.
 const SAMPLE: usize = 20_000;
 
 #[derive(Template)]
 #[template(path = "suggest.html")]
 struct SuggestFragment {
-    /// The matcher, how it is shown, how many alerts it matches.
+    /// The suggestions, each as the text to insert, the text to show, and the count of its alerts.
     offered: Vec<(String, String, String)>,
     wrong: Option<String>,
 }
 
-/// What was typed so far.
+/// The incomplete term that the user is typing.
 #[derive(Debug, PartialEq)]
 enum Typed<'t> {
     /// Part of a name or a value.
@@ -74,7 +75,8 @@ pub fn fragment(cx: &Context<'_>) -> Answer {
     render(StatusCode::OK, &SuggestFragment { offered: completions(cx, &mut query, terms), wrong })
 }
 
-/// Completes the last term among the alerts that the others leave. Each completion replaces the field, so it has all.
+/// Completes the last of `terms` from the alerts that the other terms match. A completion replaces the whole field, so
+/// it includes the other terms.
 fn completions(cx: &Context<'_>, query: &mut ListQuery, mut terms: Vec<&str>) -> Vec<(String, String, String)> {
     let last = terms.pop().unwrap_or_default();
     let terms: Vec<String> = terms.into_iter().flat_map(|term| without_braces(term, cx.mode)).collect();
@@ -159,7 +161,7 @@ fn offered(snapshot: &Snapshot, query: &ListQuery, typed: &Typed<'_>) -> Vec<(St
         .collect()
 }
 
-/// A name and a value, and how many alerts have it.
+/// A label's name and value, and the number of alerts that have it.
 type Counts<'s> = ((&'s str, &'s str), usize);
 
 /// Counts labels. Input usually matches a few very common values, for which linear search is faster than hashing.
@@ -169,7 +171,7 @@ struct Tally<'s> {
     others: HashMap<(&'s str, &'s str), usize>,
 }
 
-/// Labels that are searched linearly.
+/// The number of labels that [`Tally`] searches linearly before it uses its hash map.
 const FEW: usize = 6;
 
 impl<'s> Tally<'s> {
@@ -188,12 +190,12 @@ impl<'s> Tally<'s> {
     }
 }
 
-/// The most frequent first.
+/// Orders labels by their count, the most frequent first.
 fn by_count(a: &Counts<'_>, b: &Counts<'_>) -> std::cmp::Ordering {
     b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0))
 }
 
-/// Replaces the estimates with exact counts.
+/// Replaces the estimated counts in `found`, which are values of the label `name`, with exact ones.
 fn count_again(snapshot: &Snapshot, query: &ListQuery, name: &str, found: &mut [Counts<'_>]) {
     for (_, n) in found.iter_mut() {
         *n = 0;
@@ -227,7 +229,7 @@ struct PerNameSet<'s, T, F> {
     recent: Vec<(&'s Labels, T)>,
 }
 
-/// Different sets of names that are remembered.
+/// The maximum number of different sets of label names that [`PerNameSet`] caches.
 const RECENT: usize = 16;
 
 impl<'s, T, F: Fn(&Labels) -> T> PerNameSet<'s, T, F> {
@@ -248,7 +250,7 @@ impl<'s, T, F: Fn(&Labels) -> T> PerNameSet<'s, T, F> {
     }
 }
 
-/// Counts the matching labels in every `step`th alert.
+/// Returns the most frequent labels that match `typed`, counted in every `step`th alert that the filter matches.
 fn counted<'s>(snapshot: &'s Snapshot, query: &ListQuery, typed: &Typed<'s>, step: usize) -> Vec<Counts<'s>> {
     let alerts = snapshot.alerts.iter().step_by(step);
     let mut pairs = Tally::default();
@@ -295,7 +297,7 @@ fn counted<'s>(snapshot: &'s Snapshot, query: &ListQuery, typed: &Typed<'s>, ste
     best
 }
 
-/// The parse error of input that appears complete.
+/// Returns the parse error of the term `text`, but only if the user seems to have finished typing it.
 fn mistake(text: &str, typed: &Typed<'_>, mode: ParseMode) -> Option<String> {
     let Typed::Value(_, op, value) = typed else { return None };
     let are_quotes_closed = text.matches('"').count().is_multiple_of(2);

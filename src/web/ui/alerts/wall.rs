@@ -1,7 +1,7 @@
 //! The wall screen: a large tile for each group of the chosen grouping, or else of the root route's `group_by`.
 //!
-//! All lines get room in one order, the most severe first, and a tile is shown with its first line. So no alert's name
-//! is folded away while a lesser alert is shown.
+//! Space is given to the lines of all tiles in one order, the most severe first, and a tile is shown if its first line
+//! is. So no alert's name is hidden while a less severe alert is shown.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -21,28 +21,28 @@ use crate::{
     },
 };
 
-/// Tiles that are shown without the script.
+/// The number of tiles that are shown without JavaScript.
 const USUAL_TILES: usize = 12;
-/// Tiles, and lines of a tile, that are sent. The script shows as many as fit.
+/// The maximum number of tiles, and of lines in a tile, that are rendered. The script shows as many as fit.
 const SENT_MAX: usize = 48;
-/// Characters of a label in a line. The name of a pod fits.
+/// The maximum number of characters of a label in a line. The name of a pod fits.
 const LABEL_MAX: usize = 63;
 
-/// Orders alerts from the worst on: by severity, and the acknowledged ones after all others.
+/// A sort key for alerts, lowest for the most severe. Acknowledged alerts come after all others.
 type Rank = u16;
 
-/// For `wall.html`.
+/// The tiles of the wall screen, for `wall.html`.
 #[derive(Default)]
 pub struct Wall {
     pub tiles: Vec<Tile>,
-    /// How many lines are always shown.
+    /// The number of lines with active critical alerts. These lines are always shown.
     pub urgent: usize,
-    /// All alerts, also those whose tile is not sent.
+    /// The number of all firing alerts, including those whose tile is not rendered.
     pub total: usize,
 }
 
 impl Wall {
-    /// The alerts beyond the tiles that are shown.
+    /// Returns the number of alerts that are in no visible tile.
     pub fn more(&self) -> usize {
         self.total - self.tiles.iter().filter(|tile| tile.is_shown()).map(|tile| tile.total).sum::<usize>()
     }
@@ -53,11 +53,11 @@ pub struct Tile {
     /// The values of the grouping's labels.
     pub title: Vec<String>,
     pub lines: Vec<Line>,
-    /// All alerts, also those whose line is not sent.
+    /// The number of the tile's alerts, including those whose line is not rendered.
     pub total: usize,
-    /// Its position on the screen.
+    /// The tile's position on the screen.
     place: usize,
-    /// The rank of the worst alert that neither a line nor the title names.
+    /// The rank of the most severe alert that neither a line nor the title names, if there is one.
     unnamed: Option<Rank>,
 }
 
@@ -70,24 +70,26 @@ impl Tile {
         number(self.total)
     }
 
-    /// The alerts beyond the lines that are shown.
+    /// Returns the number of the tile's alerts that are in no visible line.
     pub fn more(&self) -> usize {
         self.total - self.lines.iter().filter(|line| line.is_shown).map(|line| line.count).sum::<usize>()
     }
 }
 
-/// The alerts of one name and severity, or one alert if the name is the tile's title.
+/// A line of a tile. It stands for the alerts of one name and severity, or for one alert if the name is in the tile's
+/// title.
 pub struct Line {
     pub mark: Html,
     pub name: String,
     pub count: usize,
     pub remark: String,
     pub rank: Rank,
-    /// How many lines of the wall get room before it.
+    /// The line's position in the order in which all lines of the wall get space.
     pub turn: usize,
-    /// Without the script.
+    /// Whether the line is visible before the script adjusts the wall, or without JavaScript.
     pub is_shown: bool,
-    /// The tile's title names and counts its alert. Such lines come last, so that a storm of one name hides no other.
+    /// Whether the line only adds detail to an alert name that the tile's title already shows and counts. Such lines
+    /// get space last, so that a storm of one name hides no other name.
     is_detail: bool,
     is_urgent: bool,
 }
@@ -98,7 +100,7 @@ pub fn filter_text(filter: &Filter) -> String {
     shown_text(&Vec::from_iter(items.chain(receiver)).join(" · "))
 }
 
-/// The tiles of the firing alerts, the worst first.
+/// Builds the tiles of the firing `members`, the most severe first.
 pub fn tiles(cx: &Context<'_>, query: &ListQuery, members: &[Member<'_>]) -> Wall {
     // With `group_by: ['...']` the list is empty too, and all alerts share one tile.
     let grouping = if query.view == View::Custom { &query.group_by } else { &cx.config.route.group_by };
@@ -109,14 +111,14 @@ pub fn tiles(cx: &Context<'_>, query: &ListQuery, members: &[Member<'_>]) -> Wal
     let is_grouping = |name: &str| grouping.iter().any(|other| other == name);
     let mut parts =
         in_parts(&firing, |member| fingerprint_of(member.alert.labels().iter().filter(|(name, _)| is_grouping(name))));
-    // Tiles keep their places for as long as they are equally bad.
+    // Sort by label values within a rank, so that a tile keeps its position while its rank is unchanged.
     parts.sort_by_cached_key(|members| {
         let worst = *members[0];
         let values: Vec<&str> = values(grouping, worst.alert.labels()).collect();
         (rank(&worst), values.is_empty(), values)
     });
 
-    // Wide tiles have several columns.
+    // The fewer the tiles, the wider they are, and a wide tile has several columns of lines.
     let room = match parts.len() {
         0..=1 => 36,
         2..=3 => 12,
@@ -146,8 +148,8 @@ fn rank(member: &Member<'_>) -> Rank {
     Rank::from_be_bytes([u8::from(!member.is_active()), member.alert.severity.rank()])
 }
 
-/// The places of the tiles, in the order in which they get room. Among equally bad ones, each alert name comes once
-/// before any comes twice.
+/// Returns the indices of `parts` in the order in which their tiles get space. Among tiles of equal rank, each alert
+/// name comes once before any comes twice.
 fn by_need(parts: &[Vec<&Member<'_>>]) -> Vec<usize> {
     let mut tiles_by_name: HashMap<&str, usize> = HashMap::new();
     let mut keys = Vec::new();
@@ -163,7 +165,8 @@ fn by_need(parts: &[Vec<&Member<'_>>]) -> Vec<usize> {
     keys.into_iter().map(|(.., place)| place).collect()
 }
 
-/// Returns how many lines are urgent. `tiles` are ordered [`by_need`], and `room` is their usual number of lines.
+/// Sets `turn` and `is_shown` of every line, and returns the number of urgent lines. `tiles` must be ordered by
+/// [`by_need`]. `lines_per_tile` limits the visible lines that are not urgent.
 fn give_turns(tiles: &mut [Tile], room: usize) -> usize {
     let mut lines: Vec<(usize, usize, &mut Line)> = Vec::new();
     for (tile_index, tile) in tiles.iter_mut().enumerate() {
@@ -202,7 +205,7 @@ fn tile(grouping: &[String], members: &[&Member<'_>], place: usize, now: Time) -
     }
 }
 
-/// Also returns the rank of the first line that is not sent.
+/// Builds a line for each alert name and severity. Also returns the rank of the first line that is left out, if any.
 fn lines_by_name(members: &[&Member<'_>], now: Time) -> (Vec<Line>, Option<Rank>) {
     let parts = in_parts(members, |member| (subject(member), &member.alert.severity));
     let lines = parts.iter().take(SENT_MAX).map(|same| {
@@ -212,7 +215,7 @@ fn lines_by_name(members: &[&Member<'_>], now: Time) -> (Vec<Line>, Option<Rank>
     (lines.collect(), parts.get(SENT_MAX).map(|same| rank(same[0])))
 }
 
-/// Each line has what tells its alert from the others, or else its severity.
+/// Builds a line for each alert, with the labels that distinguish it, or else with its severity.
 fn lines_by_alert(grouping: &[String], members: &[&Member<'_>], now: Time) -> Vec<Line> {
     let sent = &members[..members.len().min(SENT_MAX)];
     let names = Names::among(&Vec::from_iter(sent.iter().map(|member| member.alert.labels())));
@@ -267,17 +270,18 @@ fn values<'l>(grouping: &[String], labels: &'l Labels) -> impl Iterator<Item = &
     grouping.iter().filter_map(|name| labels.get(name))
 }
 
-/// What the alerts of one line have in common.
+/// Returns the name under which the alert is shown: its `alertname`, or that of the expected alert that it reports as
+/// missing.
 fn subject<'s>(member: &Member<'s>) -> &'s str {
     missing(member).unwrap_or(member.alert.name())
 }
 
-/// The expected alert whose absence this one reports.
+/// Returns the name of the expected alert, if `member` reports that one is missing.
 fn missing<'s>(member: &Member<'s>) -> Option<&'s str> {
     if member.alert.name() == MISSING_ALERT { member.alert.labels().get(EXPECTED_LABEL) } else { None }
 }
 
-/// By `key`, in the order of their first members.
+/// Groups `members` by `key`. The groups are in the order of their first members.
 fn in_parts<'m, 's, K: Ord>(members: &[&'m Member<'s>], key: impl Fn(&Member<'s>) -> K) -> Vec<Vec<&'m Member<'s>>> {
     let mut parts = Vec::<Vec<_>>::new();
     let mut places = BTreeMap::new();
