@@ -1,6 +1,6 @@
-//! The confirmation at the top of the page that follows a change of silences, with its Undo.
+//! The confirmation at the top of the page that follows a change of silences, with its Undo button.
 //!
-//! What was done is in the page's URL, so the server keeps no state and any node can show and undo it.
+//! The page's URL describes the change, so the server keeps no state, and any node can show and undo it.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -33,7 +33,7 @@ pub enum Change {
     AlreadyAcknowledged,
 }
 
-/// The values of the parameter `done`.
+/// Each kind of change with its value of the parameter `done`.
 const CHANGES: [(Change, &str); 8] = [
     (Change::TakenOver, "taken"),
     (Change::Created, "created"),
@@ -45,17 +45,20 @@ const CHANGES: [(Change, &str); 8] = [
     (Change::AlreadyAcknowledged, "already"),
 ];
 
-/// The page that confirms a change: the one that the user came from, or else that of the silences.
+/// Returns the URL of the page that confirms `change` of the silences `ids`. That is the page that the user came from,
+/// or else the silence's page or the list of silences.
 pub fn address(request: &PageRequest, change: Change, ids: &[SilenceId]) -> Address {
     address_with(request, change, ids, None, ids.iter().map(|id| ("id", id.to_string())))
 }
 
-/// The same for an acknowledgement. Who came from a message goes on to the alert, where its runbook is.
+/// Like [`confirmation_url`], but falls back to the Why page of `alert`. A user who acknowledges from a notification
+/// thus lands where the runbook is.
 pub fn address_at_alert(request: &PageRequest, change: Change, ids: &[SilenceId], alert: &ShownAlert) -> Address {
     address_with(request, change, ids, Some(alert), ids.iter().map(|id| ("id", id.to_string())))
 }
 
-/// The same for a change that Undo reverses with the times of `former`.
+/// Like [`confirmation_url`], for a change that Undo reverses. The URL records the times of `former`, the silences
+/// before the change.
 pub fn undoable_address(request: &PageRequest, change: Change, former: &[Arc<Silence>]) -> Address {
     let ids: Vec<SilenceId> = former.iter().map(|old| old.id.clone()).collect();
     address_with(request, change, &ids, None, former.iter().map(|old| ("was", former::times(old))))
@@ -89,7 +92,8 @@ fn address_with(
     }
 }
 
-/// The silences that the URL names. Of a large batch it has only the first, the last and the count.
+/// Returns the silences that the URL names. For a large batch, the URL has only the first id, the last id and the
+/// count, so the batch is found by author and time.
 fn named(request: &PageRequest, silences: &Silences) -> Vec<(Arc<Silence>, State)> {
     let ids = request.query.all("id").chain(former::ids(request)).take(SILENCES_MAX);
     let found: Vec<_> = ids.filter_map(|id| silences.get(id)).collect();
@@ -102,11 +106,12 @@ fn named(request: &PageRequest, silences: &Silences) -> Vec<(Arc<Silence>, State
         silence.created_by == first.created_by && (first.updated_at..=last.updated_at).contains(&silence.updated_at)
     });
 
-    // Undo must not end another silence from the same moment.
+    // If the count differs, the range includes an unrelated silence, which Undo must not end.
     if count.parse() == Ok(batch.len()) { batch } else { Vec::new() }
 }
 
-/// `None` if the URL names no change, or the silences are no longer as the change left them.
+/// Builds the confirmation of the change in the URL. Returns `None` if the URL names no change, or if the silences are
+/// no longer as the change left them.
 pub fn confirmation(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher) -> Option<Done> {
     let request = cx.request;
     let (change, _) = CHANGES.into_iter().find(|(_, name)| request.query.text("done") == Some(name))?;
@@ -191,7 +196,7 @@ fn saved(cx: &Context<'_>, change: Change, first: &Silence, all: &[Arc<Silence>]
         }
         _ if all.len() > 1 + usize::from(schedule.is_some()) => match change {
             Change::Created => {
-                // A repeated silence comes with its next window.
+                // A repeated silence is saved together with its next window, so count distinct matcher sets.
                 let mut distinct: Vec<_> = all.iter().map(|silence| &silence.matcher_sets).collect();
                 distinct.sort_unstable();
                 distinct.dedup();
@@ -206,7 +211,8 @@ fn saved(cx: &Context<'_>, change: Change, first: &Silence, all: &[Arc<Silence>]
     html!("{}{}{}", subject(cx, &silenced), text, repeats)
 }
 
-/// Says whether an acknowledgement covers later alerts, and offers that if it does not.
+/// Returns a sentence on whether the acknowledgement `silence` covers later alerts. If it does not, the sentence may
+/// link to a wider one.
 fn later_ones(cx: &Context<'_>, silence: &Silence, alerts: &[&ShownAlert]) -> Html {
     if silence.matcher_sets.iter().flatten().all(|matcher| matcher.name() != silence::LABEL_NAMES) {
         return html!("Later ones like them are covered too.");
@@ -228,7 +234,7 @@ fn expired(cx: &Context<'_>, dispatcher: &Dispatcher, all: &[Arc<Silence>]) -> H
         _ => counted(Change::Expired, all.len()),
     };
 
-    // One that never began ends where it starts.
+    // A silence that was expired before it began has equal start and end.
     let begun = || all.iter().filter(|silence| silence.starts_at < silence.ends_at);
     let alerts: Vec<_> =
         cx.snapshot.alerts.iter().filter(|alert| begun().any(|old| old.matches(alert.labels()))).collect();
@@ -238,7 +244,7 @@ fn expired(cx: &Context<'_>, dispatcher: &Dispatcher, all: &[Arc<Silence>]) -> H
     html!("{}{} {}", subject(cx, &alerts), headline, forecast)
 }
 
-/// A line that names the alerts of a change, because their rows may have moved.
+/// Returns a line that names the `alerts` affected by a change, because their rows may have moved.
 fn subject(cx: &Context<'_>, alerts: &[&ShownAlert]) -> Html {
     if let [alert] = alerts {
         let href = cx.request.to(&format!("why/{}", alert.entry.fingerprint())).done();

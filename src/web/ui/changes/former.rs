@@ -1,6 +1,6 @@
-//! The times that silences had before a change, for Undo.
+//! The times that silences had before a change, which Undo needs.
 //!
-//! The URL of the confirmation has them: `was=ID.START.END`, in seconds since 1970.
+//! The URL of the confirmation carries them as `was=ID.START.END`, in seconds since 1970.
 
 use std::sync::Arc;
 
@@ -12,15 +12,15 @@ use crate::{
     web::ui::request::PageRequest,
 };
 
-/// Silences that the URL of a confirmation lists. With more, an expiry has no Undo.
+/// The maximum number of silences that the URL of a confirmation lists. An expiry of more silences has no Undo.
 pub const SILENCES_MAX: usize = 50;
 
-/// The value of `was` for a silence before the change.
+/// Formats the id and times of the silence `old` as a value of the parameter `was`.
 pub fn times(old: &Silence) -> String {
     format!("{}.{}.{}", old.id, old.starts_at.timestamp(), old.ends_at.timestamp())
 }
 
-/// The ids in the URL's `was`.
+/// Returns the silence ids in the request's `was` parameters.
 pub fn ids(request: &PageRequest) -> impl Iterator<Item = &str> {
     request.query.all("was").filter_map(|text| Some(parse(text)?.0))
 }
@@ -34,7 +34,8 @@ pub fn parse(text: &str) -> Option<(&str, Window)> {
     Some((parts.next()?, Window { starts_at, ends_at }))
 }
 
-/// An expired silence that would still last, and its former times.
+/// Parses the `was` value `text` into the silence and its former times. Returns `None` unless the silence is expired,
+/// can be edited, and has a former end in the future.
 pub fn expired(silences: &Silences, request: &PageRequest, text: &str) -> Option<(Arc<Silence>, Window)> {
     let (id, times) = parse(text).filter(|(_, times)| times.ends_at > request.time.now)?;
     let (silence, state) = silences.get(id)?;

@@ -1,4 +1,5 @@
-//! The editor's choices for a group of the list: only its alerts, alerts like them, or everything with its labels.
+//! The scopes that the editor offers for silencing a group of the list: only its alerts, alerts like them, or
+//! everything with its labels.
 
 use std::collections::BTreeSet;
 
@@ -18,21 +19,22 @@ use crate::web::ui::{
     snapshot::ShownAlert,
 };
 
-/// A label with more values gets no line, unless it is `alertname`.
+/// The maximum number of distinct values for which a label gets a matcher line. `alertname` always gets one.
 const VALUES_MAX: usize = 32;
 
 pub struct GroupScopes<'s> {
-    /// The members that the list showed, as far as the user may silence them.
+    /// The group's alerts that the list showed, limited to those that the user may silence if there are any.
     pub alerts: Vec<&'s ShownAlert>,
-    /// The lines of the chosen scope; `None` if it is exactly `alerts`. Blank while the user has to choose.
+    /// The matcher lines of the chosen scope, or `None` if the scope is exactly `alerts`. They are blank until the user
+    /// has chosen a scope.
     pub lines: Option<Lines>,
     pub scopes: Vec<Scope>,
     pub lead: Html,
 }
 
 impl<'s> GroupScopes<'s> {
-    /// The URL has the list's query, `from=g-ID`, and perhaps the ids of the rows in `only`. `None` if there is no such
-    /// group.
+    /// Builds the scopes for the group that the URL names. The URL has the list's query, `from=g-ID`, and optionally
+    /// the ids of the shown rows in `only`. Returns `None` if there is no such group.
     pub fn of(cx: &Context<'s>) -> Option<Self> {
         let request = cx.request;
         let from = request.query.text("from")?;
@@ -96,7 +98,8 @@ impl<'s> GroupScopes<'s> {
     }
 }
 
-/// The group `id` with the members in `only`. If the user may silence some of those, it has no others.
+/// Returns the list's group `id`, limited to the members in `only`. If the user may silence some of those members, the
+/// others are left out too.
 fn shown_group<'s>(cx: &Context<'s>, query: &ListQuery, id: u64, only: Option<&str>) -> Option<ListGroup<'s>> {
     let groups = grouping::groups(query, cx.snapshot, &grouping::matching(&query.filter, cx.snapshot));
     let mut group = groups.into_iter().find(|group| group.id.0 == id)?;
@@ -114,7 +117,8 @@ fn shown_group<'s>(cx: &Context<'s>, query: &ListQuery, id: u64, only: Option<&s
     Some(group)
 }
 
-/// The lines for similar alerts, and for the whole group. Both keep the matchers of the list's filter.
+/// Returns the matcher lines for similar alerts, and those for the whole group. Both keep the matchers of the list's
+/// filter.
 fn wider_lines(query: &ListQuery, group: &ListGroup<'_>, alerts: &[&ShownAlert]) -> (Lines, Lines) {
     let mut whole = Lines(group.labels.iter().map(|(name, value)| alternatives(true, name, &[value])).collect());
     let filter = query.filter.matchers().filter(|matcher| group.labels.get(matcher.name()).is_none());

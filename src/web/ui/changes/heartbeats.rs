@@ -12,7 +12,8 @@ use crate::{
     },
 };
 
-/// Names the heartbeats among `alerts`. `change` is the subject of a sentence, such as "This silence".
+/// Returns a warning that names the heartbeats among `alerts`, or `None` if there are none. `change` is the subject of
+/// its sentence, such as "This silence".
 pub fn warning(cx: &Context<'_>, alerts: &[&ShownAlert], change: &str) -> Option<Html> {
     let expected = Expectations::of(&cx.config.route);
     let expected: BTreeSet<&str> = expected.names().collect();

@@ -1,4 +1,4 @@
-//! The matchers of the silence editor, one line with a checkbox each, and their defaults for a filter.
+//! The matchers of the silence editor, each a *line* with a checkbox, and their defaults for a filter.
 
 use crate::{
     alert::matcher::{Allowance, MatchOp, Matcher, ParseMode, valid_label_name},
@@ -15,22 +15,22 @@ use crate::{
     },
 };
 
-/// Lines of one form.
+/// The maximum number of lines that are read from one form.
 const LINES_MAX: usize = 200;
 
-/// One matcher, with a checkbox.
+/// One matcher of the editor, with a checkbox that turns it on or off.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Line {
     pub on: bool,
     pub name: String,
     pub op: MatchOp,
     pub value: String,
-    /// How the line changes the number of alerts: `narrows to 3`.
+    /// A text on how the line changes the number of matching alerts, such as `narrows to 3`.
     pub effect: String,
     pub error: Option<Html>,
 }
 
-/// In the order of the form.
+/// The editor's matcher lines, in the order of the form.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Lines(pub Vec<Line>);
 
@@ -43,12 +43,13 @@ impl Line {
         MatcherText { op: self.op, name: self.name.clone(), value: self.value.clone() }
     }
 
-    /// Whether the fields are written with `\n`, `\r` and `\0`, which inputs cannot hold, and read without trimming.
+    /// Whether the line's inputs use the escapes `\n`, `\r` and `\0`, and are read back without trimming. That is
+    /// needed for text that an HTML input cannot hold.
     pub fn is_escaped(&self) -> bool {
         self.name != self.name.trim() || [&self.name, &self.value].iter().any(|text| text.contains(['\n', '\r', '\0']))
     }
 
-    /// The line's name or value as its input shows it.
+    /// Returns `text`, the line's name or value, as its input shows it: escaped if the line needs that.
     pub fn field(&self, text: &str) -> String {
         if self.is_escaped() {
             text.replace('\\', "\\\\").replace('\n', "\\n").replace('\r', "\\r").replace('\0', "\\0")
@@ -61,7 +62,7 @@ impl Line {
         limits_label_names(&self.name, self.op, &self.value)
     }
 
-    /// Whether it is "no further labels", or asks that a label is absent.
+    /// Whether the line is "no further labels", or requires a label to be absent.
     fn keeps_labels_out(&self) -> bool {
         self.limits_label_names() || (self.op == MatchOp::Equal && self.value.is_empty())
     }
@@ -70,7 +71,7 @@ impl Line {
         self.op.as_str()
     }
 
-    /// The line's label. A long list of alternatives is shown by its first two.
+    /// Renders the line as a label. A long list of alternatives is shortened to its first two.
     pub fn shown(&self, all: &Lines) -> Html {
         if self.limits_label_names() {
             return no_further_labels(&self.value, all.0.iter().map(|line| &*line.name));
@@ -90,7 +91,7 @@ impl Line {
         Html::of(Label { name: &self.name, op: self.op.as_str(), value: &value })
     }
 
-    /// The matcher, or what is wrong with the line.
+    /// Compiles the line into a matcher, charging its regex to `budget`. The error is a message for the user.
     pub fn compile(&self, mode: ParseMode, allowance: &mut Allowance) -> Result<Matcher, Html> {
         if !valid_label_name(mode, &self.name) {
             return Err(if self.name.is_empty() {
@@ -108,8 +109,8 @@ impl Line {
 }
 
 impl Lines {
-    /// From a form: `on` has the numbers of those that are ticked, `n`, `o`, `v` come once for each; `e` has the
-    /// numbers of those that are escaped.
+    /// Parses the lines of a form. Each line has the fields `n` (name), `o` (operator) and `v` (value). `on` lists the
+    /// indices of the ticked lines, and `e` those of the escaped ones.
     pub fn read(pairs: &Pairs) -> Self {
         let on: Vec<&str> = pairs.all("on").collect();
         let escaped: Vec<&str> = pairs.all("e").collect();
@@ -131,8 +132,8 @@ impl Lines {
         Lines(lines.collect()).widened()
     }
 
-    /// Alerts of other names have other labels. So without `alertname`, the lines that keep further labels out go too.
-    /// The script does the same in sight.
+    /// Unticks the lines that exclude further labels if `alertname` is unticked, because alerts of other names have
+    /// other labels. The script does the same in the browser.
     fn widened(mut self) -> Self {
         let is_name = |line: &Line| line.name == "alertname";
         let has_dropped_name = self.0.iter().any(is_name) && !self.chosen().any(is_name);
@@ -158,7 +159,7 @@ impl Lines {
         self.0.first().is_some_and(|first| first.on) && self.matchers() == Self::blank().matchers()
     }
 
-    /// The index from which all lines are unticked. The page folds those.
+    /// Returns the index from which all lines are unticked. The page folds those lines.
     pub fn folded_from(&self) -> usize {
         self.0.iter().rposition(|line| line.on).map_or(self.0.len(), |last| last + 1)
     }
@@ -167,12 +168,12 @@ impl Lines {
         self.0.iter().filter(|line| line.on)
     }
 
-    /// The ticked lines.
+    /// Returns the matchers of the ticked lines.
     pub fn matchers(&self) -> Vec<MatcherText> {
         self.chosen().map(Line::text).collect()
     }
 
-    /// What is wrong with ticked lines.
+    /// Returns the error messages of the ticked lines.
     pub fn errors(&self) -> impl Iterator<Item = Html> {
         self.chosen().filter_map(|line| line.error.clone())
     }
@@ -180,7 +181,8 @@ impl Lines {
     /// The default lines for the editor's URL, and a sentence that says where they come from.
     pub fn from_query(cx: &Context<'_>) -> (Self, Html) {
         let query = &cx.request.query;
-        // The filter beside a group is that of its list, and matches far more.
+        // The selected alert or group is gone. Do not fall back to the URL's filter, which is the list's and matches
+        // far more.
         if query.has("from") || query.has("pick") {
             return (Self::blank(), html!("The alert is gone meanwhile. Enter the labels to silence."));
         }
@@ -196,7 +198,7 @@ impl Lines {
     }
 }
 
-/// The opposite of [`Line::field`].
+/// Reverses the escaping of [`Line::field`].
 fn unescaped(field: &str) -> String {
     let mut out = String::with_capacity(field.len());
     let mut chars = field.chars();

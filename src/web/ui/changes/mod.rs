@@ -1,4 +1,4 @@
-//! What all forms and buttons that change silences share: choosing the matchers, saving, and confirming it afterwards.
+//! The code shared by all forms and buttons that change silences: choosing matchers, saving, and confirming the change.
 
 pub(super) mod done;
 pub(super) mod former;

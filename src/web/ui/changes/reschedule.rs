@@ -15,7 +15,7 @@ use crate::{
     },
 };
 
-/// The buttons say "Extend 2 h".
+/// The time that the button "Extend 2 h" adds.
 const EXTENSION: TimeDelta = TimeDelta::hours(2);
 
 pub async fn extend(cx: &Context<'_>, silences: &Silences, id: &str) -> Answer {
@@ -46,7 +46,8 @@ pub async fn skip(cx: &Context<'_>, silences: &Silences, id: &str) -> Answer {
     set_times(cx, silences, id, Change::Skipped, following).await
 }
 
-/// `times` gives the new times, or `None` if the change does not apply to the silence.
+/// Changes the start and end of the silence `id`, and redirects to the confirmation. `times` computes the new times, or
+/// returns `None` if the change does not apply to the silence.
 pub async fn set_times(
     cx: &Context<'_>,
     silences: &Silences,

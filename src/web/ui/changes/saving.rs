@@ -45,8 +45,8 @@ pub fn draft_of(silence: &Silence) -> Draft {
     }
 }
 
-/// Stores the draft and returns its id. A repeated silence that begins at once is followed by the id of its next
-/// window, which Undo has to expire too.
+/// Saves `draft`, and returns the silence's id. For a repeated silence that begins at once, it also returns the id of
+/// the next window, which Undo has to expire too.
 pub async fn set(silences: &Silences, draft: Draft, user: &User) -> Result<Vec<SilenceId>, SetError> {
     let schedule = Schedule::parse(&draft.comment).ok().flatten().map(|(schedule, _)| schedule);
     let id = silences.set(draft, user).await?;
@@ -94,7 +94,7 @@ pub fn refusal(error: &SetError) -> (StatusCode, Html) {
     }
 }
 
-/// The error page of a button, which has no form to show again.
+/// Renders the error page for a failed button click, where there is no form to show again.
 pub fn refused(cx: &Context<'_>, (status, error): (StatusCode, Html)) -> Answer {
     render(status, &RefusedPage { layout: cx.layout(Tab::None, "Not done"), error, back: cx.request.back_or("alerts") })
 }

@@ -16,20 +16,21 @@ use crate::{
     },
 };
 
-/// Selected alerts that are read from a URL or a form.
+/// The maximum number of selected alerts that are read from a URL or a form.
 pub const SELECTED_MAX: usize = 200;
-/// Labels that say where an alert fires. A wider scope drops them.
+/// The labels that say on which pod or node an alert fires. A wider scope drops them.
 pub const PLACE_LABELS: [&str; 6] = ["pod", "pod_ip", "uid", "container_id", "instance", "node"];
 /// Labels that stay ticked for "everything named …".
 const NAME_LABELS: [&str; 3] = ["alertname", "cluster", "namespace"];
 
-/// A choice of how much a silence covers.
+/// A choice of how many alerts a silence covers, shown as a button in the editor.
 pub struct Scope {
-    /// With the number of alerts.
+    /// The button's text, which includes the number of matching alerts.
     pub text: String,
-    /// The editor with this choice.
+    /// The URL of the editor with this scope chosen.
     pub href: String,
-    /// The indices of its lines, separated by spaces, for the script. `None` if the choice needs another form.
+    /// The indices of the lines that this scope ticks, separated by spaces, for the script. `None` if the scope needs
+    /// another form to be loaded.
     pub ticks: Option<String>,
     pub is_chosen: bool,
 }
@@ -40,14 +41,14 @@ pub fn fingerprints<'t>(texts: impl Iterator<Item = &'t str>) -> Vec<Fingerprint
     all.into_iter().map(Fingerprint).collect()
 }
 
-/// The values of each label that any of the alerts has.
+/// Returns the values that `alerts` have for each label name. An alert without the label contributes an empty value.
 fn values_by_name<'a>(alerts: &[&'a ShownAlert]) -> BTreeMap<&'a str, BTreeSet<&'a str>> {
     let names: BTreeSet<&str> = alerts.iter().flat_map(|alert| alert.labels().names()).collect();
     names.into_iter().map(|name| (name, alerts.iter().map(|alert| value(alert, name)).collect())).collect()
 }
 
-/// Lines for all labels of `selected`, which has no duplicates. `None` if they would also match a combination of values
-/// that was not selected; each alert then needs a silence of its own.
+/// Returns lines that match exactly the `selected` alerts, which must be distinct. Returns `None` if the lines would
+/// also match a combination of values that was not selected. Each alert then needs a silence of its own.
 pub fn exact_lines(snapshot: &Snapshot, selected: &[&ShownAlert]) -> Option<Lines> {
     let values = values_by_name(selected);
     let combinations = values.values().try_fold(1usize, |product, values| product.checked_mul(values.len()))?;
@@ -57,8 +58,8 @@ pub fn exact_lines(snapshot: &Snapshot, selected: &[&ShownAlert]) -> Option<Line
     }
 
     let only_names = alternatives(true, LABEL_NAMES, &Vec::from_iter([""].into_iter().chain(values.keys().copied())));
-    // Alertmanagers and earlier releases in the cluster ignore that line. For them, known further labels must be
-    // absent.
+    // Alertmanagers and earlier releases in the cluster ignore the line `only_names`. For them, also require the
+    // absence of the further labels that similar alerts have now.
     let similar =
         snapshot.alerts.iter().filter(|alert| values.iter().all(|(name, values)| values.contains(value(alert, name))));
     let absent: BTreeSet<&str> =
@@ -69,7 +70,8 @@ pub fn exact_lines(snapshot: &Snapshot, selected: &[&ShownAlert]) -> Option<Line
     Some(Lines(present.chain(absent).chain([only_names]).collect()))
 }
 
-/// [`exact_lines`], with what the user's rights require. `None` also if no one rule of the user covers all alerts.
+/// Like [`exact_lines`], plus the matchers that the user's rights require. Also returns `None` if no single access rule
+/// of the user covers all `selected` alerts.
 pub fn allowed_exact_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Option<Lines> {
     let mut lines = exact_lines(cx.snapshot, selected)?;
     add_lacking(cx, &mut lines, selected.first()?);
@@ -79,8 +81,8 @@ pub fn allowed_exact_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Option
     (cx.request.user.rights.allow(&matchers) && selected.iter().all(matches)).then_some(lines)
 }
 
-/// Lines for `selected` and for later alerts like them: of the same names, severities and owners, with the labels that
-/// all of them share. A single alert is like itself in another place.
+/// Returns lines that match `selected` and later alerts like them: those with the same names, severities and owners,
+/// and with the labels that all of `selected` share. For a single alert, the [`LOCATION_LABELS`] are dropped.
 pub fn later_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Lines {
     const KEPT: [&str; 7] = ["alertname", "severity", "team", "cluster", "namespace", "env", "environment"];
     let is_shared = |name: &str, values: &BTreeSet<&str>| {
@@ -97,8 +99,8 @@ pub fn later_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Lines {
     lines
 }
 
-/// Adds the matchers of the user's rule, if an alert that the lines match lies within it. A blank form gets the first
-/// rule.
+/// Adds the matchers that the user's access rule requires, if `lines` match an alert that the rule covers. A blank form
+/// gets the user's first rule.
 pub fn limit_to_rights(cx: &Context<'_>, lines: &mut Lines) {
     if let Some(rule) = cx.request.user.rights.rules().first()
         && lines.is_blank()
@@ -125,7 +127,8 @@ fn add_lacking(cx: &Context<'_>, lines: &mut Lines, alert: &ShownAlert) {
     lines.0.splice(at..at, Lines::of_matchers(&lacking).0);
 }
 
-/// For a change that makes several silences, and must make all or none.
+/// Checks that `user` may silence all `selected` alerts. A change that creates several silences calls this first, so
+/// that it creates all or none.
 pub fn check_rights(user: &User, selected: &[&ShownAlert]) -> Result<(), Forbidden> {
     let is_own = selected.iter().all(|alert| user.rights.cover(alert.labels()));
     if is_own { Ok(()) } else { Err(user.refusal("Choose only such alerts.")) }
@@ -136,8 +139,8 @@ fn compiled<'l>(cx: &Context<'_>, lines: impl Iterator<Item = &'l Line>) -> Vec<
     lines.filter_map(|line| line.compile(cx.mode, &mut allowance).ok()).collect()
 }
 
-/// The choices for selected alerts, narrowest first, and the lines of the one that the URL's `scope` names. Without
-/// lines, each alert needs a silence of its own.
+/// Returns the scopes for the `selected` alerts, narrowest first, and the lines of the scope that the parameter `scope`
+/// names. The lines are `None` if each alert needs a silence of its own.
 pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option<Lines>) {
     let request = cx.request;
     let values = values_by_name(selected);
@@ -152,7 +155,7 @@ pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option
         };
         Lines(all.0.iter().map(|line| Line { on: is_on(line), ..line.clone() }).collect())
     };
-    // The values of a label that all alerts have.
+    // Lists the values of the label `name`, if all alerts have that label.
     let listed = |name: &str| {
         let values = values.get(name).filter(|values| !values.contains(""))?;
         Some(listing(values.iter().map(|value| cut(value, 40))).text().to_owned())
@@ -196,7 +199,8 @@ pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option
     (scopes.collect(), choices.into_iter().nth(chosen).and_then(|(.., lines)| lines))
 }
 
-/// Names the labels of `alerts` that have no ticked line: `on any node or pod`.
+/// Returns a phrase such as `on any node or pod` for the labels of `alerts` that have no ticked line. Returns `None` if
+/// there are no such labels.
 pub fn on_any(lines: &Lines, alerts: &[&ShownAlert]) -> Option<String> {
     let mut dropped = BTreeSet::new();
     for alert in alerts {
@@ -211,7 +215,7 @@ pub fn on_any(lines: &Lines, alerts: &[&ShownAlert]) -> Option<String> {
     Some(if names.is_empty() { format!("on any {last}") } else { format!("on any {} or {last}", names.join(", ")) })
 }
 
-/// Whether one silence without [`PLACE_LABELS`] would match a combination of other values that was not selected.
+/// Whether one silence without [`LOCATION_LABELS`] would match a combination of other values that was not selected.
 fn mixes_values(selected: &[&ShownAlert]) -> bool {
     let mut values = values_by_name(selected);
     values.retain(|name, _| !PLACE_LABELS.contains(name));
@@ -228,7 +232,7 @@ pub fn matched<'l>(cx: &Context<'_>, lines: impl Iterator<Item = &'l Line>) -> u
     cx.snapshot.alerts.iter().filter(matches).count()
 }
 
-/// Matchers treat an absent label as empty.
+/// Returns the value of the label `name`. An absent label is empty, as matchers treat it.
 pub fn value<'a>(alert: &'a ShownAlert, name: &str) -> &'a str {
     alert.labels().get(name).unwrap_or_default()
 }

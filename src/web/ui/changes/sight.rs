@@ -1,14 +1,16 @@
-//! One click acts only on rows that are in sight. Any other click leads to a page that asks.
+//! Ensures that a single click changes only alerts whose rows the user can see. Any other click leads to a confirmation
+//! page.
 
 use crate::web::ui::{context::Context, request::PageRequest, snapshot::ShownAlert};
 
-/// Only the browser knows what is on the screen. A button sends `ask` unless the script has found all its rows there.
+/// Whether the form has the field `ask`, which requests the confirmation page. Only the browser knows what is on the
+/// screen, so a button sends `ask` unless the script has found all its rows visible.
 pub fn wants_question(request: &PageRequest) -> bool {
     request.form.has("ask")
 }
 
-/// Whether a change of these silences may reach an alert that the reader does not see. A button of the list names its
-/// alerts in `rows`, since more may have come under the silence after the page was made.
+/// Whether changing the silences `silence_ids` may affect an alert that the user does not see. A button of the list
+/// names its alerts in `rows`, since the silence may have matched more alerts after the page was rendered.
 pub fn reaches_unseen(cx: &Context<'_>, silence_ids: &[&str]) -> bool {
     if wants_question(cx.request) {
         return true;
