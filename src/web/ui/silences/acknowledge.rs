@@ -1,7 +1,7 @@
-//! Acknowledges the alerts that a person saw: a few in one click, others from a page that lists them.
+//! Acknowledges the alerts that a user has seen: a few with one click, others from a confirmation page that lists them.
 //!
-//! Forms name each alert, so one that fires after the page was loaded is not covered. Only the choice "and later ones
-//! like them" goes beyond the list.
+//! Forms name each alert, so an alert that fires after the page was loaded is not covered. Only the choice "and later
+//! ones like them" goes beyond the listed alerts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +38,7 @@ use crate::{
     },
 };
 
-/// Each alert may need a silence of its own.
+/// The maximum number of alerts that are acknowledged individually. Each may need a silence of its own.
 const NAMED_MAX: usize = 500;
 const LISTED_MAX: usize = 50;
 
@@ -52,12 +52,12 @@ struct AcknowledgePage {
     unlisted: usize,
     may_acknowledge: bool,
     are_ticked: bool,
-    /// How many of the alerts somebody else is on.
+    /// The number of listed alerts that somebody else has acknowledged.
     taken: usize,
-    /// The matchers of "and later ones like them", and how many other alerts they match now.
+    /// The matchers of "and later ones like them". `others` is the number of further alerts that they match now.
     later: Vec<Html>,
     others: usize,
-    /// The labels that those matchers leave out.
+    /// A phrase that names the labels that `later` leaves out, such as `on any pod`.
     dropped: Option<String>,
     is_later: bool,
     needs_later: bool,
@@ -68,14 +68,15 @@ struct AcknowledgePage {
 
 struct Listed {
     id: String,
-    /// Its severity, its name and the labels that tell it from the others.
+    /// The alert's severity, name and distinguishing labels.
     title: Html,
     receivers: String,
-    /// Who is on it already.
+    /// The author of the alert's current acknowledgement, if it has one.
     author: Option<String>,
 }
 
-/// The page behind the link in a message, and the question before a wide acknowledgement. Changes nothing.
+/// Renders the confirmation page for an acknowledgement, which changes nothing. The link in a notification leads here,
+/// and so does a wide acknowledgement.
 pub fn page(cx: &Context<'_>) -> Answer {
     let Some(Linked { alerts: selected, is_uncertain }) = selected(cx, &cx.request.query) else {
         return cx.not_found("This link is cut off or damaged. Look for the alerts on the Alerts page.");
@@ -142,7 +143,7 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
     answer
 }
 
-/// Stops at the first silence that cannot be saved.
+/// Saves an acknowledgement for each entry of `all`, and returns their ids. Stops at the first that cannot be saved.
 async fn save_all(
     request: &PageRequest,
     silences: &Silences,
@@ -168,7 +169,7 @@ async fn save_all(
     Ok(ids)
 }
 
-/// Ends the earlier acknowledgements that cover no other alerts than these.
+/// Expires the earlier acknowledgements of the `taken` alerts, unless they also cover other alerts.
 async fn end_replaced(cx: &Context<'_>, silences: &Silences, taken: &[&ShownAlert]) {
     let mut counts = BTreeMap::new();
     for old in
@@ -179,13 +180,14 @@ async fn end_replaced(cx: &Context<'_>, silences: &Silences, taken: &[&ShownAler
 
     for (id, count) in counts {
         if cx.snapshot.silenced_counts.get(id) == Some(&count) {
-            // One that this user may not end stays. The pages name the newest.
+            // An acknowledgement that this user may not end stays. The pages show only the newest one.
             let _ = silences.expire(id.as_str(), &cx.request.user).await;
         }
     }
 }
 
-/// The answer for alerts that do not fire here, if this node cannot tell that they are over.
+/// Returns an error page if the alerts in `target` do not fire on this node but may still fire elsewhere. That is the
+/// case if they are held, or if the node is cut off from its cluster.
 fn in_doubt(cx: &Context<'_>, target: &Pairs) -> Option<Answer> {
     let matchers = link_filter::matchers(cx, target).ok()?;
     let mut held = cx.held();
@@ -278,8 +280,8 @@ fn listed(snapshot: &Snapshot, alert: &ShownAlert, among: &Title<'_>) -> Listed 
     }
 }
 
-/// The alerts with the fingerprints in `from`, of the list's group `from=g-ID`, or else those of a message's link. The
-/// most severe come first.
+/// Returns the alerts to acknowledge, the most severe first: those of the list's group `from=g-ID`, those with the
+/// fingerprints in `from`, or else those of a notification's link. Returns `None` if that link is invalid.
 fn selected<'s>(cx: &Context<'s>, target: &Pairs) -> Option<Linked<'s>> {
     let named = |alerts| Linked { alerts, is_uncertain: false };
     let mut selected = if let Some(group) = GroupScopes::of(cx) {
@@ -295,7 +297,7 @@ fn selected<'s>(cx: &Context<'s>, target: &Pairs) -> Option<Linked<'s>> {
     Some(selected)
 }
 
-/// The reasons to ask first, other than the number of alerts.
+/// Returns the warnings that make the acknowledgement of `selected` need a confirmation, whatever their number.
 fn warnings(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Html> {
     let named = |names: BTreeSet<&str>| listing(names.into_iter().map(|name| bdi(&cut(name, 40))));
 
@@ -316,8 +318,8 @@ fn warnings(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Html> {
     warnings
 }
 
-/// The lines of silences that together match these alerts and no others. Alerts that differ only in the label with the
-/// most values share one.
+/// Returns the lines of one or more silences that together match exactly the `selected` alerts. Alerts that differ only
+/// in the label with the most values share a silence.
 fn exact(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Lines> {
     if let Some(lines) = selection::allowed_exact_lines(cx, selected) {
         return vec![lines];

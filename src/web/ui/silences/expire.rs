@@ -34,7 +34,7 @@ use crate::{
     },
 };
 
-/// Silences that are expired at once.
+/// The maximum number of silences that one request expires.
 const AT_ONCE_MAX: usize = 500;
 
 #[derive(Template)]
@@ -63,7 +63,8 @@ fn to_expire(silences: &Silences, ids: &[&str]) -> Chosen {
     found.filter(|(_, state)| *state != State::Expired).collect()
 }
 
-/// The confirmation page. With `single`, cancelling leads to the silence instead of the list.
+/// Renders the confirmation page for expiring `ids`. With `single`, cancelling leads to the silence instead of the
+/// list.
 pub fn page(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher, ids: &[&str], single: bool) -> Answer {
     confirmation(cx, silences, dispatcher, ids, single, None)
 }
@@ -83,7 +84,7 @@ fn confirmation(
     }
 
     let effects = Effects::of(snapshot);
-    // This page does not show the history.
+    // This page does not show when a silence last suppressed an alert.
     let history = LastSilenced::default();
     let views: Vec<SilenceView> = chosen
         .iter()
@@ -129,7 +130,8 @@ fn confirmation(
     render(status, &page)
 }
 
-/// Expires the silences. `trusted`: the form passed the CSRF check.
+/// Expires the silences `ids`, or shows the confirmation page if that is needed first. `trusted` says whether the form
+/// passed the CSRF check.
 pub async fn submit(
     cx: &Context<'_>,
     silences: &Silences,
@@ -179,7 +181,7 @@ fn colleagues<'c>(cx: &Context<'_>, chosen: &'c Chosen) -> BTreeSet<&'c str> {
     theirs.map(|(silence, _)| &*silence.created_by).collect()
 }
 
-/// The most severe come first.
+/// Lists the alerts that the `chosen` silences cover, the most severe first.
 fn covered_alerts(cx: &Context<'_>, chosen: &Chosen) -> Html {
     let is_covered = |alert: &&ShownAlert| chosen.iter().any(|(silence, _)| alert.silenced_by.contains(&silence.id));
     let mut alerts: Vec<&ShownAlert> = cx.snapshot.alerts.iter().filter(is_covered).collect();
@@ -188,7 +190,7 @@ fn covered_alerts(cx: &Context<'_>, chosen: &Chosen) -> Html {
     listing(alerts.iter().map(|alert| alert_summary(alert.labels())).map(|summary| bdi(&summary)))
 }
 
-/// Which alerts become active, and their receivers.
+/// Describes which alerts become active when the `chosen` silences expire, and when their receivers are notified.
 fn effect_of_expiry(cx: &Context<'_>, dispatcher: &Dispatcher, chosen: &Chosen) -> Html {
     let ids: HashSet<_> = chosen.iter().map(|(silence, _)| &silence.id).collect();
     let silenced = cx.snapshot.alerts.iter().filter(|alert| alert.silenced_by.iter().any(|id| ids.contains(id)));

@@ -1,5 +1,5 @@
-//! Describes when a silence last held back alerts: the newest flush, on any node that answers, that left out firing
-//! alerts because of it. A silence can match alerts and have no such flush yet.
+//! Describes when a silence last suppressed a notification: the newest flush, on any node that answers, that left out
+//! firing alerts because of the silence. A silence can match alerts and have no such flush yet.
 
 use std::sync::Arc;
 
@@ -12,18 +12,18 @@ use crate::{
     },
 };
 
-/// The activity of some silences. The default knows of none.
+/// When each of some silences last suppressed a notification. The default value knows nothing of any silence.
 #[derive(Default)]
 pub struct LastSilenced(SilenceActivity);
 
 impl LastSilenced {
-    /// Asks all nodes.
+    /// Looks up `silences` in the decision logs of all nodes.
     pub async fn query<'s>(decisions: &Reader, silences: impl Iterator<Item = &'s Silence>) -> LastSilenced {
         let ids: Vec<Arc<str>> = silences.map(|silence| silence.id.as_str().into()).collect();
         LastSilenced(decisions.silence_activity(&ids).await)
     }
 
-    /// A short remark that follows the silence's current effect; may be empty.
+    /// Returns a short remark on the last activity of `silence`, to follow its current effect. It may be empty.
     pub fn remark(&self, time: &LocalTime, silence: &Silence, state: State) -> Html {
         let last = self.0.get(silence.id.as_str());
         match (state, last, self.0.since) {
@@ -41,7 +41,7 @@ impl LastSilenced {
         }
     }
 
-    /// The long form, for the silence's own page.
+    /// Returns the long form of [`Self::remark`], for the silence's own page. Returns `None` for a pending silence.
     pub fn fact(&self, time: &LocalTime, silence: &Silence, state: State) -> Option<Html> {
         if state == State::Pending {
             return None;

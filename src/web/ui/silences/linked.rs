@@ -1,7 +1,7 @@
-//! Finds the alerts that the Acknowledge link of a message is about.
+//! Finds the alerts that the Acknowledge link in a notification refers to.
 //!
-//! A link has the message's `receiver`, the names of its group labels in `by`, and its common labels as `filter`. Older
-//! links have only a filter, which is empty for a group without labels.
+//! A link has the notification's `receiver`, the names of its group labels in `by`, and its common labels as `filter`.
+//! Older links have only a filter, which is empty for a group without labels.
 
 use std::collections::BTreeSet;
 
@@ -14,12 +14,12 @@ use crate::web::ui::{
 
 pub struct Linked<'s> {
     pub alerts: Vec<&'s ShownAlert>,
-    /// The alerts may be those of other messages, so the reader has to choose.
+    /// Whether the alerts may belong to other notifications, so that the user has to choose among them.
     pub is_uncertain: bool,
 }
 
 impl<'s> Linked<'s> {
-    /// `None` if the link's filter cannot be read.
+    /// Finds the alerts of `link`. Returns `None` if its filter cannot be parsed.
     pub fn of(cx: &Context<'s>, link: &Pairs) -> Option<Self> {
         let snapshot = cx.snapshot;
         let matchers = link_filter::matchers(cx, link).ok()?;
@@ -41,7 +41,7 @@ impl<'s> Linked<'s> {
             snapshot.alerts.iter().filter(|alert| matchers.iter().all(|matcher| matcher.matches(alert.labels())));
         let (mut alerts, others): (Vec<_>, Vec<_>) = matching.partition(|alert| groups(alert).next().is_some());
         if alerts.is_empty() {
-            // A reload may have moved them.
+            // A reload may have moved the alerts to another receiver or group.
             return Some(Linked { alerts: others, is_uncertain: true });
         }
 

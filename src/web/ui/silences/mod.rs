@@ -36,11 +36,11 @@ use crate::{
     web::api::Answer,
 };
 
-/// Silences of a page.
+/// The number of silences on a page.
 const PAGE: usize = 100;
-/// Schedules below the active silences. The list of pending silences has all.
+/// The maximum number of repeated silences shown below the active ones. The list of pending silences has all of them.
 const REPEATED_MAX: usize = 20;
-/// Alerts that are listed under one silence.
+/// The maximum number of alerts listed on the page of a silence.
 const ALERTS_MAX: usize = 50;
 
 #[derive(Template)]
@@ -53,7 +53,7 @@ struct SilencesPage {
     hints: Vec<Html>,
     kept: Vec<(&'static str, String)>,
     sorts: Vec<(&'static str, &'static str, bool)>,
-    /// Schedules, shown below the active silences.
+    /// The pending repeated silences, shown below the active ones.
     repeated: Vec<SilenceView>,
     silences: Vec<SilenceView>,
     foot: String,
@@ -70,7 +70,7 @@ struct SilencePage {
     facts: Vec<(&'static str, Html)>,
     rows: Vec<RowView>,
     alerts: String,
-    /// Who is notified after its end.
+    /// The forecast of who is notified after the silence ends.
     forecast: Html,
     more: Option<(String, String)>,
 }
@@ -120,7 +120,7 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
     let skip = request.query.text("skip").and_then(|skip| skip.parse::<usize>().ok()).unwrap_or(0);
     let on_page: Vec<_> = all.iter().skip(skip).take(PAGE).collect();
 
-    // The history is shown only for silences without alerts.
+    // The last activity is shown only for silences that match no alert now.
     let idle = on_page.iter().map(|(silence, _)| &**silence).filter(|silence| effects.get(&silence.id).0 == 0);
     let history =
         if state == State::Pending { LastSilenced::default() } else { LastSilenced::query(decisions, idle).await };
@@ -230,7 +230,7 @@ pub async fn detail_page(
     render(StatusCode::OK, &page)
 }
 
-/// The labels that do not help to tell the rows apart.
+/// Returns the names of the labels that do not help to tell the rows of `alerts` apart.
 fn common_labels<'s>(alerts: &[&'s ShownAlert]) -> Vec<&'s str> {
     let mut common = vec!["severity"];
     if let [first, _, ..] = *alerts {

@@ -11,7 +11,8 @@ use crate::{
     },
 };
 
-/// Keeps the silences that each term fits. Every term also counts as text, because a comment may quote anything.
+/// Keeps the silences in `all` that match every term of `filter`. Each term is also searched as plain text, because a
+/// comment may quote anything.
 pub fn retain(all: &mut Vec<(Arc<Silence>, State)>, filter: &Filter) {
     for (term, item) in &filter.items {
         let text = term.to_lowercase();
@@ -19,7 +20,7 @@ pub fn retain(all: &mut Vec<(Arc<Silence>, State)>, filter: &Filter) {
     }
 }
 
-/// Names the terms that look like matchers and are none.
+/// Returns a hint for each term that looks like a matcher but cannot be parsed.
 pub fn hints(filter: &Filter) -> Vec<Html> {
     let doubtful = filter.bad().filter(|(term, _)| term.contains(['=', '~']));
     doubtful
@@ -35,7 +36,8 @@ fn fits(silence: &Silence, item: &Item) -> bool {
     }
 }
 
-/// Whether a silence's matcher is the wanted one, or selects a value that is wanted.
+/// Whether the silence's matcher `own` fits the search term `wanted`: the two are equal, or one accepts a value that
+/// the other names.
 fn agrees(own: &Matcher, wanted: &Matcher) -> bool {
     if own.name() != wanted.name() {
         return false;
@@ -47,7 +49,7 @@ fn agrees(own: &Matcher, wanted: &Matcher) -> bool {
     own == wanted || covers_value || names_value
 }
 
-/// Searches comment, author, id and matchers.
+/// Whether `text` occurs in the comment, author, id or matchers of `silence`.
 fn has_text(silence: &Silence, text: &str) -> bool {
     let mut matchers = silence.matcher_sets.iter().flatten();
     contains(&silence.comment, text)

@@ -21,27 +21,28 @@ use crate::{
     },
 };
 
-/// A silence that has alerts and ends within this time gets a warning.
+/// A silence that matches alerts and ends within this time gets a warning.
 const SOON: chrono::TimeDelta = chrono::TimeDelta::minutes(15);
 
-/// For `silence.html`.
+/// One silence of a list, for `silence.html`.
 pub struct SilenceView {
     pub id: String,
     pub href: String,
-    /// Without tags, for the names of buttons.
+    /// The comment, or else the id, as short plain text for titles and the accessible names of buttons.
     pub plain: String,
     pub matchers: Vec<Html>,
     /// The matchers that the list folds.
     pub folded: Vec<Html>,
     pub effect: Html,
-    /// On the list, if it ends soon: who is notified then.
+    /// The forecast of who is notified after the silence ends. It is set only in the list, for a silence that ends
+    /// soon.
     pub forecast: Html,
     pub comment: Html,
     pub author: Html,
-    /// When it was last changed, and by whom if that was not its creation.
+    /// When the silence was last changed, and by whom unless that change was its creation.
     pub made: Html,
     pub time: Html,
-    /// Percent of its time that is left.
+    /// For an active silence: the percentage of its duration that is left, and whether it ends soon.
     pub left: Option<(i64, bool)>,
     pub edit: Option<String>,
     pub extend: Option<String>,
@@ -49,7 +50,7 @@ pub struct SilenceView {
     pub hand_back: Option<String>,
     pub skip: Option<String>,
     pub recreate: Option<String>,
-    /// Shown on its own page, without checkbox and link.
+    /// Whether the silence is shown on its own page, where it has no checkbox and no link.
     pub is_alone: bool,
 }
 
@@ -67,7 +68,7 @@ impl Effects {
         Effects(effects)
     }
 
-    /// The number of its alerts, and the serious ones among them in words.
+    /// Returns the number of alerts that the silence `id` matches, and a text that counts those above warning.
     pub fn get(&self, id: &SilenceId) -> (usize, String) {
         self.0.get(id).map(|counts| (counts.total(), counts.serious())).unwrap_or_default()
     }
@@ -98,7 +99,7 @@ impl SilenceView {
         let is_acknowledged = state == State::Active && silence.acknowledgement().is_some();
         let schedule = if state == State::Pending { silence.schedule() } else { None };
 
-        // `timing` explains the first words of these comments.
+        // Drop the prefix that marks an acknowledgement or a schedule, because `timing` describes it.
         let note = if is_acknowledged { silence.acknowledgement() } else { schedule.map(|(_, text)| text) };
         let comment = note.unwrap_or_else(|| silence.free_text());
 
@@ -136,7 +137,8 @@ impl SilenceView {
     }
 }
 
-/// A silence for selected alerts has all their labels. Of these, the technical ones are folded if there are several.
+/// Splits the matchers of `silence` into shown and folded ones. A silence for selected alerts has all their labels, so
+/// the technical ones are folded if there are several.
 fn split_matchers(silence: &Silence) -> (Vec<Html>, Vec<Html>) {
     let own = silence.matchers().unwrap_or_default();
     let labels = Labels::from_pairs(BTreeMap::from_iter(own.iter().map(|matcher| (matcher.name(), matcher.value()))));
@@ -155,7 +157,8 @@ fn split_matchers(silence: &Silence) -> (Vec<Html>, Vec<Html>) {
     (shown, folded)
 }
 
-/// The words before the time of a change that a user with a name made after the creation.
+/// Returns the words before the time of the last change, such as "edited by ann at". Returns `None` unless a named user
+/// has changed the silence after its creation.
 pub fn last_change(silence: &Silence) -> Option<Html> {
     let update = silence.last_update().filter(|update| update.act != Act::Created)?;
     Some(html!("{} by <bdi>{}</bdi> at ", update.act.as_str(), Shown(&update.by)))
@@ -200,7 +203,7 @@ fn timing(time: &LocalTime, silence: &Silence, state: State) -> Html {
     }
 }
 
-/// How many alerts the silence matches now.
+/// Describes how many alerts the silence matches now, or when it last suppressed one.
 fn effect(
     request: &PageRequest,
     snapshot: &Snapshot,
@@ -214,7 +217,7 @@ fn effect(
         let all = ["active", "silenced", "inhibited", "muted"];
         let to = all.iter().fold(to, |to, state| to.with("state", state)).done();
 
-        // The list's filter cannot exclude further labels.
+        // The list's filter cannot exclude further labels, so an exact silence links to its own page.
         let is_exact = silence.matcher_sets.iter().flatten().any(|matcher| matcher.name() == silence::LABEL_NAMES);
         let to = if is_exact { request.to(&format!("silences/{}", escaped(silence.id.as_str()))).done() } else { to };
         if n == 0 || silence.matchers().is_none() { words } else { html!("<a href=\"{}\">{}</a>", to, words) }
@@ -245,7 +248,7 @@ fn effect(
     }
 }
 
-/// The list of alerts, filtered by the silence's matchers on label values.
+/// Returns the URL of the list of alerts, filtered by the silence's matchers on label values.
 pub fn alerts_address(request: &PageRequest, silence: &Silence) -> Address {
     let matchers = silence.matchers().unwrap_or_default().iter();
     let filters = matchers.filter(|m| !silence::limits_label_names(m.name(), m.op(), m.value()));
