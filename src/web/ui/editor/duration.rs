@@ -1,4 +1,4 @@
-//! Reads the length of a silence as people type it: `4h`, `1d 12h`, `1.5h`, `30 min`, `2 weeks`.
+//! Parses the duration of a silence as people type it: `4h`, `1d 12h`, `1.5h`, `30 min`, `2 weeks`.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ const UNITS: [(&[&str], Duration); 7] = [
     (&["y", "year", "years"], DAY.saturating_mul(365)),
 ];
 
-/// `None` unless each number has a unit, and the sum is more than nothing.
+/// Parses a duration. Returns `None` if a number lacks a known unit, or if the total is zero.
 pub fn parse(text: &str) -> Option<Duration> {
     let mut total = Duration::ZERO;
     let mut rest = text.trim();
@@ -35,7 +35,7 @@ fn take(text: &str, belongs: fn(char) -> bool) -> (&str, &str) {
 }
 
 fn unit(name: &str) -> Option<Duration> {
-    // In Grafana this is a month.
+    // `M` is ambiguous, because in Grafana it means a month.
     if name == "M" {
         return None;
     }

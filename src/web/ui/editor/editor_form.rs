@@ -31,33 +31,33 @@ use crate::{
     },
 };
 
-/// Durations in the field `d`: value, text, minutes.
+/// The preset durations of the field `d`, each as value, label and number of minutes.
 const LENGTHS: [(&str, &str, i64); 4] =
     [("30m", "30 min", 30), ("1h", "1 h", 60), ("2h", "2 h", 120), ("8h", "8 h", 480)];
 const LENGTH: &str = "2h";
-/// The longest duration that is filled in or typed.
+/// The maximum duration that the editor fills in, or accepts as typed text.
 const SILENCE_MAX: TimeDelta = TimeDelta::days(3650);
 
-/// The fields of the form.
+/// The values of the editor's form.
 pub struct Form {
     pub lines: Lines,
-    /// Instead of `lines`: selected alerts that get one silence each.
+    /// The selected alerts that get one silence each. If this is not empty, `lines` is unused.
     pub each: Vec<Fingerprint>,
     pub scopes: Vec<Scope>,
-    /// Where the defaults come from.
+    /// The introductory sentence, which says where the defaults come from.
     pub lead: Html,
-    /// One of [`LENGTHS`], `morning`, `monday`, or `x` for the time in `ends`.
+    /// The chosen duration: a value of [`LENGTHS`], `morning`, `monday`, or `x` for the exact time in `ends`.
     pub length: String,
-    /// A duration as it was typed. Unless it is empty, it counts instead of `length`.
+    /// The duration that the user typed. Unless it is empty, it overrides `length`.
     pub typed: String,
     pub starts: String,
     pub ends: String,
     pub repeat: Repeat,
-    /// Without the schedule that [`Self::repeat`] adds.
+    /// The comment, without the schedule that [`Self::repeat`] puts before it.
     pub comment: String,
     pub author: String,
     pub annotations: Vec<(String, String)>,
-    /// The user confirmed a silence that matches everything.
+    /// Whether the user has confirmed a silence that matches everything.
     pub sure: bool,
 }
 
@@ -65,16 +65,16 @@ pub struct Form {
 pub struct Length {
     pub value: &'static str,
     pub text: String,
-    /// For the script: the duration, or 0 if the end does not depend on the start.
+    /// The duration in minutes, for the script. It is 0 if the end does not depend on the start.
     pub minutes: i64,
-    /// For the script: the end if the silence starts now. Empty for the exact end.
+    /// The end if the silence starts now, for the script. It is empty for the choice "exact".
     pub end: String,
 }
 
-/// What the page is about.
+/// What the editor works on: a new silence, an existing one, or a copy.
 pub enum Subject {
     New,
-    /// Of a silence that is active or pending.
+    /// An existing silence that is active or pending.
     Edit(Arc<Silence>, State),
     /// A copy of an expired silence.
     Again(Arc<Silence>),
@@ -88,7 +88,8 @@ impl Form {
             |text: &str| matches!(text, "morning" | "monday") || LENGTHS.iter().any(|known| known.0 == text);
         let annotations = pairs.all("an").zip(pairs.all("av")).map(|(name, value)| (name.to_owned(), value.to_owned()));
 
-        // A form that shows a typed duration has no button selected, so a selected one is the later choice.
+        // A form that shows a typed duration has no radio button selected. If one is selected now, it is the later
+        // choice.
         let shown = pairs.text("shown_for");
         let is_replaced = pairs.has("d") && shown == pairs.text("for");
         let unselected = if shown.is_some() { "x" } else { LENGTH };
@@ -189,7 +190,7 @@ impl Form {
         self.each.iter().filter_map(|id| snapshot.find(*id)).collect()
     }
 
-    /// Removes selected alerts that no longer fire, and returns a message if there are any.
+    /// Removes the selected alerts that no longer fire, and returns a message if it removed any.
     fn drop_resolved(&mut self, snapshot: &Snapshot) -> Option<Html> {
         let before = self.each.len();
         self.each.retain(|id| snapshot.find(*id).is_some());
@@ -205,7 +206,7 @@ impl Form {
         Some(html!("<b>{} resolved</b> and will not be silenced. Check the form and send it again.", resolved))
     }
 
-    /// Also records each line's effect or error.
+    /// Builds the preview of the form, and records each line's effect or error in the line.
     pub fn preview(&mut self, cx: &Context<'_>, dispatcher: &Dispatcher, subject: &Subject) -> Preview {
         let (times, errors) = self.times(cx, subject);
         let mut preview = if self.each.is_empty() {
@@ -224,7 +225,8 @@ impl Form {
         preview
     }
 
-    /// Validates the form. Returns all errors at once, except those that are recorded in the lines.
+    /// Validates the form and turns it into a draft. Returns all errors at once, except those that are recorded in the
+    /// lines.
     pub fn draft(&mut self, cx: &Context<'_>, dispatcher: &Dispatcher, subject: &Subject) -> Result<Draft, Vec<Html>> {
         let source = subject.source();
         let (times, _) = self.times(cx, subject);
@@ -271,7 +273,7 @@ impl Form {
         }
     }
 
-    /// The radio buttons of the duration. On Sundays both mornings are one.
+    /// Returns the radio buttons of the duration. If the next morning is Monday's, only one of the two is offered.
     pub fn lengths(&self, time: &LocalTime) -> Vec<Length> {
         let mut lengths = Vec::from(LENGTHS.map(|(value, text, minutes)| Length {
             value,
@@ -297,7 +299,7 @@ impl Form {
         lengths
     }
 
-    /// The form of an existing silence. The query parameter `extend` moves its end.
+    /// Returns the form filled in from an existing `silence`. The query parameter `extend` moves its end.
     pub fn of(request: &PageRequest, silence: &Silence, state: State) -> Self {
         let time = &request.time;
         let mut form = Form {
@@ -336,7 +338,8 @@ impl Form {
         self.ends = time.field(at);
     }
 
-    /// `None`: now.
+    /// Returns the start of the silence, or `None` for now. `subject` is the edited silence, whose start cannot change
+    /// once it has begun.
     fn start(&self, time: &LocalTime, subject: Option<&Silence>) -> Result<Option<Time>, Html> {
         match subject {
             Some(old) if old.starts_at <= time.now || self.starts == time.field(old.starts_at) => {
@@ -364,7 +367,7 @@ impl Form {
             _ => {}
         }
 
-        // A field has no seconds: an end that was not touched stays as it is.
+        // The field has no seconds, so keep the stored end if the field was not edited.
         if let Some(old) = subject.filter(|old| self.ends == time.field(old.ends_at)) {
             return Ok(old.ends_at);
         }
@@ -383,7 +386,7 @@ impl Form {
         }
     }
 
-    /// The times that the silence would get, as far as they are valid, and what is wrong with them.
+    /// Returns the times that the silence would get, as far as they are valid, and the errors in them.
     fn times(&self, cx: &Context<'_>, subject: &Subject) -> (Times, Vec<Html>) {
         let time = &cx.request.time;
         let old = subject.silence();
@@ -419,7 +422,7 @@ impl Form {
     }
 }
 
-/// The comment without its schedule.
+/// Returns the comment of `silence` without its schedule.
 fn free_text(silence: &Silence) -> &str {
     silence.schedule().map_or(&*silence.comment, |(_, text)| text)
 }
@@ -437,7 +440,7 @@ impl Subject {
         Some(self.source()?.schedule()?.0)
     }
 
-    /// The silence that saving changes.
+    /// Returns the existing silence that saving changes, or `None` if saving creates a new one.
     pub fn silence(&self) -> Option<&Silence> {
         match self {
             Subject::Edit(silence, _) => Some(silence),

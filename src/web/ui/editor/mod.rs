@@ -75,7 +75,7 @@ fn subject(silences: &Silences, id: Option<&str>) -> Option<Subject> {
     Some(if state == State::Expired { Subject::Again(silence) } else { Subject::Edit(silence, state) })
 }
 
-/// The form of a new silence, or of the silence `id`.
+/// Renders the editor for a new silence, or for the silence `id`.
 pub fn page(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher, id: Option<&str>) -> Answer {
     let request = cx.request;
     let Some(subject) = subject(silences, id) else {
@@ -86,7 +86,7 @@ pub fn page(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher, id: 
         return saving::refused(cx, (StatusCode::FORBIDDEN, text));
     }
 
-    // Without a script the preview is the same page with the form in its URL.
+    // Without JavaScript, Preview requests this page again with the form's fields in the URL.
     let form = match &subject {
         _ if request.query.has("n") || request.query.has("each") => Form::read(&request.query, request),
         Subject::New => {
@@ -149,7 +149,7 @@ fn form_page(
     render(status, &page)
 }
 
-/// The preview alone, for the script.
+/// Responds with only the preview, which the script requests as the form changes.
 pub fn preview(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher) -> Answer {
     let request = cx.request;
     let mut form = Form::read(&request.query, request);
@@ -158,7 +158,7 @@ pub fn preview(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher) -
     render(StatusCode::OK, &PreviewFragment { preview })
 }
 
-/// Saves the posted form. `trusted`: it passed the CSRF check.
+/// Saves the posted form, or shows it again with its errors. `trusted` says whether the form passed the CSRF check.
 pub async fn save(
     cx: &Context<'_>,
     silences: &Silences,
@@ -211,7 +211,8 @@ pub async fn save(
     }
 }
 
-/// Creates a copy of `draft` for each alert. After an error, `alerts` has those that were not saved.
+/// Creates a copy of `draft` that matches exactly one alert, for each of `alerts`. After an error, `alerts` is left
+/// with those that were not saved.
 async fn save_each(
     cx: &Context<'_>,
     silences: &Silences,
@@ -231,7 +232,7 @@ async fn save_each(
     Ok(created)
 }
 
-/// The form of an expired silence that could not be recreated, with the error.
+/// Renders the editor for the expired silence `old`, with the `error` that kept Undo from recreating it.
 pub fn not_restored(cx: &Context<'_>, dispatcher: &Dispatcher, old: &Arc<Silence>, error: &SetError) -> Answer {
     let request = cx.request;
     let (status, words) = refusal(error);

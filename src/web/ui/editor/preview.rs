@@ -25,54 +25,56 @@ use crate::{
     },
 };
 
-/// Alerts that are listed.
+/// The maximum number of alerts that the preview lists.
 const SHOWN: usize = 8;
 
-/// For `preview.html`.
+/// The preview of the editor's form, for `preview.html`.
 #[derive(Default)]
 pub struct Preview {
-    /// `Silences 3 alerts now`.
+    /// A summary such as `Silences 3 alerts now`.
     pub headline: String,
     pub severities: Vec<(Html, String)>,
     pub already: Option<Html>,
-    /// Severity, name, what sets it apart.
+    /// The listed alerts, each as severity icon, name and distinguishing labels.
     pub alerts: Vec<(Html, Html, Html)>,
     pub more: Option<String>,
     pub receivers: Html,
     pub end: Html,
-    /// What stands beside the button that saves.
+    /// The short form of `end`, which is shown beside the save button.
     pub end_short: Html,
-    /// The end as its field shows it, for the script.
+    /// The end in the format of its input field, for the script.
     pub end_field: String,
     pub warnings: Vec<Html>,
     /// Errors that prevent saving.
     pub blocks: Vec<Html>,
-    /// The form matches all alerts and needs a confirmation.
+    /// Whether the form matches all alerts, and therefore needs a confirmation.
     pub is_wide: bool,
-    /// The effect of each line, for the script.
+    /// The effect of each matcher line as text, for the script.
     pub effects: Vec<String>,
 }
 
-/// The form's start and end, where they are valid.
+/// The start and end of the form's silence, as far as they are valid, and its schedule.
 #[derive(Clone, Copy, Default)]
 pub struct Times {
-    /// `None`: now.
+    /// The start, or `None` for now.
     pub start: Option<Time>,
     pub end: Option<Time>,
     pub schedule: Option<Schedule>,
-    /// The comment makes it an acknowledgement, whose end moves.
+    /// Whether the comment makes the silence an acknowledgement, which is extended while its alerts fire.
     pub is_acknowledgement: bool,
 }
 
-/// The result of one pass over all alerts.
+/// The alerts that the form matches and the effect of each line, from one pass over all alerts.
 struct Tally<'s> {
     matching: Vec<&'s ShownAlert>,
-    /// For a ticked line, the alerts that only this line excludes. For another, the matching alerts that it would keep.
+    /// A number of alerts for each line. For a ticked line, it counts the alerts that only this line excludes. For an
+    /// unticked line, it counts the matching alerts that would remain if it were ticked.
     by_line: Vec<usize>,
 }
 
 impl Preview {
-    /// `own` is the silence being edited. Its alerts do not count as already silenced.
+    /// Builds the preview of `lines`, and records each line's effect or error. `own` is the silence being edited, whose
+    /// alerts do not count as already silenced.
     pub fn of(
         cx: &Context<'_>,
         dispatcher: &Dispatcher,
@@ -167,7 +169,7 @@ impl Preview {
         }
     }
 
-    /// Adds what depends on the times: whether it silences now, and who is notified after the end.
+    /// Adds what depends on `times`: whether the silence applies now, and who is notified after its end.
     fn predict(
         &mut self,
         cx: &Context<'_>,
@@ -187,7 +189,7 @@ impl Preview {
         self.end = html!("{} {}", self.end, forecast.text(&tally.matching, end));
     }
 
-    /// Repeats the times, because the browser may format date fields differently from the page.
+    /// Describes the start and end in words, because the browser may format date fields differently from the page.
     fn describe_times(&mut self, request: &PageRequest, Times { start, end, schedule, is_acknowledgement }: Times) {
         let Some(end) = end else { return };
         let time = &request.time;
@@ -311,7 +313,7 @@ impl<'s> Tally<'s> {
     }
 }
 
-/// The matcher of each line. A line without one gets its error.
+/// Compiles each line into a matcher. An invalid line gives `None`, and its error is recorded in the line.
 fn compile(lines: &mut Lines, mode: ParseMode) -> Vec<Option<Matcher>> {
     let mut allowance = Allowance::default();
     let mut compiled = Vec::with_capacity(lines.0.len());
@@ -332,7 +334,8 @@ fn listed<'l>(alert: &'l ShownAlert, names: &Names<'l>) -> (Html, Html, Html) {
     (alert.severity.mark(), html!("<bdi>{}</bdi>", Breakable(name)), names.html(alert.labels()))
 }
 
-/// Offers values of firing alerts that are like that of an `=` matcher, if no alert has this one.
+/// Suggests label values of firing alerts that contain the value of the `=` `matcher`. Returns `None` if there are
+/// none, or if an alert has exactly that value.
 fn similar(snapshot: &Snapshot, matcher: &Matcher) -> Option<Html> {
     if matcher.op() != MatchOp::Equal || matcher.value().is_empty() {
         return None;

@@ -17,11 +17,11 @@ pub enum Repeat {
     Daily,
     Weekdays,
     Weekly,
-    /// The schedule that the edited silence has.
+    /// Keeps the schedule that the edited silence already has.
     Unchanged,
 }
 
-/// With the value of the field `repeat`, and the text.
+/// The choices, each with its value in the field `repeat` and its label.
 const CHOICES: [(Repeat, &str, &str); 4] = [
     (Repeat::Never, "never", "never"),
     (Repeat::Daily, "daily", "every day"),
@@ -39,14 +39,16 @@ impl Repeat {
         }
     }
 
-    /// The radio buttons: value, text, and whether it is this one.
+    /// Returns the radio buttons, each as value, label and whether it is selected. `old` is the edited silence's
+    /// schedule.
     pub fn choices(self, old: Option<Schedule>) -> Vec<(&'static str, String, bool)> {
         let unchanged = old.map(|old| (UNCHANGED, old.describe(), self == Repeat::Unchanged));
         let others = CHOICES.map(|(repeat, value, text)| (value, text.to_owned(), repeat == self));
         unchanged.into_iter().chain(others).collect()
     }
 
-    /// The schedule that repeats the time from `start` to `end` in the user's zone.
+    /// Returns the schedule that repeats the time from `start` to `end` in the user's zone, or `None` for no
+    /// repetition. The error is a message for the user.
     pub fn schedule(
         self,
         time: &LocalTime,
@@ -68,7 +70,7 @@ impl Repeat {
         }
         let schedule = Schedule::new(days, from.time(), to.time(), time.zone).map_err(|error| invalid(&error))?;
 
-        // A schedule has no first date, so it would silence earlier than the form says.
+        // A schedule has no first date, so reject one whose first window would come before the form's start.
         let early = schedule.window_at(time.now).filter(|first| first.ends_at <= start && Some(schedule) != old);
         match early {
             Some(first) => Err(html!(

@@ -1,4 +1,4 @@
-//! Undoes an expiry by creating copies of the silences, and Extend or Skip by setting the former times.
+//! Undoes an expiry by creating copies of the silences, and undoes Extend or Skip by restoring the former times.
 //!
 //! A copy that cannot be saved is shown in the editor.
 

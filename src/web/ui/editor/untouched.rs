@@ -5,18 +5,19 @@
 
 use std::collections::BTreeMap;
 
-/// The value of an `<input>`.
+/// Returns the value to save for an `<input>`: `stored` if the field is untouched, or else the trimmed `sent`.
 pub fn line(sent: &str, stored: Option<&str>) -> String {
     stored.filter(|stored| is_same_line(sent, stored)).unwrap_or_else(|| sent.trim()).to_owned()
 }
 
-/// The value of a `<textarea>`.
+/// Returns the value to save for a `<textarea>`: `stored` if the field is untouched, or else the normalized `sent`.
 pub fn text(sent: &str, stored: Option<&str>) -> String {
     let normal = |text: &str| text.trim().replace("\r\n", "\n").replace('\r', "\n").replace('\0', "\u{fffd}");
     stored.filter(|stored| normal(stored) == normal(sent)).map_or_else(|| normal(sent), str::to_owned)
 }
 
-/// Names and values from pairs of inputs. A new pair without a name is dropped.
+/// Returns the values to save for pairs of name and value inputs, keeping the `stored` ones where untouched. A new pair
+/// without a name is dropped.
 pub fn pairs(sent: &[(String, String)], stored: Option<&BTreeMap<String, String>>) -> BTreeMap<String, String> {
     let pair = |(name, value): &(String, String)| {
         let known = stored.into_iter().flatten().find(|(stored, _)| is_same_line(name, stored));
