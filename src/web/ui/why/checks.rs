@@ -1,5 +1,7 @@
-//! What the recorded flushes and attempts have found of one alert. These are the only evidence of why it was not sent,
-//! and of a request whose node did not live to record it.
+//! Collects what the decision logs say about one alert. A *check* is what one recorded flush or attempt found.
+//!
+//! The checks are the only evidence of why an alert was not sent. The logs of its peers are also the only evidence of a
+//! request whose node died before recording it.
 
 use std::{collections::BTreeMap, mem::discriminant, sync::Arc};
 
@@ -14,15 +16,16 @@ use crate::{
     },
 };
 
-/// The newest starts of the alert whose checks are kept. The senders of a pair give one firing several.
+/// The maximum number of start times for which checks are kept, the newest first. The two senders of an HA pair give
+/// one firing several start times.
 const STARTS_MAX: usize = 2_000;
-/// The newest records of requests that are kept.
+/// The maximum number of request records that are kept, the newest first.
 const REQUESTS_MAX: usize = 2_000;
 
 pub struct Check {
     pub at: Time,
     pub receiver: Arc<str>,
-    /// `None` for all of the receiver.
+    /// The integration concerned, or `None` if the check applies to the whole receiver.
     pub integration: Option<Slot>,
     pub group_key: Arc<str>,
     pub found: Found,
@@ -36,31 +39,32 @@ pub enum Found {
     BackOff,
     LeftToPeer,
     NothingDue,
-    /// It fired, and nothing was decided against it.
+    /// The alert was firing, and nothing kept it from being sent.
     Firing,
     Ended {
-        /// Since when a message of the group had been due.
+        /// Since when a notification of the group had been due, if one was.
         due_since: Option<Time>,
     },
-    /// Its end was only written to the log, because `send_resolved` was off.
+    /// The resolution was only written to the notification log, because `send_resolved` was off.
     EndNoted,
 }
 
-/// What one record says of a request, be it that of its sender or of a peer.
+/// What one decision says about a request to a receiver. The decision may be the sending node's own or a peer's.
 pub struct Request {
-    /// The sender.
+    /// The node that made or claimed the request.
     pub node: Arc<str>,
     pub target: Target,
-    /// It was claimed or under way then.
+    /// A time at which the request was claimed or in flight.
     pub at: Time,
-    /// The alert's.
+    /// The alert's status in the request.
     pub status: Status,
     pub progress: Progress,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Progress {
-    /// Its node has asked the peers. They record a claim only as they first see it, so this is often all that they say.
+    /// The node has claimed the notification: it has told its peers that it intends to send. They record a claim only
+    /// when they first see it, so this is often all that their logs say.
     Claimed,
     Sending,
     Ended(Time),
@@ -68,16 +72,17 @@ pub enum Progress {
 
 #[derive(Default)]
 pub struct Checks {
-    /// By the start of the firing. Of checks that found the same for the same integration, one is kept.
+    /// The checks by the start of their firing. Only one is kept of those with the same finding for the same
+    /// integration.
     by_start: BTreeMap<Time, Vec<Check>>,
-    /// By the time, node and number of their decisions.
+    /// The request records, keyed by the time, node and id of their decisions.
     requests: BTreeMap<(Time, Arc<str>, u64), Request>,
-    /// When an empty node last held it back to look for its peers, and which node.
+    /// When a node that had started empty last delayed the alert to look for its peers, and the name of that node.
     pub search: Option<(Time, Arc<str>)>,
 }
 
 impl Checks {
-    /// Takes decisions in any order. `alert` is one of the decision's.
+    /// Records what `decision` says about `alert`, which is one of its alerts. Decisions may be added in any order.
     pub fn add(&mut self, decision: &Decision, alert: &Alert) {
         let check = Check {
             at: decision.at,
@@ -110,7 +115,8 @@ impl Checks {
         }
     }
 
-    /// The requests of which no record says how they ended, oldest first. Several nodes may have seen the same one.
+    /// Returns the requests from `since` on whose outcome no node has recorded, oldest first. The same request may
+    /// appear once for each node that saw it.
     pub fn unanswered(&self, since: Time) -> Vec<&Request> {
         let mut open: Vec<&Request> = self.requests.values().filter(|request| request.at >= since).collect();
         open.retain(|seen| !matches!(seen.progress, Progress::Ended(_)));
@@ -119,7 +125,7 @@ impl Checks {
         open
     }
 
-    /// Oldest first.
+    /// Returns the checks that belong to `firing`, oldest first.
     pub fn of(&self, past: &Past, firing: &Firing) -> Vec<&Check> {
         let starts =
             self.by_start.range(firing.start..).take_while(|(start, _)| past.firing_at(**start) == Some(firing));
@@ -145,7 +151,8 @@ impl Check {
             && self.group_key == other.group_key
     }
 
-    /// The checks on both sides of the end say most.
+    /// Whether this check should replace the similar `other`. The checks closest to the end of the firing say most: the
+    /// last one before it, and the first one after it.
     fn says_more_than(&self, other: &Check) -> bool {
         if self.saw_end() { self.at < other.at } else { self.at > other.at }
     }
@@ -158,7 +165,8 @@ impl Request {
                 (&decision.node, attempt.sent, Progress::Ended(decision.last))
             }
             (Some(attempt), _) if alert.notified => (&decision.node, attempt.sent, Progress::Sending),
-            // The account has only the messages that had the alert.
+            // The merged history has only the notifications that included the alert, so record the end of the others
+            // here.
             (None, Some(claim)) if decision.is_witnessed() && !alert.notified => {
                 (&claim.holder, decision.tick?, Progress::Ended(decision.log?.at))
             }
@@ -178,12 +186,12 @@ impl Request {
         Some(Request { node: Arc::clone(node), target, at, status: alert.status, progress })
     }
 
-    /// Whether this record says what became of the request that was `seen`, perhaps by another clock.
+    /// Whether this record gives the outcome of the request `seen`. The two may be timed by different nodes' clocks.
     fn explains(&self, seen: &Request) -> bool {
         let Progress::Ended(end) = self.progress else { return false };
         let begins_within = match (seen.progress, self.node == seen.node) {
             (Progress::Claimed, true) => delta(CLAIM_AGE_MAX),
-            // Of two nodes that ask at once, one steps back.
+            // If two nodes claim at the same time, one of them yields to the other.
             (Progress::Claimed, false) => delta(QUESTION_LIMIT) + CLOCK_ERROR,
             (_, true) => NETWORK_DELAY,
             (_, false) => return false,
@@ -199,7 +207,7 @@ impl Found {
             return Found::GivenUp;
         }
 
-        // The record has the alert as it was when the request ended.
+        // The decision has the alert's status from when the request ended.
         let fires = alert.status == Status::Firing;
         if let Some(attempt) = &decision.attempt
             && decision.outcome == Outcome::Failed
@@ -252,7 +260,8 @@ mod tests {
         Decision { node: node.into(), at, last: at, integration, ..Decision::new(outcome, why, "pager".into(), group) }
     }
 
-    /// c has waited for a claim of a at second 0, and `sender` has begun a request of 2 s at `began_ms`.
+    /// Whether a request counts as unanswered if node c has waited for a claim of node a in `phase` at second 0, and
+    /// `sender` has begun a request of 2 s at `began_ms`.
     fn is_unanswered(phase: Phase, sender: &str, began_ms: i64) -> bool {
         let mut waited = decision("c", 0, Outcome::Deferred, Why::Claimed);
         waited.claim = Some(Claim { holder: "a".into(), phase });

@@ -16,29 +16,30 @@ use crate::{
     },
 };
 
-/// What keeps an alert out of a message. The record does not tell which of the two.
+/// The words for what can cut an alert from a notification. The decision log does not say which of the two it was.
 pub const CUT_BY: &str = "max_alerts or the limit of its size";
 
-/// For `event.html`.
+/// One line of a list of events or decisions, for `event.html`.
 pub struct Line {
     pub at: Moment,
-    /// When it last happened, if it was repeated.
+    /// The time of the last repetition, if the event was repeated.
     pub last: Option<Moment>,
-    /// Only where nodes are told apart.
+    /// The node that made the decision. `None` if the list does not distinguish nodes.
     pub node: Option<Html>,
     pub icon: Icon,
     pub text: Html,
     pub small: Html,
 }
 
-/// Equal attempts in a row.
+/// Consecutive decisions of one delivery with the same result, which are shown as one line.
 struct Run<'d> {
     newest: &'d Decision,
     first_at: Time,
     count: u64,
 }
 
-/// Up to `limit` lines for `decisions`, which come from `found` newest first, as they concern the alert `about`.
+/// Returns up to `limit` lines that describe `decisions` as they concern the alert `about`. `decisions` come from
+/// `found`, newest first.
 pub fn events<'d>(
     cx: &Context<'_>,
     decisions: impl Iterator<Item = &'d Decision>,
@@ -69,7 +70,7 @@ pub fn events<'d>(
     runs(decisions, about, limit).into_iter().map(event).collect()
 }
 
-/// Folds the retries of a delivery, and the waits between them.
+/// Groups `decisions` into up to `limit` runs, so that the retries of a delivery and the waits between them are folded.
 fn runs<'d>(decisions: impl Iterator<Item = &'d Decision>, about: Fingerprint, limit: usize) -> Vec<Run<'d>> {
     let delivery =
         |decision: &'d Decision| (&decision.node, &decision.group.key, &decision.receiver, &decision.integration);
@@ -96,7 +97,8 @@ fn runs<'d>(decisions: impl Iterator<Item = &'d Decision>, about: Fingerprint, l
     runs
 }
 
-/// A notification of the group leaves out its suppressed alerts, and resolved ones that the receiver does not need.
+/// Returns the outcome of `decision` for one of its alerts. It can differ from the group's, because a notification
+/// leaves out suppressed alerts, and resolved ones that the receiver does not need.
 fn outcome_for(decision: &Decision, alert: &Alert) -> Outcome {
     match decision.outcome {
         _ if alert.muted.is_some() && !alert.notified => Outcome::Muted,
@@ -113,7 +115,7 @@ fn error(decision: &Decision) -> Option<&str> {
     decision.attempt.as_ref()?.error.as_deref()
 }
 
-/// The receiver, and its integration unless all of them are meant.
+/// Renders the name of `receiver`, followed by that of `integration` if one is given.
 pub fn addressed(config: &Config, receiver: &str, integration: Option<&Slot>) -> Html {
     match integration {
         Some(slot) => html!("{} {}", bdi(receiver), slot_name(config, receiver, slot)),
@@ -277,7 +279,7 @@ pub fn are_acknowledgements(cx: &Context<'_>, ids: &[std::sync::Arc<str>]) -> bo
     ids.iter().all(|id| cx.silence(id).is_some_and(|it| it.acknowledgement().is_some()))
 }
 
-/// The icon and the words for what has muted the alert `target` `at` that time.
+/// Returns the icon's name and a description of what suppressed the alert `target` at the time `at`.
 pub fn muted_by(cx: &Context<'_>, target: &Labels, muted: &Muted, at: Time) -> (&'static str, Html) {
     match muted {
         Muted::Silences(ids) => {
@@ -287,7 +289,7 @@ pub fn muted_by(cx: &Context<'_>, target: &Labels, muted: &Muted, at: Time) -> (
         }
         Muted::Inhibited { source, labels, rule } => {
             let href = cx.request.to(&format!("why/{source}")).done();
-            // The log has only the rule's position, which a reload may have given to another rule.
+            // The log has only the rule's index, which may belong to another rule after a reload.
             let current = cx.config.inhibit_rules.get(*rule as usize).filter(|current| {
                 let is_source = |labels| current.source.iter().all(|matcher| matcher.matches(labels));
                 cx.loaded_at() <= at && labels.as_ref().is_some_and(is_source)
@@ -318,7 +320,7 @@ fn named(names: &[std::sync::Arc<str>]) -> Html {
     join(names.iter().map(|name| Shown(name)), ", ")
 }
 
-/// Which nodes' decision logs were read, and which are missing.
+/// Describes which nodes' decision logs were read, and which are missing.
 pub fn sources_note(cx: &Context<'_>, found: &Page) -> Html {
     let request = cx.request;
     let cluster = cx.cluster();
@@ -338,7 +340,7 @@ pub fn sources_note(cx: &Context<'_>, found: &Page) -> Html {
     }
 
     for silent in found.nodes.iter().filter(|node| node.state == Answered::No) {
-        // Its notifications up to the last exchange are known to the other nodes.
+        // The other nodes know the silent node's notifications up to their last exchange with it.
         let members = cluster.members.iter();
         let ago = members.filter(|member| member.name == *silent.node).find_map(|member| member.last_exchange);
         let contact = ago.map(|ago| html!(", last contact at {}", request.time.clock(request.time.now - delta(ago))));

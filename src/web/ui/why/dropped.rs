@@ -1,4 +1,4 @@
-//! Names the limit that may have dropped an alert of which there is no other trace.
+//! Names the limit that may have dropped an alert that has left no other trace.
 
 use crate::{
     base::clock::Time,
@@ -6,7 +6,8 @@ use crate::{
     web::ui::{html::shown_text, times::LocalTime},
 };
 
-/// A sentence for each alert name that is `wanted` with the time of its last drop.
+/// Returns a sentence for each alert name that the store has dropped. `wanted` selects them by name and by the time of
+/// the last drop.
 pub fn texts(alerts: &Alerts, time: &LocalTime, wanted: impl Fn(&str, Time) -> bool) -> Vec<String> {
     let dropped = alerts.dropped().0.into_iter().filter(|(name, (at, _))| wanted(name, *at));
     let text = |(name, (at, cause)): (Box<str>, _)| {

@@ -1,5 +1,5 @@
-//! The verdict for an alert that no longer fires here. It is green only if the record shows that all went well: each
-//! integration got its last firing as configured, no "resolved" is outstanding, and all nodes answered.
+//! The verdict for an alert that no longer fires on this node. It is green only if the logs show that all went well:
+//! each integration got the last firing as configured, no "resolved" is outstanding, and all nodes answered.
 
 use std::collections::BTreeMap;
 
@@ -73,7 +73,7 @@ impl Explanation<'_> {
         is_whole && self.last_fates().next().is_some() && self.last_fates().all(|fate| fate.outcome.is_ok())
     }
 
-    /// Why integrations did not get the last firing.
+    /// Returns sentences on why integrations were not notified of the last firing.
     fn missing_pages(&self) -> Vec<Html> {
         if let Some(fate) = self.last_fates().next() {
             return story::reasons(self.cx, self.fates, &fate.firing)
@@ -93,7 +93,8 @@ impl Explanation<'_> {
         vec![text]
     }
 
-    /// Says what the "resolved" of an expired alert waits for, if it is held.
+    /// Returns what the "resolved" of an expired alert waits for, or `None` if it is not held. It is held while a node
+    /// may have missed a post of the alert.
     fn held(&self) -> Option<Html> {
         let time = &self.request.time;
         let end = self.alert.as_ref().filter(|alert| !alert.explicit)?.ends_at?;

@@ -1,4 +1,4 @@
-//! What the Why page knows of its alert. `verdict`, `ended`, `incidents` and `steps` put it into words.
+//! What the Why page knows about its alert. The modules `verdict`, `ended`, `incidents` and `steps` put it into words.
 
 use std::sync::Arc;
 
@@ -22,10 +22,10 @@ use crate::{
     },
 };
 
-/// Groups of one alert that are described.
+/// The maximum number of an alert's groups that are described.
 pub const GROUPS_MAX: usize = 8;
 
-/// Everything that is known about the alert.
+/// Everything that the Why page knows about its alert.
 pub struct Explanation<'s> {
     pub cx: &'s Context<'s>,
     pub request: &'s PageRequest,
@@ -33,29 +33,29 @@ pub struct Explanation<'s> {
     pub has_peers: bool,
     pub fingerprint: Fingerprint,
     pub labels: &'s Labels,
-    /// The routes at which it ends.
+    /// The routes that the alert matches under the current configuration.
     pub routes: &'s [Arc<Route>],
     pub record: &'s Record<'s>,
     pub fates: &'s [Fate],
-    /// It has expired, and may still fire.
+    /// Whether the alert is held: it has expired here, but may still fire because this node may have missed a post.
     pub is_held: bool,
-    /// The limit that may have taken it from the store.
+    /// Sentences on the limit that may have dropped the alert from the store. Empty if there is none.
     pub dropped: Vec<String>,
     pub alert: Option<Alert>,
     pub shown: Option<&'s ShownAlert>,
-    /// Its groups, with the state of each integration.
+    /// The alert's groups, each with the status of its integrations.
     pub groups: Vec<(&'s Group, Vec<IntegrationStatus>)>,
     pub account: &'s Account,
     /// The newest decisions of all nodes.
     pub found: &'s Page,
 }
 
-/// What an integration has got of the present firing.
+/// Whether an integration was notified of the alert's current firing.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Got {
-    /// First at this time.
+    /// It was notified, for the first time at this time.
     Page(Time),
-    /// Only messages that a limit has cut it from.
+    /// It got only notifications from which a limit had cut the alert.
     Cut,
     Nothing,
 }
@@ -77,12 +77,13 @@ impl Explanation<'_> {
         self.last_firing().into_iter().flat_map(|firing| self.record.pages(firing))
     }
 
-    /// Whether the present configuration is that of the last firing.
+    /// Whether the current configuration was in force during all of the last firing.
     pub fn had_this_config(&self) -> bool {
         self.last_firing().is_some_and(|firing| self.record.had_this_config(firing))
     }
 
-    /// The notification log says whether it counts as notified, and the record whether a message really had it.
+    /// Returns what `integration` has got of the current firing. The notification log says whether the alert counts as
+    /// notified, and the decision logs say whether a notification really included it.
     pub fn got(&self, group: &Group, integration: &IntegrationStatus) -> Got {
         let Some(last) = integration.notified_firing() else { return Got::Nothing };
 
@@ -94,7 +95,8 @@ impl Explanation<'_> {
         }
     }
 
-    /// Whether the integration has got the present firing, and not only an earlier one whose "resolved" has failed.
+    /// Whether `integration` was notified of the current firing, and not only of an earlier one whose "resolved" has
+    /// failed.
     pub fn has_firing(&self, group: &Group, integration: &IntegrationStatus) -> bool {
         let accepted_at = self.alert.as_ref().map(|alert| alert.accepted_at);
         integration.notified_firing() >= accepted_at && matches!(self.got(group, integration), Got::Page(_))

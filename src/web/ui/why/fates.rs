@@ -1,6 +1,7 @@
-//! What became of each firing of an alert, for each integration: when it was delivered, or why it was not.
+//! The outcome of each firing of an alert for each integration: when it was delivered, or why it was not.
 //!
-//! Receivers and reasons come from the record. The configuration counts only for a firing that began under it.
+//! Receivers and reasons come from the decision logs. The current configuration is used only for a firing that began
+//! after it was loaded. A *check* is what one recorded flush or attempt found (see `checks`).
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -26,10 +27,11 @@ use crate::{
     },
 };
 
-/// The newest firings that are explained.
+/// The maximum number of firings that are explained. The newest ones are chosen.
 const FIRINGS_MAX: usize = 200;
 
-/// A receiver and its integration. The record of a group that is muted as a whole names no integration.
+/// A receiver and one of its integrations. The integration is `None` if the decision was for the whole receiver, as
+/// when an entire group is muted.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Addressee {
     pub receiver: Arc<str>,
@@ -39,7 +41,7 @@ pub struct Addressee {
 pub struct Fate {
     pub firing: Firing,
     pub to: Addressee,
-    /// The first delivery, or the reason for none.
+    /// The time of the first delivery, or the reason why there was none.
     pub outcome: Result<Time, Html>,
 }
 
@@ -53,7 +55,7 @@ impl Addressee {
         sent.target.receiver == self.receiver && Some(&sent.target.integration) == self.integration.as_ref()
     }
 
-    /// For scripts: like `webhook[0]`, or empty.
+    /// Returns the integration as `webhook[0]`, for the JSON output. Empty if there is no integration.
     pub fn slot(&self) -> String {
         self.integration.as_ref().map(ToString::to_string).unwrap_or_default()
     }
@@ -63,7 +65,7 @@ impl Addressee {
     }
 }
 
-/// Adds the alert's present firing, or its end, if no flush has recorded that yet.
+/// Adds the current firing of `alert` to `history`, or updates its end, since no flush may have recorded that yet.
 pub fn add_present(account: &mut Account, alert: &Alert, is_over: bool) {
     let past = account.alerts.entry(alert.fingerprint()).or_insert_with(|| Past {
         labels: alert.labels.clone(),
@@ -82,22 +84,24 @@ pub fn add_present(account: &mut Account, alert: &Alert, is_over: bool) {
     }
 }
 
-/// The record of one alert.
+/// The recorded history of one alert, with what is needed to explain it.
 pub struct Record<'a> {
     pub cx: &'a Context<'a>,
     pub account: &'a Account,
     pub past: &'a Past,
     pub checks: &'a Checks,
-    /// The routes at which the alert ends now.
+    /// The routes that the alert matches under the current configuration.
     pub routes: &'a [Arc<Route>],
-    /// When its last firing arrived, if the store still has it.
+    /// When this node accepted the alert's last firing. `None` if the store no longer has the alert.
     pub accepted_at: Option<Time>,
-    /// The messages of its groups that are due now, and since when. They are recorded only when an attempt ends.
+    /// The pending deliveries of the alert's groups, each with the time since which it is due. The decision log has a
+    /// delivery only once an attempt has ended.
     pub under_way: Vec<(Addressee, Time)>,
 }
 
 impl Record<'_> {
-    /// Oldest first. A firing that lasts has a fate only where a message was sent for it.
+    /// Returns the outcome of each firing for each integration, oldest first. A firing that has not ended has outcomes
+    /// only for the integrations that were sent a notification for it.
     pub fn fates(&self) -> Vec<Fate> {
         let firings = &self.past.firings;
         let mut fates = Vec::new();
@@ -118,12 +122,12 @@ impl Record<'_> {
         fates
     }
 
-    /// Whether this node has had its present configuration during all of the firing.
+    /// Whether this node's current configuration was in force during all of `firing`.
     pub fn had_this_config(&self, firing: &Firing) -> bool {
         self.cx.loaded_at() <= self.arrival(firing)
     }
 
-    /// The messages that were sent for the firing, oldest first.
+    /// Returns the notifications that included `firing` as firing, oldest first.
     pub fn pages(&self, firing: &Firing) -> impl Iterator<Item = &Notified> {
         let all = &self.account.notifications;
         let start_of = |sent: &Notified| self.past.firing_at(sent.at).map(|its| its.start);
@@ -133,7 +137,8 @@ impl Record<'_> {
         all.iter().take(until).skip(from).filter(|sent| !sent.firing.is_empty())
     }
 
-    /// A sender may date the start back, and the record has only that.
+    /// Returns when `firing` reached this node, or its start if that is unknown. The two differ if a sender backdates
+    /// the start, and the decision log has only the start.
     fn arrival(&self, firing: &Firing) -> Time {
         let is_last = self.past.firings.last() == Some(firing);
         let first_check = self.checks.of(self.past, firing).first().map(|check| check.at);
@@ -164,8 +169,9 @@ impl Record<'_> {
         all
     }
 
-    /// Which integrations a receiver had while all of it was muted is not recorded. It then stands for those that were
-    /// seen only after the end, which may be newer than the firing.
+    /// Whether `to` gets an outcome of its own for `firing`. The log does not say which integrations a receiver had
+    /// while it was muted as a whole. The receiver then stands in for integrations that were seen only after the end,
+    /// which may have been added after the firing.
     fn needs_own_fate(&self, firing: &Firing, to: &Addressee, checks: &[&Check]) -> bool {
         let its_checks = || checks.iter().filter(|check| check.receiver == to.receiver);
         let was_all_muted = its_checks().any(|check| check.integration.is_none() && !check.saw_end());
@@ -179,7 +185,8 @@ impl Record<'_> {
         !was_all_muted || saw_firing || self.pages(firing).any(|sent| to.got(sent))
     }
 
-    /// `None` if no message was sent for the firing.
+    /// Returns when `firing` was first delivered to `to`, or an error text if it was cut from every notification.
+    /// Returns `None` if no notification was sent for it.
     fn delivery(&self, firing: &Firing, to: &Addressee) -> Option<Result<Time, Html>> {
         let pages = || self.pages(firing).filter(|sent| to.got(sent));
         if let Some(whole) = pages().find(|sent| sent.cut.is_empty()) {
@@ -191,7 +198,8 @@ impl Record<'_> {
     }
 
     fn reason(&self, firing: &Firing, end: Time, to: &Addressee, checks: &[&Check]) -> Html {
-        // The last check that found a cause decides, but the waits that follow a failure are no cause of their own.
+        // The last check that found a cause decides. Failures rank highest, because the waits after a failure are not a
+        // cause of their own.
         let mut ranked = checks.to_vec();
         ranked.sort_by_key(|check| match check.found {
             Found::Failed(_) => 2,
@@ -226,7 +234,8 @@ impl Record<'_> {
         })
     }
 
-    /// When the group sent an earlier firing, if that was its last word and it has not noted the end either.
+    /// Returns when an earlier firing was notified to `to`, if the receiver still had that one as firing: it was the
+    /// group's last notification, and no resolution was logged either.
     fn still_open(&self, firing: &Firing, to: &Addressee, check: &Check) -> Option<Time> {
         let is_earlier =
             |sent: &&Notified| sent.at < firing.start && to.got(sent) && sent.target.group_key == check.group_key;
@@ -239,7 +248,8 @@ impl Record<'_> {
         (!last.firing.is_empty() && last.cut.is_empty() && !is_noted).then_some(last.at)
     }
 
-    /// Since when the first message after the end had been due.
+    /// Returns since when a notification to `to` had been due, as of the first check after the firing ended. Without
+    /// such a check, the pending delivery is used.
     fn busy_since(&self, to: &Addressee, checks: &[&Check]) -> Option<Time> {
         match checks.iter().find(|check| check.saw_end()).map(|check| &check.found) {
             Some(Found::Ended { due_since }) => *due_since,
@@ -248,7 +258,7 @@ impl Record<'_> {
         }
     }
 
-    /// No recorded check has found a cause.
+    /// Returns the best available reason why `firing` was not notified, when no check has found a cause.
     fn unchecked(&self, firing: &Firing, end: Time, to: &Addressee, checks: &[&Check]) -> Html {
         if !self.cx.decisions().is_on() {
             return html!("this node keeps no record");
@@ -278,8 +288,9 @@ impl Record<'_> {
         }
     }
 
-    /// `group_wait` and `group_interval`, if they were in force, can explain the lack of a check, and no check can be
-    /// missing from the record. Which of them ran is not recorded.
+    /// Returns `group_wait` and `group_interval` if they explain why no flush saw `firing`. That requires that they
+    /// were in force, that the firing was short enough, and that the history is complete. Which of the two timers ran
+    /// is not recorded.
     fn timers(&self, firing: &Firing, end: Time, to: &Addressee) -> Option<(TimeDelta, TimeDelta)> {
         let routes = self.routes.iter().filter(|route| route.receiver == to.receiver);
         let mut timers = routes.map(|route| (delta(route.group_wait), delta(route.group_interval)));
@@ -288,7 +299,7 @@ impl Record<'_> {
 
         let arrival = self.arrival(firing);
         let is_whole = self.account.from <= arrival && self.account.gaps.iter().all(|gap| *gap == Gap::Short);
-        // The record has whole seconds.
+        // The decision log has whole seconds.
         let is_short = end - arrival <= wait.max(interval) + TimeDelta::seconds(1);
 
         (were_in_force && is_whole && is_short).then_some((wait, interval))

@@ -1,4 +1,4 @@
-//! Says why a receiver still has an alert as firing, and which node has held a message back or sent it a second time.
+//! Explains why a receiver still has an alert as firing, and which node has delayed a notification or sent it twice.
 
 use std::collections::BTreeMap;
 
@@ -30,10 +30,10 @@ use crate::{
     },
 };
 
-/// The newest duplicates that are named.
+/// The maximum number of duplicates that are described, the newest first.
 const DUPLICATES_MAX: usize = 3;
 
-/// Why an integration has not got the "resolved".
+/// Why an integration has not been sent the "resolved" notification.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum UnsentEnd {
     Unwanted,
@@ -42,7 +42,7 @@ pub enum UnsentEnd {
 }
 
 impl Explanation<'_> {
-    /// The messages of the last firing, for each integration and group.
+    /// Returns the notifications since the start of the last firing, as one list for each integration and group.
     fn messages(&self) -> impl Iterator<Item = Vec<&Notified>> {
         let start = self.last_firing().map(|firing| firing.start);
         let mut all: BTreeMap<_, Vec<&Notified>> = BTreeMap::new();
@@ -54,7 +54,7 @@ impl Explanation<'_> {
         all.into_values()
     }
 
-    /// The messages that no "resolved" has followed.
+    /// Returns the last notification of each integration and group that still has the alert as firing.
     fn open(&self) -> impl Iterator<Item = &Notified> {
         self.messages().filter_map(|mut sent| sent.pop()).filter(|last| !last.firing.is_empty())
     }
@@ -71,7 +71,7 @@ impl Explanation<'_> {
             .find(|route| route.receiver == target.receiver && self.group_key(route) == *target.group_key)
     }
 
-    /// The checks of this group that found the last firing over.
+    /// Returns the checks of `target` that saw the last firing as resolved.
     fn end_checks(&self, target: &Target) -> Vec<&Check> {
         let mut checks = self.last_checks();
         checks.retain(|check| {
@@ -82,12 +82,14 @@ impl Explanation<'_> {
         checks
     }
 
-    /// An edit after the group has seen the end has taken nothing from it.
+    /// Whether a configuration change has moved the alert out of the group of `target` before that group saw it
+    /// resolve.
     fn is_left_by_edit(&self, target: &Target) -> bool {
         self.route_of(target).is_none() && self.end_checks(target).is_empty()
     }
 
-    /// A sentence for each group that an edit has taken the alert from.
+    /// Returns a sentence for each group that lost the alert through a configuration change, and so sends no
+    /// "resolved".
     pub(super) fn left_by_edits(&self) -> Vec<Html> {
         let text = |last: &Notified| {
             let change = match self.routes.iter().find(|route| route.receiver == last.target.receiver) {
@@ -112,7 +114,7 @@ impl Explanation<'_> {
         self.open().filter(|last| self.is_left_by_edit(&last.target)).map(text).collect()
     }
 
-    /// For an alert that is over: a sentence for each integration that was not told so.
+    /// Returns a sentence and a reason for each integration that has not been notified that the alert is resolved.
     pub(super) fn unsent_ends(&self) -> Vec<(Html, UnsentEnd)> {
         let text = |last: &Notified| {
             let (reason, kind) = self.unsent_end(&last.target);
@@ -141,12 +143,12 @@ impl Explanation<'_> {
         (html!("is in no recorded message"), UnsentEnd::NotKnown)
     }
 
-    /// `send_resolved` as it is now; `None` if the integration is gone.
+    /// Returns the current `send_resolved` of `target`, or `None` if the integration is no longer configured.
     fn takes_ends(&self, target: &Target) -> Option<bool> {
         Some(target.integration_in(self.cx.config)?.send_resolved)
     }
 
-    /// `None` if its group no longer has the alert.
+    /// Describes what the "resolved" for `target` is waiting for. Returns `None` if the group no longer has the alert.
     fn end_waits_for(&self, target: &Target) -> Option<Html> {
         let time = &self.request.time;
         let dispatcher = self.dispatcher;
@@ -201,7 +203,8 @@ impl Explanation<'_> {
         firing().all(is_muted) && firing().any(is_notified)
     }
 
-    /// Two nodes have sent the same for the same reason, and no timer explains the second message.
+    /// Returns a sentence for each duplicate: two nodes have sent the same notification for the same reason, and no
+    /// timer explains the second one.
     pub(super) fn duplicates(&self) -> Vec<Html> {
         let time = &self.request.time;
         let cluster = self.cx.cluster();
@@ -243,7 +246,8 @@ impl Explanation<'_> {
         ))
     }
 
-    /// A node was sending or about to, no record says how that ended, and the message was sent afterwards.
+    /// Returns a sentence for each possible duplicate: a node was sending or about to send, no log says how that ended,
+    /// and the notification was sent afterwards.
     pub(super) fn possible_duplicates(&self) -> Vec<Html> {
         let Some(firing) = self.last_firing() else { return Vec::new() };
         let messages: Vec<_> = self.messages().flatten().collect();
@@ -276,13 +280,14 @@ impl Explanation<'_> {
     }
 }
 
-/// The message that has taken the place of a request without an answer. Those of one target are sorted by time.
+/// Returns the notification that was sent in place of the unanswered `request`, if any. The `messages` of each target
+/// must be sorted by time.
 fn sent_again<'n>(request: &Request, messages: &[&'n Notified]) -> Option<&'n Notified> {
     let follows = |sent: &&Notified| *sent.target == request.target && request.at - sent.at <= NETWORK_DELAY;
     let next = messages.iter().copied().find(follows)?;
 
     let has_only_asked_long = request.progress == Progress::Claimed && next.node == request.node;
-    // Without its sender's record, the next message may be that very request.
+    // Without the sending node's own record, the next notification may be that same request.
     let is_another = next.took.is_some() && !has_only_asked_long;
     let says_the_same = next.firing.is_empty() == (request.status == Status::Resolved);
     let is_soon = next.at - request.at <= delta(ATTEMPT_LIMIT_MAX);

@@ -1,7 +1,7 @@
-//! The Why page of one alert: whether it was notified, how far it got, and what happened to it.
+//! The Why page of one alert: whether it was notified, how far it got in the pipeline, and what happened to it.
 //!
-//! The past comes from the logs of all nodes that answer. The current state (alert, groups, suppression, notification
-//! log) is this node's.
+//! The history comes from the decision logs of all nodes that answer. The current state (alert, groups, suppression,
+//! notification log) is this node's.
 
 mod checks;
 mod decision_text;
@@ -59,10 +59,10 @@ use crate::{
     web::api::Answer,
 };
 
-/// Decisions that are read for one alert.
+/// The maximum number of decisions on one page.
 const DECISIONS_MAX: usize = 100;
 const EVENTS_MAX: usize = 50;
-/// With the parameter `since`.
+/// The maximum number of events if the request has the parameter `since`.
 const PERIOD_EVENTS_MAX: usize = 5_000;
 
 #[derive(Template)]
@@ -74,7 +74,7 @@ struct WhyPage {
     labels: Vec<Html>,
     verdict: Verdict,
     actions: Vec<Action>,
-    /// State, severity and summary, while it fires.
+    /// The alert's start, severity and summary. `None` if it does not fire.
     state: Option<Html>,
     history: Option<Picture>,
     source: Option<String>,
@@ -85,7 +85,7 @@ struct WhyPage {
     older: Option<String>,
     since: Moment,
     gaps: Vec<String>,
-    /// What each node decided.
+    /// The decisions of each node, one per line.
     decisions: Vec<Line>,
     decisions_note: Html,
     shows_decisions: bool,
@@ -97,11 +97,12 @@ struct WhyPage {
 struct Action {
     text: String,
     href: String,
-    /// The field that a POST sends; `None` for a link.
+    /// The name and value of the field that the button posts. `None` for a link.
     field: Option<(&'static str, String)>,
 }
 
-/// Also explains a deleted alert, as long as the decision log has it.
+/// Renders the Why page of the alert with the fingerprint `id`. It also works for a garbage-collected alert, as long as
+/// a decision log has it.
 pub async fn page(
     cx: &Context<'_>,
     alerts: &Alerts,
@@ -190,7 +191,7 @@ fn parse_fingerprint(id: &str) -> Option<Fingerprint> {
     (id.len() == 16).then_some(Fingerprint(number))
 }
 
-/// Asks for the page of the alert's decisions that the request names.
+/// Builds the query for the requested page of the alert's decisions.
 fn decisions_query(cx: &Context<'_>, fingerprint: Fingerprint, alert: Option<&Alert>) -> Query {
     Query {
         fingerprint: Some(fingerprint),
@@ -201,7 +202,8 @@ fn decisions_query(cx: &Context<'_>, fingerprint: Fingerprint, alert: Option<&Al
     }
 }
 
-/// The answer names what may hide the alert: limits that have dropped alerts, and gaps in the logs.
+/// Renders the 404 page for an alert without a trace. It names the possible causes: limits that have dropped alerts,
+/// and gaps in the logs.
 fn unknown_alert(cx: &Context<'_>, alerts: &Alerts, account: &Account) -> Answer {
     let time = &cx.request.time;
     let text = "This node has no alert of this fingerprint, and has found no decision about one.".to_owned();
@@ -210,7 +212,8 @@ fn unknown_alert(cx: &Context<'_>, alerts: &Alerts, account: &Account) -> Answer
     cx.not_found(&texts.concat().join(" "))
 }
 
-/// Both in one pass through the logs. `query` asks for one alert.
+/// Reads the merged history and the [`Checks`] of one alert in a single pass through the logs. `query` must name that
+/// alert's fingerprint.
 async fn read_past(decisions: &Reader, turn: Turn, query: &Query, now: Time) -> (Account, Checks) {
     let mut checks = Checks::default();
     let account = Account::read_with(decisions, turn, query, now, |decision| {
@@ -223,7 +226,8 @@ async fn read_past(decisions: &Reader, turn: Turn, query: &Query, now: Time) -> 
     (account, checks)
 }
 
-/// See [`Record::under_way`].
+/// Returns the pending deliveries of the groups that contain `alert`, each with the time since which it is due. See
+/// [`Record::under_way`].
 fn under_way(dispatcher: &Dispatcher, alert: Fingerprint, now: Time) -> Vec<(Addressee, Time)> {
     let mut groups = dispatcher.group_snapshots(now);
     groups.retain(|group| group.entries.iter().any(|entry| entry.fingerprint() == alert));
@@ -247,7 +251,7 @@ fn state(time: &LocalTime, shown: &ShownAlert) -> Html {
     html!("{} <b>Firing since {}</b>, {}. {}", mark, since, severity, Prose(&text))
 }
 
-/// The alert's events in the requested period, and the time before which there are more.
+/// Returns the alert's events in the requested period, and the time of the next older event if some were left out.
 fn requested_events(explanation: &Explanation<'_>) -> (Vec<Line>, Option<Time>) {
     let Explanation { cx, account, fingerprint, fates, .. } = *explanation;
     let since = cx.request.query.text("since").and_then(|text| parse_time(text).ok());
@@ -265,7 +269,7 @@ fn identity(labels: &Labels) -> Html {
     html::join(shown, " ")
 }
 
-/// A label that leads to the list of all alerts that have it.
+/// Renders a label as a link to the list of all alerts that have it.
 fn label_link(cx: &Context<'_>, name: &str, value: &str) -> Html {
     let filter = html::matcher_text(MatchOp::Equal, name, value);
     let href = cx.request.to("alerts").with("filter", &filter).done();
@@ -318,7 +322,7 @@ impl WhyPage {
         }
     }
 
-    /// For `carillonctl why`.
+    /// Returns the page's content as JSON with plain texts, for `carillonctl why`.
     fn as_text(&self, labels: &Labels, fates: &[Fate]) -> serde_json::Value {
         let text = |html: &Html| html.text().trim().to_owned();
         let texts = |all: &[Html]| all.iter().map(text).collect::<Vec<_>>();
@@ -357,7 +361,7 @@ impl WhyPage {
     }
 }
 
-/// See [`Explanation::groups`].
+/// Returns up to [`GROUPS_MAX`] groups of `shown`, each with the status of its integrations.
 fn groups_with_statuses<'s>(
     cx: &Context<'s>,
     dispatcher: &Dispatcher,
@@ -381,14 +385,14 @@ fn statuses(dispatcher: &Dispatcher, group: &Group, alert: &ShownAlert, now: Tim
     statuses
 }
 
-/// The routes from the root to where an alert of these labels ends.
+/// Returns the path from the root to each route that an alert with `labels` is routed to.
 fn route_paths(dispatcher: &Dispatcher, root: &Arc<Route>, labels: &Labels) -> Vec<Vec<Arc<Route>>> {
     let ends = dispatcher.routes_of(labels);
 
     ends.iter().filter_map(|end| path_to(root, *end)).collect()
 }
 
-/// The routes above and including number `wanted` in depth-first order.
+/// Returns the path from `root` to the route with the depth-first index `wanted`, including both.
 fn path_to(root: &Arc<Route>, wanted: usize) -> Option<Vec<Arc<Route>>> {
     fn walk(route: &Arc<Route>, next: &mut usize, wanted: usize, path: &mut Vec<Arc<Route>>) -> bool {
         let index = *next;

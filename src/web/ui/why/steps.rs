@@ -21,10 +21,10 @@ use crate::{
     },
 };
 
-/// Receivers that are named although the alert does not reach them.
+/// The maximum number of receivers for which the page explains why the alert is not routed to them.
 const MISSES_MAX: usize = 3;
 
-/// A stage of the pipeline. The one that stopped the alert is marked.
+/// One stage of the pipeline, as the page lists it. The stage that stopped the alert is marked.
 pub struct Step {
     pub class: &'static str,
     pub icon: &'static str,

@@ -1,4 +1,4 @@
-//! The past of one alert in words: a line for each event, and its last 24 hours as a picture.
+//! The history of one alert: a line of text for each event, and a timeline of its last 24 hours.
 
 use std::collections::BTreeMap;
 
@@ -27,17 +27,18 @@ use crate::{
     },
 };
 
-/// Notifications to the integrations of one receiver within this time are one line.
+/// Notifications to the integrations of one receiver within this time are shown as one line.
 const ONE_FLUSH: TimeDelta = TimeDelta::seconds(10);
 
-/// For `history.html`: path data of each kind of mark.
+/// The timeline of an alert's last 24 hours, for `history.html`.
 pub struct Picture {
     pub summary: String,
-    /// Class, name, and path.
+    /// One layer for each kind of mark, as CSS class, name in the legend, and SVG path data.
     pub layers: Vec<(&'static str, &'static str, String)>,
 }
 
-/// Up to `limit` lines, newest first, and the time of the next older event.
+/// Returns up to `limit` lines for the events of `alert`, newest first, and the time of the next older event if there
+/// is one. With a `receiver`, the events of other receivers are left out.
 pub fn lines(
     cx: &Context<'_>,
     account: &Account,
@@ -48,7 +49,7 @@ pub fn lines(
 ) -> (Vec<Line>, Option<Time>) {
     let Some(past) = account.alerts.get(&alert) else { return (Vec::new(), None) };
 
-    // An expired silence has to be compiled to be matched, so those from before the story are left out.
+    // Matching an expired silence means compiling it, so skip those that ended before the alert's history begins.
     let starts = past.firings.iter().map(|firing| firing.start).chain(past.mutes.iter().map(|mute| mute.from));
     let silences = cx.silences_matching_since(&past.labels, starts.min().unwrap_or(account.until));
 
@@ -89,18 +90,19 @@ fn receiver_of<'a>(event: &Event<'a>) -> Option<&'a str> {
     }
 }
 
-/// The words for what a failure has cost an alert. `None` if the receiver has the firing, and no end was due.
+/// Returns the words for what `failure` has kept from the receiver: the firing of `alert`, or its "resolved". Returns
+/// `None` if the receiver has the firing and no "resolved" was due.
 pub fn loss(config: &Config, failure: &Failure, alert: Fingerprint) -> Option<&'static str> {
     if !failure.delivered_before.contains(&alert) {
         return Some("not delivered");
     }
 
-    // The record also lists the ends that an integration without `send_resolved` only logs.
+    // A failure also lists resolved alerts that an integration without `send_resolved` would only have logged.
     let sends_ends = failure.target.integration_in(config).is_some_and(|integration| integration.send_resolved);
     (sends_ends && failure.resolved.contains(&alert)).then_some("“resolved” not delivered")
 }
 
-/// Whether two events that are close in time are one line.
+/// Whether two events that are close in time are shown as one line.
 fn is_one(a: &Event<'_>, b: &Event<'_>) -> bool {
     match (&a.what, &b.what) {
         (What::Notified(a, status, None), What::Notified(b, other, None)) => {
@@ -208,7 +210,7 @@ fn line(
     Line { at: time.clock(event.at), last, node: None, icon, text, small: join(small, "; ") }
 }
 
-/// `retried`: the failed attempts before it.
+/// Returns the details shown under a delivery. `retried` has the failed attempts that preceded it.
 fn delivery_remarks(cx: &Context<'_>, notified: &Notified, retried: Option<&Failure>, is_cluster: bool) -> Vec<Html> {
     let mut remarks = Vec::from_iter(reason(cx, notified));
     if is_cluster {
@@ -227,7 +229,7 @@ fn delivery_remarks(cx: &Context<'_>, notified: &Notified, retried: Option<&Fail
     remarks
 }
 
-/// Each reason for which integrations did not get this firing, with their names.
+/// Returns a sentence for each reason why integrations were not notified of `firing`, with their names.
 pub fn reasons(cx: &Context<'_>, fates: &[Fate], firing: &Firing) -> Vec<Html> {
     let mut by_reason: BTreeMap<&Html, Vec<Html>> = BTreeMap::new();
     for fate in fates.iter().filter(|fate| fate.firing == *firing) {
@@ -258,7 +260,7 @@ fn reason(cx: &Context<'_>, notified: &Notified) -> Option<Html> {
 impl Picture {
     pub const WIDTH: i64 = 960;
 
-    /// `firing_since` is the start of the alert if it fires now.
+    /// Builds the timeline of `alert`. `firing_since` is its start if it fires now.
     pub fn of(cx: &Context<'_>, account: &Account, alert: Fingerprint, firing_since: Option<Time>) -> Self {
         let time = &cx.request.time;
         let now = time.now;

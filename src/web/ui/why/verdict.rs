@@ -1,4 +1,4 @@
-//! The answer at the top of the Why page: which receivers were notified, which were not, and what comes next.
+//! The verdict at the top of the Why page: which receivers were notified, which were not, and what comes next.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,14 +34,14 @@ pub struct Verdict {
 }
 
 impl Explanation<'_> {
-    /// For an alert that fires.
+    /// Returns the verdict for an alert that currently fires.
     pub(super) fn verdict(&self, shown: &ShownAlert) -> Verdict {
         let mut verdict = if shown.state() == AlertState::Active { self.active(shown) } else { self.suppressed(shown) };
         verdict.texts.extend(self.unverified());
         verdict
     }
 
-    /// Adds what qualifies any verdict.
+    /// Adds the remarks that apply to any verdict, such as shortened texts and duplicates.
     pub(super) fn add_remarks(&self, verdict: &mut Verdict) {
         verdict.texts.extend(self.shortened());
         verdict
@@ -54,7 +54,7 @@ impl Explanation<'_> {
         verdict.texts.retain(|text| !text.is_empty());
     }
 
-    /// A sentence for each integration that has got this firing only in shortened texts.
+    /// Returns a sentence for each integration that was notified of this firing only in shortened texts.
     fn shortened(&self) -> Vec<Html> {
         let pages = || self.last_pages().filter(|sent| sent.cut.is_empty());
         let mut targets: BTreeMap<_, _> =
@@ -68,7 +68,8 @@ impl Explanation<'_> {
         names.map(|to| html!("The text for {} {} shortened, so it may not name this alert.", to, was)).collect()
     }
 
-    /// A sentence for each integration whose last message of this firing was not as configured.
+    /// Returns a sentence for each integration whose last notification of this firing was degraded, that is, not sent
+    /// as configured.
     pub(super) fn faults(&self) -> Vec<Html> {
         let last: BTreeMap<_, _> =
             self.last_pages().map(|sent| ((&sent.target.receiver, &sent.target.integration), sent)).collect();
@@ -86,7 +87,8 @@ impl Explanation<'_> {
         texts.collect()
     }
 
-    /// Only the record of its sender tells which alerts of a group a message had.
+    /// Returns a warning if the alert may have been cut from a notification. Only the sending node's log says which
+    /// alerts of a group a notification included, and that log may be missing.
     fn unverified(&self) -> Option<Html> {
         let unverified = self.integrations().filter(|(group, integration)| {
             let to = addressee(group, integration);
@@ -98,7 +100,7 @@ impl Explanation<'_> {
         Some(html!("No record says whether it was cut from the message to {}, by {}.", to, decision_text::CUT_BY))
     }
 
-    /// When each integration of its present groups first got this firing.
+    /// Returns when each integration of the alert's current groups was first notified of this firing.
     fn present_pages(&self) -> Vec<(Addressee, Time)> {
         let pages = self.integrations().filter_map(|(group, integration)| match self.got(group, integration) {
             Got::Page(at) => Some((addressee(group, integration), at)),
@@ -107,7 +109,8 @@ impl Explanation<'_> {
         pages.collect()
     }
 
-    /// As HTML: `at 02:40: pager, chat; at 02:49: second`. The steps and the events have the seconds.
+    /// Formats `notifications` by minute, as in `at 02:40: pager, chat; at 02:49: second`. The steps and the events
+    /// show the seconds. Returns `None` if there are none.
     fn times(&self, pages: impl IntoIterator<Item = (Addressee, Time)>) -> Option<Html> {
         let mut by_minute: BTreeMap<i64, (Time, Vec<Addressee>)> = BTreeMap::new();
         for (to, at) in pages {
@@ -124,7 +127,7 @@ impl Explanation<'_> {
         (!parts.is_empty()).then(|| join(parts, "; "))
     }
 
-    /// Names each receiver once, and its integrations only if `all` lacks one of them.
+    /// Lists each receiver in `all` once. Its integrations are named only if `all` lacks some of them.
     fn receivers_among(&self, all: &[Addressee]) -> Html {
         let config = self.cx.config;
         let name = |to: &Addressee| {
@@ -149,7 +152,7 @@ impl Explanation<'_> {
             .flat_map(|(group, integrations)| integrations.iter().map(|integration| (*group, integration)))
     }
 
-    /// Whether a failing integration of the group has never got the alert's present firing.
+    /// Whether a failing integration of `group` has never been notified of the alert's current firing.
     fn lacks_firing(&self, group: &Group, integrations: &[IntegrationStatus]) -> bool {
         let fails = |each: &&IntegrationStatus| {
             group.failed_tries.is_empty() || group.failed_delivery(each.kind, each.index).is_some()
@@ -179,7 +182,7 @@ impl Explanation<'_> {
 
     fn failure_line(&self, group: &Group, delivery: &DeliveryStatus) -> Html {
         let time = &self.request.time;
-        // Other nodes try too, and count for themselves.
+        // Other nodes make attempts too, and count their own failures.
         let here = if self.cx.cluster().members.len() > 1 { " on this node" } else { "" };
         let (tries, cause) = match delivery.failures {
             0 => ("queued".to_owned(), "Reason"),
@@ -271,7 +274,7 @@ impl Explanation<'_> {
         let group = self.groups.first().map(|(group, _)| *group);
         let by = group.and_then(|group| Cause::of(self.cx, shown, group));
 
-        // The record also has the receivers from before an edit.
+        // The history also has the receivers from before a configuration change.
         let recorded = self.last_fates().filter_map(|fate| Some((fate.to.clone(), *fate.outcome.as_ref().ok()?)));
         let notified = self.times(self.present_pages().into_iter().chain(recorded));
         let outcome = match notified {
@@ -322,7 +325,8 @@ fn names<'g>(groups: impl Iterator<Item = &'g Group>) -> Option<Html> {
     (!names.is_empty()).then(|| listing(names.into_iter()))
 }
 
-/// The integration's delivery if a try has failed, with an error that tells it from the others of its receiver.
+/// Returns the delivery of `integration` if an attempt has failed. Its error is prefixed with a name that distinguishes
+/// it from `all` other integrations of its receiver.
 fn named_failure(group: &Group, integration: &IntegrationStatus, all: &[IntegrationStatus]) -> Option<DeliveryStatus> {
     let IntegrationStatus { kind, index, .. } = *integration;
     let delivery = group.failed_delivery(kind, index)?;

@@ -1,4 +1,4 @@
-//! Why: finds alerts in the account of the past, with the same filter as the list of alerts.
+//! The search of the Why tab. It finds alerts in the merged history, with the same filter as the list of alerts.
 
 use std::{
     cmp::Reverse,
@@ -39,11 +39,11 @@ use crate::{
     },
 };
 
-/// Results on a page.
+/// The number of results on a page.
 const ROWS: usize = 30;
-/// Events shown in an opened result. The alert's own page has all.
+/// The maximum number of events shown in an expanded result. The alert's own page has all of them.
 const EVENTS_MAX: usize = 5;
-/// Firing alerts without a result that are listed.
+/// The maximum number of matching alerts without a recorded decision that are listed.
 const FIRING_MAX: usize = 10;
 const OUTCOMES: [(Outcome, &str); 3] =
     [(Outcome::Notified, "notified"), (Outcome::Muted, "suppressed"), (Outcome::Failed, "not delivered")];
@@ -59,9 +59,9 @@ struct SearchPage<'r> {
     /// The number of alerts with each outcome, and the URL that shows only those.
     totals: Vec<(String, String)>,
     rows: Vec<Row>,
-    /// Alerts that match now and have no result.
+    /// The stored alerts that match the search but have no recorded decision.
     firing: Vec<Subject>,
-    /// URL and text.
+    /// The URL and text of the link to the next page.
     next: Option<(String, String)>,
 }
 
@@ -88,7 +88,7 @@ struct Finding<'a> {
     checked: Time,
     notified: Option<(Time, Status)>,
     muted: Option<(Time, &'a Muted)>,
-    /// With the words for it.
+    /// The time of the last failure, and its description.
     failed: Option<(Time, &'static str)>,
 }
 
@@ -114,7 +114,7 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
         at >= search.since && of_name.all(|matcher| matcher.matches_value(name))
     });
 
-    // `carillonctl why` asks for what neither the API's alerts nor the decision log have.
+    // `carillonctl why` asks here for the resolved and dropped alerts, which neither the API nor the decision log has.
     if field("format") == "json" {
         let ended: BTreeMap<String, Labels> = ended(alerts, &search, request.time.now)
             .map(|entry| (entry.fingerprint().to_string(), entry.labels().clone()))
@@ -127,7 +127,7 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
     let mut all = findings(cx.config, &account);
     all.retain(|finding| only.is_none_or(|outcome| finding.has(outcome)));
     all.sort_by_cached_key(|finding| {
-        // In a chosen period, people look for a moment.
+        // Somebody who chooses a period is looking for a certain time, so sort by the time of notification.
         let moment = search.query.until.map(|_| Reverse(finding.notified.map(|(at, _)| at)));
         let name = finding.labels.get("alertname");
         (
@@ -271,7 +271,8 @@ fn row<'l>(cx: &Context<'_>, finding: &Finding<'l>, names: &Names<'l>, account: 
     }
 }
 
-/// Alerts that still wait for their first flush, have no integration, or match by an annotation, which the log lacks.
+/// Returns the matching alerts that are not among `findings`. Such an alert still waits for its first flush, has no
+/// integration, or matches by an annotation, which the decision log lacks.
 fn unrecorded(cx: &Context<'_>, store: &Alerts, search: &Search<'_>, findings: &[Finding<'_>]) -> Vec<Subject> {
     let filter = &search.filter;
     let mut seen: HashSet<Fingerprint> = findings.iter().map(|finding| finding.fingerprint).collect();
@@ -287,7 +288,7 @@ fn unrecorded(cx: &Context<'_>, store: &Alerts, search: &Search<'_>, findings: &
     alerts.iter().map(|alert| subject(cx.request, alert.fingerprint(), alert.labels(), &names)).collect()
 }
 
-/// The matching alerts that are over and not yet collected.
+/// Returns the matching alerts that are resolved and not yet garbage-collected.
 fn ended(store: &Alerts, search: &Search<'_>, now: Time) -> impl Iterator<Item = Arc<Entry>> {
     store.snapshot().into_iter().filter(move |entry| entry.resolved_at(now) && search.query.matches(entry.labels()))
 }
