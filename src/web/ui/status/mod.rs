@@ -36,10 +36,10 @@ use crate::{
     web::api::Answer,
 };
 
-/// Lines of the configuration that the page shows. All of it is a link away, as plain text.
+/// The maximum number of configuration lines that the page shows. A link leads to the whole text.
 const CONFIG_LINES_MAX: usize = 3_000;
 
-/// The sources of what the page shows about this node.
+/// The parts of this node that the Status page reads.
 #[derive(Clone, Copy)]
 pub struct NodeInfo<'a> {
     pub build: BuildInfo,
@@ -61,7 +61,7 @@ struct StatusPage {
     ignored_paging: Html,
     table: Table,
     may_test: bool,
-    /// Name, labels and state.
+    /// The expected alerts, each as name, labels and state.
     expected: Vec<(String, Vec<Html>, Html)>,
     expected_paging: Html,
     since: Html,
@@ -125,7 +125,7 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_
     render(StatusCode::OK, &page)
 }
 
-/// The expected alerts, those that do not arrive first.
+/// Returns the name, labels and state of each expected alert, the missing ones first.
 fn expected(cx: &Context<'_>, alerts: &Alerts) -> Vec<(String, Vec<Html>, Html)> {
     let time = &cx.request.time;
     let mut expected = expected_alerts(cx.config, alerts, time.now);
@@ -143,7 +143,7 @@ fn expected(cx: &Context<'_>, alerts: &Alerts) -> Vec<(String, Vec<Html>, Html)>
     rows.collect()
 }
 
-/// Whether the configuration is that of the file.
+/// Describes whether the running configuration is that of the file, and when it was loaded.
 fn configuration(metrics: &Metrics, time: &LocalTime) -> Html {
     let loaded = Time::from_timestamp(seconds(metrics.config_last_reload_success_timestamp_seconds.get()), 0);
     let loaded = loaded.filter(|at| at.timestamp() > 0).map(|at| html!(" {}", time.clock(at))).unwrap_or_default();
@@ -256,7 +256,8 @@ fn limits(metrics: &Metrics) -> Html {
     html!("{} {}", tag("warn", "warn", "reached since the start"), join(reached, ", "))
 }
 
-/// The deliveries that count as successes, although somebody got less than was configured.
+/// Returns a row that counts the degraded deliveries, or `None` if there were none. They count as successes, although
+/// the receiver got less than was configured.
 fn degraded(metrics: &Metrics) -> Option<(&'static str, Html)> {
     let families = metrics.notifications_degraded_total.collect();
     let describe = |kind: Degradation| {
@@ -286,7 +287,7 @@ fn seconds(timestamp: f64) -> i64 {
     timestamp as i64
 }
 
-/// Each line in an element of its own, so that the style sheet can number them.
+/// Renders the configuration with each line in an element of its own, so that the style sheet can number the lines.
 fn config_lines(original: &str) -> Html {
     const MASK: &str = "<secret>";
     let marked = html!("<b class=\"sec\">{}</b>", MASK);

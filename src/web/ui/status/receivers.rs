@@ -25,21 +25,21 @@ use crate::{
     },
 };
 
-/// Half hours in a day.
+/// The number of half-hour slots in a day.
 const SLOTS: usize = 48;
 
-/// The part of the table that the request asks for.
+/// The requested page of the table of receivers.
 pub struct Table {
     pub rows: Vec<Row>,
     pub find: Html,
     pub paging: Html,
-    /// The failing integrations that are not among `rows`.
+    /// The number of failing integrations that are not among `rows`.
     pub failing_elsewhere: usize,
 }
 
 pub struct Row {
     pub receiver: String,
-    /// The receiver's first row has its anchor and its test button.
+    /// Whether this is the receiver's first row, which has its anchor and its test button.
     pub is_first: bool,
     pub integration: Html,
     pub outcome: Html,
@@ -57,28 +57,28 @@ struct Spark {
     points: String,
 }
 
-/// What the record can tell.
+/// How complete the merged history is.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Record {
     Whole,
-    /// A node's attempts are missing.
+    /// The attempts of at least one node are missing.
     Partial,
-    /// A shadow records what it would have sent.
+    /// This node is a shadow, and records only what it would have sent.
     OfShadow,
 }
 
-/// What one integration did.
+/// The attempts of one integration in the last day.
 struct Attempts {
     sent: [usize; SLOTS],
     failed: [usize; SLOTS],
     took: Vec<std::time::Duration>,
-    /// The newest attempt.
+    /// The time of the newest attempt, and its error if it failed.
     last: Option<(Time, Option<String>)>,
-    /// The deliveries that were not as configured, oldest first.
+    /// The time and cause of each delivery that was not sent as configured, oldest first.
     faults: Vec<(Time, Box<str>)>,
-    /// Firings that were given up.
+    /// The number of firings that were never delivered.
     given_up: usize,
-    /// A notification fails on this node now, whatever those of other groups do.
+    /// Whether a delivery is failing on this node now, even if those of other groups succeed.
     is_stuck: bool,
 }
 
@@ -101,13 +101,14 @@ impl Attempts {
         self.is_stuck || self.last.as_ref().is_some_and(|(_, error)| error.is_some())
     }
 
-    /// Failing ones first, then those that have delivered only in part or failed before, then those that send most.
+    /// Returns the sort key: failing integrations first, then those with degraded, lost or failed deliveries, then
+    /// those that send most.
     fn rank(&self) -> (bool, bool, bool, Reverse<usize>) {
         let is_whole = self.faults.is_empty() && self.given_up == 0;
         (!self.fails(), is_whole, self.failed == [0; SLOTS], Reverse(self.sent.iter().sum()))
     }
 
-    /// The worst that is known. It is green only if each attempt is on record, and went as configured.
+    /// Renders the worst known outcome. It is green only if every attempt is recorded and was sent as configured.
     fn outcome(&self, record: Record) -> Html {
         let sent: usize = self.sent.iter().sum();
         let failed: usize = self.failed.iter().sum();
@@ -126,7 +127,7 @@ impl Attempts {
             return tag("warn", "half", format!("{} failed before", number(failed)));
         }
 
-        // Only its sender knows how long a delivery took, and how it went.
+        // Only the sending node records how long a delivery took and how it went.
         let is_known = record == Record::Whole && self.took.len() == sent;
         let words = match (sent, record) {
             (0, Record::Partial) => "nothing recorded",
@@ -138,7 +139,7 @@ impl Attempts {
         html!("<span class=\"dim\">{}</span>", words)
     }
 
-    /// The newest attempt, and the newest fault.
+    /// Describes the newest attempt, and the newest degraded delivery if there is one.
     fn last_answer(&self, record: Record, time: &LocalTime) -> Html {
         let Some((at, error)) = &self.last else { return Html::default() };
         let words = match error {
@@ -156,7 +157,8 @@ impl Attempts {
 
 type Key = (Arc<str>, String);
 
-/// The half hour that contains `at`. Times outside of the day get the first or the last one.
+/// Returns the index of the half-hour slot that contains `at`. Times outside the last day get the first or the last
+/// slot.
 fn slot_of(now: Time, at: Time) -> usize {
     (SLOTS - 1).saturating_sub(usize::try_from((now - at).num_minutes() / 30).unwrap_or(0))
 }
@@ -181,7 +183,7 @@ fn attempts(account: &Account, now: Time) -> BTreeMap<Key, Attempts> {
 
     for failure in &account.failures {
         let entry = all.entry(key(&failure.target)).or_default();
-        // The attempts are spread over their time.
+        // Only the first and last time are known, so spread the attempts evenly between them.
         let covered = entry.failed.get_mut(slot_of(now, failure.from)..=slot_of(now, failure.last)).unwrap_or_default();
         let count = u32::try_from(failure.attempts).unwrap_or(u32::MAX) as usize;
         let parts = covered.len();
@@ -196,7 +198,8 @@ fn attempts(account: &Account, now: Time) -> BTreeMap<Key, Attempts> {
     all
 }
 
-/// The whole table has a row for each integration of each receiver, also of those that sent nothing.
+/// Builds the requested page of the table. The whole table has a row for each integration of each receiver, including
+/// those that sent nothing.
 pub fn table(cx: &Context<'_>, account: &Account, dispatcher: &Dispatcher) -> Table {
     let time = &cx.request.time;
     let record = if cx.shadow().is_some() {
@@ -227,7 +230,7 @@ pub fn table(cx: &Context<'_>, account: &Account, dispatcher: &Dispatcher) -> Ta
     part_of(listed, record, cx.request)
 }
 
-/// An integration that may get a row.
+/// An integration with its attempts, before the table is searched and paginated.
 struct Listed<'a> {
     receiver: &'a str,
     name: String,
@@ -276,7 +279,7 @@ fn row(listed: &Listed<'_>, is_first: bool, record: Record, time: &LocalTime) ->
     }
 }
 
-/// A line for what was sent, bars for what failed.
+/// Renders a sparkline with a line for sent notifications and bars for failed attempts.
 fn spark(attempts: &Attempts) -> Html {
     let most = attempts.sent.iter().chain(&attempts.failed).copied().max().unwrap_or(0);
     if most == 0 {

@@ -1,4 +1,4 @@
-//! Send a test: notifies a receiver of a test alert and shows what each integration answered.
+//! The button *Send a test*: notifies a receiver of a test alert, and shows what each integration answered.
 //!
 //! As in the API, this needs a login or `--web.enable-receiver-test`.
 
@@ -30,7 +30,7 @@ struct ResultPage {
     is_partial: bool,
 }
 
-/// `tester` is `None` if this user may not send tests.
+/// Sends the test notification, and renders the result. `tester` is `None` if this user may not send tests.
 pub async fn submit(cx: &Context<'_>, tester: Option<&TestReceiver>) -> Answer {
     let Some(tester) = tester else {
         let text = html!("Sending a test needs a login, or the flag <code>--web.enable-receiver-test</code>.");
