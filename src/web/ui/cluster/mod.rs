@@ -34,11 +34,11 @@ use crate::{
     web::api::{Answer, ClusterStatus, MemberStatus, ReachabilityReport},
 };
 
-/// From this many nodes on, cards become a table.
+/// The number of nodes from which they are shown as a table instead of cards.
 const TABLE_FROM: usize = 8;
-/// Groups that are offered.
+/// The maximum number of groups in the select of "Who notifies next".
 const GROUPS_MAX: usize = 200;
-/// Missing nodes that the headline names.
+/// The maximum number of nodes that one sentence of the headline names.
 const NAMED_MAX: usize = 5;
 
 struct NodeView {
@@ -46,7 +46,8 @@ struct NodeView {
     position: String,
     tag: Html,
     is_bad: bool,
-    /// The same names for every node; `None` if a value is unknown or does not apply.
+    /// The node's details as name and value. Every node has the same names, and a value is `None` if it is unknown or
+    /// does not apply.
     facts: Vec<(&'static str, Option<Html>)>,
 }
 
@@ -67,7 +68,8 @@ struct ClusterPage {
 #[derive(Template)]
 #[template(path = "order.html")]
 struct Order {
-    /// Each name, with a tag if that node holds the claim.
+    /// The node names in order, each with a badge if that node holds the claim, which means that it is sending or about
+    /// to.
     nodes: Vec<(Html, Html)>,
     state: Html,
 }
@@ -143,13 +145,13 @@ fn failing_note(cx: &Context<'_>) -> Option<Html> {
         .then(|| html!("<b>Notifications to <a href=\"{}\">{}</a> fail.</b>", href, receivers))
 }
 
-/// A name that gives no address may stand for nodes that this one does not know.
+/// Returns a warning if a peer's host name resolves to no address. It may stand for nodes that this node does not know.
 fn discovery_note(cluster: &ClusterStatus) -> Option<Html> {
     let name = cluster.setup.names.iter().find(|name| name.addresses == 0)?;
     Some(html!("<b>The peer {} has no address</b>, so nodes may be missing here.", bdi(&name.host)))
 }
 
-/// What was compared, for a cluster in which this node sees no trouble.
+/// Returns a sentence on what was checked, for a cluster in which this node sees no trouble.
 fn agreement(cluster: &ClusterStatus, reports: &[ReachabilityReport]) -> Html {
     let has_reported =
         |member: &MemberStatus| reports.iter().any(|report| report.node == member.name && report.config_hash.is_some());

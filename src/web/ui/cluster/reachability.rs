@@ -1,4 +1,5 @@
-//! The reachability matrix: a row for each node's report, a column for each peer. Pure.
+//! Builds the reachability matrix, with a row for each node's report and a column for each peer. It has no side
+//! effects.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,19 +17,19 @@ use crate::{
     },
 };
 
-/// Limits the advice, because a broken network affects every pair.
+/// The maximum number of pieces of advice. A broken network affects every pair of nodes.
 const ADVICE_MAX: usize = 6;
 
-/// For the template.
+/// The table of which node reaches which, for `cluster.html`.
 #[derive(Debug, Default)]
 pub struct Matrix {
     /// The summary above the table.
     pub words: String,
-    /// Empty if there is no table.
+    /// The names of the nodes in the columns. Empty if there is no table.
     pub columns: Vec<Html>,
     pub rows: Vec<Row>,
     pub advice: Vec<Html>,
-    /// Some node does not know or fully reach another.
+    /// Whether some node does not know or does not fully reach another.
     pub has_faults: bool,
 }
 
@@ -51,7 +52,7 @@ pub struct Cell {
 enum Pair<'o> {
     Itself,
     Known(&'o SeenPeer),
-    /// It does not know that there is such a node.
+    /// The node does not know that the other one exists.
     Unknown,
 }
 
@@ -94,17 +95,17 @@ impl Pair<'_> {
     }
 }
 
-/// With a decimal below 10 ms, because round trips in a data centre take less than 1 ms.
+/// Formats a round-trip time. Below 10 ms it has a decimal, because round trips in a data centre take less than 1 ms.
 pub fn round_trip(took: Duration) -> String {
     let ms = took.as_secs_f64() * 1e3;
     if ms < 10.0 { format!("{ms:.1} ms") } else { format!("{ms:.0} ms") }
 }
 
-/// The report of each node, by name.
+/// The peers that each node sees, by node name. The value is `None` if the node has not reported.
 struct Reports<'o>(BTreeMap<&'o str, Option<&'o [SeenPeer]>>);
 
 impl<'o> Reports<'o> {
-    /// Includes nodes known only through other nodes.
+    /// Indexes `all` reports by node. Nodes that are known only from other nodes' reports are included.
     fn of(all: &'o [ReachabilityReport]) -> Self {
         let mut reports: BTreeMap<&str, Option<&[SeenPeer]>> = BTreeMap::new();
         for peer in all.iter().flat_map(|report| report.sees.iter().flatten()) {
@@ -129,7 +130,8 @@ fn pair<'o>(from: &str, sees: &'o [SeenPeer], to: &str) -> Pair<'o> {
 }
 
 impl Matrix {
-    /// With `only_faults`, healthy rows and columns are counted and left out.
+    /// Builds the matrix from `all` reports. With `only_faults`, healthy rows and columns are left out and only
+    /// counted.
     pub fn of(all: &[ReachabilityReport], cluster: &ClusterStatus, only_faults: bool) -> Self {
         let reports = Reports::of(all);
         let mut rows = BTreeSet::new();

@@ -1,4 +1,5 @@
-//! The readiness and discovery settings on the Cluster page, for diagnosing a node that finds no peers. Pure.
+//! The readiness and discovery settings on the Cluster page, for diagnosing a node that finds no peers. It has no side
+//! effects.
 
 use crate::{
     base::clock::Time,
@@ -12,10 +13,10 @@ use crate::{
     },
 };
 
-/// Host names that are listed.
+/// The maximum number of peer host names that are listed.
 const NAMES_MAX: usize = 20;
 
-/// The rows of the section: name and text.
+/// Returns the rows of the section "Ready?", each as name and text.
 pub fn readiness(
     cluster: &ClusterStatus,
     time: &LocalTime,
@@ -56,7 +57,7 @@ fn state(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> Html {
     }
 }
 
-/// What makes two nodes members of one cluster.
+/// Describes the settings that two nodes must share to form one cluster: the label and the encryption.
 fn identity(setup: &ClusterSetup) -> Html {
     let label = if setup.label.is_empty() {
         html!("no label")
