@@ -29,7 +29,7 @@ use crate::{
     web::api::Answer,
 };
 
-/// Matching routes that are described.
+/// The maximum number of matching routes that are described.
 const ENDS_MAX: usize = 20;
 
 #[derive(Template)]
@@ -48,9 +48,9 @@ struct RoutesPage {
     now: String,
 }
 
-/// The routes that are drawn, each with those above it.
+/// The routes that are drawn. Their ancestors are drawn too.
 struct Listed {
-    /// Depth-first, ascending.
+    /// The depth-first indices of the routes, ascending.
     indices: Vec<usize>,
     is_only_path: bool,
     find: Html,
@@ -58,7 +58,8 @@ struct Listed {
 }
 
 impl Listed {
-    /// Of a large tree, only the way to `ends` if there are any.
+    /// Chooses the routes to draw from `all`. For a large tree, these are only the matching routes `ends`, if there are
+    /// any.
     fn of(all: &[&Route], ends: &BTreeSet<usize>, request: &PageRequest) -> Self {
         let find = Find::of(request);
         let is_found = |route: &Route| {
@@ -83,7 +84,7 @@ impl Listed {
     }
 }
 
-/// A route that the labels match.
+/// A route that the entered labels match, with its receiver and its settings.
 struct End {
     receiver: Html,
     facts: Vec<(&'static str, Html)>,
@@ -98,7 +99,7 @@ struct Week {
 struct Day {
     name: &'static str,
     is_today: bool,
-    /// From and how long, in minutes of the day.
+    /// The times within the interval, each as start and length in minutes of the day.
     spans: Vec<(i64, i64)>,
     words: String,
     class: &'static str,
@@ -118,7 +119,7 @@ struct Branch<'r> {
     below: Html,
 }
 
-/// What is known while the tree is drawn.
+/// The state of the recursion that draws the routing tree.
 struct Tree<'t> {
     /// The depth-first indices of the matching routes.
     ends: BTreeSet<usize>,
@@ -197,7 +198,8 @@ fn side(matchers: &[Matcher]) -> Html {
     join(matchers.iter().map(matcher), " ")
 }
 
-/// `team=web service="a b"`, with or without commas and braces.
+/// Parses labels such as `team=web service="a b"`, with or without commas and braces. The error is a message for the
+/// user.
 pub fn read_labels(text: &str) -> Result<Labels, String> {
     let mut pairs: Vec<(String, String)> = Vec::new();
     let mut rest = text.trim().trim_start_matches('{').trim_end_matches('}').trim();
@@ -220,7 +222,7 @@ pub fn read_labels(text: &str) -> Result<Labels, String> {
     Ok(Labels::from_pairs(pairs))
 }
 
-/// The quoted text at the beginning, or else what stands before the first of `ends`, and what follows it.
+/// Splits the first word off `text`. The word is a quoted string, or else runs up to the first character in `ends`.
 fn word<'t>(text: &'t str, ends: &[char]) -> Result<(String, &'t str), String> {
     if let Some(read) = quoted(text)? {
         return Ok(read);
@@ -230,7 +232,8 @@ fn word<'t>(text: &'t str, ends: &[char]) -> Result<(String, &'t str), String> {
     Ok((word.to_owned(), after))
 }
 
-/// A text in quotation marks at the beginning, and what follows it.
+/// Splits a leading double-quoted string off `text`, and unquotes it. Returns `None` if `text` does not begin with a
+/// quotation mark.
 fn quoted(text: &str) -> Result<Option<(String, &str)>, String> {
     if !text.starts_with('"') {
         return Ok(None);
@@ -253,7 +256,7 @@ fn quoted(text: &str) -> Result<Option<(String, &str)>, String> {
 }
 
 impl Tree<'_> {
-    /// The route with those below it. Returns whether it is on the path.
+    /// Draws `route` and its children into `out`. Returns whether `route` is on the path to a matching route.
     fn draw(&mut self, out: &mut Html, route: &Arc<Route>, parent: Option<&Route>) -> bool {
         let index = self.next;
         self.next += 1;
@@ -281,7 +284,8 @@ impl Tree<'_> {
         is_on_path
     }
 
-    /// What differs from the route above.
+    /// Returns the details shown for `route`: its receiver, the settings that differ from `parent`, and its number of
+    /// alerts.
     fn facts(&self, route: &Route, parent: Option<&Route>, index: usize) -> Vec<Html> {
         let mut facts = vec![html!("→ <b>{}</b>", bdi(&route.receiver))];
         let by = (route.group_by_all, &route.group_by);
@@ -387,7 +391,7 @@ fn end(route: &Route, labels: Option<&Labels>, cx: &Context<'_>) -> End {
     End { receiver: bdi(&route.receiver), facts }
 }
 
-/// The days of this week, Monday first, as the user's clock shows them.
+/// Builds the calendar of `interval` for this week, from Monday on and in the user's time zone.
 fn week(name: &str, interval: &Arc<TimeInterval>, routes: &[&Route], time: &LocalTime) -> Week {
     let mutes = routes.iter().filter(|route| route.mute_time_intervals.iter().any(|n| n == name)).count();
     let active = routes.iter().filter(|route| route.active_time_intervals.iter().any(|n| n == name)).count();
@@ -447,7 +451,8 @@ fn days(interval: &TimeInterval, time: &LocalTime, class: &'static str) -> Vec<D
     days
 }
 
-/// The spans of a day in which `holds` is true. Samples every five minutes and refines each change to the minute.
+/// Returns the start and length, in minutes, of the spans of a day in which `holds` is true. It samples every five
+/// minutes, and refines each change to the minute.
 fn spans(holds: &dyn Fn(i64) -> bool) -> Vec<(i64, i64)> {
     const STEP: i64 = 5;
     let mut spans: Vec<(i64, i64)> = Vec::new();
