@@ -12,19 +12,20 @@ use crate::{
     },
 };
 
-/// Periods up to so many hours have parts of so many minutes, each of so many bars.
+/// The scales of the chart, each as the longest period in hours, the length of one part in minutes, and the number of
+/// bars in a part. A part is a labelled section of the time axis.
 const SCALES: [(i64, i64, i32); 5] = [(2, 10, 5), (13, 120, 8), (36, 240, 8), (8 * 24, 1440, 12), (i64::MAX, 2880, 8)];
 const PARTS_MAX: usize = 16;
 
-/// For `report.html`. A bar is 10 wide, and the chart 100 high.
+/// The bar chart, for `report.html`. In SVG units, a bar is 10 wide and the chart is 100 high.
 pub struct Chart {
     pub bars: Vec<Bar>,
-    /// Text and URL of each part, all of the same width.
+    /// The label and URL of each part of the time axis. All parts have the same width.
     pub parts: Vec<(String, String)>,
-    /// The top of the scale, and the time that one bar stands for.
+    /// The value at the top of the scale. `step` is the time that one bar stands for.
     pub most: usize,
     pub step: String,
-    /// Bars from the left that have no record.
+    /// The number of bars at the left for which there is no history.
     pub unknown: usize,
 }
 
@@ -32,13 +33,13 @@ pub struct Bar {
     pub title: String,
     pub height: usize,
     pub is_night: bool,
-    /// The part of its height that was at night.
+    /// The part of the bar's height that stands for notifications at night.
     pub night: usize,
 }
 
 impl Chart {
     pub fn of(account: &Account, search: &Search<'_>, time: &LocalTime, terms: &Terms) -> Self {
-        // A young record gets a chart of its own length.
+        // If the history is shorter than the period, the chart covers only the history, but at least an hour.
         let from = account.from.min(account.until - TimeDelta::hours(1)).max(search.since);
         let hours = (account.until - from).num_hours();
         let (_, minutes, bars_each) = SCALES.into_iter().find(|(most, ..)| hours <= *most).unwrap_or(SCALES[4]);
@@ -61,7 +62,7 @@ impl Chart {
         }
 
         let most: usize = counts.iter().map(|(all, _)| *all).max().unwrap_or(0).max(1);
-        // The top and the middle of the scale are round numbers.
+        // Round up, so that the top and the middle of the scale are round numbers.
         let most = most.next_multiple_of(10usize.pow(most.ilog10()).max(2));
         let height = |n: usize| (n * 100).div_ceil(most);
 

@@ -46,7 +46,7 @@ use crate::{
 
 const SUBJECTS_MAX: usize = 20;
 const PAGES_MAX: usize = 50;
-/// Labels that are offered for the second table, if an alert has them.
+/// The labels by which the table "What notified most" can count. A label is offered only if an alert has it.
 const BY: [&str; 8] = ["alertname", "team", "severity", "service", "cluster", "namespace", "job", "instance"];
 
 #[derive(Template)]
@@ -58,7 +58,7 @@ struct ReportPage<'r> {
     gaps: Vec<String>,
     period: String,
     report: &'r Report,
-    /// A figure, what it counts, and its value in the period before.
+    /// The key figures, each as value, description, and value in the previous period.
     figures: Vec<(String, String, Option<String>)>,
     /// URL and text of the link that counts heartbeats, or leaves them out.
     heartbeats: Option<(String, String)>,
@@ -71,20 +71,21 @@ struct ReportPage<'r> {
     pages_title: &'static str,
     pages: Vec<Page>,
     has_more_pages: bool,
-    /// `None` if the period does not have the last hours.
+    /// The shift hand-over as text. `None` if the period has an explicit end, and so may lack the last hours.
     shift: Option<String>,
-    /// The URL of the API, without `format`.
+    /// The URL of this report in the API, without the parameter `format`.
     export: String,
 }
 
-/// The shown rows of a table of receivers.
+/// One page of a table of receivers.
 struct Part<T> {
     rows: Vec<T>,
     paging: Html,
 }
 
 impl<'r, T> Part<&'r T> {
-    /// A table of several parts begins with the rows that have a fault.
+    /// Takes the requested page of `all`. If there are several pages, the rows for which `has_fault` is true come
+    /// first.
     fn of(all: &'r [T], paging: &Paging<'_>, has_fault: fn(&T) -> bool) -> Self {
         let mut rows = Vec::from_iter(all);
         if rows.len() > ITEMS_MAX {
@@ -100,11 +101,11 @@ struct Subject<'r> {
     row: &'r Row,
     name: Html,
     href: String,
-    /// Of the largest, in percent: all, and those at night.
+    /// The row's notifications, and those at night, as percentages of the largest row.
     shares: (usize, usize),
 }
 
-/// A notification with firing alerts.
+/// A row in the list of notifications that had firing alerts.
 struct Page {
     at: Moment,
     mark: Html,
@@ -180,7 +181,7 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
 
     let before = previous_period(cx, &search, account).await.map(|mut before| {
         leave_out(&mut before);
-        // Only its totals are shown, so it needs no subjects.
+        // Only the totals of the previous period are shown, so do not count by a label.
         let terms = Terms { by: String::new(), ..terms.clone() };
         Report::of(&before, before.from, &terms, &all, silences.kept_from(now))
     });
@@ -218,7 +219,7 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
     render(StatusCode::OK, &page)
 }
 
-/// The API and the exports keep each index.
+/// Drops the `[0]` from integration names that need no index. The API and the exports keep every index.
 fn shorten_integrations(cx: &Context<'_>, report: &mut Report, shadow: Option<&mut Comparison>) {
     let shorten = |receiver: &str, name: &mut String| *name = integration_name(cx.config, receiver, name);
     for row in &mut report.receivers {
@@ -242,8 +243,8 @@ fn wait(row: &Row) -> String {
     row.seconds_to_acknowledge.map_or_else(|| "–".to_owned(), |seconds| span(TimeDelta::seconds(seconds)))
 }
 
-/// With a filter, another team's alert may have reached a receiver after its last failure. So the record of all alerts
-/// is then asked too.
+/// Reads the history of `search`, and finds the integrations whose last attempt failed. With a filter, an alert outside
+/// the filter may have reached the receiver since, so the history of all alerts is then read too.
 async fn account_with_last_failures(cx: &Context<'_>, search: &Search<'_>) -> (Account, Vec<LastFailure>) {
     let account = search.account(cx).await;
     let mut failures = LastFailure::all(cx.config, &account);
@@ -257,12 +258,13 @@ async fn account_with_last_failures(cx: &Context<'_>, search: &Search<'_>) -> (A
     let still_failing = LastFailure::all(cx.config, &of_all);
     failures.retain(|failure| still_failing.iter().any(|other| other.receiver == failure.receiver));
 
-    // Only one account is in memory at a time.
+    // Only one merged history can be in memory at a time.
     drop(of_all);
     (search.account(cx).await, failures)
 }
 
-/// The account of the same length of time before `account`, if the record has all of it.
+/// Replaces `history` with that of the preceding period of the same length. Returns `None` if the logs do not cover
+/// both periods completely.
 async fn previous_period(cx: &Context<'_>, search: &Search<'_>, account: Account) -> Option<Account> {
     if account.from != search.since {
         return None;
@@ -345,8 +347,8 @@ fn subjects<'r>(search: &Search<'_>, report: &'r Report) -> Vec<Subject<'r>> {
     report.subjects.iter().take(SUBJECTS_MAX).map(subject).collect()
 }
 
-/// The newest notifications at the times that are `wanted`, one for all integrations of a receiver, and whether there
-/// are more.
+/// Returns the newest notifications whose time `wanted` accepts, and whether there are more. The integrations of one
+/// receiver share a row.
 fn pages(cx: &Context<'_>, account: &Account, wanted: impl Fn(Time) -> bool) -> (Vec<Page>, bool) {
     let mut listed: HashMap<(&str, &str), &Notified> = HashMap::new();
     let mut pages = account.notifications.iter().rev().filter(|sent| wanted(sent.at)).filter_map(|sent| {

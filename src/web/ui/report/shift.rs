@@ -1,4 +1,4 @@
-//! A shift as text, for whoever takes over: what was notified, what is open, and what changes next.
+//! The hand-over of a shift as text: what was notified, what is open, and what changes next.
 
 use std::{collections::BTreeMap, fmt::Write as _, sync::Arc};
 
@@ -23,9 +23,10 @@ use crate::{
 };
 
 pub const SHIFT: TimeDelta = TimeDelta::hours(12);
-/// Alerts above a warning are listed beyond this.
+/// The usual maximum number of lines in a section. Alerts above warning are listed beyond this limit.
 const LINES_MAX: usize = 10;
-/// The next shift may hear of these alerts nowhere else.
+/// The maximum number of lines for firings that were never delivered. It is high because the next shift may learn of
+/// these alerts nowhere else.
 const NEVER_DELIVERED_MAX: usize = 50;
 
 /// An integration whose last attempt has failed.
@@ -36,7 +37,8 @@ pub struct LastFailure {
 }
 
 impl LastFailure {
-    /// Those of the integrations that are still configured. `account` must still have its heartbeats.
+    /// Returns the last failures of the integrations that are still configured. The heartbeats must not yet have been
+    /// removed from `history`.
     pub fn all(config: &Config, account: &Account) -> Vec<LastFailure> {
         let configured = |failure: &Failure| {
             let kind = failure.target.integration_in(config)?.kind;
@@ -77,7 +79,8 @@ pub fn text(
     out.trim_end().to_owned()
 }
 
-/// A receiver for which nothing waits any more is listed too, because its next alert would probably fail as well.
+/// Writes the section of failing receivers. A receiver is listed even if nothing is pending for it any more, because
+/// its next notification would probably fail too.
 fn failing_receivers<'f>(
     out: &mut String,
     snapshot: &Snapshot,
@@ -118,7 +121,8 @@ fn never_delivered(out: &mut String, report: &Report) {
     section(out, &title, lines, NEVER_DELIVERED_MAX);
 }
 
-/// The alerts of the filter that notify somebody and are no heartbeats or drills, the most severe first.
+/// Returns the alerts that match `filter`, notify somebody, and are neither heartbeats nor drills, the most severe
+/// first.
 fn alerts_for_people<'s>(snapshot: &'s Snapshot, filter: &Filter) -> Vec<&'s ShownAlert> {
     let is_wanted = |alert: &&ShownAlert| {
         let is_for_people = |group: &&Group| group.has_integrations() && !has_heartbeat_name(&group.info.receiver.name);
@@ -211,8 +215,8 @@ fn notifications(out: &mut String, report: &Report) {
     section(out, &title, report.subjects.iter().filter(|row| row.firing > 0).map(line).collect(), LINES_MAX);
 }
 
-/// Whether a silence may be about the alerts of the filter. It is judged by the alerts that it matches now, or else by
-/// the values that it names.
+/// Whether `silence` may concern the alerts that `filter` selects. That is judged by the alerts that it matches now, or
+/// else by the values in its matchers.
 fn concerns(cx: &Context<'_>, silence: &Silence, filter: &Filter, alerts: &[&ShownAlert]) -> bool {
     if !filter.is_empty() && cx.snapshot.silences.contains_key(&silence.id) {
         return alerts.iter().any(|alert| alert.silenced_by.contains(&silence.id));
