@@ -20,7 +20,7 @@ use crate::{alert::severity::Level, web::api::Answer};
 #[template(path = "help.html")]
 struct HelpPage {
     layout: Layout,
-    /// The input, if it is not a time zone.
+    /// The zone that the user entered, if it is not a known time zone.
     unknown_zone: Option<String>,
     levels: [(Icon, Level); 5],
 }
@@ -37,7 +37,7 @@ pub fn page(cx: &Context<'_>) -> Answer {
     render(StatusCode::OK, &HelpPage { layout, levels, unknown_zone: wanted.map(str::to_owned) })
 }
 
-/// Stores the zone in a cookie. An empty name returns to the browser's zone.
+/// Stores `zone` in a cookie, and redirects to the Help page. An empty `zone` restores the browser's own zone.
 fn chosen(request: &PageRequest, zone: &str) -> Answer {
     let mut answer = see_other(&format!("{}#zone", request.to("help").done()));
 
