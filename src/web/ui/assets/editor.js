@@ -1,5 +1,6 @@
 
-// The silence editor, an edited chip, and the confirmation after a change. Appended to script.js, whose helpers it uses.
+// The script of the silence editor, of a filter chip that is edited, and of the confirmation after a change. It is
+// appended to script.js, whose helpers it uses.
 
 function dropFromAddress(...names) {
   const url = new URL(location.href);
@@ -7,11 +8,12 @@ function dropFromAddress(...names) {
   history.replaceState(history.state, '', url);
 }
 
-// If the editor is the first page that this browser opens, the server did not know the zone and used UTC.
+// Reloads the editor in the browser's time zone. If the editor is the first page that this browser opens, the server
+// did not know the zone and used UTC.
 function reopenInOwnZone(form) {
   const url = new URL(location.href), { tz, back, comment } = form.elements;
   if (url.searchParams.has('tz')) {
-    // A URL with the form's times needs their zone. Any other may be passed on to somebody in another zone.
+    // Keep `tz` only if the URL has the form's times. Any other URL may be passed on to somebody in another zone.
     if (!url.searchParams.has('ea')) dropFromAddress('tz');
     return;
   }
@@ -22,7 +24,8 @@ function reopenInOwnZone(form) {
   location.replace(url);
 }
 
-// The last comment is only offered, because a wrong reason is worse than none.
+// Fills in the last author, and offers the last comment. The comment is not filled in, because a wrong reason is worse
+// than none.
 function offerLastValues(form) {
   const { comment, author } = form.elements, offer = $('#last-comment'), last = store.get('carillonComment');
   // Alertmanager's pages use the same key.
@@ -78,7 +81,7 @@ function keepPreviewCurrent(form) {
   });
 }
 
-// Editing a line ticks it, and editing the end selects "exact".
+// Editing a matcher line ticks it, and editing the end selects the duration "exact".
 function selectEditedField({ target }) {
   if (target.matches('#ea')) $('[name=d][value=x]').checked = true;
   if (!target.matches('[name=n], [name=o], [name=v]')) return;
@@ -88,7 +91,8 @@ function selectEditedField({ target }) {
   target.removeAttribute('aria-invalid');
 }
 
-// Alerts of other names have other labels. So the lines that keep further labels out go and return with `alertname`.
+// Unticks the lines that exclude further labels when `alertname` is unticked, and ticks them again with it. Alerts of
+// other names have other labels.
 function widenWithName(form) {
   const exact = $('[data-exact]', form);
   if (!exact) return;
@@ -110,7 +114,7 @@ function widenWithName(form) {
   follow({});
 }
 
-// Offers the names and values that alerts have, in the browser's own list.
+// Suggests the label names and values of the current alerts, in a <datalist>.
 function suggestLabels(form) {
   const list = make('datalist', { id: 'labels' });
   let timer, latest = 0;
@@ -134,7 +138,7 @@ function suggestLabels(form) {
   }
 }
 
-// A typed duration and the buttons exclude each other. Emptying the field returns to the last button.
+// Makes a typed duration and the radio buttons exclude each other. Emptying the field selects the last button again.
 function keepOneLength(form) {
   const typed = $('#for');
   let button = $('[name=d][value=x]');
@@ -146,11 +150,11 @@ function keepOneLength(form) {
   });
 }
 
-// The end follows the start and the last chosen duration, unless it was typed or came with the form.
+// Updates the end from the start and the last chosen duration, unless the end was typed or came with the form.
 function keepEndCurrent(form) {
   const { sa: start, ea: end } = form.elements;
   let length = $('[name=d]:checked')?.dataset ?? {}, computed = $('[name=d][value=x]').checked ? null : end.defaultValue;
-  // Only the server reads a typed duration. Without one, the end from before it comes back.
+  // Only the server parses a typed duration. `before` keeps the earlier end, to restore it when the field is emptied.
   let before = null;
   form.addEventListener('previewed', ({ detail }) => {
     if (!$('#for').value.trim() || !detail.endField) return;
@@ -175,7 +179,7 @@ function keepEndCurrent(form) {
   });
 }
 
-// Some scopes load another form, which gets the comment and the duration in its URL.
+// Adds the comment and the duration to the links of the scopes that load another form, so that they are not lost.
 function carryInputToScopes(form) {
   form.addEventListener('input', () => {
     const minutes = Number($('[name=d]:checked')?.dataset.minutes);
@@ -242,11 +246,11 @@ function setUpEditor(form) {
 }
 
 if ($('#ed')) setUpEditor($('#ed'));
-// A chip that is edited arrives in the filter's field.
+// When a chip is edited, its term arrives in the filter's field, which then gets the focus.
 if (q?.defaultValue) {
   dropFromAddress('edit');
   q.focus();
   q.setSelectionRange(q.value.length, q.value.length);
 }
-// A reload or a copied link shall not repeat the confirmation and its Undo.
+// A reload or a copied link must not repeat the confirmation and its Undo.
 if ($('#done')) dropFromAddress('done', 'id', 'count', 'was');

@@ -5,17 +5,20 @@ const alertList = $('#alert-list'), newsButton = $('[data-news]');
 const isWall = !!alertList?.hasAttribute('data-wall');
 /** How long a wall screen names a new critical alert. */
 const WALL_NEWS_MS = 300000;
-/** The server sends an event every 5 s. Without one, a page asks by itself, and then says that it is out of date. */
+/**
+ * The server sends an event every 5 s. Without one, a page polls after QUIET_MS, and warns that it is out of date after
+ * STALE_MS.
+ */
 const QUIET_MS = 7000, STALE_MS = 10000;
-/** A button that has moved further than this asks before it acts, for this long or until the pointer moves. */
+/** A button that has moved by more than MOVE_PX asks for confirmation, for REACTION_MS and until the pointer moves. */
 const MOVE_PX = 4, REACTION_MS = 2000;
 let wallNewsTimer;
 
-/** The ids of <details> that the user has opened (true) or closed (false). */
+/** Whether the user has opened (true) or closed (false) a <details>, by its id. */
 const toggledByUser = new Map();
 const detailsId = details => details.id || details.parentElement.dataset.g || 'a' + details.parentElement.dataset.a;
 
-/** Identifies a control across updates, which may change its text. */
+/** Returns a key that identifies a link or button across updates, which may change its text. */
 function controlId(el) {
   const owner = el.closest('[data-a], [data-g]');
   const target = el.getAttribute('href') ?? el.getAttribute('formaction');
@@ -30,7 +33,7 @@ function putContent(old, next) {
   const focused = old.contains(document.activeElement) && controlId(document.activeElement);
   old.replaceChildren(...next.cloneNode(true).childNodes);
   if (!focused) return;
-  // If the control is gone, its container takes the focus: another button would act on the next Enter.
+  // If the control is gone, focus its container. If another button took the focus, the next Enter would trigger it.
   const same = $$('a, button, summary, input', old).find(el => controlId(el) === focused);
   (same ?? Object.assign(old, { tabIndex: -1 })).focus({ preventScroll: true });
 }
@@ -42,12 +45,14 @@ function ageText(since) {
   return seconds < 172800 ? Math.round(seconds / 3600) + ' h' : Math.round(seconds / 86400) + ' d';
 }
 
-/** A resolved alert stays in place, struck out, until the list is reloaded. */
+/**
+ * Marks a row or group as gone, or unmarks it. A resolved alert stays in place, struck out, until the list is reloaded.
+ */
 function markGone(el, isGone) {
   if (isGone === el.hasAttribute('data-gone')) return;
   el.toggleAttribute('data-gone', isGone);
 
-  // The word lies above the line, whose content keeps its room.
+  // The note overlays the line, so that the line's content does not move.
   const line = $('summary, .c-act', el);
   if (isGone) line?.append(make('b', { className: 'gone-word' }, 'not here any more'));
   else if (line) $('.gone-word', line)?.remove();
@@ -65,17 +70,19 @@ function reconcile(key, shown, current, update) {
   return [...byId.values()].filter(el => !el.hasAttribute('data-off')).length;
 }
 
-/** The reader may be aiming at the button that was there before, so its successor asks first. */
+/**
+ * Replaces a set of buttons. If they change, they ask for confirmation, because the user may be aiming at the old ones.
+ */
 function putActions(old, next) {
   if (old && next && old.textContent !== next.textContent) old.dataset.changed = '';
   putContent(old, next);
 }
 
-/** When each set of buttons was last moved by the page itself, and when the reader last moved the pointer. */
+/** When an update last moved each set of buttons. `pointedAt` is when the user last moved the pointer. */
 const movedAt = new WeakMap();
 let pointedAt = 0;
 
-/** Runs `change`, and notes the buttons that it has moved. */
+/** Runs `change`, and records which buttons it has moved. */
 function notingMoves(change) {
   const top = el => el.getBoundingClientRect().top;
   const before = $$('.actions').filter(el => el.checkVisibility?.() ?? true).map(el => [el, top(el)]);
@@ -84,7 +91,10 @@ function notingMoves(change) {
   return result;
 }
 
-/** Whether the reader may have aimed at what was in this place before. A key goes to the focus, which moves along. */
+/**
+ * Whether the user may have aimed at what was in the button's place before. That is never so for a key press, because
+ * the focus moves with the button.
+ */
 function hasJustMoved(button, click) {
   const at = movedAt.get(button.closest('.actions'));
   if (at === undefined || !click.detail) return false;
@@ -97,14 +107,17 @@ function isInSight(row) {
   return !!box && row.contains(document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2));
 }
 
-/** A button named `ask` leads to a page that asks (changes/sight.rs). */
+/** Decides whether the click needs a confirmation page, and then names the button `ask` (see changes/sight.rs). */
 function decideQuestion(button, click) {
   const rows = button.dataset.rows?.split('.').map(id => $(`[data-a="${id}"]`, button.closest('.g'))) ?? [];
   const isPlain = rows.every(isInSight) && !button.closest('[data-changed]') && !hasJustMoved(button, click);
   button.name = isPlain ? '' : 'ask';
 }
 
-/** Corrects the headings above what was suppressed when the list was loaded. Returns how many of those fire now. */
+/**
+ * Updates the headings above the groups and rows that were suppressed when the list was loaded. Returns how many of
+ * them fire now.
+ */
 function showUnsuppressed() {
   const firing = '[data-fires]:not([data-gone])', groups = $$('#suppressed + .gs > ' + firing).length;
   $('#suppressed h2')?.replaceChildren(groups ? 'Suppressed earlier' : 'Suppressed');
@@ -122,7 +135,7 @@ function showUnsuppressed() {
   return total;
 }
 
-/** Counts again what a fold of a long group holds. */
+/** Updates the count and the names in the summary of a long group's folded rows. */
 function countFolded(fold) {
   const rows = $$('.a:not([data-gone])', fold), gone = $$('.a', fold).length - rows.length, counts = new Map();
   if (gone === Number(fold.dataset.goneRows ?? 0)) return;
@@ -149,16 +162,19 @@ function updateRow(row, now) {
   putContent($('summary > .meta', row), reason);
 }
 
-/** The rows to ask about: as many as a URL can hold, and only whole groups. */
+/** Returns the rows to request updates for: as many as fit into a URL, and only whole groups. */
 function trackedRows() {
   const groups = $$('.g').map(group => $$('.a', group));
   return groups.reduce((all, rows) => all.length + rows.length > 200 ? all : [...all, ...rows], $$('tr[data-a]'));
 }
 
-/** Whether `rows` has all rows of the group, and these stood for all of its alerts. */
+/** Whether `rows` includes the rows of `group`, and the group had a row for each of its alerts. */
 const hasAllRows = (group, rows) => rows.includes($('.a', group)) && !$('.more', group);
 
-/** Mark, text and buttons change together, and never stand for an alert that a group with rows does not show. */
+/**
+ * Updates a group's head. Its icon, text and buttons change together, and in a group with rows they never represent an
+ * alert that has no row.
+ */
 function updateHead(group, now) {
   const head = $('.head', now), line = $('summary', group), ids = $$('.a', group).map(row => row.dataset.a);
   markGone(group, !head);
@@ -176,7 +192,7 @@ function updateHead(group, now) {
   $('.g-acts > .btn', group).setAttribute('href', head.dataset.why);
 }
 
-/** Returns a text for what is new and gone. */
+/** Applies `update` to the shown groups and rows, and returns a summary of what is new and what is gone. */
 function updateInPlace(update, rows) {
   let alerts = reconcile('a', $$('tr[data-a]'), $$('#changes > [data-a]', update), updateRow);
   const groups = reconcile('g', $$('.g'), $$('#changes > [data-g]', update), (group, now) => {
@@ -209,7 +225,10 @@ const hasRows = page => !!$('.g, tr[data-a]', page);
 /** Whether the page says that nothing fires. */
 const isCalm = page => !hasRows(page) || !!$('#notes .verdict, #notes[data-calm]', page);
 
-/** A list on which nothing fires has nothing to keep still. Returns whether it was replaced. */
+/**
+ * Reloads the content of a list on which nothing fires, where no rows need to stay in place. Returns whether the list
+ * was replaced.
+ */
 async function renewCalmList() {
   const page = await currentPage(), hadRows = hasRows(document);
   const staysSuppressed = hadRows && hasRows(page) && isCalm(page);
@@ -226,14 +245,20 @@ async function renewCalmList() {
   return true;
 }
 
-/** The alerts of one level that `now` has and `before` lacks. Both list only the newest, down to a cutoff. */
+/**
+ * Returns the alerts of one severity level that `now` has and `before` lacks. Both list only the newest, down to a
+ * cutoff.
+ */
 function addedAlerts(before, now) {
   const known = new Set($$('data', before).map(alert => alert.value));
   const cutoff = Number(before.dataset.cutoff ?? -Infinity);
   return $$('data', now).filter(alert => !known.has(alert.value) && Number(alert.dataset.since) > cutoff);
 }
 
-/** Counts the new alerts above a warning by their severities, and names the worst. */
+/**
+ * Returns a text that counts the new alerts above warning by severity, and names the most severe. Empty if there are
+ * none.
+ */
 function newCriticalText(before, now) {
   const counts = [], all = [];
   for (const [index, level] of [...now.children].entries()) {
@@ -288,7 +313,7 @@ function followServer() {
     $('[data-live-at]').textContent = 'live, ' + new Date().toLocaleTimeString([], { hourCycle: 'h23' });
   }
 
-  /** A page that was paused gets the time of one request before it counts as out of date. */
+  /** Shows the banner if the page is out of date. A page that was paused first gets the time for one request. */
   function showIfStale() {
     const isStuck = failure || (isRunning && Date.now() - askedAt > 3000);
     if (!failure?.isSignedOut && !(isStuck && Date.now() - freshAt > STALE_MS)) return;
@@ -309,7 +334,7 @@ function followServer() {
     if (!update) return;
     if (!$('[data-version]', update)) throw Object.assign(new Error('another page'), { isSignedOut: !!$('form', update) });
     await applyUpdate(update, rows);
-    // The update does not cover all that a wall screen or a calm list shows, so they never skip one.
+    // The version does not cover all that a wall screen or an empty list shows, so they never skip an update.
     version = isWall || isCalm(document) ? '' : $('[data-version]', update).dataset.version;
   }
 
@@ -336,7 +361,7 @@ function followServer() {
       onmessage: event => {
         // The random delay spreads the requests of many pages.
         if (event.data === 'news') setTimeout(refresh, Math.random() * 100);
-        // The stream outlives a session, so it vouches only for a page that has all updates.
+        // The stream can outlive a login, so a keep-alive counts only for a page that has all updates.
         else if (!failure && !isRunning) showFresh();
       },
     });

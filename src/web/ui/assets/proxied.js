@@ -1,16 +1,16 @@
 
-// ---- Forms behind a proxy that hides the address in the browser from the server, over plain HTTP. The server cannot
-// tell such a form from another site's, so the script sends it, with a header that only this origin can set (csrf.rs). ----
+// ---- Forms over plain HTTP, behind a proxy that hides the browser's host from the server. The server cannot tell such
+// a form from another site's, so the script sends it, with a header that only this origin can set (csrf.rs). ----
 let isSending = false;
 
-/** Shows an answer that is a page (a form with its errors, a test's result), as the browser would. */
+/** Shows a response that is a page (a form with its errors, a test's result), as the browser would. */
 function replacePage(url, html) {
   dispatchEvent(new Event('pagehide'));
   history.replaceState(null, '', url);
   document.open();
   document.write(html);
   document.close();
-  // A module runs once for each URL.
+  // A module runs only once for each URL, so import this script again under a new one.
   return import(import.meta.url.split('#')[0] + '#' + Date.now());
 }
 

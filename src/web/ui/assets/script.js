@@ -1,7 +1,9 @@
 // Carillon: the script of the web pages. The other scripts of this folder are appended to it, and share its scope.
-// It only adds: every page reads, filters, silences and expires without it.
-// It builds no HTML from text: what comes from a label goes through textContent, and fragments of pages come from the
-// server, made by the same templates. It sets no style attributes (the Content-Security-Policy forbids them).
+//
+// It is optional: every page can be read and filtered, and can create and expire silences, without it.
+//
+// It builds no HTML from text: label values go through textContent, and fragments of pages come from the server's
+// templates. It sets no style attributes, which the Content-Security-Policy forbids.
 'use strict';
 const $ = (s, el = document) => el.querySelector(s), $$ = (s, el = document) => [...el.querySelectorAll(s)];
 const make = (tag, props = {}, ...kids) => { const el = Object.assign(document.createElement(tag), props); el.append(...kids); return el; };
@@ -12,7 +14,7 @@ const say = text => { const el = $('#say'); if (el) el.textContent = text; };
 const parse = html => new DOMParser().parseFromString(html, 'text/html').body;
 async function fragment(url) {
   const answer = await fetch(url, { headers: { Accept: 'text/html' }, redirect: 'manual', signal: AbortSignal.timeout(30000) });
-  // A sign-on proxy refuses an ended session, or redirects it to its login.
+  // A sign-on proxy refuses an expired session, or redirects it to its login page.
   const isSignedOut = answer.type === 'opaqueredirect' || [401, 403].includes(answer.status);
   if (!answer.ok) throw Object.assign(new Error(String(answer.status)), { isSignedOut });
   return answer.status === 204 ? null : parse(await answer.text());
@@ -24,7 +26,7 @@ function fromOldHash(hash) {
   if (!m) return hash.startsWith('#/') ? 'alerts' : null;
   const old = new URLSearchParams(m[3] || ''), now = new URLSearchParams(), page = m[1] || 'alerts', rest = page === 'silences' ? m[2] || '' : '';
   const whole = (old.get('filter') || '').trim(), matcher = /(?:"(?:[^"\\]|\\.)*"|[^\s{}!=~,"']+)\s*(?:=~|!~|!=|=)\s*"(?:[^"\\]|\\.)*"/g;
-  // A filter with anything else in it goes to the server in one piece, which reads all of it or says why not.
+  // A filter that is not just a list of matchers goes to the server in one piece, which parses it or reports the error.
   const isPlain = /^(\{[\s,]*\}|[\s,]*)$/.test(whole.replace(matcher, ''));
   for (const f of isPlain ? whole.match(matcher) ?? [] : [whole]) now.append('filter', f);
   if (page === 'alerts') {
@@ -49,7 +51,7 @@ const cookie = name => decodeURIComponent(new RegExp('(?:^|; *)' + name + '=([^;
 const keep = (name, value, age) => { document.cookie = name + '=' + encodeURIComponent(value) + '; Path=/; Max-Age=' + age + '; SameSite=Lax'; };
 if (cookie('carillon_tz') !== zone) {
   keep('carillon_tz', zone, 31536000);
-  // Once, and only while nothing was typed: the page is shown again in the right zone.
+  // Reload once to show the page in the right zone, but not in the editor, where input would be lost.
   if (cookie('carillon_tz') === zone && !cookie('carillon_zone') && zone !== zoneLink?.dataset.zone && !$('#ed') && !location.hash) location.reload();
 }
 if ($('#ed')) zoneLink.hidden = true; // what was typed would be lost
@@ -74,11 +76,11 @@ function suggests(field, list, source, choose, error, recent = () => []) {
     else field.setAttribute('aria-activedescendant', list.id + index);
   }
   function offer(items) {
-    // An equal answer must not replace the item under the pointer.
+    // An identical response must not replace the item under the pointer.
     if (JSON.stringify(items) === JSON.stringify(offered)) return mark(-1);
     offered = items;
     list.replaceChildren(...items.map((item, index) => {
-      // The press only keeps the focus in the field. If it chose, the end of a tap could hit the next page.
+      // Mousedown only keeps the focus in the field. If it chose the item, the end of a tap could hit the next page.
       const onmousedown = ev => ev.preventDefault();
       const onclick = () => accept(item);
       const texts = [make('span', {}, item.shown), make('span', { className: 'dim' }, item.note)];
@@ -137,7 +139,7 @@ for (const select of $$('form.bar select')) select.addEventListener('change', ()
 bar?.addEventListener('submit', () => { for (const f of $$('input[name=filter], select, input[name=receiver], input[name=group]', bar)) if (!f.value && f.name !== 'group') f.disabled = true; });
 addEventListener('pageshow', () => $$('form.bar :is(input, select):disabled').forEach(f => { f.disabled = false; }));
 
-// ---- 4. labels: with Alt a click excludes ----
+// ---- 4. labels: Alt and a click exclude the label from the filter ----
 document.addEventListener('click', ev => {
   const a = ev.target.closest?.('a.l'); if (!a || !ev.altKey) return;
   const url = new URL(a.href), all = url.searchParams.getAll('filter'), last = all.pop(); if (!last) return;
@@ -147,7 +149,7 @@ document.addEventListener('click', ev => {
   location.href = url;
 });
 
-// ---- 5. groups: rows come when they are opened ----
+// ---- 5. groups: their rows are fetched when they are opened ----
 async function loadRows(group) {
   if (!group.open || !group.dataset.fragment || !group.isConnected) return;
   const placeholder = $('.more', group), slow = setTimeout(() => placeholder.append(' loading'), 400);
@@ -162,11 +164,11 @@ async function loadRows(group) {
   }
   clearTimeout(slow);
 }
-// One after the other, so that "Open all" stays below the server's limit of concurrent requests.
+// Groups load one after the other, so that "Open all" stays below the server's limit of concurrent requests.
 let rowsLoaded = Promise.resolve();
 document.addEventListener('toggle', ({ target }) => { rowsLoaded = rowsLoaded.then(() => loadRows(target)); }, true);
 
-// ---- 6. selection: survives pages and updates; a bar says what can be done to it ----
+// ---- 6. selection: it survives paging and updates, and a bar shows the actions for it ----
 const selbar = $('.selbar'), PICKS = 'carillon-picks' + (selbar ? location.pathname : '');
 const boxes = () => $$('.pick input, .c-pick input');
 const picks = () => new Set(JSON.parse(sessionStorage.getItem(PICKS) || '[]'));
@@ -193,7 +195,7 @@ if (selbar) {
 
 // ---- 7. copy as text: over plain HTTP there is no clipboard API, so a selection is copied ----
 async function copyText(text) {
-  try { await navigator.clipboard.writeText(text); return true; } catch { /* below */ }
+  try { await navigator.clipboard.writeText(text); return true; } catch { /* fall back to execCommand */ }
   const field = make('textarea', { className: 'sr', value: text }), from = document.activeElement;
   document.body.append(field);
   field.select();
@@ -227,7 +229,7 @@ const keys = $('#keys-on');
 if (keys) { keys.closest('[hidden]')?.removeAttribute('hidden'); keys.checked = !keysOff(); keys.addEventListener('change', () => store.set('carillonKeys', keys.checked ? 'on' : 'off')); }
 const rows = () => $$('.a summary, .g > details > summary, .folded > summary, .flat tbody .c-name a, .sil a').filter(el => el.checkVisibility?.() ?? el.offsetParent);
 const step = d => { const r = rows(), i = r.indexOf(document.activeElement); r[Math.max(0, Math.min(r.length - 1, i + d))]?.focus(); };
-/** Clicks the link of the focused row or group, not that of a row inside the group. */
+/** Clicks the link that matches `selector` in the focused row or group, but not in a row inside that group. */
 function near(selector) {
   const owner = document.activeElement?.closest('.a, .g, tr');
   if (owner) $(selector, $(':scope:not(.one) > .g-acts', owner) ?? owner)?.click();

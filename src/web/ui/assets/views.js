@@ -1,5 +1,5 @@
 
-// ---- The tools above the list: open and close all, copy link, my view. The browser stores the choices. ----
+// ---- The tools above the list: open all, close all, copy link, start page. The browser stores the choices. ----
 const tools = $('.tools');
 
 /** Opens or closes the groups under `scope`, as "Open all" or "Close all" was last pressed. */
@@ -28,7 +28,7 @@ function setUpCopyLink(view) {
   button.addEventListener('click', () => copyFor(button, externalUrl ? `${externalUrl}/alerts${view.search}` : view.href));
 }
 
-/** The start page leads to the saved view. The Alerts tab always shows everything. */
+/** Sets up the saved view, to which the start page redirects. The Alerts tab always shows everything. */
 function setUpMyView(view) {
   const link = $('#my-view'), button = $('#save-view'), saved = () => store.get('carillonView');
   const show = () => {
@@ -71,7 +71,7 @@ function recentFilters() {
   });
 }
 
-// A row cuts long texts; a tooltip has the rest.
+// A row truncates long texts, so show the whole text in a tooltip.
 document.addEventListener('mouseover', event => {
   const cell = event.target.closest?.('.c-name a, .c-txt .gx, .c-lab a, summary > .x');
   if (cell && (cell.scrollWidth > cell.clientWidth || cell.scrollHeight > cell.clientHeight + 2)) cell.title = cell.textContent;

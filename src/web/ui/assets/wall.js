@@ -1,10 +1,10 @@
 
-// ---- Wall screen: a sound and a browser notification for new critical alerts, and room for all of them. ----
+// ---- Wall screen: a sound and a browser notification for new critical alerts, and sizing the tiles to fit. ----
 const alarm = $('#alarm');
 let audio;
 
 function beep() {
-  // A suspended context would play the tones later, all at once.
+  // A suspended audio context would play the tones later, all at once.
   if (audio?.state !== 'running') return;
   [880, 660, 880].forEach((frequency, index) => {
     const start = audio.currentTime + index * 0.3;
@@ -41,10 +41,12 @@ async function startAudio() {
   await audio.resume();
 }
 
-/** Sizes of the tiles, in percent: the largest, the smallest for any alert, and the smallest for a critical one. */
+/**
+ * The scale of the tiles in percent: the maximum, the usual minimum, and the minimum that makes critical alerts fit.
+ */
 const SCALE_MAX = 250, SCALE_USUAL_MIN = 80, SCALE_MIN = 43;
 
-/** The last child of `list` counts the alerts of the tiles or lines that are not shown. */
+/** Updates the last child of `list`, which counts the alerts of the hidden tiles or lines. */
 function countRest(list) {
   const items = [...list.children], more = items.pop();
   const left = items.reduce((sum, item) => item.hidden ? sum : sum - item.dataset.alerts, Number(list.dataset.total));
@@ -52,14 +54,14 @@ function countRest(list) {
   more.firstChild.textContent = `and ${left} more`;
 }
 
-/** Shows so many lines in the order of their turns, and the tiles that have one of them. */
+/** Shows the first `count` lines in the order of `data-turn`, and the tiles that have a visible line. */
 function showLines(tiles, count) {
   for (const line of $$('[data-turn]', tiles)) line.hidden = line.dataset.turn >= count;
   const worstHidden = Math.min(...$$('[data-turn][hidden]', tiles).map(line => line.dataset.rank));
 
   for (const list of $$('ul', tiles)) {
     list.parentElement.hidden = list.firstElementChild.hidden;
-    // Counting one line would take a line too.
+    // Show a single hidden line after all, because "and 1 more" would take a line too.
     const [last, ...others] = $$('[data-turn][hidden]', list);
     if (last && !others.length && last.dataset.rank <= worstHidden) last.hidden = false;
     countRest(list);
@@ -89,7 +91,10 @@ function widenTiles(tiles) {
   return width;
 }
 
-/** Nobody scrolls a wall screen. It takes the largest size that fits, then counts lines and tiles, and gets small only for critical alerts. */
+/**
+ * Fits the tiles to the screen, since nobody scrolls a wall screen. It takes the largest scale that fits, then hides
+ * lines and tiles, and goes below the usual minimum only for critical alerts.
+ */
 function fitTiles() {
   const tiles = $('.tiles');
   if (!$('.tile', tiles)) return;
