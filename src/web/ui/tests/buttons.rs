@@ -1,9 +1,9 @@
-//! Changes by one button, their Undo, and repeated silences.
+//! Tests of the buttons that change a silence with one click, of their Undo, and of repeated silences.
 
 use super::*;
 use crate::web::ui::testing::Reply;
 
-/// Presses a button of the form that every page has.
+/// Posts `pairs` to `path` as a button of the form `act` does, which every page has.
 pub(super) async fn press(browser: &Browser, path: &str, pairs: &[(&str, &str)]) -> Reply {
     let page = browser.page("/help").await;
     let token = attribute(page.split("id=\"act\"").nth(1).unwrap(), "value").unwrap();
@@ -133,7 +133,7 @@ async fn an_alert_that_was_just_acknowledged_is_the_first_row_of_its_group() {
     assert_eq!(attribute(page.split_once("<li class=\"a\"").unwrap().1, "data-a"), Some(alert));
 }
 
-/// The button or link of the first group that acknowledges.
+/// Returns the URL of the first group's Acknowledge button or link.
 fn acknowledging(page: &str) -> String {
     let tag = page
         .split("class=\"g-acts\"")

@@ -1,4 +1,4 @@
-//! Undo, time zones, and pages with many nodes or receivers.
+//! Tests of Undo, time zones, and pages with many nodes or receivers.
 
 use super::*;
 use crate::web::{

@@ -1,11 +1,11 @@
-//! A filter has one reading, in every view and whatever fires.
+//! Tests that a filter is parsed the same way in every view, whatever alerts fire.
 
 use super::*;
 use crate::web::ui::address::Pairs;
 
 const VIEWS: [&str; 5] = ["/alerts?", "/alerts?wall=1&", "/silences?", "/why?", "/report?"];
 
-/// The terms that the page passes on to the next one.
+/// Returns the filter terms that `page` passes on to the next page.
 fn terms(page: &str) -> Vec<String> {
     let filters = |link: String| {
         let pairs = Pairs::parse(link.split_once('?').unwrap_or_default().1.as_bytes());

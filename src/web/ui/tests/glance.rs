@@ -1,4 +1,4 @@
-//! What the list and the wall screen say at a glance.
+//! Tests of what the list and the wall screen show at a glance.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! Filters, durations and severities as people write them.
+//! Tests of filters, durations and severities as people write them.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Groups, rows, counts and buttons of the Alerts page.
+//! Tests of the groups, rows, counts and buttons of the Alerts page.
 
 use chrono::TimeDelta;
 use serde_json::json;
@@ -19,7 +19,7 @@ inhibit_rules:
 receivers: [{name: team}, {name: pager}, {name: second}]
 ";
 
-/// A server with these alerts, each written as `Name label=value ...`.
+/// Returns a browser whose server has `alerts`, each written as `Name label=value ...`.
 pub(super) async fn with_alerts(alerts: &[&str]) -> Browser {
     let browser = Browser::of(api(CONFIG), &WebOptions::default(), "");
     for alert in alerts {
@@ -37,13 +37,13 @@ pub(super) async fn silence(browser: &Browser, name: &str, value: &str, comment:
     assert_eq!(browser.send(request.body(Full::from(body.to_string())).unwrap()).await.status, 200);
 }
 
-/// The HTML from each element with this class up to `end`.
+/// Returns the HTML from the start of each element of `class` up to the text `end`.
 pub(super) fn parts<'p>(page: &'p str, class: &str, end: &str) -> Vec<&'p str> {
     let start = format!(" class=\"{class}\"");
     page.split(&start).skip(1).map(|rest| rest.split_once('>').unwrap().1.split(end).next().unwrap()).collect()
 }
 
-/// As [`parts`], without tags.
+/// Like [`parts`], but without tags.
 pub(super) fn texts(page: &str, class: &str, end: &str) -> Vec<String> {
     let plain = |html: &str| html.split('<').filter_map(|part| part.rsplit('>').next()).collect::<String>();
     parts(page, class, end)

@@ -1,16 +1,16 @@
-//! Live updates of an open page.
+//! Tests of the live updates of an open page.
 
 use http::header;
 use http_body_util::{BodyExt as _, Full};
 
 use super::*;
 
-/// The values of the attribute `mark`.
+/// Returns all values of the attribute `mark` in `text`.
 fn ids(text: &str, mark: &str) -> Vec<String> {
     text.split(&format!(" {mark}=\"")).skip(1).map(|rest| rest.split('"').next().unwrap().to_owned()).collect()
 }
 
-/// The URL of the update for a page that shows `shown`.
+/// Returns the URL of the live update of `page`, for a browser that shows the groups and alerts in the HTML `shown`.
 fn live(page: &str, shown: &str) -> String {
     let form = page.split("<form id=\"alert-list\"").nth(1).unwrap().split('>').next().unwrap();
     let address = resolved("/alerts", &attribute(form, "data-live").unwrap());

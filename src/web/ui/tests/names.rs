@@ -1,4 +1,5 @@
-//! Wherever generated alerts are listed, each has its host and the affected thing, and no two read alike.
+//! A property test of alert names: every list shows each alert's host and affected object, and no two alerts look the
+//! same.
 
 use std::collections::BTreeMap;
 

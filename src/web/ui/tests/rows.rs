@@ -1,4 +1,4 @@
-//! What the heads, rows and counts of the list say: only what their own alerts have.
+//! Tests that the heads, rows and counts of the list show only what their own alerts have.
 
 use serde_json::json;
 
@@ -11,7 +11,7 @@ use crate::web::{api::testing::api, ui::testing::post_many};
 async fn with_sample() -> Browser {
     let config = include_str!("../../../../tests/samples/kube-prometheus-stack.yml");
     let config = config.replace("webhook_configs:", "# webhook_configs:");
-    // Where no route notifies, the list follows an alert's first one, which would be this for all of them.
+    // If no route notifies, an alert is listed under its first route, which would be this one for all alerts.
     let config = config.replace("- receiver: security/alerts/null", "- matchers: [team=security]");
     let browser = Browser::of(api(&config), &WebOptions::default(), "");
 
@@ -38,7 +38,7 @@ async fn a_lesser_severity_keeps_its_word_and_stays_below_the_top_one() {
         assert!(browser.page("/alerts?wall=1").await.contains(&format!("<b>8</b> {lesser}<")));
         assert!(browser.page("/silences/new?filter=alertname%3DBacklog").await.contains(&format!("8 {lesser}<")));
 
-        // Where the lesser word is the top of the scale, its alerts are announced too.
+        // The lesser severity may be the highest that a site uses, so its new alerts are announced too.
         assert_eq!(page.matches(&format!("data-severity=\"{lesser}\"")).count(), 8);
 
         let narrowed = browser.page(&resolved("/alerts", &links(parts(&page, "sum", "</div>")[0])[1])).await;

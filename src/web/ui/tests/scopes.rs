@@ -1,4 +1,4 @@
-//! The editor says what a silence covers: the labels that a scope drops, and heartbeats.
+//! Tests that the editor says what a silence covers: the labels that a scope drops, and heartbeats.
 
 use super::*;
 use crate::alert::Labels;

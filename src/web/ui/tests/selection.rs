@@ -1,4 +1,4 @@
-//! A silence for selected alerts matches no others, now or later.
+//! Tests that a silence for selected alerts matches no other alerts, now or later.
 
 use super::*;
 use crate::alert::Labels;
@@ -165,7 +165,7 @@ async fn a_selected_alert_that_resolves_is_reported_before_saving() {
     assert_eq!(browser.silences(State::Active), [r#"alertname="B",x="2",__label_names__=~"|alertname|x""#]);
 }
 
-/// The editor behind the Silence button of the list's first group.
+/// Returns the URL of the editor behind the Silence button of the list's first group.
 async fn group_editor(browser: &Browser, list: &str) -> String {
     let page = browser.page(list).await;
     resolved(list, links(page.split("class=\"g-acts\"").nth(1).unwrap()).iter().find(|to| to.contains("/new")).unwrap())
@@ -177,7 +177,7 @@ async fn a_group_silences_what_the_list_showed_unless_the_user_widens_it() {
         [("alertname", "A"), ("service", service), ("pod", pod), ("instance", pod)]
     }
 
-    // The last two: whether a later pod of the service is silenced, and an alert that the filter hid.
+    // `later`: whether a later pod of the service is silenced. `hidden`: whether an alert that the filter hid is.
     for (size, scope, later, hidden) in [
         (1, "", false, false),
         (2, "", false, false),

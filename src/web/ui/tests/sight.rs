@@ -1,4 +1,4 @@
-//! One click acts only on rows that are in sight, and ends nobody else's acknowledgement.
+//! Tests that one click acts only on visible rows, and never ends somebody else's acknowledgement.
 
 use super::{
     buttons::press,
@@ -7,7 +7,7 @@ use super::{
 };
 use crate::web::ui::testing::post_many;
 
-/// Where the buttons in the first element of this class post to.
+/// Returns the URLs to which the buttons in the first element of `class` post.
 fn buttons(page: &str, class: &str) -> Vec<String> {
     let tags = parts(page, class, ">Why<")[0].split("<button").skip(1);
     tags.map(|tag| resolved("/", &attribute(tag, "formaction").unwrap())).collect()

@@ -1,4 +1,4 @@
-//! The tiles of the wall screen, and the trouble that it and the header must not hide.
+//! Tests of the wall screen's tiles, and of the problems that the wall and the header must not hide.
 
 use serde_json::json;
 
@@ -21,7 +21,7 @@ async fn titles(browser: &Browser, query: &str) -> Vec<String> {
     wall.split("<header><h2>").skip(1).map(|rest| plain(rest.split("</h2>").next().unwrap())).collect()
 }
 
-/// Posts an alert that runs out at once.
+/// Posts an alert that expires almost at once, and waits until it has expired.
 async fn run_out(browser: &Browser, labels: serde_json::Value) {
     let end = browser.api.clock.now() + chrono::TimeDelta::milliseconds(200);
     browser.post_alerts(&json!([{"labels": labels, "endsAt": end}]).to_string()).await;
@@ -134,7 +134,7 @@ async fn no_all_clear_follows_a_heartbeat_that_has_run_out() {
     }
     assert!(warnings("/alerts?wall=1&filter=cluster%3Dus").await.is_empty());
 
-    // Another cluster's heartbeat and alerts do not make up for it.
+    // Another cluster's heartbeat and alerts do not remove the warning.
     browser.post_labels(&[&[("alertname", "Watchdog"), ("cluster", "us")]]).await;
     assert_eq!(warnings("/alerts?wall=1").await, warning);
     assert_eq!(warnings("/alerts").await, warning);

@@ -1,4 +1,4 @@
-//! What Why says of routes and inhibitions, and how the web UI names an integration.
+//! Tests of what Why says about routes and inhibitions, and of how the web UI names an integration.
 
 use serde_json::Value;
 
@@ -7,7 +7,7 @@ use crate::{alert::Labels, web::api::testing::api};
 
 const RECEIVERS: &str = "receivers: [{name: chat}, {name: pager}, {name: mail}]";
 
-/// An alert is written as `Name label=value ...`.
+/// Parses the labels of an alert that is written as `Name label=value ...`.
 fn pairs(alert: &str) -> Vec<(&str, &str)> {
     alert.split(' ').map(|pair| pair.split_once('=').unwrap_or(("alertname", pair))).collect()
 }
@@ -24,7 +24,7 @@ async fn site(config: &str, alerts: &[&str]) -> Browser {
     browser
 }
 
-/// What `carillonctl why` gets.
+/// Returns the JSON that `carillonctl why` gets for `alert`.
 async fn answer(browser: &Browser, alert: &str) -> Value {
     serde_json::from_str(&browser.page(&format!("{}?format=json", path_of(alert))).await).unwrap()
 }
