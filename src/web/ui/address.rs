@@ -1,19 +1,19 @@
-//! Reads the names and values of queries and forms, and writes URLs.
+//! Parses query strings and form bodies, and builds URLs.
 
 use std::fmt::Write as _;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-/// Escapes everything except common characters that are harmless in a query.
+/// The characters that are percent-encoded: all except common ones that are harmless in a query.
 const KEPT: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~').remove(b',').remove(b':').remove(b'/');
 
-/// Names and values in their order, decoded.
+/// The decoded name-value pairs of a query or a form, in their original order.
 #[derive(Clone, Debug, Default)]
 pub struct Pairs(Vec<(String, String)>);
 
 impl Pairs {
-    /// From a query string or the body of a form.
+    /// Parses a query string or the body of a form.
     #[must_use]
     pub fn parse(text: &[u8]) -> Self {
         Pairs(url::form_urlencoded::parse(text).into_owned().collect())
@@ -27,13 +27,13 @@ impl Pairs {
         self.0.iter().filter(move |(n, _)| n == name).map(|(_, value)| value.as_str())
     }
 
-    /// The last value of `name`, also an empty one.
+    /// Returns the last value of `name`, even if it is empty.
     #[must_use]
     pub fn last(&self, name: &str) -> Option<&str> {
         self.0.iter().rev().find(|(n, _)| n == name).map(|(_, value)| value.as_str())
     }
 
-    /// The last value that is not empty.
+    /// Returns the last value of `name`, or `None` if that value is missing or empty.
     #[must_use]
     pub fn text(&self, name: &str) -> Option<&str> {
         self.last(name).filter(|value| !value.is_empty())
@@ -45,7 +45,7 @@ impl Pairs {
     }
 }
 
-/// Writes a URL with its parameters.
+/// Builds a URL by appending query parameters to a path.
 #[derive(Clone, Debug)]
 pub struct Address {
     text: String,

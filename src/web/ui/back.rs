@@ -1,7 +1,7 @@
 //! The page to return to after a change: a list with its filter, or the Why page of an alert.
 //!
-//! It is taken from the `Referer`, so that links need not repeat the filter, and forms pass it on in the field `back`.
-//! Both are untrusted, so the address is rebuilt from known paths and never leads to another site.
+//! The page is taken from the `Referer`, so that links need not repeat the filter, and forms pass it on in the field
+//! `back`. Both sources are untrusted, so the URL is rebuilt from known paths and never leads to another site.
 
 use http::{HeaderMap, header};
 
@@ -10,10 +10,11 @@ use super::{
     csrf::is_own_page,
 };
 
-/// Parameters of the confirmation of an earlier change (see `done`), and the term that was being edited.
+/// The query parameters that are dropped on return: those that confirmed an earlier change (see `done`), and the filter
+/// term that was being edited.
 const DROPPED: [&str; 5] = ["done", "id", "count", "was", "edit"];
 
-/// A page and its query.
+/// The page to return to, as a path and a query.
 #[derive(Clone, Debug)]
 pub struct Back {
     path: String,
@@ -21,7 +22,8 @@ pub struct Back {
 }
 
 impl Back {
-    /// `field` is the value of `back`. If it is present, even empty, the `Referer` does not count.
+    /// Returns the page named by `field`, the value of the parameter `back`, or else by the `Referer`. If `field` is
+    /// present, even empty, the `Referer` is ignored. Returns `None` for any page that is not returned to.
     pub fn of(field: Option<&str>, headers: &HeaderMap, external_origin: &str) -> Option<Self> {
         if let Some(field) = field {
             return Self::parse(field);
@@ -34,7 +36,7 @@ impl Back {
         Self::parse(&referer[url::Position::BeforePath..url::Position::AfterQuery])
     }
 
-    /// Reads only the end of the path, because a proxy may have added a prefix.
+    /// Parses the URL of a page. Only the end of the path is read, because a proxy may have added a prefix.
     fn parse(address: &str) -> Option<Self> {
         let (path, query) = address.split_once('?').unwrap_or((address, ""));
         let mut segments = path.rsplit('/');
@@ -48,7 +50,7 @@ impl Back {
         Some(Back { path, query: Pairs::parse(query.as_bytes()) })
     }
 
-    /// `root` is the relative path to the start page.
+    /// Returns the relative URL of the page. `root` is the relative path to the start page.
     pub fn address(&self, root: &str) -> Address {
         let kept = self.query.iter().filter(|(name, _)| !DROPPED.contains(name));
         kept.fold(Address::new(format!("{root}{}", self.path)), |to, (name, value)| to.with(&escaped(name), value))

@@ -1,4 +1,4 @@
-//! What every page gets: the request, the alerts and the configuration of this moment, and the layout.
+//! The context that every page handler gets: the request, the current alerts and configuration, and the layout.
 
 use std::sync::Arc;
 
@@ -29,10 +29,12 @@ use crate::{
     },
 };
 
-/// Words the change of silences that led to a page. The router supplies it, because it takes most of `changes`.
+/// A function that builds the confirmation of the silence change that led to a page. The router injects it, because it
+/// depends on most of `changes`, which is a higher layer.
 pub type Confirm = fn(&Context<'_>, &Silences, &Dispatcher) -> Option<Done>;
 
-/// Read-only. A page that needs a store or the dispatcher gets it as an argument from the router.
+/// A page handler's read-only view of the request and the node. A handler that needs a store or the dispatcher gets it
+/// as a separate argument from the router.
 #[derive(Clone, Copy)]
 pub struct Context<'a> {
     pub request: &'a PageRequest,
@@ -64,12 +66,13 @@ impl<'a> Context<'a> {
         self.handles.shadow.as_deref()
     }
 
-    /// Chooses the words for something that a shadow only would do.
+    /// Returns the wording `real`, or `shadow` if this node is a shadow, which follows an Alertmanager and sends
+    /// nothing.
     pub fn or_shadow(&self, real: &'static str, shadow: &'static str) -> &'static str {
         if self.shadow().is_some() { shadow } else { real }
     }
 
-    /// When [`Self::config`] was loaded. It says nothing of the time before.
+    /// Returns when [`Self::config`] was loaded. Another configuration may have applied before that time.
     #[allow(clippy::cast_possible_truncation, reason = "milliseconds since 1970 fit")]
     pub fn loaded_at(&self) -> Time {
         let seconds = self.handles.metrics.config_last_reload_success_timestamp_seconds.get();
@@ -84,7 +87,8 @@ impl<'a> Context<'a> {
         (self.handles.cluster)()
     }
 
-    /// The alerts that have expired here and may still fire, because this node may have missed their posts.
+    /// Returns the held alerts: those that have expired on this node but may still fire, because the node may have
+    /// missed their posts.
     pub fn held(&self) -> Vec<&'a Entry> {
         if self.snapshot.expired.is_empty() {
             return Vec::new();
@@ -97,7 +101,7 @@ impl<'a> Context<'a> {
         self.snapshot.expired.values().map(Arc::as_ref).filter(is_held).collect()
     }
 
-    /// All alerts, also ended ones until they are collected.
+    /// Returns all alerts in the store, including resolved ones that are not yet garbage-collected.
     pub fn stored_alerts(&self) -> Vec<Arc<Entry>> {
         self.handles.alerts.snapshot()
     }
@@ -106,7 +110,7 @@ impl<'a> Context<'a> {
         self.handles.alerts.get(fingerprint)
     }
 
-    /// A silence in any state, as long as it is retained.
+    /// Returns the silence `id` in any state, or `None` if it is unknown or garbage-collected.
     pub fn silence(&self, id: &str) -> Option<Arc<Silence>> {
         self.handles.silences.get(id).map(|(silence, _)| silence)
     }
@@ -116,12 +120,13 @@ impl<'a> Context<'a> {
         self.handles.silences.lets_ends_pass()
     }
 
-    /// See [`crate::state::silence::Silences::matching`].
+    /// Returns the pending, active and recently expired silences that match `labels`. See
+    /// [`crate::state::silence::Silences::matching`].
     pub fn matching_silences(&self, labels: &Labels) -> Vec<Arc<Silence>> {
         self.handles.silences.matching(labels)
     }
 
-    /// The same with those that ended at `since` or later, as long as they are retained.
+    /// Returns the retained silences that match `labels` and end at `since` or later.
     pub fn silences_matching_since(&self, labels: &Labels, since: Time) -> Vec<Arc<Silence>> {
         let mut all = self.handles.silences.all();
         all.retain(|silence| silence.is_usable() && silence.ends_at >= since && silence.matches_once(labels));
@@ -132,7 +137,7 @@ impl<'a> Context<'a> {
         self.handles.metrics.config_last_reload_successful.get() == 0
     }
 
-    /// For the views that show the configuration, or compare it.
+    /// Returns a warning if the last reload failed. It is for the pages that show or compare the configuration.
     pub fn failed_reload_note(&self) -> Option<Html> {
         self.reload_failed().then(|| {
             html!(
@@ -189,13 +194,13 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// A 404 page with an explanation.
+    /// Renders a 404 page with `text` as its explanation.
     pub fn not_found(&self, text: &str) -> Answer {
         let layout = self.layout(Tab::None, "Not found");
         render(StatusCode::NOT_FOUND, &MissingPage { layout, text: text.to_owned() })
     }
 
-    /// The names of the nodes that may have written into the log.
+    /// Returns the names of the cluster's members, which are the possible senders of notification log entries.
     pub fn node_names(&self) -> Vec<String> {
         self.cluster().members.into_iter().map(|member| member.name).collect()
     }

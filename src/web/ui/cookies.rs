@@ -1,13 +1,13 @@
-//! The cookies of the pages, and how they are read.
+//! The names of the UI's cookies, and functions that read them.
 
 use http::{HeaderMap, header};
 
-/// The browser's time zone, the zone that the user chose instead, and the author of the last silence.
+/// The cookies with the browser's time zone, the zone that the user chose instead, and the author of the last silence.
 pub const ZONE_COOKIE: &str = "carillon_tz";
 pub const CHOSEN_ZONE_COOKIE: &str = "carillon_zone";
 pub const AUTHOR_COOKIE: &str = "carillon_author";
 
-/// The value of a cookie.
+/// Returns the raw value of the cookie `name`.
 #[must_use]
 pub fn cookie<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     let values = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
@@ -17,7 +17,7 @@ pub fn cookie<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     })
 }
 
-/// The value of a cookie that was written escaped.
+/// Returns the percent-decoded value of the cookie `name`, or `None` if it is missing, empty or not UTF-8.
 #[must_use]
 pub fn cookie_text(headers: &HeaderMap, name: &str) -> Option<String> {
     let value = percent_encoding::percent_decode_str(cookie(headers, name)?).decode_utf8().ok()?;

@@ -10,10 +10,11 @@ use http::{HeaderMap, header};
 use super::cookies::cookie;
 use crate::base::random::Random;
 
-/// `SameSite=Lax`, so that following a link from another site does not replace the cookie and invalidate open forms.
+/// The name of the CSRF cookie. It is `SameSite=Lax`, so that following a link from another site does not replace the
+/// cookie and invalidate open forms.
 pub const COOKIE: &str = "carillon_csrf";
 
-/// What the cookie holds.
+/// The random secret in a browser's CSRF cookie.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Secret([u8; 16]);
 
@@ -28,14 +29,14 @@ impl Secret {
         unhex(cookie(headers, COOKIE)?).map(Secret)
     }
 
-    /// The value of `Set-Cookie`.
+    /// Returns the `Set-Cookie` value that stores this secret in the browser.
     #[must_use]
     pub fn cookie(&self, over_tls: bool) -> String {
         let secure = if over_tls { "; Secure" } else { "" };
         format!("{COOKIE}={}; Path=/; HttpOnly; SameSite=Lax{secure}", hex::encode(self.0))
     }
 
-    /// A newly masked token for one page.
+    /// Returns a token for the forms of one page: a random pad, followed by the secret masked with that pad.
     #[must_use]
     pub fn token(&self, random: &Random) -> String {
         let pad = u128_of(random);
@@ -67,20 +68,22 @@ fn unhex(text: &str) -> Option<[u8; 16]> {
     hex::FromHex::from_hex(text).ok()
 }
 
-/// Sent by the pages' script. Another origin can set a header only after a preflight, which the pages never grant.
+/// The header by which the UI's script marks its own requests. Another origin can set a header only after a CORS
+/// preflight, which the UI never grants.
 const SCRIPT_HEADER: &str = "x-carillon-form";
 
-/// The hosts under which the browser addresses this server, as far as the request tells. A form cannot set these
-/// headers.
+/// Returns the hosts by which the browser addresses this server, from `Host` and `X-Forwarded-Host`. A form cannot set
+/// these headers.
 pub fn request_hosts(headers: &HeaderMap) -> impl Iterator<Item = &str> {
     let values = ["host", "x-forwarded-host"].into_iter().flat_map(|name| headers.get_all(name));
     values.filter_map(|value| value.to_str().ok()).flat_map(|list| list.split(',')).map(str::trim)
 }
 
-/// Whether the page at `origin` (scheme, host and port), which made this request, is known to be this server's.
+/// Whether the page that made this request is known to be one of this server's. `origin` is that page's scheme, host
+/// and port.
 #[must_use]
 pub fn is_own_page(origin: &str, headers: &HeaderMap, external_origin: &str) -> bool {
-    // Browsers send it only over HTTPS and to the local host.
+    // Browsers send this header only over HTTPS and to localhost.
     if let Some(site) = headers.get("sec-fetch-site") {
         return site == "same-origin";
     }
@@ -91,11 +94,11 @@ pub fn is_own_page(origin: &str, headers: &HeaderMap, external_origin: &str) -> 
         || headers.contains_key(SCRIPT_HEADER)
 }
 
-/// False if the request may come from another origin.
+/// Whether the request passes the same-origin check. Returns false if it may come from another origin.
 #[must_use]
 pub fn is_same_origin(headers: &HeaderMap, external_origin: &str) -> bool {
     let origin = headers.get(header::ORIGIN);
-    // With neither it is an old browser or no browser, and the token decides.
+    // Without either header, the client is an old browser or not a browser, and the token alone decides.
     (origin.is_none() && !headers.contains_key("sec-fetch-site"))
         || is_own_page(origin.and_then(|origin| origin.to_str().ok()).unwrap_or("null"), headers, external_origin)
 }

@@ -8,9 +8,9 @@ use tokio::sync::Semaphore;
 use super::{address::Pairs, response::plain};
 use crate::web::api::{Answer, BODY_TIME};
 
-/// A form is a few matchers and a comment.
+/// The maximum size of a form's body. A form has only a few matchers and a comment.
 const FORM_BYTES_MAX: usize = 256 * 1024;
-/// Forms read concurrently. Further ones wait.
+/// The maximum number of forms that are read concurrently. Further requests wait.
 const FORMS_MAX: usize = 32;
 
 pub struct FormReader {
@@ -24,7 +24,8 @@ impl Default for FormReader {
 }
 
 impl FormReader {
-    /// The pairs of a posted form.
+    /// Reads the fields of a posted form; other methods have none. The error is the response to a body that is too
+    /// large, unreadable or late.
     pub async fn read<B>(&self, method: &Method, body: B) -> Result<Pairs, Answer>
     where
         B: HttpBody<Data = Bytes>,

@@ -23,10 +23,10 @@ macro_rules! html {
     }};
 }
 
-/// As [`html!`], but appends to its first argument.
+/// Like [`html!`], but appends to the [`Html`] in its first argument.
 macro_rules! push_html {
     ($html:expr, $format:literal $(, $piece:expr)* $(,)?) => {{
-        // The compiler checks that there is one piece for each place. `concat!` makes it refuse `{name}`.
+        // Makes the compiler check that there is one piece for each `{}`. `concat!` makes it reject `{name}`.
         let _ = format_args!(concat!($format) $(, stringify!($piece))*);
         $html.push_format($format, &[$(&$piece),*]);
     }};
@@ -35,16 +35,16 @@ macro_rules! push_html {
 pub(super) use html;
 pub(super) use push_html;
 
-/// Markup in which all text is escaped. Its words are kept beside it, for terminals and attributes.
+/// HTML markup in which all text is escaped. A plain-text version is kept too, for terminals and attributes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Html {
     markup: String,
     text: String,
-    /// A format is being written, and is within a tag. What goes there is not part of `text`.
+    /// Whether [`Self::push_format`] is between a `<` and its `>`. What is pushed there is left out of `text`.
     is_in_tag: bool,
 }
 
-/// What can be added to [`Html`].
+/// A value that can be appended to [`Html`], with the escaping that its type needs.
 pub trait Piece {
     fn add_to(&self, html: &mut Html);
 }
@@ -56,17 +56,18 @@ impl Html {
         html
     }
 
-    /// For markup of more than a line. The result has no [`Self::text`].
+    /// Renders `template`, for markup of more than a line. The result's [`Self::text`] is empty.
     pub fn render(template: &impl Template) -> Self {
         Html { markup: template.to_string(), ..Html::default() }
     }
 
-    /// Stands in [`Self::text`] for something that the style sheet draws.
+    /// Returns an `Html` with `text` as its plain text and no markup. It represents something that the style sheet
+    /// draws.
     pub fn text_only(text: &str) -> Self {
         Html { text: text.to_owned(), ..Html::default() }
     }
 
-    /// The words alone, not escaped.
+    /// Returns the plain text, without tags or HTML escapes.
     pub fn text(&self) -> &str {
         &self.text
     }
@@ -79,7 +80,8 @@ impl Html {
         piece.add_to(self);
     }
 
-    /// Only for [`push_html!`], which ensures that `format` is a literal.
+    /// Appends `format`, with each `{}` replaced by the next of `pieces`. `format` is not escaped, so only
+    /// [`push_html!`] may call this, which ensures that it is a literal.
     pub fn push_format(&mut self, format: &'static str, pieces: &[&dyn Piece]) {
         const USUAL_PIECE_BYTES: usize = 48;
         self.markup.reserve(format.len() + USUAL_PIECE_BYTES * pieces.len());
@@ -117,7 +119,7 @@ impl Html {
         }
     }
 
-    /// The words of what [`visible`] writes.
+    /// Appends the plain-text version of what [`visible`] writes.
     fn push_visible_text(&mut self, text: &str, is_visible: fn(char) -> bool) {
         if is_printable_ascii(text) {
             return self.push_text(text);
@@ -197,7 +199,7 @@ macro_rules! numbers_are_pieces {
 
 numbers_are_pieces!(u32, u64, usize, i64);
 
-/// Text with HTML escaping only.
+/// Displays text with HTML escaping only. Invisible characters are left as they are.
 pub struct Plain<'a>(pub &'a str);
 
 impl HtmlSafe for Plain<'_> {}
@@ -223,7 +225,7 @@ impl Display for Plain<'_> {
     }
 }
 
-/// A name or value, with invisible characters shown as escapes.
+/// Displays a name or value HTML-escaped, with invisible characters shown as escapes such as `\u202e`.
 pub struct Shown<'a>(pub &'a str);
 
 impl HtmlSafe for Shown<'_> {}
@@ -241,7 +243,7 @@ impl Piece for Shown<'_> {
     }
 }
 
-/// As [`Shown`]. A long name may wrap before a capital or after an underscore.
+/// Like [`Shown`], but lets a long name wrap before a capital or after an underscore.
 pub struct Breakable<'a>(pub &'a str);
 
 impl HtmlSafe for Breakable<'_> {}
@@ -269,7 +271,7 @@ impl Piece for Breakable<'_> {
     }
 }
 
-/// Prose: lines and joined emoji are left as they are.
+/// Like [`Shown`], but for running text: line breaks, tabs and joined emoji are left as they are.
 pub struct Prose<'a>(pub &'a str);
 
 impl HtmlSafe for Prose<'_> {}
@@ -303,7 +305,7 @@ fn escape_of(c: char) -> String {
 }
 
 fn visible(f: &mut fmt::Formatter<'_>, text: &str, is_visible: &dyn Fn(char) -> bool) -> fmt::Result {
-    // Nearly every text is plain, and there are thousands on a page.
+    // Fast path: nearly every text is printable ASCII, and a page has thousands.
     if is_printable_ascii(text) {
         return Plain(text).fmt(f);
     }
@@ -317,7 +319,8 @@ fn visible(f: &mut fmt::Formatter<'_>, text: &str, is_visible: &dyn Fn(char) -> 
     Plain(rest).fmt(f)
 }
 
-/// As [`Shown`], without tags: for attributes and titles.
+/// Returns `text` with invisible characters replaced by escapes, for attributes and titles. Unlike [`Shown`], it adds
+/// no tags and does no HTML escaping.
 #[must_use]
 pub fn shown_text(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
@@ -331,7 +334,7 @@ pub fn shown_text(text: &str) -> String {
     out
 }
 
-/// Prose in which URLs are links. Other schemes stay text.
+/// Like [`Prose`], but turns http and https URLs into links. Other schemes stay text.
 pub struct Linked<'a>(pub &'a str);
 
 impl Piece for Linked<'_> {
@@ -353,7 +356,7 @@ impl Piece for Linked<'_> {
     }
 }
 
-/// The URL, if the text has nothing else.
+/// Returns the trimmed `text` if it consists of a single http or https URL.
 pub fn sole_url(text: &str) -> Option<&str> {
     let text = text.trim();
     (is_web_url(text) && !text.contains(' ')).then_some(text)
@@ -363,7 +366,7 @@ fn without_scheme(url: &str) -> &str {
     url.split_once("://").map_or(url, |(_, rest)| rest)
 }
 
-/// The next URL, and where it begins.
+/// Returns the byte offset and the text of the first http or https URL in `text`.
 fn find_link(text: &str) -> Option<(usize, &str)> {
     let mut read_to = 0;
     for (at, _) in text.match_indices("http") {
@@ -385,13 +388,13 @@ fn has_web_scheme(text: &str) -> bool {
     text.starts_with("http://") || text.starts_with("https://")
 }
 
-/// Whether it may be the target of a link.
+/// Whether `text` is a valid http or https URL, and therefore safe as the target of a link.
 #[must_use]
 pub fn is_web_url(text: &str) -> bool {
     has_web_scheme(text) && text.chars().all(is_printable) && url::Url::parse(text).is_ok_and(|url| url.has_host())
 }
 
-/// A decorative icon: id and CSS class.
+/// A decorative icon, given by its id in the sprite of `layout.html` and its CSS class.
 pub struct Icon(pub &'static str, pub &'static str);
 
 impl HtmlSafe for Icon {}
@@ -419,12 +422,12 @@ pub fn named_icon(id: &str, class: &str, name: &str) -> Html {
     html!("<svg class=\"i {}\" role=\"img\" aria-label=\"{}\"><use href=\"#i-{}\"/></svg>", class, name, id)
 }
 
-/// A state in a few words, with its icon and its colour.
+/// Returns a badge that shows a state as an icon and a few `words`. `class` sets its colour.
 pub fn tag(class: &str, icon: &'static str, words: impl Piece) -> Html {
     html!("<span class=\"tag {}\">{}{}</span>", class, Icon(icon, ""), words)
 }
 
-/// A name whose direction of writing does not affect the text around it.
+/// Wraps `name` in `<bdi>`, so that its writing direction does not affect the text around it.
 pub fn bdi(name: &str) -> Html {
     html!("<bdi>{}</bdi>", Shown(name))
 }
@@ -433,19 +436,19 @@ fn blank(class: &str) -> &'static str {
     if class.is_empty() { "" } else { " " }
 }
 
-/// For templates: an icon without words.
+/// Returns the decorative icon `id`, for templates.
 #[must_use]
 pub fn icon(id: &'static str) -> Icon {
     Icon(id, "")
 }
 
-/// For templates: an icon without words, in a colour.
+/// Returns the decorative icon `id` in the colour of `class`, for templates.
 #[must_use]
 pub fn tinted(id: &'static str, class: &'static str) -> Icon {
     Icon(id, class)
 }
 
-/// A label or a matcher.
+/// Displays a label or a matcher as name, operator and value.
 pub struct Label<'a> {
     pub name: &'a str,
     pub op: &'a str,
@@ -469,7 +472,7 @@ pub fn matcher(matcher: &Matcher) -> Html {
     Html::of(Label { name: matcher.name(), op: matcher.op().as_str(), value: matcher.value() })
 }
 
-/// A label that can be clicked.
+/// Displays a label as a link to `href`.
 pub struct LabelLink<'a> {
     pub name: &'a str,
     pub value: &'a str,
@@ -483,29 +486,29 @@ impl Piece for LabelLink<'_> {
     }
 }
 
-/// A label that can be clicked, its value cut to what a table holds.
+/// Returns a [`LabelLink`] whose value is truncated to fit a table cell.
 #[must_use]
 pub fn cut_link(name: &str, value: &str, href: &str) -> Html {
     Html::of(LabelLink { name, value: &cut(value, 256), href })
 }
 
-/// The chevron of what can be opened.
+/// Returns the chevron icon that marks an expandable element.
 #[must_use]
 pub fn icon_chev() -> Icon {
     Icon("chev", "chev")
 }
 
-/// A matcher in the syntax of filters.
+/// Formats a matcher in the syntax of filters.
 #[must_use]
 pub fn matcher_text(op: MatchOp, name: &str, value: &str) -> String {
-    // Equality compiles nothing, and every other matcher was compiled before.
+    // Building the matcher is cheap: an equality compiles no regex, and any other matcher was compiled before.
     match Matcher::new(op, name, value) {
         Ok(matcher) => matcher.to_string(),
         Err(_) => format!("{name}{}{}", op.as_str(), crate::go::text::quote(value)),
     }
 }
 
-/// Truncates to `chars` characters and adds an ellipsis.
+/// Truncates `text` to `chars` characters, and adds an ellipsis if anything was cut.
 #[must_use]
 pub fn cut(text: &str, chars: usize) -> String {
     match text.char_indices().nth(chars) {
@@ -514,7 +517,7 @@ pub fn cut(text: &str, chars: usize) -> String {
     }
 }
 
-/// With thousands separators.
+/// Formats `n` with thousands separators.
 #[must_use]
 pub fn number(n: usize) -> String {
     let digits = n.to_string();
@@ -540,7 +543,7 @@ pub fn join(pieces: impl IntoIterator<Item: Piece>, separator: impl Piece) -> Ht
     html
 }
 
-/// Joins pieces of HTML with commas. After ten, the rest are counted.
+/// Joins the first ten `items` with commas, and counts the rest as "and 3 more".
 #[must_use]
 pub fn listing(mut items: impl Iterator<Item: Piece>) -> Html {
     let first = join(items.by_ref().take(10), ", ");
@@ -550,7 +553,7 @@ pub fn listing(mut items: impl Iterator<Item: Piece>) -> Html {
     }
 }
 
-/// `1 alert`, `2 alerts`.
+/// Formats `n` with the singular or plural noun: `1 alert`, `2 alerts`.
 #[must_use]
 pub fn count(n: usize, one: &str, many: &str) -> String {
     format!("{} {}", number(n), if n == 1 { one } else { many })

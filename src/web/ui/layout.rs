@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{alert::Answered, cluster::Absent, history::shadow::Standing, web::api::ClusterStatus};
 
-/// The tabs; [`Tab::None`] is a page beside them.
+/// The tabs in the header. [`Tab::None`] is for a page that belongs to no tab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tab {
     Alerts,
@@ -21,57 +21,58 @@ pub enum Tab {
     None,
 }
 
-/// For `layout.html`.
+/// The data of `layout.html`, the frame around every page.
 pub struct Layout {
     pub title: String,
     pub root: &'static str,
     pub tab: Tab,
-    /// Confirms the change that led to this page.
+    /// The confirmation of the change that led to this page, if any.
     pub done: Option<Done>,
     pub assets: &'static str,
     pub firing: String,
     pub silences: String,
-    /// Empty if all receivers work.
+    /// The header's badge, such as `2 receivers fail`. Empty if all receivers work.
     pub failing: String,
     pub reload_failed: bool,
     pub health: Health,
-    /// This node reaches at most half of its cluster.
+    /// Whether this node reaches at most half of its cluster.
     pub is_cut_off: bool,
-    /// On a shadow: its Alertmanager, and whether it compares now.
+    /// If this node is a shadow: the URL of the Alertmanager that it follows, and the state of the comparison.
     pub shadow: Option<(String, Standing)>,
     pub login: Option<String>,
     pub read_only: bool,
     pub token: String,
-    /// For `proxied.js`.
+    /// The value of [`super::request::PageRequest::hosts`], which `proxied.js` reads.
     pub hosts: String,
-    /// A proxy that strips `/am` serves the start page there too, where its relative links would miss the prefix. Only
-    /// the browser can tell, and it cannot load a script file then, so the page has `add_slash.js` inline.
+    /// Whether the page includes `add_slash.js`, which adds a missing trailing slash to the URL. A proxy that strips
+    /// the prefix `/am` also serves the start page at `/am`, where relative links would miss the prefix. Only the
+    /// browser can detect that, and it cannot load a script file then, so the script is inline.
     pub adds_slash: bool,
     /// This node's name; `None` without a cluster.
     pub node: Option<String>,
     pub made: Moment,
     pub zone: String,
-    /// As it is called in cookies and forms.
+    /// The time zone's IANA name, as cookies and forms have it.
     pub zone_name: &'static str,
     pub version: &'static str,
 }
 
 impl Layout {
-    /// For `aria-current`.
+    /// Whether `tab` is the current tab, which gets `aria-current`.
     pub fn is(&self, tab: Tab) -> bool {
         self.tab == tab
     }
 }
 
-/// For `done.html`.
+/// The confirmation of a change and its Undo button, for `done.html`.
 pub struct Done {
     pub text: Html,
     pub undo_path: &'static str,
-    /// Empty if nothing can be undone.
+    /// The hidden fields of the Undo form. Empty if nothing can be undone.
     pub undo_fields: Vec<(&'static str, String)>,
 }
 
-/// The cluster's state in the header.
+/// The health of the node and its cluster, as the header shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Health {
     pub is_bad: bool,
@@ -119,12 +120,12 @@ impl Health {
     }
 }
 
-/// The text in the header of every page; empty if all receivers work.
+/// Returns the header's badge for failing receivers, or an empty string if all receivers work.
 pub fn failing_badge(failing: &[FailingReceiver]) -> String {
     if failing.is_empty() { String::new() } else { count(failing.len(), "receiver fails", "receivers fail") }
 }
 
-/// How much of its cluster this node reaches.
+/// Returns whether this node reaches all, more than half, or at most half of its cluster.
 pub fn reached(cluster: &ClusterStatus) -> Answered {
     let up = cluster.members.iter().filter(|member| member.state != "down").count();
     match cluster.members.len() + cluster.absent.len() {

@@ -1,14 +1,15 @@
-//! Where a URL in prose ends. Log viewers put brackets and quotation marks into URLs, and writers put them around.
+//! Finds the end of a URL in prose. This takes heuristics, because log viewers put brackets and quotation marks inside
+//! URLs, and writers put them around URLs.
 
 use crate::go::text::is_printable;
 
-/// At the end of a URL, these belong to the sentence.
+/// Punctuation that belongs to the sentence if it stands at the end of a URL.
 const PUNCTUATION: [char; 6] = ['.', ',', ';', ':', '!', '?'];
 const CLOSING: [char; 3] = [')', ']', '}'];
-/// These need no space after them, and no program writes them into a URL.
+/// Typographic punctuation that always ends a URL. It needs no space after it, and no program writes it into a URL.
 const TYPOGRAPHIC: &str = "，。、；！？（）「」【】“”»…";
 
-/// The URL that `text` begins with. `lead` is the character before it.
+/// Returns the URL at the start of `text`. `lead` is the character before `text`.
 pub fn url_at(text: &str, lead: Option<char>) -> &str {
     let mut depth = 0_usize;
     let mut open_quote = None;
@@ -40,7 +41,7 @@ fn ends_word(c: char) -> bool {
     c.is_whitespace() || !is_printable(c) || (!c.is_ascii() && TYPOGRAPHIC.contains(c))
 }
 
-/// Whether a quotation mark between these texts closes what was opened before the URL.
+/// Whether a quotation mark between `before` and `after` closes a quotation that began before the URL.
 fn ends_quotation(before: &str, after: &str) -> bool {
     let begins_value = before.ends_with(['=', '~', ':']);
     let ends_clause = after.starts_with(PUNCTUATION) || after.starts_with(CLOSING);

@@ -1,19 +1,20 @@
-//! The web pages, rendered on the server from compiled-in templates.
+//! The web UI, rendered on the server from compiled-in templates.
 //!
 //! [`Ui`] is the router. It parses a request and calls a handler with a `context::Context` and the parts that the
 //! handler needs. Each page has a folder: `alerts`, `silences`, `editor`, `why`, `report`, `cluster`, `routes`,
-//! `status`, `help`. All show alerts from a `snapshot`. An alert is *suppressed* if it is silenced, inhibited or muted;
-//! the pages call a flush a *check*.
+//! `status`, `help`. All pages take their alerts from a `snapshot`. An alert is *suppressed* if it is silenced,
+//! inhibited or muted by a time interval. An *acknowledgement* is a silence by which somebody says that they work on an
+//! alert.
 //!
-//! No page imports another. What they have in common lies below them: `changes` saves silences, `list` makes rows of
-//! alerts, and `shared` has filters and wordings. Below those are the request, the snapshot and the layout.
+//! No page imports another. Their common code is in lower layers: `changes` saves silences, `list` builds the rows of
+//! alerts, and `shared` has filters and phrases. Those in turn use the request, the snapshot and the layout.
 //!
-//! Buttons that act at once are `acknowledge`, `reschedule`, `undo` and `send_test`. A change of silences returns to
-//! the page that it came from (`back`), which confirms it (`done`).
+//! The buttons that act without a confirmation page are in `acknowledge`, `reschedule`, `undo` and `send_test`. After a
+//! change of silences the browser returns to the page that it came from (`back`), which confirms the change (`done`).
 //!
-//! Every page works without a script. The one in `assets` adds live updates (`stream`, `live`), suggestions (`suggest`)
-//! and shortcuts. Links are relative, so that they work below any prefix and behind proxies. Sockets and authentication
-//! belong to `web::server`, which has also checked that the user may use the route.
+//! Every page works without JavaScript. The script in `assets` adds live updates (`stream`, `live`), suggestions
+//! (`suggest`) and keyboard shortcuts. Links are relative, so that they work below any prefix and behind proxies.
+//! Sockets and authentication belong to `web::server`, which has already checked that the user may use the route.
 //!
 //! Labels, annotations and comments are untrusted. `html` and the templates escape them, and the
 //! Content-Security-Policy allows only this server's own files. Changes must pass the checks of `csrf`.
@@ -87,17 +88,17 @@ use crate::{
     },
 };
 
-/// An extension of requests that came over TLS.
+/// A request extension that marks a request as received over TLS.
 #[derive(Clone, Copy)]
 pub struct OverTls;
 
-/// What the pages are made from.
+/// The arguments of [`Ui::new`].
 pub struct UiParts {
     pub api: Arc<Api>,
     pub random: Random,
-    /// `--web.external-url`.
+    /// The value of `--web.external-url`.
     pub external_url: String,
-    /// In the order of `--help`.
+    /// The server's flags for the Status page, in the order of `--help`.
     pub flags: Vec<ShownFlag>,
 }
 
@@ -107,7 +108,8 @@ pub struct Ui {
     random: Random,
     /// Scheme, host and port of the external URL.
     origin: String,
-    /// `None` if the flag was not given. Its default, the host name, is often not reachable for users.
+    /// The value of `--web.external-url`, or `None` if the flag was not given. Its default, the host name, is often not
+    /// reachable for users.
     external_url: Option<String>,
     cache: SnapshotCache,
     listeners: Listeners,
@@ -155,7 +157,7 @@ impl Ui {
 
         let root = match endpoint.form_path().map(|path| format!("api/v2{path}")) {
             Some(path) if parts.uri.path().ends_with(&path) => paths::root_above(path.matches('/').count()),
-            // Pages of earlier releases post here.
+            // Pages of earlier releases post their forms outside `/api/v2`, so redirect them there.
             Some(path) if parts.method == Method::POST => {
                 let query = parts.uri.query().map(|query| format!("?{query}")).unwrap_or_default();
                 return response::redirect(
@@ -290,7 +292,7 @@ impl Ui {
     }
 }
 
-/// See [`PageRequest::base_url`]. `origin` supplies what the request does not say.
+/// Returns the value of [`PageRequest::base_url`]. `origin` supplies the scheme and host if the request lacks them.
 fn base_url(parts: &http::request::Parts, root: &str, origin: &str) -> String {
     let (scheme, default_host) = origin.split_once("://").unwrap_or(("http", "localhost:9093"));
     let host = parts.headers.get(header::HOST).and_then(|host| host.to_str().ok());
@@ -301,19 +303,21 @@ fn base_url(parts: &http::request::Parts, root: &str, origin: &str) -> String {
     root.map_or_else(|_| origin.to_owned(), |root| root.as_str().trim_end_matches('/').to_owned())
 }
 
-/// A form's times are in the zone in which it was written, whatever was chosen since.
+/// Returns the name of the request's time zone, from the parameter `tz` or else from the cookies. The parameter wins
+/// because a form's times are in the zone in which it was rendered, even if the user has chosen another since.
 fn zone(form: &Pairs, query: &Pairs, headers: &HeaderMap) -> Option<String> {
     let named = form.text("tz").or_else(|| query.text("tz")).map(str::to_owned);
     named.or_else(|| cookie_text(headers, CHOSEN_ZONE_COOKIE)).or_else(|| cookie_text(headers, ZONE_COOKIE))
 }
 
-/// The preview's links are relative to the editor, which passes its depth as `up`.
+/// Returns the relative path from the editor to the start page, for the links in the editor's preview. The editor
+/// passes its depth in the parameter `up`.
 fn root_of_editor(parts: &http::request::Parts) -> &'static str {
     let query = Pairs::parse(parts.uri.query().unwrap_or_default().as_bytes());
     paths::root_above(query.text("up").and_then(|depth| depth.parse().ok()).unwrap_or(1))
 }
 
-/// A segment of a path.
+/// Percent-decodes a segment of a path.
 fn decoded(segment: &str) -> std::borrow::Cow<'_, str> {
     percent_encoding::percent_decode_str(segment).decode_utf8_lossy()
 }

@@ -1,12 +1,14 @@
-//! What the pages call a node.
+//! The display names of nodes.
 
 use super::html::{Html, bdi};
 use crate::web::api::ClusterStatus;
 
-/// The end of a generated name tells nodes apart, while its beginning is a time.
+/// The number of trailing characters that are shown of a generated node name. Its beginning is a timestamp, so the end
+/// tells nodes apart.
 const ENDING: usize = 8;
 
-/// A name that was generated says nothing to people, so the node's address leads, if this node knows it.
+/// Returns the display name of the node `name`. A generated name (a ULID or UUID) means nothing to people, so it
+/// becomes the node's address and the end of the name, if the address is known.
 pub fn node_text(cluster: &ClusterStatus, name: &str) -> String {
     let is_ulid = name.len() == 26 && name.bytes().all(|c| c.is_ascii_digit() || c.is_ascii_uppercase());
     let is_generated = is_ulid || uuid::Uuid::try_parse(name).is_ok();

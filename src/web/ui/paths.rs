@@ -4,15 +4,15 @@ use http::Method;
 
 use crate::web::access::Need;
 
-/// A path below the prefix.
+/// A page, form target or fragment of the UI, identified by its path below the route prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Endpoint<'p> {
     Alerts,
     Silences,
     NewSilence,
-    /// Several at once.
+    /// Expires several silences at once.
     ExpireSilences,
-    /// Undoes a change.
+    /// Undoes a change of silences.
     RestoreSilences,
     Acknowledge,
     Silence(&'p str),
@@ -22,7 +22,7 @@ pub enum Endpoint<'p> {
     /// Skips the next window of a repeated silence.
     SkipSilence(&'p str),
     Why,
-    /// With a fingerprint.
+    /// The Why page of the alert with this fingerprint.
     WhyAlert(&'p str),
     Report,
     Cluster,
@@ -35,20 +35,20 @@ pub enum Endpoint<'p> {
     UiRoot,
     Style,
     Script,
-    /// Completions for a filter.
+    /// The fragment with completions for a filter.
     Suggest,
-    /// The alerts that the editor's form matches.
+    /// The fragment that lists the alerts that the editor's form matches.
     Preview,
-    /// The rows of one group.
+    /// The fragment with the rows of one group.
     Group,
-    /// What has changed on a list of alerts.
+    /// The fragment with the live update of a list of alerts.
     Live,
     /// Server-sent events that announce changes.
     Stream,
 }
 
 impl<'p> Endpoint<'p> {
-    /// `path` as in the request, without the prefix.
+    /// Returns the endpoint for the request's `path`, from which the route prefix was removed.
     #[must_use]
     pub fn of(path: &'p str) -> Option<Self> {
         Some(match path {
@@ -77,7 +77,7 @@ impl<'p> Endpoint<'p> {
         })
     }
 
-    /// The form that posts to this path below `/api/v2`: the reverse of [`Endpoint::form_path`].
+    /// Returns the endpoint whose form posts to `path` below `/api/v2`. This is the inverse of [`Endpoint::form_path`].
     #[must_use]
     pub fn of_form(path: &'p str) -> Option<Self> {
         let endpoint = match path.strip_prefix("/silence/").and_then(|rest| rest.strip_suffix("/expire")) {
@@ -88,8 +88,8 @@ impl<'p> Endpoint<'p> {
         (endpoint.form_path()? == path).then_some(endpoint)
     }
 
-    /// Where below `/api/v2` a form posts that changes silences, so that a proxy's rules for the API's paths hold for
-    /// it.
+    /// Returns the path below `/api/v2` to which this endpoint's form posts, or `None` if it changes no silence. Such
+    /// forms post there so that a proxy's rules for the API's paths apply to them too.
     #[must_use]
     pub fn form_path(self) -> Option<String> {
         match self {
@@ -121,7 +121,7 @@ impl<'p> Endpoint<'p> {
         }
     }
 
-    /// Label `handler` of the request metrics.
+    /// Returns the value of the label `handler` in the request metrics.
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
@@ -155,7 +155,7 @@ impl<'p> Endpoint<'p> {
         }
     }
 
-    /// HEAD comes with GET.
+    /// Returns the allowed HTTP methods. HEAD is allowed wherever GET is.
     #[must_use]
     pub fn methods(self) -> &'static [Method] {
         match self {
@@ -180,7 +180,7 @@ impl<'p> Endpoint<'p> {
         }
     }
 
-    /// The relative path to the start page.
+    /// Returns the relative path from this endpoint to the start page.
     #[must_use]
     pub fn root(self) -> &'static str {
         match self {
@@ -204,7 +204,8 @@ impl<'p> Endpoint<'p> {
     }
 }
 
-/// The action of a form whose page has this relative address.
+/// Returns the `action` of a form for the page at the relative `url`. If the form changes silences, that is its path
+/// below `/api/v2`.
 pub fn form_action(address: &str) -> String {
     let (path, query) = address.split_at(address.find('?').unwrap_or(address.len()));
     let (root, page) = path.split_at(path.len() - path.trim_start_matches(['.', '/']).len());
@@ -213,7 +214,7 @@ pub fn form_action(address: &str) -> String {
     below_api.map_or_else(|| address.to_owned(), |path| format!("{root}api/v2{path}{query}"))
 }
 
-/// The relative path to the start page from so many folders below it.
+/// Returns the relative path to the start page from `depth` levels below it. `depth` is clamped to between 1 and 4.
 pub fn root_above(depth: usize) -> &'static str {
     &"../../../../"[..3 * depth.clamp(1, 4)]
 }

@@ -7,15 +7,15 @@ use super::{
 };
 use crate::state::silence::User;
 
-/// A parsed request.
+/// A request for a page, parsed into what the handlers need.
 pub struct PageRequest {
     /// The URL of the start page as the browser addressed it, without a trailing slash.
     pub base_url: String,
     pub query: Pairs,
-    /// The body of a form.
+    /// The fields of a posted form. Empty for other methods.
     pub form: Pairs,
     pub time: LocalTime,
-    /// Its name, if any, is the author of new silences.
+    /// The user and their rights. The login name, if any, is the author of new silences.
     pub user: User,
     /// The author of this browser's last silence.
     pub author: Option<String>,
@@ -25,26 +25,26 @@ pub struct PageRequest {
     pub root: &'static str,
     /// The CSRF token for the page's forms.
     pub token: String,
-    /// The hosts whose plain HTTP forms the server recognizes as its own, separated by spaces.
+    /// The hosts from which the server accepts a form over plain HTTP as same-origin, separated by spaces.
     pub hosts: String,
-    /// Asked for as `/`, which a proxy may have made of a path without a trailing slash.
+    /// Whether the path ends in `/`. Behind a proxy, the browser's URL may still lack that slash.
     pub is_start_page: bool,
 }
 
 impl PageRequest {
-    /// The relative URL of `path`.
+    /// Starts the relative URL of `path`, which is given from the start page.
     #[must_use]
     pub fn to(&self, path: &str) -> Address {
         Address::new(format!("{}{path}", self.root))
     }
 
-    /// The value of the field `back`, which passes [`Self::back`] on to the next request.
+    /// Returns the value of the form field `back`, which passes [`Self::back`] on to the next request.
     #[must_use]
     pub fn back_field(&self) -> String {
         self.back.as_ref().map(|back| back.address("").done()).unwrap_or_default()
     }
 
-    /// The URL of the page that the user came from, or else of `path`.
+    /// Returns the URL of the page that the user came from, or else the URL of `path`.
     #[must_use]
     pub fn back_or(&self, path: &str) -> String {
         self.back.as_ref().map_or_else(|| self.to(path), |back| back.address(self.root)).done()

@@ -28,7 +28,7 @@ pub const SCRIPT: &str = concat!(
 #[cfg(test)]
 pub const ADD_SLASH: &str = include_str!("templates/add_slash.js").trim_ascii_end();
 
-/// The hash is that of `templates/add_slash.js`.
+/// The Content-Security-Policy. Its hash is that of `templates/add_slash.js`.
 const POLICY: HeaderValue = HeaderValue::from_static(
     "default-src 'none'; style-src 'self'; script-src 'self' 'sha256-d+wBgpVTxnoXtK81oap7UFy97KfTgU+NLDJzU+kmwAs='; \
      img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
@@ -59,7 +59,7 @@ pub fn html_answer(status: StatusCode, text: String) -> Answer {
     answer
 }
 
-/// Content type, security and caching headers.
+/// Sets the content type, security and caching headers of an HTML page.
 pub fn add_page_headers(headers: &mut HeaderMap) {
     for (name, value) in [
         (header::CONTENT_TYPE, HeaderValue::from_static("text/html; charset=utf-8")),

@@ -1,20 +1,21 @@
-//! Severities. Each is shown and counted by its own word; its level decides only its icon and its place.
+//! The severities of alerts. Each value of the label `severity` is shown and counted under its own name. Its [`Level`]
+//! decides only its icon and its sort order.
 
 use std::{borrow::Cow, collections::BTreeMap};
 
 use super::html::{Html, Icon, Shown, cut, html, named_icon, number, shown_text};
 use crate::alert::{Labels, severity::Level};
 
-/// Characters of a severity in a row or a count.
+/// The maximum number of characters that a row or a count shows of a severity.
 const WORD_MAX: usize = 24;
-/// Severities that are counted one by one. The label may have another value on every alert.
+/// The maximum number of severities that are counted separately. The label may have a different value on every alert.
 const NAMED_MAX: usize = 8;
 
-/// The label `severity`. The worst sorts first.
+/// The value of an alert's label `severity`. The most severe sorts first.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Severity {
     level: Level,
-    /// Empty without the label.
+    /// The label's value, or empty if the alert lacks the label.
     value: Cow<'static, str>,
 }
 
@@ -36,7 +37,7 @@ impl Severity {
         self.level
     }
 
-    /// The place in [`Level::ALL`]: 0 is the worst.
+    /// Returns the index of the level in [`Level::ALL`]. 0 is the most severe.
     pub fn rank(&self) -> u8 {
         self.level as u8
     }
@@ -45,7 +46,7 @@ impl Severity {
         self.level == Level::Critical
     }
 
-    /// Empty without the label.
+    /// Returns the label's value, which is empty if the alert lacks the label.
     pub fn value(&self) -> &str {
         &self.value
     }
@@ -54,18 +55,19 @@ impl Severity {
         if self.value.is_empty() { "no severity" } else { &self.value }
     }
 
-    /// The word as it follows a number.
+    /// Returns the severity as it is written after a count, as in `3 critical` or `3 without severity`.
     pub fn counted_word(&self) -> String {
         if self.value.is_empty() { "without severity".to_owned() } else { shown_text(&cut(&self.value, WORD_MAX)) }
     }
 
-    /// The icon, with a name for screen readers.
+    /// Returns the severity's icon, with a name for screen readers.
     pub fn mark(&self) -> Html {
         let Icon(id, class) = level_icon(self.level);
         named_icon(id, class, &shown_text(self.word()))
     }
 
-    /// The word beside a mark. The marks alone stand for `critical`, `warning` and `info`.
+    /// Returns the name to show beside the icon. It is empty for `critical`, `warning`, `info` and a missing label,
+    /// where the icon is enough.
     pub fn tag(&self) -> Html {
         if matches!(self.value(), "" | "critical" | "warning" | "info") {
             return Html::default();
@@ -87,28 +89,28 @@ impl SeverityCounts {
         self.0.values().sum()
     }
 
-    /// Whether no alert has the label.
+    /// Whether none of the counted alerts has the label `severity`.
     pub fn are_unlabelled(&self) -> bool {
         self.0.keys().all(|severity| severity.value.is_empty())
     }
 
-    /// The worst first.
+    /// Returns up to [`NAMED_MAX`] severities with their counts, the most severe first.
     pub fn named(&self) -> impl Iterator<Item = (&Severity, usize)> {
         self.0.iter().take(NAMED_MAX).map(|(severity, count)| (severity, *count))
     }
 
-    /// Counts the alerts that [`Self::named`] leaves out.
+    /// Returns a text that counts the alerts that [`Self::named`] leaves out, or `None` if there are none.
     pub fn rest(&self) -> Option<String> {
         let rest: usize = self.0.values().skip(NAMED_MAX).sum();
         (rest > 0).then(|| format!("{} of other severities", number(rest)))
     }
 
-    /// Those above a warning, as in `1 critical, 24 high`. Empty if there are none.
+    /// Returns the counts of the severities above warning, as in `1 critical, 24 high`. Empty if there are none.
     pub fn serious(&self) -> String {
         self.serious_as(|count, word| format!("{count} {word}"))
     }
 
-    /// As [`Self::serious`], with `phrase` for each count and its word.
+    /// Like [`Self::serious`], but `phrase` formats each count and its severity.
     pub fn serious_as(&self, phrase: impl Fn(&str, &str) -> String) -> String {
         let serious = self.0.iter().take_while(|(severity, _)| severity.level.is_serious());
         Vec::from_iter(serious.map(|(severity, count)| phrase(&number(*count), severity.value()))).join(", ")

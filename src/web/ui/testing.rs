@@ -1,4 +1,4 @@
-//! A browser without a script: follows links, fills in forms, keeps cookies.
+//! A test browser without JavaScript, which follows links, fills in forms and keeps cookies.
 
 use std::sync::Arc;
 
@@ -43,7 +43,7 @@ time_intervals:
 receivers: [{name: default}, {name: team-web}]
 "#;
 
-/// What a browser keeps and sends.
+/// A simulated browser with its cookies and login, and the test server that it talks to.
 pub(super) struct Browser {
     pub(super) server: TestServer,
     pub(super) api: Arc<Api>,
@@ -158,7 +158,8 @@ impl Browser {
     }
 }
 
-/// Appends to the test's file in the directory `CARILLON_RECORD`, so that the pages of two builds can be compared.
+/// Appends `answer` to the test's file in the directory `CARILLON_RECORD`, if that is set, so that the pages of two
+/// builds can be compared.
 fn record(answer: &str) {
     let Some(directory) = std::env::var_os("CARILLON_RECORD") else { return };
     std::fs::create_dir_all(&directory).unwrap();
@@ -169,7 +170,7 @@ fn record(answer: &str) {
     std::io::Write::write_all(&mut file, answer.as_bytes()).unwrap();
 }
 
-/// Posts so many alerts of one name.
+/// Posts `count` alerts with the `alertname` `name`.
 pub(super) async fn post_many(api: &Arc<Api>, name: &str, count: usize) {
     let alerts: Vec<serde_json::Value> =
         (0..count).map(|n| serde_json::json!({"labels": {"alertname": name, "n": n.to_string()}})).collect();
@@ -182,7 +183,8 @@ pub(super) fn noon() -> Time {
     "2026-11-22T12:00:00Z".parse().unwrap()
 }
 
-/// A decision about one firing alert, first and last made so many minutes before [`noon`].
+/// Returns a decision about one firing alert. It was first made `first` minutes before [`noon`], and last made `last`
+/// minutes before it.
 pub(super) fn decision(outcome: Outcome, first: i64, last: i64) -> Decision {
     let labels = Labels::from_pairs([("alertname", "A")]);
     let alert = Alert {
@@ -218,7 +220,7 @@ pub(super) fn attribute(tag: &str, name: &str) -> Option<String> {
     Some(unescaped(tag[from..].split('"').next().unwrap()))
 }
 
-/// Every link of a page.
+/// Returns the `href` of every link in `page`.
 pub(super) fn links(page: &str) -> Vec<String> {
     page.split("<a ")
         .skip(1)
@@ -226,7 +228,7 @@ pub(super) fn links(page: &str) -> Vec<String> {
         .collect()
 }
 
-/// The fields of the form whose tag has `mark` in it, as a browser without script sends them.
+/// Returns the action and the fields of the form whose opening tag contains `mark`, as a browser would submit them.
 pub(super) fn fields(page: &str, mark: &str) -> (String, Vec<(String, String)>) {
     let form = page
         .split("<form")
@@ -273,7 +275,7 @@ pub(super) fn set(fields: &mut Vec<(String, String)>, name: &str, value: &str) {
     fields.push((name.to_owned(), value.to_owned()));
 }
 
-/// The page without the values of fields, which must contain the original text.
+/// Returns `page` without the values of its form fields, which legitimately contain the user's original text.
 pub(super) fn without_values(page: &str) -> String {
     let without = |text: &str, attribute: &str| -> String {
         let rest = |(n, part): (usize, &'_ str)| {
@@ -288,7 +290,7 @@ pub(super) fn without_values(page: &str) -> String {
         .collect()
 }
 
-/// The path that a relative address means, seen from `page`.
+/// Resolves the URL `relative` against the path `page`, and returns its path and query.
 pub(super) fn resolved(page: &str, address: &str) -> String {
     let base = url::Url::parse(&format!("http://x{page}")).unwrap();
     let url = base.join(address).unwrap();

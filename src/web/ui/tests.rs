@@ -1,4 +1,4 @@
-//! Pages as their users see them, through the server: without a script, as every browser can.
+//! Tests of the pages through the server, as a browser without JavaScript gets them.
 
 mod buttons;
 mod choices;
@@ -214,7 +214,7 @@ async fn a_silence_is_made_changed_and_expired_with_plain_forms() {
         ])
         .await;
 
-    // From the group, widened to its labels.
+    // Create a silence from the group, widened to the group's labels.
     let list = browser.page("/alerts").await;
     let from = links(&list).into_iter().find(|link| link.contains("silences/new?from=g-")).unwrap();
     let path = resolved("/alerts", &format!("{from}&scope=group"));
@@ -241,7 +241,7 @@ async fn a_silence_is_made_changed_and_expired_with_plain_forms() {
     assert!(browser.page("/alerts").await.contains("2 silenced"));
     assert!(browser.page("/silences").await.contains("silences <b>2</b> now"));
 
-    // Changed: the end is moved, the author is remembered.
+    // Edit it: the end moves, and the author is kept.
     let edit = format!("{}/edit?extend=2h", silence.split('?').next().unwrap());
     let page = browser.page(&edit).await;
     let (action, form) = fields(&page, "id=\"ed\"");
@@ -254,7 +254,7 @@ async fn a_silence_is_made_changed_and_expired_with_plain_forms() {
     let left = all[0].ends_at - browser.api.clock.now();
     assert!((230..=241).contains(&left.num_minutes()), "{left}");
 
-    // Expired, after a confirmation.
+    // Expire it, after a confirmation.
     let expire = format!("{}/expire", silence.split('?').next().unwrap());
     let question = browser.page(&expire).await;
     assert!(question.contains("2 alerts become active, 2 of them critical"), "{question}");
@@ -263,7 +263,7 @@ async fn a_silence_is_made_changed_and_expired_with_plain_forms() {
     assert_eq!(done.status, 303);
     assert_eq!(browser.silences(State::Expired).len(), 1);
 
-    // Undone, and made again from the list of expired ones.
+    // Undo the expiry. The expired silence can also be recreated in the editor.
     let page_path = resolved(&expire, &done.location.unwrap());
     let page = browser.page(&page_path).await;
     let (action, form) = fields(&page, "action=\"../api/v2/silences/restore\"");
@@ -272,7 +272,7 @@ async fn a_silence_is_made_changed_and_expired_with_plain_forms() {
     let again = browser.page(&format!("{}/edit", silence.split('?').next().unwrap())).await;
     assert!(again.contains("<h1>Silence again</h1>"));
 
-    // Several at once.
+    // Expire several silences at once.
     let ids: Vec<String> = browser
         .api
         .silences
@@ -386,7 +386,7 @@ async fn an_invalid_form_shows_its_errors_and_keeps_the_input() {
     let sure = with(&[("v", ".+"), ("o", "=~"), ("sure", "1")]);
     assert_eq!(browser.post(&path, &sure).await.status, 303);
 
-    // A start in the future is pending.
+    // A silence that starts in the future is pending.
     let later = with(&[("sa", "2096-01-01T00:00"), ("d", "1h")]);
     assert_eq!(browser.post(&path, &later).await.status, 303);
     assert_eq!(browser.silences(State::Pending), ["alertname=\"A\""]);
@@ -413,7 +413,7 @@ async fn a_change_needs_the_token_and_the_own_origin() {
             && refused.text.contains("keep this text")
     );
 
-    // A token of another browser.
+    // The token of another browser is refused.
     let other = Browser::with(&WebOptions::default(), "");
     let (_, foreign) = fields(&other.page("/silences/new").await, "id=\"ed\"");
     let mut with_foreign = form.clone();
@@ -422,12 +422,12 @@ async fn a_change_needs_the_token_and_the_own_origin() {
     assert_eq!(browser.post("/silences/new", &with_foreign).await.status, 403);
     assert_eq!(browser.silences(State::Active).len(), 0);
 
-    // The form that came back carries a token that is good.
+    // The form that is shown again after a refusal has a valid token.
     let refused = browser.post("/silences/new", &without).await;
     let (action, form) = fields(&refused.text, "id=\"ed\"");
     assert_eq!(browser.post(&resolved("/silences/new", &action), &form).await.status, 303);
 
-    // Nor is anything expired by a link.
+    // Another origin cannot expire a silence either.
     let id = browser.api.silences.all()[0].id.to_string();
     assert_eq!(browser.post_from(&format!("/silences/{id}/expire"), &[], "https://evil.example").await.status, 403);
     assert_eq!(browser.silences(State::Active).len(), 1);

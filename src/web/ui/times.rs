@@ -1,6 +1,6 @@
-//! Times as people read them: in the user's zone, with the relative one beside.
+//! Formats and parses times in the user's time zone, and formats durations.
 //!
-//! Today's times are `03:44:26`, those of the last days get the day's name, older ones the date.
+//! A time of today is written as `03:44:26`. A time within six days gets the name of the day, and any other the date.
 
 use std::{
     fmt::{self, Display},
@@ -15,7 +15,7 @@ use crate::base::{clock::Time, time_zones::Tz};
 const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
-/// The moment at which a page is made, and the zone of its user.
+/// The time at which a page is rendered, and the user's time zone.
 #[derive(Clone, Copy, Debug)]
 pub struct LocalTime {
     pub now: Time,
@@ -23,13 +23,13 @@ pub struct LocalTime {
 }
 
 impl LocalTime {
-    /// `zone` as the browser calls it; anything unknown is UTC.
+    /// Creates a `LocalTime` for the IANA name `zone`. A missing or unknown zone means UTC.
     #[must_use]
     pub fn new(now: Time, zone: Option<&str>) -> Self {
         LocalTime { now, zone: zone.and_then(|name| Tz::from_str(name).ok()).unwrap_or(Tz::UTC) }
     }
 
-    /// Whether there is such a zone.
+    /// Whether `zone` is the name of a known time zone.
     #[must_use]
     pub fn knows(zone: &str) -> bool {
         Tz::from_str(zone).is_ok()
@@ -40,13 +40,14 @@ impl LocalTime {
         self.zone.wall_clock(at)
     }
 
-    /// Converts a local time. An ambiguous time is the earlier one; a skipped time moves forward.
+    /// Converts a wall-clock time to UTC. An ambiguous time gives the earlier instant, and a skipped time moves
+    /// forward.
     #[must_use]
     pub fn moment_of(&self, local: NaiveDateTime) -> Time {
         self.zone.moments(local).map_or(local.and_utc(), |(first, _)| first)
     }
 
-    /// `Europe/Berlin (UTC+1)`.
+    /// Returns the zone's name with its current offset, such as `Europe/Berlin (UTC+1)`.
     #[must_use]
     pub fn zone_text(&self) -> String {
         let seconds = self.zone.seconds(self.now);
@@ -60,13 +61,13 @@ impl LocalTime {
         format!("{} (UTC{sign}{}{rest})", self.zone.name(), minutes / 60)
     }
 
-    /// To the second.
+    /// Formats `at` to the second if it is today, and otherwise to the minute with its day.
     #[must_use]
     pub fn clock(&self, at: Time) -> Moment {
         self.moment(at, "%H:%M:%S")
     }
 
-    /// To the minute.
+    /// Formats `at` to the minute, with its day unless that is today.
     #[must_use]
     pub fn short(&self, at: Time) -> Moment {
         self.moment(at, "%H:%M")
@@ -85,25 +86,25 @@ impl LocalTime {
         Moment { at, text }
     }
 
-    /// How long ago.
+    /// Formats the time that has passed since `at`, such as `18 min`.
     #[must_use]
     pub fn ago(&self, at: Time) -> String {
         span(self.now - at)
     }
 
-    /// How long until then.
+    /// Formats the time that remains until `at`, such as `18 min`.
     #[must_use]
     pub fn until(&self, at: Time) -> String {
         span(at - self.now)
     }
 
-    /// For a field of type `datetime-local`.
+    /// Formats `at` as the value of an input of type `datetime-local`.
     #[must_use]
     pub fn field(&self, at: Time) -> String {
         self.local(at).format("%Y-%m-%dT%H:%M").to_string()
     }
 
-    /// Parses such a field. Also accepts seconds, and a space for the `T`.
+    /// Parses the value of an input of type `datetime-local`. Also accepts seconds, and a space for the `T`.
     #[must_use]
     pub fn read_field(&self, text: &str) -> Option<Time> {
         let text = text.trim();
@@ -113,7 +114,7 @@ impl LocalTime {
         (1970..=9999).contains(&local.year()).then(|| self.moment_of(local))
     }
 
-    /// The next moment at which it is `hour` o'clock, on that day of the week if one is given.
+    /// Returns the next time at which it is `hour` o'clock locally, on `weekday` if one is given.
     #[must_use]
     pub fn next(&self, hour: u32, weekday: Option<chrono::Weekday>) -> Time {
         let here = self.local(self.now);
@@ -138,7 +139,7 @@ fn date_text(date: NaiveDate, today: NaiveDate) -> String {
     }
 }
 
-/// `45 s`, `18 min`, `5 h`, `3 d`; nothing is negative.
+/// Formats a duration rounded to one unit: `45 s`, `18 min`, `5 h`, `3 d`. A negative duration gives `0 s`.
 #[must_use]
 pub fn span(span: TimeDelta) -> String {
     let seconds = span.num_seconds().max(0);
@@ -150,7 +151,7 @@ pub fn span(span: TimeDelta) -> String {
     }
 }
 
-/// How long something took: `12 ms`, `0.8 s`, `45 s`.
+/// Formats how long an operation took: `12 ms`, `0.8 s`, `45 s`.
 #[must_use]
 pub fn took(time: std::time::Duration) -> String {
     match time.as_millis() {
@@ -160,7 +161,7 @@ pub fn took(time: std::time::Duration) -> String {
     }
 }
 
-/// A length of time in full: `2 h`, `1 h 30 min`.
+/// Formats a duration exactly, to the second: `2 h`, `1 h 30 min`.
 #[must_use]
 pub fn length(span: TimeDelta) -> String {
     let mut seconds = span.num_seconds().max(0);
@@ -175,7 +176,7 @@ pub fn length(span: TimeDelta) -> String {
     if parts.is_empty() { "0 s".to_owned() } else { parts.join(" ") }
 }
 
-/// A moment as an element that scripts can read.
+/// A formatted time. It is displayed as a `<time>` element, from which the script can read the exact time.
 #[derive(Clone, Debug)]
 pub struct Moment {
     at: Time,
@@ -190,7 +191,7 @@ impl Moment {
         self.at
     }
 
-    /// The text without the element.
+    /// Returns the formatted time without the `<time>` element.
     #[must_use]
     pub fn text(&self) -> &str {
         &self.text
