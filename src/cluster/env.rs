@@ -63,6 +63,7 @@ pub(super) struct Shared {
     pub dropped: Vec<SocketAddr>,
 }
 
+/// An event that a stream, probe, lookup or handler task reports to the node's main task.
 #[derive(Debug)]
 pub(super) enum Event {
     Connected(Box<Handshake>),

@@ -45,6 +45,7 @@ impl Status {
     }
 }
 
+/// What this node knows about one peer: its status, its route, and the results of handshakes and probes.
 #[derive(Debug)]
 pub(super) struct Peer {
     pub identity: Identity,

@@ -16,6 +16,7 @@ const GRACE: Duration = Duration::from_secs(5);
 /// The number of failed attempts after which a peer counts as unreachable.
 const ATTEMPTS: u32 = 2;
 
+/// Tracks the state exchanges that a node needs before it counts as settled and may notify.
 #[derive(Debug)]
 pub(super) struct Settle {
     since: Instant,

@@ -102,6 +102,7 @@ pub(super) enum Verdict {
     Unknown,
 }
 
+/// This node's SWIM state: foca, its timers and its pending output.
 pub(super) struct Swim {
     foca: Foca<Identity, SwimCodec, StdRng, Inbox>,
     runtime: Runtime,

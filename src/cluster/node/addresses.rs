@@ -27,6 +27,7 @@ const REFRESH_HURRIED: Duration = Duration::from_secs(1);
 const STALE: Duration = Duration::from_secs(5);
 const STALE_CACHED: Duration = Duration::from_secs(60);
 
+/// Resolves the values of `--cluster.peer`, and tracks which node answers at each address.
 pub(super) struct AddressBook {
     env: Arc<Env>,
     discovery: Discovery,

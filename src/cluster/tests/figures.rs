@@ -1,5 +1,5 @@
-//! Measures the cluster's table in tests/bench/results.md, in virtual time: `cargo test figures -- --ignored
-//! --nocapture`.
+//! Measures the figures for the table in tests/bench/results.md, in virtual time.
+//! Run it with `cargo test figures -- --ignored --nocapture`.
 //!
 //! Datagrams and segments take 1 to 3 ms each way. Bytes are what nodes hand to their sockets, without the headers of
 //! IP, UDP and TCP. The "burst" is 1,000 new records of 300 bytes at once on one node. The "stream" is 100 such records
