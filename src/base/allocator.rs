@@ -1,4 +1,4 @@
-//! Has the allocator return freed memory to the system.
+//! Makes the allocator return freed memory to the operating system.
 //!
 //! mimalloc keeps freed memory for a second, and longer on an idle thread. It seldom reuses that memory for another
 //! size or another thread, so a node with a small limit can be killed for memory that it no longer needs.
@@ -8,15 +8,15 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
-/// How often all workers have been asked to purge.
+/// The number of times that all worker threads have been asked to purge their free memory.
 static REQUESTS: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
-    /// The value of [`REQUESTS`] when this thread last answered one.
+    /// The value of [`REQUESTS`] when this thread last purged on request.
     static ANSWERED: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Returns the process's free memory at once, except for what other threads still own.
+/// Returns the process's free memory to the operating system at once, except for memory that other threads still own.
 #[allow(unsafe_code, reason = "the mimalloc crate has no safe wrapper for this call")]
 pub fn purge() {
     // SAFETY: `mi_collect` takes no pointer and frees no block that is in use. Any thread may call it, also one that
@@ -24,7 +24,8 @@ pub fn purge() {
     unsafe { libmimalloc_sys::mi_collect(true) }
 }
 
-/// Asks each worker of the runtime for a [`purge`]. One that sleeps through this purges after its next work.
+/// Asks each worker thread of the runtime to call [`purge`]. A worker that stays asleep purges after it has next run a
+/// task.
 pub(crate) fn purge_all_workers() {
     REQUESTS.fetch_add(1, Ordering::Relaxed);
 
@@ -35,7 +36,8 @@ pub(crate) fn purge_all_workers() {
     }
 }
 
-/// The runtime calls this on each worker that is about to become idle.
+/// Calls [`purge`] if a purge was requested since this thread's last one. The runtime calls this on each worker thread
+/// that is about to become idle.
 pub fn purge_if_asked() {
     let requests = REQUESTS.load(Ordering::Relaxed);
     if ANSWERED.replace(requests) != requests {

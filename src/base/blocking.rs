@@ -1,26 +1,29 @@
-//! Keeps long computations (large templates, expensive regular expressions), and waits for the locks that they hold,
-//! from stopping the other tasks of the runtime.
+//! Keeps long computations, such as large templates and expensive regular expressions, from stalling the other tasks of
+//! the runtime. The same goes for waiting on a lock that such a computation holds.
+//!
+//! The means is a *hand-over*: tokio's `block_in_place` moves the worker thread's other tasks to another thread.
 
 use std::{cell::Cell, sync::LazyLock, time::Duration};
 
 use parking_lot::{Condvar, Mutex, MutexGuard, RwLock, RwLockReadGuard};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// How long a worker waits for a lock before another thread takes over its tasks.
+/// How long a worker thread waits for a lock before another thread takes over its tasks.
 const LOCK_WAIT: Duration = Duration::from_millis(20);
-/// Work of fewer steps is not counted.
+/// The number of steps below which `run_metered` treats work as free and does not count it.
 const STEPS_FREE: u64 = 10_000;
-/// Steps between two hand-overs: about 20 ms if all of them are really taken.
+/// The number of counted steps after which a worker thread's other tasks are handed to another thread. That is about
+/// 20 ms of work if all of the steps are really taken.
 const STEPS_BUDGET: u64 = 2_000_000;
 
-/// At most one computation per processor: more would slow down each other and the other tasks.
+/// Limits the long computations to one per processor at a time. More would slow down each other and the other tasks.
 static PERMITS: LazyLock<Permits> =
     LazyLock::new(|| Permits::new(std::thread::available_parallelism().map_or(1, usize::from)));
 
 thread_local! {
-    /// This thread holds a permit.
+    /// Whether this thread holds one of the `PERMITS`.
     static HAS_PERMIT: Cell<bool> = const { Cell::new(false) };
-    /// Steps that this thread has counted since its last hand-over.
+    /// The number of steps that this thread has counted since it last handed its tasks to another thread.
     static STEPS: Cell<u64> = const { Cell::new(0) };
 }
 
@@ -29,7 +32,7 @@ struct Permits {
     returned: Condvar,
 }
 
-/// Returned when dropped.
+/// The permission to run one long computation. Dropping it frees the permit.
 struct Permit<'p>(&'p Permits);
 
 impl Permits {
@@ -54,8 +57,10 @@ impl Drop for Permit<'_> {
     }
 }
 
-/// Runs `work`. In a multi-threaded runtime another thread takes over this worker's other tasks; in a single-threaded
-/// one they wait. Waits for a free processor, so `work` should be certain to take long.
+/// Runs the long computation `work` on this thread. In a multi-threaded runtime, another thread takes over this
+/// worker's other tasks. In a single-threaded one, they wait.
+///
+/// The call first waits for a free processor, so use it only if `work` is certain to take long.
 pub fn run<T>(work: impl FnOnce() -> T) -> T {
     // A nested call that waited for a second permit could deadlock.
     if !is_worker() || HAS_PERMIT.get() {
@@ -68,7 +73,8 @@ pub fn run<T>(work: impl FnOnce() -> T) -> T {
     })
 }
 
-/// Runs `work`, which takes at most `steps` steps of some nanoseconds each, and usually far fewer.
+/// Runs `work`, which may or may not be slow: it takes at most `steps` steps of some nanoseconds each, and usually far
+/// fewer.
 ///
 /// Each time the steps add up to a budget, the worker's other tasks are offered to another thread. If `work` is slow,
 /// that thread takes them, and the rest of the caller's loop delays no other task.
@@ -86,17 +92,20 @@ pub fn run_metered<T>(steps: u64, work: impl FnOnce() -> T) -> T {
     work()
 }
 
-/// Locks a mutex that may be held during a long computation.
+/// Locks a mutex that may be held during a long computation. If the wait gets long, another thread takes over this
+/// worker's other tasks.
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.try_lock_for(LOCK_WAIT).unwrap_or_else(|| hand_over(|| mutex.lock()))
 }
 
-/// Read-locks what may be write-locked during a long computation.
+/// Takes the read lock of `lock`, which may be write-locked during a long computation. If the wait gets long, another
+/// thread takes over this worker's other tasks.
 pub fn read<T>(lock: &RwLock<T>) -> RwLockReadGuard<'_, T> {
     lock.try_read_for(LOCK_WAIT).unwrap_or_else(|| hand_over(|| lock.read()))
 }
 
-/// Takes no permit, because callers may hold locks. The runtime's pool bounds the number of threads.
+/// Runs `work` while another thread takes over this worker's other tasks. It does not wait for a permit, because the
+/// caller may hold locks. The runtime's thread pool bounds the number of threads.
 fn hand_over<T>(work: impl FnOnce() -> T) -> T {
     if is_worker() { tokio::task::block_in_place(work) } else { work() }
 }

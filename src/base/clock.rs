@@ -1,8 +1,8 @@
 //! The only module that reads a clock.
 //!
-//! Alerts, silences and time intervals are written in wall time; monotonic time drives timers. Both come from one
-//! [`Clock`] that `app` hands down, so that a simulation can replace them: under tokio's paused time
-//! [`Clock::simulated`] advances with the timers. To sleep, use `tokio::time`.
+//! Alerts, silences and time intervals use wall time, and timers use monotonic time. Both come from one [`Clock`] that
+//! `app` passes down, so that a simulation can replace them: under tokio's paused time, [`Clock::simulated`] advances
+//! with the timers. To sleep, use `tokio::time`.
 
 use std::{
     sync::{
@@ -18,11 +18,12 @@ use tokio::time::Instant;
 
 use super::durations::CLOCK_STEP;
 
-/// Wall-clock time, UTC. Go's zero time (0001-01-01T00:00:00Z) is written as an `Option` that is `None`.
+/// A wall-clock time in UTC. Where Alertmanager uses Go's zero time (0001-01-01T00:00:00Z), Carillon uses an
+/// `Option<Time>` that is `None`.
 pub type Time = DateTime<Utc>;
 
-/// Whether `at` is more than `margin` after `other`. This runs for each alert of a post or flush, so it compares first,
-/// which is far cheaper than subtracting.
+/// Whether `at` is more than `margin` after `other`. It compares before it subtracts, because comparing is far cheaper
+/// and this runs for each alert of a post or flush.
 #[must_use]
 #[inline]
 pub fn is_after(at: Time, other: Time, margin: TimeDelta) -> bool {
@@ -36,19 +37,21 @@ pub struct Clock {
     correction: Option<Correction>,
 }
 
-/// An offset added to the wall clock, so that the nodes of a cluster agree on deadlines. Clones share it.
+/// An offset that is added to the wall clock, so that the nodes of a cluster agree on the time. Clones share the
+/// offset.
 #[derive(Clone, Default)]
 pub struct Correction(Arc<Shared>);
 
 #[derive(Default)]
 struct Shared {
     nanos: AtomicI64,
-    /// When a large correction was last applied, and with what result.
+    /// The monotonic time at which a large correction was last applied, and the corrected wall time that resulted. It
+    /// serves to detect that the machine's clock has been fixed.
     applied: Mutex<Option<(Instant, Time)>>,
 }
 
 impl Correction {
-    /// A correction of more than about 292 years is ignored.
+    /// Sets the offset. An offset of more than about 292 years is ignored.
     pub fn set(&self, correction: TimeDelta) {
         if let Some(nanos) = correction.num_nanoseconds() {
             self.0.nanos.store(nanos, Ordering::Relaxed);
@@ -61,8 +64,10 @@ impl Correction {
         TimeDelta::nanoseconds(self.0.nanos.load(Ordering::Relaxed))
     }
 
-    /// What to add to the machine's time `own`. Nothing once that clock has been put right: until the peers' clocks are
-    /// measured again, it would be wrong by as much in the other direction.
+    /// Returns the offset to add to the machine's wall time `own`.
+    ///
+    /// Returns zero once the machine's clock has jumped to the corrected time. Otherwise the time would be wrong by as
+    /// much in the other direction until the peers' clocks are measured again.
     fn at(&self, own: Time, monotonic: impl FnOnce() -> Instant) -> TimeDelta {
         let correction = self.get();
         if correction.abs() <= CLOCK_STEP * 2 {
@@ -90,7 +95,8 @@ impl std::fmt::Debug for Correction {
 #[derive(Clone, Debug)]
 enum Source {
     System,
-    /// Wall time is `start` plus the (virtual) time that has passed on tokio's clock since `origin`, plus `error`.
+    /// A simulated clock. Its wall time is `start`, plus the virtual time that has passed on tokio's clock since
+    /// `origin`, plus `error`.
     Virtual {
         origin: Instant,
         start: Time,
@@ -98,26 +104,29 @@ enum Source {
     },
 }
 
-/// The start of tokio's timer wheel.
+/// The instant at which tokio's timer wheel started. [`Clock::coarse`] aligns its grid to it.
 static TIMERS_BEGAN: OnceLock<Instant> = OnceLock::new();
 
-/// Call this right after the runtime has been built. Without it [`Clock::coarse`] does not round.
+/// Records when tokio's timers started. Call this right after the runtime has been built, or else [`Clock::coarse`]
+/// does not round.
 #[allow(clippy::disallowed_methods, reason = "the clock module is where clocks are read")]
 pub fn timers_begin() {
     TIMERS_BEGAN.get_or_init(Instant::now);
 }
 
 impl Clock {
-    /// The grid of [`Clock::coarse`]: a timer is delayed by at most this.
+    /// The spacing of the grid to which [`Clock::coarse`] rounds, and thus the longest delay that rounding adds to a
+    /// timer.
     pub const COARSE: Duration = Duration::from_millis(512);
 
-    /// `at`, rounded up to the next point of a grid, so that timers which need not be exact fire together.
+    /// Rounds `at` up to the next point of a coarse grid, so that timers which need not be exact fire together.
     ///
-    /// Tokio keeps timers that are more than 64 ms away in slots of 64 ms. One that is not due at the edge of a slot
-    /// wakes the process twice: to move it to a finer slot, and to fire it.
+    /// The grid matches tokio's timer wheel, which keeps timers that are more than 64 ms away in slots of 64 ms. A
+    /// timer that is not due at the edge of a slot wakes the process twice: to move it to a finer slot, and to fire it.
     #[must_use]
     pub fn coarse(&self, at: Instant) -> Instant {
-        /// The wheel started slightly before `began`, and rounds up to whole milliseconds.
+        /// The margin by which each grid point is moved earlier. Tokio's timer wheel started slightly before `began`,
+        /// and rounds up to whole milliseconds.
         const TICK: Duration = Duration::from_millis(1);
 
         let began = match &self.source {
@@ -130,32 +139,32 @@ impl Clock {
         began + Self::COARSE.saturating_mul(u32::try_from(steps).unwrap_or(u32::MAX)) - TICK
     }
 
-    /// The machine's clocks.
+    /// Returns the machine's real clocks.
     #[must_use]
     pub fn system() -> Self {
         Clock { source: Source::System, correction: None }
     }
 
-    /// This clock, with `correction` added to its wall time.
+    /// Returns this clock with `correction` added to its wall time.
     #[must_use]
     pub fn corrected(self, correction: Correction) -> Self {
         Clock { correction: Some(correction), ..self }
     }
 
-    /// A wall clock that shows `start` now and advances with tokio's timers.
+    /// Returns a simulated clock whose wall time is `start` now, and advances with tokio's timers.
     #[must_use]
     pub fn simulated(start: Time) -> Self {
         Clock::simulated_with_error(start, Correction::default())
     }
 
-    /// The same, wrong by `error`, which can be changed while it runs.
+    /// Like [`Clock::simulated`], but the wall time is off by `error`, which can be changed while the clock runs.
     #[must_use]
     #[allow(clippy::disallowed_methods, reason = "the clock module is where clocks are read")]
     pub fn simulated_with_error(start: Time, error: Correction) -> Self {
         Clock { source: Source::Virtual { origin: Instant::now(), start, error }, correction: None }
     }
 
-    /// The wall time, corrected if there is a correction.
+    /// Returns the wall time, including the cluster's correction if there is one.
     #[must_use]
     pub fn now(&self) -> Time {
         let own = self.own();
@@ -175,14 +184,15 @@ impl Clock {
         }
     }
 
-    /// The monotonic time, as tokio's type so that it can be passed to `sleep_until`.
+    /// Returns the monotonic time. It has tokio's type, so that it can be passed to `sleep_until`.
     #[must_use]
     #[allow(clippy::disallowed_methods, reason = "the clock module is where clocks are read")]
     pub fn monotonic(&self) -> Instant {
         Instant::now()
     }
 
-    /// When the wall clock will show `at`, unless it is adjusted; now if `at` has passed.
+    /// Returns the monotonic time at which the wall clock will show `at`, provided that it is not adjusted. Returns the
+    /// current time if `at` has passed.
     #[must_use]
     pub fn instant_of(&self, at: Time) -> Instant {
         let ahead = (at - self.now()).to_std().unwrap_or(Duration::ZERO);
@@ -191,7 +201,7 @@ impl Clock {
     }
 }
 
-/// Converts a `Duration`; saturates at about 292 million years.
+/// Converts a `Duration` to a `TimeDelta`, saturating at about 292 million years.
 #[must_use]
 pub fn delta(duration: Duration) -> TimeDelta {
     TimeDelta::from_std(duration).unwrap_or(TimeDelta::MAX)

@@ -1,5 +1,9 @@
-//! The durations that decide which messages are sent, and when. Each has its reason, and the compiler checks their
-//! relations.
+//! The durations that decide which notifications are sent, and when. Each comes with its reason, and the compiler
+//! checks the relations between them.
+//!
+//! A *sender* is a program that posts alerts, such as Prometheus or a script. A *pause* is a time in which this process
+//! did not run. Before it notifies, a node asks its peers (a *question*), and tells them that it is asking or sending
+//! (a *claim*). The *send deadline* is the time at which it stops waiting for them.
 //!
 //! Durations that only batch, cache or log stay beside their code, and so do those of membership and of single
 //! integrations.
@@ -10,186 +14,227 @@ use chrono::TimeDelta;
 
 // Clocks and the network
 
-/// How far clocks may differ that count as the same: those of synchronized machines, and of nodes after their
-/// correction.
+/// The maximum difference between two clocks that count as the same. It covers synchronized machines, and cluster nodes
+/// after their clock correction.
 pub const CLOCK_ERROR: TimeDelta = TimeDelta::milliseconds(250);
-/// Two nodes may date one event so far apart, because it travels and both clocks err. Closer events have no certain
-/// order.
+/// The maximum difference between the times that two nodes give to one event, due to network latency and clock error.
+/// Events that are closer together have no certain order.
 pub const NETWORK_DELAY: TimeDelta = TimeDelta::seconds(1);
-/// Prometheus posts to all nodes at once, and their times for that one post differ by no more.
+/// The maximum difference between the times at which different nodes receive the same post. Prometheus posts to all
+/// nodes at once.
 pub const ONE_POST: TimeDelta = TimeDelta::milliseconds(500);
-/// A post that a peer got so much after this node's last is surely another one. The margin over [`ONE_POST`] keeps a
-/// slow node from being taken for a load balancer.
+/// The time after this node's last post of an alert from which a post that a peer got is certainly a different one. The
+/// margin over [`ONE_POST`] keeps a slow node from being mistaken for a sign of a load balancer, which sends each post
+/// to only one node.
 pub const LATER_POST: TimeDelta = TimeDelta::milliseconds(750);
-/// A wall clock that gains or loses more against the monotonic one was set.
+/// The largest jump of the wall clock against the monotonic clock that does not count as the clock having been set.
 pub const CLOCK_STEP: TimeDelta = TimeDelta::seconds(1);
-/// How far the wall clock, which times the flushes, may drift from the monotonic one within a `group_interval`.
+/// How far the wall clock, which times the flushes, may drift from the monotonic clock within one `group_interval`.
 pub const CLOCK_DRIFT: Duration = Duration::from_millis(100);
-/// A clock that is less ahead takes no firing alert for expired.
+/// How far this node's clock must be ahead of a peer's before the lead is taken into account. A smaller lead cannot
+/// make a firing alert look expired.
 pub const CLOCK_LEAD_MIN: TimeDelta = TimeDelta::seconds(10);
-/// A difference from which one of two clocks is plainly wrong. A time that is further in the future is not believed.
+/// The difference from which one of two clocks is plainly wrong. A timestamp that is further in the future is not
+/// trusted.
 pub const CLOCK_WRONG: TimeDelta = TimeDelta::minutes(3);
 
 // Senders
 
-/// A script whose clock is ahead by up to this can still resolve an alert with a distant end.
+/// How far the clock of a script that posts alerts may be ahead. A posted `endsAt` that is at most this far in the
+/// future can still resolve an alert that would otherwise fire for long.
 pub const SENDER_LEAD_MAX: TimeDelta = TimeDelta::seconds(5);
-/// An older end may have been overtaken by the next firing, unless its sender is known to move its start, or gives a
-/// longer life than Prometheus does.
+/// The age up to which a posted `endsAt` resolves everything that was posted before it. An older resolution may have
+/// been overtaken by the next firing. That is ruled out only if the sender is known to change `startsAt` between posts,
+/// or posts a more distant `endsAt` than Prometheus does.
 pub const DATED_BACK_MAX: TimeDelta = TimeDelta::seconds(10);
-/// How long Prometheus repeats a resolution, and the time that its last repetition may take.
+/// How long Prometheus repeats the post of a resolved alert, plus the time that the last repetition may take.
 pub const END_REPEATED_FOR: TimeDelta = TimeDelta::minutes(17);
-/// Senders repeat an end for so long, so a log entry keeps more of the alerts that left its group within this time.
+/// How long after its resolution an alert counts as recently ended. Senders repeat a resolution for this long, so a log
+/// entry remembers more of the alerts that left its group within this time.
 pub const RECENT_END: TimeDelta = TimeDelta::minutes(15);
-/// Frequent refreshes of an alert that lives no longer than this stay in memory: after a restart or the loss of a peer,
-/// its stale end is held for longer.
+/// The longest lifetime (from a post to its `endsAt`) for which an alert's frequent refreshes stay in memory and are
+/// not written. That is safe, because after a restart or the loss of a peer, a stale `endsAt` resolves nothing for the
+/// longer time [`HOLD`].
 pub const SHORT_LIFE: TimeDelta = TimeDelta::minutes(10);
-/// An alert whose end lies further ahead, such as "in an hour", may not be posted again before it. It is believed after
-/// a restart.
+/// The lifetime (from a post to its `endsAt`) above which an alert still counts as firing after a restart without a new
+/// post. The sender of an alert that ends "in an hour" may not post it again before then.
 pub const LONG_LIFE: TimeDelta = TimeDelta::minutes(59);
-/// An end that moves by less is not worth a write.
+/// The amount by which a refresh must extend an alert's `endsAt` to be worth a write.
 pub const EXTENSION_MIN: TimeDelta = TimeDelta::seconds(5);
-/// A node asks its peers for a later post at least so long before its copy of an alert expires.
+/// How long before its copy of an alert expires a node asks its peers for a later post, at the latest.
 pub const FETCH_BEFORE_END: Duration = Duration::from_secs(5);
 
 // Restarts and pauses
 
-/// The shortest grace period lets a sender retry a post that met the closed port.
+/// The shortest grace period, which is the time that senders get to post an alert again after this node was down or
+/// paused. It lets a sender retry a post that found the port closed.
 pub const GRACE_MIN: TimeDelta = TimeDelta::seconds(10);
-/// The longest grace period covers two posts of a Prometheus with default settings.
+/// The longest grace period, which is the time that senders get to post an alert again after this node was down or
+/// paused. It covers two posts of a Prometheus with default settings.
 pub const GRACE_MAX: TimeDelta = TimeDelta::seconds(120);
-/// How long an expired alert may yet be posted, by a sender that restarts or that reaches only an unreachable peer.
-/// Prometheus waits up to ten minutes before it fires again after a restart.
+/// How long the "resolved" of an expired alert is held back if this node may have missed a post. The sender may be
+/// restarting, or may reach only a peer that is unreachable from here. After a restart, Prometheus waits up to ten
+/// minutes before it fires again.
 pub const HOLD: Duration = Duration::from_secs(15 * 60);
-/// The longest time between heartbeats.
+/// The maximum time between two heartbeats, by which the process detects that it was paused.
 pub const HEARTBEAT: Duration = Duration::from_millis(750);
-/// A longer gap between heartbeats is a pause.
+/// The gap between two heartbeats above which the process counts as having been paused.
 pub const PAUSE_MIN: Duration = Duration::from_secs(1);
-/// After a longer pause, a flush that fell into it is no longer on time.
+/// The length of a process pause above which a flush that was due during the pause counts as late.
 pub const PAUSE_MISSES_FLUSHES: Duration = Duration::from_secs(4);
-/// Prometheus's default timeout for a post. A shorter pause loses no posts.
+/// The length of a process pause above which posts of alerts may have been lost. It is Prometheus's default timeout for
+/// a post.
 pub const PAUSE_LOSES_POSTS: Duration = Duration::from_secs(10);
-/// How long after a pause requests may still come from its backlog.
+/// How long after a process pause the node may still be reading requests that queued up during the pause.
 pub const PAUSE_BACKLOG: Duration = Duration::from_secs(5);
-/// After a pause, flushes wait so long for the posts that have queued up meanwhile.
+/// How long flushes wait after a process pause, so that the posts that have queued up are read first.
 pub const POSTS_FIRST: Duration = Duration::from_millis(50);
-/// After a pause, the cluster's task gets so long to notice it too and become unsettled.
+/// How long notifications wait after a process pause, so that the cluster's task can notice the pause too and begin to
+/// catch up with the peers.
 pub const AFTER_PAUSE: Duration = Duration::from_millis(500);
-/// How long flushes wait for the peers' alerts, before the peers are asked for their times.
+/// The maximum time that flushes wait for the peers' alerts after a start or pause, before the node asks the peers for
+/// their groups' flush times.
 pub const CATCH_UP_SETTLE_MAX: Duration = Duration::from_secs(2);
-/// How long flushes wait for a peer's groups. The times of a peer whose clock differs by more are of no use either.
+/// How long flushes wait for the peers to report their groups' flush times. The times of a peer whose clock differs by
+/// more than this are ignored too.
 pub const GROUPS_LIMIT: Duration = Duration::from_secs(1);
-/// For so long after a start, DNS may hide the peers. Kubernetes caches an answer for 30 s, and the rest is for the
-/// next lookup and the exchange.
+/// The maximum time after a start in which a node searches for peers that stale DNS answers may hide. Kubernetes caches
+/// an answer for 30 s, and the rest is for the next lookup and the state exchange.
 pub const SEARCH_MAX: Duration = Duration::from_secs(35);
-/// A message that waits for the search looks so often whether that is over.
+/// The interval at which a notification that waits for the search for peers checks whether the search is over.
 pub const SEARCH_CHECK: Duration = Duration::from_secs(1);
 
 // Flushes
 
-/// Flush times that are closer than this are the same one.
+/// The difference below which two flush times count as the same flush.
 pub const SAME_FLUSH: TimeDelta = TimeDelta::seconds(1);
-/// A notification sent within this time after its flush is on time. It covers the wait for a turn, and the question.
+/// The time after its flush within which a notification counts as sent on time. It covers the wait for this node's
+/// position, and asking the peers.
 pub const ON_TIME: Duration = Duration::from_secs(5);
-/// A resolved alert that could not be notified for this long is dropped, so that a dead receiver cannot fill the
-/// memory.
+/// How long a resolved alert is kept while its resolution cannot be delivered. It is then dropped, so that a dead
+/// receiver cannot fill the memory.
 pub const END_DUE_MAX: TimeDelta = TimeDelta::hours(120);
 
-/// [`END_DUE_MAX`] for a drill's alerts. No drill listens for longer, and the silence that it leaves outlasts this.
+/// The equivalent of [`END_DUE_MAX`] for the test alerts of `carillonctl drill`. No drill waits longer for
+/// notifications, and the silence that a drill leaves behind outlasts this time.
 pub const DRILL_END_DUE_MAX: TimeDelta = TimeDelta::hours(2);
-/// The longest time for which an end is kept because what it ended would still fire.
+/// The maximum time for which a resolved alert is stored and replicated because an outdated copy of it, on an absent
+/// node or in a backup, would still fire.
 pub const END_KEPT_MAX: TimeDelta = TimeDelta::days(30);
 
 // Which node sends
 
-/// The longest wait per position. It can be short because the question, not the wait, prevents duplicates.
+/// The maximum wait per position in the cluster before a node may notify. It can be short, because duplicates are
+/// prevented by asking the peers and not by the wait.
 pub const POSITION_STEP_MAX: Duration = Duration::from_secs(2);
-/// A peer's answer to a question is awaited for so long, so that a dead peer delays a page by no more.
+/// How long a node waits for its peers' answers when it asks them before notifying. A dead peer delays a notification
+/// by no more than this.
 pub const QUESTION_LIMIT: Duration = Duration::from_secs(1);
-/// A forwarded question gets half of the asker's time, so that the answer still arrives in time.
+/// The timeout for a question that a node forwards to a third node. It is half of [`QUESTION_LIMIT`], so that the
+/// answer still reaches the asking node in time.
 pub const FORWARD_LIMIT: Duration = Duration::from_millis(500);
-/// A node that has lost the claim several times in a row waits so long, so that two nodes do not ask in step for ever.
+/// How long a node waits after a peer has won the right to send a notification several times in a row. The wait keeps
+/// two nodes from asking in lockstep for ever.
 pub const ROUNDS_PAUSE: Duration = Duration::from_secs(1);
-/// The wait before asking again after a "no" that no valid claim backs.
+/// How long a node waits before it asks again, after a peer has answered "no" although no node is known to be sending.
 pub const WAIT_AFTER_NO: Duration = Duration::from_secs(1);
-/// Claims whose start times differ by less belong to the same attempt.
+/// The difference in start time below which two claims of a peer (its statements that it is asking or sending) belong
+/// to the same attempt.
 pub const SAME_ATTEMPT: Duration = Duration::from_secs(1);
-/// A node repeats its claims so often, to show that it lives.
+/// The interval at which a node repeats its claims (its statements that it is asking or sending), to show that it is
+/// still alive.
 pub const CLAIM_RENEWAL: Duration = Duration::from_secs(1);
-/// A claim expires this long after it was last received.
+/// The time after which a peer's claim (its statement that it is asking or sending) expires unless it is renewed.
 pub const CLAIM_AGE_MAX: Duration = Duration::from_secs(4);
-/// A claim stays valid for so long beyond its limit, so that its node can say how the request ended.
+/// How long a claim to send a notification stays valid beyond the request's time limit, so that the sending node can
+/// report how the request ended.
 pub const CLAIM_OVERDUE: Duration = Duration::from_secs(10);
-/// How long a peer is still asked after it was declared down.
+/// How long after a peer was declared down it is still asked before a notification.
 pub const RECENTLY_LOST: Duration = Duration::from_secs(2);
-/// An unreachable peer is still asked while its claim is younger than this.
+/// How long after its last claim (its statement that it is asking or sending) an unreachable peer is still asked before
+/// a notification.
 pub const ASK_UNREACHABLE_FOR: Duration = Duration::from_secs(60);
-/// The request of a node that has died is assumed not to be accepted later than this after it began.
+/// How long after its start the request of a node that has died may still be accepted by the receiver, by assumption.
 pub const ORPHAN_LIFE_MAX: Duration = Duration::from_secs(60);
-/// Silences changed within this time may not have reached all peers.
+/// The age below which a change of a silence may not have reached all peers yet.
 pub const RECENT_SILENCE: Duration = Duration::from_secs(60);
-/// The floor lies so far behind Alertmanager's moment. That is enough to ask the peers, also if one is dead or has just
-/// asked itself.
+/// How long after the time at which an Alertmanager would send this node stops waiting for its peers and sends. That is
+/// enough to ask the peers, even if one of them is dead or has just asked too.
 pub const FLOOR_SLACK: Duration = Duration::from_secs(6);
-/// A process that is paused again and again gets only the time for one question.
+/// The shorter [`SEND_DEADLINE_SLACK`] for a process that is paused again and again. It leaves time to ask the peers
+/// only once.
 pub const FLOOR_SLACK_STARVED: Duration = Duration::from_secs(1);
 
 // Requests and retries
 
-/// An attempt waits at most so long for a slot in its lane, so that groups which hang delay no other.
+/// The maximum time that an attempt waits for one of its integration's slots for concurrent attempts, so that groups
+/// whose requests hang do not delay the others.
 pub const LANE_WAIT_MAX: Duration = Duration::from_secs(2);
-/// The first limit for lookup, TCP, proxy and TLS together. Nothing has been sent when it expires, so a retry is safe.
+/// The initial timeout for setting up a connection: DNS lookup, TCP, proxy and TLS together. Nothing has been sent when
+/// it expires, so a retry is safe.
 pub const CONNECT_FIRST: Duration = Duration::from_secs(5);
-/// The same for a node that lends its turn to a peer meanwhile. If it gave up as early, nodes that all connect slowly
-/// would fail one after the other.
+/// The timeout for setting up a connection if the node lets a peer try to send in the meantime. If it gave up after
+/// [`CONNECT_FIRST`], nodes that all connect slowly would fail one after the other.
 pub const CONNECT_PATIENT: Duration = Duration::from_secs(30);
-/// A request is looked at so often, and content that has waited for so long is built again.
+/// The interval at which a running notification request is checked. A notification that has waited longer than this for
+/// memory is also built again from current data.
 pub const SLOW_REQUEST: Duration = Duration::from_secs(1);
-/// A first request is cut off after this time. It is long, because a slow receiver must get one copy.
+/// The time after which the first request for a notification is cancelled. It is long, because cancelling and retrying
+/// would send a slow receiver a duplicate.
 pub const ATTEMPT_LIMIT: Duration = Duration::from_secs(60);
-/// A request is cut off no sooner than this after its integration's own timeout, whose error says more.
+/// The minimum time between an integration's own timeout and the cancellation of its request. The integration's timeout
+/// should fire first, because its error is more informative.
 pub const TIMEOUT_MARGIN: Duration = Duration::from_secs(1);
-/// The longest limit of an attempt. It applies at once when the receiver has the whole message.
+/// The upper bound of an attempt's time limit, which doubles after each timeout. It applies at once when the whole
+/// message has been written to the receiver.
 pub const ATTEMPT_LIMIT_MAX: Duration = Duration::from_secs(600);
-/// New alerts never cut off a request that is younger, however short `group_interval` is.
+/// The minimum age of a request before it is cancelled in order to send newer alerts, however short `group_interval`
+/// is.
 pub const CUT_OFF_AFTER_MIN: Duration = Duration::from_secs(10);
-/// The shortest wait between two attempts: the receiver may still be handling the previous request.
+/// The minimum wait between two attempts, because the receiver may still be handling the previous request.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// The back-off begins as Alertmanager's does.
+/// The backoff after the first failed attempt, as in Alertmanager.
 pub const FIRST_BACK_OFF: Duration = Duration::from_millis(500);
-/// It grows as far as Alertmanager's, before [`LONGEST_WAIT`] applies.
+/// The maximum of the exponential backoff, as in Alertmanager. [`LONGEST_WAIT`] then caps the wait further.
 pub const BACK_OFF_MAX: Duration = Duration::from_secs(60);
-/// Bounds of the longest wait between attempts. It is a fraction of `group_interval`, so that a recovered receiver is
-/// notified no later than with a back-off that restarts at each flush.
+/// The bounds of the longest wait between two attempts. Within them, that wait is a fraction of `group_interval`, so
+/// that a recovered receiver is notified no later than with a backoff that restarts at each flush.
 pub const LONGEST_WAIT: std::ops::Range<Duration> = Duration::from_secs(8)..Duration::from_secs(30);
-/// A rate limit's `Retry-After` is honoured up to here, and any other up to the shortest of [`LONGEST_WAIT`]:
-/// maintenance is often over sooner than announced.
+/// The longest `Retry-After` that is honoured for a rate limit. For other errors it is honoured only up to the lower
+/// bound of [`LONGEST_WAIT`], because maintenance is often over sooner than announced.
 pub const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
-/// A refused mail login is tried again after this time, as it is by the next node of a cluster.
+/// The wait before a refused SMTP login is tried again. The next node of a cluster would try after the same time.
 pub const LOGIN_PAUSE: Duration = Duration::from_secs(15);
 
-/// A mail waits so long for an address that the server defers, and then goes to the others.
+/// How long a mail is retried for a recipient whom the SMTP server defers, before it is sent to the other recipients
+/// only.
 pub const RECIPIENT_WAIT: Duration = Duration::from_secs(60);
-/// The same, if the server says that the deferral will pass. Greylisting often lasts for five minutes.
+/// Replaces [`RECIPIENT_WAIT`] if the SMTP server says that the deferral will pass. Greylisting often lasts for five
+/// minutes.
 pub const THROTTLED_RECIPIENT_WAIT: Duration = Duration::from_secs(600);
-/// A delivery whose alerts were muted since their flush looks so often whether the mute has ended.
+/// The interval at which a pending notification whose alerts were muted after their flush checks whether they are still
+/// muted.
 pub const MUTE_CHECK: Duration = Duration::from_secs(1);
-/// The time between the retries of jobs that share probes.
+/// The time between two retries to a failing integration, for notifications that can wait and so take turns in probing
+/// it. A receiver that is down for days thus gets few requests.
 pub const PROBE_GAP: Duration = Duration::from_millis(500);
-/// As in Alertmanager, the retries of one flush last at least this long, however short `group_interval` is.
+/// The minimum time for which the notification of one flush is retried, however short `group_interval` is. Alertmanager
+/// has the same minimum.
 pub const EPISODE_MIN: Duration = Duration::from_secs(10);
-/// A node that retries is heard of again within this time: the longest `Retry-After`, and the turns of its peers.
+/// How long after a peer's announced retry time that peer is still assumed to be retrying. It covers the longest
+/// `Retry-After` and the turns of the other nodes.
 pub const RETRIES_WITHIN: Duration = Duration::from_secs(75);
-/// How long a failure is kept beyond its retry time.
+/// How long a node's failure to send a notification is remembered after its announced retry time.
 pub const FAILURE_KEPT: Duration = Duration::from_secs(120);
 
 // Beside Alertmanagers
 
-/// An Alertmanager in a cluster sends nothing for so long after its start.
+/// How long an Alertmanager in a cluster waits after its start before it sends anything.
 pub const ALERTMANAGER_SETTLES: Duration = Duration::from_secs(10);
-/// An Alertmanager sends alerts as they were before it waited for its position, which takes less than this.
+/// The longest time that an Alertmanager is assumed to wait for its position. Its notification shows the alerts as they
+/// were before that wait.
 pub const ALERTMANAGER_WAIT_MAX: TimeDelta = TimeDelta::seconds(120);
-/// A flush that runs this much after its time still counts as on time.
+/// How long after the Alertmanagers' flush this node's flush may run and still count as the same one.
 pub const FLUSH_LATENESS: TimeDelta = TimeDelta::seconds(1);
 
 const _: () = {

@@ -1,4 +1,5 @@
-//! Reads the files that an operator names. A wrong path may lead to a disk image, or to a device without an end.
+//! Reads the files that an operator names, with a size limit. A wrong path may lead to a disk image, or to a device
+//! that never ends.
 
 use std::{
     fs::File,
@@ -6,13 +7,14 @@ use std::{
     path::Path,
 };
 
-/// 5,000 receivers with their routes take 1 MB, or 30 MB if each has its certificates inline.
+/// The maximum size of a configuration file, in MiB. For comparison, 5,000 receivers with their routes take 1 MB, or
+/// 30 MB if each has its certificates inline.
 const CONFIG_MIB_MAX: u64 = 64;
 
-/// The content of a configuration file of any kind.
+/// Reads a configuration file of any kind.
 ///
 /// # Errors
-/// It cannot be read, or is [`io::ErrorKind::FileTooLarge`].
+/// Fails if the file cannot be read, and with [`io::ErrorKind::FileTooLarge`] if it exceeds the size limit.
 pub fn read_config(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
     read_within(&File::open(path)?, CONFIG_MIB_MAX << 20)?.ok_or_else(|| {
         let text = format!("larger than {CONFIG_MIB_MAX} MiB, the limit for a configuration file");
@@ -20,16 +22,18 @@ pub fn read_config(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
     })
 }
 
+/// Reads a configuration file as text.
+///
 /// # Errors
-/// Those of [`read_config`], or the file is not UTF-8.
+/// Fails if [`read_config`] does, or if the file is not UTF-8.
 pub fn read_config_text(path: impl AsRef<Path>) -> io::Result<String> {
     io::read_to_string(read_config(path)?.as_slice())
 }
 
-/// `None` if the file has more than `bytes_max`.
+/// Reads all of `file`, or returns `None` if it has more than `bytes_max` bytes.
 ///
 /// # Errors
-/// It cannot be read.
+/// Fails if the file cannot be read.
 pub fn read_within(file: &File, bytes_max: u64) -> io::Result<Option<Vec<u8>>> {
     let declared = file.metadata().map_or(0, |data| data.len());
     if declared > bytes_max {

@@ -1,8 +1,9 @@
-//! `host:port`, split as Go does: any host may be in brackets, even an IPv4 address. Also this machine's host name.
+//! Parses `host:port` as Go does: any host may be in brackets, even an IPv4 address. This module also looks up the
+//! machine's host name.
 
 use std::{fmt, io, net::IpAddr, str::FromStr};
 
-/// A host (a name, an address or empty) and a port.
+/// A host and a port. The host is a name, an IP address, or empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostPort {
     pub host: String,
@@ -22,15 +23,16 @@ pub enum HostPortError {
 }
 
 impl HostPort {
-    /// The host as an address, if it is one. As in Go, `::ffff:10.0.0.1` is 10.0.0.1.
+    /// Returns the host as an IP address, or `None` if it is a name or empty. As in Go, `::ffff:10.0.0.1` becomes
+    /// 10.0.0.1.
     #[must_use]
     pub fn ip(&self) -> Option<IpAddr> {
         self.host.parse().ok().as_ref().map(IpAddr::to_canonical)
     }
 }
 
-/// Whether a lookup failed because the name has no address, and not because DNS is down. Only the text of the C library
-/// (glibc, musl or BSD) tells.
+/// Whether a lookup failed because the name has no address, and not because DNS is down. Only the error text of the C
+/// library (glibc, musl or BSD) shows the difference.
 #[must_use]
 pub fn is_no_such_host(error: &io::Error) -> bool {
     let texts = [
@@ -75,7 +77,7 @@ impl fmt::Display for HostPort {
     }
 }
 
-/// This machine's host name; `None` if the system does not provide one.
+/// Returns this machine's host name, or `None` if the system does not provide one.
 #[must_use]
 pub fn hostname() -> Option<String> {
     let name = rustix::system::uname().nodename().to_string_lossy().into_owned();

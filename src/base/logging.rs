@@ -37,7 +37,8 @@ pub enum LogFormat {
     Json,
 }
 
-/// How long the process waits at exit for the last lines, so that a stalled reader does not delay it further.
+/// The maximum time that the process waits at exit for the last log lines to be written. A stalled reader of standard
+/// error cannot delay the exit further.
 const LAST_LINES_TIME: Duration = Duration::from_secs(1);
 
 static WRITER: OnceLock<LogWriter> = OnceLock::new();
@@ -45,7 +46,7 @@ static WRITER: OnceLock<LogWriter> = OnceLock::new();
 /// Starts logging to standard error. Later calls have no effect.
 ///
 /// # Errors
-/// The writer thread could not be started.
+/// Fails if the writer thread cannot be started.
 pub fn start(level: LogLevel, format: LogFormat, clock: Clock) -> io::Result<()> {
     let writer = LogWriter::to(io::stderr())?;
     let level = match level {
@@ -55,7 +56,7 @@ pub fn start(level: LogLevel, format: LogFormat, clock: Clock) -> io::Result<()>
         LogLevel::Error => LevelFilter::ERROR,
     };
 
-    // Libraries log too much at the same levels.
+    // Only Carillon's own events are logged, because libraries log too much at the same levels.
     let filter = tracing_subscriber::filter::Targets::new().with_target("carillon", level);
     let lines = tracing_subscriber::fmt::layer().with_writer(writer.clone()).event_format(Line { format, clock });
 
@@ -73,7 +74,7 @@ pub fn finish() {
     }
 }
 
-/// The number of lines dropped because standard error was not read fast enough.
+/// Returns the number of log lines that were dropped because standard error was not read fast enough.
 #[must_use]
 pub fn dropped_lines() -> u64 {
     WRITER.get().map_or(0, LogWriter::dropped)
@@ -156,7 +157,7 @@ impl Value {
     }
 }
 
-/// The fields of one event, in their order in the source.
+/// The message and the other fields of one log event, in their order in the source.
 #[derive(Default)]
 struct Fields {
     message: String,

@@ -1,9 +1,10 @@
-//! What every part may use: time, random numbers, sockets, metrics, the log and the disk.
+//! The foundations that every other module may use: time, random numbers, sockets, metrics, logging and storage.
 //!
-//! [`clock`] and [`random`] are the only sources of time and chance, so that a simulation replays. [`pauses`] notices
-//! that the process did not run. [`storage`] keeps tables of bytes durable. `blocking` runs long calculations away from
-//! the threads that serve, and [`tasks`] notices a task that has died. [`durations`] has the times that decide
-//! messages. [`allocator`] returns freed memory to the system.
+//! [`clock`] and [`random`] are the only sources of time and randomness, so that a simulation can be replayed.
+//! [`pauses`] detects that the process did not run for a while. [`storage`] persists tables of bytes. `blocking` keeps
+//! long computations from stalling the runtime's other tasks, and [`tasks`] detects that an essential task has died.
+//! [`durations`] has the time constants that decide which notifications are sent. [`allocator`] returns freed memory to
+//! the system.
 
 pub mod allocator;
 pub(crate) mod blocking;

@@ -1,6 +1,8 @@
-//! Notices that this process did not run for a while: it was stopped or starved, or its machine was suspended.
+//! Detects *pauses*: times in which this process did not run because it was stopped or starved of CPU, or its machine
+//! was suspended.
 //!
-//! Every question looks at the clock first, so no task can act on a pause that the heartbeat has not seen yet.
+//! A task records a heartbeat regularly, and a gap between two heartbeats is a pause. Every method checks the clock for
+//! such a gap first, so that a task which runs right after a pause learns of it even before the next heartbeat.
 
 use std::sync::Arc;
 
@@ -12,7 +14,7 @@ use super::{
     durations::{HEARTBEAT, PAUSE_BACKLOG, PAUSE_LOSES_POSTS, PAUSE_MIN, PAUSE_MISSES_FLUSHES},
 };
 
-/// Clones share their state.
+/// Detects and remembers the times in which this process did not run. Clones share their state.
 #[derive(Clone, Debug)]
 pub struct Pauses {
     clock: Clock,
@@ -22,13 +24,13 @@ pub struct Pauses {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The last heartbeat by both clocks; `None` before the first.
+    /// The monotonic time and the wall time of the last heartbeat, or `None` before the first.
     beat: Option<(Instant, Time)>,
-    /// When the last pause began and ended.
+    /// When the last pause began and ended, or `None` if there has been none.
     last: Option<(Instant, Instant)>,
-    /// It began soon after the one before.
+    /// Whether the last pause began soon after the previous one had ended.
     is_repeated: bool,
-    /// See [`Pauses::take_missed_posts`].
+    /// The wall time since which posts of alerts may have been lost, until [`Pauses::take_missed_posts`] takes it.
     missed_since: Option<Time>,
 }
 
@@ -38,12 +40,13 @@ impl Pauses {
         Pauses { clock: clock.clone(), state: Arc::default(), woken: Arc::default() }
     }
 
-    /// Must be called every [`HEARTBEAT`], from the first call on.
+    /// Records a heartbeat. After the first call it must be called at least every [`HEARTBEAT`], or the gap may count
+    /// as a pause.
     pub fn beat(&self) {
         self.look(|state, now| state.beat = Some(now));
     }
 
-    /// Beats for as long as it is polled.
+    /// Records a heartbeat every [`HEARTBEAT`], for as long as the future is polled.
     pub async fn keep_beating(self) {
         loop {
             self.beat();
@@ -51,24 +54,25 @@ impl Pauses {
         }
     }
 
-    /// When the last pause ended.
+    /// Returns when the last pause of the process ended, or `None` if there has been none.
     #[must_use]
     pub fn woke_at(&self) -> Option<Instant> {
         self.look(|state, _| state.last.map(|(_, woke_at)| woke_at))
     }
 
-    /// When the last pause ended, if it was longer than [`PAUSE_MISSES_FLUSHES`].
+    /// Returns when the last pause ended, or `None` unless it was longer than [`PAUSE_MISSES_FLUSHES`].
     #[must_use]
     pub fn returned_at(&self) -> Option<Instant> {
         self.look(|state, _| state.last.filter(|(from, to)| *to - *from > PAUSE_MISSES_FLUSHES).map(|(_, to)| to))
     }
 
-    /// Returns when a pause has ended. Only one task may wait here.
+    /// Waits until a pause of the process has ended. Only one task may wait at a time.
     pub async fn woken(&self) {
         self.woken.notified().await;
     }
 
-    /// Whether one pause follows another. The next may begin at any moment, so nothing should be waited for.
+    /// Whether the process is currently being paused again and again. The next pause may then begin at any moment, so
+    /// callers should not wait for anything.
     #[must_use]
     pub fn is_starved(&self) -> bool {
         self.look(|state, (now, _)| {
@@ -76,16 +80,20 @@ impl Pauses {
         })
     }
 
-    /// The earliest time at which a message that was handled at `handled` can have been sent: it may have waited in a
-    /// socket since a pause began.
+    /// Returns the earliest time at which a message that was handled at `handled` can have been sent. Shortly after a
+    /// pause, that is the start of the pause, because the message may have waited in a socket. Otherwise it is
+    /// `handled`.
     #[must_use]
     pub fn earliest_sent(&self, handled: Instant) -> Instant {
         let last = self.look(|state, _| state.last);
         last.filter(|(from, to)| *from < handled && handled < *to + PAUSE_BACKLOG).map_or(handled, |(from, _)| from)
     }
 
-    /// Since when posts may have been lost, once for each long pause. A wall clock that jumps forward counts too: the
-    /// monotonic one stands still while the machine is suspended, and alerts run out just as well.
+    /// Returns the time since which posts of alerts may have been lost in a long pause. Each such pause is reported
+    /// once, and later calls return `None`.
+    ///
+    /// A forward jump of the wall clock counts as a pause too. The monotonic clock stands still while the machine is
+    /// suspended, but alerts expire all the same.
     #[must_use]
     pub fn take_missed_posts(&self) -> Option<Time> {
         self.look(|state, _| state.missed_since.take())

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rand::{Rng, RngExt, SeedableRng, rngs::StdRng};
 
-/// A shared generator. Cryptographically strong, since silence ids must not be guessable.
+/// A random number generator that clones share. It is cryptographically strong, since silence ids must not be
+/// guessable.
 #[derive(Clone, Debug)]
 pub struct Random(Arc<Mutex<StdRng>>);
 
 impl Random {
-    /// A generator seeded by the operating system.
+    /// Returns a generator that is seeded by the operating system.
     #[must_use]
     #[allow(clippy::disallowed_methods, reason = "the random module is where randomness comes from")]
     pub fn system() -> Self {
@@ -18,7 +19,7 @@ impl Random {
         Random(Arc::new(Mutex::new(StdRng::from_seed(seed))))
     }
 
-    /// A reproducible generator, for tests and the simulation.
+    /// Returns a reproducible generator, for tests and the simulation.
     #[must_use]
     pub fn seeded(seed: u64) -> Self {
         Random(Arc::new(Mutex::new(StdRng::seed_from_u64(seed))))
@@ -29,13 +30,13 @@ impl Random {
         self.0.lock().next_u64()
     }
 
-    /// Uniform in [0, 1).
+    /// Returns a uniformly distributed number in [0, 1).
     #[must_use]
     pub fn unit_f64(&self) -> f64 {
         self.0.lock().random()
     }
 
-    /// A random (version 4) UUID in its usual text form.
+    /// Returns a random (version 4) UUID in its usual text form.
     #[must_use]
     pub fn uuid_v4(&self) -> String {
         let mut bytes = [0u8; 16];
@@ -44,7 +45,7 @@ impl Random {
     }
 }
 
-/// How many random cases a test tries: the value of this variable, if it is set.
+/// Returns how many random cases a test tries: the value of the environment variable `variable`, or else `default`.
 #[cfg(test)]
 pub(crate) fn count_from(variable: &str, default: u64) -> u64 {
     let Some(text) = std::env::var_os(variable) else { return default };

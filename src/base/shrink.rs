@@ -1,6 +1,7 @@
-//! Returns the memory that an alert storm has left in a collection.
+//! Frees the unused capacity that a burst of alerts has left in a collection.
 
-/// Shrinks a map, set, queue or heap that is less than a quarter full. Cheap enough to follow each removal.
+/// Shrinks the capacity of a map, set, queue or heap that is less than a quarter full. It is cheap enough to call after
+/// each removal.
 macro_rules! shrink {
     ($collection:expr) => {{
         let collection = &mut $collection;

@@ -1,5 +1,5 @@
-//! Sockets to listen on, opened as Go does: a wildcard of either family takes IPv4 and IPv6, or IPv4 alone on a machine
-//! without IPv6.
+//! Opens listening sockets as Go does: a wildcard address of either family accepts both IPv4 and IPv6, or IPv4 alone on
+//! a machine without IPv6.
 
 use std::{
     io,
@@ -9,10 +9,10 @@ use std::{
 use socket2::{Domain, Socket, Type};
 use tokio::net::{TcpListener, UdpSocket};
 
-/// Connections that may be waiting to be accepted.
+/// The maximum number of connections that may wait to be accepted.
 const BACKLOG: i32 = 4096;
 
-/// What `0.0.0.0` stands for.
+/// Whether a socket that is bound to `0.0.0.0` accepts IPv6 too, or only IPv4.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wildcard {
     BothFamilies,
@@ -29,19 +29,21 @@ pub fn udp(at: SocketAddr) -> io::Result<UdpSocket> {
     UdpSocket::from_std(bound(at, Type::DGRAM, Wildcard::BothFamilies)?.into())
 }
 
-/// Whether the address is one of this machine's. The port is left alone, since a running server may have it.
+/// Checks that a socket can be bound to the IP address of `at`. The port is not tried, since a running server may be
+/// using it.
 pub fn check(mut at: SocketAddr) -> io::Result<()> {
     at.set_port(0);
     bound(at, Type::STREAM, Wildcard::BothFamilies).map(drop)
 }
 
-/// `::ffff:10.0.0.1`, as a socket of both families reports an IPv4 sender, is 10.0.0.1.
+/// Converts an IPv4-mapped address such as `::ffff:10.0.0.1` to plain IPv4. A dual-stack socket reports IPv4 sources in
+/// the mapped form.
 pub fn unmapped(mut address: SocketAddr) -> SocketAddr {
     address.set_ip(address.ip().to_canonical());
     address
 }
 
-/// The form in which a socket of both families takes an address.
+/// Converts an IPv4 address to the IPv4-mapped form that a dual-stack socket needs. An IPv6 address is unchanged.
 pub fn mapped(address: SocketAddr) -> SocketAddr {
     match address {
         SocketAddr::V4(v4) => SocketAddr::from((v4.ip().to_ipv6_mapped(), v4.port())),
@@ -69,7 +71,8 @@ fn bound_exactly(at: SocketAddr, kind: Type) -> io::Result<Socket> {
         socket.set_only_v6(false)?;
     }
 
-    // A restart must not wait for connections in TIME_WAIT. With UDP it would let two servers share the port.
+    // Reusing the address lets a restart bind without waiting for connections in TIME_WAIT. With UDP, it would let two
+    // servers share the port.
     socket.set_reuse_address(kind == Type::STREAM)?;
     socket.set_nonblocking(true)?;
     socket.bind(&at.into())?;

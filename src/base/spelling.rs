@@ -1,9 +1,10 @@
-//! Finds what a mistyped word was meant to be.
+//! Suggests the intended word for a mistyped one.
 
-/// Characters of a word that are compared. The work grows with the square.
+/// The maximum number of characters of a word that are compared. The work grows with the square of this number.
 const CHARS_MAX: usize = 64;
 
-/// The candidate that is most like `word`, if any is like it: it differs in case or by a slip, or begins with it.
+/// Returns the candidate that is most similar to `word`, or `None` if none is similar. A candidate is similar if it
+/// differs only in case or by a small typo, or if it begins with `word`.
 pub fn nearest<'c>(word: &str, candidates: impl IntoIterator<Item = &'c str>) -> Option<&'c str> {
     let word = word.to_lowercase();
     let length = word.chars().take(CHARS_MAX).count();
@@ -18,7 +19,7 @@ pub fn nearest<'c>(word: &str, candidates: impl IntoIterator<Item = &'c str>) ->
     rated.min().map(|(_, candidate)| candidate)
 }
 
-/// Edit distance; a transposition counts as one edit.
+/// Returns the edit distance between `a` and `b`. Swapping two adjacent characters counts as one edit.
 pub fn distance(a: &str, b: &str) -> usize {
     let a: Vec<char> = a.chars().take(CHARS_MAX).collect();
     let b: Vec<char> = b.chars().take(CHARS_MAX).collect();

@@ -1,5 +1,5 @@
-//! Notices the end of a task or thread that the server cannot do without. The process then exits, so that it is
-//! restarted: it would otherwise accept alerts that it never notifies.
+//! Detects the end of a task or thread that the server cannot do without. The process then exits, so that it is
+//! restarted. Otherwise it would accept alerts that it never notifies.
 
 use std::sync::{
     LazyLock,
@@ -9,7 +9,8 @@ use std::sync::{
 use tokio::sync::watch;
 
 static FIRST_DEATH: LazyLock<watch::Sender<Option<Death>>> = LazyLock::new(|| watch::Sender::new(None));
-/// Before the server serves, a node may be closed and opened again under another name.
+/// Whether the server has begun to serve. Until then, a task may end without being reported, because a node may be
+/// closed and opened again under another name.
 static IS_SERVING: AtomicBool = AtomicBool::new(false);
 
 #[derive(Clone, Copy, Debug, thiserror::Error)]
@@ -19,7 +20,8 @@ pub struct Death {
     how: &'static str,
 }
 
-/// Reports a panic of the task or thread that holds it.
+/// A guard that reports a panic of the task or thread that holds it, which makes the server exit. The string is the
+/// task's name.
 pub struct Vital(pub &'static str);
 
 impl Drop for Vital {
@@ -30,13 +32,13 @@ impl Drop for Vital {
     }
 }
 
-/// For a task that ends with its owner, and must not panic.
+/// Runs `task`, and makes the server exit if it panics. The task may end normally, for example with its owner.
 pub async fn vital<T>(name: &'static str, task: impl Future<Output = T>) -> T {
     let _vital = Vital(name);
     task.await
 }
 
-/// For a task that must neither end nor panic while the server serves.
+/// Runs `task`, and makes the server exit if it panics, or if it ends while the server is serving.
 pub async fn lasting(name: &'static str, task: impl Future<Output = ()>) {
     vital(name, task).await;
     if IS_SERVING.load(Ordering::Relaxed) {
@@ -48,7 +50,8 @@ fn report(death: Death) {
     FIRST_DEATH.send_modify(|first| *first = first.or(Some(death)));
 }
 
-/// Returns when a task has died. The server waits for this until it is asked to stop.
+/// Marks the server as serving, and waits until an essential task has died. The server awaits this until it is asked to
+/// stop.
 pub async fn death() -> Death {
     IS_SERVING.store(true, Ordering::Relaxed);
     let mut deaths = FIRST_DEATH.subscribe();

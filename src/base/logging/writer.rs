@@ -15,7 +15,7 @@ use std::{
 
 use tracing_subscriber::fmt::MakeWriter;
 
-/// Capacity of the queue, in lines.
+/// The maximum number of log lines that wait to be written.
 const QUEUE_LINES_MAX: usize = 8192;
 
 /// A handle to the writer thread. All clones share its queue.
@@ -28,7 +28,7 @@ pub struct LogWriter {
 #[derive(Debug)]
 enum Item {
     Line(Vec<u8>),
-    /// Answered once all lines before it are written.
+    /// A flush request. The writer thread signals the channel once all earlier lines are written.
     Flush(SyncSender<()>),
 }
 
@@ -36,7 +36,7 @@ impl LogWriter {
     /// Starts a thread that writes to `sink`.
     ///
     /// # Errors
-    /// The thread could not be started.
+    /// Fails if the thread cannot be started.
     pub fn to(sink: impl Write + Send + 'static) -> io::Result<Self> {
         let (queue, items) = sync_channel(QUEUE_LINES_MAX);
         let writer = LogWriter { queue, dropped: Arc::default() };
@@ -46,13 +46,13 @@ impl LogWriter {
         Ok(writer)
     }
 
-    /// The number of lines dropped so far.
+    /// Returns the number of lines that were dropped so far because the queue was full.
     #[must_use]
     pub fn dropped(&self) -> u64 {
         self.dropped.load(Ordering::Relaxed)
     }
 
-    /// Returns when all lines logged before are written, or after `limit`.
+    /// Blocks until all lines logged so far are written, but for at most `limit`.
     pub fn flush(&self, limit: Duration) {
         let (done, is_done) = sync_channel(1);
         // A full queue means that the reader has stalled, so waiting would not help.

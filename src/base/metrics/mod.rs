@@ -17,11 +17,11 @@ use table::Registrar;
 
 use crate::base::clock::Clock;
 
-/// Values of `reason` in `alertmanager_notifications_failed_total`.
+/// The values of the label `reason` in `alertmanager_notifications_failed_total`.
 pub const FAILURE_REASONS: [&str; 7] =
     ["other", "clientError", "serverError", "authError", "rateLimited", "contextCanceled", "contextDeadlineExceeded"];
 
-/// Values of `limit` in `alertmanager_limit_reached_total`.
+/// The values of the label `limit` in `alertmanager_limit_reached_total`.
 const LIMITS: [&str; 13] = [
     "claims",
     "decision_runs",
@@ -38,20 +38,21 @@ const LIMITS: [&str; 13] = [
     "untold_resolution_age",
 ];
 
-/// Which optional labels and metrics exist.
+/// Selects the optional labels and metrics.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct MetricsOptions {
-    /// The feature `receiver-name-in-metrics`.
+    /// Whether the feature `receiver-name-in-metrics` is enabled.
     pub receiver_name: bool,
-    /// The feature `group-key-in-metrics`.
+    /// Whether the feature `group-key-in-metrics` is enabled.
     pub group_key: bool,
-    /// The feature `alert-names-in-metrics`.
+    /// Whether the feature `alert-names-in-metrics` is enabled.
     pub alert_name: bool,
     /// Whether this node is part of a cluster.
     pub cluster: bool,
 }
 
-/// Labels of `alertmanager_build_info`; `version` is the Alertmanager version that Carillon is compatible with.
+/// Information about this build, mostly for the labels of `alertmanager_build_info`. `version` is the Alertmanager
+/// version that Carillon is compatible with.
 #[derive(Clone, Copy, Debug)]
 pub struct BuildInfo {
     pub version: &'static str,
@@ -67,7 +68,8 @@ pub struct BuildInfo {
 
 type Hook = dyn Fn(&Metrics) + Send + Sync;
 
-/// Owns a hook of [`Metrics::before_scrape`]. The metrics must not own it, because what a hook measures holds them.
+/// Keeps a hook of [`Metrics::before_scrape`] registered until it is dropped. `Metrics` cannot own the hook: the
+/// objects that a hook measures hold the metrics, so that would be a reference cycle.
 #[must_use = "the hook ends when this is dropped"]
 pub struct ScrapeHook(Arc<Hook>);
 
@@ -85,7 +87,7 @@ impl Metrics {
         Arc::new(metrics)
     }
 
-    /// The registry, for modules that bring their own collectors.
+    /// Returns the registry, for modules that register their own collectors.
     #[must_use]
     pub fn registry(&self) -> &Registry {
         &self.registry
@@ -96,14 +98,15 @@ impl Metrics {
         self.options
     }
 
-    /// Label values of the notification metrics for one integration of one receiver.
+    /// Returns the label values of the notification metrics for one integration of one receiver. The receiver is
+    /// included only with the feature `receiver-name-in-metrics`.
     #[must_use]
     pub fn integration_labels<'a>(&self, integration: &'a str, receiver: &'a str) -> Vec<&'a str> {
         if self.options.receiver_name { vec![integration, receiver] } else { vec![integration] }
     }
 
-    /// With `receiver-name-in-metrics`, removes all notification series and creates those of `receivers` (integration,
-    /// receiver) at zero.
+    /// Removes all notification series, and creates those of `receivers`, given as (integration, receiver), at zero.
+    /// Does nothing without the feature `receiver-name-in-metrics`.
     pub fn reset_notifications<'a>(&self, receivers: impl IntoIterator<Item = (&'a str, &'a str)>) {
         if !self.options.receiver_name {
             return;
@@ -121,17 +124,17 @@ impl Metrics {
         }
     }
 
-    /// Runs `hook` right before each scrape, until the result is dropped.
+    /// Runs `hook` right before each scrape, until the returned guard is dropped.
     pub fn before_scrape(&self, hook: impl Fn(&Metrics) + Send + Sync + 'static) -> ScrapeHook {
         let hook = ScrapeHook(Arc::new(hook));
         self.hooks.lock().push(Arc::downgrade(&hook.0));
         hook
     }
 
-    /// The text exposition format (version 0.0.4), families sorted by name.
+    /// Runs the hooks, and renders all metrics in the text exposition format (version 0.0.4), sorted by name.
     ///
     /// # Errors
-    /// A collector returned an invalid family.
+    /// Fails if a collector returns an invalid metric family.
     pub fn scrape(&self) -> Result<Vec<u8>, prometheus::Error> {
         for hook in self.hooks.lock().iter().filter_map(Weak::upgrade) {
             hook(self);
@@ -171,7 +174,8 @@ impl Metrics {
         }
     }
 
-    /// Creates the series of these integrations at zero, unless they are labelled by receiver.
+    /// Creates the notification series of the integrations `names` at zero. Does nothing if those series are labelled
+    /// by receiver.
     pub fn start_integrations(&self, names: &[&str]) {
         if !self.options.receiver_name {
             for &integration in names {

@@ -9,7 +9,7 @@ use prometheus::{
 
 use crate::base::clock::Time;
 
-/// The unit of CPU times in `/proc`, the same on every architecture.
+/// The number of clock ticks per second, in which `/proc` gives CPU times. It is the same on every architecture.
 const TICKS_PER_SECOND: f64 = 100.0;
 
 #[derive(Clone, Debug)]
@@ -18,7 +18,7 @@ pub(super) struct ProcessMetrics {
     started: f64,
 }
 
-/// Name, type, help.
+/// The name, type and help text of each process metric.
 const FAMILIES: [(&str, MetricType, &str); 9] = [
     ("process_cpu_seconds_total", MetricType::COUNTER, "User and system CPU time spent, in seconds."),
     ("process_max_fds", MetricType::GAUGE, "Limit of open file descriptors."),
@@ -93,7 +93,8 @@ fn family(name: &str, kind: MetricType, help: &str, value: f64) -> proto::Metric
     family
 }
 
-/// Fields 14 and 15 of `/proc/PID/stat`. The command in field 2 may contain blanks and brackets.
+/// Returns the user plus system CPU time from `stat`, the text of `/proc/PID/stat` (fields 14 and 15). Fields are
+/// counted from the last `)`, because the command in field 2 may contain spaces and brackets.
 fn cpu_seconds(stat: &str) -> Option<f64> {
     let mut fields = stat.rsplit_once(')')?.1.split_ascii_whitespace().skip(11);
     let user: f64 = fields.next()?.parse().ok()?;
@@ -101,7 +102,8 @@ fn cpu_seconds(stat: &str) -> Option<f64> {
     Some((user + system) / TICKS_PER_SECOND)
 }
 
-/// The soft limit in a line of `/proc/PID/limits`. For "unlimited" Alertmanager reports the largest `u64`.
+/// Returns the soft limit `name` from `limits`, the text of `/proc/PID/limits`. "unlimited" becomes the largest `u64`,
+/// as in Alertmanager.
 fn limit(limits: &str, name: &str) -> Option<f64> {
     let soft = limits.lines().find_map(|line| line.strip_prefix(name))?.split_ascii_whitespace().next()?;
     #[allow(clippy::cast_precision_loss, reason = "the largest value stands for unlimited")]
@@ -113,7 +115,7 @@ fn kib(status: &str, name: &str) -> Option<f64> {
     value.parse::<f64>().ok().map(|kib| kib * 1024.0)
 }
 
-/// The sum of one column of `/proc/PID/net/dev` over all interfaces.
+/// Returns the sum of one `column` over all interfaces in `dev`, the text of `/proc/PID/net/dev`.
 fn network(dev: &str, column: usize) -> Option<f64> {
     let columns = dev
         .lines()

@@ -10,7 +10,8 @@ use prometheus::{
     proto,
 };
 
-/// `NAME_sum` in seconds and `NAME_count`. Clones share their values.
+/// A Prometheus summary of durations without quantiles. It exposes only `NAME_sum`, in seconds, and `NAME_count`.
+/// Clones share their values.
 #[derive(Clone, Debug)]
 pub struct Summary {
     desc: Desc,
@@ -24,8 +25,10 @@ struct State {
 }
 
 impl Summary {
+    /// Creates a summary without observations.
+    ///
     /// # Errors
-    /// `name` is not a valid metric name.
+    /// Fails if `name` is not a valid metric name.
     pub fn new(name: String, help: &str) -> Result<Self, prometheus::Error> {
         let desc = Desc::new(name, help.to_owned(), Vec::new(), std::collections::HashMap::new())?;
         Ok(Summary { desc, state: Arc::default() })
@@ -35,7 +38,7 @@ impl Summary {
         self.observe_many(1, duration);
     }
 
-    /// `count` observations that took `total` together.
+    /// Records `count` observations whose durations add up to `total`.
     pub fn observe_many(&self, count: u64, total: std::time::Duration) {
         self.state.count.fetch_add(count, Ordering::Relaxed);
         self.state.nanos.fetch_add(u64::try_from(total.as_nanos()).unwrap_or(u64::MAX), Ordering::Relaxed);

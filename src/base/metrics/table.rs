@@ -43,7 +43,8 @@ metrics! { |options|
     alerts_received_total: IntCounterVec = counters(&["status", "version"], "Alerts received, valid or not.");
     alerts_invalid_total: IntCounterVec = counters(&["version"], "Received alerts that were not valid.");
     alerts_per_alert_limit: IntGauge = gauge("Limit of alerts of one alertname; 0 means none.");
-    /// Label `alertname` with the feature `alert-names-in-metrics`, else none.
+    /// Counts the alerts that the per-alertname limit has dropped. It has the label `alertname` with the feature
+    /// `alert-names-in-metrics`, and otherwise no label.
     alerts_limited_total: IntCounterVec =
         counters(limited_labels(options), "Alerts dropped by the limit for one alertname.");
     alerts_subscriber_channel_writes_total: IntCounterVec =
@@ -70,9 +71,10 @@ metrics! { |options|
     dispatcher_aggregation_group_creation_retries_total: IntCounter = counter("Creations of a group that lost a race.");
     dispatcher_aggregation_group_creation_given_up_total: IntCounter = counter("Alerts dropped after lost races.");
 
-    /// Labels `integration`, and `receiver_name` with its feature; use [`Metrics::integration_labels`].
+    /// Counts the notifications by `integration`, and by `receiver_name` if that feature is enabled.
+    /// [`Metrics::integration_labels`] returns the label values.
     notifications_total: IntCounterVec = counters(notification_labels(options), "Notifications due, sent or failed.");
-    /// The same labels and `reason`.
+    /// Counts the failed notifications. It has the labels of `notifications_total`, and `reason`.
     notifications_failed_total: IntCounterVec = counters(failure_labels(options), "Notifications that failed.");
     notification_requests_total: IntCounterVec =
         counters(notification_labels(options), "Attempts to deliver a notification.");
@@ -115,7 +117,8 @@ metrics! { |options|
     nflog_maintenance_total: IntCounter = counter("Maintenance runs over the notification log.");
     nflog_maintenance_errors_total: IntCounter = counter("Maintenance runs over the notification log that failed.");
 
-    /// `net_conntrack_dialer_conn_*`: labels `dialer_name` (integration), and `reason` on the last.
+    /// This metric and the next three are exposed as `net_conntrack_dialer_conn_*`. Their label `dialer_name` is the
+    /// integration.
     conntrack_attempted_total: IntCounterVec =
         counters(&["dialer_name"], "Connections that a receiver's client tried to open.");
     conntrack_established_total: IntCounterVec =
@@ -127,7 +130,7 @@ metrics! { |options|
     promhttp_requests_total: IntCounterVec = counters(&["code"], "Scrapes by HTTP status.");
     promhttp_requests_in_flight: IntGauge = gauge("Scrapes under way.");
 
-    /// 1 with a cluster, else 0. The `cluster` module registers all other cluster metrics.
+    /// Whether clustering is enabled (1) or not (0). The `cluster` module registers all other cluster metrics.
     cluster_enabled: IntGauge = gauge("Whether this node runs as part of a cluster.");
 
     // Alertmanager does not have the following.
@@ -138,18 +141,13 @@ metrics! { |options|
     alerts_undelivered_total: IntCounter = counter("Firings that ended and were never delivered, once for each integration.");
     config_ignored_parts: IntGauge = gauge("Parts of the running configuration files that have no effect.");
     config_unusable_files: IntGauge = gauge("Files of secrets and certificates that the running configuration needs and cannot use.");
-    /// 1 while writes to the durable store fail.
     store_degraded: IntGauge = gauge("1 while the durable store cannot be written, else 0.");
     store_write_errors_total: IntCounter = counter("Failed commits of the durable store.");
     store_commits_total: IntCounter = counter("Commits of the durable store.");
-    /// Records waiting to be written.
     store_queue_length: IntGauge = gauge("Records that wait to be written to the durable store.");
-    /// Records that were refused because the write queue was full.
     store_queue_full_total: IntCounter =
         counter("Records that were not queued for the durable store because its queue was full.");
-    /// Notification attempts in flight.
     notifications_in_flight: IntGauge = gauge("Attempts to deliver a notification under way.");
-    /// Attempts that had to wait because too many were in flight.
     notifications_in_flight_limit_reached_total: IntCounter =
         counter("Attempts that waited because too many were under way.");
     notification_failing_seconds: IntGaugeVec =
@@ -162,16 +160,14 @@ metrics! { |options|
     alert_posts_forbidden_total: IntCounter = counter("Posts of alerts that were turned away for lack of rights.");
     alert_posts_forbidden_timestamp_seconds: IntGauge = gauge("When a post of alerts was last turned away, Unix time.");
     foreign_alerts_total: IntCounter = counter("Alerts not taken from a peer because it has another configuration.");
-    /// Requests, bodies or connections refused at a limit; label `limit`.
+    /// Counts the requests, bodies and connections that the HTTP server refused at a limit, by `limit`.
     http_limit_reached_total: IntCounterVec =
         counters(&["limit"], "Requests and connections refused at a limit of the server.");
-    /// Decisions recorded, repetitions not counted.
     decisions_recorded_total: IntCounter = counter("Decisions written to the decision log, repetitions not counted.");
     decisions_size_bytes: IntGauge = gauge("Size of the decision log on disk.");
     decisions_write_errors_total: IntCounter = counter("Writes to the decision log that failed.");
-    /// Tasks of the runtime.
     runtime_tasks: IntGauge = gauge("Tasks that run: connections, attempts to deliver, and the parts of the server.");
-    /// Template results, cached parses and the like dropped at a limit; label `limit`.
+    /// Counts how often an internal limit was reached, by `limit`. `LIMITS` lists the label's values.
     limit_reached_total: IntCounterVec = counters(&["limit"], "Times that an internal limit was reached.");
 }
 
@@ -191,7 +187,7 @@ fn failure_labels(options: MetricsOptions) -> &'static [&'static str] {
     if options.receiver_name { &["integration", "receiver_name", "reason"] } else { &["integration", "reason"] }
 }
 
-/// Creates and registers metrics. Neither can fail, because names and labels are constants.
+/// Creates metrics and registers them in a registry. Neither step can fail, because names and labels are constants.
 pub(super) struct Registrar<'a>(pub &'a Registry);
 
 #[allow(clippy::expect_used, reason = "names and labels are constants, and tests register all of them")]
@@ -235,7 +231,8 @@ impl Registrar<'_> {
     }
 }
 
-/// Metrics that Alertmanager gets from Go libraries have those libraries' prefixes.
+/// Returns the name of the metric for the field `field`. The prefix is `alertmanager_`, except that metrics which
+/// Alertmanager gets from Go libraries have those libraries' prefixes.
 fn metric_name(field: &str) -> String {
     match field.split_once('_') {
         Some(("conntrack", rest)) => format!("net_conntrack_dialer_conn_{rest}"),

@@ -1,4 +1,4 @@
-//! Replaces small files on a thread of its own, so that callers do not wait for the disk.
+//! Replaces small files on a background thread, so that callers do not wait for the disk.
 //!
 //! A write that fails is tried again until it works. If a file is replaced several times meanwhile, only the last
 //! content is written.
@@ -9,10 +9,11 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::disk::{Fill, SmallFiles};
 
-/// Time between attempts while the disk fails.
+/// The time between two attempts to write while the disk fails.
 const RETRY: Duration = Duration::from_secs(5);
 
-/// Handle to the thread, which ends when this is dropped.
+/// Writes small files on a background thread, and retries if the disk fails. The thread ends when this handle is
+/// dropped.
 pub struct Background {
     disk: Arc<dyn SmallFiles>,
     files: Arc<Files>,
@@ -26,7 +27,7 @@ struct Files {
 
 #[derive(Default)]
 struct State {
-    /// Contents to write, by file name.
+    /// The contents that wait to be written, by file name.
     wanted: BTreeMap<String, Vec<u8>>,
     is_writing: bool,
     is_closed: bool,
@@ -51,7 +52,7 @@ impl Files {
             state.is_writing = false;
             let is_done = refused.is_empty() && state.wanted.is_empty();
             for (name, content) in refused {
-                // A content that was queued since is newer.
+                // Content that was queued during the write is newer, and wins.
                 state.wanted.entry(name).or_insert(content);
             }
             self.changed.notify_all();
@@ -69,7 +70,8 @@ impl Files {
     }
 }
 
-/// Returns the files that could not be written. Only the first of several failures in a row is logged.
+/// Writes `files`, and returns those that could not be written. `is_refused` tracks whether the last write failed, so
+/// that only the first of consecutive failures is logged.
 fn write(disk: &dyn SmallFiles, files: BTreeMap<String, Vec<u8>>, is_refused: &mut bool) -> BTreeMap<String, Vec<u8>> {
     let mut refused = BTreeMap::new();
     for (name, content) in files {
@@ -88,10 +90,10 @@ fn write(disk: &dyn SmallFiles, files: BTreeMap<String, Vec<u8>>, is_refused: &m
 }
 
 impl Background {
-    /// Starts the thread.
+    /// Starts the thread that writes to `disk`.
     ///
     /// # Errors
-    /// When the thread cannot be started.
+    /// Fails if the thread cannot be started.
     pub fn start(disk: Arc<dyn SmallFiles>) -> io::Result<Self> {
         let files = Arc::<Files>::default();
         let of_thread = Arc::clone(&files);
@@ -104,7 +106,7 @@ impl Background {
         Ok(Background { disk, files })
     }
 
-    /// Blocks until everything is written, at most for `limit`.
+    /// Blocks until all queued files are written, but for at most `limit`.
     pub fn finish(&self, limit: Duration) {
         let is_busy = |state: &mut State| state.is_writing || !state.wanted.is_empty();
         self.files.changed.wait_while_for(&mut self.files.state(), is_busy, limit);

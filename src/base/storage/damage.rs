@@ -1,11 +1,12 @@
-//! Damage that a start has found. It never stops the start, because a node that is down notifies nobody.
+//! Reports of damaged files that were found at the start. Damage never prevents the start, because a node that is down
+//! notifies nobody.
 
 use parking_lot::Mutex;
 
-/// One file may have thousands of bad records.
+/// The maximum number of damage reports per file. One file may have thousands of bad records.
 const REPORTS_MAX: usize = 20;
 
-/// The path of each damaged file, with what is lost.
+/// The damage found so far: the path of each damaged file, with a description of the lost data.
 #[derive(Default)]
 pub(super) struct Reports(Mutex<Vec<(String, String)>>);
 
@@ -30,7 +31,8 @@ impl Reports {
     }
 }
 
-/// A name for a damaged file under which it replaces no earlier one.
+/// Returns the name under which to keep the damaged file `name`: `NAME.damaged`, followed by a number if `exists` says
+/// that this name is taken.
 pub(super) fn aside(name: &str, exists: impl Fn(&str) -> bool) -> String {
     let first = format!("{name}.damaged");
     if !exists(&first) {

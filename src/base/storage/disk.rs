@@ -21,100 +21,108 @@ use super::{
     write_buffer::WriteBuffer,
 };
 
-/// The database file inside the storage path.
+/// The name of the database file in the storage path.
 pub const DATABASE: &str = "carillon.redb";
 
-/// The journal beside it.
+/// The name of the journal, the store's write-ahead log, in the storage path.
 pub const JOURNAL: &str = "carillon.journal";
 
 const LEASE: &str = "carillon.lease";
-/// Exists for a moment at the first start, when there is no other file to try a lock on.
+/// The name of a temporary file that tests whether the volume supports locks. It is needed only at the first start,
+/// when there is no other file to lock.
 const LOCK_TRIAL: &str = "carillon.lock.tmp";
-/// A new database is created under this name and renamed, so that a crash leaves no incomplete [`DATABASE`].
+/// The name under which a new database is created. The file is then renamed, so that a crash leaves no incomplete
+/// [`DATABASE`].
 const NEW_DATABASE: &str = "carillon.redb.new";
 
-/// Writes the content of a file that is being replaced.
+/// A callback that writes the new content of a file that is being replaced.
 pub type Fill<'a> = &'a mut dyn FnMut(&mut dyn Write) -> io::Result<()>;
 
-/// Small files that are replaced as a whole.
+/// Access to small files that are read and replaced as a whole.
 pub trait SmallFiles: Send + Sync + 'static {
-    /// The content of a small file, `None` if there is none.
+    /// Returns the content of the file `name`, or `None` if it does not exist.
     ///
     /// # Errors
-    /// When it cannot be read.
+    /// Fails if the file cannot be read.
     fn read(&self, name: &str) -> io::Result<Option<Vec<u8>>>;
 
-    /// Replaces a small file atomically: after a crash the old or the new content is there. Returns its size in bytes.
+    /// Replaces the file `name` atomically with what `fill` writes: after a crash, it has either the old or the new
+    /// content. Returns the new size in bytes.
     ///
     /// # Errors
-    /// When it cannot be written; the old file stays.
+    /// Fails if the file cannot be written. The old file is then unchanged.
     fn replace(&self, name: &str, fill: Fill<'_>) -> io::Result<u64>;
 
-    /// The path of a file, for messages.
+    /// Returns the path of the file `name`, for use in messages.
     fn path_of(&self, name: &str) -> String;
 }
 
-/// Where the store keeps its files: a [`Directory`], or in tests and simulations a [`super::MemoryDisk`] that can fail.
+/// The place where the store keeps its files: a [`Directory`], or in tests and simulations a [`super::MemoryDisk`],
+/// which can be made to fail.
 pub trait Disk: SmallFiles {
-    /// Opens the database, or creates an empty one. A crash meanwhile leaves no incomplete file.
+    /// Opens the database, or creates an empty one. A crash during its creation leaves no incomplete file.
     ///
     /// # Errors
-    /// Those of the database.
+    /// Fails if redb cannot open or create the file, or if another process has it open.
     fn open_database(&self, builder: &Builder) -> Result<Database, DatabaseError>;
 
-    /// The database file without the need to write to it, `None` if there is none or it is empty.
+    /// Opens the database file read-only, behind an [`Overlay`] that keeps writes in memory. Returns `None` if the file
+    /// is missing or empty.
     ///
     /// # Errors
-    /// When it cannot be read.
+    /// Fails if the file cannot be read.
     fn database_overlay(&self) -> io::Result<Option<Overlay>>;
 
-    /// The length of the database file in bytes; 0 if that cannot be told.
+    /// Returns the size of the database file in bytes, or 0 if it cannot be determined.
     fn database_size(&self) -> u64;
 
-    /// Creates an empty database beside the existing one.
+    /// Creates an empty database beside the existing one, for [`Disk::replace_database`] to put in its place.
     ///
     /// # Errors
-    /// Those of the database.
+    /// Fails if redb cannot create the file.
     fn new_database(&self, builder: &Builder) -> Result<Database, DatabaseError>;
 
-    /// Replaces the database by the one from [`Disk::new_database`], which may be open. With `keep_old` the old one is
-    /// kept under another name, which is returned.
+    /// Replaces the database with the one from [`Disk::new_database`], which may be open. With `keep_old`, the old file
+    /// is kept under another name, which is returned.
     ///
     /// # Errors
-    /// When a file cannot be renamed. The old database is then in its place, or already under its other name.
+    /// Fails if a file cannot be renamed. The old database is then still in its place, or already under its other name.
     fn replace_database(&self, keep_old: bool) -> io::Result<Option<String>>;
 
     /// Opens the journal for writing, and extends it to its full size if it is missing or shorter.
     ///
     /// # Errors
-    /// When it cannot be opened or extended.
+    /// Fails if the journal cannot be opened or extended.
     fn open_journal(&self) -> io::Result<Box<dyn StorageBackend>>;
 
-    /// The bytes of the journal, `None` if there is none.
+    /// Returns the content of the journal, or `None` if it does not exist.
     ///
     /// # Errors
-    /// When it cannot be read.
+    /// Fails if the journal cannot be read.
     fn journal_bytes(&self) -> io::Result<Option<Vec<u8>>>;
 
-    /// Appends to a file, and creates it and its directory if missing. Nothing is synced.
+    /// Appends `bytes` to the file `name`, and creates the file and its directory if they are missing. Nothing is
+    /// synced.
     ///
     /// # Errors
-    /// When it cannot be written. A part of `bytes` may be in the file then.
+    /// Fails if the file cannot be written. A part of `bytes` may then be in the file.
     fn append(&self, name: &str, bytes: &[u8]) -> io::Result<()>;
 
-    /// Removes a file. That it does not exist is no error.
+    /// Removes the file `name` if it exists.
     ///
     /// # Errors
-    /// When it cannot be removed.
+    /// Fails if the file exists and cannot be removed.
     fn remove(&self, name: &str) -> io::Result<()>;
 
-    /// Names and sizes in bytes of the files in a directory of the storage path; none if there is no such directory.
+    /// Returns the name and the size in bytes of each file in `directory`, a subdirectory of the storage path. The list
+    /// is empty if the directory does not exist.
     ///
     /// # Errors
-    /// When it cannot be read.
+    /// Fails if the directory cannot be read.
     fn list(&self, directory: &str) -> io::Result<Vec<(String, u64)>>;
 
-    /// `None` if there is no such file, or the file system does not record when it was created.
+    /// Returns when a file was created and last modified. Returns `None` if the file does not exist, or if the file
+    /// system does not record creation times.
     fn times(&self, _name: &str) -> Option<FileTimes> {
         None
     }
@@ -123,14 +131,14 @@ pub trait Disk: SmallFiles {
     fn release(&self) {}
 }
 
-/// A failed sync. What was written can still be read, but may never reach the disk: the system marks the pages as
-/// clean, and the next sync succeeds.
+/// The error of a failed `fsync`. The written data can still be read, but may never reach the disk, because the kernel
+/// marks the pages as clean and lets the next sync succeed.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(super) struct FailedSync(io::Error);
 
 impl FailedSync {
-    /// Marks the error of a sync.
+    /// Wraps the `error` of a sync, so that [`FailedSync::is_in`] recognizes it later.
     pub fn mark(error: io::Error) -> io::Error {
         io::Error::new(error.kind(), FailedSync(error))
     }
@@ -140,29 +148,30 @@ impl FailedSync {
     }
 }
 
-/// A directory of the file system.
+/// The [`Disk`] that keeps the store's files in a directory of the real file system.
 #[derive(Clone, Debug)]
 pub struct Directory {
     path: PathBuf,
-    /// Keeps other processes out until the server stops. The database's own lock is held only while the database is
-    /// open.
+    /// The lock that keeps other processes out until the server stops, or `None` while it is not held. The database's
+    /// own lock is not enough, because it is held only while the database is open.
     lock: Arc<Mutex<Option<Exclusion>>>,
 }
 
-/// The locked directory, and a lease where locks do not keep everybody out.
+/// The means of keeping other processes out: the locked directory, and a lease file if the volume's locks do not
+/// exclude everybody.
 type Exclusion = (File, Option<Lease>);
 
 impl Directory {
-    /// Uses `path`, and creates it with its parents if missing. If the disk does not allow that for now, opening the
-    /// database tries it again.
+    /// Uses the directory `path`, and creates it with its parents if it is missing. If the disk does not allow that for
+    /// now, opening the database tries again.
     ///
     /// # Errors
-    /// When `path` cannot be a directory, for example because there is a file of that name.
+    /// Fails if `path` cannot be a directory, for example because there is a file of that name.
     pub fn create(path: &Path) -> Result<Self, OpenError> {
         Self::after(fs::create_dir_all(path), path)
     }
 
-    /// Fails where [`Directory::create`] would, but creates nothing.
+    /// Uses the directory `path` without creating it. Fails in the same cases as [`Directory::create`].
     pub(super) fn uncreated(path: &Path) -> Result<Self, OpenError> {
         let is_in_the_way = |part: &Path| part.symlink_metadata().is_ok() && !part.is_dir();
         let outcome = if path.ancestors().any(is_in_the_way) {
@@ -180,7 +189,7 @@ impl Directory {
         }
     }
 
-    /// Creates the directory if missing, and locks it.
+    /// Creates the directory if it is missing, and locks it against other processes.
     fn acquire(&self) -> Result<(), DatabaseError> {
         let mut lock = self.lock();
         if lock.is_some() {
@@ -205,9 +214,10 @@ impl Directory {
         Ok(())
     }
 
-    /// The lock on the directory does not tell: on NFS and FUSE the kernel grants it by itself, for this machine only.
+    /// Whether the volume supports file locks, tested on a regular file. Locking the directory does not show that,
+    /// because on NFS and FUSE the kernel grants that lock by itself, for this machine only.
     fn has_file_locks(&self) -> io::Result<bool> {
-        // An existing file needs no room on the disk.
+        // An existing file is preferred for the test, because it needs no free space on the disk.
         if let Ok(journal) = File::open(self.file(JOURNAL)) {
             return Ok(lease::can_lock(journal));
         }
@@ -226,8 +236,10 @@ impl Directory {
         self.path.join(name)
     }
 
-    /// Runs `change`. If it is denied because the file or its folder belongs to an earlier user id, replaces that by a
-    /// copy and runs it again. Alertmanager replaces its files anyway, so it needs only a writable directory.
+    /// Runs `change` on the path of the file `name`. If that is denied because the file or its folder belongs to an
+    /// earlier user id, replaces the file or folder with a copy and runs `change` again.
+    ///
+    /// So only the directory has to be writable, as for Alertmanager, which always replaces its files.
     fn as_owner<T>(&self, name: &str, change: impl Fn(&Path) -> io::Result<T>) -> io::Result<T> {
         let path = self.file(name);
         let is_denied =
@@ -266,7 +278,8 @@ impl Directory {
         fs::rename(new, self.file(folder))
     }
 
-    /// A folder gets the permissions of the data directory, so that the next user id can replace its files.
+    /// Creates `folder` with the permissions of the data directory, so that a later user id can replace the files in
+    /// it.
     fn create_folder(&self, folder: &Path) -> io::Result<()> {
         fs::create_dir_all(folder)?;
         let mode = self.path.metadata()?.mode() | 0o700;
@@ -275,7 +288,8 @@ impl Directory {
         Ok(())
     }
 
-    /// A rename is durable only when its directory is synced. Some file systems cannot do that; it is no error there.
+    /// Syncs the directory, which makes earlier renames durable. Errors are ignored, because some file systems cannot
+    /// sync a directory.
     fn sync_names(&self) {
         if let Ok(directory) = File::open(&self.path) {
             let _ = directory.sync_all();
@@ -283,7 +297,7 @@ impl Directory {
     }
 }
 
-/// Whether an operator can solve this while the server runs, by making room or changing permissions.
+/// Whether an operator can fix the cause of `error` while the server runs, by freeing space or changing permissions.
 fn may_recover(error: &io::Error) -> bool {
     use ErrorKind::{AlreadyExists, InvalidFilename, InvalidInput, NotADirectory};
     !matches!(error.kind(), AlreadyExists | NotADirectory | InvalidFilename | InvalidInput)
@@ -387,7 +401,8 @@ impl Disk for Directory {
 
         let length = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX);
         if length < JOURNAL_BYTES {
-            // Written, not just extended: then later writes change no metadata, and succeed on a full disk.
+            // The zeros are really written, and the file not just extended. Later writes then change no metadata, and
+            // succeed on a full disk.
             file.seek(SeekFrom::End(0))?;
             // One large write would be cached as one large page, which each small write then dirties as a whole.
             for start in (length..JOURNAL_BYTES).step_by(PAGE.len()) {

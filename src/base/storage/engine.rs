@@ -20,10 +20,11 @@ use super::{
     queue::Batch,
 };
 
-/// Cache for pages of the database. Small, since after the start only commits read any.
+/// The size of redb's page cache. It is small, because after the start only commits read pages.
 const CACHE_BYTES: usize = 1 << 20;
 
-/// A file is compacted if it is larger than this, and [`FREE_FACTOR`] times its records.
+/// The size up to which the database file is never compacted. A larger file is compacted if it exceeds this size plus
+/// [`FREE_FACTOR`] times the size of its records.
 const SIZE_MIN: u64 = 8 << 20;
 const FREE_FACTOR: u64 = 4;
 
@@ -38,7 +39,7 @@ fn definition(table: Table) -> Definition {
     })
 }
 
-/// Holds the number of the last journal frame that is in the database.
+/// The redb table that stores the number of the last journal frame that the database contains.
 const META: TableDefinition<'static, &'static str, u64> = TableDefinition::new("meta");
 const APPLIED: &str = "journal";
 
@@ -56,12 +57,13 @@ pub(super) enum EngineError {
 }
 
 impl EngineError {
-    /// Whether another attempt on the same file would fail as well.
+    /// Whether the error means that the database file has to be rebuilt, because retrying on the same file would not
+    /// help.
     fn is_damage(&self) -> bool {
         matches!(self, EngineError::Panicked | EngineError::Redb(redb::Error::Corrupted(_))) || self.is_failed_sync()
     }
 
-    /// A sync failed: the file may lack the last changes, but is intact otherwise.
+    /// Whether the error is a failed sync. The file may then lack the last changes, but is otherwise intact.
     fn is_failed_sync(&self) -> bool {
         matches!(self, EngineError::Redb(redb::Error::Io(error)) if FailedSync::is_in(error))
     }
@@ -80,19 +82,20 @@ from_redb!(DatabaseError, StorageError, TableError, redb::TransactionError, redb
 
 pub(super) struct Engine {
     disk: Arc<dyn Disk>,
-    /// `None` after a failure, until it is reopened.
+    /// The open database, or `None` from a failure until it is reopened.
     database: Option<Database>,
-    /// Why the file has to be rebuilt.
+    /// Why the database file has to be rebuilt, or `None` if it is intact.
     damage: Option<Damage>,
-    /// A file that could be read but not opened for writing.
+    /// A read-only view of a database file that is damaged or cannot be opened for writing. Records are loaded from it
+    /// instead.
     copy: Option<Database>,
-    /// Where the journal continues after the start.
+    /// The position at which writing to the journal continues after the start.
     position: Position,
-    /// Number of the last journal frame that the database contains.
+    /// The number of the last journal frame that the database contains.
     applied: u64,
-    /// Changes that are durable in the journal, but not in the database yet.
+    /// The changes that are durable in the journal, but not in the database yet.
     unapplied: BTreeMap<(Table, Box<[u8]>), Value>,
-    /// Number of the last journal frame in `unapplied`.
+    /// The number of the last journal frame whose changes are in `unapplied`.
     last_frame: u64,
     closed: bool,
     reports: Arc<Reports>,
@@ -116,11 +119,11 @@ fn builder() -> Builder {
     builder
 }
 
-/// How an attempt to open failed.
+/// The reason why the database could not be opened.
 enum Failure {
     Locked,
     Damaged(String),
-    /// The configuration is wrong, so that trying again does not help.
+    /// The storage path is misconfigured, so retrying does not help.
     Unusable(String),
     /// The disk is full, read-only or broken, or permissions are missing. Trying again may help.
     Disk(String),
@@ -142,7 +145,8 @@ fn classify(error: &DatabaseError) -> Failure {
 }
 
 impl Engine {
-    /// Opens the file. A returned reason means that it cannot be written for now.
+    /// Opens the database and reads the journal. Returns the engine and, if the database cannot be written for now, the
+    /// reason.
     pub fn open(disk: Arc<dyn Disk>, reports: Arc<Reports>) -> Result<(Self, Option<String>), OpenError> {
         let path = disk.path_of(DATABASE);
         let mut engine = Engine {
@@ -194,14 +198,15 @@ impl Engine {
         Ok((self, Some(reason)))
     }
 
-    /// Uses what can be read of a damaged file, and has it rebuilt as soon as everything is in memory.
+    /// Opens a damaged database read-only, so that its readable part can be loaded. Marks it to be rebuilt as soon as
+    /// all tables are in memory.
     fn open_damaged(mut self, path: String, reason: String) -> Result<(Self, Option<String>), OpenError> {
         let file = self.disk.database_overlay().map_err(|source| OpenError::Read { path: path.clone(), source })?;
         let file = file.unwrap_or_else(|| Overlay::of_bytes(Vec::new()));
         self.copy = guarded(|| Ok(builder().create_with_backend(file)?)).ok();
         if let Some(copy) = &mut self.copy {
-            // This fails, and after that redb does not write to the copy any more. Writing, even on close, could end
-            // the process.
+            // This check is expected to fail, and after that redb does not write to the copy any more. A write, even on
+            // close, could abort the process.
             let _ = guarded(|| Ok(copy.check_integrity()?));
         }
 
@@ -235,7 +240,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Passes each record of a table to `take`, in the order of the keys.
+    /// Passes each record of `table` to `take`, in the order of the keys. Changes that are only in the journal are
+    /// included.
     pub fn load(&self, table: Table, take: Take<'_>) -> Result<(), OpenError> {
         let newer = self.unapplied.iter().filter(|((of, _), _)| *of == table);
         let mut newer = newer.map(|((_, key), value)| (&**key, value)).peekable();
@@ -256,7 +262,8 @@ impl Engine {
         newer.try_for_each(|(key, value)| take_value(key, value, take))
     }
 
-    /// A part of a damaged file is given up. In a file that has passed its check, the fault is the disk's.
+    /// Reports that `part` of a damaged database could not be read, and lets the start go on. If the file has passed
+    /// its integrity check, the disk is at fault instead, and an error is returned.
     fn lose(&self, part: &str, error: &EngineError) -> Result<(), OpenError> {
         let path = self.disk.path_of(DATABASE);
         if self.damage.is_none() {
@@ -266,7 +273,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Compacts the file if it is more than [`FREE_FACTOR`] times its content. redb alone frees only the file's end.
+    /// Compacts the database file if it is much larger than its records (see [`SIZE_MIN`]). By itself, redb frees only
+    /// space at the end of the file.
     pub fn shrink(&mut self) {
         let size = self.disk.database_size();
         let Some(database) = &mut self.database else { return };
@@ -286,17 +294,17 @@ impl Engine {
 
         if let Err(error) = compacted {
             tracing::warn!(%error, "cannot compact the database file");
-            // The next commit opens it again.
+            // The next commit reopens the database.
             discard(self.database.take());
         }
     }
 
-    /// Where the journal continues after the start.
+    /// Returns the position at which writing to the journal continues after the start.
     pub fn position(&self) -> Position {
         self.position
     }
 
-    /// Keeps changes that are durable in the journal. The next commit writes them to the database.
+    /// Remembers the changes of `batch`, which are durable in the journal. The next commit writes them to the database.
     pub fn note_journaled(&mut self, batch: Batch) {
         self.unapplied.extend(batch.changes.into_iter().map(|(table, key, value)| ((table, key), value)));
         self.last_frame = batch.journaled.number;
@@ -331,14 +339,15 @@ impl Engine {
         result
     }
 
-    /// `number` is that of the last journal frame that the database contains afterwards.
+    /// Writes `batch` and the changes that are only in the journal to the database, in one transaction. `number` is the
+    /// number of the last journal frame that the database contains afterwards.
     fn apply(&self, batch: &Batch, number: u64, sources: &Sources) -> Result<(), EngineError> {
         let database = self.database.as_ref().ok_or(EngineError::Closed)?;
         guarded(|| {
             let transaction = database.begin_write()?;
             write_changes(&transaction, self.unapplied.iter().map(|((table, key), value)| (*table, &**key, value)))?;
             write_changes(&transaction, batch.changes.iter().map(|(table, key, value)| (*table, &**key, value)))?;
-            // Last, since the sources are newer than the queued changes.
+            // The stale tables are rewritten last, because their content in memory is newer than the queued changes.
             write_stale(&transaction, &batch.stale, sources)?;
 
             if number != self.applied {
@@ -369,7 +378,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Replaces a damaged file by a new one with everything that is in memory.
+    /// Replaces a damaged database file with a new one that has everything that is in memory.
     fn rebuild(&mut self, batch: &mut Batch, sources: &Sources) -> Result<(), EngineError> {
         let Some(Damage { reason, keep }) = &self.damage else { return Ok(()) };
         // During the start not everything is in memory yet, and the rest would be lost.
@@ -407,7 +416,8 @@ impl Engine {
     }
 }
 
-/// redb converts its specific errors to `redb::Error`, but not back. This does it for the cases that `classify` needs.
+/// Converts a `redb::Error` back to a more specific error, for the cases that `classify` needs. redb itself converts
+/// only in the other direction.
 trait FromAny {
     fn from_any(error: redb::Error) -> Self;
 }
@@ -425,7 +435,8 @@ impl FromAny for DatabaseError {
     }
 }
 
-/// Turns a panic into an error: a damaged file can make redb panic, and the writer has to go on.
+/// Runs `work`, and turns a panic into an error. A damaged file can make redb panic, and the writer has to keep
+/// running.
 fn guarded<T>(work: impl FnOnce() -> Result<T, EngineError>) -> Result<T, EngineError> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or(Err(EngineError::Panicked))
 }
@@ -437,8 +448,8 @@ fn discard(database: Option<Database>) {
     });
 }
 
-/// Checks every page against its checksum. Otherwise a corrupt page is not noticed, or ends the process when it is
-/// read.
+/// Verifies every page of `database` against its checksum, and returns the database. Without this check, a corrupt page
+/// would go unnoticed, or abort the process when it is read.
 fn checked(mut database: Database) -> Result<Database, EngineError> {
     if !database.check_integrity()? {
         tracing::error!(
@@ -468,7 +479,7 @@ fn read_applied(database: &Database) -> Result<u64, EngineError> {
     }
 }
 
-/// The inner error is that of `take`.
+/// Passes each record of `table` to `take`. The outer error comes from the database, and the inner one from `take`.
 fn read_each(database: &Database, table: Table, take: Take<'_>) -> Result<Result<(), OpenError>, EngineError> {
     let table = match database.begin_read()?.open_table(definition(table)) {
         Ok(table) => table,
@@ -494,7 +505,7 @@ fn write_stale(transaction: &WriteTransaction, stale: &[Table], sources: &Source
     Ok(())
 }
 
-/// `changes` are sorted by table, so that each table is opened once.
+/// Applies `changes` in `transaction`. They must be sorted by table, so that each table is opened only once.
 fn write_changes<'a>(
     transaction: &WriteTransaction,
     changes: impl Iterator<Item = (Table, &'a [u8], &'a Value)>,

@@ -1,10 +1,12 @@
-//! When a file was created and last changed. That tells a file that was replaced from one that was cut or copied.
+//! The times at which a file was created and last modified. They distinguish a file that was replaced from one that was
+//! truncated or copied.
 
 use std::path::Path;
 
 use crate::base::clock::Time;
 
-/// By the clock of the file system, which may be another machine's.
+/// When a file was created and last modified. The times come from the file system's clock, which may be another
+/// machine's.
 #[derive(Clone, Copy, Debug)]
 pub struct FileTimes {
     pub created: Time,
@@ -12,7 +14,8 @@ pub struct FileTimes {
 }
 
 impl FileTimes {
-    /// Asks the kernel directly, since the standard library may not know the time of creation with musl.
+    /// Returns the times of the file at `path`, or `None` if they are not available. It calls `statx` directly, because
+    /// with musl the standard library may not report the creation time.
     #[cfg(target_os = "linux")]
     pub(super) fn of(path: &Path) -> Option<Self> {
         use rustix::fs::{AtFlags, CWD, StatxFlags, StatxTimestamp, statx};
@@ -33,7 +36,7 @@ impl FileTimes {
         Some(FileTimes { created: about.created().ok()?.into(), changed: about.modified().ok()?.into() })
     }
 
-    /// The earlier creation and the later change.
+    /// Combines the times of two files into the earlier creation and the later modification.
     pub(super) fn span(self, other: Self) -> Self {
         FileTimes { created: self.created.min(other.created), changed: self.changed.max(other.changed) }
     }

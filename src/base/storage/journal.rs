@@ -1,17 +1,17 @@
-//! The journal: a short file to which urgent changes, and alerts that come few at a time, are
-//! appended before they reach the database.
+//! The journal: a short write-ahead log. Silences, log entries and small numbers of alerts are appended to it before
+//! they reach the database.
 //!
-//! A commit of the database rewrites a dozen pages, a frame here is one small write, which cuts the cost of a silence
-//! to a third. The writer writes each frame at once, so that the change survives the end of the process. A moment later
-//! it syncs the file, so that the change survives a loss of power, and only then acknowledges it.
+//! A database commit rewrites a dozen pages, whereas a journal frame is one small write. That cuts the cost of a
+//! silence to a third. The writer writes each frame at once, so that the change survives the end of the process. A
+//! moment later it syncs the file, so that the change survives a loss of power, and only then acknowledges the change.
 //!
-//! The file has a fixed size and is reused from the front. A frame is valid if its checksum is right and its number
-//! is higher than the one before it. The database stores the number of the last frame that it contains; a start reads
-//! the frames after it. Writing begins at the front again once the database contains every frame, which a full file
-//! brings about.
+//! The file has a fixed size and is reused from the front. A frame is valid if its checksum is right and its number is
+//! higher than that of the previous frame. The database stores the number of the last frame that it contains, and a
+//! start replays the frames after that one. Writing begins at the front again once the database contains every frame. A
+//! full journal forces such a commit.
 //!
-//! A damaged frame costs only its own changes: the reading goes on at the next valid one. Opening the file overwrites
-//! what lies behind the last, so that none of it can become valid again.
+//! A damaged frame loses only its own changes, because reading resumes at the next valid frame. Opening the file zeroes
+//! everything after the last valid frame, so that no old data can become valid again.
 
 use std::{io, sync::Arc};
 
@@ -20,33 +20,33 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::{Changes, Disk, Table, Value, queue};
 
-/// Size of the file in bytes.
+/// The fixed size of the journal file, in bytes.
 pub(super) const JOURNAL_BYTES: usize = 1 << 20;
-/// An empty page of the file.
+/// One page of zeros, used to fill and wipe the journal.
 pub(super) static PAGE: [u8; 4096] = [0; 4096];
-/// A larger batch goes into the database directly.
+/// The maximum size of a journal frame. A larger batch of changes goes directly into the database.
 const FRAME_BYTES_MAX: usize = JOURNAL_BYTES / 8;
-/// Number, length and checksum.
+/// The size of a frame's header, which has the frame's number, length and checksum.
 const HEADER: usize = 20;
 
-/// A change of one key.
+/// A change of one record: its table, its key and its new value.
 pub(super) type Change = (Table, Box<[u8]>, Value);
 
-/// What was read from a journal.
+/// The result of reading a journal file.
 #[derive(Default)]
 pub(super) struct Contents {
-    /// In the order in which they were written.
+    /// The changes that the database lacks, in the order in which they were written.
     pub changes: Vec<Change>,
     pub position: Position,
-    /// How many frames that the database lacks could not be read.
+    /// The number of frames that the database lacks and that could not be read.
     pub lost: u64,
 }
 
-/// Where the next frame goes.
+/// The position in the journal at which the next frame is written.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Position {
     pub offset: usize,
-    /// Number of the last frame; 0: none yet.
+    /// The number of the last frame, or 0 if there has been none.
     pub number: u64,
 }
 
@@ -77,12 +77,12 @@ fn append(table: Table, key: &[u8], value: &Value, out: &mut Vec<u8>) {
 }
 
 fn append_bytes(bytes: &[u8], out: &mut Vec<u8>) {
-    // A length that does not fit makes no valid frame: `frame` refuses a batch long before.
+    // An oversized length never reaches the file, because `frame` rejects such a batch.
     out.extend_from_slice(&u32::try_from(bytes.len()).unwrap_or(u32::MAX).to_le_bytes());
     out.extend_from_slice(bytes);
 }
 
-/// A frame of these changes, or `None` if it would be too large.
+/// Encodes `changes` as the frame with `number`. Returns `None` if the frame would be too large.
 fn frame(number: u64, table: Table, changes: &Changes) -> Option<Vec<u8>> {
     let size: usize = changes.iter().map(|(key, value)| queue::size(key, value)).sum();
     let mut frame = Vec::with_capacity(HEADER + size.min(FRAME_BYTES_MAX));
@@ -103,7 +103,8 @@ fn frame(number: u64, table: Table, changes: &Changes) -> Option<Vec<u8>> {
     Some(frame)
 }
 
-/// Reads the valid frames from the front. Changes of frames up to number `applied` are left out.
+/// Reads the valid frames in `bytes`, the content of the journal. Frames up to the number `applied` are already in the
+/// database, so their changes are left out.
 pub(super) fn read(bytes: &[u8], applied: u64) -> Contents {
     let mut contents = Contents { position: Position { offset: 0, number: applied }, ..Contents::default() };
     let used = bytes.chunks(PAGE.len()).rposition(|page| page != PAGE).map_or(0, |last| (last + 1) * PAGE.len());
@@ -113,7 +114,7 @@ pub(super) fn read(bytes: &[u8], applied: u64) -> Contents {
         && let Some(rest) = bytes.get(at..)
     {
         let Position { offset, number: last } = contents.position;
-        // The skipped bytes have room for only so many frames.
+        // The number of frames that fit in the skipped bytes limits how high the next valid frame's number can be.
         let highest = if at == 0 { u64::MAX } else { last.saturating_add(((at - offset) / HEADER) as u64 + 1) };
         let Some((number, payload)) = read_frame(rest, highest) else {
             at += 1;
@@ -141,7 +142,8 @@ pub(super) fn read(bytes: &[u8], applied: u64) -> Contents {
     contents
 }
 
-/// Whether these bytes began with the frame of this number: either the number or all the rest is intact.
+/// Whether `bytes` start with the damaged remains of the frame `number`. That is so if either its number or all the
+/// rest of it is intact.
 fn was_frame(bytes: &[u8], number: u64) -> bool {
     bytes
         .split_first_chunk::<8>()
@@ -158,7 +160,7 @@ fn read_frame(bytes: &[u8], highest: u64) -> Option<(u64, &[u8])> {
     Some((number, read_payload(rest, number)?))
 }
 
-/// `bytes` follow the frame's number.
+/// Returns the payload of the frame `number`, or `None` if it is damaged. `bytes` start right after the frame's number.
 fn read_payload(bytes: &[u8], number: u64) -> Option<&[u8]> {
     let (length, rest) = bytes.split_first_chunk::<4>()?;
     let (checksum, rest) = rest.split_first_chunk::<8>()?;
@@ -197,7 +199,7 @@ fn read_bytes(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     rest.split_at_checked(usize::try_from(u32::from_le_bytes(*length)).ok()?)
 }
 
-/// Overwrites what lies behind the last valid frame, so that it cannot become valid again.
+/// Zeroes the journal from `offset`, the end of the last valid frame, so that no old data can become valid again.
 fn wipe_after(file: &dyn StorageBackend, offset: usize) -> io::Result<()> {
     let zeros = &PAGE;
     let mut found = PAGE;
@@ -218,21 +220,22 @@ fn wipe_after(file: &dyn StorageBackend, offset: usize) -> io::Result<()> {
     if is_changed { file.sync_data() } else { Ok(()) }
 }
 
-/// How much of a batch the journal contains.
+/// How much of a batch of changes has been written to the journal.
 #[derive(Default)]
 pub(super) struct Journaled {
-    /// The file to sync; `None` if an urgent change is not in it.
+    /// The journal file, whose sync makes the batch durable. `None` if a change could not be written to the journal, so
+    /// that a database commit is needed.
     pub file: Option<Arc<dyn StorageBackend>>,
-    /// Number of the last frame: the changes of all frames up to it have been taken from the queue.
+    /// The number of the last frame. The changes of all frames up to it have been taken from the queue.
     pub number: u64,
 }
 
-/// Urgent changes that are queued but not in the journal yet.
+/// The queued changes to silences and log entries that have not been written to the journal yet.
 #[derive(Default)]
 pub(super) struct Unwritten {
     changes: Vec<(Table, Changes)>,
     bytes: usize,
-    /// There was more than the journal holds, so only the database takes it.
+    /// Whether the changes were too large for the journal. They are then written only to the database.
     is_too_much: bool,
 }
 
@@ -251,35 +254,37 @@ impl Unwritten {
         }
     }
 
-    /// Number of batches to write.
+    /// Returns the number of frames that these changes will take, one for each write.
     pub fn len(&self) -> usize {
         self.changes.len()
     }
 }
 
-/// Writes frames. After a failure it stays closed until the database contains every change.
+/// Appends frames to the journal file. After a failure, it stays closed until the database contains every change.
 #[derive(Default)]
 pub(super) struct Journal {
     file: Option<Arc<dyn StorageBackend>>,
     position: Position,
-    /// A change that is queued is not in the file.
+    /// Whether a queued change could not be written to the journal, so that syncing the journal does not make it
+    /// durable.
     has_gap: bool,
 }
 
 impl Journal {
-    /// A journal that goes on at `position` once it is opened.
+    /// Returns a closed journal that continues at `position` once it is opened.
     pub fn at(position: Position) -> Self {
         Journal { position, ..Journal::default() }
     }
 
-    /// Ignores failures: without a journal every change goes into the database, at a higher cost.
+    /// Opens the journal file for writing. A failure is ignored, because without a journal every change goes into the
+    /// database, only at a higher cost.
     pub fn open(&mut self, disk: &dyn Disk) {
         let file = disk.open_journal().and_then(|file| wipe_after(&*file, self.position.offset).map(|()| file));
         self.file = file.ok().map(Arc::from);
     }
 
-    /// Writes the changes if there is room for them. They survive the end of the process then, but no loss of power
-    /// yet.
+    /// Appends the changes in `unwritten` if there is room for them. They then survive the end of the process, but not
+    /// yet a loss of power.
     pub fn write(&mut self, unwritten: Unwritten) {
         self.has_gap |= unwritten.is_too_much;
         for (table, changes) in unwritten.changes {
@@ -308,19 +313,21 @@ impl Journal {
         true
     }
 
-    /// Call it when all urgent changes are taken from the queue.
+    /// Returns how much of the current batch is in the journal, and begins a new batch. Call it once all changes to
+    /// silences and log entries have been taken from the queue.
     pub fn take(&mut self) -> Journaled {
         let has_gap = std::mem::take(&mut self.has_gap);
         let file = if has_gap { None } else { self.file.clone() };
         Journaled { file, number: self.position.number }
     }
 
-    /// Stops writing until the database contains every change.
+    /// Closes the journal. It is reopened when the database contains every change.
     pub fn close(&mut self) {
         self.file = None;
     }
 
-    /// The database contains all frames up to `number`. If there is no later one, writing begins at the front again.
+    /// Records that the database contains all frames up to `number`. If there is no later frame, writing begins at the
+    /// front of the file again.
     pub fn note_applied(&mut self, disk: &dyn Disk, number: u64) {
         if number != self.position.number {
             return;
@@ -400,7 +407,7 @@ mod tests {
         let taken = journal.take();
         assert!(taken.file.is_some());
 
-        // While the database writes the first, a second one comes.
+        // While the first change is being written to the database, a second one arrives.
         journal.append(Table::Log, &changes(2));
         journal.note_applied(&disk, taken.number);
         journal.append(Table::Log, &changes(3));

@@ -1,7 +1,7 @@
 //! Keeps a second process out of a data directory that has no locks, such as NFS without its lock service.
 //!
-//! The owner rewrites a small file every second. A newcomer that sees it change knows that the owner lives. No clocks
-//! are compared, since the two may run on different machines.
+//! The owner rewrites a small lease file every second. A new process that sees the file change knows that the owner is
+//! alive. No clocks are compared, since the two may run on different machines.
 
 use std::{
     fs::{self, File, TryLockError},
@@ -18,11 +18,12 @@ use redb::{StorageBackend as _, backends::FileBackend};
 use crate::base::random::Random;
 
 const RENEWAL: Duration = Duration::from_secs(1);
-/// A file that has not changed for so many renewals was left by a crash.
+/// The number of missed renewals after which a lease is stale, that is, left behind by a crash.
 const MISSED_MAX: u32 = 4;
-/// The time that the log's thread gets for its last line before the process exits.
+/// The time that the logging thread gets to write its last line before the process exits.
 const LAST_WORDS: Duration = Duration::from_millis(50);
 
+/// Ownership of a data directory, shown by a file that a thread keeps rewriting. Dropping it removes the file.
 #[derive(Debug)]
 pub(super) struct Lease {
     stop: Sender<()>,
@@ -30,7 +31,8 @@ pub(super) struct Lease {
 }
 
 impl Lease {
-    /// `None` if another process has it. After a crash this takes a few seconds.
+    /// Takes the lease file at `path`, and starts a thread that renews it. Returns `None` if another process holds the
+    /// lease. After a crash, this blocks for a few seconds until the old lease is stale.
     pub fn take(path: PathBuf) -> io::Result<Option<Self>> {
         if let Ok(seen) = fs::read(&path) {
             for _ in 0..MISSED_MAX {
@@ -79,8 +81,8 @@ impl Drop for Lease {
     }
 }
 
-/// Whether the volume of this regular file has both kinds of locks that the database takes. A lock that another process
-/// holds shows that too.
+/// Whether the volume of the regular file `file` supports both kinds of locks that the database takes. A lock that
+/// another process holds also counts as support.
 pub(super) fn can_lock(file: File) -> bool {
     if matches!(file.try_lock_shared(), Err(TryLockError::Error(_))) {
         return false;
@@ -97,11 +99,12 @@ fn renew(path: &Path, owner: &str, count: u64) {
     if is_taken(path, owner) {
         tracing::error!(component = "store", file = %path.display(), "another process has taken the data directory over; exiting");
         thread::sleep(LAST_WORDS);
-        // A clean stop would write to the other's files.
+        // A clean shutdown would write to the files of the other process.
         std::process::exit(1);
     }
 
-    // NFS shows a change to others when the file is closed. The store reports a disk that fails.
+    // The file is reopened each time, because NFS shows a change to others only on close. Errors are ignored here,
+    // because the store reports a failing disk.
     let file = File::options().write(true).create(true).truncate(false).open(path);
     let _ = file.and_then(|mut file| file.write_all(format!("{owner} {count}\n").as_bytes()));
 }

@@ -1,5 +1,5 @@
-//! A disk in memory, mainly for tests and simulations: it can fail, be full, and lose what was not synced when the
-//! power is cut.
+//! An in-memory disk, mainly for tests and simulations. It can fail, be full, and lose unsynced writes when the power
+//! is cut.
 
 use std::{collections::BTreeMap, io, sync::Arc};
 
@@ -12,33 +12,33 @@ use super::{
     journal::JOURNAL_BYTES,
 };
 
-/// A loss of power keeps or drops unsynced writes in pieces of this size, as real disks do.
+/// The size of the pieces in which a loss of power keeps or drops unsynced writes, as on a real disk.
 const SECTOR: usize = 512;
 
-/// Clones share the same disk.
+/// An in-memory [`Disk`] that can simulate write failures and a loss of power. Clones share the same disk.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryDisk(Arc<Mutex<Image>>);
 
 #[derive(Clone, Debug, Default)]
 struct Image {
-    /// The database in use, and the one that is to replace it.
+    /// Two slots for database files: the one in use, and the one that is to replace it.
     databases: [FileImage; 2],
-    /// Index of the one in use.
+    /// The index in `databases` of the database in use.
     current: usize,
     journal: FileImage,
     files: BTreeMap<String, Vec<u8>>,
-    /// Number of power losses. Files that were opened before the last one return errors.
+    /// The number of power losses so far. Files that were opened before the last one return errors.
     cycle: u64,
     failure: Option<io::ErrorKind>,
-    /// Writes that still succeed before `failure` applies.
+    /// The number of writes that still succeed before `failure` applies.
     grace: u64,
 }
 
 #[derive(Clone, Debug, Default)]
 struct FileImage {
-    /// What can be read now.
+    /// The content that a read sees now, or `None` if the file does not exist.
     bytes: Option<Vec<u8>>,
-    /// What is there after a loss of power.
+    /// The content as of the last sync, which survives a loss of power.
     synced: Option<Vec<u8>>,
     unsynced: Vec<Change>,
 }
@@ -65,13 +65,14 @@ impl MemoryDisk {
         self.0.lock()
     }
 
-    /// Another disk with the same content, as a snapshot of a volume is.
+    /// Returns an independent disk with the same content, like a snapshot of a volume.
     #[must_use]
     pub fn copy(&self) -> Self {
         MemoryDisk(Arc::new(Mutex::new(self.image().clone())))
     }
 
-    /// After `grace` more writes every write fails with this error; `None` repairs the disk.
+    /// Makes every write fail with `failure`, after `writes_before_failure` more writes have succeeded. `None` repairs
+    /// the disk.
     pub fn fail(&self, failure: Option<io::ErrorKind>, grace: u64) {
         let mut image = self.image();
         image.failure = failure;
@@ -105,7 +106,8 @@ impl MemoryDisk {
         }
     }
 
-    /// Creates the database on another disk and copies it here when it is complete.
+    /// Creates an empty database in `slot`. It is built on another disk and copied here when it is complete, so that a
+    /// failure leaves no partial file.
     fn make_database(&self, builder: &Builder, slot: usize) -> Result<(), DatabaseError> {
         let aside = MemoryDisk::new();
         builder.create_with_backend(aside.handle(Which::Database(0)))?.close()?;
@@ -122,18 +124,18 @@ impl MemoryDisk {
         builder.create_with_backend(self.handle(Which::Database(slot)))
     }
 
-    /// Overwrites the database file.
+    /// Overwrites the database file with `bytes`.
     pub fn set_database(&self, bytes: Vec<u8>) {
         *self.image().database() = FileImage::durable(bytes);
     }
 
-    /// The content of the database file, if there is one.
+    /// Returns the content of the database file, or `None` if it does not exist.
     #[must_use]
     pub fn database_bytes(&self) -> Option<Vec<u8>> {
         self.image().database().bytes.clone()
     }
 
-    /// The bytes of each file, by its path.
+    /// Returns the size in bytes of each file, by its path.
     #[must_use]
     pub fn sizes(&self) -> BTreeMap<String, usize> {
         let image = self.image();
@@ -149,7 +151,7 @@ impl MemoryDisk {
         Handle { disk: self.clone(), cycle: self.image().cycle, which }
     }
 
-    /// Overwrites a small file.
+    /// Overwrites the small file `name` with `bytes`.
     pub fn set_file(&self, name: &str, bytes: Vec<u8>) {
         self.image().files.insert(name.to_owned(), bytes);
     }
@@ -160,7 +162,7 @@ impl FileImage {
         FileImage { synced: Some(bytes.clone()), bytes: Some(bytes), unsynced: Vec::new() }
     }
 
-    /// Makes the unsynced pieces durable that `survives` picks, and drops the others.
+    /// Simulates a loss of power: keeps the unsynced pieces that `survives` picks, and drops the others.
     fn settle(&mut self, survives: &mut impl FnMut() -> bool) {
         if self.bytes.is_none() {
             return;
@@ -237,7 +239,7 @@ fn offset_of(offset: u64) -> io::Result<usize> {
     usize::try_from(offset).map_err(io::Error::other)
 }
 
-/// One opened file.
+/// An open file on a [`MemoryDisk`].
 #[derive(Debug)]
 struct Handle {
     disk: MemoryDisk,

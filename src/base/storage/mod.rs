@@ -1,15 +1,16 @@
-//! Makes silences, the notification log and alerts survive a restart.
+//! Persists silences, the notification log and alerts, so that they survive a restart.
 //!
-//! Their modules keep them in memory and send every change here, where it waits in one bounded queue. A record that
-//! changes twice before it is written costs one write. One writer takes changes from the queue, so that callers wait
-//! for the disk only if they await [`Durable`]:
+//! The modules that own these records keep them in memory and send every change here, where it waits in one bounded
+//! queue. A record that changes twice before it is written costs one write. One writer takes changes from the queue, so
+//! callers wait for the disk only if they await [`Durable`]:
 //!
-//! - Silences and log entries are appended to a short [`JOURNAL`] first. Syncing it costs a third of a transaction.
-//! - Alerts follow a moment later. A few go into the journal too. Many go into the redb file [`DATABASE`] in one
-//!   transaction, together with all that is only in the journal.
+//! - Silences and log entries are *urgent*. They are first appended to a short write-ahead log, the [`JOURNAL`].
+//!   Syncing it costs a third of a database transaction.
+//! - Alerts follow a moment later. If there are few, they go into the journal too. If there are many, they go into the
+//!   redb file [`DATABASE`] in one transaction, together with everything that is only in the journal.
 //!
-//! When a commit fails (disk full, read-only, broken) the store is degraded: callers get the reason, the records stay
-//! queued, and the writer reopens the file and tries again until it works.
+//! When a commit fails, because the disk is full, read-only or broken, the store is *degraded*: callers get the reason,
+//! the records stay queued, and the writer reopens the file and retries until it succeeds.
 //!
 //! [`snapshot`] has the format of the files that Alertmanager reads. This module handles keys and bytes, and does not
 //! know what the records mean.
@@ -55,7 +56,7 @@ use writer::Shared;
 
 use crate::base::{clock::Clock, metrics::Metrics};
 
-/// Silences and log entries are written at once, alerts a little later.
+/// A table of the store. Changes to silences and log entries are written at once, and changes to alerts a little later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Table {
     Silences,
@@ -71,9 +72,9 @@ impl Table {
     }
 }
 
-/// A record that the writer encodes when it writes it, so that its newest state is stored.
+/// A record that is encoded only when the writer gets to it, so that its newest state is stored.
 pub trait Record: Send + Sync {
-    /// Appends the bytes to be stored.
+    /// Appends the encoded record to `out`.
     fn encode(&self, out: &mut Vec<u8>);
 }
 
@@ -81,7 +82,7 @@ pub trait Record: Send + Sync {
 #[derive(Clone)]
 pub enum Value {
     Bytes(Box<[u8]>),
-    /// Encoded by the writer.
+    /// A record that the writer encodes when it writes it.
     Record(Arc<dyn Record>),
     Deleted,
 }
@@ -96,29 +97,29 @@ impl fmt::Debug for Value {
     }
 }
 
-/// Keys with their new values, of one table.
+/// A list of changes to one table: each key with its new value.
 pub type Changes = Vec<(Box<[u8]>, Value)>;
 
-/// How long a start waits for a database that is in use. After `kubectl delete --force` the old process is still
-/// ending.
+/// How long a start waits for a database that another process has open. After `kubectl delete --force`, the old process
+/// may still be shutting down.
 const LOCK_WAIT: Duration = Duration::from_secs(10);
 const LOCK_POLL: Duration = Duration::from_millis(100);
 
-/// Keys with their values as they are on disk.
+/// The keys and values of a table, as they are stored on disk.
 pub type Records = Vec<(Vec<u8>, Vec<u8>)>;
 
-/// Gets the key and the value of a record that is loaded.
+/// A callback that receives the key and the value of each record that is loaded.
 pub type Take<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), OpenError>;
 
-/// Returns the whole content of a table from memory, in case the file has to be rebuilt.
+/// A callback that returns the whole content of a table from memory, for when the table has to be rewritten on disk.
 pub type Source = Box<dyn Fn() -> Changes + Send + Sync>;
 
-/// How the writer runs.
+/// Whether the store's writer runs on a thread or as a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriterMode {
-    /// On its own thread, since a disk blocks. The server uses this.
+    /// The writer has its own thread, since disk I/O blocks. The server uses this mode.
     Thread,
-    /// As a task of the current runtime: deterministic, for simulations and tests.
+    /// The writer is a task of the current runtime. This mode is deterministic, for simulations and tests.
     Task,
 }
 
@@ -135,7 +136,7 @@ pub enum OpenError {
     Read { path: String, source: io::Error },
 }
 
-/// Why a change is not on disk. It is still in memory, and is written as soon as that is possible again.
+/// Why a change is not on disk. The change is still in memory, and is written as soon as the disk works again.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum WriteError {
     #[error("{0}")]
@@ -148,7 +149,8 @@ pub enum WriteError {
     Closed,
 }
 
-/// Resolves when the changes are on disk, or with the reason why they are not (yet). May be dropped.
+/// A future that resolves when the changes of a write are on disk, or with the reason why they are not yet. Dropping it
+/// does not cancel the write.
 #[must_use = "await it, or drop it on purpose"]
 pub struct Durable(oneshot::Receiver<Result<(), WriteError>>);
 
@@ -165,10 +167,10 @@ impl Durable {
         durable
     }
 
-    /// Like awaiting it, but with an error after `limit`, since a disk can hang.
+    /// Waits until the changes are on disk, but for at most `limit`, since a disk can hang.
     ///
     /// # Errors
-    /// Why the changes are not on disk.
+    /// Fails if the write fails, and with [`WriteError::Slow`] if it takes longer than `limit`.
     pub async fn within(self, limit: Duration) -> Result<(), WriteError> {
         tokio::time::timeout(limit, self).await.unwrap_or(Err(WriteError::Slow(limit)))
     }
@@ -182,8 +184,8 @@ impl Future for Durable {
     }
 }
 
-/// A handle to the store; clones share it. When the last one is dropped the writer stops and drops what is queued: call
-/// [`Store::close`] first.
+/// A handle to the store, which clones share. When the last handle is dropped, the writer stops and discards the queued
+/// changes, so call [`Store::close`] first.
 #[derive(Clone)]
 pub struct Store(Arc<Handle>);
 
@@ -200,11 +202,12 @@ impl Drop for Handle {
 
 impl Store {
     /// Opens or creates the database in the directory `path`, which is created with its parents if missing. Must be
-    /// called inside a tokio runtime. Blocks for some seconds while another process has the file.
+    /// called inside a tokio runtime. Blocks for some seconds while another process has the database open.
     ///
     /// # Errors
-    /// When the directory cannot be created, or another process has the file. A file that is damaged, or can be read
-    /// but not written (full or broken disk, read-only file system) is no error: the store starts degraded.
+    /// Fails if the directory cannot be created, if the database cannot be read, or if another process keeps it open. A
+    /// database that is damaged, or can be read but not written (full or broken disk, read-only file system), is not an
+    /// error: the store then starts degraded.
     pub fn open(path: &Path, metrics: Arc<Metrics>) -> Result<Store, OpenError> {
         Store::open_within(path, &metrics, LOCK_WAIT)
     }
@@ -233,10 +236,11 @@ impl Store {
         }
     }
 
-    /// The same on any disk.
+    /// Opens or creates the store on `disk`. Unlike [`Store::open`], it does not wait for another process to close the
+    /// database.
     ///
     /// # Errors
-    /// As [`Store::open`].
+    /// Fails if the database cannot be read, or if another process has it open.
     pub fn on(disk: Arc<dyn Disk>, metrics: Arc<Metrics>, mode: WriterMode) -> Result<Store, OpenError> {
         let times_at_start =
             [DATABASE, JOURNAL].into_iter().filter_map(|name| disk.times(name)).reduce(FileTimes::span);
@@ -244,44 +248,45 @@ impl Store {
         Ok(Store(Arc::new(Handle { shared, times_at_start })))
     }
 
-    /// When the store's files were created, and when an earlier process last wrote to them. See [`Disk::times`].
+    /// Returns when the store's files were created, and when an earlier process last wrote to them. Returns `None` if
+    /// that is unknown, as for [`Disk::times`].
     #[must_use]
     pub fn times_at_start(&self) -> Option<FileTimes> {
         self.0.times_at_start
     }
 
-    /// A store on a disk in memory, for tests.
+    /// Opens a store on a new in-memory disk, for tests.
     ///
     /// # Errors
-    /// None in practice.
+    /// Does not fail in practice.
     pub fn in_memory(metrics: Arc<Metrics>) -> Result<Store, OpenError> {
         Store::on(Arc::new(MemoryDisk::new()), metrics, WriterMode::Task)
     }
 
-    /// Queues changes of one table; they are committed together.
+    /// Queues `changes` to `table`, which are committed together. The result resolves when they are on disk.
     pub fn write(&self, table: Table, changes: Changes) -> Durable {
         self.0.shared.write(table, changes)
     }
 
-    /// Like [`Store::write`] for callers that do not need the result.
+    /// Like [`Store::write`], for callers that do not need to know when the changes are on disk.
     pub fn write_unwatched(&self, table: Table, changes: Changes) {
         self.0.shared.write_unwatched(table, changes);
     }
 
-    /// Queues one change.
+    /// Queues a write of `value` under `key`.
     pub fn put(&self, table: Table, key: impl Into<Box<[u8]>>, value: Vec<u8>) -> Durable {
         self.write(table, vec![(key.into(), Value::Bytes(value.into()))])
     }
 
-    /// Queues a deletion.
+    /// Queues the deletion of `key`.
     pub fn delete(&self, table: Table, key: impl Into<Box<[u8]>>) -> Durable {
         self.write(table, vec![(key.into(), Value::Deleted)])
     }
 
-    /// All records of a table that are on disk, sorted by key.
+    /// Returns all records of `table` that are on disk, sorted by key.
     ///
     /// # Errors
-    /// When the disk fails.
+    /// Fails if the disk cannot be read.
     pub fn load(&self, table: Table) -> Result<Records, OpenError> {
         let mut records = BTreeMap::new();
         self.load_each(table, &mut |key, value| {
@@ -291,32 +296,36 @@ impl Store {
         Ok(records.into_iter().collect())
     }
 
-    /// The same one by one, so that a table need not fit into memory. `take` must not wait for the disk.
+    /// Passes the stored records of `table` to `take` one by one, so that the table need not fit into memory. `take`
+    /// must not wait for the disk.
     ///
     /// # Errors
-    /// When the disk fails, or the first of `take`.
+    /// Fails if the disk cannot be read, or with the first error of `take`.
     pub fn load_each(&self, table: Table, take: Take<'_>) -> Result<(), OpenError> {
         self.0.shared.load(table, take)
     }
 
-    /// Has the file made smaller, after the changes that are queued, if most of it is free.
+    /// Asks the writer to compact the database file if most of it is free space. That happens after the queued changes
+    /// are written.
     pub fn shrink(&self) {
         self.0.shared.shrink();
     }
 
-    /// Logs that this file of the storage path is damaged, and what it has lost.
+    /// Logs and remembers that the file `name` in the storage path is damaged. `loss` describes the data that was lost.
     pub fn report_damage(&self, name: &str, loss: String) {
         self.0.shared.reports.add(self.disk().path_of(name), loss);
     }
 
-    /// The path of each file that was found damaged, with what it has lost.
+    /// Returns the path of each file that was found damaged, with a description of the lost data.
     #[must_use]
     pub fn damage(&self) -> Vec<(String, String)> {
         self.0.shared.reports.all()
     }
 
-    /// The readable records of a snapshot file that are not `stored`. A damaged file is reported, and copied, since the
-    /// next maintenance replaces it.
+    /// Decodes the readable records in `bytes`, the content of the snapshot file `name`, and converts each with `read`.
+    /// Records that are already in `stored` are skipped.
+    ///
+    /// A damaged file is reported. It is also copied, since the next maintenance replaces it.
     pub fn salvage<M: prost::Message + Default, T>(
         &self,
         name: &str,
@@ -340,7 +349,8 @@ impl Store {
         Salvaged { records, is_whole: errors.is_empty() }
     }
 
-    /// Copies a damaged file, and returns the words that say where it is.
+    /// Saves a copy of the damaged file `name`. Returns a phrase for the log that says where the copy is, or why there
+    /// is none.
     fn keep_copy(&self, name: &str, bytes: &[u8]) -> String {
         let has_other =
             |name: &str| self.disk().read(name).is_ok_and(|other| other.is_some_and(|other| other != bytes));
@@ -352,33 +362,34 @@ impl Store {
         }
     }
 
-    /// Sets where the whole content of a table comes from if the file has to be rebuilt.
+    /// Sets the callback that supplies the whole content of `table` if the table has to be rewritten from memory.
     pub fn set_source(&self, table: Table, source: Source) {
         self.0.shared.set_source(table, source);
     }
 
-    /// Resolves when everything that is queued now, alerts included, is on disk.
+    /// Writes everything that is queued now, alerts included, without the usual delay. The result resolves when it is
+    /// on disk.
     pub fn flush(&self) -> Durable {
         self.0.shared.flush()
     }
 
-    /// Writes what is queued and closes the file, so that the next start need not repair it.
+    /// Writes the queued changes and closes the database, so that the next start need not repair it.
     ///
     /// # Errors
-    /// When what is queued cannot be written.
+    /// Fails if the queued changes cannot be written.
     pub async fn close(&self) -> Result<(), WriteError> {
         let result = self.flush().await;
         self.0.shared.close();
         result
     }
 
-    /// Whether writes fail at the moment.
+    /// Whether writes to the disk are currently failing.
     #[must_use]
     pub fn is_degraded(&self) -> bool {
         self.0.shared.is_degraded()
     }
 
-    /// The disk, for snapshot files.
+    /// Returns the disk, so that callers can read and write other files, such as snapshots.
     #[must_use]
     pub fn disk(&self) -> &Arc<dyn Disk> {
         self.0.shared.disk()

@@ -1,5 +1,5 @@
-//! A database file that is only read: what redb writes to it stays in memory. So a damaged or read-only file of any
-//! size can be opened, repaired and loaded.
+//! A copy-on-write view of a database file: the file is only read, and what redb writes stays in memory. So a damaged
+//! or read-only file of any size can be opened, repaired and loaded.
 
 use std::{collections::BTreeMap, fmt, io};
 
@@ -9,7 +9,7 @@ use redb::StorageBackend;
 const PAGE_BYTES: usize = 4096;
 const PAGE: u64 = PAGE_BYTES as u64;
 
-/// Fills the buffer from this offset of the file.
+/// A callback that fills a buffer with the file's content at an offset.
 type ReadAt = Box<dyn Fn(u64, &mut [u8]) -> io::Result<()> + Send + Sync>;
 
 pub struct Overlay {
@@ -19,9 +19,10 @@ pub struct Overlay {
 
 struct State {
     len: u64,
-    /// How much of the file still counts. What follows reads as zeros.
+    /// The number of bytes of the underlying file that are still visible after truncations. Anything beyond reads as
+    /// zeros.
     file_len: u64,
-    /// By offset.
+    /// The pages that were written, by their offset.
     written: BTreeMap<u64, Box<[u8; PAGE_BYTES]>>,
 }
 
@@ -60,7 +61,8 @@ fn within_page(bytes: u64) -> usize {
     usize::try_from(bytes).map_or(PAGE_BYTES, |bytes| bytes.min(PAGE_BYTES))
 }
 
-/// For each page that a range touches: its start, and the range's part in the page and in the caller's buffer.
+/// Splits the `length` bytes at `offset` into pages. For each page, yields its start offset, the affected range within
+/// the page, and the matching range in the caller's buffer.
 fn pieces(offset: u64, length: usize) -> impl Iterator<Item = (u64, std::ops::Range<usize>, std::ops::Range<usize>)> {
     let mut done = 0;
     std::iter::from_fn(move || {

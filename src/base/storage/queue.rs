@@ -1,4 +1,6 @@
-//! Changes that wait to be written: bounded, at most one for each key. Does no I/O.
+//! The bounded queue of changes that wait to be written, with at most one change per key. No I/O.
+//!
+//! Changes to silences and log entries are *urgent*. Changes to alerts are written *later*.
 
 use std::collections::{BTreeMap, HashMap, hash_map::Entry};
 
@@ -10,12 +12,13 @@ use super::{
 };
 use crate::base::shrink::shrink;
 
-/// Limit of the queue in bytes. It is reached only while the disk fails. A table that loses a change then is rewritten
-/// from memory when the disk works again.
+/// The maximum size of the queue in bytes, which is reached only while the disk fails. A table that then loses a change
+/// is rewritten from memory when the disk works again.
 const BYTES_MAX: usize = 64 << 20;
-/// Memory that a queued record takes beside its bytes.
+/// The estimated memory that a queued change takes in addition to its key and value.
 const RECORD_OVERHEAD: usize = 96;
-/// Alerts in one transaction. This limits how long a silence waits for them.
+/// The maximum number of alerts in one transaction. This limits how long the write of a silence has to wait behind
+/// alerts.
 const LATER_BATCH_MAX: usize = 4_096;
 
 pub(super) type Waiter = oneshot::Sender<Result<(), WriteError>>;
@@ -23,12 +26,12 @@ pub(super) type Waiter = oneshot::Sender<Result<(), WriteError>>;
 /// The changes of one transaction.
 #[derive(Default)]
 pub(super) struct Batch {
-    /// Sorted by table and key.
+    /// The changed records, sorted by table and key.
     pub changes: Vec<(Table, Box<[u8]>, Value)>,
-    /// Tables to be rewritten from their source.
+    /// The tables that have lost changes, and have to be rewritten entirely from memory.
     pub stale: Vec<Table>,
     pub waiters: Vec<Waiter>,
-    /// The urgent changes that are not in the journal yet.
+    /// The changes to silences and log entries that are not in the journal yet.
     pub unwritten: Unwritten,
     pub journaled: Journaled,
 }
@@ -36,12 +39,12 @@ pub(super) struct Batch {
 #[derive(Default)]
 pub(super) struct Queue {
     urgent: HashMap<(Table, Box<[u8]>), Value>,
-    /// Sorted by key, so that a part of it changes few pages of the database.
+    /// The changes to alerts. They are sorted by key, so that a partial batch changes few pages of the database.
     later: BTreeMap<Box<[u8]>, Value>,
     bytes: usize,
     stale: Vec<Table>,
     waiters: Vec<Waiter>,
-    /// Those that wait for `later` too.
+    /// The callers that wait until everything is written, including the alerts.
     flushers: Vec<Waiter>,
 }
 
@@ -62,8 +65,8 @@ impl Queue {
         self.urgent.len() + self.later.len()
     }
 
-    /// Queues changes; a later one of a key replaces an earlier one. Returns how many were dropped because the queue is
-    /// full: their table is stale from then on.
+    /// Queues `changes`. A later change of a key replaces an earlier one. Returns the number of changes that were
+    /// dropped because the queue is full, in which case `table` is marked to be rewritten from memory.
     pub fn put(&mut self, table: Table, changes: Changes) -> usize {
         let mut refused = 0;
         for (key, value) in changes {
@@ -112,8 +115,8 @@ impl Queue {
         waiters
     }
 
-    /// The next transaction: urgent changes, and with `later` also alerts (up to [`LATER_BATCH_MAX`], or all if a flush
-    /// is waited for).
+    /// Takes the changes for the next transaction: all silences and log entries, and with `later` also alerts. At most
+    /// [`LATER_BATCH_MAX`] alerts are taken, unless a caller waits for all of them.
     pub fn take(&mut self, later: bool) -> Batch {
         let mut batch = Batch { waiters: std::mem::take(&mut self.waiters), ..Batch::default() };
         batch.changes.extend(self.urgent.drain().map(|((table, key), value)| (table, key, value)));
@@ -145,7 +148,7 @@ impl Queue {
         batch.changes.extend(taken.into_iter().map(|(key, value)| (Table::Alerts, key, value)));
     }
 
-    /// Puts back a batch that could not be written. Newer changes of a key stay.
+    /// Puts back a batch that could not be written. If a key has changed again meanwhile, the newer change is kept.
     pub fn put_back(&mut self, batch: Batch) {
         for table in batch.stale {
             self.mark_stale(table);

@@ -17,17 +17,18 @@ use crate::base::tasks::vital;
 
 type Answer = (Vec<Waiter>, Result<(), WriteError>);
 
-/// The side of the writer.
+/// The handle through which the writer's thread passes the results of writes to the waiting tasks.
 pub(super) struct Replies {
     sender: UnixStream,
     answers: Arc<Mutex<Vec<Answer>>>,
 }
 
 impl Replies {
-    /// Starts the task in the current runtime. It ends when this is dropped.
+    /// Starts the task that wakes the waiting callers, in the current runtime. It ends when the returned handle is
+    /// dropped.
     ///
     /// # Errors
-    /// When the process has no file descriptor left.
+    /// Fails if the process has no file descriptor left.
     pub fn start() -> io::Result<Self> {
         let (sender, receiver) = UnixStream::pair()?;
         sender.set_nonblocking(true)?;

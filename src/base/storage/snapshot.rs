@@ -1,5 +1,5 @@
-//! The framing of Alertmanager's snapshot files: records one after the other, each with its length before it
-//! as an unsigned varint. No header, no checksum; an empty file holds nothing (tests/alertmanager/cluster.md).
+//! The framing of Alertmanager's snapshot files: a sequence of records, each preceded by its length as an unsigned
+//! varint. There is no header and no checksum, and an empty file has no records (tests/alertmanager/cluster.md).
 
 use std::{
     collections::HashSet,
@@ -9,7 +9,7 @@ use std::{
 use prost::Message;
 use xxhash_rust::xxh64::xxh64;
 
-/// Alertmanager does not start on a file with a larger record.
+/// The maximum size of a record in a snapshot file. Alertmanager refuses to start on a file with a larger record.
 pub const RECORD_BYTES_MAX: usize = 4 << 20;
 
 /// Why a snapshot cannot be read. The texts are Alertmanager's.
@@ -23,15 +23,16 @@ pub enum SnapshotError {
     Decode(String),
 }
 
-/// Reads all records of a file.
+/// Decodes all records in `bytes`, the content of a snapshot file.
 ///
 /// # Errors
-/// When a record is cut off or cannot be decoded.
+/// Fails if a record is truncated or cannot be decoded.
 pub fn decode<M: Message + Default>(bytes: &[u8]) -> Result<Vec<M>, SnapshotError> {
     records(bytes, &Stored::default()).collect()
 }
 
-/// The records that were loaded from the store. The snapshot file usually has the same.
+/// The hashes of the records that were loaded from the store. The snapshot file usually has the same records, which
+/// then need not be decoded again.
 #[derive(Debug, Default)]
 pub struct Stored(HashSet<u64>);
 
@@ -41,13 +42,14 @@ impl Stored {
     }
 }
 
-/// What could be read of a file.
+/// The records that could be read from a snapshot file. `is_whole` says whether all of the file was readable.
 pub struct Salvaged<T> {
     pub records: Vec<T>,
     pub is_whole: bool,
 }
 
-/// The records that are not `stored`. One that is cut off is the last.
+/// Decodes the records in `bytes`, and skips those that are in `stored`. A truncated record yields an error and ends
+/// the iteration.
 pub(super) fn records<M: Message + Default>(
     mut bytes: &[u8],
     stored: &Stored,
@@ -70,10 +72,11 @@ pub(super) fn records<M: Message + Default>(
     new.map(|record| M::decode(record?).map_err(|error| SnapshotError::Decode(error.to_string())))
 }
 
-/// Writes one record, unless it is larger than [`RECORD_BYTES_MAX`]; `buffer` is scratch space.
+/// Writes `record` with its length to `out`. A record larger than [`RECORD_BYTES_MAX`] is skipped with a warning.
+/// `buffer` is scratch space.
 ///
 /// # Errors
-/// Those of `out`.
+/// Fails if writing to `out` fails.
 pub fn encode(record: &impl Message, buffer: &mut Vec<u8>, out: &mut dyn Write) -> io::Result<()> {
     let bytes = record.encoded_len();
     if bytes > RECORD_BYTES_MAX {

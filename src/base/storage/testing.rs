@@ -7,7 +7,7 @@ use crate::base::{
     metrics::{BuildInfo, Metrics, MetricsOptions},
 };
 
-/// Metrics with default options.
+/// Returns a new set of metrics with default options.
 pub(crate) fn metrics() -> Arc<Metrics> {
     let build = BuildInfo {
         version: "",

@@ -1,4 +1,4 @@
-//! The store on a disk that loses unsynced writes, fills up, fails and recovers.
+//! Tests of the store on a disk that loses unsynced writes, fills up, fails and recovers.
 
 use std::{collections::BTreeMap, io::ErrorKind, sync::Mutex};
 
@@ -52,7 +52,7 @@ async fn the_file_shrinks_when_most_records_are_gone() {
     assert_eq!(content(&store, Table::Alerts).len(), 6);
 }
 
-/// `kill -9` ends the process, not the system: what was written reaches the disk without a sync.
+/// `kill -9` ends the process but not the operating system, so written data reaches the disk even without a sync.
 #[tokio::test(start_paused = true)]
 async fn a_log_entry_survives_the_process_before_it_is_synced() {
     let disk = MemoryDisk::new();
@@ -74,14 +74,14 @@ async fn alerts_are_written_after_a_delay() {
     assert_eq!(content(&store, Table::Alerts), one(1, &[1]));
 }
 
-/// What the program has in memory, by table and key.
+/// A model of the records that the program has in memory, by table and key.
 #[derive(Clone, Default)]
 struct Memory(Arc<Mutex<Values>>);
 
 type Values = BTreeMap<(Table, Vec<u8>), Vec<u8>>;
 
 impl Memory {
-    /// As after a start: holds the store's content, and is the source to rebuild it from.
+    /// Loads the content of `store` as a start does, and registers itself as the source from which tables are rebuilt.
     fn of(store: &Store) -> Self {
         let memory = Memory::default();
         for table in Table::ALL {
@@ -109,8 +109,8 @@ impl Memory {
     }
 }
 
-/// Cuts the power at random moments of a random load: an acknowledged change is there afterwards, any other one is
-/// there whole or not at all. Each sector that was not synced survives by chance.
+/// Cuts the power at random moments of a random load. An acknowledged change must be there afterwards, and any other
+/// change must be there whole or not at all. Each sector that was not synced survives by chance.
 #[tokio::test(start_paused = true)]
 async fn nothing_acknowledged_is_lost_when_the_power_goes_at_any_moment() {
     let seeds = crate::base::random::count_from("CARILLON_SEEDS", 10);
@@ -128,7 +128,7 @@ async fn nothing_acknowledged_is_lost_when_the_power_goes_at_any_moment() {
             disk.fail(Some(ErrorKind::Other), random.next_u64() % 60);
             load((&store, &memory), &random, &mut acknowledged).await;
 
-            // In some lives the disk recovers for a while first.
+            // In some runs, the disk recovers for a while first.
             if random.next_u64().is_multiple_of(2) {
                 disk.fail(None, 0);
                 tokio::time::sleep(std::time::Duration::from_secs(random.next_u64() % 8)).await;
@@ -155,7 +155,7 @@ async fn load(
         for _ in 0..=random.next_u64() % 4 {
             let table = Table::ALL[usize::try_from(random.next_u64() % 3).unwrap()];
             let key = key(random.next_u64() % 12);
-            // Small ones go through the journal, many of the large ones past it.
+            // Small values go through the journal, and many of the large ones bypass it.
             let size = if random.next_u64().is_multiple_of(8) { 200_000 } else { 3000 };
             let size = usize::try_from(random.next_u64() % size).unwrap();
             let byte = u8::try_from(random.next_u64() % 256).unwrap();
@@ -238,7 +238,7 @@ async fn a_file_damaged_while_the_server_runs_is_renamed_and_rebuilt_from_memory
     assert!(disk.read("carillon.redb.damaged").unwrap().is_some());
 }
 
-/// The bytes of a database that was written in several transactions and closed.
+/// Returns the bytes of a database that was written in several transactions and closed.
 async fn database() -> Vec<u8> {
     let disk = MemoryDisk::new();
     let store = open(&disk).unwrap();
@@ -253,7 +253,7 @@ async fn database() -> Vec<u8> {
     disk.database_bytes().unwrap()
 }
 
-/// One wrong byte at a time, in a part of the file where some of them break writing but not reading.
+/// Corrupts one byte at a time, in a part of the file where some bytes break writing but not reading.
 #[tokio::test(start_paused = true)]
 async fn a_file_that_can_be_read_but_not_changed_is_rebuilt() {
     let whole = database().await;
@@ -295,7 +295,7 @@ async fn a_file_that_can_be_read_but_not_changed_is_rebuilt() {
     assert!(rebuilt > 0, "another version of redb has other bytes there");
 }
 
-/// One wrong byte at a time, everywhere.
+/// Corrupts one byte at a time, across the whole file.
 #[tokio::test(start_paused = true)]
 async fn a_corrupt_file_is_noticed_at_the_start_and_rebuilt() {
     let whole = database().await;
@@ -362,7 +362,7 @@ async fn a_disk_that_cannot_be_written_at_start_is_read_and_written_later() {
     let store = open(&disk).unwrap();
     store.put(Table::Log, key(1), vec![1]).await.unwrap();
 
-    // Not closed, so that the file has to be repaired, which needs writing.
+    // The store is not closed, so the next start has to repair the file, which needs a write.
     drop(store);
     disk.lose_power(|| true);
     disk.fail(Some(ErrorKind::StorageFull), 0);
@@ -386,7 +386,7 @@ async fn a_first_start_works_without_a_disk_and_writes_later() {
     assert!(store.put(Table::Silences, key(1), vec![1]).await.is_err());
 
     disk.fail(None, 0);
-    // A silence brings the next attempt forward.
+    // Writing a silence makes the writer retry at once.
     store.put(Table::Silences, key(2), vec![2]).await.unwrap();
     assert!(!store.is_degraded());
 
@@ -515,7 +515,7 @@ async fn a_start_waits_for_a_process_that_is_ending() {
     ending.join().unwrap();
 }
 
-/// A file system that is frozen for a backup.
+/// Simulates a file system that is frozen for a backup.
 #[tokio::test]
 async fn callers_do_not_wait_for_a_disk_that_hangs() {
     let disk = MemoryDisk::new();

@@ -4,7 +4,7 @@ use prost_types::Timestamp;
 
 use crate::base::clock::Time;
 
-/// Exact for every time that a [`Time`] can hold.
+/// Converts `at` to a protobuf timestamp. The conversion is exact, except during a leap second.
 #[must_use]
 pub fn from_time(at: Time) -> Timestamp {
     // chrono shows a leap second as more than 999,999,999 nanoseconds, which protobuf does not allow.
@@ -12,7 +12,8 @@ pub fn from_time(at: Time) -> Timestamp {
     Timestamp { seconds: at.timestamp(), nanos: i32::try_from(nanos).unwrap_or(0) }
 }
 
-/// A missing timestamp is 1970, as in protobuf's own libraries. One out of range becomes the nearest valid time.
+/// Converts a protobuf timestamp to a [`Time`]. A missing timestamp becomes 1970, as in protobuf's own libraries, and
+/// one that is out of range becomes the nearest valid time.
 #[must_use]
 pub fn to_time(timestamp: Option<&Timestamp>) -> Time {
     let Some(Timestamp { seconds, nanos }) = timestamp else { return Time::UNIX_EPOCH };

@@ -1,4 +1,5 @@
-//! A storage path that is read as at a start, but neither changed nor locked: what is written is forgotten.
+//! A disk for dry runs. It reads a storage path as a start would, but neither changes nor locks it: all writes are
+//! discarded.
 
 use std::{io, path::Path};
 
@@ -9,8 +10,10 @@ use super::{Directory, Disk, FileTimes, OpenError, Overlay, SmallFiles, disk::Fi
 pub struct Untouched(Directory);
 
 impl Untouched {
+    /// Opens the storage path `path` without creating, changing or locking it.
+    ///
     /// # Errors
-    /// Those of [`Directory::create`].
+    /// Fails in the same cases as [`Directory::create`].
     pub fn new(path: &Path) -> Result<Self, OpenError> {
         Directory::uncreated(path).map(Untouched)
     }

@@ -1,7 +1,7 @@
 //! A database file whose writes are buffered until the next sync.
 //!
-//! redb writes single pages in no order, and each write costs the file system more than copying the page does. Sorted
-//! and joined they become a few long writes.
+//! redb writes single pages in no particular order, and each write costs the file system more than copying the page
+//! does. Sorting and joining them leaves a few long writes.
 
 use std::{
     collections::BTreeMap,
@@ -16,23 +16,23 @@ use redb::{BackendError, StorageBackend, backends::FileBackend};
 
 use super::disk::FailedSync;
 
-/// Size of the buffer in bytes.
+/// The maximum number of buffered bytes. A write that exceeds it flushes the buffer first.
 const BUFFER_BYTES_MAX: usize = 1 << 20;
-/// Parts that one system call writes.
+/// The maximum number of buffered writes that are joined into one system call.
 const PARTS_MAX: usize = 256;
 
 #[derive(Debug)]
 pub(super) struct WriteBuffer {
-    /// For its locks, reads and syncs.
+    /// redb's own backend for the file, which handles locks, reads and syncs.
     file: FileBackend,
     writes: File,
     buffered: Mutex<Buffered>,
 }
 
-/// Writes that are not in the file yet. They do not overlap.
+/// The writes that are not in the file yet. They do not overlap.
 #[derive(Debug, Default)]
 struct Buffered {
-    /// By offset in the file: where the data starts in `bytes`, and its length.
+    /// The buffered writes by their offset in the file, each as its start in `bytes` and its length.
     parts: BTreeMap<u64, (usize, usize)>,
     bytes: Vec<u8>,
 }
@@ -88,7 +88,7 @@ impl Buffered {
     }
 }
 
-/// Writes adjacent parts.
+/// Writes the buffers in `run` one after the other to `file` at the offset `start`, usually in one system call.
 fn write_run(file: &File, run: &[IoSlice<'_>], start: u64) -> io::Result<()> {
     if run.is_empty() {
         return Ok(());
@@ -170,7 +170,8 @@ impl StorageBackend for WriteBuffer {
     }
 }
 
-/// Returns `free` on a volume that has no locks, such as NFS without its lock service. Alertmanager takes none.
+/// Passes on the result `locking`, but returns `free` instead of an error if the volume has no locks, such as NFS
+/// without its lock service. Alertmanager takes no locks, so it runs on such volumes too.
 fn without_locks<T>(locking: Result<T, BackendError>, free: T) -> Result<T, BackendError> {
     use rustix::io::Errno;
     static WARNING: std::sync::Once = std::sync::Once::new();

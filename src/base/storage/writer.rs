@@ -1,5 +1,5 @@
-//! The writer: takes changes from the queue, makes them durable, reports the result to the waiters, and tries again
-//! after a failure.
+//! The store's writer: takes changes from the queue, makes them durable, reports the result to the waiting callers, and
+//! retries after a failure.
 
 use std::{sync::Arc, time::Duration};
 
@@ -20,14 +20,16 @@ use crate::base::{
     tasks::{Vital, vital},
 };
 
-/// How long alerts wait for others, to share a transaction.
+/// How long changes to alerts are delayed, so that several share one transaction.
 const ALERTS_DELAY: Duration = Duration::from_millis(100);
-/// So many alerts go into the journal, where they cost a page or two. More are worth a transaction of their own.
+/// The maximum number of alerts in a batch that goes into the journal, where they cost a page or two. More are worth a
+/// database transaction.
 const JOURNALED_ALERTS_MAX: usize = 32;
-/// How long log entries wait for others, to share a sync of the journal. They survive the end of the process by then.
-/// After a loss of power, notifications of the last moments may be sent again.
+/// How long the journal's sync is delayed after a log entry, so that several entries share one sync. The entries are
+/// already written by then, and survive the end of the process. After a loss of power, the notifications of the last
+/// moments may be sent again.
 const LOG_DELAY: Duration = Duration::from_millis(10);
-/// Time between attempts while the disk fails: doubles from the minimum to the maximum.
+/// The first wait between two attempts while the disk fails. The wait doubles up to `RETRY_MAX`.
 const RETRY_MIN: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(5);
 
@@ -35,11 +37,11 @@ pub(super) struct Shared {
     state: Mutex<State>,
     /// Wakes the writer's thread.
     wake: Condvar,
-    /// Starts the delay after which alerts or a retry are due.
+    /// Tells the timer task to start the delay after which the alerts are written, or a failed write is retried.
     start_timer: Notify,
-    /// Ends that delay at once.
+    /// Tells the timer task to end its delay at once.
     skip_delay: Notify,
-    /// Closed while the store is degraded.
+    /// The write-ahead journal. It is closed while writes to the disk fail.
     journal: Mutex<Journal>,
     engine: Mutex<Engine>,
     sources: Mutex<Sources>,
@@ -47,7 +49,8 @@ pub(super) struct Shared {
     pub reports: Arc<Reports>,
     metrics: Arc<Metrics>,
     mode: WriterMode,
-    /// For the writer's thread, if there is one.
+    /// Passes results from the writer's thread to the waiting tasks. With `None`, as in task mode, the writer wakes
+    /// them directly.
     replies: Option<Replies>,
 }
 
@@ -55,18 +58,19 @@ pub(super) struct Shared {
 struct State {
     queue: Queue,
     unwritten: Unwritten,
-    /// Alerts (or a retry) are due now.
+    /// Whether the delay has ended, so that the alerts are to be written or a failed write is to be retried.
     due: bool,
-    /// A silence or a flush is waited for, so that the writer must not wait for more log entries.
+    /// Whether a caller waits for a silence or a flush, so that the writer must not delay the sync for more log
+    /// entries.
     is_awaited: bool,
-    /// The writer waits for more log entries.
+    /// Whether the writer is currently delaying a sync to collect more log entries.
     is_batching: bool,
-    /// Why the last commit failed.
+    /// Why the last commit failed, or `None` if it succeeded.
     degraded: Option<Arc<str>>,
     failures: u32,
-    /// The last batch held urgent changes only.
+    /// Whether the last batch held only silences and log entries, and no alerts.
     urgent_last: bool,
-    /// See [`super::Store::shrink`].
+    /// Whether [`super::Store::shrink`] has asked for the database file to be compacted.
     wants_shrinking: bool,
     stopped: bool,
 }
@@ -79,8 +83,9 @@ impl State {
         has_urgent_work || (self.due && has_work)
     }
 
-    /// Urgent changes are taken alone, since then a sync of the journal is enough. They alternate with alerts, so that
-    /// neither waits forever.
+    /// Takes the next batch from the queue. Silences and log entries are taken without alerts where possible, since
+    /// syncing the journal is then enough. Such batches alternate with batches that include alerts, so that neither
+    /// kind is starved.
     fn take(&mut self) -> Batch {
         let later = self.due && (self.urgent_last || !self.queue.has_urgent() || self.degraded.is_some());
         self.urgent_last = !later;
@@ -91,12 +96,13 @@ impl State {
         batch
     }
 
-    /// Whether to shrink the file now. Queued deletions come first.
+    /// Returns whether to compact the database file now, and if so clears the request. Compaction waits until the
+    /// queued deletions of alerts are written.
     fn take_shrinking(&mut self) -> bool {
         !self.queue.has_later() && std::mem::take(&mut self.wants_shrinking)
     }
 
-    /// Time until alerts are written, or until the next attempt after a failure.
+    /// Returns the delay before alerts are written or, after a failure, the backoff before the next attempt.
     fn delay(&self) -> Duration {
         match self.failures {
             0 => ALERTS_DELAY,
@@ -122,7 +128,7 @@ impl Shared {
             reports,
             metrics,
             mode,
-            // Without it the thread wakes the waiters itself, at a higher cost.
+            // Without `Replies`, the thread wakes the waiters itself, at a higher cost.
             replies: if mode == WriterMode::Thread { Replies::start().ok() } else { None },
         });
 
@@ -149,7 +155,7 @@ impl Shared {
         Ok(())
     }
 
-    /// The writer's thread.
+    /// Runs the writer's thread: waits for work and commits it, until the store is stopped.
     fn run(&self) {
         let _vital = Vital("store");
         loop {
@@ -168,7 +174,8 @@ impl Shared {
         }
     }
 
-    /// Waits for more log entries to share one sync. Each is written to the journal at once.
+    /// Waits up to `LOG_DELAY` for more log entries, so that they share one sync. Each entry is still written to the
+    /// journal at once.
     fn batch_log_entries<'s>(&'s self, mut state: MutexGuard<'s, State>) -> MutexGuard<'s, State> {
         let clock = Clock::system();
         let until = clock.monotonic() + LOG_DELAY;
@@ -194,7 +201,8 @@ impl Shared {
         state
     }
 
-    /// Makes alerts and retries due after their delay. In task mode it also does the writer's work.
+    /// Runs the timer task, which marks alerts and retries as due once their delay has passed. In task mode, it also
+    /// does the writer's work.
     async fn run_timer(self: Arc<Self>) {
         loop {
             self.start_timer.notified().await;
@@ -215,7 +223,7 @@ impl Shared {
         }
     }
 
-    /// Wakes the thread, or in task mode writes everything that is ready.
+    /// Wakes the writer's thread or, in task mode, writes everything that is ready.
     fn write_ready(&self) {
         if self.mode == WriterMode::Thread {
             self.wake.notify_one();
@@ -248,7 +256,7 @@ impl Shared {
         }
     }
 
-    /// Syncs the journal if that is enough, and commits to the database otherwise.
+    /// Makes `batch` durable: syncs the journal if that is enough, and commits to the database otherwise.
     fn make_durable(&self, batch: &mut Batch) -> Result<(), EngineError> {
         let is_small = self.write_journal(batch);
 
@@ -267,7 +275,8 @@ impl Shared {
         Ok(())
     }
 
-    /// Appends the urgent changes to the journal, and the alerts too if the batch is small. Returns whether it is.
+    /// Appends the batch's silences and log entries to the journal, and its alerts too if there are few. Returns
+    /// whether the batch is small enough for the journal alone.
     fn write_journal(&self, batch: &mut Batch) -> bool {
         let mut journal = self.journal.lock();
         journal.write(std::mem::take(&mut batch.unwritten));
@@ -284,7 +293,7 @@ impl Shared {
         is_small
     }
 
-    /// Returns whether this made the whole batch durable.
+    /// Syncs the journal, and returns whether that made all of `batch` durable. A failed sync closes the journal.
     fn sync_journal(&self, batch: &Batch) -> bool {
         let Some(file) = &batch.journaled.file else { return false };
         let is_synced = file.sync_data().is_ok();
@@ -364,7 +373,7 @@ impl Shared {
             if table != Table::Silences {
                 return Durable::settled(Err(WriteError::Disk(Arc::clone(reason))));
             }
-            // An operator waits for a silence, and the disk may work again by now.
+            // An operator is waiting for the silence, and the disk may work again by now, so retry at once.
             state.queue.wait(waiter);
             self.write_now(state);
             return durable;
@@ -439,7 +448,7 @@ impl Shared {
         durable
     }
 
-    /// Has everything written at once.
+    /// Makes the writer write everything that is queued, without any delay.
     fn write_now(&self, mut state: MutexGuard<'_, State>) {
         state.due = true;
         state.is_awaited = true;
@@ -489,7 +498,7 @@ impl Shared {
         self.start_timer.notify_one();
     }
 
-    /// Stops and closes the file.
+    /// Stops the writer and closes the database.
     pub fn close(&self) {
         self.stop();
         self.engine.lock().close();
