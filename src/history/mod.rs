@@ -1,8 +1,9 @@
-//! What has happened. Nothing is decided from it.
+//! Records of what has happened, for people and for other programs. No notification depends on them.
 //!
-//! [`decision_log`] records what was notified or not, and why. [`account`] tells the records of all nodes as one past,
-//! for pages and reports. [`event_recorder`] writes Alertmanager's events to files, webhooks and Kafka. [`shadow`]
-//! compares a shadow's notifications with those of its Alertmanager.
+//! [`decision_log`] records what was notified or not, and why. [`merged`] combines the decision logs of all nodes into
+//! one history, for the web UI and for reports. [`event_recorder`] writes Alertmanager's events to files, webhooks and
+//! Kafka. [`shadow`] compares the notifications of an Alertmanager with those that a shadow node beside it would have
+//! sent.
 
 pub mod account;
 pub mod decision_log;

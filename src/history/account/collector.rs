@@ -1,4 +1,4 @@
-//! Folds decisions into an [`Account`].
+//! Builds a [`MergedHistory`] from the decisions of all nodes, which may arrive in any order.
 
 use std::{
     cmp::Reverse,
@@ -15,16 +15,16 @@ use crate::{
     history::decision_log::{ACCOUNT_BYTES_MAX, Alert, Decision, NodeAnswer, Outcome, Query, Status, Why},
 };
 
-/// A node that has not heard of an end yet lists the alert as firing for a while.
+/// How long after an alert's end a node that has not learned of the end may still record the alert as firing.
 const STALE: TimeDelta = TimeDelta::minutes(1);
-/// Failures or mutes that are further apart are told apart.
+/// The longest pause within one series of failures or of muted flushes. After a longer pause, a new series begins.
 const PAUSE: TimeDelta = TimeDelta::hours(1);
 
 pub struct Collector {
     query: Query,
     account: Account,
     targets: HashSet<Arc<Target>>,
-    /// Grows with each decision, and is counted anew at the limit.
+    /// The estimated size of the history in bytes. It grows with each decision, and is recomputed at `bytes_max`.
     bytes: usize,
     bytes_max: usize,
 }
@@ -37,12 +37,12 @@ impl Collector {
         Collector { query: query.clone(), account, targets: HashSet::new(), bytes: 0, bytes_max: ACCOUNT_BYTES_MAX }
     }
 
-    /// Beyond so many bytes the period is cut.
+    /// Limits the history to `bytes_max` bytes. Beyond that size, the oldest part of the period is dropped.
     pub(super) fn within(self, bytes_max: usize) -> Self {
         Collector { bytes_max, ..self }
     }
 
-    /// Older decisions are ignored.
+    /// Returns the start of the history's period. Older decisions are ignored.
     pub(super) fn begins(&self) -> Time {
         self.account.from
     }
@@ -167,7 +167,7 @@ impl Collector {
         }));
     }
 
-    /// Adds a notification or a failure, if one of these alerts was in it.
+    /// Adds `decision` as a notification or as a failure, if its message had at least one of `alerts`.
     fn add_attempt(&mut self, decision: &Decision, at: Time, alerts: &[&Alert]) {
         let sent_as = |status| -> Box<[Fingerprint]> {
             let sent = alerts.iter().filter(|alert| alert.notified && alert.status == status);
@@ -227,15 +227,15 @@ impl Collector {
         self.account.notifications.push(notified);
     }
 
-    /// Sorts the notifications, and keeps of each its sender's record, or else the fullest: witnesses differ in the
-    /// alerts that they still had.
+    /// Sorts the notifications and keeps one record of each: that of the sending node, or else the peer's record with
+    /// the most alerts. The peers' records differ, because each lists only the alerts that the peer still had.
     fn settle_notifications(&mut self) {
         let all = &mut self.account.notifications;
         all.sort_unstable_by(|a, b| a.at.cmp(&b.at).then_with(|| a.order().cmp(&b.order())));
         all.dedup_by(|other, kept| other.is_witnessed && other.at == kept.at && other.target == kept.target);
     }
 
-    /// Frees at least an eighth of the limit.
+    /// Removes duplicate records, and then the oldest events, until at least an eighth of `bytes_max` is free.
     fn make_room(&mut self) {
         self.settle_notifications();
         self.count_bytes();
@@ -253,7 +253,7 @@ impl Collector {
         self.bytes = footprint::account(&self.account) + targets;
     }
 
-    /// The time by which a sixteenth of the events were over.
+    /// Returns the time by which the oldest sixteenth of the events had ended, or `None` if there are no events.
     fn end_of_oldest_events(&self) -> Option<Time> {
         let Account { alerts, notifications, failures, .. } = &self.account;
         let mut times: Vec<Time> = alerts.values().flat_map(|past| &past.firings).map(|firing| firing.seen).collect();
@@ -264,7 +264,7 @@ impl Collector {
         times.get(times.len() / 16).copied()
     }
 
-    /// Drops what was over before `from`.
+    /// Drops the events that ended before `from`, and notes that the history was too large.
     fn cut(&mut self, from: Time) {
         let account = &mut self.account;
         account.notifications.retain(|notified| notified.at >= from);
@@ -284,7 +284,9 @@ impl Collector {
         }
     }
 
-    /// `nodes`: whose decisions were added. With none, nothing is missing.
+    /// Removes duplicates, joins related records, and returns the history.
+    ///
+    /// `nodes` says how each node answered, which determines the gaps. If it is empty, no node counts as missing.
     #[must_use]
     pub fn finish(mut self, nodes: &[NodeAnswer]) -> Account {
         self.settle_notifications();
@@ -318,7 +320,7 @@ impl Target {
 }
 
 impl Notified {
-    /// Among those of one moment. The best record of a notification comes first.
+    /// Returns the sort key among records with the same time. The best record of a notification sorts first.
     fn order(&self) -> impl Ord {
         let size = (self.firing.len(), self.resolved.len());
         (self.target.order(), self.is_witnessed, Reverse(size), &self.node, &self.firing, &self.resolved)
@@ -326,7 +328,8 @@ impl Notified {
 }
 
 impl Firing {
-    /// Adds another sighting of the same firing. The later one knows better.
+    /// Merges `other`, another record of the same firing, into this one. The later record decides the end, but a record
+    /// with an end also wins over one without an end that is less than [`STALE`] later.
     fn absorb(&mut self, other: Firing) {
         let weight = |firing: &Firing| firing.seen + if firing.end.is_some() { STALE } else { TimeDelta::zero() };
         let end = if weight(&other) > weight(self) { other.end } else { self.end };
@@ -334,8 +337,8 @@ impl Firing {
     }
 }
 
-/// Joins sightings with different starts that are one firing: senders of a pair disagree about it, and older records
-/// have none.
+/// Joins the records in `sorted` that have different starts but describe one firing. The two Prometheus servers of a
+/// pair report different starts, and older records have no start at all.
 fn joined(sorted: &[Firing]) -> Vec<Firing> {
     let mut all: Vec<Firing> = Vec::with_capacity(sorted.len());
     for firing in sorted {
@@ -352,7 +355,10 @@ fn joined(sorted: &[Firing]) -> Vec<Firing> {
     all
 }
 
-/// Every node records a firing that it gives up, even one that was cut off while another node delivered it.
+/// Keeps one record for each firing and target that was never delivered, and none if some node did deliver the firing.
+///
+/// Every node records a firing that it gives up, even a node that was partitioned while another one delivered the
+/// firing.
 fn each_once(
     mut all: Vec<NeverDelivered>,
     account: &Account,
@@ -377,7 +383,8 @@ fn each_once(
     all
 }
 
-/// Joins the failures of a target between two of its notifications, and notes the retry that succeeded.
+/// Joins the `failures` of each target between two of its notifications into one, and sets `delivered_at` if a retry
+/// succeeded.
 fn runs(
     mut failures: Vec<Failure>,
     notifications: &[Notified],
@@ -420,7 +427,7 @@ fn runs(
     all
 }
 
-/// The alerts of a failure whose firing its target had got before.
+/// Returns the alerts of `failure` whose firing an earlier notification had already delivered to the same target.
 fn delivered_before(
     failure: &Failure,
     account: &Account,

@@ -1,4 +1,4 @@
-//! The past of one alert, as a list of events.
+//! Lists the history of one alert as events in the order of time.
 
 use std::sync::Arc;
 
@@ -17,21 +17,21 @@ pub struct Event<'a> {
 
 pub enum What<'a> {
     Fired(&'a Firing),
-    /// A silence or an acknowledgement began to cover it.
+    /// A silence or an acknowledgement began to cover the alert.
     Silenced(&'a Silence),
     Muted(&'a Mute),
-    /// With the attempts that failed before it.
+    /// A notification had the alert with this status. The last field has the failed attempts that preceded it.
     Notified(&'a Notified, Status, Option<&'a Failure>),
-    /// No retry has delivered it.
+    /// Attempts to notify the alert failed, and no retry succeeded.
     Failed(&'a Failure),
     NeverDelivered(&'a NeverDelivered),
-    /// While it still fired.
+    /// A silence ended while the alert was still firing.
     SilenceEnded(&'a Silence),
     Resolved(&'a Firing),
 }
 
 impl Account {
-    /// Oldest first. `silences` are those that match the alert.
+    /// Returns the events of `alert`, oldest first. `silences` are the silences that match the alert.
     #[must_use]
     pub fn events<'a>(&'a self, alert: Fingerprint, silences: &'a [Arc<Silence>]) -> Vec<Event<'a>> {
         let Some(past) = self.alerts.get(&alert) else { return Vec::new() };
@@ -51,14 +51,15 @@ impl Account {
         events
     }
 
-    /// The starts and ends of silences, and the mutes that none of these silences explains.
+    /// Passes to `add` the start and end of each of `silences` that covered a firing, and each period of muting that
+    /// none of these silences explains.
     fn muting_events<'a>(&self, past: &'a Past, silences: &'a [Arc<Silence>], mut add: impl FnMut(Time, What<'a>)) {
         let is_last = |firing: &Firing| past.firings.last() == Some(firing);
         let end = |firing: &Firing| firing.end.unwrap_or(if is_last(firing) { self.until } else { firing.seen });
 
         for silence in silences.iter().filter(|silence| silence.starts_at < silence.ends_at) {
-            // The log has ends in whole seconds. Within the last second, only a flush shows that the silence came
-            // first.
+            // The log has the end of a firing in whole seconds. For a silence that starts within that last second, only
+            // a flush that it muted shows that it came before the end.
             let is_this = |id: &Arc<str>| silence.id.as_str() == &**id;
             let has_muted =
                 past.mutes.iter().any(|mute| matches!(&*mute.by, Muted::Silences(ids) if ids.iter().any(is_this)));

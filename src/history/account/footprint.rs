@@ -1,12 +1,12 @@
-//! The bytes that the parts of an account take. They include spare capacity, and what a page or a report builds from
-//! each part.
+//! Estimates how many bytes the parts of a [`MergedHistory`] take. The estimates include spare capacity, and what a web
+//! page or a report builds from each part.
 
 use super::{Account, Failure, Firing, Mute, NeverDelivered, Notified, Past, Target};
 use crate::{alert::Labels, history::decision_log::Muted};
 
-/// A report has each firing in a table and in a list.
+/// The bytes for one firing. A report also keeps each firing in a table and in a list.
 pub const FIRING: usize = 3 * size_of::<Firing>();
-/// Why sorts a finding for each receiver of an alert.
+/// The bytes for one receiver of an alert. The web UI's Why page builds and sorts a result for each such receiver.
 pub const RECEIVER: usize = 200;
 pub const NEVER_DELIVERED: usize = 3 * size_of::<NeverDelivered>();
 
@@ -39,7 +39,7 @@ pub fn failure(failure: &Failure) -> usize {
     2 * size_of::<Failure>() + alerts + failure.error.len()
 }
 
-/// Without its targets, which the events share.
+/// Returns the bytes for all of `history` except its targets, which are shared and which the collector counts.
 pub fn account(account: &Account) -> usize {
     let past = |past: &Past| {
         let mutes: usize = past.mutes.iter().map(|each| mute(&each.by)).sum();

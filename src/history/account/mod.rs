@@ -1,8 +1,8 @@
-//! One account of the past, from the decisions of all nodes: each firing, notification and failure once, whichever
-//! nodes saw it. Pure, but for [`Account::read`].
+//! Merges the decision logs of all nodes into one history, which has each firing, notification and failure once,
+//! however many nodes recorded it. Only [`MergedHistory::read`] and its variants do I/O.
 //!
-//! A [`Collector`] takes decisions in any order and makes an [`Account`]. `events` tells it for one alert, and `report`
-//! sums it up.
+//! A [`Collector`] takes decisions in any order and builds a [`MergedHistory`]. `events` lists the events of one alert,
+//! and `report` computes statistics.
 
 mod collector;
 mod events;
@@ -31,39 +31,43 @@ use crate::{
     integrations::IntegrationConfig,
 };
 
-/// From this many firings of one alert in a day on, it flaps.
+/// The number of firings within one day from which an alert counts as flapping.
 pub const FLAPPING_FROM: usize = 3;
 
+/// The firings, notifications and failures of one period, merged from the decision logs of all nodes.
 #[derive(Debug, Default)]
 pub struct Account {
-    /// Later than was asked for if the record is shorter or too large. [`Account::gaps`] says so.
+    /// The start of the period. It is later than requested if the logs do not reach back that far, or if the history
+    /// was too large. [`MergedHistory::gaps`] then says why.
     pub from: Time,
     pub until: Time,
-    /// Oldest first.
+    /// The notifications that were sent, oldest first.
     pub notifications: Vec<Notified>,
     pub failures: Vec<Failure>,
-    /// Oldest first, and once for each firing and target.
+    /// The firings that were never delivered, oldest first, with one entry for each firing and target.
     pub never_delivered: Vec<NeverDelivered>,
     pub alerts: FingerprintMap<Past>,
     pub gaps: Vec<Gap>,
-    /// If it was read from the logs: no other is read until this one is dropped.
+    /// The permit that keeps other histories from being read until this one is dropped. `None` if this history was not
+    /// read from the logs.
     pub turn: Option<Turn>,
 }
 
-/// What the account lacks.
+/// A way in which a [`MergedHistory`] is incomplete.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Gap {
-    /// No record reaches back further than [`Account::from`].
+    /// No node's log reaches back further than [`MergedHistory::from`].
     Short,
-    /// Only the time from [`Account::from`] on fits into memory.
+    /// Only the time from [`MergedHistory::from`] on fits into memory.
     TooLarge,
-    /// This node did not answer, or its record is off or younger. What it sent is known from the others.
+    /// The named node did not answer, has its log switched off, or has a log that begins too late. Its notifications
+    /// are known only from the other nodes.
     Node(Arc<str>, Answered),
     /// Some groups had more alerts than a decision lists.
     Unlisted,
 }
 
-/// One integration of one group.
+/// The destination of a notification: one integration of a receiver, for one group.
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub struct Target {
     pub receiver: Arc<str>,
@@ -71,50 +75,53 @@ pub struct Target {
     pub group_key: Arc<str>,
 }
 
+/// A notification that was sent successfully.
 #[derive(Debug)]
 pub struct Notified {
     pub at: Time,
     pub target: Arc<Target>,
-    /// The node that sent it.
+    /// The name of the node that sent the notification.
     pub node: Arc<str>,
-    /// [`Why::NotifiedElsewhere`] if only other nodes have a record: they do not know the sender's reason.
+    /// Why the notification was due. It is [`Why::NotifiedElsewhere`] if only peers of the sending node have a record,
+    /// since they do not know the reason.
     pub why: Why,
     pub firing: Box<[Fingerprint]>,
     pub resolved: Box<[Fingerprint]>,
-    /// Those of them that a limit has kept out of the message, if its sender has a record. Sorted.
+    /// The alerts of `firing` and `resolved` that a limit kept out of the message, sorted. Only the sending node's
+    /// record has them.
     pub cut: Box<[Fingerprint]>,
-    /// Its text was cut, and may lack other alerts than those in `cut`.
+    /// Whether the message's text was truncated, so that it may lack more alerts than those in `cut`.
     pub is_shortened: bool,
-    /// The message had a firing alert, if only one that is not listed.
+    /// Whether the message had a firing alert. That may be an alert that the decision does not list.
     pub is_firing: bool,
-    /// The request, if its sender has a record.
+    /// The duration of the request, or `None` if the sending node's record is missing.
     pub took: Option<Duration>,
-    /// Why it was not sent as configured.
+    /// How the message differed from the configured one, such as by a failed template. `None` if it did not differ.
     pub fault: Option<Box<str>>,
     pub silence_ended: Option<Arc<str>>,
-    /// A node has only seen it in the notification log.
+    /// Whether this record comes from a peer of the sending node, which only saw the entry in the notification log.
     is_witnessed: bool,
 }
 
-/// Attempts in a row that failed, on any nodes.
+/// A series of failed attempts to notify one target, on any of the nodes.
 #[derive(Debug)]
 pub struct Failure {
     pub from: Time,
     pub last: Time,
     pub target: Arc<Target>,
     pub attempts: u64,
-    /// The last one.
+    /// The error message of the last attempt.
     pub error: Box<str>,
     pub alerts: Vec<Fingerprint>,
-    /// Those of `alerts` that an attempt had as resolved.
+    /// The subset of `alerts` that at least one attempt had as resolved.
     pub resolved: Vec<Fingerprint>,
-    /// Those of `alerts` whose firing an earlier message had delivered to this target.
+    /// The subset of `alerts` whose firing an earlier notification had already delivered to this target.
     pub delivered_before: Vec<Fingerprint>,
-    /// When a retry delivered these alerts.
+    /// When a retry delivered the alerts, or `None` if no retry succeeded.
     pub delivered_at: Option<Time>,
 }
 
-/// A firing that was given up.
+/// A firing that ended before it could be delivered to `target`, and that is not retried any more.
 #[derive(Debug)]
 pub struct NeverDelivered {
     pub at: Time,
@@ -124,29 +131,29 @@ pub struct NeverDelivered {
     pub start: Time,
 }
 
-/// What is known of one alert.
+/// The history of one alert: when it fired, when it was muted, and which receivers it was routed to.
 #[derive(Debug)]
 pub struct Past {
     pub labels: Labels,
-    /// Oldest first.
+    /// The alert's firings, oldest first.
     pub firings: Vec<Firing>,
     pub mutes: Vec<Mute>,
-    /// Each with its last flush.
+    /// The receivers that the alert was routed to, each with the time of the last flush that had the alert.
     pub receivers: Vec<(Arc<str>, Time)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Firing {
     pub start: Time,
-    /// `None`: no end was seen.
+    /// The end of the firing, or `None` if no flush saw it end.
     pub end: Option<Time>,
-    /// Its last flush.
+    /// The time of the last flush that had this firing.
     pub seen: Time,
-    /// Older records have no times of alerts. Start and end are those of flushes then.
+    /// Whether `start` and `end` are the alert's own times. Older records lack these, so the times of flushes are used.
     pub is_exact: bool,
 }
 
-/// Flushes in a row that left an alert out.
+/// A series of flushes for one receiver at which an alert was muted for the same reason.
 #[derive(Debug)]
 pub struct Mute {
     pub from: Time,
@@ -156,12 +163,12 @@ pub struct Mute {
 }
 
 impl Account {
-    /// The account of the alerts, receivers and period of `query`, from all nodes that answer.
+    /// Reads the history of the alerts, receivers and period that `query` selects, from all nodes that answer.
     pub async fn read(reader: &Reader, query: &Query, now: Time) -> Self {
         Self::read_with(reader, reader.room().turn().await, query, now, |_| {}).await
     }
 
-    /// Drops this account, and reads another in the same turn.
+    /// Drops this history and reads another one for `query`, without releasing the permit in between.
     pub async fn replace(mut self, reader: &Reader, query: &Query, now: Time) -> Self {
         let turn = self.turn.take();
         drop(self);
@@ -172,7 +179,8 @@ impl Account {
         }
     }
 
-    /// As [`Self::read`], and shows each decision to `also`.
+    /// Reads a history like [`Self::read`], under a `permit` that the caller already has. Also passes each decision to
+    /// `also`.
     pub async fn read_with(
         reader: &Reader,
         turn: Turn,
@@ -181,7 +189,7 @@ impl Account {
         mut also: impl FnMut(&Decision),
     ) -> Self {
         let mut collector = Collector::new(query, now).within(turn.bytes_max);
-        // A node may record a peer's notification only at its own next flush.
+        // Read beyond the period, because a node may record a peer's notification only at its own next flush.
         let wider = Query { until: query.until.map(|until| until + TimeDelta::minutes(15)), ..query.clone() };
         let add = |decision: Decision| {
             also(&decision);
@@ -192,7 +200,7 @@ impl Account {
 
         let account = if collector.is_large() {
             blocking::run(|| {
-                // The files' memory, which the allocator would not use for what follows.
+                // Release the memory of the files that were read, which the allocator would not reuse for what follows.
                 allocator::purge();
                 collector.finish(&nodes)
             })
@@ -202,7 +210,7 @@ impl Account {
         Account { turn: Some(turn), ..account }
     }
 
-    /// The last failure of each integration of each receiver, unless a delivery has followed it.
+    /// Returns the last failure of each integration of each receiver, unless a successful notification followed it.
     #[must_use]
     pub fn last_failures(&self) -> Vec<&Failure> {
         let mut last = BTreeMap::new();
@@ -222,8 +230,8 @@ impl Account {
         last.into_values().collect()
     }
 
-    /// Removes the notifications of heartbeats and drills, and returns how many had a firing alert. The failures of
-    /// heartbeats stay.
+    /// Removes the notifications of heartbeat alerts and of drills (`carillonctl cluster drill`), and returns how many
+    /// of them had a firing alert. The failures of drills are removed too, but those of heartbeats stay.
     pub fn leave_out_heartbeats(&mut self) -> usize {
         let labels = |alert: &Fingerprint| self.alerts.get(alert).map(|past| &past.labels);
         let is_drill = |alert: &Fingerprint| labels(alert).is_some_and(is_drill_alert);
@@ -243,7 +251,7 @@ impl Account {
     fn note_gaps(&mut self, nodes: &[NodeAnswer]) {
         let answered = nodes.iter().filter(|node| node.state == Answered::Yes);
         let oldest = answered.filter_map(|node| node.oldest).min().unwrap_or(self.until).min(self.until);
-        // An older release dates its first file a moment after its first decision.
+        // Older releases date their first file slightly later than its first decision.
         let oldest =
             self.notifications.iter().filter(|sent| !sent.is_witnessed).map(|sent| sent.at).fold(oldest, Time::min);
         if oldest > self.from && !nodes.is_empty() {
@@ -262,7 +270,7 @@ impl Account {
         let missing = nodes.iter().filter(|node| node.state != Answered::Yes);
         self.gaps.extend(missing.map(|node| Gap::Node(Arc::clone(&node.node), node.state)));
 
-        // A node that has left the cluster is not asked, and its record is missing all the same.
+        // A node that has left the cluster is not asked, but its log is missing just the same.
         let witnessed = self.notifications.iter().filter(|sent| sent.is_witnessed && sent.at >= self.from);
         let mut gone: BTreeSet<&Arc<str>> = witnessed.map(|sent| &sent.node).collect();
         gone.retain(|sender| !nodes.is_empty() && nodes.iter().all(|node| node.node != **sender));
@@ -271,7 +279,7 @@ impl Account {
 }
 
 impl Target {
-    /// The integration that has this target's receiver, kind and index in `config`.
+    /// Looks up this target's integration in `config` by receiver, type and index.
     #[must_use]
     pub fn integration_in<'c>(&self, config: &'c Config) -> Option<&'c IntegrationConfig> {
         let Slot { kind, index } = &self.integration;
@@ -281,7 +289,7 @@ impl Target {
 }
 
 impl Notified {
-    /// Whether a limit has kept this alert out of the message.
+    /// Whether a limit such as `max_alerts` kept `alert` out of the message.
     #[must_use]
     pub fn has_cut(&self, alert: Fingerprint) -> bool {
         self.cut.binary_search(&alert).is_ok()
@@ -289,7 +297,7 @@ impl Notified {
 }
 
 impl Gap {
-    /// `from` is [`Account::from`] as the reader sees times.
+    /// Describes the gap for users. `from` is [`MergedHistory::from`], formatted in the user's time zone.
     #[must_use]
     pub fn text(&self, from: &str) -> String {
         match self {
@@ -318,7 +326,8 @@ impl Gap {
 }
 
 impl Past {
-    /// The firing that a notification at this moment is about.
+    /// Returns the firing that a notification at the time `at` is about: the last one that had started by then, or else
+    /// the first one.
     #[must_use]
     pub fn firing_at(&self, at: Time) -> Option<&Firing> {
         self.firings.get(self.firings.partition_point(|firing| firing.start <= at).saturating_sub(1))

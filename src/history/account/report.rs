@@ -1,4 +1,5 @@
-//! Sums up an [`Account`]: who was notified of what, how often, and at night.
+//! Computes a report from a [`MergedHistory`]: which receivers were notified of what, how often, and how often at
+//! night.
 
 mod counting;
 
@@ -16,44 +17,44 @@ use crate::{
     state::silence::Silence,
 };
 
-/// How to count.
+/// The options of a report: which labels it is grouped by, and which hours of which time zone count as night.
 #[derive(Clone, Debug)]
 pub struct Terms {
-    /// The labels whose values are the subjects, separated by commas.
+    /// The names of the labels to group by, separated by commas. Each combination of their values is one *subject*.
     pub by: String,
     pub night: Night,
     pub zone: Tz,
 }
 
-/// `22:00-07:00`.
+/// The hours of the day that count as night, such as `22:00-07:00`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Night(NaiveTime, NaiveTime);
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Report {
-    /// The period that the figures are of.
+    /// The start of the period that the report covers.
     pub from: Time,
     pub until: Time,
     pub time_zone: String,
     pub night: String,
-    /// What is missing. Empty if the figures are whole.
+    /// A sentence for each way in which the figures are incomplete. Empty if they are complete.
     pub gaps: Vec<String>,
-    /// Acknowledgements before this time are no longer kept.
+    /// The time before which acknowledgements are no longer kept, or `None` if they are kept for the whole period.
     pub acknowledgements_from: Option<Time>,
-    /// Notifications of heartbeats and drills that no figure counts.
+    /// The number of notifications about heartbeat alerts and drills that were left out of all other figures.
     pub heartbeats_left_out: usize,
     pub total: Row,
-    /// For each integration.
+    /// A row for each integration of each receiver.
     pub receivers: Vec<Row>,
     pub by: String,
-    /// For each value of the label `by` and each receiver, the most firing first. A notification with two values counts
-    /// for both, and one that went to several integrations once.
+    /// A row for each value of the labels in `by` and each receiver, with the most firing notifications first. A
+    /// notification with two values counts for both, and one that went to several integrations counts once.
     pub subjects: Vec<Row>,
-    /// The last subjects, for which there was no room. `gaps` says so.
+    /// The number of rows that were dropped from the end of `subjects` to save memory. `gaps` mentions them too.
     #[serde(skip)]
     pub subjects_left_out: usize,
-    /// Only on a shadow.
+    /// The comparison with Alertmanager's notifications, or `None` if this node is not a shadow (`--shadow.of`).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shadow: Option<Comparison>,
 }
@@ -67,25 +68,26 @@ pub struct Row {
     pub receiver: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub integration: String,
-    /// Notifications with a firing alert. `at_night` and `repeats` are among them.
+    /// The number of notifications with a firing alert. `at_night` and `repeats` count subsets of them.
     pub firing: usize,
     pub at_night: usize,
     pub repeats: usize,
-    /// Notifications with only resolved alerts.
+    /// The number of notifications with only resolved alerts.
     pub resolved: usize,
     pub failed_attempts: u64,
-    /// Failures that no retry made up for.
+    /// The number of series of failed attempts after which no retry succeeded.
     pub undelivered: usize,
-    /// Firings that were given up, each once.
+    /// The number of firings that ended before they could be delivered. Each firing counts once.
     pub never_delivered: usize,
-    /// The firings that were notified, and those of them that were over within 10 minutes.
+    /// The number of firings that were notified. `short_firings` counts those that ended within 10 minutes.
     pub firings: usize,
     pub short_firings: usize,
-    /// Alerts that were notified of three firings within a day, and the most firings of one alert.
+    /// The number of alerts with three notified firings within one day. `most_firings` is the highest number of
+    /// notified firings of any one alert.
     pub flapping: usize,
     pub most_firings: usize,
     pub acknowledged: usize,
-    /// The median, from the first notification of a firing.
+    /// The median time from the first notification of a firing to its acknowledgement. `None` if none was acknowledged.
     pub seconds_to_acknowledge: Option<i64>,
 }
 
@@ -97,10 +99,10 @@ impl Default for Terms {
 }
 
 impl Terms {
-    /// Each text may be absent.
+    /// Parses the options from their texts. An option that is `None` gets its default.
     ///
     /// # Errors
-    /// The name of what is wrong, and why.
+    /// Returns the name of the invalid option, and the reason.
     pub fn read(by: Option<&str>, night: Option<&str>, zone: Option<&str>) -> Result<Self, (&'static str, String)> {
         let default = Terms::default();
         let named =
@@ -117,7 +119,8 @@ impl Terms {
         self.by.split(',').map(str::trim)
     }
 
-    /// The subject that an alert counts for: its values, separated by commas. Empty if it has none of the labels.
+    /// Returns the subject of `alert`: its values of the labels in `by`, separated by commas. The result is empty if
+    /// the alert has none of these labels.
     #[must_use]
     pub fn value(&self, alert: &Labels) -> String {
         let values: Vec<&str> = self.names().map(|name| alert.get(name).unwrap_or_default()).collect();
@@ -131,7 +134,7 @@ impl Terms {
         if from <= until { from <= time && time < until } else { from <= time || time < until }
     }
 
-    /// `Sat 26 Dec 09:00`.
+    /// Formats `at` in the report's time zone, as in `Sat 26 Dec 09:00`.
     #[must_use]
     pub fn time(&self, at: Time) -> String {
         self.zone.wall_clock(at).format("%a %-d %b %H:%M").to_string()
@@ -155,7 +158,10 @@ impl fmt::Display for Night {
 }
 
 impl Report {
-    /// Of the account's period from `from` on. `silences` are all that are kept, which they are since `kept_from`.
+    /// Computes the report for the part of `history` that begins at `from`.
+    ///
+    /// `silences` are all stored silences, among which the acknowledgements are found. Silences that ended before
+    /// `kept_from` are no longer stored.
     #[must_use]
     pub fn of(account: &Account, from: Time, terms: &Terms, silences: &[Arc<Silence>], kept_from: Time) -> Self {
         let counter = Counter::new(account, from, terms, silences);
@@ -189,7 +195,8 @@ impl Report {
         }
     }
 
-    /// All rows in one table. The first column says which table a row is of.
+    /// Returns the rows of `receivers` and `subjects` as one CSV table. The first column is empty for the former, and
+    /// has `by` for the latter.
     #[must_use]
     pub fn csv(&self) -> String {
         let mut out = String::from(
@@ -234,7 +241,8 @@ impl Report {
     }
 }
 
-/// A spreadsheet runs a cell that begins like a formula, even a quoted one, but not after an apostrophe.
+/// Quotes `text` as a CSV cell, with an apostrophe in front if it begins like a formula. A spreadsheet would otherwise
+/// evaluate the cell, even though it is quoted.
 fn cell(text: &str) -> String {
     let is_formula = text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
         || text.starts_with(['\t', '\r', '\n']);

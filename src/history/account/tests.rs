@@ -11,15 +11,15 @@ use crate::history::decision_log::{
 };
 use crate::state::silence::Silence;
 
-/// What an account gets in a container of 256 MiB.
+/// The memory that a merged history may take in a container of 256 MiB.
 const BYTES_MAX: usize = 24 << 20;
 
-/// So many minutes after midnight.
+/// Returns the time that is `minute` minutes after midnight.
 fn at(minute: i64) -> Time {
     "2026-11-22T00:00:00Z".parse::<Time>().unwrap() + TimeDelta::minutes(minute)
 }
 
-/// A notification by `node` about the alert `name`, which fires since `start`.
+/// Returns a notification that `node` sent at `minute` about the alert `name`, which fired from `start` to `end`.
 fn sent(node: &str, minute: i64, name: &str, start: i64, end: Option<i64>) -> Decision {
     let labels = Labels::from_pairs([("alertname", name)]);
     let alert = Alert {
@@ -101,7 +101,7 @@ fn each_notification_counts_once_with_or_without_its_sender_in_any_order() {
     let seen: Vec<_> = own.iter().flat_map(|decision| ["b", "c"].map(|node| seen_by(node, decision))).collect();
     let all = [&own[..], &seen].concat();
 
-    // Only its sender knows that a notification was a repeat.
+    // Only the node that sent a notification knows that it was a repeat.
     for (decisions, repeats) in [(all.clone(), 1), (all.into_iter().rev().collect(), 1), (seen, 0), (own.to_vec(), 1)] {
         let account = account(&decisions, &[]);
         assert_eq!(

@@ -1,7 +1,8 @@
-//! Remembers which label sets, groups and names were written to a file (or answer) already.
+//! Remembers which label sets, groups and lists of label names were already written to a file or to an answer for a
+//! peer, so that they need not be written again.
 //!
-//! Each has one possible slot in a table of fixed size, so that a lookup is cheap. If another one has taken the slot it
-//! is written again, which only costs space.
+//! The tables are direct-mapped caches of fixed size, so that a lookup is cheap. An item whose slot was taken by
+//! another item is written again, which only costs space.
 
 use std::sync::Arc;
 
@@ -10,15 +11,15 @@ use xxhash_rust::xxh64::Xxh64;
 use super::model::Group;
 use crate::alert::{Fingerprint, Labels};
 
-/// Slots for label sets, groups and names; powers of two. The tables fit into the processor's cache, and are large
-/// enough that most sets of ten thousand alerts are written only once.
+/// The number of slots in the tables of label sets, groups and lists of names. Each is a power of two. The tables fit
+/// into the processor's cache, and are large enough that most label sets of ten thousand alerts are written only once.
 const SETS: usize = 1 << 15;
 const GROUPS: usize = 1 << 12;
 const NAMES: usize = 1 << 9;
-/// An empty slot. Not 0, so that the system allocates the memory at the start, and not page by page while notifications
-/// are sent.
+/// The value of an empty slot. It is not 0, so that the system allocates the tables at the start, and not page by page
+/// while notifications are sent.
 const EMPTY: u64 = u64::MAX;
-/// Sets of names that are recognized without hashing their texts.
+/// The number of recently written lists of label names that are recognized without hashing their texts.
 const RECENT: usize = 8;
 
 #[derive(Debug)]
@@ -26,11 +27,11 @@ pub struct Written {
     sets: Numbers,
     groups: Groups,
     names: Numbers,
-    /// Label sets with the numbers of their names, oldest first.
+    /// The most recent label sets with distinct lists of names, each with the hash of its names, oldest first.
     recent: Vec<(Labels, u64)>,
 }
 
-/// A table of hashes.
+/// A set of hashes with a fixed number of slots. A new hash overwrites the one in its slot.
 #[derive(Debug)]
 struct Numbers {
     slots: Vec<u64>,
@@ -41,7 +42,7 @@ impl Numbers {
         Numbers { slots: vec![EMPTY; size] }
     }
 
-    /// Whether the number is new. It is remembered afterwards.
+    /// Inserts `number`, and returns whether the table did not contain it before.
     fn is_new(&mut self, number: u64) -> bool {
         let spread = number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
         let slot = usize::try_from(spread).unwrap_or(0) & (self.slots.len() - 1);
@@ -50,8 +51,8 @@ impl Numbers {
     }
 }
 
-/// A table of groups. The dispatcher passes the same `Arc`s each time, so that comparing pointers is enough to
-/// recognize them.
+/// A table of the groups that were written. The dispatcher passes the same `Arc`s each time, so comparing pointers is
+/// enough to recognize a group.
 #[derive(Debug)]
 struct Groups {
     slots: Vec<Option<Known>>,
@@ -65,7 +66,7 @@ struct Known {
 }
 
 impl Groups {
-    /// The group's number, and whether it is new. It is remembered afterwards.
+    /// Inserts the pair of `group` and `receiver`. Returns the hash that identifies the pair, and whether it is new.
     fn number(&mut self, group: &Arc<Group>, receiver: &Arc<str>) -> (u64, bool) {
         let spread = (Arc::as_ptr(group).addr() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
         let slot = usize::try_from(spread).unwrap_or(0) & (self.slots.len() - 1);
@@ -107,15 +108,16 @@ impl Written {
         self.clear_names();
     }
 
-    /// Lets go of the groups that have ended. Those of a storm would pin the memory around them.
+    /// Drops the groups that nothing else refers to. After an alert storm, they would keep the allocator from releasing
+    /// the memory around them.
     pub fn forget_ended_groups(&mut self) {
         for slot in &mut self.groups.slots {
             slot.take_if(|known| Arc::strong_count(&known.group) == 1);
         }
     }
 
-    /// Called for every block, so that each has its own names. Otherwise one damaged block would lose most sets of the
-    /// file.
+    /// Forgets which lists of label names were written. This is called for every block, so that each block has its own
+    /// copy of the names. Otherwise one damaged block would make most label sets of the file unreadable.
     pub fn clear_names(&mut self) {
         self.names.slots.fill(EMPTY);
         self.recent.clear();
@@ -125,12 +127,12 @@ impl Written {
         self.sets.is_new(fingerprint.0)
     }
 
-    /// The number of a group, and whether it is new.
+    /// Returns the hash that identifies `group` with `receiver`, and whether the group still has to be written.
     pub fn group(&mut self, group: &Arc<Group>, receiver: &Arc<str>) -> (u64, bool) {
         self.groups.number(group, receiver)
     }
 
-    /// The number of a set's names, and whether they are new.
+    /// Returns the hash that identifies the names of `labels`, and whether these names still have to be written.
     pub fn names(&mut self, labels: &Labels) -> (u64, bool) {
         if let Some((_, number)) = self.recent.iter().rev().find(|(known, _)| known.shares_names(labels)) {
             return (*number, false);
@@ -196,7 +198,7 @@ mod tests {
         let receiver: Arc<str> = "r".into();
         let (number, _) = written.group(&group("k", "{}"), &receiver);
 
-        // The same texts in another allocation, as after a reload: written again with the same number.
+        // After a reload, the same texts are in another allocation. The group is written again with the same number.
         let again = group("k", "{}");
         assert_eq!(written.group(&again, &receiver), (number, true));
         assert_eq!(written.group(&again, &receiver), (number, false));

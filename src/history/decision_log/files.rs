@@ -1,7 +1,6 @@
-//! Decides into which file the log is written, and which files are removed. Does no I/O.
+//! Decides which file the decision log is written to, and which files are removed. Does no I/O.
 //!
-//! Files are numbered, and their names have the time of the first decision, so that their age is known without reading
-//! them.
+//! A file's name has a sequence number and the time of its first decision, so that its age is known without reading it.
 
 use std::collections::VecDeque;
 
@@ -9,14 +8,14 @@ use chrono::TimeDelta;
 
 use crate::base::clock::Time;
 
-/// Their directory in the storage path.
+/// The directory in the storage path that holds the files of the decision log.
 pub const DIRECTORY: &str = "decisions";
-/// Number of files that the log is divided into.
+/// The number of files that the log is divided into. Each file gets an equal share of the size and age limits.
 const FILES: u64 = 16;
 const FILE_BYTES_MIN: u64 = 64 << 10;
 const FILE_BYTES_MAX: u64 = 4 << 20;
 
-/// Limits of the log.
+/// The maximum total size and the maximum age of the decision log.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
     pub bytes: u64,
@@ -36,7 +35,7 @@ impl Bounds {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct File {
     number: u64,
-    /// When its part of the record begins, in milliseconds since 1970.
+    /// The start of the period that the file covers, in milliseconds since 1970.
     began: i64,
     pub bytes: u64,
 }
@@ -47,7 +46,7 @@ impl File {
         format!("{DIRECTORY}/{:010}-{}", self.number, self.began)
     }
 
-    /// `name` is without the directory. `None` if it is no file of the log.
+    /// Parses a file's `name`, given without the directory. Returns `None` if the file does not belong to the log.
     fn parse(name: &str, bytes: u64) -> Option<Self> {
         let (number, began) = name.split_once('-')?;
         Some(File { number: number.parse().ok()?, began: began.parse().ok()?, bytes })
@@ -68,7 +67,7 @@ pub struct Files {
 }
 
 impl Files {
-    /// From a directory's listing.
+    /// Builds the list from the names and sizes in a directory `listing`. Unrelated files are ignored.
     #[must_use]
     pub fn of(listing: Vec<(String, u64)>, bounds: Bounds) -> Self {
         let mut list: Vec<File> = listing.iter().filter_map(|(name, bytes)| File::parse(name, *bytes)).collect();
@@ -77,7 +76,7 @@ impl Files {
         Files { bounds, list: list.into(), bytes }
     }
 
-    /// Whether the last file is full or too old once `bytes` more are written to it.
+    /// Whether the last file is too old, or will be full once `bytes` more are written to it.
     #[must_use]
     pub fn is_full_with(&self, bytes: u64, now: Time) -> bool {
         self.list.back().is_some_and(|last| {
@@ -85,8 +84,8 @@ impl Files {
         })
     }
 
-    /// The file to write to: the last one, or with `begins` a new one. An empty last file is used again, since
-    /// otherwise each attempt on a failing disk would add one.
+    /// Returns the file to write to: a new one if `begins` gives its start time, and otherwise the last one. An empty
+    /// last file is always reused, since each attempt on a failing disk would otherwise add a file.
     pub fn last_or_new(&mut self, begins: Option<Time>, now: Time) -> File {
         if let Some(last) = self.list.back().filter(|last| begins.is_none() || last.bytes == 0) {
             return last.clone();
@@ -106,12 +105,13 @@ impl Files {
         }
     }
 
-    /// Returns the files to remove, oldest first, so that `room` more bytes fit. The last file stays.
+    /// Takes out of the list the files that are too old, or that must go so that `extra_bytes` fit. Returns them,
+    /// oldest first, for the caller to delete. The last file always stays.
     pub fn expire(&mut self, room: u64, now: Time) -> Vec<File> {
         let mut gone = Vec::new();
         while let Some(second) = self.list.get(1) {
             let too_much = self.bytes + room > self.bounds.bytes;
-            // The decisions in the first are older than the beginning of the second.
+            // All decisions in the first file are older than the start of the second file.
             let too_old = now - second.began() > self.bounds.age;
             if !too_much && !too_old {
                 break;
@@ -126,7 +126,6 @@ impl Files {
         gone
     }
 
-    /// Newest first.
     pub fn newest_first(&self) -> impl Iterator<Item = &File> {
         self.list.iter().rev()
     }
@@ -152,7 +151,7 @@ mod tests {
         Time::from_timestamp(1_800_000_000 + 60 * minutes, 0).unwrap()
     }
 
-    /// Returns how many files went, and the number of the one that was written to.
+    /// Simulates a write of `bytes`. Returns how many files were removed, and the number of the file written to.
     fn write(files: &mut Files, bytes: u64, now: Time) -> (usize, u64) {
         let begins = files.is_full_with(0, now).then_some(now);
         let gone = files.expire(bytes, now).len();

@@ -1,24 +1,24 @@
-//! The framing of blocks in a file. Each has a header with a magic number and a checksum, so that damage loses only the
-//! blocks that it hits.
+//! The framing of blocks in a file of the decision log. Each block has a header with a magic number and a checksum, so
+//! that damage loses only the blocks that it hits.
 //!
-//! `[0xCA 'D' 'L' 1] [length u32] [xxHash64 u64] [content]`, numbers in little endian.
+//! The layout is `[0xCA 'D' 'L' 1] [length u32] [xxHash64 u64] [content]`, with little-endian numbers.
 
 use xxhash_rust::xxh64::xxh64;
 
 const MAGIC: [u8; 4] = [0xCA, b'D', b'L', 1];
 const HEAD_BYTES: usize = 16;
-/// Maximum size of a block's content in bytes; a larger length means damage.
+/// The maximum size of a block's content in bytes. A header with a larger length counts as damaged.
 pub const CONTENT_BYTES_MAX: usize = 4 << 20;
-/// Limit of false headers in one file, which bounds the time that a crafted file can cost.
+/// The maximum number of invalid headers that are checked in one file. This limits the time that a crafted file costs.
 const FALSE_HEADS_MAX: usize = 256;
 
-/// Reserves the header of a block, whose content is appended next. Returns the position for [`end`].
+/// Appends space for a block's header to `out`, and returns its offset for [`end`]. The caller appends the content.
 pub fn begin(out: &mut Vec<u8>) -> usize {
     out.extend_from_slice(&[0; HEAD_BYTES]);
     out.len() - HEAD_BYTES
 }
 
-/// Completes a block: everything behind its header is the content.
+/// Fills in the header at the offset `head`. Everything in `out` after that header is the block's content.
 pub fn end(out: &mut [u8], head: usize) {
     let Some((head, content)) = out.get_mut(head..).and_then(|block| block.split_at_mut_checked(HEAD_BYTES)) else {
         return;
@@ -33,7 +33,7 @@ pub fn end(out: &mut [u8], head: usize) {
 #[derive(Debug, Default, PartialEq)]
 pub struct Found<'a> {
     pub contents: Vec<&'a [u8]>,
-    /// Number of bytes that belong to no intact block.
+    /// The number of bytes that belong to no intact block.
     pub damaged: usize,
 }
 
@@ -74,7 +74,7 @@ fn content_of(bytes: &[u8]) -> Option<&[u8]> {
     is_whole.then_some(content)
 }
 
-/// Where the next header may begin, the first byte excluded.
+/// Returns the offset of the next magic number in `bytes`, ignoring one at offset 0.
 fn next_head(bytes: &[u8]) -> Option<usize> {
     bytes.windows(MAGIC.len()).skip(1).position(|window| window == MAGIC).map(|place| place + 1)
 }

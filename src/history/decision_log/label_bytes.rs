@@ -1,13 +1,13 @@
-//! Encodes the label sets of groups: each name and value follows its length as a varint.
+//! Encodes the label sets of groups. Each name and each value is written as a varint length, followed by its bytes.
 
 use prost::encoding::encode_varint;
 
 use crate::alert::Labels;
 
-/// Larger label sets, in bytes, are not logged; the alert keeps its fingerprint.
+/// The maximum size in bytes of a label set in the log. An alert with larger labels is logged by its fingerprint only.
 pub const LABELS_BYTES_MAX: usize = 8 << 10;
 
-/// Appends the labels. Returns `false`, and writes nothing, if they are too large.
+/// Appends `labels` to `out`. Returns `false`, and writes nothing, if they exceed [`LABELS_BYTES_MAX`].
 pub fn write(labels: &Labels, out: &mut Vec<u8>) -> bool {
     let start = out.len();
     for (name, value) in labels.iter() {
@@ -27,7 +27,7 @@ fn push(out: &mut Vec<u8>, text: &str) {
     out.extend_from_slice(text.as_bytes());
 }
 
-/// Reads the labels back; ends at invalid bytes.
+/// An iterator over the names and values of an encoded label set. It stops at the first invalid bytes.
 #[derive(Clone, Copy, Debug)]
 pub struct Pairs<'a>(pub &'a [u8]);
 
@@ -39,7 +39,7 @@ impl<'a> Pairs<'a> {
         std::str::from_utf8(text).ok()
     }
 
-    /// `None` if there are invalid bytes.
+    /// Decodes the whole label set. Returns `None` if the bytes are invalid.
     #[must_use]
     pub fn labels(mut self) -> Option<Labels> {
         let pairs: Vec<(&str, &str)> = self.by_ref().collect();

@@ -1,7 +1,7 @@
-//! The files of the log: appends blocks to the newest file, removes the oldest ones, and reads single files.
+//! The file I/O of the decision log: appends blocks to the newest file, removes the oldest files, and reads files.
 //!
-//! Nothing is synced, so that a loss of power may lose the last seconds. Failures of the disk are logged once, and lose
-//! only decisions.
+//! Nothing is synced to the disk, so a power failure may lose the last seconds. A disk failure is logged once, and
+//! loses only decisions.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -20,26 +20,27 @@ pub struct Log {
     metrics: Arc<Metrics>,
     bytes_max: u64,
     files: Files,
-    /// By name, for finished files that were read: what a search for older decisions needs of them.
+    /// A summary of each finished file that was read, by file name. A search for older decisions uses the summary
+    /// instead of reading the file again.
     summaries: HashMap<String, Summary>,
-    /// The last write failed.
+    /// Whether the last write failed.
     failing: bool,
-    /// Damage is logged only once.
+    /// Whether a damaged file has been logged. The warning is logged only once.
     said_damage: bool,
 }
 
 struct Summary {
-    /// The lowest number of a decision.
+    /// The lowest decision id in the file.
     first: u64,
-    /// Counts of decisions in older files.
+    /// The file's repetition counts for decisions that are in older files.
     repeats: Vec<Repeat>,
 }
 
-/// A file with more of them is read each time.
+/// The maximum number of repetition counts in a [`Summary`]. A file with more has no summary, and is read each time.
 const SUMMARY_REPEATS_MAX: usize = 4096;
 
 impl Log {
-    /// Finds the existing files. Other files in the directory are not touched.
+    /// Opens the log by listing its files on `disk`. Other files in the directory are not touched.
     pub fn open(disk: Arc<dyn Disk>, metrics: Arc<Metrics>, bounds: Bounds) -> Self {
         let listing = disk.list(DIRECTORY).unwrap_or_else(|error| {
             tracing::warn!(component = "decisions", err = %error, "cannot list the files of the decision log");
@@ -59,7 +60,7 @@ impl Log {
         log
     }
 
-    /// Number and time of the newest decision.
+    /// Returns the id and the time of the newest decision in the files.
     pub fn newest(&mut self) -> Option<(u64, Time)> {
         let files: Vec<File> = self.files.newest_first().cloned().collect();
         files.iter().find_map(|file| {
@@ -76,7 +77,7 @@ impl Log {
         self.files.newest_first().cloned().collect()
     }
 
-    /// The content of a file; `None` if it was removed or cannot be read.
+    /// Reads the intact blocks of `file`. Returns `None` if the file was removed or cannot be read.
     pub fn read(&mut self, file: &File) -> Option<Records> {
         let bytes = Bytes::from(self.disk.read(&file.name()).ok().flatten()?);
         let found = frame::find(&bytes);
@@ -99,8 +100,8 @@ impl Log {
         Some(records)
     }
 
-    /// As [`Log::read`], but may leave out the decisions from number `below` on. Each page of a long search would
-    /// otherwise decode all newer files again.
+    /// Reads `file` like [`Log::read`], but may leave out the decisions whose id is `below` or higher. Each page of a
+    /// long search would otherwise decode all newer files again.
     pub fn read_below(&mut self, file: &File, below: u64) -> Option<Records> {
         if let Some(summary) = self.summaries.get(&file.name()).filter(|summary| summary.first >= below) {
             let mut records = Records::default();
@@ -119,13 +120,14 @@ impl Log {
         Some(records)
     }
 
-    /// Whether the next blocks belong into a new file once `bytes` more are written to the last one.
+    /// Whether a new file must be begun after `bytes` more are written to the last file.
     pub fn is_full_with(&self, bytes: usize, now: Time) -> bool {
         self.files.is_full_with(bytes as u64, now)
     }
 
-    /// Appends blocks to the last file, or to a new one if `begins` has the time of its first decision. Returns `false`
-    /// if they are lost; the file may end with an incomplete block then.
+    /// Appends `blocks` to the last file, or to a new file if `begins` gives the time of its first decision.
+    ///
+    /// Returns `false` if the blocks could not be written. The file may then end with an incomplete block.
     pub fn append(&mut self, blocks: &[u8], begins: Option<Time>, now: Time) -> bool {
         let bytes = blocks.len() as u64;
         let file = self.files.last_or_new(begins, now);

@@ -1,7 +1,8 @@
 //! Merges the decisions of several nodes into pages. Does no I/O.
 //!
-//! Decisions of one node are sorted by number, newest first; between nodes their times decide. The cursor has the
-//! position in each node's log, so that a wrong clock may change the order, but no decision is lost or repeated.
+//! The decisions of one node are sorted by id, newest first, and those of different nodes are interleaved by time. The
+//! cursor keeps a position in each node's log. A wrong clock may therefore change the order, but no decision is lost or
+//! repeated.
 
 use std::{collections::BTreeMap, fmt, str::FromStr, sync::Arc};
 
@@ -11,12 +12,12 @@ use prost::Message as _;
 use super::model::Decision;
 use crate::base::clock::Time;
 
-/// Where a page ended.
+/// The position at which a page of decisions ended, and from which the next page continues.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cursor {
-    /// By node: the next page has only decisions with smaller numbers.
+    /// An id for each node. The next page has only those decisions of the node that have a smaller id.
     below: BTreeMap<Arc<str>, u64>,
-    /// For nodes that are not in `below`: the next page has no later decisions.
+    /// The latest time of a decision on the next page, for the nodes that are not in `below`.
     until: Time,
 }
 
@@ -28,19 +29,19 @@ struct CursorMessage {
     until: i64,
 }
 
-/// The text is no cursor.
+/// The error for a text that is not a valid [`Cursor`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not a cursor of this API")]
 pub struct NoCursor;
 
 impl Cursor {
-    /// For each node the number below which it continues. Other nodes continue nowhere.
+    /// Returns a cursor at which each node continues below its id in `below`. Other nodes return no more decisions.
     pub(super) fn below(below: BTreeMap<Arc<str>, u64>) -> Self {
         Cursor { below, until: Time::UNIX_EPOCH }
     }
 
-    /// Where a node continues: its decisions have smaller numbers than the first value, or are not later than the
-    /// second.
+    /// Returns where `node` continues: below a decision id if the cursor has one for the node, and otherwise at or
+    /// before a time. Exactly one of the two values is set.
     #[must_use]
     pub fn of(&self, node: &str) -> (Option<u64>, Option<Time>) {
         match self.below.get(node) {
@@ -74,17 +75,18 @@ impl FromStr for Cursor {
 pub struct Stream {
     pub node: Arc<str>,
     pub decisions: Vec<Decision>,
-    /// The node has more decisions than it sent.
+    /// Whether the node has more matching decisions than it sent.
     pub more: bool,
 }
 
-/// Returns a page of at most `limit` decisions, and the cursor for the next one, if there is any.
+/// Merges `streams` into a page of at most `limit` decisions, and returns it with the cursor for the next page, if any.
+/// `before` is the cursor with which the streams were requested.
 #[must_use]
 pub fn merge(streams: Vec<Stream>, before: Option<&Cursor>, limit: usize) -> (Vec<Decision>, Option<Cursor>) {
     let mut page = Vec::new();
     let mut heads: Vec<Head> = streams.into_iter().map(Head::of).collect();
     while page.len() < limit {
-        // This node has more decisions that were not sent. They may be newer than those of the others.
+        // A node has more decisions than it sent, and they may be newer than the remaining ones of the other nodes.
         if heads.iter().any(|head| head.next.is_none() && head.more) {
             break;
         }
@@ -112,7 +114,7 @@ struct Head {
     next: Option<Decision>,
     rest: std::vec::IntoIter<Decision>,
     more: bool,
-    /// Decisions from this number on were shown, or do not match.
+    /// The node's position for the next page. Its decisions with this id or higher were returned or do not match.
     below: u64,
 }
 
@@ -152,7 +154,7 @@ mod tests {
         Decision { node: node.into(), id, at, last: at, ..decision }
     }
 
-    /// The answer of a node with decisions at these times, oldest first, that sends at most `most` of them.
+    /// Returns the answer of a node that has decisions at the seconds in `held`, and sends at most `most` of them.
     fn answer(node: &str, held: &[i64], cursor: Option<&Cursor>, most: usize) -> Stream {
         let (below, until) = cursor.map_or((None, None), |cursor| cursor.of(node));
         let all = held.iter().enumerate().rev().map(|(id, seconds)| decision(node, id as u64 + 1, *seconds));
@@ -192,7 +194,7 @@ mod tests {
     }
 
     proptest! {
-        /// With any clocks, each decision is on one page, and those of one node are in order.
+        /// Whatever the clocks show, each decision is on exactly one page, and the decisions of each node are in order.
         #[test]
         fn pages_lose_nothing_and_repeat_nothing(
             held in proptest::collection::vec(proptest::collection::vec(0i64..50, 0..12), 1..4),

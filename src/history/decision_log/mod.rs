@@ -1,13 +1,14 @@
-//! The decision log: keeps what the dispatcher decided and why, to answer "why was (not) notified?".
+//! The decision log: keeps what the dispatcher decided and why, to answer "why was this alert (not) notified?".
 //!
 //! The dispatcher adds one [`Decision`] for each flush of a group after which nothing was sent, and for each attempt to
-//! send ([`Decisions::record`], [`Decisions::note`]). Both take a short lock and write to memory. When the same
-//! decision is repeated only its count rises ([`Run`]). A task writes the decisions to numbered files in the storage
-//! path, bounded by size and age. A [`Reader`] returns pages of decisions that match a [`Query`], from this node or
-//! from all.
+//! send ([`Decisions::record`], [`Decisions::note`]). Both calls take a short lock and write to memory. Equal decisions
+//! in a row form a *run* ([`Run`]), of which only the first is logged and the rest are counted. A task writes the
+//! decisions to numbered files in the storage path, which are limited in total size and in age. A [`Reader`] returns
+//! pages of the decisions that match a [`Query`], from this node or from all nodes.
 //!
 //! This module handles names, label sets and times, and knows nothing of the dispatcher, the cluster or HTTP. No
-//! notification depends on it: a full queue, a full disk or a damaged file only loses decisions, which is counted.
+//! notification depends on it: a full queue, a full disk or a damaged file only loses decisions, and a metric or a log
+//! message reports the loss.
 
 mod dictionary;
 mod files;
@@ -73,38 +74,39 @@ use crate::{
     },
 };
 
-/// How long decisions wait to be written together.
+/// How long the writer waits after a decision is queued, so that it can write several decisions together.
 const WRITE_DELAY: Duration = Duration::from_secs(1);
-/// Queued bytes from which on they are written without that delay.
+/// The size of the queue in bytes above which the writer does not wait for [`WRITE_DELAY`].
 const BATCH_BYTES: usize = 256 << 10;
-/// Queued bytes from which on a burst is expected, and memory for it is reserved at once.
+/// The size of the queue in bytes above which a burst is expected, so that [`SPARE_MAX`] bytes are reserved at once.
 const BURST_BYTES: usize = 16 << 10;
-/// Memory in bytes that is reserved for a burst and reused.
+/// The size in bytes of the buffer that is reserved for a burst of decisions, and kept for reuse.
 const SPARE_MAX: usize = 1 << 20;
-/// Limit of the queue in bytes. Further decisions are dropped.
+/// The maximum size of the queue in bytes. Further decisions are dropped.
 const QUEUE_BYTES_MAX: usize = 8 << 20;
-/// Size of a block in bytes. Damage to a file loses whole blocks.
+/// The size in bytes above which a block of a file is closed and the next one begun. Damage loses whole blocks.
 const BLOCK_BYTES: usize = 128 << 10;
-/// Time between removals of old files.
+/// The time between two clean-ups, which remove old files and ended runs.
 const CLEAN_UP_INTERVAL: Duration = Duration::from_secs(600);
-/// With so many runs, those that have ended are dropped much more often. A storm's would pin the memory around them.
+/// The number of runs above which clean-ups happen every [`BUSY_CLEAN_UP_INTERVAL`]. The ended runs of an alert storm
+/// would otherwise keep the allocator from releasing the memory around them.
 const MANY_RUNS: usize = 1024;
 const BUSY_CLEAN_UP_INTERVAL: Duration = Duration::from_secs(15);
-/// Concurrent searches, each of which holds a file in memory.
+/// The maximum number of concurrent searches. Each search holds a whole file in memory.
 const SEARCHES_MAX: usize = 2;
-/// Limit in bytes of what one search returns.
+/// The maximum size in bytes of the decisions that one search returns.
 const ANSWER_BYTES_MAX: usize = 2 << 20;
 
 /// Settings of the decision log.
 #[derive(Clone, Copy, Debug)]
 pub struct DecisionsConfig {
-    /// `--decisions.max-size` in bytes; 0 switches the log off.
+    /// The maximum total size of the files in bytes (`--decisions.max-size`). 0 switches the log off.
     pub bytes_max: u64,
-    /// `--decisions.max-age`; zero switches the log off.
+    /// How long decisions are kept (`--decisions.max-age`). Zero switches the log off.
     pub age_max: Duration,
 }
 
-/// A handle to write to the log; clones share it.
+/// A handle for writing to the decision log. Clones write to the same log.
 #[derive(Clone)]
 pub struct Decisions(Option<Arc<Inner>>);
 
@@ -113,11 +115,11 @@ struct Inner {
     metrics: Arc<Metrics>,
     node: Arc<str>,
     mode: WriterMode,
-    /// Older decisions are not shown.
+    /// The maximum age of the decisions that searches return.
     age_max: TimeDelta,
     queue: Mutex<Queue>,
     runs: Mutex<Runs>,
-    /// Where both are locked, `runs` is locked first.
+    /// When each silence last muted alerts. Code that also locks `runs` must lock `runs` first.
     activity: Mutex<ActivityIndex>,
     recent: Mutex<RecentFirings>,
     log: Mutex<Log>,
@@ -126,40 +128,41 @@ struct Inner {
     outlet: OnceLock<Outlet>,
 }
 
-/// See [`Decisions::divert`].
+/// A callback that receives decisions in place of the log's files. [`Decisions::divert`] installs it.
 pub type Outlet = Box<dyn Fn(Box<Decision>) + Send + Sync>;
 
-/// Wakes the writer.
+/// The signals that wake the writer task.
 #[derive(Debug, Default)]
 struct Wake {
-    /// Starts [`WRITE_DELAY`].
+    /// Signals that something was queued. The writer then waits for [`WRITE_DELAY`].
     queued: Notify,
-    /// Ends that delay.
+    /// Signals that the writer should skip the rest of [`WRITE_DELAY`].
     write_now: Notify,
 }
 
-/// Encoded decisions that wait to be written. They are encoded at once, since keeping their labels alive would cost
-/// more.
+/// The encoded decisions that wait to be written. Decisions are encoded as soon as they are queued, because keeping
+/// their labels alive would cost more.
 #[derive(Debug, Default)]
 struct Queue {
     blocks: Vec<u8>,
-    /// Empty memory for the next `blocks`.
+    /// An empty buffer that replaces `blocks` when the writer takes them.
     spare: Vec<u8>,
-    /// Where the unfinished block begins.
+    /// The offset in `blocks` of the unfinished block, or `None` if all blocks are closed.
     open: Option<usize>,
     dictionary: Dictionary,
-    /// These blocks begin a new file.
+    /// Whether `blocks` must be written to a new file.
     begins_file: bool,
-    /// Time of the first decision in `blocks`.
+    /// The time of the first decision in `blocks`. In a new log, it is the time at which the log was opened.
     began: Option<Time>,
-    /// Number of the newest decision.
+    /// The id of the newest decision.
     id: u64,
     newest: Option<Time>,
     cleaned_up: Option<Time>,
 }
 
 impl Queue {
-    /// The block to write to. Begins a new one if needed.
+    /// Returns the buffer that ends with the open block, and the dictionary for writing to it. Begins a new block if
+    /// none is open or the open one is full.
     fn block(&mut self, node: &str) -> (&mut Vec<u8>, &mut Dictionary) {
         if self.open.is_some_and(|head| self.blocks.len() - head > BLOCK_BYTES) {
             self.close_block();
@@ -170,7 +173,7 @@ impl Queue {
         }
 
         if self.blocks.len() > BURST_BYTES {
-            // Once for the whole burst, since each growth copies everything.
+            // Reserve once for the whole burst, since each reallocation copies the buffer.
             self.blocks.reserve_exact(SPARE_MAX.saturating_sub(self.blocks.len()));
         }
         (&mut self.blocks, &mut self.dictionary)
@@ -190,14 +193,15 @@ impl fmt::Debug for Decisions {
 }
 
 impl Decisions {
-    /// A log that drops all decisions.
+    /// Returns a log that is switched off, and drops all decisions.
     #[must_use]
     pub fn off() -> Self {
         Decisions(None)
     }
 
-    /// Opens the log on this disk. Must be called inside a tokio runtime. With [`WriterMode::Task`] each call writes at
-    /// once by itself, for simulations.
+    /// Opens the decision log on `disk`. Must be called inside a tokio runtime.
+    ///
+    /// With [`WriterMode::Task`], which simulations use, there is no writer task and each decision is written at once.
     #[must_use]
     pub fn open(
         config: DecisionsConfig,
@@ -216,7 +220,7 @@ impl Decisions {
         let mut log = Log::open(Arc::clone(disk), Arc::clone(metrics), bounds);
         log.expire(clock.now());
         let (id, newest) = log.newest().map_or((0, None), |(id, at)| (id, Some(at)));
-        // A new record is complete from now on, not only from its first decision.
+        // The first file of a new log is dated now, since the log is complete even before its first decision.
         let began = log.oldest().is_none().then(|| clock.now());
 
         let inner = Arc::new(Inner {
@@ -250,20 +254,21 @@ impl Decisions {
         self.0.is_some()
     }
 
-    /// From now on decisions go to `outlet` instead of the files. Only the first call has an effect.
+    /// Passes all further decisions to `sink` instead of writing them to the files. Only the first call has an effect.
     pub fn divert(&self, outlet: Outlet) {
         if let Some(inner) = &self.0 {
             let _ = inner.outlet.set(outlet);
         }
     }
 
-    /// This node's name; `None` if the log is off.
+    /// Returns this node's name, or `None` if the log is off.
     #[must_use]
     pub fn node(&self) -> Option<&str> {
         self.0.as_deref().map(|inner| &*inner.node)
     }
 
-    /// Records a decision, even if it equals the one before. `make` is not called if the log is off.
+    /// Ends `run` and records the decision that `make` returns, even if it equals the previous one. `make` is not
+    /// called if the log is off.
     pub fn record(&self, run: &mut Run, make: impl FnOnce() -> Box<Decision>) {
         if let Some(inner) = &self.0 {
             run.end();
@@ -271,7 +276,8 @@ impl Decisions {
         }
     }
 
-    /// Records a decision, or only counts it if it equals the one before. Then `make` is not called.
+    /// Records the decision that `make` returns. If `signature` equals that of the previous decision in `run`, only
+    /// counts a repetition, and does not call `make`.
     #[inline]
     pub fn note(&self, run: &mut Run, signature: Signature, now: Time, make: impl FnOnce() -> Box<Decision>) {
         let Some(inner) = &self.0 else { return };
@@ -287,7 +293,7 @@ impl Decisions {
         }
     }
 
-    /// Writes everything that is queued, and the counts of repeated decisions. Call it before the program ends.
+    /// Writes all queued decisions, and the counts of repeated decisions. Call this before the program ends.
     pub async fn close(&self) {
         let Some(inner) = self.0.clone() else { return };
         let rest = inner.runs.lock().take_all_unwritten(inner.clock.now());
@@ -295,7 +301,7 @@ impl Decisions {
         inner.run_blocking(|inner| inner.write()).await;
     }
 
-    /// When these silences last muted alerts on this node, in the order of `ids`; `None` if the log is off.
+    /// Returns when each of the silences `ids` last muted alerts on this node, or `None` if the log is off.
     fn silence_activity(&self, ids: &[Arc<str>]) -> Option<NodeActivity> {
         let inner = self.0.as_ref()?;
         let runs = inner.runs.lock();
@@ -304,12 +310,14 @@ impl Decisions {
         Some(activity.known(ids))
     }
 
-    /// The firings of an alert that ended within [`RECENT`], oldest first, as far as this node's flushes saw them.
+    /// Returns the start and end of each firing of `alert` that ended within [`RECENT`], oldest first. Only firings
+    /// that a flush on this node saw are known.
     fn recent_firings(&self, alert: Fingerprint) -> Vec<(Time, Time)> {
         self.0.as_ref().map(|inner| inner.recent.lock().of(alert, inner.clock.now())).unwrap_or_default()
     }
 
-    /// Searches this node's log; `None` if it is off.
+    /// Returns the first page of this node's decisions that match `query` and have an id less than `below`. Returns
+    /// `None` if the log is off.
     async fn search(&self, query: Query, below: Option<u64>) -> Option<Findings> {
         let scan = Scan::begin(self, query, below).await?;
         let (found, _) = scan.next_page(ANSWER_BYTES_MAX).await?;
@@ -317,7 +325,7 @@ impl Decisions {
     }
 }
 
-/// The result of a search on one node.
+/// One page of search results from one node.
 #[derive(Debug, Default)]
 struct Findings {
     decisions: Vec<Decision>,
@@ -327,7 +335,7 @@ struct Findings {
 }
 
 impl Findings {
-    /// Leaves for the next page what is beyond so many bytes.
+    /// Drops the decisions that do not fit into `bytes_max`, and leaves them for the next page. Keeps at least one.
     fn shorten(&mut self, bytes_max: usize) {
         let mut bytes = 0;
         let fitting = self.decisions.iter().take_while(|decision| {
@@ -342,7 +350,7 @@ impl Findings {
 }
 
 impl Inner {
-    /// Queues a decision. Returns its number and the silences that muted alerts; `None` if the queue is full.
+    /// Queues `decision`. Returns its id and the silences that muted its alerts, or `None` if the queue is full.
     fn push(&self, mut decision: Box<Decision>) -> Option<(u64, Vec<Silenced>)> {
         let now = self.clock.now();
         decision.at = now;
@@ -396,14 +404,15 @@ impl Inner {
         }
     }
 
-    /// Reads from the files, newest first, when silences muted alerts and firings ended before this start.
+    /// Rebuilds the in-memory indexes from the files, newest file first: when each silence last muted alerts, and which
+    /// firings ended recently.
     fn read_indexes(&self) {
         let files = self.log.lock().files();
         let mut repeats = HashMap::new();
         let mut since = None;
 
         for file in files {
-            // Locked for one file at a time, as in a search.
+            // The log is locked for one file at a time, so that the writer is not blocked for long.
             let Some(records) = self.log.lock().read(&file) else { continue };
             self.activity.lock().read(&records, &mut repeats);
             let now = self.clock.now();
@@ -443,7 +452,7 @@ impl Inner {
         }
     }
 
-    /// Writes everything that is queued.
+    /// Writes all queued blocks to the disk, after a clean-up if one is due.
     fn write(&self) {
         let now = self.clock.now();
         if self.is_clean_up_due(now) {
@@ -466,7 +475,8 @@ impl Inner {
         self.reuse(blocks);
     }
 
-    /// Queues the counts of runs that are due, and forgets what is too old.
+    /// Queues the repetition counts that are due to be written, and removes ended runs, old index entries and old
+    /// files.
     fn clean_up(&self, now: Time) {
         let repeats = {
             let mut runs = self.runs.lock();
@@ -485,7 +495,7 @@ impl Inner {
         self.log.lock().expire(now);
     }
 
-    /// Keeps the memory for the next decisions if there were many of them, and frees it otherwise.
+    /// Keeps the buffer `blocks` for the next decisions if it held many, and frees it otherwise.
     fn reuse(&self, mut blocks: Vec<u8>) {
         if blocks.len() > BATCH_BYTES / 8 {
             blocks.clear();
@@ -494,7 +504,7 @@ impl Inner {
         }
     }
 
-    /// Takes the blocks to write. If they begin a new file, also returns the time of its first decision.
+    /// Takes the queued blocks for writing. If they begin a new file, also returns the time at which that file begins.
     fn take(&self, log: &Log, now: Time) -> (Vec<u8>, Option<Time>) {
         let mut queue = self.queue.lock();
         queue.close_block();
@@ -529,7 +539,7 @@ impl Inner {
         is_due
     }
 
-    /// Runs `work`, which may block, on a thread for it.
+    /// Runs `work` on a thread for blocking calls, or on the calling thread with [`WriterMode::Task`].
     async fn run_blocking<T: Send + Default + 'static>(
         self: Arc<Self>,
         work: impl FnOnce(&Inner) -> T + Send + 'static,
@@ -542,7 +552,7 @@ impl Inner {
     }
 }
 
-/// The writer's task. It ends when the last handle is dropped.
+/// The task that writes queued decisions to the disk. It ends when the last [`Decisions`] handle is dropped.
 async fn write_in_batches(inner: Weak<Inner>, wake: Arc<Wake>) {
     loop {
         // Old files are removed even if there are no decisions.

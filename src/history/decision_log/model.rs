@@ -1,6 +1,6 @@
-//! A decision as the log keeps it: plain values. How they are encoded is in `wire`.
+//! The types that describe a decision in the log. They are plain values, and `wire` encodes them.
 //!
-//! The texts of the enums are values of the API.
+//! The API uses the texts of the enums as values.
 
 use std::{fmt, str::FromStr, sync::Arc, time::Duration};
 
@@ -9,50 +9,50 @@ use crate::{
     base::clock::Time,
 };
 
-/// Alerts that a decision lists; [`Totals`] counts all.
+/// The maximum number of alerts that a decision lists. [`Totals`] also counts the unlisted alerts.
 pub const ALERTS_MAX: usize = 256;
 
-/// A flush of a group after which nothing was sent, or one attempt to send.
+/// The record of one attempt to send a notification, or of one flush of a group after which nothing was sent.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Decision {
-    /// The node that decided.
+    /// The name of the node that made the decision.
     pub node: Arc<str>,
-    /// Ascending number, unique together with `node`.
+    /// The decision's sequence number on its node. It is unique only together with `node`.
     pub id: u64,
     pub at: Time,
-    /// When the same was decided for the last time in a row.
+    /// The time of the decision's last repetition. It equals `at` if the decision was not repeated.
     pub last: Time,
-    /// How often the same was decided in a row.
+    /// The number of times in a row that this decision was made.
     pub count: u64,
     pub outcome: Outcome,
     pub why: Why,
     pub receiver: Arc<str>,
-    /// `None` if the decision is about all integrations of the receiver.
+    /// The integration that the decision is about, or `None` if it is about all integrations of the receiver.
     pub integration: Option<Slot>,
     pub group: Arc<Group>,
-    /// When the flush began.
+    /// The time at which the flush began.
     pub tick: Option<Time>,
-    /// When the group is considered again: the repeat if nothing is due, the latest time to check on the other node if
-    /// it was left to that, or the next attempt after a failure.
+    /// When the group is considered again. This is the time of the repeat if nothing is due, the deadline for checking
+    /// on a peer if the notification was left to that peer, or the time of the retry after a failure.
     pub until: Option<Time>,
-    /// Up to [`ALERTS_MAX`].
+    /// The alerts of the group, at most [`ALERTS_MAX`] of them.
     pub alerts: Vec<Alert>,
-    /// Those of `alerts` that count as notified, though a limit such as `max_alerts` has kept them out of the message.
+    /// The alerts that a limit such as `max_alerts` kept out of the message. They still count as notified.
     pub cut: Vec<Fingerprint>,
     pub totals: Totals,
-    /// The silence whose end made the notification due.
+    /// The id of the silence whose end made the notification due.
     pub silence_ended: Option<Arc<str>>,
-    /// The claim of another node that this one left it to.
+    /// The claim of the peer to which this node left the notification.
     pub claim: Option<Claim>,
-    /// Names of the live nodes by position, if that decided.
+    /// The names of the live nodes in the order of their positions. Empty unless this node waited for an earlier one.
     pub order: Vec<Arc<str>>,
     pub attempt: Option<Attempt>,
-    /// The resulting entry of the notification log.
+    /// The entry of the notification log that resulted from the decision.
     pub log: Option<Logged>,
 }
 
 impl Decision {
-    /// A decision without the optional parts. The log sets node, time and number.
+    /// Returns a decision without the optional parts. The log fills in the node, the time and the id.
     #[must_use]
     pub fn new(outcome: Outcome, why: Why, receiver: Arc<str>, group: Arc<Group>) -> Self {
         Decision {
@@ -79,13 +79,13 @@ impl Decision {
         }
     }
 
-    /// Whether this is another node's notification, as this node found it in the notification log.
+    /// Whether this decision records a notification that a peer sent, and that this node found in the notification log.
     #[must_use]
     pub fn is_witnessed(&self) -> bool {
         self.why == Why::NotifiedElsewhere && self.log.is_some()
     }
 
-    /// Approximate bytes in memory. It takes fewer when it is encoded.
+    /// Returns the approximate size of the decision in memory, in bytes. The encoded decision is smaller.
     #[must_use]
     pub fn size(&self) -> usize {
         let of_alert = |alert: &Alert| size_of::<Alert>() + alert.labels.as_ref().map_or(0, Labels::size);
@@ -96,25 +96,25 @@ impl Decision {
         2 * size_of::<Decision>() + group + alerts + error
     }
 
-    /// Number of alerts that are counted but not listed.
+    /// Returns the number of alerts that `totals` counts but `alerts` does not list.
     #[must_use]
     pub fn omitted(&self) -> usize {
         (self.totals.all() as usize).saturating_sub(self.alerts.len())
     }
 }
 
-/// What the decision led to.
+/// What a decision led to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// The notification was sent.
     Notified,
-    /// Only resolved alerts, which this integration does not send. The notification log was updated.
+    /// There were only resolved alerts, which this integration does not send. Only the notification log was updated.
     LoggedOnly,
     /// Sending failed.
     Failed,
     /// Every alert of the group is muted.
     Muted,
-    /// Postponed, usually because another node sends it or has an earlier position.
+    /// The notification was postponed, usually because another node is sending it or has an earlier position.
     Deferred,
     /// No notification is due.
     NotDue,
@@ -123,7 +123,7 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// The index in this list is stored on disk and sent to other nodes: append new outcomes at the end.
+    /// All outcomes. An outcome's index in this list is stored on disk and sent to peers, so add new ones at the end.
     pub const ALL: [Outcome; 7] = [
         Outcome::Notified,
         Outcome::LoggedOnly,
@@ -147,7 +147,7 @@ impl Outcome {
         }
     }
 
-    /// In the glossary's words; [`Outcome::as_str`] has those of the first release.
+    /// Returns the outcome's name in today's terms. [`Outcome::as_str`] returns the first release's name for it.
     #[must_use]
     pub fn plain(self) -> &'static str {
         match self {
@@ -160,7 +160,7 @@ impl Outcome {
     }
 }
 
-/// The text is no outcome.
+/// The error for a text that names no [`Outcome`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown outcome {0:?}, expected one of told, noted, failed, quiet, left, not_due, stopped")]
 pub struct UnknownOutcome(String);
@@ -174,39 +174,39 @@ impl FromStr for Outcome {
     }
 }
 
-/// The reason of a decision.
+/// The reason for a decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Why {
-    // Why a notification was due, as `notification_reason` in payloads.
+    // The first five say why a notification was due, like `notification_reason` in payloads.
     FirstNotification,
     NewAlertsAdded,
     SomeAlertsResolved,
     AllAlertsResolved,
     RepeatIntervalElapsed,
-    /// Silenced, inhibited, or muted by time intervals.
+    /// The alerts are silenced, inhibited, or muted by time intervals.
     Muted,
-    /// The receiver was notified of the same alerts, and `repeat_interval` has not passed.
+    /// The receiver was already notified of the same alerts, and `repeat_interval` has not passed.
     NothingNew,
     /// A notification was due when the flush began, but the alerts were resolved, muted or notified meanwhile.
     NoLongerDue,
-    /// Live nodes with an earlier position go first.
+    /// Live nodes with an earlier position in the cluster get to send first.
     EarlierPosition,
-    /// Another node has claimed the notification or sends it.
+    /// Another node has announced that it will send the notification, or is sending it.
     Claimed,
     /// Another node has sent the notification.
     NotifiedElsewhere,
-    /// This node waits after a failure, or for the rate limit of a chat.
+    /// This node is in its backoff after a failure, or waits for the rate limit of a chat service.
     BackOff,
     ProgramEnds,
-    /// An alert has timed out, and nodes that may have a newer version of it cannot be reached. Without
-    /// [`Decision::until`]: this node has started empty, and has yet to find its peers.
+    /// An alert has expired, but peers that may have a newer post of it cannot be reached. If [`Decision::until`] is
+    /// `None`, the cause is instead that this node started without data and has not found its peers yet.
     PeersUnreachable,
-    /// The listed alerts ended before the integration accepted their firing, and are not tried again.
+    /// The listed alerts ended before the integration accepted a notification of their firing. They are not retried.
     NeverDelivered,
 }
 
 impl Why {
-    /// As [`Outcome::ALL`].
+    /// All reasons. A reason's index in this list is stored on disk and sent to peers, so add new ones at the end.
     pub const ALL: [Why; 15] = [
         Why::FirstNotification,
         Why::NewAlertsAdded,
@@ -246,7 +246,7 @@ impl Why {
         }
     }
 
-    /// As [`Outcome::plain`].
+    /// Returns the reason's text in today's terms. [`Why::as_str`] returns the first release's text for it.
     #[must_use]
     pub fn plain(self) -> &'static str {
         match self {
@@ -258,12 +258,12 @@ impl Why {
     }
 }
 
-/// One integration of the receiver.
+/// Identifies one integration of a receiver, such as `webhook[0]`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Slot {
-    /// `webhook`, `email` …
+    /// The type of the integration, such as `webhook` or `email`.
     pub kind: Arc<str>,
-    /// Index among those of the same type in the receiver, from 0.
+    /// The integration's index among the receiver's integrations of the same type, from 0.
     pub index: u32,
 }
 
@@ -276,7 +276,7 @@ pub struct Group {
     pub route: Arc<str>,
 }
 
-/// Counts of all alerts of the group. A muted alert is not counted as firing or resolved.
+/// The numbers of a group's alerts, including the unlisted ones. A muted alert counts as neither firing nor resolved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
     pub firing: u32,
@@ -291,21 +291,21 @@ impl Totals {
     }
 }
 
-/// One alert at the time of the decision.
+/// The state of one alert at the time of a decision.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Alert {
     pub fingerprint: Fingerprint,
-    /// `None` if they were too large to be kept, or lost with a damaged part of the file.
+    /// The alert's labels, or `None` if they were too large to log or were lost with a damaged part of the file.
     pub labels: Option<Labels>,
-    /// In a notification: as it was sent.
+    /// Whether the alert was firing or resolved. For an alert in a notification, this is the status that was sent.
     pub status: Status,
-    /// Of its firing, in whole seconds. `None` in records before format 5.
+    /// The start of the alert's firing, in whole seconds. `None` in older records, which did not have this field.
     pub starts_at: Option<Time>,
-    /// `None` while it fires.
+    /// The end of the alert's firing, or `None` if it was still firing.
     pub ends_at: Option<Time>,
-    /// Whether it was in the notification, the failed attempt, or the update of the notification log.
+    /// Whether the alert was in the notification, in the failed attempt, or in the update of the notification log.
     pub notified: bool,
-    /// Alerts with the same reason share it.
+    /// Why the alert was muted, or `None` if it was not. Alerts that are muted for the same reason share the `Arc`.
     pub muted: Option<Arc<Muted>>,
 }
 
@@ -328,25 +328,26 @@ impl Status {
 /// Why an alert is muted. Only the first stage that mutes it is given.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Muted {
-    /// Ids of the silences.
+    /// Silences mute the alert. The variant has their ids.
     Silences(Vec<Arc<str>>),
     Inhibited {
         source: Fingerprint,
         labels: Option<Labels>,
-        /// Index in `inhibit_rules`, from 0.
+        /// The rule's index in `inhibit_rules`, from 0.
         rule: u32,
     },
     MuteIntervals(Vec<Arc<str>>),
     OutsideActiveIntervals(Vec<Arc<str>>),
 }
 
-/// Another node's claim on the notification.
+/// A peer's claim on a notification: its announcement that it is about to send, is sending or has sent it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Claim {
     pub holder: Arc<str>,
     pub phase: Phase,
 }
 
+/// How far the peer that holds a [`Claim`] has got with the notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     Asking,
@@ -356,7 +357,7 @@ pub enum Phase {
 }
 
 impl Phase {
-    /// As [`Outcome::ALL`].
+    /// All phases. A phase's index in this list is stored on disk and sent to peers, so add new ones at the end.
     pub const ALL: [Phase; 4] = [Phase::Asking, Phase::Sending, Phase::Failing, Phase::Notified];
 
     #[must_use]
@@ -370,23 +371,23 @@ impl Phase {
     }
 }
 
-/// One attempt to send.
+/// One attempt to send a notification.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Attempt {
-    /// Number since the last success, from 1.
+    /// The attempt's number, counted from 1 since the last success.
     pub number: u32,
     pub sent: Time,
     pub took: Duration,
-    /// The error without secrets.
+    /// The error message, without secrets. For a successful attempt, it says how the message was degraded, if it was.
     pub error: Option<String>,
-    /// For a failure, the label `reason` of the metrics. A delivery may have [`Attempt::SHORTENED`].
+    /// For a failure, the value of the metrics' label `reason`. For a success, [`Attempt::SHORTENED`] or `None`.
     pub kind: Option<Arc<str>>,
     /// Whether the next attempt is left to the node with the next position.
     pub handed_over: bool,
 }
 
 impl Attempt {
-    /// The `kind` of a delivery whose text was cut, if it is not known which alerts that left out.
+    /// The `kind` of a successful attempt whose text was truncated, if it is not known which alerts were left out.
     pub const SHORTENED: &str = "shortened";
 
     #[must_use]
@@ -395,10 +396,10 @@ impl Attempt {
     }
 }
 
-/// The entry of the notification log after the decision.
+/// A summary of the notification log's entry after a decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Logged {
-    /// Number of notifications that the entry counts.
+    /// The number of notifications that the entry has counted.
     pub notifications: u64,
     pub at: Time,
 }

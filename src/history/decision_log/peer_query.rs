@@ -1,4 +1,5 @@
-//! The protobuf encoding of queries between nodes, and of their answers. `coordination` sends them.
+//! The protobuf encoding of the queries for decisions between nodes, and of their answers. `pipeline::coordination`
+//! sends these messages.
 
 use prost::Message as _;
 
@@ -16,7 +17,7 @@ use crate::{
     base::clock::Time,
 };
 
-/// Limit of matchers, words and outcomes in a query.
+/// The maximum total number of matchers, words and outcomes in a peer's query.
 const CONDITIONS_MAX: usize = 100;
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -25,14 +26,14 @@ struct QueryMessage {
     matchers: Vec<MatcherMessage>,
     #[prost(fixed64, optional, tag = "2")]
     fingerprint: Option<u64>,
-    /// Names and values, alternating; empty if they are not known.
+    /// The alert's label names and values, alternating. Empty if the labels are not known.
     #[prost(string, repeated, tag = "3")]
     labels: Vec<String>,
     #[prost(string, optional, tag = "4")]
     receiver: Option<String>,
     #[prost(string, repeated, tag = "5")]
     outcomes: Vec<String>,
-    /// Microseconds since 1970, like all times here.
+    /// The start of the queried period. Like all times in these messages, it is in microseconds since 1970.
     #[prost(sint64, optional, tag = "6")]
     since: Option<i64>,
     #[prost(sint64, optional, tag = "7")]
@@ -67,12 +68,12 @@ struct AnswerMessage {
     oldest: Option<i64>,
     #[prost(sint64, optional, tag = "4")]
     newest: Option<i64>,
-    /// Blocks of decisions, in order. There are several if the node's name has changed.
+    /// The encoded blocks of decisions, in order. There are several blocks if the node's name has changed.
     #[prost(bytes = "vec", repeated, tag = "5")]
     blocks: Vec<Vec<u8>>,
 }
 
-/// Encodes the query for the node `to`, with its part of the cursor.
+/// Encodes `query` for the node named `to`, with that node's position from the query's cursor.
 pub(super) fn write_query(query: &Query, to: &str) -> Vec<u8> {
     let (below, until) = query.cursor.as_ref().map_or((None, None), |cursor| cursor.of(to));
     let until = [until, query.until].into_iter().flatten().min();
@@ -100,7 +101,7 @@ pub(super) fn write_query(query: &Query, to: &str) -> Vec<u8> {
     .encode_to_vec()
 }
 
-/// Decodes a query, and the number below which decisions are wanted; `None` if it is invalid.
+/// Decodes a peer's query, and the id below which it wants decisions. Returns `None` if the query is invalid.
 pub(super) fn read_query(bytes: &[u8]) -> Option<(Query, Option<u64>)> {
     let message = QueryMessage::decode(bytes).ok()?;
     if message.matchers.len() + message.words.len() + message.outcomes.len() > CONDITIONS_MAX {
@@ -128,7 +129,7 @@ pub(super) fn read_query(bytes: &[u8]) -> Option<(Query, Option<u64>)> {
     Some((query, message.below))
 }
 
-/// Encodes an answer. `findings` is `None` if this node's log is off.
+/// Encodes the answer to a peer's query. `findings` is `None` if this node's log is off.
 pub(super) fn write_answer(findings: Option<&Findings>) -> Vec<u8> {
     let Some(findings) = findings else {
         return AnswerMessage { off: true, ..AnswerMessage::default() }.encode_to_vec();
@@ -156,7 +157,7 @@ pub(super) fn write_answer(findings: Option<&Findings>) -> Vec<u8> {
     .encode_to_vec()
 }
 
-/// Decodes an answer; `Ok(None)` if the peer's log is off.
+/// Decodes a peer's answer. Returns `Ok(None)` if the peer's log is off.
 pub(super) fn read_answer(bytes: &[u8]) -> Result<Option<Findings>, prost::DecodeError> {
     let message = AnswerMessage::decode(bytes)?;
     if message.off {

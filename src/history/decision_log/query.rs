@@ -13,39 +13,39 @@ use crate::{
     go::re2::{Anchored, RegexError},
 };
 
-/// Decisions on a page by default.
+/// The default number of decisions on a page.
 pub const LIMIT_DEFAULT: usize = 50;
-/// For a page that people or scripts ask for.
+/// The maximum number of decisions on a page that a user or a script requests.
 pub const LIMIT_MAX: usize = 500;
-/// For a page of [`super::Reader::all`]. Its bytes are limited too.
+/// The maximum number of decisions on a page that [`super::Reader::all`] reads. The page is also limited in bytes.
 pub const LIMIT_BULK: usize = 50_000;
 
-/// Which decisions to return; by default all, newest first.
+/// A filter that selects decisions. The default selects all of them, newest first.
 #[derive(Clone, Debug, Default)]
 pub struct Query {
-    /// At least one alert of the decision has to match all of them. If not all alerts are listed, the labels of the
-    /// group may match instead, as far as it has them.
+    /// Matchers that at least one alert of the decision must satisfy together. If the decision does not list all its
+    /// alerts, it is enough that the group's labels contradict no matcher.
     pub matchers: Vec<Matcher>,
-    /// In lower case. The same alert has to have each in a name or value of its labels. Peers of the first release
-    /// ignore them, so check what is returned with [`Query::matches`].
+    /// Lower-case search words, each of which must occur in a label name or value of the alert that satisfies
+    /// `matchers`. Peers of the first release ignore the words, so check their results with [`Query::matches`].
     pub words: Vec<String>,
     pub fingerprint: Option<Fingerprint>,
-    /// The labels of the alert with `fingerprint`. If not all alerts are listed, they tell whether it belongs to the
-    /// group.
+    /// The labels of the alert with `fingerprint`. If a decision does not list all its alerts, these labels show
+    /// whether the alert belongs to the decision's group.
     pub labels: Option<Labels>,
     pub receiver: Option<Pattern>,
-    /// Any outcome if empty.
+    /// The outcomes to select. An empty list selects all outcomes.
     pub outcomes: Vec<Outcome>,
-    /// The last repetition is not earlier than this.
+    /// Selects only decisions that were made or repeated at or after this time.
     pub since: Option<Time>,
-    /// The decision is not later than this.
+    /// Selects only decisions that were first made at or before this time.
     pub until: Option<Time>,
-    /// Decisions on a page. 0 means [`LIMIT_DEFAULT`]; the maximum is [`LIMIT_BULK`].
+    /// The maximum number of decisions on a page. 0 means [`LIMIT_DEFAULT`], and values are capped at [`LIMIT_BULK`].
     pub limit: usize,
     pub cursor: Option<super::merge::Cursor>,
 }
 
-/// A regular expression for receivers that keeps its text.
+/// An anchored regular expression for receiver names, with its source text.
 #[derive(Clone, Debug)]
 pub struct Pattern {
     text: String,
@@ -53,8 +53,10 @@ pub struct Pattern {
 }
 
 impl Pattern {
+    /// Compiles the regular expression `text`.
+    ///
     /// # Errors
-    /// The text is no regular expression.
+    /// Fails if `text` is not a valid regular expression.
     pub fn new(text: &str) -> Result<Self, RegexError> {
         Ok(Pattern { text: text.to_owned(), test: Anchored::new(text)? })
     }
@@ -76,14 +78,14 @@ impl Query {
         if self.limit == 0 { LIMIT_DEFAULT } else { self.limit.min(LIMIT_BULK) }
     }
 
-    /// Whether an alert with these labels matches the matchers and the words.
+    /// Whether an alert with `labels` satisfies the query's matchers and words.
     #[must_use]
     pub fn matches(&self, labels: &Labels) -> bool {
         self.matchers.iter().all(|matcher| matcher.matches(labels))
             && self.words.iter().all(|word| labels.iter().any(|(name, value)| has(value, word) || has(name, word)))
     }
 
-    /// Whether the decision matches. `records` is the file that contains it.
+    /// Whether the decision `message` matches the query. `records` is the file that contains the decision.
     #[must_use]
     pub fn wants(&self, message: &DecisionMessage, records: &Records) -> bool {
         message.outcome().is_some_and(|outcome| self.outcomes.is_empty() || self.outcomes.contains(&outcome))
@@ -116,7 +118,7 @@ impl Query {
             && self.words.iter().all(|word| set.texts().any(|text| has(text, word)))
     }
 
-    /// Whether a group of which not all alerts are listed may contain a matching one.
+    /// Whether a group with the labels `group` may have a matching alert among those that its decision does not list.
     fn may_be_in(&self, group: &Labels) -> bool {
         let fits = |matcher: &Matcher| group.get(matcher.name()).is_none_or(|value| matcher.matches_value(value));
         let is_there = match (&self.fingerprint, &self.labels) {
@@ -129,7 +131,7 @@ impl Query {
     }
 }
 
-/// Whether `text` contains the lower-case `word`, in any case.
+/// Whether `text` contains `word`, ignoring case. `word` must be in lower case.
 fn has(text: &str, word: &str) -> bool {
     if !text.is_ascii() {
         return text.to_lowercase().contains(word);
@@ -137,27 +139,28 @@ fn has(text: &str, word: &str) -> bool {
     word.is_empty() || text.as_bytes().windows(word.len()).any(|part| part.eq_ignore_ascii_case(word.as_bytes()))
 }
 
-/// A search through the files of one node, newest first. It yields the matches of the file that is open.
+/// A search through one node's files, newest first. As an iterator, it yields the matching decisions of the file that
+/// was last passed to [`Search::open`].
 #[derive(Debug, Default)]
 pub struct Search {
     pub query: Query,
-    /// Only decisions with smaller numbers match.
+    /// An upper bound on decision ids: only decisions with a smaller id match.
     pub below: u64,
     repeats: HashMap<u64, Repeat>,
     file: Records,
-    /// The rest of the block that is being searched, and its node.
+    /// The decisions of the current block that have not been checked yet. `node` is the node that wrote the block.
     messages: Vec<DecisionMessage>,
     node: Arc<str>,
 }
 
 impl Search {
-    /// `open` are the counts that may not be in the files yet.
+    /// Starts a search. `open` has the repetition counts that are in memory, and may not be in the files yet.
     pub fn new(query: Query, below: u64, open: Vec<Repeat>) -> Self {
         let repeats = open.into_iter().filter(|repeat| repeat.id < below).map(|repeat| (repeat.id, repeat)).collect();
         Search { query, below, repeats, ..Search::default() }
     }
 
-    /// Goes on with the next older file.
+    /// Continues the search with `file`, which must be the next older file.
     pub fn open(&mut self, mut file: Records) {
         for repeat in std::mem::take(&mut file.repeats).into_iter().filter(|repeat| repeat.id < self.below) {
             let known = self.repeats.entry(repeat.id).or_insert(repeat);
@@ -197,7 +200,7 @@ impl Iterator for Search {
             }
         }
 
-        // Freed before the next file is read.
+        // Free this file's memory before the next file is read.
         self.file = Records::default();
         None
     }

@@ -1,6 +1,6 @@
 //! Reads the decision log: pages of decisions from this node, or from all nodes that answer in time.
 //!
-//! How requests reach other nodes is not known here; [`AskPeers`] sends them.
+//! This module does not know how requests reach other nodes. The callback [`AskPeers`] sends them.
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
@@ -23,22 +23,24 @@ use crate::{
     base::{allocator, clock::Time},
 };
 
-/// Peers that answer later are ignored.
+/// How long to wait for the peers' decisions. Later answers are ignored.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-/// The same for when silences last muted alerts, which is only additional information on a page.
+/// How long to wait for the peers to say when silences last muted alerts. It is short, because the web UI shows this
+/// only as additional information.
 const ACTIVITY_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// For a page of [`Reader::all`] from this node, which needs no message.
+/// The maximum size in bytes of a page that [`Reader::all`] reads from this node's own log, without a network message.
 const OWN_PAGE_BYTES: usize = 512 << 10;
 
-/// Sends each known peer the question that is made for its name. A peer that cannot be reached, does not know the
-/// question or does not answer in time is returned without an answer.
+/// A callback that sends each known peer its request, and returns the answers that arrive within the given time.
+///
+/// A peer that cannot be reached, does not understand the request or is too late is returned without an answer.
 pub type AskPeers = Arc<dyn Fn(Subject, Questions, Duration) -> BoxFuture<'static, Vec<PeerAnswer>> + Send + Sync>;
 
-/// Makes the question for the node of this name.
+/// A callback that returns the encoded request for the peer with the given name.
 pub type Questions = Arc<dyn Fn(&str) -> Bytes + Send + Sync>;
 
-/// What a question is about.
+/// What a request to a peer asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
     /// A page of decisions.
@@ -47,14 +49,14 @@ pub enum Subject {
     SilenceActivity,
 }
 
-/// A peer's name and answer.
+/// A peer's name and its encoded answer, which is `None` if the peer did not answer.
 pub type PeerAnswer = (Arc<str>, Option<Bytes>);
 
-/// A handle to read the log of this node and its peers.
+/// A handle for reading the decision logs of this node and its peers.
 #[derive(Clone)]
 pub struct Reader {
     local: Decisions,
-    /// This node's name, also if its log is off.
+    /// This node's name. Unlike [`Decisions::node`], it is known even if the log is off.
     node: Arc<str>,
     peers: Option<AskPeers>,
     room: Room,
@@ -64,18 +66,18 @@ pub struct Reader {
 #[derive(Clone, Debug, Default)]
 pub struct Page {
     pub decisions: Vec<Decision>,
-    /// `None` if this is the last page.
+    /// The cursor for the next page, or `None` if this is the last page.
     pub next: Option<Cursor>,
-    /// This node first, then the others.
+    /// How each node answered, beginning with this node.
     pub nodes: Vec<NodeAnswer>,
 }
 
-/// Whether a page contains the decisions of a node.
+/// Whether a node answered a query, and which period its decision log covers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeAnswer {
     pub node: Arc<str>,
     pub state: Answered,
-    /// Time of the oldest and of the newest decision in its log.
+    /// The start of the period that the node's log covers. `newest` is the time of its newest decision.
     pub oldest: Option<Time>,
     pub newest: Option<Time>,
 }
@@ -83,9 +85,9 @@ pub struct NodeAnswer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answered {
     Yes,
-    /// Not reached, or too late.
+    /// The node was not reached, or answered too late.
     No,
-    /// Its log is off.
+    /// The node's decision log is switched off.
     Off,
 }
 
@@ -107,7 +109,7 @@ impl fmt::Debug for Reader {
 }
 
 impl Reader {
-    /// `peers` is `None` without a cluster.
+    /// Returns a reader for the log `local` of the node named `node`. `peers` is `None` if there is no cluster.
     #[must_use]
     pub fn new(local: Decisions, node: &str, peers: Option<AskPeers>) -> Self {
         Reader { local, node: node.into(), peers, room: Room::within(|| usize::MAX) }
@@ -129,12 +131,12 @@ impl Reader {
         self.local.is_on()
     }
 
-    /// Decisions of this node only.
+    /// Returns a page of this node's decisions that match `query`.
     pub async fn local(&self, query: &Query) -> Page {
         page(query, vec![self.own(query).await])
     }
 
-    /// Decisions of all nodes that answer in time.
+    /// Returns a page of the decisions that match `query`, from all nodes that answer in time.
     pub async fn everywhere(&self, query: &Query) -> Page {
         let Some(peers) = &self.peers else { return self.local(query).await };
 
@@ -152,9 +154,12 @@ impl Reader {
         page(query, answers)
     }
 
-    /// Passes on, in no order, what an account of the past needs: all decisions of this node, and what the others sent
-    /// or failed to send. They add their other decisions if some node lacks a part of the period. `query` has no
-    /// outcomes. `each` returns the time before which it wants no more.
+    /// Passes the decisions that a merged history needs to `each`, in no particular order. Returns how each node
+    /// answered.
+    ///
+    /// These are all matching decisions of this node, and the peers' attempts to send. The peers' other decisions are
+    /// read too if a peer did not answer, or if the logs cover different parts of the period. `query` must not filter
+    /// by outcome. `each` returns a time, and decisions before that time may be skipped from then on.
     pub async fn all(&self, query: &Query, each: impl FnMut(Decision) -> Time) -> Vec<NodeAnswer> {
         const ATTEMPTS: [Outcome; 2] = [Outcome::Notified, Outcome::Failed];
 
@@ -166,7 +171,7 @@ impl Reader {
         let (own, mut others) = tokio::join!(self.all_own(&query, &each), self.all_of_peers(attempts, &each));
 
         let begins = |node: &NodeAnswer| node.oldest.map_or(Time::MAX_UTC, |at| at.max(query.since.unwrap_or(at)));
-        // Every node then reads the same decisions, and so gives the same figures.
+        // With the peers' other decisions, every node reads the same input, and so reports the same figures.
         if others.iter().any(|peer| peer.state != Answered::Yes || begins(peer) != begins(&own)) {
             let outcomes = Outcome::ALL.into_iter().filter(|outcome| !ATTEMPTS.contains(outcome)).collect();
             let again = self.all_of_peers(Query { outcomes, ..query }, &each).await;
@@ -245,7 +250,7 @@ impl Reader {
         }
     }
 
-    /// See [`Decisions::recent_firings`].
+    /// Returns the start and end of each firing of `alert` that this node saw end during the last day, oldest first.
     #[must_use]
     pub fn recent_firings(&self, alert: Fingerprint) -> Vec<(Time, Time)> {
         self.local.recent_firings(alert)
@@ -262,7 +267,7 @@ impl Reader {
         }
     }
 
-    /// Answers a peer's question; `None` if it cannot be decoded.
+    /// Returns the encoded answer to a peer's `question`, or `None` if the question cannot be decoded.
     pub async fn answer(&self, subject: Subject, question: Bytes) -> Option<Bytes> {
         match subject {
             Subject::Decisions => {
@@ -277,7 +282,7 @@ impl Reader {
         }
     }
 
-    /// When these silences last muted alerts, according to all nodes that answer in time.
+    /// Returns when each of the silences `ids` last muted alerts, according to all nodes that answer in time.
     pub async fn silence_activity(&self, ids: &[Arc<str>]) -> SilenceActivity {
         let mut found = SilenceActivity::of(self.local.silence_activity(ids), ids);
         let Some(peers) = &self.peers else { return found };

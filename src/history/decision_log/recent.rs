@@ -1,4 +1,5 @@
-//! The firings that ended during the last day, in memory, so that a list of alerts can draw them without reading files.
+//! Keeps in memory the firings that ended during the last day, so that the web UI's list of alerts can draw them
+//! without reading files.
 
 use chrono::TimeDelta;
 use smallvec::SmallVec;
@@ -10,15 +11,18 @@ use crate::{
 
 pub const RECENT: TimeDelta = TimeDelta::hours(24);
 const ALERTS_MAX: usize = 10_000;
-/// For one alert. The newest are kept.
+/// The maximum number of firings that are kept for one alert. The oldest are dropped first.
 pub const FIRINGS_MAX: usize = 50;
 
-/// Starts and ends, oldest first. One needs no allocation, which after a storm would pin the memory around it.
+/// The start and end of each recent firing, by alert, oldest first.
+///
+/// A single firing is stored inline. After an alert storm, many small allocations would keep the allocator from
+/// releasing the memory around them.
 #[derive(Debug, Default)]
 pub struct RecentFirings(FingerprintMap<SmallVec<[(Time, Time); 1]>>);
 
 impl RecentFirings {
-    /// Returns `false` if there is no room for another alert.
+    /// Adds a firing of `alert`. Returns `false` if the alert is new and [`ALERTS_MAX`] alerts are already kept.
     pub fn add(&mut self, alert: Fingerprint, start: Time, end: Time) -> bool {
         if self.0.len() >= ALERTS_MAX && !self.0.contains_key(&alert) {
             return false;

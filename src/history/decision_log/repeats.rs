@@ -1,7 +1,8 @@
-//! Counts repetitions of the same decision, instead of writing each one.
+//! Counts the repetitions of a decision, so that they need not be logged one by one.
 //!
-//! The dispatcher holds a [`Run`] for each group and integration. A repetition costs a comparison and two stores there.
-//! [`Runs`] has the counts of all runs, for readers and to write them to the log from time to time.
+//! A *run* is a series of equal decisions. The dispatcher holds a [`Run`] for each group and integration, where a
+//! repetition costs one comparison and two atomic writes. [`Runs`] has the counts of all runs, so that readers see them
+//! and the writer can add them to the log from time to time.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,14 +17,15 @@ use chrono::TimeDelta;
 use super::silence_activity::{ActivityIndex, Silenced};
 use crate::base::clock::Time;
 
-/// A longer run is ended and its decision written again, so that a current decision is never in the oldest file.
+/// The maximum duration of a run. After this time the decision is logged again, so that a decision that is still being
+/// repeated is never only in the oldest file.
 pub const RUN_MAX: TimeDelta = TimeDelta::hours(6);
-/// How often counts are written. A `kill -9` loses the repetitions since then.
+/// How often a run's count is written to the log. A `kill -9` loses the repetitions since the last write.
 const WRITE_INTERVAL: TimeDelta = TimeDelta::hours(1);
-/// Limit of runs, about 10 MB. Beyond it, decisions that could be repeated are not logged.
+/// The maximum number of runs, which take about 10 MB. At the limit, decisions that would begin a run are not logged.
 const RUNS_MAX: usize = 100_000;
 
-/// A hash of all that makes two decisions equal.
+/// A hash of the inputs of a decision. Decisions with the same signature count as equal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Signature(u64);
 
@@ -39,7 +41,7 @@ impl Signature {
         Signature(0x51_7c_c1_b7_27_22_0a_95)
     }
 
-    /// Adds a value. The order matters.
+    /// Returns the signature with `value` mixed in. The order of the values matters.
     #[must_use]
     #[inline]
     pub fn with(self, value: u64) -> Self {
@@ -52,30 +54,30 @@ impl Signature {
     }
 }
 
-/// The dispatcher's handle to a run of equal decisions. The run ends when it is dropped.
+/// The dispatcher's handle to a run of equal decisions. Dropping the handle ends the run.
 #[derive(Debug, Default)]
 pub struct Run {
     current: Option<(Signature, Arc<Counter>)>,
-    /// When the last notification was sent that this node has a decision of, in microseconds since 1970.
+    /// The time of the last notification that this node has recorded a decision for, in microseconds since 1970.
     notified_at: i64,
 }
 
-/// Counter of a run.
+/// Counts the repetitions of one decision. The dispatcher's [`Run`] shares it with [`Runs`].
 #[derive(Debug)]
 struct Counter {
     id: u64,
-    /// The silences that mute alerts each time.
+    /// The silences that mute alerts at each repetition of the decision.
     silenced: Box<[Silenced]>,
-    /// In microseconds since 1970, like the other times here.
+    /// When the run began. Like the other times in this struct, it is in microseconds since 1970.
     began: i64,
     count: AtomicU64,
     last: AtomicI64,
-    /// The count that was written last, and when.
+    /// The count that was last written to the log. `written_at` is the time of that write.
     written: AtomicU64,
     written_at: AtomicI64,
 }
 
-/// How often a decision was made in a row.
+/// How often the decision `id` was made in a row, and when it was last made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Repeat {
     pub id: u64,
@@ -84,13 +86,15 @@ pub struct Repeat {
 }
 
 impl Run {
-    /// Whether the notification of this moment is another than that of the last call.
+    /// Remembers `notified_at`, and returns whether it differs from that of the previous call. The caller uses this to
+    /// record each notification only once.
     pub fn is_new(&mut self, notified_at: Time) -> bool {
         let micros = notified_at.timestamp_micros();
         std::mem::replace(&mut self.notified_at, micros) != micros
     }
 
-    /// Counts the decision if it equals the one before.
+    /// Counts a repetition and returns `true` if `signature` is that of the current run, unless the run has lasted for
+    /// [`RUN_MAX`].
     #[inline]
     pub(super) fn repeats(&self, signature: Signature, now: Time) -> bool {
         let Some((before, counter)) = &self.current else { return false };
@@ -104,7 +108,7 @@ impl Run {
         true
     }
 
-    /// Ends the run, since another decision follows.
+    /// Ends the current run, because a different decision follows.
     pub(super) fn end(&mut self) {
         self.current = None;
     }
@@ -120,7 +124,7 @@ impl Counter {
         Repeat { id: self.id, count: self.count.load(Ordering::Relaxed), last }
     }
 
-    /// The count if it was not written yet. It counts as written afterwards.
+    /// Returns the count if it has grown since it was last written, and marks it as written.
     fn take_unwritten(&self, now: Time) -> Option<Repeat> {
         let repeat = self.repeat();
         let before = self.written.swap(repeat.count, Ordering::Relaxed);
@@ -134,11 +138,11 @@ impl Counter {
     }
 }
 
-/// All runs, by the number of their first decision.
+/// The counters of all runs, by the id of each run's first decision.
 #[derive(Debug, Default)]
 pub struct Runs {
     counters: BTreeMap<u64, Arc<Counter>>,
-    /// Numbers of the runs in which silences mute alerts.
+    /// The ids of the runs in which silences mute alerts.
     silenced: BTreeSet<u64>,
 }
 
@@ -153,7 +157,7 @@ impl Runs {
         self.counters.len() >= RUNS_MAX
     }
 
-    /// Begins a run after its first decision was logged under the number `id`.
+    /// Begins a new run in `run`, after its first decision was logged with `id`.
     pub fn begin(&mut self, run: &mut Run, signature: Signature, id: u64, silenced: Vec<Silenced>, now: Time) {
         let at = now.timestamp_micros();
         if !silenced.is_empty() {
@@ -174,8 +178,8 @@ impl Runs {
         run.current = Some((signature, counter));
     }
 
-    /// Removes ended runs, and adds their silences to `activity`. Returns the counts that have to be written, sorted by
-    /// number: of ended runs, and of those whose count was written long ago.
+    /// Removes the ended runs, and adds their silences to `activity`. Returns the counts to write, sorted by id: those
+    /// of the ended runs, and those that were last written at least [`WRITE_INTERVAL`] ago.
     pub fn sweep(&mut self, now: Time, activity: &mut ActivityIndex) -> Vec<Repeat> {
         let mut rest = Vec::new();
         let silenced = &mut self.silenced;
@@ -194,17 +198,17 @@ impl Runs {
         rest
     }
 
-    /// All counts that are not written yet.
+    /// Returns all counts that have grown since they were last written, and marks them as written.
     pub fn take_all_unwritten(&mut self, now: Time) -> Vec<Repeat> {
         self.counters.values().filter_map(|counter| counter.take_unwritten(now)).collect()
     }
 
-    /// The counts of all runs with repetitions.
+    /// Returns the counts of all runs whose decision was repeated at least once.
     pub fn all(&self) -> impl Iterator<Item = Repeat> + '_ {
         self.counters.values().map(|counter| counter.repeat()).filter(|repeat| repeat.count > 1)
     }
 
-    /// Adds the silences of current runs to `activity`.
+    /// Records in `activity` when the silences of the current runs last muted alerts.
     pub fn add_activity(&self, activity: &mut ActivityIndex) {
         for counter in self.silenced.iter().filter_map(|id| self.counters.get(id)) {
             counter.add_to(activity);

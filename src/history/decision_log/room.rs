@@ -1,18 +1,18 @@
-//! Shares out the memory for reading the past, so that any number of requests take no more than a few.
+//! Limits how many requests read the history at once, so that their memory is bounded however many requests arrive.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// An account of the past may take three eighths of the alerts' budget, within these bounds.
+/// The bounds on the size of a merged history in bytes. Within them, it may take 3/8 of the alerts' memory budget.
 const ACCOUNT_BYTES_MIN: usize = 8 << 20;
 pub const ACCOUNT_BYTES_MAX: usize = 128 << 20;
-/// Answers of the API that are being made, or are large and being sent.
+/// The maximum number of concurrent API responses that are being built, or that are large and still being sent.
 const DOWNLOADS_MAX: usize = 2;
 const LARGE_BYTES: usize = 256 << 10;
 
-/// Clones share it.
+/// The semaphores that limit concurrent readers of the history. Clones share the semaphores.
 #[derive(Clone)]
 pub struct Room {
     budget: Arc<dyn Fn() -> usize + Send + Sync>,
@@ -20,21 +20,22 @@ pub struct Room {
     downloads: Arc<Semaphore>,
 }
 
-/// The right to have an account in memory, which one request has at a time.
+/// A permit to hold a merged history of up to `bytes_max` bytes in memory. Only one request has this permit at a time.
 #[derive(Debug)]
 pub struct Turn {
     pub bytes_max: usize,
     _permit: Option<OwnedSemaphorePermit>,
 }
 
-/// The right to make an answer that may be large.
+/// A permit to build an API response that may be large.
 pub struct Download {
     body: Vec<u8>,
     _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl Room {
-    /// `budget` returns the bytes for alerts, which follow a container's limit.
+    /// Returns a limiter that calls `budget` for the alerts' memory budget in bytes. The budget changes when a
+    /// container's memory limit does.
     pub fn within(budget: impl Fn() -> usize + Send + Sync + 'static) -> Self {
         Room {
             budget: Arc::new(budget),
@@ -49,14 +50,15 @@ impl Room {
         Turn { bytes_max, _permit: permit }
     }
 
-    /// Take it before a turn, so that a slow client holds up no page.
+    /// Waits for a permit to build a large response. Take it before the [`HistoryPermit`], so that a slow client does
+    /// not block the pages of the web UI.
     pub async fn download(&self) -> Download {
         Download { body: Vec::new(), _permit: Arc::clone(&self.downloads).acquire_owned().await.ok() }
     }
 }
 
 impl Download {
-    /// A large body keeps the right until its last byte has been sent.
+    /// Turns `body` into the bytes of the response. A large body keeps the permit until its last byte has been sent.
     #[must_use]
     pub fn of(self, body: Vec<u8>) -> Bytes {
         if body.len() < LARGE_BYTES { body.into() } else { Bytes::from_owner(Download { body, ..self }) }

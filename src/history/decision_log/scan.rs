@@ -18,19 +18,21 @@ const LARGE_FILE_BYTES: u64 = 1 << 20;
 pub(super) struct Scan {
     inner: Arc<Inner>,
     search: Search,
-    /// Those not yet read, newest first.
+    /// The files that have not been read yet, newest first.
     files: std::vec::IntoIter<File>,
-    /// When the next of them ended, which is when the last one read began.
+    /// The time at which the next unread file ends, which is when the last file that was read begins.
     ended: Option<Time>,
-    /// A match for which the last page had no room.
+    /// A matching decision that did not fit on the previous page.
     left_over: Option<Decision>,
     oldest: Option<Time>,
-    /// Stays with the work, which goes on if the client has left.
+    /// The permit for one concurrent search. It moves with the scan to the blocking thread, whose work continues even
+    /// if the client has disconnected.
     _permit: OwnedSemaphorePermit,
 }
 
 impl Scan {
-    /// `None` if the log is off, or the program ends.
+    /// Starts a search of `log` for decisions that match `query` and have an id less than `below`. Returns `None` if
+    /// the log is off or the program is shutting down.
     pub async fn begin(log: &Decisions, query: Query, below: Option<u64>) -> Option<Self> {
         let inner = log.0.clone()?;
         let permit = Arc::clone(&inner.searches).acquire_owned().await.ok()?;
@@ -53,12 +55,13 @@ impl Scan {
         Scan { inner, search, files, ended: None, left_over: None, oldest, _permit: permit }
     }
 
-    /// Leaves out from now on what is older.
+    /// Skips the decisions from before `since` in the rest of the search.
     pub fn narrow(&mut self, since: Time) {
         self.search.query.since = self.search.query.since.max(Some(since));
     }
 
-    /// `None` if the program ends.
+    /// Returns the next page of about `bytes_max` bytes at most, and the scan to continue with. Returns `None` if the
+    /// program is shutting down.
     pub async fn next_page(mut self, bytes_max: usize) -> Option<(Findings, Self)> {
         Arc::clone(&self.inner).run_blocking(move |_| Some((self.fill_page(bytes_max), self))).await
     }
@@ -86,7 +89,7 @@ impl Scan {
                 return Some(decision);
             }
 
-            // A file's decisions may have been repeated for RUN_MAX after its end.
+            // A file's decisions may have been repeated for up to `RUN_MAX` after the file's end.
             let is_too_old = self.ended.is_some_and(|ended| Some(ended + RUN_MAX) < self.search.query.since);
             if is_too_old || self.search.below == 0 {
                 return None;
@@ -94,12 +97,12 @@ impl Scan {
 
             let file = self.files.next()?;
             self.ended = Some(file.began());
-            // Locked for one file at a time, so that a long search does not block the writer.
+            // The log is locked for one file at a time, so that a long search does not block the writer.
             let records = self.inner.log.lock().read_below(&file, self.search.below);
             let records = records.unwrap_or_default();
 
             if file.bytes > LARGE_FILE_BYTES && !records.batches.is_empty() {
-                // The allocator would keep the memory of several files before this one.
+                // The allocator would otherwise keep the memory of several files that were read before this one.
                 allocator::purge();
             }
             self.search.open(records);

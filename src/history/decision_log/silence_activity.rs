@@ -1,8 +1,8 @@
-//! Keeps for each silence when it last muted firing alerts, so that pages need not search the log for it.
+//! An index of when each silence last muted firing alerts, so that the web UI need not search the log for that.
 //!
-//! It is updated when a decision is logged. Repetitions are not tracked here: their time is taken from
-//! [`super::repeats::Runs`] when it is asked for. What was before the start is read from the files once, in the
-//! background.
+//! The index is updated when a decision is logged. Repetitions do not update it: their time is taken from
+//! [`super::repeats::Runs`] when the index is queried. Activity from before the node's start is read from the files
+//! once, in the background.
 
 use std::{
     collections::{HashMap, hash_map::Entry},
@@ -18,9 +18,9 @@ use super::{
 };
 use crate::base::{clock::Time, shrink::shrink};
 
-/// Limit of silences, about 10 MB. Further ones are not kept.
+/// The maximum number of silences in the index, which take about 10 MB. Further silences are not tracked.
 const SILENCES_MAX: usize = 100_000;
-/// Limit of silences in one question to a peer.
+/// The maximum number of silence ids in one request to a peer.
 pub const IDS_MAX: usize = 1_000;
 
 /// A silence, and how many firing alerts it muted at a flush.
@@ -28,46 +28,46 @@ pub const IDS_MAX: usize = 1_000;
 pub struct Silenced {
     pub id: Arc<str>,
     alerts: u32,
-    /// There may be more, since not all alerts of a large group are listed.
+    /// Whether `alerts` is only a lower bound, because the decision does not list all alerts of a large group.
     or_more: bool,
 }
 
-/// The last flush of a group at which a silence muted firing alerts. Others of the group may have been notified of.
+/// The last flush at which a silence muted firing alerts. Other alerts of the flushed group may have been notified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Activity {
     pub at: Time,
-    /// Number of alerts that it muted in this group.
+    /// The number of alerts that the silence muted in the flushed group.
     pub alerts: u32,
-    /// `alerts` is a minimum.
+    /// Whether `alerts` is only a lower bound.
     pub or_more: bool,
 }
 
-/// What this node knows of all silences.
+/// The last activity of each silence, as far as this node's decision log shows it.
 #[derive(Debug, Default)]
 pub struct ActivityIndex {
     last: HashMap<Arc<str>, Activity>,
-    /// Nothing is known of earlier flushes.
+    /// The time from which the index is complete. Nothing is known of earlier flushes.
     since: Time,
 }
 
-/// A node's answer about some silences, in the order of the question.
+/// One node's answer about the activity of some silences. `last` is in the order of the requested ids.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeActivity {
     pub last: Vec<Option<Activity>>,
     pub since: Time,
 }
 
-/// The combined answers of all nodes.
+/// When silences last muted alerts, combined from the answers of all nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SilenceActivity {
     last: HashMap<Arc<str>, Activity>,
-    /// At least one node knows nothing of earlier flushes. `None` if no node keeps a decision log.
+    /// The time from which all answering nodes have records. `None` if no node keeps a decision log.
     pub since: Option<Time>,
-    /// Names of the nodes that did not answer.
+    /// The names of the nodes that did not answer.
     pub unanswered: Vec<Arc<str>>,
 }
 
-/// The silences that muted firing alerts of a decision.
+/// Returns the silences that muted firing alerts in `decision`.
 #[must_use]
 pub fn silenced_in(decision: &Decision) -> Vec<Silenced> {
     let mut found: Vec<Silenced> = Vec::new();
@@ -76,7 +76,7 @@ pub fn silenced_in(decision: &Decision) -> Vec<Silenced> {
     }
 
     let or_more = decision.omitted() > 0;
-    // For most resolved alerts no notification would have been due anyway.
+    // Resolved alerts are not counted, since for most of them no notification would have been due anyway.
     for alert in decision.alerts.iter().filter(|alert| alert.status == Status::Firing) {
         let Some(Muted::Silences(ids)) = alert.muted.as_deref() else { continue };
         for id in ids {
@@ -91,13 +91,13 @@ pub fn silenced_in(decision: &Decision) -> Vec<Silenced> {
 }
 
 impl ActivityIndex {
-    /// Starts empty: nothing is known of the time before `now`.
+    /// Returns an empty index that knows nothing of the time before `now`.
     #[must_use]
     pub fn since(now: Time) -> Self {
         ActivityIndex { since: now, ..ActivityIndex::default() }
     }
 
-    /// These silences muted alerts at this time.
+    /// Records that the silences in `silenced` muted alerts at the time `at`.
     pub fn note(&mut self, silenced: &[Silenced], at: Time) {
         for Silenced { id, alerts, or_more } in silenced {
             self.put(id, Activity { at, alerts: *alerts, or_more: *or_more });
@@ -117,7 +117,8 @@ impl ActivityIndex {
         }
     }
 
-    /// Adds the next older file. `repeats` has the counts from newer files, and gets those of this one.
+    /// Adds the activity in the file `records`. Files must be added newest first. `repeats` has the repetition counts
+    /// from the newer files, and receives those of this file.
     pub fn read(&mut self, records: &Records, repeats: &mut HashMap<u64, Repeat>) {
         for repeat in &records.repeats {
             let known = repeats.entry(repeat.id).or_insert(*repeat);
@@ -143,14 +144,15 @@ impl ActivityIndex {
         }
     }
 
-    /// Call it when all files are read. `began` is the time of the oldest one.
+    /// Extends the period that the index covers back to `began`, the start of the oldest file. Call this after all
+    /// files have been read.
     pub fn reaches_back(&mut self, began: Option<Time>) {
         if let Some(began) = began {
             self.since = self.since.min(began);
         }
     }
 
-    /// Removes what is older.
+    /// Removes the activity from before `oldest`.
     pub fn forget_before(&mut self, oldest: Time) {
         self.last.retain(|_, last| last.at >= oldest);
         shrink!(self.last);
@@ -172,7 +174,7 @@ impl Activity {
 }
 
 impl SilenceActivity {
-    /// Starts with this node's answer; `None` if its log is off.
+    /// Starts with this node's answer `own` about the silences `ids`. `own` is `None` if this node's log is off.
     #[must_use]
     pub fn of(own: Option<NodeActivity>, ids: &[Arc<str>]) -> Self {
         let mut all = SilenceActivity::default();
@@ -180,7 +182,8 @@ impl SilenceActivity {
         all
     }
 
-    /// Adds a peer's answer: `None` if there was none, `Some(None)` if its log is off.
+    /// Adds the `answer` of the peer `node`. It is `None` if the peer did not answer, and `Some(None)` if its log is
+    /// off.
     pub fn add(&mut self, node: &Arc<str>, answer: Option<Option<NodeActivity>>, ids: &[Arc<str>]) {
         match answer {
             Some(known) => self.take(known, ids),
@@ -215,17 +218,17 @@ struct QuestionMessage {
 struct AnswerMessage {
     #[prost(bool, tag = "1")]
     off: bool,
-    /// Microseconds since 1970.
+    /// The time from which the node's index is complete, in microseconds since 1970.
     #[prost(sint64, tag = "2")]
     since: i64,
-    /// Only silences of which something is known.
+    /// The last activity of each requested silence. Silences without known activity are left out.
     #[prost(message, repeated, tag = "3")]
     last: Vec<ActivityMessage>,
 }
 
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 struct ActivityMessage {
-    /// Index in the question, from 0.
+    /// The silence's index in the request, from 0.
     #[prost(uint32, tag = "1")]
     place: u32,
     #[prost(sint64, tag = "2")]
@@ -240,7 +243,7 @@ pub fn write_question(ids: &[Arc<str>]) -> Vec<u8> {
     QuestionMessage { ids: ids.iter().map(|id| (**id).to_owned()).collect() }.encode_to_vec()
 }
 
-/// `None` if it is invalid.
+/// Decodes the silence ids in a peer's request. Returns `None` if the request is invalid or has too many ids.
 pub fn read_question(bytes: &[u8]) -> Option<Vec<Arc<str>>> {
     let message = QuestionMessage::decode(bytes).ok()?;
     if message.ids.len() > IDS_MAX {
@@ -250,7 +253,7 @@ pub fn read_question(bytes: &[u8]) -> Option<Vec<Arc<str>>> {
     Some(message.ids.iter().map(|id| id.as_str().into()).collect())
 }
 
-/// `known` is `None` if this node's log is off.
+/// Encodes the answer to a peer's request. `known` is `None` if this node's log is off.
 pub fn write_answer(known: Option<&NodeActivity>) -> Vec<u8> {
     let Some(known) = known else {
         return AnswerMessage { off: true, ..AnswerMessage::default() }.encode_to_vec();
@@ -263,7 +266,7 @@ pub fn write_answer(known: Option<&NodeActivity>) -> Vec<u8> {
     AnswerMessage { off: false, since: known.since.timestamp_micros(), last: last.collect() }.encode_to_vec()
 }
 
-/// `None` if it is invalid, `Some(None)` if the peer's log is off.
+/// Decodes a peer's answer about `ids`. Returns `None` if it is invalid, and `Some(None)` if the peer's log is off.
 #[allow(clippy::option_option, reason = "two things that may be missing")]
 pub fn read_answer(bytes: &[u8], ids: &[Arc<str>]) -> Option<Option<NodeActivity>> {
     let message = AnswerMessage::decode(bytes).ok()?;

@@ -1,4 +1,4 @@
-//! The decision log on a disk in memory that fails or is damaged, and on a real one.
+//! Tests of the decision log, on an in-memory disk that can fail or be damaged, and on a real disk.
 
 use std::{collections::HashMap, io::ErrorKind, sync::Arc, time::Duration};
 
@@ -41,7 +41,7 @@ impl TestNode {
         TestNode { disk, clock, metrics, decisions, reader, runs: Mutex::default() }
     }
 
-    /// After `kill -9`.
+    /// Returns the node as it starts again after a `kill -9`.
     fn restarted(self) -> Self {
         Self::on(self.disk, self.clock, CONFIG)
     }
@@ -55,7 +55,7 @@ impl TestNode {
         self.decisions.record(self.runs.lock().entry(name.to_owned()).or_default(), || Box::new(sent(name)));
     }
 
-    /// Notes a flush after which nothing was due.
+    /// Records a flush after which nothing was due.
     fn idle(&self, name: &str) {
         let mut runs = self.runs.lock();
         let run = runs.entry(name.to_owned()).or_default();
@@ -116,7 +116,7 @@ fn sent(name: &str) -> Decision {
     }
 }
 
-/// `outcome alertname ×count` of each.
+/// Returns a line for each decision of `page`: its outcome, its `alertname`, and its count if it was repeated.
 fn names(page: &Page) -> Vec<String> {
     let line = |decision: &Decision| {
         let name = decision.group.labels.get("alertname").unwrap_or("?");
@@ -350,7 +350,7 @@ async fn a_damaged_file_loses_only_its_damaged_part() {
         assert_eq!(node.all().await, want, "{place}");
     }
 
-    // Cut off in the last block, and continued after a restart.
+    // The file is truncated in its last block, and the node appends to it after a restart.
     node.disk.set_file(&name, whole[..whole.len() - 5].to_vec());
     let node = node.restarted();
     node.notify("d");
@@ -390,7 +390,7 @@ async fn a_log_that_is_off_keeps_nothing() {
     assert!(!TestNode::new(never).reader.is_on());
 }
 
-/// A reader with these peers. One without a reader never answers.
+/// Returns a reader for `own` that asks `peers`. A peer without a reader never answers.
 fn reader_among(own: &TestNode, peers: Vec<(&'static str, Option<Reader>)>) -> Reader {
     let ask: AskPeers = Arc::new(move |subject, question, _| {
         let peers = peers.clone();
@@ -496,7 +496,8 @@ async fn on_a_real_disk_decisions_are_written_in_the_background() {
     assert_eq!((page.decisions[0].id, names(&page)[0].as_str()), (2_000, "told g1999"));
 }
 
-/// A flush at which silences muted these alerts: name, silences, whether it fires.
+/// Returns a flush at which silences muted `alerts`. Each alert is given as its name, its silences, and whether it
+/// fires.
 fn muted(name: &str, alerts: &[(&str, &[&str], bool)]) -> Decision {
     let base = sent(name);
     let alert = |(alert, silences, fires): &(&str, &[&str], bool)| Alert {
@@ -526,14 +527,14 @@ impl TestNode {
         self.decide(name, 1, || muted(name, alerts));
     }
 
-    /// Decisions with the same `kind` are equal.
+    /// Records a decision for the group `name`. Decisions with the same `kind` count as equal.
     fn decide(&self, name: &str, kind: u64, make: impl FnOnce() -> Decision) {
         let mut runs = self.runs.lock();
         let run = runs.entry(name.to_owned()).or_default();
         self.decisions.note(run, Signature::new().with(kind), self.clock.now(), || Box::new(make()));
     }
 
-    /// How many seconds ago, and how many alerts.
+    /// Returns how many seconds ago the silence `id` last muted alerts, how many, and whether that is a lower bound.
     async fn activity(&self, id: &str) -> Option<(i64, u32, bool)> {
         let found = self.reader.silence_activity(&[id.into()]).await;
         found.get(id).map(|last| ((self.clock.now() - last.at).num_seconds(), last.alerts, last.or_more))
@@ -618,7 +619,7 @@ async fn the_newest_activity_of_all_nodes_counts() {
     let peers = vec![("n2", Some(other.reader.clone())), ("n3", None), ("n4", Some(off.reader.clone()))];
     let reader = reader_among(&own, peers);
 
-    // More than fit into one question.
+    // There are more ids than fit into one request.
     let mut ids: Vec<Arc<str>> = (0..2_500).map(|number| format!("none-{number}").into()).collect();
     ids.extend(["s1".into(), "s2".into()]);
     let found = reader.silence_activity(&ids).await;
@@ -653,7 +654,7 @@ fn invalid_questions_and_answers_about_silences_are_ignored() {
     let bytes = silence_activity::write_answer(Some(&known));
     assert_eq!(silence_activity::read_answer(&bytes, &ids), Some(Some(known)));
 
-    // Indexes beyond the question are ignored.
+    // Indexes beyond the requested ids are ignored.
     assert_eq!(
         silence_activity::read_answer(&bytes, &ids[..1]),
         Some(Some(NodeActivity { last: vec![None], since: at }))
@@ -695,7 +696,7 @@ fn a_block_of_the_first_release_is_read_and_written_unchanged() {
     assert_eq!(records.decision(&records.batches[0].node, &message), Some(decision));
 }
 
-/// So many notifications about alerts of 4 kB, one a second.
+/// Returns a node that has logged `notifications` notifications, one a second, each about an alert of 4 kB.
 async fn after_storm(notifications: usize) -> TestNode {
     let node = TestNode::new(DecisionsConfig { bytes_max: 64 << 20, ..CONFIG });
     for n in 0..notifications {

@@ -1,8 +1,8 @@
 //! The protobuf encoding of decisions, on disk and between nodes.
 //!
-//! A label set or a group is written once in a file (or answer), the label names that several sets share once in a
-//! block. Decisions refer to them by number, so that a reader needs the whole file. Unknown fields are ignored, so that
-//! older and newer nodes can read each other's decisions.
+//! A label set or a group is written once per file, or once per answer to a peer. A list of label names, which several
+//! label sets share, is written once per block. Decisions refer to all of these by hash, so a reader needs the whole
+//! file. Unknown fields are ignored, so that older and newer nodes can read each other's decisions.
 
 use std::{cell::RefCell, collections::HashMap, mem, sync::Arc, time::Duration};
 
@@ -20,15 +20,15 @@ use crate::{
     base::clock::Time,
 };
 
-/// Longer texts, in bytes, are cut.
+/// The maximum length of a text in bytes. Longer texts are truncated.
 const TEXT_BYTES_MAX: usize = 2 << 10;
-/// Ids of silences, or names of intervals, that are listed.
+/// The maximum number of silence ids or time interval names that are logged as the reason for muting an alert.
 const NAMES_MAX: usize = 16;
 const NAME_BYTES_MAX: usize = 256;
-/// Limit of the label sets in one block, in bytes; further alerts are written without labels.
+/// The maximum size in bytes of the label sets in one block. Further alerts are written without their labels.
 const SETS_BYTES_MAX: usize = 2 << 20;
 
-/// Field numbers of a [`Block`].
+/// The protobuf field numbers of a [`Block`].
 const NODE: u32 = 1;
 const LABELS: u32 = 2;
 const GROUPS: u32 = 3;
@@ -36,12 +36,12 @@ const DECISIONS: u32 = 4;
 const REPEATS: u32 = 5;
 const NAMES: u32 = 6;
 
-/// A block of a file, or of an answer. [`Dictionary`] writes it piece by piece.
+/// One block of a file, or of an answer to a peer. [`Dictionary`] writes it field by field.
 ///
-/// Groups and decisions are decoded only when they are needed: all of a file would take six times its size.
+/// Groups and decisions are decoded only when they are needed, because a fully decoded file takes six times its size.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Block {
-    /// The node that decided.
+    /// The name of the node that made the decisions.
     #[prost(string, tag = "1")]
     node: String,
     #[prost(message, repeated, tag = "2")]
@@ -56,14 +56,14 @@ struct Block {
     names: Vec<NamesMessage>,
 }
 
-/// The decisions of a [`Block`].
+/// A view of a [`Block`] that decodes only its decisions.
 #[derive(Clone, PartialEq, prost::Message)]
 struct BlockDecisions {
     #[prost(message, repeated, tag = "4")]
     decisions: Vec<DecisionMessage>,
 }
 
-/// The number of a [`GroupMessage`].
+/// A view of a [`GroupMessage`] that decodes only its number.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 struct GroupNumber {
     #[prost(fixed64, tag = "1")]
@@ -74,15 +74,15 @@ struct GroupNumber {
 struct LabelsMessage {
     #[prost(fixed64, tag = "1")]
     fingerprint: u64,
-    /// `number` of the [`NamesMessage`].
+    /// The `number` of the [`NamesMessage`] that has this set's label names.
     #[prost(fixed64, tag = "3")]
     names: u64,
-    /// [`Labels::values_text`].
+    /// The label values, in the format of [`Labels::values_text`].
     #[prost(bytes = "bytes", tag = "4")]
     values: Bytes,
 }
 
-/// The label names of sets that have the same ones.
+/// A list of label names, which all label sets with these names refer to by `number`.
 #[derive(Clone, PartialEq, prost::Message)]
 struct NamesMessage {
     #[prost(fixed64, tag = "1")]
@@ -105,7 +105,7 @@ struct GroupMessage {
     labels: Vec<u8>,
 }
 
-/// Times are in microseconds: `at` since 1970, the others relative to `at`.
+/// The encoded form of a [`Decision`]. Times are in microseconds: `at` since 1970, and the others relative to `at`.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct DecisionMessage {
     #[prost(uint64, tag = "1")]
@@ -114,7 +114,7 @@ pub struct DecisionMessage {
     at: i64,
     #[prost(sint64, tag = "3")]
     last: i64,
-    /// Repetitions, the first decision not included.
+    /// The number of repetitions, not counting the first decision.
     #[prost(uint64, tag = "4")]
     repeated: u64,
     #[prost(uint32, tag = "5")]
@@ -133,7 +133,7 @@ pub struct DecisionMessage {
     until: Option<i64>,
     #[prost(message, repeated, tag = "12")]
     alerts: Vec<AlertMessage>,
-    /// The different reasons; alerts refer to them.
+    /// The distinct reasons for which alerts were muted. Each muted alert refers to one by its index.
     #[prost(message, repeated, tag = "13")]
     muted_by: Vec<MutedMessage>,
     #[prost(uint32, tag = "14")]
@@ -162,13 +162,13 @@ pub struct DecisionMessage {
 struct AlertMessage {
     #[prost(fixed64, tag = "1")]
     fingerprint: u64,
-    /// [`RESOLVED`], [`NOTIFIED`] and [`CUT`]. Readers ignore the bits that they do not know.
+    /// A combination of the bits [`RESOLVED`], [`NOTIFIED`] and [`CUT`]. Readers ignore bits that they do not know.
     #[prost(uint32, tag = "2")]
     flags: u32,
-    /// Index in [`DecisionMessage::muted_by`], from 1; 0 if it is not muted.
+    /// The index of the reason in [`DecisionMessage::muted_by`], from 1. It is 0 if the alert is not muted.
     #[prost(uint32, tag = "3")]
     muted_by: u32,
-    /// Seconds before the decision's second.
+    /// The start of the firing, in whole seconds before the decision. `ended` has the same unit.
     #[prost(sint64, optional, tag = "4")]
     started: Option<i64>,
     #[prost(sint64, optional, tag = "5")]
@@ -179,7 +179,7 @@ const RESOLVED: u32 = 1;
 const NOTIFIED: u32 = 2;
 const CUT: u32 = 4;
 
-/// Values of [`MutedMessage::stage`].
+/// The values of [`MutedMessage::stage`].
 const SILENCES: u32 = 1;
 const INHIBITED: u32 = 2;
 const MUTE_INTERVALS: u32 = 3;
@@ -223,13 +223,13 @@ struct RepeatMessage {
     last: i64,
 }
 
-/// Writes blocks, and remembers which label sets and groups the file (or answer) has already.
+/// Encodes decisions into blocks, and remembers which label sets and groups the current file or answer already has.
 #[derive(Debug, Default)]
 pub struct Dictionary {
     written: Written,
-    /// Size of the label sets in the current block.
+    /// The size in bytes of the label sets in the current block.
     sets_bytes: usize,
-    /// Reused, to save allocations.
+    /// A message that is reused for each decision, to save allocations.
     message: DecisionMessage,
     scratch: Vec<u8>,
 }
@@ -243,7 +243,7 @@ impl Dictionary {
         self.written.forget_ended_groups();
     }
 
-    /// Begins a [`Block`], to which the other methods append.
+    /// Begins a [`Block`] of the decisions of `node` in `out`. The other methods append to this block.
     pub fn begin(&mut self, out: &mut Vec<u8>, node: &str) {
         self.sets_bytes = 0;
         self.written.clear_names();
@@ -255,7 +255,7 @@ impl Dictionary {
         encoding::message::encode(REPEATS, &repeat, out);
     }
 
-    /// Writes a decision, and the label sets and groups that it refers to unless they were written before.
+    /// Appends `decision` to `out`, together with any of its label sets and its group that were not written before.
     pub fn write_decision(&mut self, out: &mut Vec<u8>, decision: &Decision) {
         let mut message = mem::take(&mut self.message);
         message.fill(decision);
@@ -287,7 +287,7 @@ impl Dictionary {
             });
         }
 
-        // The length comes first: encoding into a buffer is cheaper than computing it in advance.
+        // The length precedes the message. Encoding into a buffer is cheaper than computing the length in advance.
         self.scratch.clear();
         message.encode_raw(&mut self.scratch);
         encoding::bytes::encode(DECISIONS, &self.scratch, out);
@@ -296,7 +296,7 @@ impl Dictionary {
 
     fn write_labels(&mut self, out: &mut Vec<u8>, fingerprint: Fingerprint, labels: Option<&Labels>) {
         let Some(labels) = labels else { return };
-        // The cheap checks first: most sets were written before.
+        // The cheap checks come first, since most label sets were written before.
         if self.sets_bytes >= SETS_BYTES_MAX
             || !self.written.is_new_set(fingerprint)
             || labels.size() > LABELS_BYTES_MAX
@@ -337,7 +337,7 @@ impl Dictionary {
         number
     }
 
-    /// Adds the reason to the list if it is new. Returns its index, from 1.
+    /// Adds the reason `muted` to `list` unless it is already there. Returns its index in `list`, from 1.
     fn write_muted(&mut self, out: &mut Vec<u8>, list: &mut Vec<MutedMessage>, muted: &Muted) -> u32 {
         let message = match muted {
             Muted::Silences(ids) => MutedMessage { stage: SILENCES, names: names(ids), ..MutedMessage::default() },
@@ -362,7 +362,7 @@ impl Dictionary {
 }
 
 impl DecisionMessage {
-    /// Overwrites all fields except the alerts and the group.
+    /// Copies `decision` into this message, except for the group and the alerts, which the caller adds.
     fn fill(&mut self, decision: &Decision) {
         let at = micros(decision.at);
         let since = |time: Time| micros(time).saturating_sub(at);
@@ -449,15 +449,15 @@ fn time(micros: i64) -> Time {
     Time::from_timestamp_micros(micros).unwrap_or(Time::UNIX_EPOCH)
 }
 
-/// The blocks of a file or an answer. They keep its bytes.
+/// The partly decoded blocks of a file, or of a peer's answer. They keep the underlying bytes in memory.
 #[derive(Debug, Default)]
 pub struct Records {
-    /// The number of the names, and the values.
+    /// The label sets by fingerprint, each as a key into `names` and the encoded values.
     labels: FingerprintMap<(u64, Bytes)>,
     names: HashMap<u64, Vec<String>>,
     groups: HashMap<u64, Bytes>,
     texts: RefCell<Interner>,
-    /// In order.
+    /// The blocks that have decisions, in the order in which they were read.
     pub batches: Vec<Batch>,
     pub repeats: Vec<Repeat>,
 }
@@ -465,22 +465,24 @@ pub struct Records {
 /// The decisions of one block, still encoded.
 #[derive(Debug)]
 pub struct Batch {
-    /// The node that decided.
+    /// The name of the node that made the decisions.
     pub node: Arc<str>,
-    /// The number of the first, which in a file is the lowest.
+    /// The id of the block's first decision. In a file, this is the block's lowest id.
     pub first: u64,
     block: Bytes,
 }
 
 impl Batch {
+    /// Decodes the decisions of this block.
+    ///
     /// # Errors
-    /// One of them is no decision.
+    /// Fails if one of the decisions is not a valid message.
     pub fn messages(&self) -> Result<Vec<DecisionMessage>, prost::DecodeError> {
         Ok(BlockDecisions::decode(&*self.block)?.decisions)
     }
 }
 
-/// A label set that is decoded lazily, since a search needs only few labels of many sets.
+/// A label set that is decoded lazily, since a search reads only a few labels of many sets.
 #[derive(Clone, Copy, Debug)]
 pub struct Set<'a> {
     names: &'a [String],
@@ -492,20 +494,20 @@ impl<'a> Set<'a> {
         value_in(self.values, self.names.len(), index)
     }
 
-    /// The value of this label, empty if there is none.
+    /// Returns the value of the label named `wanted`, or an empty string if the set has no such label.
     #[must_use]
     pub fn get(self, wanted: &str) -> &'a str {
         let index = self.names.iter().position(|name| name == wanted);
         index.and_then(|index| self.value(index)).unwrap_or("")
     }
 
-    /// All names and values.
+    /// Returns all label values and names of the set.
     pub fn texts(self) -> impl Iterator<Item = &'a str> {
         let values = (0..self.names.len()).filter_map(move |index| self.value(index));
         values.chain(self.names.iter().map(String::as_str))
     }
 
-    /// `None` if a value is missing.
+    /// Builds the [`Labels`] of this set. Returns `None` if a name has no value.
     fn labels(self, texts: &mut Interner) -> Option<Labels> {
         let value = |(index, name): (usize, &'a String)| Some((name.as_str(), self.value(index)?));
         let mut pairs = self.names.iter().enumerate().map(value).collect::<Option<Vec<_>>>()?;
@@ -515,10 +517,10 @@ impl<'a> Set<'a> {
 }
 
 impl Records {
-    /// Adds a block.
+    /// Adds the block whose content is `bytes`.
     ///
     /// # Errors
-    /// The bytes are no block.
+    /// Fails if `bytes` is not a valid block.
     pub fn read(&mut self, bytes: Bytes) -> Result<(), prost::DecodeError> {
         let block = Block::decode(bytes.clone())?;
         self.names.extend(block.names.into_iter().map(|names| (names.number, names.names)));
@@ -537,12 +539,12 @@ impl Records {
         Ok(())
     }
 
-    /// The decisions of all blocks that can be decoded, in order.
+    /// Returns the decisions of all blocks in order, skipping the blocks that cannot be decoded.
     pub fn messages(&self) -> impl DoubleEndedIterator<Item = DecisionMessage> {
         self.batches.iter().flat_map(|batch| batch.messages().unwrap_or_default())
     }
 
-    /// The lowest number of a file's decisions.
+    /// Returns the lowest decision id in the file, or `u64::MAX` if the file has no decisions.
     #[must_use]
     pub fn first(&self) -> u64 {
         self.batches.iter().map(|batch| batch.first).min().unwrap_or(u64::MAX)
@@ -552,7 +554,7 @@ impl Records {
         self.texts.borrow_mut().share(text)
     }
 
-    /// The labels of an alert.
+    /// Returns the labels of the alert with `fingerprint`, or `None` if these blocks do not have them.
     #[must_use]
     pub fn set(&self, fingerprint: Fingerprint) -> Option<Set<'_>> {
         let (names, values) = self.labels.get(&fingerprint)?;
@@ -563,7 +565,7 @@ impl Records {
         self.set(fingerprint)?.labels(&mut self.texts.borrow_mut())
     }
 
-    /// Receiver and group; empty if they were lost with a damaged block.
+    /// Returns the receiver and the group of the decision `message`. Both are empty if a damaged block had them.
     #[must_use]
     pub fn group(&self, message: &DecisionMessage) -> (Arc<str>, Arc<Group>) {
         let known = self.groups.get(&message.group).and_then(|bytes| GroupMessage::decode(&**bytes).ok());
@@ -573,7 +575,7 @@ impl Records {
         (self.shared(&receiver), Arc::new(Group { key: key.into(), labels, route: self.shared(&route) }))
     }
 
-    /// Decodes a decision; `None` if this version does not know its outcome or reason.
+    /// Decodes `message` as a decision of `node`. Returns `None` if this version does not know its outcome or reason.
     #[must_use]
     pub fn decision(&self, node: &Arc<str>, message: &DecisionMessage) -> Option<Decision> {
         let at = message.at;
@@ -666,8 +668,8 @@ impl DecisionMessage {
         self.alerts.iter().filter(|alert| alert.flags & CUT != 0).map(|alert| Fingerprint(alert.fingerprint))
     }
 
-    /// The silences that muted firing alerts, with the number of listed ones. An alert with several silences counts for
-    /// each of them. A silence may be returned more than once.
+    /// Returns the id of each silence that muted firing alerts, with the number of listed alerts that it muted. An
+    /// alert with several silences counts for each of them. A silence may be returned more than once.
     pub fn silenced(&self) -> impl Iterator<Item = (&str, u32)> {
         let silences = self.muted_by.iter().zip(1..).filter(|(muted, _)| muted.stage == SILENCES);
         silences.flat_map(|(muted, index)| {
@@ -681,19 +683,19 @@ impl DecisionMessage {
         Time::from_timestamp(self.at.div_euclid(1_000_000).checked_sub(seconds?)?, 0)
     }
 
-    /// The firings that have ended, with start and end.
+    /// Returns the fingerprint, start and end of each listed alert whose firing has ended.
     pub fn ended(&self) -> impl Iterator<Item = (Fingerprint, Time, Time)> {
         self.alerts.iter().filter_map(|alert| {
             Some((Fingerprint(alert.fingerprint), self.before(alert.started)?, self.before(alert.ended)?))
         })
     }
 
-    /// Whether some alerts are only counted.
+    /// Whether the group had more alerts than the decision lists.
     pub fn has_more(&self) -> bool {
         self.totals().all() as usize > self.alerts.len()
     }
 
-    /// Adds repetitions that were written later.
+    /// Updates the count and the time of the last repetition from `repeat`, which was logged after the decision.
     pub fn repeat(&mut self, repeat: Repeat) {
         self.repeated = self.repeated.max(repeat.count.saturating_sub(1));
         self.last = self.last.max(micros(repeat.last).saturating_sub(self.at));

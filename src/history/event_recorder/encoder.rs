@@ -6,12 +6,12 @@ use prost::encoding::{WireType, encode_key, encode_varint};
 
 use crate::base::clock::Time;
 
-/// A field's number and its name in JSON.
+/// A protobuf field's number, and its name in JSON.
 pub type Field = (u32, &'static str);
 
 /// Writes the fields of a message, in the order of the calls.
 pub trait Encoder: Sized {
-    /// Encodes one message.
+    /// Returns the encoding of one message, whose fields the closure `fields` writes.
     fn encode(fields: impl FnOnce(&mut Self)) -> Vec<u8>;
     fn message(&mut self, field: Field, fields: impl FnOnce(&mut Self));
     fn messages<T>(&mut self, field: Field, items: impl IntoIterator<Item = T>, fields: impl Fn(&mut Self, T));
@@ -22,13 +22,13 @@ pub trait Encoder: Sized {
     fn uint32(&mut self, field: Field, value: u32);
     fn uint64(&mut self, field: Field, value: u64);
     fn uint64s(&mut self, field: Field, values: &[u64]);
-    /// `value` is the number and the name of the variant.
+    /// Writes an enum field. `value` is the number and the name of the variant.
     fn variant(&mut self, field: Field, value: (u32, &str));
     fn time(&mut self, field: Field, value: Time);
     fn duration(&mut self, field: Field, value: Duration);
 }
 
-/// Protobuf's JSON mapping, on one line.
+/// An encoder for protobuf's JSON mapping. It writes a message on one line.
 pub struct Json(Vec<u8>);
 
 impl Json {
@@ -151,7 +151,7 @@ impl Encoder for Json {
     }
 }
 
-/// Nanoseconds as a decimal fraction of zero, three, six or nine digits.
+/// Displays nanoseconds as a decimal fraction of zero, three, six or nine digits.
 struct Fraction(u32);
 
 impl fmt::Display for Fraction {
@@ -165,12 +165,13 @@ impl fmt::Display for Fraction {
     }
 }
 
-/// chrono counts on during a leap second; protobuf does not allow that.
+/// Returns the nanoseconds of `time`, capped below one second. During a leap second, chrono returns a larger value,
+/// which protobuf does not allow.
 fn nanos(time: Time) -> u32 {
     time.timestamp_subsec_nanos().min(999_999_999)
 }
 
-/// Protobuf's binary encoding.
+/// An encoder for protobuf's binary format.
 pub struct Binary(Vec<u8>);
 
 impl Binary {

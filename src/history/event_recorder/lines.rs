@@ -1,5 +1,5 @@
-//! Outputs that write lines: files and standard output. A file that was renamed or removed, as by a rotation, is
-//! reopened.
+//! The outputs that write one event per line: files and standard output. A file is reopened if it was renamed or
+//! removed, as by log rotation.
 
 use std::{
     fs::{File, OpenOptions},
@@ -17,12 +17,12 @@ pub enum LineOutput {
 #[derive(Debug)]
 pub struct FileOutput {
     path: PathBuf,
-    /// `None` if it could not be reopened after a rotation.
+    /// The open file, or `None` if it could not be reopened after a rotation.
     file: Option<File>,
 }
 
 impl LineOutput {
-    /// Writes whole lines.
+    /// Writes `lines`, which must end with a newline.
     pub fn write(&mut self, lines: &[u8]) -> io::Result<()> {
         match self {
             LineOutput::File(output) => output.write(lines),

@@ -43,17 +43,17 @@ use crate::{
     net::http_client::ClientOptions,
 };
 
-/// Length of the queue; further events are dropped.
+/// The maximum number of events in the writer's queue. Further events are dropped.
 const QUEUE_MAX: usize = 8192;
-/// Events that are written together.
+/// The maximum number of events that are written together.
 const BATCH_MAX: usize = 256;
 /// How long an output that a reload has replaced may take to send its remaining events.
 const REPLACED_GRACE: Duration = Duration::from_secs(30);
 
-/// Returns the position of this node in the cluster, 0 without one.
+/// A callback that returns this node's position in the cluster, or 0 if there is no cluster.
 pub type Position = Arc<dyn Fn() -> u32 + Send + Sync>;
 
-/// A handle to the recorder; clones share it.
+/// A handle to the event recorder. Clones share the same recorder.
 #[derive(Clone)]
 pub struct Events(Option<Arc<Inner>>);
 
@@ -71,7 +71,7 @@ struct Inner {
 /// An item of the writer's queue.
 enum Item {
     Event(Box<Record>),
-    /// Replaces the outputs. The old ones are sent back when all earlier events are written.
+    /// Makes the writer switch to these outputs. It sends the old outputs back once all earlier events are written.
     Outputs(Outputs, oneshot::Sender<Outputs>),
 }
 
@@ -133,7 +133,7 @@ impl fmt::Debug for Events {
 }
 
 impl Events {
-    /// A recorder that drops all events.
+    /// Returns a recorder that is switched off, and drops all events.
     #[must_use]
     pub fn off() -> Self {
         Events(None)
@@ -161,7 +161,7 @@ impl Events {
         Events(Some(inner))
     }
 
-    /// Sets where events get their `clusterPosition` from.
+    /// Sets the callback that provides the events' field `clusterPosition`.
     pub fn set_position(&self, position: Position) {
         if let Some(inner) = &self.0 {
             // Called once, after the cluster has started.
@@ -169,7 +169,7 @@ impl Events {
         }
     }
 
-    /// Whether there are outputs. Otherwise [`Events::record`] does not call `make`.
+    /// Whether any output is open. If none is, [`Events::record`] does not call `make`.
     #[must_use]
     pub fn is_recording(&self) -> bool {
         self.0.as_ref().is_some_and(|inner| inner.has_outputs.load(Ordering::Relaxed))
@@ -181,7 +181,7 @@ impl Events {
         self.0.as_ref().is_some_and(|inner| inner.takes_reposts.load(Ordering::Relaxed))
     }
 
-    /// Queues an event, or drops and counts it if the queue is full.
+    /// Queues the event that `make` returns. If the queue is full, drops the event and counts it in a metric.
     pub fn record(&self, make: impl FnOnce() -> Event) {
         let Some(inner) = &self.0 else { return };
         if !self.is_recording() {
@@ -192,7 +192,7 @@ impl Events {
         let kind = event.kind();
         let position = inner.position.get().map_or(0, |position| position());
 
-        // Reposts come in thousands, and must not displace the events that report a change.
+        // Reposts come in thousands. They may fill only half of the queue, so that they displace no other events.
         let is_excess = matches!(event, Event::AlertReposted { .. }) && inner.queue.capacity() < QUEUE_MAX / 2;
         let is_dropped = if is_excess {
             true
@@ -207,7 +207,7 @@ impl Events {
         inner.show_length();
     }
 
-    /// Sets the outputs at the start. One that cannot be used is left out and logged.
+    /// Opens the outputs in `config` when the node starts. An output that cannot be used is logged and left out.
     pub async fn begin(&self, config: Option<&EventRecorderConfig>, options: &ClientOptions) {
         let Some(inner) = &self.0 else { return };
         let (outputs, errors) = Outputs::open(config, &inner.instance, options, &inner.metrics);
@@ -227,7 +227,7 @@ impl Events {
     /// be used, the old ones stay.
     ///
     /// # Errors
-    /// The first output that cannot be used.
+    /// Returns the error of the first output that cannot be used.
     pub async fn apply(
         &self,
         config: Option<&EventRecorderConfig>,
@@ -243,7 +243,7 @@ impl Events {
         Ok(())
     }
 
-    /// Writes the queued events, and waits for webhooks and Kafka at most for `limit`. Later events are dropped.
+    /// Writes the queued events, and waits up to `limit` for webhooks and Kafka. Later events are dropped.
     pub async fn close(&self, limit: Duration) {
         let Some(inner) = &self.0 else { return };
         inner.has_outputs.store(false, Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! The events that can be recorded. They share their texts with the alerts and silences that they are about.
+//! The events that can be recorded. An event shares its strings with the alert or silence that it is about.
 
 use std::{sync::Arc, time::Duration};
 
@@ -23,7 +23,8 @@ pub enum Event {
         alert: Alert,
         group: Arc<Group>,
     },
-    /// An alert that is in a group was posted again. Written as `alertGrouped`, to outputs with a name only.
+    /// An alert that is already in a group was posted again. The event is written as `alertGrouped`, and only to
+    /// outputs that have a `name`, since these use the schema of Alertmanager 0.35.
     AlertReposted {
         alert: Alert,
         group: Arc<Group>,
@@ -52,7 +53,7 @@ pub enum Event {
 }
 
 impl Event {
-    /// The label `event_type` of the metrics.
+    /// Returns the event's value for the metrics' label `event_type`.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -81,22 +82,22 @@ pub struct Group {
 #[derive(Clone, Debug)]
 pub struct Notification {
     pub group: Arc<Group>,
-    /// Of the group's route.
+    /// The matchers of the group's route.
     pub matchers: Vec<Matcher>,
-    /// Changes when the group is created again.
+    /// A UUID of the group, which changes when the group is deleted and created again.
     pub group_uuid: String,
     /// The alerts in the notification.
     pub alerts: Vec<Alert>,
     pub firing: Vec<AlertHash>,
     pub resolved: Vec<AlertHash>,
-    /// Alerts of the group that were silenced, inhibited or muted.
+    /// The alerts of the group that were silenced, inhibited or muted by a time interval.
     pub muted: Vec<Alert>,
     pub repeat_interval: Duration,
-    /// `notification_reason` of payloads.
+    /// Why the notification was due, as in the payloads' field `notification_reason`.
     pub reason: Reason,
-    /// Number of the flush.
+    /// The sequence number of the flush, which is written as `flushId`.
     pub flush: u64,
-    /// Type (`webhook`) and index in the receiver.
+    /// The integration's type, such as `webhook`, and its index in the receiver.
     pub integration: (&'static str, usize),
 }
 

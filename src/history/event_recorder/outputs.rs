@@ -1,4 +1,5 @@
-//! The outputs of one configuration: opens them, and passes events to each in the form that it takes.
+//! Opens the event recorder's outputs for one configuration, and passes events to each output in its schema and
+//! encoding.
 
 use std::{collections::HashMap, io, sync::Arc, time::Duration};
 
@@ -23,8 +24,8 @@ use crate::{
     net::http_client::{ClientOptions, HttpConfigError},
 };
 
-/// An output's queue is limited in bytes too, since the event of a notification lists all alerts of its group: this
-/// much for each place in it, within the two bounds below.
+/// The bytes that an output's queue may hold per event of its capacity, within the two bounds below. The queue needs a
+/// limit in bytes, because the event of a notification lists all alerts of its group.
 const BYTES_PER_EVENT: usize = 2 << 10;
 const QUEUE_BYTES_MIN: usize = 16 << 20;
 const QUEUE_BYTES_MAX: usize = 256 << 20;
@@ -45,7 +46,7 @@ pub enum OutputError {
 }
 
 impl OutputError {
-    /// The type of the output, as in the configuration.
+    /// Returns the type of the failed output: `file`, `webhook` or `kafka`.
     pub(super) fn output_type(&self) -> &'static str {
         match self {
             OutputError::File { .. } => "file",
@@ -61,16 +62,19 @@ pub struct Outputs {
     remote: Vec<Remote>,
 }
 
-/// What follows from an output's `name`.
+/// An output's type, its label in metrics, and the schema of its events.
 struct Identity {
     kind: &'static str,
-    /// The label `output` of metrics and log lines.
+    /// The value of the label `output` in metrics and log lines.
     label: String,
     schema: Schema,
 }
 
 impl Identity {
-    /// Alertmanager 0.35 requires a name and earlier releases reject it, so it shows which schema the reader expects.
+    /// Derives the label and the schema from the output's `name`. An output without a name is labelled by `target`.
+    ///
+    /// Alertmanager 0.35 requires a name and earlier releases reject it, so the name shows which schema the consumer
+    /// expects.
     fn new(kind: &'static str, name: &str, target: &str) -> Self {
         let (schema, suffix) = if name.is_empty() { (Schema::V1, target) } else { (Schema::V2, name) };
         let label = if suffix.is_empty() { kind.to_owned() } else { format!("{kind}:{suffix}") };
@@ -78,24 +82,25 @@ impl Identity {
     }
 }
 
-/// The tasks that send an output's events over the network. They end when the queue is closed and empty.
+/// An output's queue, and the tasks that send its events over the network. The tasks end when the queue is closed and
+/// empty.
 pub struct Workers {
     pub queue: mpsc::Sender<Bytes>,
     pub tasks: JoinSet<()>,
 }
 
-/// A webhook or a Kafka topic.
+/// An output that sends events over the network: a webhook or a Kafka topic.
 struct Remote {
     identity: Identity,
     encoding: Encoding,
     workers: Workers,
     drops: IntCounter,
-    /// A permit for each byte that may be queued or on its way.
+    /// Limits the bytes that are queued or in flight, with one permit for each byte.
     room: Arc<Semaphore>,
     bytes_max: u32,
 }
 
-/// An event that takes room in an output until it is dropped.
+/// An encoded event that counts against its output's byte budget until it is dropped.
 struct Queued {
     bytes: Bytes,
     _room: OwnedSemaphorePermit,
@@ -108,7 +113,7 @@ impl AsRef<[u8]> for Queued {
 }
 
 impl Outputs {
-    /// Returns the outputs that can be used, and an error for each other one.
+    /// Opens the outputs in `config`. Returns those that can be used, and an error for each of the others.
     pub fn open(
         config: Option<&EventRecorderConfig>,
         instance: &str,
@@ -160,7 +165,8 @@ impl Outputs {
         local.chain(self.remote.iter().map(|remote| &remote.identity)).any(|identity| identity.schema == Schema::V2)
     }
 
-    /// Writes or queues the events. They are encoded once for each form in use.
+    /// Writes `records` to the local outputs and queues them for the remote ones. Each event is encoded once for each
+    /// combination of schema and encoding in use.
     pub async fn write(&mut self, records: Vec<Record>, instance: &str, metrics: &EventMetrics) {
         if records.is_empty() {
             return;
@@ -186,7 +192,7 @@ impl Outputs {
         self.local = written.await.unwrap_or_default();
     }
 
-    /// Waits at most for `limit` until the queued events are sent.
+    /// Closes the queues, and waits up to `limit` for the queued events to be sent.
     pub async fn close(self, limit: Duration) {
         join_all(self.remote.into_iter().map(|remote| remote.close(limit))).await;
     }
@@ -221,7 +227,8 @@ impl Remote {
         Remote { identity, encoding, workers, drops, room, bytes_max }
     }
 
-    /// Returns whether there was room. An event that is larger than all of it fits if it is alone.
+    /// Queues the event `bytes`, or returns `false` if the queue is full. An event that exceeds the whole byte budget
+    /// is accepted if nothing else is queued or in flight.
     fn offer(&self, bytes: &Bytes) -> bool {
         let size = u32::try_from(bytes.len()).unwrap_or(u32::MAX).min(self.bytes_max);
         let Ok(room) = Arc::clone(&self.room).try_acquire_many_owned(size) else { return false };

@@ -1,4 +1,4 @@
-//! Events as Alertmanager's protobuf messages, in both of its schemas (docs/event-recorder.md).
+//! Encodes events as Alertmanager's protobuf messages, in either of its two schemas (docs/event-recorder.md).
 
 use std::collections::HashMap;
 
@@ -21,9 +21,9 @@ use crate::{
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Schema {
-    /// Up to Alertmanager 0.34: label sets are lists of pairs, and alerts are referred to by hash.
+    /// The schema up to Alertmanager 0.34: label sets are lists of pairs, and alerts are referred to by hash.
     V1,
-    /// Since 0.35: label sets are maps, and alerts are referred to by fingerprint.
+    /// The schema since Alertmanager 0.35: label sets are maps, and alerts are referred to by fingerprint.
     V2,
 }
 
@@ -33,7 +33,7 @@ pub enum Encoding {
     Protobuf,
 }
 
-/// An event with the time and the node's position at which it was recorded.
+/// An event, with the time at which it was recorded and the node's position in the cluster at that time.
 pub struct Record {
     pub event: Event,
     pub at: Time,
@@ -50,10 +50,10 @@ impl Record {
     }
 }
 
-/// Writes the messages of one event.
+/// Writes the nested protobuf messages of one event in one schema.
 struct Messages {
     schema: Schema,
-    /// Decides whether an alert is resolved.
+    /// The time of the event. An alert that had ended by then is written as resolved.
     at: Time,
 }
 

@@ -1,4 +1,4 @@
-//! The JSON of events, compared with what Alertmanager wrote for the same ones, and the outputs.
+//! Tests of the outputs, and of the events' JSON against what Alertmanager wrote for the same events.
 
 use std::{
     path::PathBuf,
@@ -76,7 +76,7 @@ fn record(event: Event) -> Record {
     Record { event, at: time("2026-11-24T13:07:57Z"), position: 0 }
 }
 
-/// The value of `data` in the schema of 0.34.
+/// Returns the JSON of the field `data` for `event`, in the schema of Alertmanager 0.34.
 fn data(event: &Event) -> String {
     let line = record(event.clone()).encode("vm", Schema::V1, Encoding::Json);
     let line = String::from_utf8(line).unwrap();

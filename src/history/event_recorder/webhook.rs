@@ -16,11 +16,11 @@ use crate::{
     net::http_client::{Client, ClientOptions, HttpConfigError, Request},
 };
 
-/// Length of the queue for the workers; further events are dropped.
+/// The maximum number of events that wait for the workers. Further events are dropped.
 const QUEUE_MAX: usize = 1024;
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
 
-/// How a worker posts.
+/// The HTTP client and the settings with which the workers of one webhook post events.
 struct Post {
     name: String,
     client: Client,
@@ -32,7 +32,7 @@ struct Post {
 
 type Work = Arc<Mutex<mpsc::Receiver<Bytes>>>;
 
-/// Starts the workers of one webhook. `name` is for the log.
+/// Starts the workers of one webhook. `name` identifies the webhook in log messages.
 pub fn start(config: &EventWebhookOutput, name: &str, options: &ClientOptions) -> Result<Workers, HttpConfigError> {
     let count = config.workers.clamp(1, QUEUE_MAX);
     let post = Arc::new(Post {
@@ -104,7 +104,7 @@ impl Post {
     }
 }
 
-/// Collects events into JSON arrays within the limits of `batch`.
+/// Collects `events` into JSON arrays within the limits of `batch`, and sends each array to `bodies`.
 async fn batch_events(batch: EventBatch, mut events: mpsc::Receiver<Bytes>, bodies: mpsc::Sender<Bytes>, clock: Clock) {
     let mut array = Array::default();
     let mut due: Option<Instant> = None;
@@ -154,7 +154,7 @@ impl Array {
         self.events += 1;
     }
 
-    /// Its length in bytes, the closing bracket included.
+    /// Returns the array's length in bytes, including the closing bracket.
     fn len(&self) -> usize {
         self.text.len() + 1
     }
@@ -174,11 +174,11 @@ impl Array {
     }
 }
 
-/// Keeps scheme, host and port only, since the path is a secret for many services.
+/// Returns only the scheme, host and port of `url`. The path is removed too, since it is a secret for many services.
 pub fn without_secrets(url: &str) -> String {
     let Ok(mut url) = url::Url::parse(url) else { return "<invalid>".to_owned() };
 
-    // Fails only for URLs without a host, which have neither.
+    // These calls fail only for a URL without a host, which has no user name or password.
     let _ = url.set_username("");
     let _ = url.set_password(None);
     url.set_path("");

@@ -1,4 +1,4 @@
-//! The shadow's part of a report, and its wording.
+//! The part of a report that compares a shadow's notifications with Alertmanager's, and the texts that present it.
 
 use std::collections::BTreeMap;
 
@@ -11,28 +11,29 @@ use crate::{base::clock::Time, go::text::format_go_duration, history::account::r
 #[serde(default, rename_all = "camelCase")]
 pub struct Comparison {
     pub of: String,
-    /// Alertmanager's notification log could be read at some time of the period.
+    /// Whether notifications could be compared during at least a part of the period.
     pub compared: bool,
-    /// Why nothing is being compared now.
+    /// Why notifications are not being compared at present, or `None` if they are.
     pub trouble: Option<String>,
-    /// A sentence, if the two configurations were not the same.
+    /// A sentence for users if the two configurations differed or could not be compared.
     pub configurations: Option<String>,
     pub receivers: Vec<Tally>,
-    /// The worst kind first, then the newest.
+    /// The firings that the two programs notified differently, sorted by the worst verdict and then by the newest.
     pub differences: Vec<Difference>,
     /// Alertmanager's notifications that were not compared. Those that Carillon has not sent come first.
     pub uncompared: Vec<Difference>,
-    /// The firings that Alertmanager has notified again after their end.
+    /// The firings that Alertmanager notified again after they had ended.
     pub stale_repeats: Vec<Difference>,
-    /// For how many the lists had no room.
+    /// The number of entries that were left out of the three lists because of their length limit.
     pub unlisted: usize,
     pub fallbacks: Vec<Fallback>,
-    /// The notifications of each kind of integration, in the time without a notification log.
+    /// The numbers of notifications by type of integration, for the time in which Alertmanager's notification log could
+    /// not be read. `None` if no such numbers were recorded.
     pub rough: Option<BTreeMap<String, Sent>>,
     pub gaps: Vec<String>,
 }
 
-/// Numbers of firings.
+/// The numbers of one receiver's firings, by how the notifications of the two programs compare.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Tally {
@@ -40,17 +41,18 @@ pub struct Tally {
     pub both: usize,
     pub only_alertmanager: usize,
     pub only_carillon: usize,
-    /// Both have notified it, but one only after the flush that was due.
+    /// The number of firings that both programs notified, but one of them only after the flush at which it was due.
     pub apart: usize,
-    /// Those of `apart` in which that one is Carillon.
+    /// The number of firings in `apart` for which Carillon was the later program.
     pub late: usize,
-    /// The firing, or the pause before it, was so short that the phase of a flush has decided.
+    /// The number of firings that were so short, or followed so short a pause, that the timing of flushes decided
+    /// whether they were notified.
     pub short: usize,
-    /// The shadow has not seen all of it, or the other program's flush is still to come.
+    /// The number of firings that the shadow did not see completely, or for which one program's flush is still to come.
     pub undecided: usize,
-    /// Those of the different ones that a deliberate difference explains.
+    /// The number of differently notified firings that a deliberate difference from Alertmanager explains.
     pub deliberate: usize,
-    /// Alertmanager has notified it again after its end. It is in one of the columns as well.
+    /// The number of firings that Alertmanager notified again after their end. Each is also in one of the other counts.
     pub stale_repeats: usize,
 }
 
@@ -59,7 +61,7 @@ pub struct Tally {
 pub struct Difference {
     pub fingerprint: String,
     pub labels: BTreeMap<String, String>,
-    /// Names firings that the shadow has not seen, in place of the fingerprint and the labels.
+    /// A description of firings that the shadow did not see. If it is set, the fingerprint and the labels are empty.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unseen: Option<String>,
     pub receiver: String,
@@ -72,13 +74,13 @@ pub struct Difference {
 impl Tally {
     pub const HEADS: [&str; 5] = ["Same", "Missed", "Late", "Extra", "Not compared"];
 
-    /// In the order of [`Tally::HEADS`].
+    /// Returns the numbers for the report's columns, in the order of [`Tally::HEADS`].
     #[must_use]
     pub fn counts(&self) -> [usize; 5] {
         [self.both, self.only_alertmanager, self.late, self.extra(), self.uncompared()]
     }
 
-    /// Carillon has notified it, and Alertmanager has not, or only after the flush that was due.
+    /// Returns the number of firings that Carillon notified, and that Alertmanager notified too late or not at all.
     fn extra(&self) -> usize {
         self.only_carillon + self.apart.saturating_sub(self.late)
     }
@@ -122,7 +124,7 @@ impl Comparison {
         self.receivers.iter().map(column).sum()
     }
 
-    /// The answer to "would Carillon have missed a notification?"
+    /// Returns the report's summary, which answers "would Carillon have missed a notification?"
     #[must_use]
     pub fn headline(&self) -> String {
         let mut sentences =
@@ -159,7 +161,7 @@ impl Comparison {
         sentences
     }
 
-    /// The lists that are not empty, with their titles.
+    /// Returns the title and the entries of each list of firings that is not empty.
     #[must_use]
     pub fn lists(&self) -> Vec<(&'static str, &[Difference])> {
         let all = [
@@ -170,7 +172,7 @@ impl Comparison {
         all.into_iter().filter(|(_, list)| !list.is_empty()).collect()
     }
 
-    /// What a reader has to know beside the numbers.
+    /// Returns the notes that the report shows beside the numbers: rough counts, failed templates, and omitted entries.
     #[must_use]
     pub fn remarks(&self, terms: &Terms) -> Vec<String> {
         let mut remarks = Vec::from_iter(self.rough.as_ref().map(rough_text));

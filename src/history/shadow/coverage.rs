@@ -1,32 +1,35 @@
-//! What the readings say of a period: its gaps, and whether the configurations were the same. Pure.
+//! Works out from a shadow's readings of Alertmanager in which parts of a period it could not compare, and whether the
+//! two configurations were the same. Does no I/O.
 
 use super::record::{Likeness, Reading};
 use crate::{base::clock::Time, history::account::report::Terms};
 
 const GAPS_MAX: usize = 10;
-/// Each start is like the first: it takes stock of what fires, and counts nothing that was sent before.
+/// The text for a gap in which the shadow was not running. After each start, the shadow only notes which alerts are
+/// already firing, and counts no notification from before.
 const DID_NOT_RUN: &str =
     "the shadow did not run. Firings that began or were first notified then are not compared, and may be in no column";
 
-/// A time in which the shadow's knowledge is in doubt.
+/// A period in which the shadow could not follow Alertmanager reliably.
 pub(super) struct Gap {
     pub from: Time,
     pub until: Time,
-    /// `None`: the shadow did not run.
+    /// Why the shadow could not compare, or `None` if it was not running.
     pub trouble: Option<String>,
 }
 
+/// How well the shadow's readings cover the period from `since` to `until`.
 pub(super) struct Coverage {
     pub since: Time,
     pub until: Time,
-    /// Also those outside the period.
+    /// All gaps in the readings, including those outside the period.
     pub gaps: Vec<Gap>,
     began: Time,
-    /// Some time of the period is no gap.
+    /// Whether some part of the period lies outside all gaps.
     pub has_compared: bool,
-    /// The last that is known of the period.
+    /// The last known result of comparing the two configurations within the period.
     configurations: Likeness,
-    /// The parts that differed last, and until when.
+    /// The names of the parts in which the configurations last differed, and the time until which they differed.
     differed: Option<(String, Time)>,
 }
 
@@ -80,7 +83,7 @@ impl Coverage {
         (self.since..=self.until).contains(&at)
     }
 
-    /// A sentence for the headline, unless they were the same.
+    /// Returns a sentence for the report's headline if the configurations differed, or could not be compared.
     pub fn configurations_text(&self, terms: &Terms) -> Option<String> {
         match (&self.configurations, &self.differed) {
             (Likeness::Different(parts), _) => Some(format!("The two configurations differ in their {parts}.")),

@@ -1,7 +1,9 @@
-//! What a shadow has seen (docs/developing/shadow-comparison.md): each firing, and when Alertmanager and Carillon first notified it.
+//! Stores and evaluates what a shadow has seen: each firing, and when Alertmanager and Carillon first notified it.
 //!
-//! The `record` is a file of JSON lines for each hour, or several in a storm. For a report, `coverage` finds the gaps,
-//! `verdict` judges each firing, and `tallying` sums that up as a `comparison`.
+//! A *shadow* is a node that reads an Alertmanager and only pretends to notify (docs/developing/shadow-comparison.md).
+//! Its `record` is a file of JSON lines for each hour, or several files during an alert storm. For a report, `coverage`
+//! finds the *gaps* in which the shadow could not compare, `verdict` judges each firing, and `tallying` sums up the
+//! verdicts in a `comparison`.
 
 mod comparison;
 mod coverage;
@@ -33,23 +35,24 @@ use crate::base::{
 };
 
 const DIRECTORY: &str = "firings";
-/// The file with the URL that the record is about.
+/// The name of the file that holds the URL of the Alertmanager that the shadow reads.
 const SOURCE: &str = "source";
-/// A file is read whole, so the next one is begun at this size.
+/// The size in bytes at which the next file is begun. It is small, because a file is read into memory whole.
 const FILE_BYTES: u64 = 1 << 20;
 const READING_PREFIX: &[u8] = b"{\"reading\"";
 
-/// What every page says of a shadow now.
+/// The current state of a shadow, which every page of the web UI shows in a banner.
 #[derive(Clone, Default)]
 pub struct Standing {
-    /// Why nothing is being compared.
+    /// Why notifications are not being compared, or `None` if they are.
     pub trouble: Option<String>,
-    /// Alertmanager's alerts cannot be read.
+    /// Whether Alertmanager's alerts cannot be read, so that the shadow's copy is out of date.
     pub is_out_of_date: bool,
-    /// The shadow logs in to Alertmanager, but asks nobody for a login itself.
+    /// Whether the shadow uses credentials for Alertmanager, but requires no login from its own users.
     pub lacks_login: bool,
 }
 
+/// A shadow's record of firings on disk, and its current status.
 pub struct ShadowLog {
     /// Alertmanager's URL, without a password.
     pub of: String,
@@ -58,12 +61,12 @@ pub struct ShadowLog {
     pub limits: DecisionsConfig,
 }
 
-/// What the names of an hour's files begin with.
+/// Returns the prefix of the names of the files for the hour that contains `at`.
 fn hour_of(at: Time) -> String {
     at.format("%Y-%m-%dT%H").to_string()
 }
 
-/// The file for the next lines, given the sorted `files`.
+/// Returns the name of the file to append to at the time `now`. `files` has the existing names and sizes, sorted.
 fn current_file(files: &[(String, u64)], now: Time) -> String {
     let hour = hour_of(now);
     let Some((name, size)) = files.iter().rfind(|(name, _)| name.starts_with(&hour)) else {
@@ -78,7 +81,8 @@ fn current_file(files: &[(String, u64)], now: Time) -> String {
 }
 
 impl ShadowLog {
-    /// Whether a shadow on this disk has read the Alertmanager at `url`. 0.4.0 has not noted which one it read.
+    /// Whether a shadow with its data on `disk` has read the Alertmanager at `url` before. Release 0.4.0 did not store
+    /// the URL, so any record without a URL counts.
     #[must_use]
     pub fn has_read(disk: &dyn Disk, url: &str) -> bool {
         match disk.read(SOURCE) {
@@ -87,22 +91,22 @@ impl ShadowLog {
         }
     }
 
-    /// For [`ShadowLog::has_read`].
+    /// Stores Alertmanager's URL on the disk, for [`ShadowLog::has_read`].
     ///
     /// # Errors
-    /// The disk refuses.
+    /// Fails if the file cannot be written.
     pub fn note_source(&self) -> io::Result<()> {
         self.disk.replace(SOURCE, &mut |out| out.write_all(self.of.as_bytes())).map(drop)
     }
 
-    /// Appends the lines, and removes the files that are beyond the limits.
+    /// Appends `lines` to the record, and removes the oldest files if they exceed the size or age limit.
     ///
     /// # Errors
-    /// The disk refuses.
+    /// Fails if a file cannot be listed, written or removed.
     pub fn write(&self, lines: &[Line], now: Time) -> io::Result<()> {
         let mut bytes = Vec::new();
         for line in lines {
-            // The break comes first, so that a line that a crash has cut off spoils no other.
+            // The newline comes first, so that a line that a crash has truncated does not corrupt the next one.
             bytes.push(b'\n');
             serde_json::to_writer(&mut bytes, line)?;
         }
@@ -121,14 +125,14 @@ impl ShadowLog {
         Ok(())
     }
 
-    /// Names and sizes, oldest first.
+    /// Returns the names and sizes of the record's files, oldest first.
     fn files(&self) -> io::Result<Vec<(String, u64)>> {
         let mut files = self.disk.list(DIRECTORY)?;
         files.sort_unstable();
         Ok(files)
     }
 
-    /// Compares the firings that match the query and began in its period.
+    /// Compares both programs' notifications of the firings that match `query` and began in its period.
     #[must_use]
     pub fn compare(&self, query: &Query, terms: &Terms, now: Time) -> Comparison {
         let comparison = blocking::run(|| self.compare_files(query, terms, now));
@@ -154,7 +158,8 @@ impl ShadowLog {
         comparison
     }
 
-    /// The readings of a file, or its other lines. Sets `is_damaged` if some cannot be read.
+    /// Returns the [`Reading`] lines of the file `name` if `wants_readings`, and otherwise its other lines. Sets
+    /// `is_damaged` if the file or one of these lines cannot be read.
     fn read_lines(&self, name: &str, wants_readings: bool, is_damaged: &Cell<bool>) -> Vec<Line> {
         let Ok(file) = self.disk.read(&format!("{DIRECTORY}/{name}")) else {
             is_damaged.set(true);

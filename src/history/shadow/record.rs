@@ -1,4 +1,6 @@
-//! The lines of a shadow's record. Fields with a default are missing in the lines of older releases.
+//! The JSON lines that a shadow writes to its record. Fields with a default are missing in lines from older releases.
+//!
+//! A *reading* is one poll of Alertmanager's state. "Both programs" are Alertmanager and Carillon.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::clock::Time;
 
-/// By how much a timer may be late on a busy machine.
+/// The delay that a timer is allowed on a busy machine.
 pub const TIMER_MARGIN: TimeDelta = TimeDelta::seconds(2);
 
 #[derive(Serialize, Deserialize)]
@@ -20,19 +22,19 @@ pub enum Line {
     Counts(Counts),
 }
 
-/// It holds until the next one.
+/// The result of one poll of Alertmanager: whether the shadow could compare, from `at` until the next `Reading`.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Reading {
     pub at: Time,
-    /// The shadow has just started.
+    /// Whether this is the first reading since the shadow started.
     pub is_first: bool,
-    /// Why this time is a gap.
+    /// Why the shadow cannot compare during this time, or `None` if it can.
     pub trouble: Option<String>,
     #[serde(default)]
     pub configurations: Likeness,
 }
 
-/// How the two configurations compare.
+/// Whether Carillon's configuration matches Alertmanager's.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Likeness {
@@ -40,66 +42,69 @@ pub enum Likeness {
     NotRead,
     Unreadable,
     Same,
-    /// With the names of the parts that differ.
+    /// The configurations differ. The text names the parts in which they do.
     Different(String),
 }
 
-/// The time in which Alertmanager lists an alert. It is written again whenever it changes, and its last line counts.
+/// One firing of an alert, that is, a period in which Alertmanager lists the alert. The line is written again whenever
+/// it changes, and the last version counts.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct SeenFiring {
     pub labels: BTreeMap<String, String>,
-    /// When the shadow first saw it.
+    /// When the shadow first saw the firing.
     pub from: Time,
     pub until: Option<Time>,
-    /// Since when Alertmanager lists it as not suppressed.
+    /// Since when Alertmanager has listed the alert as not suppressed. `None` if it is suppressed or has ended.
     pub active_since: Option<Time>,
-    /// The longest earlier time of that kind.
+    /// The length in seconds of the longest earlier period in which the alert was not suppressed.
     pub active_seconds: i64,
-    /// It began before the shadow started.
+    /// Whether the firing began before the shadow started.
     #[serde(default)]
     pub is_old: bool,
     pub receivers: BTreeMap<String, Notices>,
 }
 
-/// What one receiver got of one firing.
+/// The notifications that both programs sent to one receiver about one firing. The maps are by integration name.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Notices {
-    /// The longest wait for a flush, with the pause between two readings.
+    /// The longest wait for a flush on the receiver's fastest route, plus the shadow's lag, in seconds.
     pub flush_seconds: i64,
-    /// The first notification of each integration.
+    /// When Alertmanager first notified each integration. `carillon` has the same for Carillon.
     pub alertmanager: BTreeMap<String, Time>,
     pub carillon: BTreeMap<String, Time>,
     #[serde(default)]
     pub timing: Option<Timing>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub causes: BTreeMap<String, Cause>,
-    /// It is apart from `causes`, because older releases would refuse a line with a cause that they do not know.
+    /// The deliberate difference that applies to each integration. It is not part of `causes`, because older releases
+    /// would reject a line with a cause that they do not know.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub deliberate: BTreeMap<String, Deliberate>,
-    /// When Alertmanager first repeated its notification after the firing's end.
+    /// When Alertmanager first notified each integration of the firing again after the firing had ended.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub stale_repeats: BTreeMap<String, Time>,
-    /// The integrations for which the program may have missed the short pause before this firing.
+    /// The integrations for which Alertmanager may have taken this firing for a continuation of the previous one,
+    /// because the pause between them was short. `continued_by_carillon` has the same for Carillon.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub continued_by_alertmanager: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub continued_by_carillon: BTreeSet<String>,
 }
 
-/// When a page is owed, by the timers of Alertmanager's configuration.
+/// When a firing's first notification is due, according to the timers of Alertmanager's configuration.
 #[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub struct Timing {
-    /// By how much the shadow may lag behind.
+    /// The maximum number of seconds by which the shadow may be behind Alertmanager.
     pub lag_seconds: i64,
-    /// The end of `group_wait`, if the firing has opened its group.
+    /// The end of `group_wait` if the firing created a new group, and otherwise `None`.
     pub first_flush: Option<Time>,
-    /// At this reading it had been unmuted for so long that a flush must have seen it.
+    /// The time of the first reading at which the alert had been unmuted for long enough that a flush must have had it.
     pub due: Option<Time>,
-    /// It was routed here, and not muted, at some reading.
+    /// Whether at some reading the alert was routed to this receiver and not muted.
     pub was_unmuted: bool,
 }
 
-/// What stood in one program's way when the other notified.
+/// What kept one of the two programs from sending a notification that the other one sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Cause {
@@ -110,12 +115,12 @@ pub enum Cause {
     Silence,
     LongerTimers,
     NoMessage,
-    /// The only one in Alertmanager's way.
+    /// Alertmanager's notification log still had an earlier firing of the alert. All other causes apply to Carillon.
     StillLogged,
 }
 
 impl Cause {
-    /// Whether it holds whatever the shadow knew of other alerts, and whenever it flushed.
+    /// Whether the cause is independent of the timing of flushes, and of what the shadow knew about other alerts.
     #[must_use]
     pub fn is_certain(self) -> bool {
         matches!(self, Cause::NoRoute | Cause::NoIntegration)
@@ -135,7 +140,7 @@ impl Cause {
     }
 }
 
-/// A row of docs/differences.md that has decided on a notification.
+/// A deliberate difference from Alertmanager, listed in docs/differences.md, that caused or prevented a notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Deliberate {
@@ -146,7 +151,7 @@ pub enum Deliberate {
 }
 
 impl Deliberate {
-    /// Whether Carillon sends less for it. Otherwise it sends more.
+    /// Whether this difference makes Carillon send fewer notifications than Alertmanager. The others make it send more.
     pub(super) fn holds_back(self) -> bool {
         matches!(self, Deliberate::AllSourcesInhibit | Deliberate::ExtendedAcknowledgement)
     }
@@ -173,7 +178,8 @@ impl Deliberate {
     }
 }
 
-/// Alertmanager has notified firings that no reading has shown. Its log names only their group.
+/// Firings that Alertmanager notified, but that the shadow saw in none of its readings. Only their group and their
+/// number are known, because the notification log has no labels of alerts.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Unseen {
     pub at: Time,
@@ -183,11 +189,11 @@ pub struct Unseen {
     pub count: usize,
 }
 
-/// Messages of one integration that would have had a fallback text.
+/// Counts the messages of one integration in which Carillon would have replaced a failed template by a substitute text.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Fallback {
-    /// The time and the fault of the last one.
+    /// The time of the last such message. `fault` says what went wrong in it.
     pub at: Time,
     pub fault: String,
     pub receiver: String,
@@ -195,7 +201,8 @@ pub struct Fallback {
     pub count: usize,
 }
 
-/// The notifications of both programs since the reading before, while there is no notification log.
+/// The numbers of notifications that both programs sent since the previous reading, by type of integration. This line
+/// is written only while Alertmanager's notification log cannot be read.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Counts {
     pub at: Time,

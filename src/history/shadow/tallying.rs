@@ -1,4 +1,6 @@
-//! Makes a [`Comparison`] of the record's lines. It keeps no line, because a storm leaves very many. Pure.
+//! Builds a [`Comparison`] from the lines of a shadow's record. Does no I/O.
+//!
+//! The lines are processed one at a time and not kept, because an alert storm leaves very many of them.
 
 use std::{
     cmp::Reverse,
@@ -17,11 +19,12 @@ use crate::{
     history::{account::report::Terms, decision_log::Query},
 };
 
-/// The length of each list.
+/// The maximum number of entries in each list of a [`Comparison`].
 const LISTED_MAX: usize = 1000;
 const STALE_REPEAT: &str = "the alert had ended, and Alertmanager had already notified this firing";
 
-/// The worst comes first. All doubts are alike, and among them a page that only Alertmanager has sent is the worst.
+/// The sort key of a listed firing, which puts the worst verdict first. All inconclusive verdicts rank equally, and
+/// among them a firing that only Alertmanager notified comes first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     verdict: Verdict,
@@ -36,7 +39,7 @@ impl Rank {
     }
 }
 
-/// Keeps the worst and newest.
+/// A list of differences that keeps at most [`LISTED_MAX`] entries: the worst ones, and among equals the newest.
 #[derive(Default)]
 struct List {
     kept: BTreeMap<(Rank, Reverse<Time>, usize), Difference>,
@@ -67,7 +70,8 @@ struct Sums {
     rough: Option<BTreeMap<String, Sent>>,
 }
 
-/// `lines` has the newest first.
+/// Compares the firings in `lines` that match `query` and began in the period of `coverage`. `lines` must yield the
+/// newest line first, because only the last version of a firing counts.
 pub(super) fn compare(
     lines: impl Iterator<Item = Line>,
     coverage: &Coverage,
@@ -112,8 +116,8 @@ pub(super) fn compare(
 }
 
 impl Sums {
-    /// For each receiver, the worst of its integrations counts. Among equals, that is the one which Alertmanager
-    /// notified first.
+    /// Counts `firing` once for each of its receivers, with the worst verdict among the receiver's integrations. Of
+    /// integrations with equal verdicts, the one that Alertmanager notified first is listed.
     fn add_firing(&mut self, firing: &SeenFiring, fingerprint: Fingerprint, coverage: &Coverage, now: Time) {
         for (receiver, notices) in &firing.receivers {
             let named = |integration: &str| Difference {
@@ -151,7 +155,8 @@ impl Sums {
         }
     }
 
-    /// A firing counts once for each receiver, as in the columns.
+    /// Counts and lists the firing if Alertmanager notified it again after its end. As in the other counts, a firing
+    /// counts once for each receiver.
     fn add_stale_repeat(&mut self, notices: &Notices, named: impl Fn(&str) -> Difference) {
         let Some((integration, &at)) = notices.stale_repeats.first_key_value() else { return };
         let one = Difference { alertmanager: Some(at), reason: Some(STALE_REPEAT.to_owned()), ..named(integration) };
@@ -220,7 +225,8 @@ mod tests {
         Time::from_timestamp(second, 0).unwrap()
     }
 
-    /// The listed difference, for a receiver whose two integrations were notified in these seconds.
+    /// Returns the listed difference for a receiver with two integrations, which Alertmanager notified at the seconds
+    /// in `theirs` and Carillon at those in `ours`.
     fn listed(theirs: [i64; 2], ours: &[i64]) -> Difference {
         let side = |seconds: &[i64]| (0..).zip(seconds).map(|(n, it)| (format!("webhook[{n}]"), at(*it))).collect();
         let notices =

@@ -1,7 +1,7 @@
-//! Judges one firing for one integration. Pure.
+//! Judges whether both programs notified one integration of one firing alike. Does no I/O.
 //!
-//! Carillon is blamed only if a page was due by Alertmanager's own timers, or if the cause is known. Otherwise the
-//! phase of a flush has decided, as it would between two Alertmanagers.
+//! Carillon is blamed only if a notification was due by Alertmanager's own timers, or if the cause is known. Any other
+//! difference may come from when the flushes happened to fall, as it would between two Alertmanagers.
 
 use chrono::TimeDelta;
 
@@ -11,11 +11,11 @@ use super::{
 };
 use crate::base::clock::Time;
 
-/// In a gap, two notifications are the same only within this time. It is the usual lag: the one that is recorded may be
-/// far longer, because failed readings slow the shadow down.
+/// The maximum time between two notifications that count as the same during a gap in the readings. This is the shadow's
+/// usual lag. The recorded lag may be far longer, because failed readings slow the shadow down.
 const APART_IN_GAP_MAX: TimeDelta = TimeDelta::seconds(4);
 
-/// The worst comes first.
+/// How Carillon's notification of a firing compares with Alertmanager's. The variants are ordered from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Verdict {
     Missed,
@@ -26,6 +26,7 @@ pub(super) enum Verdict {
     Same,
 }
 
+/// Why the notifications of a firing could not be compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Doubt {
     Gap,
@@ -49,6 +50,7 @@ impl Doubt {
     }
 }
 
+/// One firing at one integration, to be judged. "Theirs" and "they" mean Alertmanager, "ours" and "we" mean Carillon.
 pub(super) struct Case<'a> {
     pub firing: &'a SeenFiring,
     pub notices: &'a Notices,
@@ -57,7 +59,7 @@ pub(super) struct Case<'a> {
     pub now: Time,
 }
 
-/// The numbers come from a file, and may be anything.
+/// Returns `at` plus `seconds`, or the maximum time on overflow. The number comes from a file, and may have any value.
 fn after(at: Time, seconds: i64) -> Time {
     TimeDelta::try_seconds(seconds).and_then(|span| at.checked_add_signed(span)).unwrap_or(Time::MAX_UTC)
 }
@@ -79,7 +81,7 @@ impl Case<'_> {
         self.notices.causes.get(self.integration).copied()
     }
 
-    /// The deliberate difference that explains this verdict.
+    /// Returns the deliberate difference from Alertmanager that explains `verdict`, if one was recorded.
     pub fn deliberate(&self, verdict: Verdict) -> Option<Deliberate> {
         let noted = self.notices.deliberate.get(self.integration).copied();
         match verdict {
@@ -89,7 +91,8 @@ impl Case<'_> {
         }
     }
 
-    /// `None` if neither program has notified.
+    /// Compares the first notifications of the two programs. Returns `None` if neither has notified, or if only
+    /// Carillon has and its notification may merely repeat an earlier one.
     pub fn verdict(&self) -> Option<Verdict> {
         let is_reminder = self.firing.is_old || (self.we_continue() && self.they_continue());
 
@@ -110,12 +113,15 @@ impl Case<'_> {
         })
     }
 
-    /// In a gap it is not known when a notification was due, or whether the shadow's copy still fired.
+    /// Whether the two notifications are more than [`APART_IN_GAP_MAX`] apart, with a gap in the readings before the
+    /// later one. In a gap it is not known when a notification was due, or whether the shadow's copy of the alert still
+    /// fired.
     fn are_apart_in_gap(&self, theirs: Time, ours: Time) -> bool {
         (ours - theirs).abs() > APART_IN_GAP_MAX && self.has_gap_until(ours.max(theirs))
     }
 
-    /// The last moment at which Carillon's notification counts as the same.
+    /// Returns the latest time at which Carillon's notification is not late, given that Alertmanager's came at
+    /// `theirs`.
     fn in_time_until(&self, theirs: Time) -> Time {
         let timing = self.timing();
         let noticed = after(theirs, timing.lag_seconds);
@@ -126,13 +132,13 @@ impl Case<'_> {
 
         let next_flush = self.flush_after(theirs);
 
-        // Carillon is held only to a time that Alertmanager has kept.
+        // Carillon has to meet only those deadlines that Alertmanager met too.
         let mut deadlines = [timing.first_flush, timing.due].into_iter().flatten().map(with_margin);
         let owed_at = deadlines.find(|deadline| theirs <= *deadline).unwrap_or(next_flush);
         owed_at.min(next_flush).max(noticed)
     }
 
-    /// `blame`, unless something excuses Carillon.
+    /// Returns the verdict when Carillon notified late or not at all: `blame`, unless the case is inconclusive.
     fn carillon_behind(&self, theirs: Time, blame: Verdict) -> Verdict {
         let timing = self.timing();
         let noticed = after(theirs, timing.lag_seconds);
@@ -161,7 +167,7 @@ impl Case<'_> {
         }
     }
 
-    /// `blame`, unless something excuses Alertmanager.
+    /// Returns the verdict when Alertmanager notified late or not at all: `blame`, unless the case is inconclusive.
     fn alertmanager_behind(&self, ours: Time, blame: Verdict) -> Verdict {
         let timing = self.timing();
         let decided = self.flush_after(ours);
@@ -180,7 +186,7 @@ impl Case<'_> {
         }
     }
 
-    /// 0.4.0 has recorded none, so its firings are allowed a whole flush.
+    /// Returns the recorded timing. Release 0.4.0 recorded none, so its firings are allowed the full wait for a flush.
     fn timing(&self) -> Timing {
         self.notices.timing.unwrap_or_else(|| Timing {
             lag_seconds: self.notices.flush_seconds,
@@ -191,7 +197,7 @@ impl Case<'_> {
     }
 
     fn has_outlasted_flush(&self) -> bool {
-        // A shadow that starts again does not go on with the firings of its last run.
+        // A restarted shadow does not continue to follow the firings of its previous run.
         let stop = self.gaps.iter().find(|gap| gap.trouble.is_none() && gap.until > self.firing.from);
         let watched_until = stop.map_or(self.now, |gap| gap.from);
 
@@ -224,7 +230,7 @@ mod tests {
         Time::from_timestamp(second, 0).unwrap()
     }
 
-    /// It begins at 100, a flush takes 60 s, and now is 1000.
+    /// A test case, with times in seconds. The firing begins at 100, flushes are 60 s apart, and now is 1000.
     #[derive(Clone, Copy, Debug)]
     struct Story {
         until: i64,

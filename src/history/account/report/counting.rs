@@ -1,4 +1,7 @@
-//! Counts the rows of a report, a few at a time: a row takes much more memory while it is counted than afterwards.
+//! Counts the rows of a report.
+//!
+//! A *subject* is a combination of values of the labels that the report is grouped by. The subjects are counted in
+//! batches, because a row takes much more memory while it is being counted than afterwards.
 
 use std::{
     cmp::Reverse,
@@ -20,20 +23,21 @@ use crate::{
     state::silence::Silence,
 };
 
-/// A firing that is over within this time was hardly worth a page.
+/// The maximum duration of a firing that counts as short, and so was hardly worth a notification.
 const SHORT: TimeDelta = TimeDelta::minutes(10);
 const SUBJECTS_AT_ONCE: usize = 2048;
-/// The rows of subjects may take this part of what their account may, and as much again as JSON or CSV.
+/// The memory limit for the rows of subjects is that of the history divided by this number. Their JSON or CSV takes as
+/// much again.
 const ROWS_SHARE: usize = 8;
-/// Without its value.
+/// The estimated size of a row in bytes, without the text of its `value`.
 const ROW_BYTES: usize = 300;
 
 pub(super) struct Counter<'a> {
     account: &'a Account,
     terms: &'a Terms,
-    /// By receiver and integration.
+    /// The notifications and failures to count, by receiver and integration.
     events: BTreeMap<&'a str, BTreeMap<&'a Slot, Vec<Event<'a>>>>,
-    /// Sorted by start.
+    /// The silences that are acknowledgements, sorted by start.
     acknowledgements: Vec<&'a Silence>,
 }
 
@@ -44,21 +48,22 @@ enum Event<'a> {
     Lost(&'a NeverDelivered),
 }
 
-/// A row while it is counted.
+/// A row that is being counted, with the data that its final figures are computed from.
 #[derive(Default)]
 struct Tally {
     row: Row,
-    /// The first notification of each firing, by alert and start.
+    /// The time of the first notification of each firing, by the firing's alert and start.
     firings: HashMap<(Fingerprint, Time), Time>,
     never_delivered: HashSet<(Fingerprint, Time)>,
 }
 
-/// The values that the alerts count for, numbered. The empty one is 0.
+/// Numbers the distinct subjects, that is, the values of the labels that the report is grouped by. The empty subject
+/// has the number 0.
 struct Subjects {
     by_alert: FingerprintMap<usize>,
-    /// An alert of each.
+    /// One alert of each subject, by the subject's number. The empty subject has none.
     examples: Vec<Option<Fingerprint>>,
-    /// Of all values.
+    /// The total length of the subjects' texts in bytes.
     bytes: usize,
 }
 
@@ -99,7 +104,7 @@ impl<'a> Event<'a> {
 
 impl<'a> Counter<'a> {
     pub fn new(account: &'a Account, from: Time, terms: &'a Terms, silences: &'a [Arc<Silence>]) -> Self {
-        // A filter may leave only alerts that were cut from the message.
+        // After filtering, a notification may have only alerts that were cut from its message. It is not counted.
         let has_alerts = |sent: &&Notified| sent.is_firing || sent.resolved.iter().any(|alert| !sent.has_cut(*alert));
         let sent = account.notifications.iter().filter(|notified| notified.at >= from).filter(has_alerts);
         let sent =
@@ -125,7 +130,7 @@ impl<'a> Counter<'a> {
         self.row_of(self.events.values().flat_map(BTreeMap::values).flatten().copied())
     }
 
-    /// A row for each integration.
+    /// Returns a row for each integration of each receiver.
     pub fn receivers(&self) -> Vec<Row> {
         let mut rows = Vec::new();
         for (&receiver, integrations) in &self.events {
@@ -137,7 +142,8 @@ impl<'a> Counter<'a> {
         rows
     }
 
-    /// A row for each value and receiver, the most firing first, and how many more had no room.
+    /// Returns a row for each subject and receiver, sorted by the number of firing notifications, highest first. Also
+    /// returns the number of rows that were left out because of the memory limit.
     pub fn subjects(&self) -> (Vec<Row>, usize) {
         let subjects = Subjects::new(self.account, self.terms);
         let row_bytes = ROW_BYTES + subjects.bytes / subjects.examples.len();
@@ -165,7 +171,8 @@ impl<'a> Counter<'a> {
         (rows, left_out)
     }
 
-    /// For each subject of one part, the tally of the first integration that got most, with the failures of all.
+    /// Returns a tally for each subject in the batch number `part`. It is the tally of the integration that got the
+    /// most notifications, or the first of several such, with the failures of all `integrations` added.
     fn busiest(
         &self,
         integrations: &BTreeMap<&Slot, Vec<Event<'a>>>,
@@ -198,7 +205,7 @@ impl<'a> Counter<'a> {
         self.finish(tally)
     }
 
-    /// With `only`, just the alerts of that subject count.
+    /// Adds `event` to `tally`. If `only` names a subject, only the alerts of that subject count.
     fn count(&self, tally: &mut Tally, event: Event<'_>, only: Option<(&Subjects, usize)>) {
         match event {
             Event::Sent { notified, is_night } => {
@@ -265,7 +272,7 @@ impl Tally {
         self.row.undelivered += undelivered;
     }
 
-    /// Keeps the failures of both.
+    /// Keeps whichever of `self` and `other` has more notifications, and adds up the failures of both.
     fn keep_busier(&mut self, mut other: Tally) {
         let load = |row: &Row| (row.firing, row.resolved, row.at_night);
         if load(&other.row) > load(&self.row) {
@@ -277,7 +284,7 @@ impl Tally {
     }
 }
 
-/// Sorts the rows of subjects, and keeps so many.
+/// Sorts `rows` with the most firing notifications first, and keeps the first `count` of them.
 fn keep_first(rows: &mut Vec<Row>, count: usize) {
     fn order(row: &Row) -> impl Ord {
         (Reverse((row.firing, row.at_night)), &row.value, &row.receiver)

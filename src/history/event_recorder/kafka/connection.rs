@@ -1,4 +1,4 @@
-//! A connection to one broker, with one request at a time. After an error it must be dropped.
+//! A connection to one Kafka broker, with one request in flight at a time. It must be dropped after any error.
 
 use std::{io, time::Duration};
 
@@ -18,16 +18,16 @@ use crate::{
     },
 };
 
-/// For a handshake, a write or a response. Longer than the time that a leader may wait for its replicas.
+/// The timeout for a TLS handshake, a write or a read. It is longer than a leader may wait for its replicas.
 const TIMEOUT: Duration = Duration::from_secs(15);
-/// Enough for the metadata of a topic with 100,000 partitions.
+/// The maximum size of a response in bytes. It is enough for the metadata of a topic with 100,000 partitions.
 const RESPONSE_BYTES_MAX: usize = 8 << 20;
 
 trait Stream: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Sync + Unpin> Stream for T {}
 
-/// How brokers are connected to.
+/// The settings for opening connections to brokers.
 pub struct Connector {
     pub dialer: Dialer,
     pub tls: Option<TlsConfig>,
@@ -37,7 +37,7 @@ pub struct Connector {
 pub struct Connection {
     stream: Box<dyn Stream>,
     client_id: String,
-    /// Of the last request.
+    /// The correlation id of the last request.
     correlation_id: i32,
 }
 
@@ -71,8 +71,8 @@ impl Connector {
 }
 
 impl Connection {
-    /// Whether the connection can take a request. Between requests there is nothing to read unless the broker has
-    /// closed it, which is also how it reports errors with `acks: none`.
+    /// Whether the connection is still open and can take a request. Between requests, a read returns only if the broker
+    /// has closed the connection. Closing is also how a broker reports errors with `acks: none`.
     pub fn is_idle(&mut self) -> bool {
         self.stream.read_u8().now_or_never().is_none()
     }
@@ -83,7 +83,7 @@ impl Connection {
         in_time(self.stream.flush()).await
     }
 
-    /// The body of the response to the last request.
+    /// Reads the response to the last request, and returns its body.
     pub async fn receive(&mut self) -> Result<Vec<u8>, Error> {
         let length = in_time(self.stream.read_u32()).await? as usize;
         if !(4..=RESPONSE_BYTES_MAX).contains(&length) {

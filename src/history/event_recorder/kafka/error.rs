@@ -1,4 +1,4 @@
-//! Why a batch was not produced, and whether to retry it.
+//! The errors of the Kafka producer, and which of them are retried.
 
 use std::io;
 
@@ -12,7 +12,7 @@ pub enum Error {
     Timeout,
     #[error("the response is not in Kafka's protocol; check the port and tls_config")]
     Malformed,
-    /// With the protocol's error code.
+    /// The broker responded with this error code of Kafka's protocol.
     #[error("the broker returned error {0} ({meaning})", meaning = meaning(*.0))]
     Broker(i16),
     #[error("the event is too large for a request")]
@@ -33,12 +33,13 @@ impl Error {
         matches!(self, Error::Broker(10 | 18) | Error::Oversized)
     }
 
-    /// Whether the batch itself is at fault. Everything else may pass, or be corrected at the broker.
+    /// Whether the batch itself is at fault, so that a retry cannot succeed. Any other error may be transient, or may
+    /// be corrected at the broker.
     pub fn is_final(&self) -> bool {
         self.is_too_large() || matches!(self, Error::Broker(-1 | 2 | 32 | 42 | 43 | 76 | 87) | Error::Encoding(_))
     }
 
-    /// The label `error_type` of the metric.
+    /// Returns the error's value for the metric's label `error_type`.
     pub fn label(&self) -> &'static str {
         match self {
             Error::Network(_) | Error::Closed => "network",

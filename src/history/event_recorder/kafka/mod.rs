@@ -35,28 +35,31 @@ use crate::{
 };
 
 const DEFAULT_PORT: u16 = 9092;
-/// Alertmanager's Kafka client holds this many events in addition to `buffer_size`. The same burst must fit here.
+/// The number of events that are queued in addition to `buffer_size`. Alertmanager's Kafka client buffers that many,
+/// and the same burst must fit here.
 const CLIENT_BUFFER: usize = 10_000;
-/// A batch is complete at this size: half of what brokers accept by default.
+/// The size in bytes at which no more events are added to a batch. It is half of what brokers accept by default.
 const BATCH_BYTES: usize = 512 << 10;
-/// Brokers close the connection on requests above 100 MiB, which would be retried for ever.
+/// The maximum size of one event in bytes. Brokers close the connection on a request above 100 MiB, so such a request
+/// would be retried for ever.
 const EVENT_BYTES_MAX: usize = 64 << 20;
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
-/// The leader is looked up again after this time: partitions may have been added, and firewalls drop idle connections.
+/// The time after which the partition's leader is looked up again. Partitions may have been added, and firewalls drop
+/// idle connections.
 const LEADER_AGE_MAX: Duration = Duration::from_secs(180);
-/// Brokers that are remembered beside the configured ones.
+/// The maximum number of brokers that are remembered from metadata, in addition to the configured ones.
 const LEARNED_MAX: usize = 100;
-/// The longest wait that a broker can demand.
+/// The longest throttle time that the producer accepts from a broker.
 const THROTTLE_MAX: Duration = Duration::from_mins(5);
 
 struct Producer {
     label: String,
     configured: Vec<HostPort>,
-    /// These, and those that the latest metadata names. The first is asked for metadata. It moves to the end after any
-    /// failure, since its metadata may be stale.
+    /// The configured brokers, and those that the latest metadata names. The first one is asked for metadata. It moves
+    /// to the end after any failure, since its metadata may be stale.
     brokers: Vec<HostPort>,
-    /// A broker with a quota reads nothing until then (KIP-219).
+    /// The time before which nothing is sent, because a broker that enforces a quota would not read it (KIP-219).
     throttled_until: Instant,
     connector: Connector,
     topic: String,
@@ -74,7 +77,7 @@ struct Leader {
     valid_until: Instant,
 }
 
-/// Brokers and topic, as the label of an output without a name.
+/// Returns the sorted brokers and the topic as one text, which labels an output that has no name.
 pub fn target(config: &EventKafkaOutput) -> String {
     let mut brokers = config.brokers.clone();
     brokers.sort();
@@ -156,7 +159,7 @@ impl Producer {
         }
     }
 
-    /// Halves a batch that is too large, so that only events that are too large by themselves are dropped.
+    /// Sends `batch`. If it is too large, sends its halves, so that only events that are too large alone are dropped.
     async fn deliver(&mut self, batch: &[Bytes]) {
         let mut parts = vec![batch];
         while let Some(part) = parts.pop() {
@@ -196,7 +199,7 @@ impl Producer {
         }
     }
 
-    /// One attempt. The connection is kept only if it succeeds.
+    /// Makes one attempt to send `batch` to the leader. The connection is kept only if the attempt succeeds.
     async fn produce(&mut self, batch: &[u8]) -> Result<(), Error> {
         if self.clock.monotonic() < self.throttled_until {
             sleep_until(self.throttled_until).await;
@@ -236,7 +239,7 @@ impl Producer {
 
     fn learn(&mut self, mut named: Vec<HostPort>) {
         named.truncate(LEARNED_MAX);
-        // A broker that is starting names nobody.
+        // A broker that is still starting lists no brokers, so the known ones are kept.
         if !named.is_empty() {
             self.brokers.retain(|broker| self.configured.contains(broker) || named.contains(broker));
         }

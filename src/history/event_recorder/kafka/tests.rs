@@ -1,4 +1,4 @@
-//! The producer against scripted brokers, and its bytes against those of another client.
+//! Tests of the producer against scripted brokers, and of its encoding against that of another Kafka client.
 
 use std::io::Read;
 
@@ -18,7 +18,7 @@ use crate::{
     },
 };
 
-/// Of a record batch.
+/// The size of a record batch's header in bytes.
 const HEADER_BYTES: usize = 61;
 
 struct Broker(TcpListener);
@@ -74,7 +74,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         self.respond(&metadata(leader.port())).await;
     }
 
-    /// Expects these events, one for each character.
+    /// Reads a Produce request, and asserts that it has one event for each character of `events`.
     async fn expect_batch(&mut self, acks: i16, events: &str) {
         let request = self.request(0, 7).await;
         let mut body = &request[..];
@@ -102,7 +102,7 @@ fn produced(error: i16, throttle_ms: i32) -> Vec<u8> {
     body
 }
 
-/// Five partitions in reverse order, all led by broker 7 at this port.
+/// Returns a Metadata response with five partitions in reverse order, all led by broker 7 at `port`.
 fn metadata(port: u16) -> Vec<u8> {
     let numbers = |numbers: &[i32]| numbers.iter().flat_map(|number| number.to_be_bytes()).collect::<Vec<_>>();
     let mut body = numbers(&[0, 1, 7]);
@@ -159,7 +159,7 @@ async fn a_batch_passes_a_broken_broker_and_follows_the_leader() {
     old.accept_as_leader().await.answer_batch(-1, "ab", 6).await;
     workers.queue.try_send("c".into()).unwrap();
 
-    // Its metadata was stale, so another broker is asked.
+    // The metadata from `old` was stale, so the producer asks another broker.
     broken.accept().await.answer_metadata(&new).await;
     let mut client = new.accept().await;
     client.answer_batch(-1, "ab", 0).await;

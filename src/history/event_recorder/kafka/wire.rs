@@ -1,4 +1,4 @@
-//! The part of Kafka's protocol that a producer needs: Metadata v4, Produce v7 and record batches v2. Pure.
+//! The part of Kafka's protocol that a producer needs: Metadata v4, Produce v7 and record batches v2. Does no I/O.
 //!
 //! Brokers since Kafka 2.1 accept these versions, so none are negotiated. Callers keep strings below
 //! [`STRING_BYTES_MAX`] and batches far below 2 GiB, so the casts of lengths lose nothing.
@@ -15,20 +15,20 @@ use super::error::Error;
 use crate::base::host_port::HostPort;
 
 pub const STRING_BYTES_MAX: usize = i16::MAX as usize;
-/// How long the leader waits for its replicas.
+/// How long the partition's leader may wait for its replicas to acknowledge a batch, in milliseconds.
 const REPLICATION_TIMEOUT_MS: i32 = 10_000;
 static CRC_32C: crc::Crc<u32> = crc::Crc::<u32>::new(&crc::CRC_32_ISCSI);
 
-/// Which brokers must have a batch before the leader responds, with the protocol's numbers.
+/// Which brokers must have a batch before the leader responds. The discriminants are the protocol's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Acks {
-    /// There is no response.
+    /// The leader sends no response.
     None = 0,
     Leader = 1,
     All = -1,
 }
 
-/// The codecs, with the protocol's numbers.
+/// The compression codecs of a record batch. The discriminants are the protocol's values.
 #[derive(Clone, Copy, Debug)]
 pub enum Compression {
     None = 0,
@@ -68,7 +68,7 @@ impl Request {
         Request { api_key: 0, version: 7, body }
     }
 
-    /// The request with its length and header. The response repeats `correlation_id`.
+    /// Encodes the request with its length prefix and header. The broker repeats `correlation_id` in its response.
     pub fn frame(&self, correlation_id: i32, client_id: &str) -> Vec<u8> {
         let mut header = Vec::new();
         header.put_i16(self.api_key);
@@ -81,7 +81,7 @@ impl Request {
     }
 }
 
-/// Reads a Metadata response: the addresses of the cluster's brokers.
+/// Returns the addresses of the cluster's brokers from the `body` of a Metadata response.
 pub fn read_brokers(mut body: &[u8]) -> Result<Vec<HostPort>, Error> {
     Ok(brokers(&mut body)?.into_iter().map(|(_, address)| address).collect())
 }
@@ -97,7 +97,7 @@ fn brokers(body: &mut &[u8]) -> Result<Vec<(i32, HostPort)>, Error> {
     })
 }
 
-/// Reads a Metadata response: the partition for `key`, and the address of its leader.
+/// Returns the partition for `key` and the address of its leader, from the `body` of a Metadata response.
 pub fn read_leader(mut body: &[u8], key: &[u8]) -> Result<(i32, HostPort), Error> {
     let body = &mut body;
     let brokers = brokers(body)?;
@@ -126,7 +126,7 @@ pub fn read_leader(mut body: &[u8], key: &[u8]) -> Result<(i32, HostPort), Error
     Ok((partition, address))
 }
 
-/// Reads a Produce response for one partition: its error code, and how long to wait before the next request.
+/// Returns the error code and the throttle time from the `body` of a Produce response for one partition.
 pub fn read_produced(mut body: &[u8]) -> Result<(i16, Duration), Error> {
     let _topics = body.try_get_i32()?;
     let _topic = string(&mut body)?;
@@ -141,7 +141,8 @@ pub fn read_produced(mut body: &[u8]) -> Result<(i16, Duration), Error> {
     Ok((code, Duration::from_millis(body.try_get_i32()?.try_into().unwrap_or(0))))
 }
 
-/// A batch of records that share their key and time. `values` must not be empty.
+/// Encodes a record batch with one record for each of `values`, which must not be empty. All records have the same key
+/// and timestamp.
 pub fn record_batch(key: &[u8], values: &[Bytes], time_ms: i64, compression: Compression) -> io::Result<Vec<u8>> {
     let mut records = Vec::new();
     let mut record = Vec::new();
@@ -201,8 +202,8 @@ fn compress(records: Vec<u8>, compression: Compression) -> io::Result<Vec<u8>> {
     })
 }
 
-/// The hash of Kafka's default partitioner: Murmur2 without the sign bit. With it a host's events stay in the partition
-/// that Alertmanager used.
+/// Hashes `key` like Kafka's default partitioner: Murmur2 without the sign bit. This keeps a host's events in the
+/// partition that Alertmanager used.
 pub fn key_hash(key: &[u8]) -> i32 {
     const FACTOR: u32 = 0x5bd1_e995;
 
@@ -226,18 +227,19 @@ pub fn put_string(out: &mut Vec<u8>, text: &str) {
     out.put_slice(text.as_bytes());
 }
 
-/// Zigzag-encoded, which doubles a number that is not negative.
+/// Appends `number` as a zigzag varint. Zigzag encoding doubles a number that is not negative.
 fn put_varint(out: &mut Vec<u8>, number: usize) {
     encode_varint(number as u64 * 2, out);
 }
 
-/// A null string is read as empty.
+/// Reads a length-prefixed string from `body`. A null string is read as empty.
 pub fn string(body: &mut &[u8]) -> Result<String, Error> {
     let length = usize::try_from(body.try_get_i16()?).unwrap_or(0);
     Ok(String::from_utf8_lossy(body.split_off(..length).ok_or(Error::Malformed)?).into_owned())
 }
 
-/// Allocates for the items that are there, not for the count that is announced.
+/// Reads an array from `body`, calling `item` for each element. It allocates only for the elements that are present,
+/// since the announced count cannot be trusted.
 fn array<T>(body: &mut &[u8], item: impl Fn(&mut &[u8]) -> Result<T, Error>) -> Result<Vec<T>, Error> {
     let mut items = Vec::new();
     for _ in 0..body.try_get_i32()? {
