@@ -24,7 +24,7 @@ use carillon::{
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// How long to wait for blocking system calls at exit: with a dead name server a DNS lookup takes half a minute.
+/// How long to wait at exit for blocking system calls. With a dead name server, a DNS lookup takes half a minute.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 fn main() -> ExitCode {
@@ -43,7 +43,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Packages also install the program as `alertmanager`.
+/// Returns the file name under which the program was started. Packages also install it as `alertmanager`.
 fn name_called() -> String {
     let path = std::env::args_os().next().unwrap_or_default();
     Path::new(&path).file_name().map_or_else(|| "carillon".to_owned(), |name| name.to_string_lossy().into_owned())
@@ -74,7 +74,7 @@ fn run(arguments: Vec<String>) -> ExitCode {
 
 fn print(text: &str) -> ExitCode {
     match io::stdout().write_all(text.as_bytes()) {
-        // `--help | grep -q FLAG` stops reading at the flag.
+        // A broken pipe is no error, since `--help | grep -q FLAG` stops reading at the flag.
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
             eprintln!("alertmanager: error: cannot write: {error}");
             ExitCode::FAILURE
@@ -111,7 +111,7 @@ fn runtime() -> io::Result<tokio::runtime::Runtime> {
     Ok(runtime)
 }
 
-/// `carillon demo`.
+/// Runs `carillon demo`.
 fn demonstrate() -> ExitCode {
     let outcome = runtime().map_err(|error| error.to_string());
     match outcome.and_then(|runtime| demo::run(&runtime).map_err(|error| error.to_string())) {
@@ -123,7 +123,7 @@ fn demonstrate() -> ExitCode {
     }
 }
 
-/// One of the nodes of `carillon demo`.
+/// Runs one node of `carillon demo` with `flags`. `process` is the process id of the demo.
 fn demonstrate_node(process: u32, flags: &[String]) -> ExitCode {
     let is_orphan = match demo::end_with_parent() {
         Ok(is_orphan) => is_orphan,
@@ -135,7 +135,7 @@ fn demonstrate_node(process: u32, flags: &[String]) -> ExitCode {
 
     let code = run(flags.to_vec());
     if is_orphan.load(Ordering::Relaxed) {
-        // Every node does this, since any of them may be the last to stop.
+        // Every node removes the demo's directory, since any of them may be the last to stop.
         demo::remove(process);
     }
     code

@@ -1,7 +1,7 @@
-//! `--config.auto-reload`: notices that the configuration file or its templates have changed.
+//! Implements `--config.auto-reload`: notices when the configuration file or its templates have changed.
 //!
-//! Contents are polled. Kubernetes updates a mounted file by replacing a symbolic link above it, which a watch on the
-//! file misses.
+//! The files' contents are polled. Kubernetes updates a mounted file by replacing a symbolic link in its path, which a
+//! file system watch on the file would miss.
 
 use std::{
     hash::{DefaultHasher, Hash, Hasher},
@@ -18,7 +18,7 @@ use crate::{
     template::Templates,
 };
 
-/// How long changed files must stay as they are. Half a file can be valid.
+/// How long changed files must stay unchanged before they are loaded. A half-written file can be a valid configuration.
 const STEADY: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -27,7 +27,7 @@ struct Checksums {
     templates: u64,
 }
 
-/// What the last load found, whether it succeeded or not.
+/// The template patterns and the checksums of the files at the last load, whether that load succeeded or not.
 #[derive(Clone, Default)]
 struct Seen {
     globs: Arc<[PathBuf]>,
@@ -45,7 +45,8 @@ impl Watch {
         Watch { paths: [path].into_iter().chain(extra_file).collect(), interval, seen: Mutex::default() }
     }
 
-    /// Calls `load`. Each checksum is taken before the files are used, so that no change in between is missed.
+    /// Calls `load`, and remembers the checksums of the files. Each checksum is taken before its files are used, so
+    /// that a change in between is not missed.
     pub fn around(&self, load: impl FnOnce() -> Result<Loaded, ConfigError>) -> Result<Loaded, ConfigError> {
         let file = checksum(&self.paths);
         let loaded = load();
@@ -56,7 +57,8 @@ impl Watch {
         loaded
     }
 
-    /// Returns when the files differ from those of the last load, or when they do not and `is_worth_a_retry`.
+    /// Waits until the files differ from those of the last load, or until `is_worth_a_retry` returns `true` although
+    /// they are unchanged.
     pub async fn changed(&self, is_worth_a_retry: impl Fn() -> bool) {
         loop {
             tokio::time::sleep(self.interval).await;
@@ -76,7 +78,7 @@ impl Watch {
         }
     }
 
-    /// Reads on another thread, since a disk can hang.
+    /// Computes the files' current checksums. This runs on a blocking thread, since a disk can hang.
     async fn read(&self, seen: &Seen) -> Checksums {
         let paths = self.paths.clone();
         let globs = Arc::clone(&seen.globs);
@@ -85,7 +87,7 @@ impl Watch {
     }
 }
 
-/// The checksum covers names and contents. That a file cannot be read counts as its content.
+/// Hashes the names and contents of the files at `paths`. An unreadable file hashes differently from any readable one.
 fn checksum(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> u64 {
     let mut hasher = DefaultHasher::new();
     for path in paths {

@@ -14,7 +14,7 @@ use crate::{
     },
 };
 
-/// Where the data directory keeps the node's name and generation.
+/// The file in the data directory that stores the node's name and generation.
 pub(super) const FILE: &str = "carillon.node";
 
 /// Why the cluster cannot be configured.
@@ -34,15 +34,16 @@ pub enum SetupError {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Identity {
     pub name: String,
-    /// The highest one that was ever used; 0: none.
+    /// The highest generation that this node has ever used in the cluster, or 0 if it has used none.
     pub generation: u64,
 }
 
 impl Identity {
-    /// Takes the name from the flag, else from the data directory, else generates one.
+    /// Returns the node's identity. The name comes from `--cluster.peer-name`, or else from the data directory, or else
+    /// is generated.
     ///
-    /// The name is saved only when the node joins the cluster, so that a start that fails earlier does not mark the
-    /// directory as that of a cluster's node.
+    /// The name is saved only when the node joins the cluster. A start that fails earlier therefore does not mark the
+    /// directory as belonging to a cluster member.
     pub fn of(options: &ClusterOptions, disk: &dyn SmallFiles, machine: &Machine) -> Result<Self, SetupError> {
         let saved = Self::load(disk)?;
         let generation = saved.as_ref().map_or(0, |saved| saved.generation);
@@ -50,12 +51,12 @@ impl Identity {
         Ok(Identity { name: name.unwrap_or_else(|| generated_name(machine)), generation })
     }
 
-    /// Saves a new generated name for the next start.
+    /// Generates a new name, and saves it for the next start.
     pub fn rename(&self, disk: &dyn SmallFiles, machine: &Machine) {
         Identity { name: generated_name(machine), generation: self.generation }.save(disk);
     }
 
-    /// `None` if the file is missing or damaged.
+    /// Reads the identity from `disk`. Returns `None` if the file is missing or damaged.
     fn load(disk: &dyn SmallFiles) -> Result<Option<Self>, SetupError> {
         let path = || disk.path_of(FILE);
         let saved = disk.read(FILE).map_err(|source| SetupError::Read { path: path(), source })?;
@@ -84,7 +85,8 @@ impl Identity {
     }
 }
 
-/// A ULID, as Alertmanager's names are. A new node sorts last, so no Alertmanager waits for one that lacks the alerts.
+/// Generates a ULID as the node's name, as Alertmanager does. A new node thus sorts last in the cluster, so that no
+/// Alertmanager waits for a node that does not have the alerts yet.
 fn generated_name(machine: &Machine) -> String {
     let millis = u128::try_from(machine.clock.now().timestamp_millis()).unwrap_or(0);
     let random = u128::from(machine.random.next_u64()) << 16 | u128::from(machine.random.next_u64() >> 48);
@@ -100,7 +102,7 @@ fn ulid(bits: u128) -> String {
         .collect()
 }
 
-/// Converts the flags and reads the files that they name.
+/// Builds the cluster's configuration from the flags in `options`, and reads the key and TLS files that they name.
 pub(super) fn config(
     options: &ClusterOptions,
     identity: &Identity,
@@ -139,7 +141,7 @@ pub(super) fn config(
     })
 }
 
-/// The cluster's section of `/api/v2/status`.
+/// Returns a callback that builds the cluster's section of `/api/v2/status`.
 pub(super) fn status(
     coordinator: Option<&Coordinator>,
     options: Option<&ClusterOptions>,
@@ -208,7 +210,7 @@ fn setup(options: &ClusterOptions, view: &View, coordinator: &Coordinator) -> Cl
     }
 }
 
-/// The source of `/api/v2/carillon/reachability`.
+/// Returns a callback that collects the data for `/api/v2/carillon/reachability`.
 pub(super) fn reachability_source(coordinator: &Coordinator) -> ReachabilitySource {
     let coordinator = coordinator.clone();
     Arc::new(move || {

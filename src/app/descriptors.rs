@@ -1,10 +1,10 @@
-//! Raises the limit of open files.
+//! Raises the process's limit of open files.
 //!
-//! The default soft limit is often 1,024. With that many idle clients the server could neither write nor notify.
+//! The default soft limit is often 1,024. With that many idle clients, the server could neither write files nor notify.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// What to ask for if there is no hard limit. That is so on macOS, which may still refuse more than its `OPEN_MAX`.
+/// The soft limit to request if there is no hard limit. macOS has none, but may still refuse more than its `OPEN_MAX`.
 const WITHOUT_HARD_LIMIT: u64 = 10_240;
 
 /// Raises the soft limit to the hard limit. Returns the limit in effect; `None` means unlimited.

@@ -1,4 +1,4 @@
-//! What every step of a node's start needs: flags, machine, clock and metrics.
+//! The values that every step of a node's start needs: the flags, the [`Machine`], the clock and the metrics.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::{
 pub(super) struct Env {
     pub options: Options,
     pub machine: Machine,
-    /// In a cluster, corrected to what most nodes' clocks show.
+    /// The node's clock. In a cluster, it is corrected to the time that most nodes' clocks show.
     pub clock: Clock,
     pub correction: Correction,
     pub memory: Memory,

@@ -1,4 +1,4 @@
-//! `--web.external-url` and the route prefix that follows from it.
+//! Determines the server's external URL (`--web.external-url`), and the route prefix that follows from it.
 
 use super::hostname;
 use crate::go;
@@ -6,9 +6,9 @@ use crate::go;
 /// The URL under which people reach this server.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct ExternalUrl {
-    /// Without a trailing slash.
+    /// The whole URL, without a trailing slash.
     pub text: String,
-    /// With a leading and without a trailing slash; empty for the root.
+    /// The URL's path, with a leading slash and without a trailing one. Empty for the root.
     path: String,
 }
 
@@ -20,13 +20,14 @@ pub enum ExternalUrlError {
     Scheme(String),
 }
 
-/// As given, or this machine's name with the port of the first listener.
+/// Parses `given`, the value of `--web.external-url`. Without the flag, builds a URL from the host name and `port`, the
+/// port of the first listener.
 pub(super) fn external_url(given: Option<&str>, port: u16) -> Result<ExternalUrl, ExternalUrlError> {
     let Some(given) = given else {
         return Ok(ExternalUrl { text: format!("http://{}:{port}", hostname()), path: String::new() });
     };
 
-    // Quotes around the whole value are left by service files and compose files.
+    // Service files and compose files may leave quotes around the whole value.
     let given = given.trim_matches(['"', '\'']);
     let parsed = url::Url::parse(given)
         .map_err(|error| ExternalUrlError::Invalid { url: given.to_owned(), reason: error.to_string() })?;
@@ -42,7 +43,8 @@ pub(super) fn external_url(given: Option<&str>, port: u16) -> Result<ExternalUrl
 }
 
 impl ExternalUrl {
-    /// The prefix of all routes: as given, else the path of this URL. Empty for the root.
+    /// Returns the prefix of all HTTP routes: `given` (`--web.route-prefix`), or else this URL's path. Empty for the
+    /// root.
     pub fn route_prefix(&self, given: Option<&str>) -> String {
         given.map_or_else(|| self.path.clone(), prefix)
     }

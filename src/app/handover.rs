@@ -1,7 +1,8 @@
-//! Continues the alerts of the last Alertmanager that leaves the cluster (docs/developing/mixed-cluster.md).
+//! Takes over the alerts of the last Alertmanager that leaves a mixed cluster (docs/developing/mixed-cluster.md).
 //!
-//! Alertmanagers share no alerts, and pods can be replaced faster than Prometheus repeats them. So this node keeps a
-//! copy of an Alertmanager's list, and uses it only when none is left to notify those alerts.
+//! Alertmanagers do not share alerts with their peers, and pods can be replaced faster than Prometheus resends its
+//! alerts. This node therefore keeps a copy of an Alertmanager's list of alerts. It uses the copy only when no
+//! Alertmanager is left to notify those alerts.
 
 use std::{collections::HashMap, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -21,27 +22,29 @@ use crate::{
     web::api::Api,
 };
 
-/// Time between looks at the cluster.
+/// The time between two checks of the cluster's members.
 const STEP: Duration = Duration::from_millis(500);
-/// The next reading follows after a twentieth of this node's age: only a young node lacks alerts that Prometheus
-/// repeats.
+/// The pause between two reads of an Alertmanager's alerts is this node's uptime divided by this number. Only a node
+/// that has just started lacks the alerts that Prometheus resends.
 const AGE_PER_PAUSE: u32 = 20;
 const PAUSE_MAX: Duration = Duration::from_secs(60);
-/// The pause is also at least so many times as long as the list took.
+/// The minimum pause between two reads, as a multiple of the time that the last read took. [`PAUSE_MAX`] still applies.
 const PAUSE_FACTOR: u32 = 9;
-/// Short, because the address of a pod that has just ended does not answer at all.
+/// The timeout for an Alertmanager's status and metrics. It is short, because the address of a pod that has just ended
+/// does not answer at all.
 const STATUS_LIMIT: Duration = Duration::from_secs(1);
 const LIST_LIMIT: Duration = Duration::from_secs(5);
-/// An older copy is not used, since too many of its alerts may have ended.
+/// The maximum age of a copy that is taken over. Too many alerts of an older copy may have ended.
 const COPY_AGE_MAX: Duration = Duration::from_secs(120);
 
-/// Where this node has its API. The Alertmanager that it replaced had the same flags, and so the others may.
+/// The port and the route prefix of this node's API. The Alertmanager that this node replaced had the same flags, so
+/// the remaining Alertmanagers probably have their API there too.
 pub(super) struct Place {
     pub port: u16,
     pub route_prefix: String,
 }
 
-/// The answer to `GET /api/v2/alerts`.
+/// An Alertmanager's response to `GET /api/v2/alerts`.
 struct List {
     from: String,
     body: Bytes,
@@ -55,11 +58,11 @@ struct Handover {
     coordinator: Coordinator,
     client: Client,
     place: Place,
-    /// By name: whether an Alertmanager has been seen with this node's file, or only with another.
+    /// For each Alertmanager's name, whether it was ever seen with the same configuration file as this node.
     same_file: HashMap<String, bool>,
 }
 
-/// Runs until the result is dropped.
+/// Starts the task that copies the Alertmanagers' alerts and takes them over. Dropping the result stops the task.
 pub(super) fn start(node: &Node, place: Place) -> JoinSet<()> {
     let mut task = JoinSet::new();
     let Some(coordinator) = node.opened.coordinator.clone() else { return task };
@@ -68,7 +71,7 @@ pub(super) fn start(node: &Node, place: Place) -> JoinSet<()> {
     let api = Arc::clone(&node.api);
     let options = integrations::client_options(BUILD.version, &env.clock, &env.machine.random, &env.metrics);
     task.spawn(async move {
-        // Most nodes never meet an Alertmanager.
+        // Most nodes never meet an Alertmanager, and end this task once the cluster has settled.
         while let Some(view) = coordinator.view().filter(|view| view.alertmanagers.is_empty()) {
             if view.settled {
                 return;
@@ -94,7 +97,8 @@ impl Handover {
         self.take_over(copy);
     }
 
-    /// Reads the Alertmanagers' list again and again, and returns the last copy.
+    /// Reads the Alertmanagers' alerts repeatedly until no Alertmanager is alive. Returns the last copy, if there is
+    /// one.
     async fn copy_until_none_is_left(&mut self) -> Option<List> {
         let began = self.clock.monotonic();
         let mut copy = None::<List>;
@@ -104,7 +108,8 @@ impl Handover {
         while let Some(view) = self.coordinator.view().filter(|view| view.live_alertmanagers().next().is_some()) {
             self.same_file.retain(|name, _| view.alertmanagers.iter().any(|one| one.name == *name));
 
-            // Another may be of a different installation that has only got a peer's address.
+            // Only configured peers are read. Any other may belong to a different installation, and merely have got a
+            // former peer's address.
             let peers: Vec<_> =
                 view.live_alertmanagers().filter(|one| view.configured.contains(&one.address)).collect();
             if let Some(peer) = peers.get(turn % peers.len().max(1))
@@ -151,8 +156,8 @@ impl Handover {
         }
     }
 
-    /// Refuses an Alertmanager that is known to have another file: its alerts may be another team's. One that has had
-    /// this node's file stays accepted, because a change does not reach all nodes at once.
+    /// Fails if `peer` is known to have a different configuration file, since its alerts may be another team's. A peer
+    /// that once had this node's file stays accepted, because a change does not reach all nodes at once.
     async fn check(&mut self, peer: &Member) -> Result<(), String> {
         self.check_name(peer).await?;
         if self.same_file.get(&peer.name) == Some(&true) {
@@ -176,7 +181,7 @@ impl Handover {
         if self.same_file.get(&peer.name) == Some(&false) { Err("it has another file".to_owned()) } else { Ok(()) }
     }
 
-    /// Checks that the API is this peer's, since several servers may share a machine.
+    /// Checks that the API at the address of `peer` belongs to that peer, since several servers may share a machine.
     async fn check_name(&self, peer: &Member) -> Result<(), String> {
         let body = self.get(peer, "api/v2/status", STATUS_LIMIT).await?;
         let status: serde_json::Value = serde_json::from_slice(&body).map_err(|error| error.to_string())?;
@@ -205,8 +210,11 @@ impl Handover {
     }
 }
 
-/// Goes by an Alertmanager's metrics, since its status masks the addresses of receivers. `None` if they have no hash,
-/// or if this node expands variables, which Alertmanager cannot.
+/// Whether the configuration hash in an Alertmanager's `metrics` equals that of `own`. Alertmanager's status cannot be
+/// used for this, because it masks the addresses of receivers.
+///
+/// Returns `None` if the metrics have no hash, or if this node expands environment variables, which Alertmanager
+/// cannot.
 fn has_same_file(metrics: &str, own: &config::Loaded) -> Option<bool> {
     let value = metrics.lines().find_map(|line| line.strip_prefix("alertmanager_config_hash "))?;
     let hash = value.trim().parse::<f64>().ok().filter(|hash| *hash > 0.0)?;

@@ -1,4 +1,5 @@
-//! What a node takes from the world around it. The server has the system's; tests and the simulation replace parts.
+//! The dependencies that are injected into a node: clock, random numbers, disk, network, configuration file and
+//! notifiers. The server uses the real ones, and tests and the simulation replace some of them.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -15,14 +16,14 @@ use crate::{
     pipeline::{coordination::Coordinator, notify::Peer},
 };
 
-/// Reads `--config.file`, at the start and at each reload.
+/// A callback that loads `--config.file`, at the start and at each reload.
 pub type ConfigSource = Arc<dyn Fn(&Path, &LoadOptions) -> Result<Loaded, ConfigError> + Send + Sync>;
 
-/// Builds one integration of the named receiver.
+/// A callback that builds the notifier for one integration of the named receiver.
 pub type Notifiers =
     Arc<dyn Fn(&str, &IntegrationConfig, &BuildContext) -> Result<Arc<dyn Notifier>, BuildError> + Send + Sync>;
 
-/// Gives the pipeline its view of the peers. Tests wrap it to break one mechanism.
+/// A callback that builds the pipeline's interface to the peers. Tests wrap it to disable one mechanism at a time.
 pub type PeerSource = Arc<dyn Fn(Option<&Coordinator>) -> Peer + Send + Sync>;
 
 #[derive(Clone)]
@@ -32,16 +33,17 @@ pub struct Machine {
     pub corrects_clock: bool,
     pub random: Random,
     pub tracer: Tracer,
-    /// `None`: the directory `--storage.path`.
+    /// The disk for the node's data. `None` means the directory `--storage.path`.
     pub disk: Option<Arc<dyn Disk>>,
-    /// With [`WriterMode::Task`] nothing waits for another thread, so that a run in virtual time replays.
+    /// Whether files are written on a separate thread. With [`WriterMode::Task`] nothing waits for another thread, so
+    /// that a run in virtual time is reproducible.
     pub writer: WriterMode,
     pub network: Arc<dyn Network>,
-    /// The limit of file descriptors; `None`: there is none.
+    /// The maximum number of open file descriptors, or `None` if there is no limit.
     pub open_files_max: Option<u64>,
-    /// The bytes that the process may use; `None`: not known.
+    /// The bytes of memory that the process may use, or `None` if that is not known.
     pub memory: Option<u64>,
-    /// The node is unhealthy when one flush or reload has blocked all others for so long.
+    /// How long one flush or reload may block all others before the node reports itself as unhealthy.
     pub stall_limit: Duration,
     pub config: ConfigSource,
     pub notifiers: Notifiers,
@@ -49,13 +51,14 @@ pub struct Machine {
 }
 
 impl Machine {
-    /// The machine that this process runs on.
+    /// Returns the real dependencies: the system's clock, random numbers, files and network.
     #[must_use]
     pub fn system() -> Self {
         Machine::with(Clock::system(), Random::system())
     }
 
-    /// A machine whose disk is in memory. `config` returns the text of the configuration file.
+    /// Returns a machine with an in-memory disk and seeded random numbers. `config` returns the text of the
+    /// configuration file.
     #[must_use]
     pub fn in_memory(
         clock: Clock,

@@ -1,4 +1,5 @@
-//! Periodic tasks: garbage collection, the on-call sweep, checking secret files, and writing Alertmanager's snapshot files.
+//! The periodic tasks of a node: garbage collection, the sweep of `pipeline::on_call`, checking secret files, and
+//! writing the snapshot files of the silences and the notification log.
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
@@ -33,18 +34,19 @@ use crate::{
     web::api::Api,
 };
 
-/// Time between collections of resolved alerts while room is short.
+/// The time between two garbage collections of resolved alerts while the alerts' memory budget is nearly used up.
 const CROWDED_GC_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Time between two checks of the secret files, which come and go without a reload.
+/// The time between two checks of the secret files, which can appear and disappear without a reload.
 const SECRET_FILES_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Time between two looks at the memory limit, which a resize of the container changes.
+/// The time between two checks of the memory limit, which changes when the container is resized.
 const LIMIT_INTERVAL: Duration = Duration::from_secs(20);
-/// When alerts have grown or shrunk by so much, a lot of memory is free.
+/// The change in the alerts' size, in bytes, above which the allocator's free memory is returned to the system. Much
+/// memory is free after such a change in either direction.
 const RELEASE_AFTER_BYTES: usize = 8 << 20;
 
-/// The tasks that run at the intervals of the flags. Dropped with the server.
+/// Owns a node's periodic tasks, which run at the intervals that the flags give. Dropping it stops them.
 pub(super) struct Maintenance {
     tasks: parking_lot::Mutex<JoinSet<()>>,
     janitor: Arc<Janitor>,
@@ -64,7 +66,7 @@ struct Janitor {
     has_copies: bool,
     retention: Duration,
     gc_interval: Duration,
-    /// Snapshots are written one at a time.
+    /// A lock that lets only one task write the snapshot files at a time.
     snapshots: Mutex<()>,
 }
 
@@ -160,7 +162,7 @@ impl Maintenance {
         }));
     }
 
-    /// Writes alerts as they are, and both snapshot files.
+    /// Writes the current alerts to disk, and the snapshot files of the silences and the notification log.
     pub async fn save(&self) {
         self.janitor.persist_alerts();
         Arc::clone(&self.janitor).snapshot().await;
@@ -186,7 +188,7 @@ async fn every<F: Future<Output = ()>>(interval: Duration, mut work: impl FnMut(
     }
 }
 
-/// Logs only what has changed since the last check.
+/// Checks whether the secret files of `loaded` can be used, and logs what has changed since the last check.
 async fn check_secret_files(loaded: Arc<Loaded>) {
     let before = loaded.secret_files.unusable();
     let files = Arc::clone(&loaded.secret_files);
@@ -217,8 +219,8 @@ impl Janitor {
         }
     }
 
-    /// Collects alerts while room is short, and returns free memory to the system. `used` holds the alerts' bytes at
-    /// the last calls, newest first.
+    /// Garbage-collects alerts if their memory budget is nearly used up, and returns free memory to the system. `used`
+    /// has the alerts' size in bytes at the last four calls, newest first.
     fn release_memory(&self, used: &mut [usize; 4]) {
         let is_crowded = self.alerts.is_crowded(self.clock.now());
         if is_crowded {
@@ -233,17 +235,18 @@ impl Janitor {
         }
     }
 
-    /// Drops resolved alerts that no notification, sweep, peer or wall screen needs.
+    /// Garbage-collects the resolved alerts that are no longer needed by a notification, the on-call sweep, a peer or
+    /// the web UI's wall screen. Also shrinks the notification log if it is over its memory limit.
     fn collect_alerts(&self) {
         let now = self.clock.now();
-        // While room is short, firing alerts come before the ends that a returning node may lack.
+        // Resolved alerts are kept for a returning node that may have missed their end, but not if memory is short.
         let has_room = !self.alerts.is_crowded(now);
         let keeps_ends = self.has_copies && has_room;
         let ends_a_copy = |entry: &Entry| keeps_ends && copies_fire_until(&entry.lock()) > Some(now);
-        // Peers would send back an alert that the digest still counts.
+        // If an alert were dropped while the digest for state exchanges still counts it, the peers would send it back.
         let has_peers = self.peer.position().others > 0;
         let is_shared = |entry: &Entry| keeps_ends && has_peers && shared_until(&entry.lock()) >= now;
-        // Without it, the wall screen would turn green while the sender is still dead.
+        // Without the expired heartbeat alert, the wall screen would turn green while its sender is still dead.
         let is_lost_heartbeat = |entry: &Entry| {
             let alert = entry.lock();
             let is_recent = alert.ends_at.is_some_and(|end| now - end < delta(self.retention));
@@ -285,7 +288,7 @@ impl Janitor {
         self.alerts.snapshot().iter().map(|entry| AlertHash::of(entry.labels())).collect()
     }
 
-    /// Collects garbage in silences and the notification log and writes their snapshots, on a blocking thread.
+    /// Garbage-collects the silences and the notification log, and writes their snapshot files on a blocking thread.
     async fn snapshot(self: Arc<Self>) {
         let _one_at_a_time = self.snapshots.lock().await;
         let worker = Arc::clone(&self);

@@ -1,19 +1,19 @@
-//! How much memory this process may use, and how it is shared out.
+//! Finds out how much memory this process may use, and derives the limits for alerts, requests and attempts from it.
 
 use std::path::Path;
 
 use crate::config::server_flags::Options;
 
-/// The alerts' share of the memory. A message about all of them takes as much again, and so may requests and the
-/// traffic between nodes.
+/// The alerts' budget is the available memory divided by this number. A notification about all alerts takes as much
+/// again, and so may requests and the traffic between nodes.
 const ALERTS_SHARE: u64 = 4;
-/// The default limit of a request body is half the alerts' budget, within these bounds.
+/// The bounds of the default size limit of a request body. Within them, the limit is half the alerts' budget.
 const BODY_BYTES_MIN: usize = 32 << 20;
 const BODY_BYTES_MAX: usize = 256 << 20;
-/// The part of the budget that stands for each attempt in flight, whose connection has buffers.
+/// The bytes of the alerts' budget per attempt to notify that may be in flight. Each attempt's connection has buffers.
 const BUDGET_PER_ATTEMPT: usize = 64 << 10;
 
-/// Limits in bytes.
+/// The memory budget for alerts and the maximum size of a request body, both in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Memory {
     pub alerts: usize,
@@ -21,7 +21,7 @@ pub(super) struct Memory {
 }
 
 impl Memory {
-    /// `available` is `None` if it is not known.
+    /// Derives the limits from the flags, or else from the `available` bytes of memory, which are `None` if not known.
     pub fn of(options: &Options, available: Option<u64>) -> Self {
         let limit = |bytes: u64| usize::try_from(bytes).ok().filter(|bytes| *bytes > 0).unwrap_or(usize::MAX);
         let alerts =
@@ -30,18 +30,21 @@ impl Memory {
         Memory { alerts, body }
     }
 
-    /// The bytes for log entries whose alerts are gone. Those of a storm would keep its memory from returning.
+    /// Returns the maximum bytes for the notification log's entries whose alerts are gone. It is lower if `is_crowded`,
+    /// that is, if the alerts' budget is nearly used up. Without a limit, these entries would pin an alert storm's
+    /// memory.
     pub fn past_log_entries(self, is_crowded: bool) -> usize {
         self.alerts / if is_crowded { 128 } else { 8 }
     }
 
-    /// How many attempts may be in flight.
+    /// Returns the maximum number of attempts to notify that may be in flight at once.
     pub fn attempts(self) -> usize {
         (self.alerts / BUDGET_PER_ATTEMPT).max(256)
     }
 }
 
-/// The lowest limit of the process's cgroups (v1 or v2) and of the machine. `root` is `/`.
+/// Returns the bytes of memory that the process may use: the lowest limit of its cgroups (v1 or v2) and of the machine.
+/// `root` is `/` except in tests.
 pub(super) fn available(root: &Path) -> Option<u64> {
     let mut limits = Vec::from_iter(of_machine(root));
 
@@ -62,11 +65,11 @@ fn of_machine(root: &Path) -> Option<u64> {
     let figures = std::fs::read_to_string(root.join("proc/meminfo")).unwrap_or_default();
     let total = |line: &str| line.strip_prefix("MemTotal:")?.strip_suffix("kB")?.trim().parse::<u64>().ok();
 
-    // The file comes first, because LXC puts its limit there. A unit with `ProcSubset=pid` hides it.
+    // `/proc/meminfo` is preferred, because LXC puts its limit there. A systemd unit with `ProcSubset=pid` hides it.
     figures.lines().find_map(total).map(|kibibytes| kibibytes.saturating_mul(1024)).or_else(installed)
 }
 
-/// The lowest limit of a cgroup and its parents. Version 2 names no `controllers`.
+/// Returns the lowest memory limit of the cgroup `group` and its parents. `controllers` is empty for cgroup v2.
 fn of_cgroup(root: &Path, controllers: &str, group: &str) -> Option<u64> {
     let (mount, files): (_, &[&str]) = match controllers {
         "" => ("sys/fs/cgroup", &["memory.max", "memory.high"]),
@@ -84,7 +87,7 @@ fn of_cgroup(root: &Path, controllers: &str, group: &str) -> Option<u64> {
         limits.extend(files.iter().filter_map(|file| read(file).trim().parse::<u64>().ok()));
 
         if !controllers.is_empty() {
-            // Version 1 also names the limit of a parent that the container cannot see.
+            // Cgroup v1 also reports the limit of a parent that the container cannot see.
             let inherited = |line: &str| line.strip_prefix("hierarchical_memory_limit ")?.parse::<u64>().ok();
             limits.extend(read("memory.stat").lines().find_map(inherited));
         }
@@ -98,7 +101,7 @@ fn installed() -> Option<u64> {
     u64::try_from(u128::from(system.totalram) * u128::from(system.mem_unit)).ok()
 }
 
-/// Runs the program of macOS once, because the system call would need `unsafe`.
+/// Returns the machine's memory in bytes on macOS. It runs `sysctl` once, because the system call would need `unsafe`.
 #[cfg(not(target_os = "linux"))]
 fn installed() -> Option<u64> {
     static BYTES: std::sync::OnceLock<Option<u64>> = std::sync::OnceLock::new();

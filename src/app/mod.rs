@@ -1,9 +1,9 @@
 //! Starts, connects and stops the parts of the server.
 //!
 //! [`run`] opens the data directory ([`Opened`]), loads the configuration and starts to notify ([`Node`]), then serves
-//! HTTP and handles reloads. Shutdown goes in reverse: stop accepting requests, finish notifications in flight, write
-//! the state. [`rehearse`] takes the same steps, short of listening and writing. Tests and [`rehearsal`] build the same
-//! [`Node`] on another [`Machine`].
+//! HTTP and handles reloads. Shutdown goes in reverse: stop accepting requests, finish the notifications in flight, and
+//! write the state. [`rehearse`] is a dry run of the start, which neither listens nor writes. Tests and [`rehearsal`]
+//! build the same [`Node`] with other dependencies ([`Machine`]).
 
 mod auto_reload;
 mod cluster_setup;
@@ -61,8 +61,9 @@ pub use state::State;
 use supervisor::Supervisor;
 use telemetry::Telemetry;
 
-/// The Alertmanager version that this one is a drop-in for, and the own version beside it: clients want a plain
-/// semantic version of Alertmanager (tests/alertmanager/deployers.md).
+/// The build information that the server reports. `version` is the Alertmanager release that Carillon replaces, and
+/// Carillon's own version is in `revision`. Clients expect a plain semantic version of Alertmanager in `version`
+/// (tests/alertmanager/deployers.md).
 pub const BUILD: BuildInfo = BuildInfo {
     version: "0.35.1",
     revision: concat!("carillon-", env!("CARILLON_VERSION")),
@@ -115,7 +116,7 @@ pub enum StartError {
     Shadow(#[from] ShadowError),
 }
 
-/// The text of `--version`.
+/// Returns the text that `--version` prints.
 #[must_use]
 pub fn version_text() -> String {
     format!(
@@ -138,7 +139,7 @@ pub fn version_text() -> String {
 /// It is not `async`, because a future is compiled again in each crate that polls it.
 ///
 /// # Errors
-/// Why it could not start, or which task has died.
+/// Returns why the server could not start, or which of its vital tasks has died.
 pub fn run(runtime: &Runtime, options: Options, machine: Machine) -> Result<(), StartError> {
     runtime.block_on(serve(options, machine))
 }
@@ -172,7 +173,7 @@ async fn serve(mut options: Options, machine: Machine) -> Result<(), StartError>
 
     tokio::select! {
         () = reload_until_stopped(&node, &supervisor, &mut signals, &mut reload_requests) => health.abort(),
-        // A clean stop might wait for the dead task. The data directory survives this as it does a kill.
+        // Exit at once, since a clean stop might wait for the dead task. The data directory survives this like a kill.
         death = tasks::death() => return Err(death.into()),
     }
 
@@ -231,7 +232,7 @@ async fn reload_until_stopped(
     }
 }
 
-/// What the service manager shows after a reload.
+/// Returns the status text for the service manager after a reload that succeeded or failed.
 fn serving(is_reloaded: bool) -> &'static str {
     if is_reloaded {
         "Serving"
@@ -240,17 +241,18 @@ fn serving(is_reloaded: bool) -> &'static str {
     }
 }
 
-/// A node that has loaded everything, and will never serve or notify.
+/// The result of a dry run of the start: a node that has loaded everything, but will never serve or notify.
 pub struct Rehearsal {
     pub node: Node,
-    /// The address for its peers; `None` when clustering is off.
+    /// The address that the node would advertise to its peers, or `None` if clustering is off.
     pub advertised: Option<SocketAddr>,
 }
 
-/// Starts as [`run`] does, but takes no port, changes no file and contacts no peer or receiver.
+/// Does a dry run of the start: follows the steps of [`run`], but opens no port, changes no file, and contacts no peer
+/// or receiver.
 ///
 /// # Errors
-/// Why the server would not start. That a port or the data directory is in use is not noticed.
+/// Returns why the server would not start. A port or a data directory that is already in use is not detected.
 pub async fn rehearse(options: Options) -> Result<Rehearsal, StartError> {
     let disk = Arc::new(Untouched::new(&options.storage_path)?);
     let machine = Machine { disk: Some(disk), writer: WriterMode::Task, ..Machine::system() };
@@ -266,7 +268,8 @@ struct Prepared {
     place: handover::Place,
 }
 
-/// The start, up to joining the cluster.
+/// Does the steps of the start that precede joining the cluster: opens the data directory, binds the web server's
+/// sockets, and loads the configuration.
 async fn prepare(options: Options, machine: Machine, is_rehearsal: bool) -> Result<Prepared, StartError> {
     let opened = Opened::new(options, Machine { memory: memory::available("/".as_ref()), ..machine })?;
     let Env { options, machine, memory, .. } = &opened.env;
@@ -306,7 +309,7 @@ fn web_options(
     })
 }
 
-/// The machine's name; `localhost` where the system does not tell.
+/// Returns the machine's host name, or `localhost` if the system does not provide one.
 fn hostname() -> String {
     crate::base::host_port::hostname().unwrap_or_else(|| "localhost".to_owned())
 }

@@ -1,7 +1,7 @@
-//! One node: all of the server but its HTTP sockets and signals. The program, the simulation and the tests build it
-//! here.
+//! One node: the whole server except for its HTTP sockets and signal handling. The program, the simulation and the
+//! tests all build their nodes here.
 //!
-//! Its futures are boxed, because otherwise each test program would compile them again.
+//! The node's futures are boxed, because each test program would otherwise compile them again.
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
@@ -32,17 +32,20 @@ use crate::{
     web::api::{Api, Handles, ReceiverTests},
 };
 
-/// How long a single node waits for notifications in flight at shutdown. Short, because no node accepts alerts
-/// meanwhile.
+/// How long a node without peers waits at shutdown for notifications in flight. It is short, because no node accepts
+/// alerts meanwhile.
 const DRAIN_ALONE: Duration = Duration::from_secs(5);
-/// The same with peers, which accept alerts and would repeat an interrupted notification. Kubernetes kills after 30 s.
+/// How long a node with live peers waits at shutdown for notifications in flight. The peers accept alerts meanwhile,
+/// and would send an interrupted notification again. Kubernetes kills the process after 30 s.
 const DRAIN_AMONG_PEERS: Duration = Duration::from_secs(20);
 
-/// Time for the tasks of a cluster that was dropped to end, and free its port.
+/// How long to wait after dropping the cluster, so that its tasks end and its port is free again.
 const SOCKETS_CLOSE: Duration = Duration::from_millis(200);
 
-/// A dropped node is freed once its tasks have ended, by [`Node::stop`] or with their runtime. For that, no callback
-/// may own a part that owns the callback.
+/// The connected parts of one server: state, dispatcher, API and periodic tasks.
+///
+/// A dropped node is freed once its tasks have ended, by [`Node::stop`] or with their runtime. This requires that there
+/// are no reference cycles: no callback may own a part that owns the callback.
 pub struct Node {
     pub opened: Opened,
     pub api: Arc<Api>,
@@ -54,10 +57,10 @@ pub struct Node {
 }
 
 impl Node {
-    /// [`Opened::new`], then [`Node::new`].
+    /// Opens the data directory with [`Opened::new`], and builds the node with [`Node::new`].
     ///
     /// # Errors
-    /// Those of both.
+    /// Fails if the data directory cannot be used, or if the configuration is invalid.
     pub fn open(options: Options, machine: Machine, external_url: &str) -> Result<Self, StartError> {
         Node::new(Opened::new(options, machine)?, external_url)
     }
@@ -65,7 +68,7 @@ impl Node {
     /// Loads the configuration and connects the parts. The API answers, but nothing is notified before [`Node::start`].
     ///
     /// # Errors
-    /// The configuration is refused.
+    /// Fails if the configuration cannot be loaded or applied.
     pub fn new(opened: Opened, external_url: &str) -> Result<Self, StartError> {
         let env = &opened.env;
         let state = &opened.state;
@@ -87,11 +90,11 @@ impl Node {
         Ok(Node { opened, api, telemetry, reloader, maintenance, external_url, _scrape_hook: scrape_hook })
     }
 
-    /// Joins the cluster and starts to notify. If a live node has the same generated name, the data directory is a
-    /// copy: the node is opened again under a new one.
+    /// Joins the cluster and starts to notify. If a live peer has the same generated name, the data directory must be a
+    /// copy of that peer's, and the node is reopened under a new name.
     ///
     /// # Errors
-    /// The cluster's addresses or files cannot be used.
+    /// Fails if the cluster's addresses or files cannot be used.
     pub fn start(self) -> BoxFuture<'static, Result<Self, StartError>> {
         Box::pin(self.join_under_free_name())
     }
@@ -141,12 +144,12 @@ impl Node {
     /// Reads the configuration again, and applies it if it is valid.
     ///
     /// # Errors
-    /// Why the old one stays.
+    /// Returns why the new configuration was rejected. The old one then stays in effect.
     pub fn reload(&self) -> BoxFuture<'_, Result<(), ReloadError>> {
         Box::pin(self.reloader.reload())
     }
 
-    /// See [`Reloader::files_changed`].
+    /// Waits until `--config.auto-reload` calls for a reload. Without that flag, it never returns.
     pub(super) async fn files_changed(&self) {
         self.reloader.files_changed().await;
     }
@@ -187,7 +190,7 @@ impl Node {
 
 fn dispatcher_parts(opened: &Opened, telemetry: &Telemetry, peer: Peer, external_url: &str) -> DispatcherParts {
     let env = &opened.env;
-    // Attempts get a third of the descriptors.
+    // Attempts may use a third of the descriptors, so three times their memory-based limit is passed on.
     let files_in_budget = (env.memory.attempts() as u64).saturating_mul(3);
     let open_files_max = env.machine.open_files_max.unwrap_or(u64::MAX).min(files_in_budget);
 
@@ -324,7 +327,7 @@ mod tests {
 
     const CONFIG: &str = "route: {receiver: a}\nreceivers: [{name: a, webhook_configs: [{url: 'http://a.invalid/'}]}]";
 
-    /// The flags of each node, for one alone and for a cluster.
+    /// The flags of each node in two setups: a single node, and a cluster of two.
     const SITES: [&[&str]; 2] = [
         &["--cluster.listen-address="],
         &[
@@ -335,7 +338,7 @@ mod tests {
 
     type Parts = Vec<(&'static str, Weak<dyn Send + Sync>)>;
 
-    /// A receiver that never answers, so that a delivery is under way at the end.
+    /// A receiver that never answers, so that a notification is still in flight at the end of the test.
     #[derive(Default)]
     struct Hanging {
         was_called: AtomicBool,
@@ -377,7 +380,8 @@ mod tests {
         api.intake.accept(&[posted], now);
     }
 
-    /// Nodes that have been reloaded and are notifying an alert, and the parts that nearly all others hold.
+    /// Starts nodes that have been reloaded and are notifying an alert. Also returns weak references to the parts that
+    /// nearly all other parts hold, which show whether a node was freed.
     async fn busy_nodes(site: &[&str]) -> (Vec<Node>, Parts) {
         let net = SimNet::new(1);
         let clock = Clock::simulated(Time::from_timestamp(1_800_000_000, 0).unwrap());

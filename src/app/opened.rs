@@ -1,4 +1,4 @@
-//! This node's data directory, the state in it, and its membership in the cluster.
+//! Opens this node's data directory and the state in it, and joins the cluster.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -15,30 +15,31 @@ use crate::{
     state::outbox::Outbox,
 };
 
-/// Changes queued for the peers. Any beyond this reach them with the next state exchange.
+/// The maximum number of changes that are queued for the peers. Further changes reach them with the next state
+/// exchange.
 const OUTBOX_MAX: usize = 200_000;
 /// How long shutdown waits for pending writes of the cluster's files.
 const FILES_GRACE: Duration = Duration::from_secs(2);
 
 /// The parts of a node that do not depend on the configuration file.
 pub struct Opened {
-    /// The name in the cluster, or else the host name.
+    /// The node's name in the cluster, or the host name if clustering is off.
     pub name: String,
     pub state: State,
-    /// `None` when clustering is off.
+    /// The node's link to the cluster, or `None` if clustering is off.
     pub coordinator: Option<Coordinator>,
     pub store: Store,
     pub(super) env: Env,
     pub(super) decisions: Decisions,
-    /// Other nodes may have copies of its alerts: it is in a cluster, or its data directory has been.
+    /// Whether other nodes may have copies of this node's alerts: it is in a cluster, or its data directory once was.
     pub(super) has_copies: bool,
     member: Option<Member>,
 }
 
-/// What a member of a cluster keeps on disk.
+/// The files and the identity that a node has only as a member of a cluster.
 struct Member {
     files: Arc<dyn SmallFiles>,
-    /// The thread behind `files`, if there is one.
+    /// The background thread that writes `files`, or `None` if they are written directly.
     writer: Option<Arc<Background>>,
     identity: cluster_setup::Identity,
 }
@@ -63,7 +64,7 @@ impl Opened {
     /// Opens and reads the data directory. Does not contact the peers yet. Must be called inside a tokio runtime.
     ///
     /// # Errors
-    /// The directory cannot be used.
+    /// Fails if the data directory cannot be opened or read.
     pub fn new(options: Options, machine: Machine) -> Result<Self, StartError> {
         let env = Env::new(options, machine);
         let Env { options, machine, clock, metrics, .. } = &env;
@@ -104,20 +105,21 @@ impl Opened {
         Ok(Opened { name, state, coordinator, store, env, decisions, has_copies, member })
     }
 
-    /// `None` when clustering is off.
+    /// Builds the cluster's configuration, or returns `None` if clustering is off.
     fn cluster_config(&self) -> Result<Option<ClusterConfig>, StartError> {
         let Some(member) = &self.member else { return Ok(None) };
         let Some(cluster) = &self.env.options.cluster else { return Ok(None) };
         Ok(Some(cluster_setup::config(cluster, &member.identity, Arc::clone(&member.files))?))
     }
 
-    /// What [`Opened::join_cluster`] does before it listens. Returns the address that it would advertise.
+    /// Does a dry run of [`Opened::join_cluster`], without listening. Returns the address that the node would
+    /// advertise, or `None` if clustering is off.
     pub(super) async fn rehearse_joining(&self) -> Result<Option<SocketAddr>, StartError> {
         let Some(config) = self.cluster_config()? else { return Ok(None) };
         Ok(Some(Cluster::rehearse(&config, &*self.env.machine.network).await?))
     }
 
-    /// Does nothing when clustering is off.
+    /// Starts the cluster, and has the peers' alerts passed to `intake`. Does nothing if clustering is off.
     pub(super) async fn join_cluster(&self, intake: &Intake) -> Result<(), StartError> {
         let env = &self.env;
         let Some(config) = self.cluster_config()? else { return Ok(()) };
@@ -136,7 +138,8 @@ impl Opened {
         Ok(())
     }
 
-    /// Generates another name for the next start. Returns `false` if the name was not generated.
+    /// Generates and saves another node name for the next start. Returns `false`, and does nothing, if clustering is
+    /// off or the name comes from `--cluster.peer-name`.
     pub(super) fn rename(&self) -> bool {
         let Some(member) = &self.member else { return false };
         let is_generated = self.env.options.cluster.as_ref().is_some_and(|cluster| cluster.peer_name.is_none());

@@ -23,12 +23,12 @@ use crate::{
 };
 
 const ALERTNAME: &str = "CarillonReceiverTest";
-/// A second attempt shows whether a failure is transient.
+/// The maximum number of attempts for each integration. A second attempt shows whether a failure is transient.
 const ATTEMPTS_MAX: usize = 2;
 const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Runs receiver tests.
+/// Sends test notifications to the receivers of the running configuration.
 #[derive(Clone)]
 pub(super) struct Tester {
     pub current: Arc<ArcSwap<Loaded>>,
@@ -67,7 +67,8 @@ impl Tester {
         Ok(TestReport { receiver: name, attempts })
     }
 
-    /// All attempts of one integration.
+    /// Sends the test `notification` through the integration `config`, with retries. Returns the result of each
+    /// attempt.
     async fn integration(
         &self,
         config: &IntegrationConfig,
@@ -108,7 +109,7 @@ impl Tester {
         attempts
     }
 
-    /// Outcome, message, and whether another attempt may help.
+    /// Makes one attempt to send. Returns its outcome, a message for the user, and whether a retry may help.
     async fn attempt(
         &self,
         notifier: &dyn Notifier,
@@ -116,7 +117,7 @@ impl Tester {
         dry_run: Option<&DryRun>,
         started: Instant,
     ) -> (TestOutcome, String, bool) {
-        // Each integration has faults of its own.
+        // Each integration records its own degradations.
         let notification = &Notification { faults: Faults::default(), ..notification.clone() };
 
         let left = TEST_TIME_MAX.saturating_sub(self.clock.monotonic() - started);
@@ -138,7 +139,8 @@ impl Tester {
         trial::integration(config, templates, (&self.clock, &self.random), self.pacers.clone(), user_agent, dry_run)
     }
 
-    /// Always uses the same group, so that a resolved test closes the incident of a firing one.
+    /// Builds the test notification for `receiver`. It always has the same group, so that a resolved test closes the
+    /// incident that a firing test opened.
     fn notification(&self, receiver: &str, request: &TestRequest) -> Notification {
         let mut labels = request.labels.clone();
         labels.insert("alertname".to_owned(), ALERTNAME.to_owned());
@@ -160,7 +162,8 @@ impl Tester {
     }
 }
 
-/// The labels of the route that takes the test's alert to the receiver, or else of the receiver's first route.
+/// Renders the route labels for a test `notification`. They are those of the route that takes the test's alert to the
+/// receiver, or else those of the receiver's first route.
 fn route_labels(root: &Arc<Route>, templates: &Templates, notification: &Notification) -> Labels {
     let router = Router::new(root);
     let matching = notification.alerts.iter().flat_map(|alert| router.targets(&alert.labels));

@@ -1,7 +1,7 @@
-//! Runs a configuration in virtual time: alerts and silences go in, notifications come out.
+//! Rehearses a configuration in virtual time: scripted alerts and silences go in, and notifications come out.
 //!
-//! This is the server's own [`Node`], alone, on a disk in memory, with receivers that accept everything. Its runtime
-//! has no I/O, so nothing can be sent.
+//! A rehearsal runs the server's own [`Node`] without a cluster, on an in-memory disk, with receivers that accept
+//! everything. Its runtime has no I/O driver, so nothing can be sent.
 
 use std::{
     collections::HashMap,
@@ -35,22 +35,22 @@ use crate::{
 
 pub const EXTERNAL_URL: &str = "http://alertmanager.example.org";
 const GENERATOR_URL: &str = "http://prometheus.example.org/graph";
-/// Silences are changed this much before their moment, so that they come before its alerts and flushes.
+/// How long before their scripted time silences are changed, so that they precede the alerts and flushes of that time.
 const AHEAD: TimeDelta = TimeDelta::milliseconds(1);
-/// The longest time without a look whether the listener has had enough.
+/// The longest step of virtual time between two checks of whether the listener has stopped the rehearsal.
 const STRIDE: TimeDelta = TimeDelta::minutes(10);
 
-/// What happens, and when.
+/// The input of a rehearsal: its period, and which alerts fire and which silences exist at which times.
 #[derive(Clone, Debug, Default)]
 pub struct Script {
     pub start: Time,
-    /// What happens at this moment is included.
+    /// The end of the rehearsal. Events at exactly this time are still included.
     pub end: Time,
     pub firings: Vec<Firing>,
     pub silences: Vec<ScriptedSilence>,
-    /// The server runs with `--silences.send-resolved`.
+    /// Whether the node runs with `--silences.send-resolved`.
     pub silences_send_resolved: bool,
-    /// How long the rehearsal may take in real time.
+    /// The maximum real time that the rehearsal may take, or `None` for no limit.
     pub time_limit: Option<Duration>,
 }
 
@@ -59,7 +59,7 @@ pub struct Firing {
     pub labels: Labels,
     pub annotations: Labels,
     pub from: Time,
-    /// When its sender resolves it.
+    /// When the alert is posted as resolved, or `None` if it fires until the end.
     pub until: Option<Time>,
 }
 
@@ -76,7 +76,7 @@ pub enum Event {
     Decided(Box<Decision>),
 }
 
-/// A notification that an integration got.
+/// A notification that an integration would have sent.
 #[derive(Clone, Debug)]
 pub struct Sent {
     pub integration: IntegrationConfig,
@@ -102,10 +102,11 @@ impl Firing {
     }
 }
 
-/// Plays `script`, and passes what happens to `listen` in order, until that breaks.
+/// Plays `script` against the configuration `loaded`, and passes each notification and decision to `listen` in order.
+/// Stops early if `listen` returns `Break`.
 ///
 /// # Errors
-/// The server would refuse the configuration or a silence.
+/// Fails if the server would reject the configuration or a silence, or if the script's time limit is exceeded.
 pub fn rehearse(
     loaded: &Loaded,
     mode: ParseMode,
@@ -119,7 +120,7 @@ pub fn rehearse(
     let began = clock.monotonic();
     let failed = |error: std::io::Error| RehearsalError::Other(format!("the rehearsal cannot start: {error}"));
 
-    // A thread of its own, because the caller may be inside a runtime.
+    // The rehearsal's runtime needs its own thread, because the caller may already be inside a runtime.
     std::thread::scope(|scope| {
         let player = std::thread::Builder::new().name("rehearsal".to_owned()).spawn_scoped(scope, move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
@@ -149,7 +150,7 @@ pub fn rehearse(
     })
 }
 
-/// The inhibition rules of `config`, while these alerts fire at `now`.
+/// Returns an inhibitor with the rules of `config`, for which the alerts with the labels in `firing` fire at `now`.
 pub fn inhibitor<'l>(config: &Config, firing: impl IntoIterator<Item = &'l Labels>, now: Time) -> Inhibitor {
     let inhibitor = Inhibitor::new(&config.inhibit_rules);
     for labels in firing {
@@ -171,7 +172,7 @@ pub fn inhibitor<'l>(config: &Config, firing: impl IntoIterator<Item = &'l Label
     inhibitor
 }
 
-/// The same configuration without what mutes: inhibition and time intervals.
+/// Returns a copy of `loaded` without inhibition rules, and without time intervals on its routes.
 #[must_use]
 pub fn unmuted(loaded: &Loaded) -> Loaded {
     fn always(route: &crate::config::Route) -> Arc<crate::config::Route> {
@@ -187,7 +188,7 @@ pub fn unmuted(loaded: &Loaded) -> Loaded {
     Loaded { config: Arc::new(config), ..loaded.clone() }
 }
 
-/// Firings of equal labels that overlap or touch become one. The result is sorted by start.
+/// Merges the `firings` that have equal labels and overlap or touch. The result is sorted by start.
 #[must_use]
 pub fn joined(firings: &[Firing]) -> Vec<Firing> {
     let mut sorted: Vec<&Firing> = firings.iter().collect();
@@ -208,7 +209,7 @@ pub fn joined(firings: &[Firing]) -> Vec<Firing> {
     all
 }
 
-/// Where events go. `None` ends them.
+/// The channel through which a rehearsal's events reach the listener. Sending `None` marks the end of the events.
 #[derive(Clone)]
 struct Outlet {
     sender: SyncSender<Option<Event>>,
@@ -217,11 +218,12 @@ struct Outlet {
 
 impl Outlet {
     fn send(&self, event: Option<Event>) {
-        // The listener may have had enough.
+        // Sending fails if the listener has stopped the rehearsal.
         drop(self.sender.send(event));
     }
 }
 
+/// A guard that marks the end of the events when it is dropped, even after a panic.
 struct Ending(Outlet);
 
 impl Drop for Ending {
@@ -243,7 +245,7 @@ impl Notifier for Recorder {
     }
 }
 
-/// Steps of one moment happen in this order.
+/// One action of a script, with the index of its silence or firing. Steps at the same time run in the variants' order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Step {
     Silence(usize),
@@ -310,8 +312,8 @@ async fn play(loaded: &Loaded, mode: ParseMode, script: &Script, outlet: &Outlet
     Ok(())
 }
 
-/// The same configuration without tracing and the event recorder, the outputs that are no receivers. Nothing is sent
-/// with it, so it needs no secret files.
+/// Returns a copy of `loaded` without tracing and the event recorder, the only outputs besides the receivers. The copy
+/// has no secret files to check either, since nothing is sent with it.
 pub(super) fn isolated(loaded: &Loaded) -> Loaded {
     let config = Config { tracing: None, event_recorder: None, ..(*loaded.config).clone() };
     Loaded { config: Arc::new(config), secret_files: Arc::default(), ..loaded.clone() }
@@ -383,14 +385,15 @@ fn draft(silence: &ScriptedSilence, script: &Script) -> Draft {
     Draft { starts_at: Some(from), ends_at, comment: silence.comment.clone(), ..acknowledgement }
 }
 
-/// Hands an acknowledgement back, or ends all windows of a recurring silence.
+/// Expires a silence that would otherwise renew itself: the acknowledgement `id`, or all windows of a recurring
+/// silence.
 async fn end_silence(node: &Node, id: Option<&SilenceId>, scripted: &ScriptedSilence) {
     let schedule = scripted.comment.strip_prefix("EVERY!").map(str::trim);
     for silence in node.api.silences.all() {
         let is_window = silence.matchers() == Some(&scripted.matchers)
             && schedule.is_some_and(|schedule| silence.comment.trim_end().ends_with(schedule));
         if is_window || Some(&silence.id) == id {
-            // It may have run out already.
+            // The silence may have expired already.
             let _ = node.api.silences.expire(silence.id.as_str(), &User::default()).await;
         }
     }

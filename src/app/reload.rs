@@ -39,7 +39,7 @@ use crate::{
     template::{TemplateError, Templates},
 };
 
-/// Why a configuration that was read cannot run.
+/// Why a configuration that was parsed successfully cannot be applied.
 #[derive(Debug, thiserror::Error)]
 pub enum ApplyError {
     #[error("failed to parse templates: {0}")]
@@ -59,7 +59,7 @@ pub enum ReloadError {
     Apply(#[from] ApplyError),
 }
 
-/// By the receiver's name.
+/// The integrations of each receiver, by the receiver's name.
 type Integrations = HashMap<Arc<str>, Vec<Integration>>;
 
 /// Builds the dispatcher's [`Plan`] from a configuration.
@@ -118,7 +118,7 @@ impl Planner {
         integrations::client_options(BUILD.version, &self.clock, &self.machine.random, &self.metrics)
     }
 
-    /// Builds the templates and the receivers that routes use.
+    /// Loads the templates, and builds the integrations of each receiver that some route uses.
     fn receivers(&self, loaded: &Loaded) -> Result<(Arc<Templates>, Integrations), ApplyError> {
         let config = &loaded.config;
         let templates = Arc::new(Templates::load(&config.templates)?.with_clock(self.clock.clone()));
@@ -150,8 +150,8 @@ impl Planner {
         loaded.config.tracing.as_ref().is_none_or(|config| otlp::is_usable(config, &self.client_options()))
     }
 
-    /// Builds templates, used receivers and inhibition rules, and logs warnings. Applies `tracing` as the last step
-    /// that can fail.
+    /// Builds the templates, the used receivers and the inhibition rules of `loaded`, and logs its warnings. Also
+    /// applies the section `tracing`, as the last step that can fail.
     pub fn plan(&self, loaded: &Loaded) -> Result<Plan, ApplyError> {
         let config = &loaded.config;
         let (templates, integrations) = self.receivers(loaded)?;
@@ -188,7 +188,7 @@ impl Planner {
     }
 }
 
-/// Logs the likely mistakes in a route and its children.
+/// Logs a warning for each likely mistake in `route` and its descendants.
 fn warn_of_routes(route: &Route) {
     let repeat = route.repeat_interval;
     let text = |time| format_go_duration(delta(time));
@@ -234,7 +234,8 @@ fn build(
     receiver.integrations.iter().map(one).collect()
 }
 
-/// Covers secrets, what is inherited from `global`, and the address that a `*url_file` holds now.
+/// Hashes an integration's effective settings, so that a reload can tell whether they changed. The hash covers secrets,
+/// the settings inherited from `global`, and the current content of each `*url_file`.
 fn settings_hash(config: &integrations::IntegrationConfig) -> u64 {
     let settings = config.settings.unmasked();
     let mut hasher = Xxh64::new(0);
@@ -284,9 +285,10 @@ pub(super) struct Reloader {
     alerts: Arc<Alerts>,
     config_hash: Arc<ConfigHashes>,
     dispatcher: Dispatcher,
-    /// One reload at a time.
+    /// A lock that lets only one reload run at a time.
     reloading: Mutex<()>,
-    /// The last reload failed. The cause may be a file that is not watched, such as a Secret that comes late.
+    /// Whether the last reload failed. Auto-reload then retries even without a change, because the cause may be a file
+    /// that is not watched, such as a Kubernetes Secret that is mounted late.
     has_failed: AtomicBool,
 }
 
@@ -315,7 +317,7 @@ impl Reloader {
         Arc::clone(&self.current)
     }
 
-    /// Returns when `--config.auto-reload` calls for a reload; without the flag, never.
+    /// Waits until `--config.auto-reload` calls for a reload. Without that flag, it never returns.
     pub async fn files_changed(&self) {
         let planner = &self.planner;
         let Some(watch) = &planner.watch else { return std::future::pending().await };
@@ -325,7 +327,7 @@ impl Reloader {
         tracing::info!(component = "configuration", "Configuration file change detected, reloading the configuration.");
     }
 
-    /// Reads the file again and applies it if it is valid.
+    /// Reads the configuration file again, and applies it if it is valid.
     pub async fn reload(&self) -> Result<(), ReloadError> {
         let _reloading = self.reloading.lock().await;
         let file = self.planner.path.display().to_string();

@@ -13,7 +13,7 @@ pub(super) struct Signals {
     hang_up: unix::Signal,
     terminate: unix::Signal,
     interrupt: unix::Signal,
-    /// Sent by some service scripts; caught so that they do not end the process.
+    /// SIGUSR1 and SIGUSR2 are caught and ignored. Some service scripts send them, and they would end the process.
     user1: unix::Signal,
     user2: unix::Signal,
 }

@@ -19,12 +19,12 @@ pub struct State {
     pub silences: Arc<Silences>,
     pub nflog: Arc<Nflog>,
     pub keeper: AlertKeeper,
-    /// See [`Replica::config_hash`].
+    /// The hashes of the running configuration, by which peers see whether theirs is the same.
     pub config_hash: Arc<ConfigHashes>,
 }
 
 impl State {
-    /// Reads everything from `store`.
+    /// Loads the silences, the notification log and the alerts from `store`.
     pub(super) fn open(env: &Env, node: &str, outbox: &Outbox, store: &Store) -> Result<Self, StartError> {
         let Env { options, clock, machine, metrics, .. } = env;
         let silences = Silences::open(
@@ -77,7 +77,7 @@ impl State {
         Ok(State { alerts, silences, nflog, keeper, config_hash: Arc::default() })
     }
 
-    /// The same, as peers see it.
+    /// Returns handles to the same state, for replication to and from the peers.
     #[must_use]
     pub fn replica(&self) -> Replica {
         Replica {

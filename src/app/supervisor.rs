@@ -20,7 +20,7 @@ use crate::pipeline::dispatch::Dispatcher;
 pub(super) struct Supervisor {
     dispatcher: Arc<OnceLock<Dispatcher>>,
     socket: Option<Arc<UnixDatagram>>,
-    /// Feeds the watchdog until this value is dropped.
+    /// The task that sends the heartbeats for systemd's watchdog. It is aborted when the `Supervisor` is dropped.
     heartbeat: Option<JoinHandle<()>>,
 }
 
@@ -51,7 +51,7 @@ impl Supervisor {
         Supervisor { socket: Some(socket), heartbeat, dispatcher }
     }
 
-    /// From now on, the watchdog is fed only while flushes move.
+    /// Makes the watchdog's heartbeats depend on `dispatcher`: from now on, none is sent while it is stalled.
     pub fn watch(&self, dispatcher: Dispatcher) {
         self.dispatcher.get_or_init(|| dispatcher);
     }
@@ -64,7 +64,7 @@ impl Supervisor {
     pub fn reloading(&self) {
         let now = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
         let microseconds = now.tv_sec * 1_000_000 + now.tv_nsec / 1000;
-        // Units with `Type=notify-reload` wait for a reload that began after they asked.
+        // With `Type=notify-reload`, systemd uses the timestamp to see that this reload began after its request.
         self.report(&format!("RELOADING=1\nMONOTONIC_USEC={microseconds}\nSTATUS=Reloading the configuration"));
     }
 
@@ -87,7 +87,8 @@ impl Drop for Supervisor {
     }
 }
 
-/// The socket is non-blocking, so that a manager that does not read cannot stall the server.
+/// Sends `message` to the service manager. The socket is non-blocking, so that a manager that does not read cannot
+/// stall the server.
 fn send(socket: &UnixDatagram, message: &str) {
     if let Err(error) = socket.send(message.as_bytes()) {
         tracing::debug!(err = %error, "Cannot send to the service manager");
@@ -130,7 +131,8 @@ fn abstract_address(_: &[u8]) -> io::Result<SocketAddr> {
     Err(io::Error::new(io::ErrorKind::Unsupported, "abstract socket names exist on Linux only"))
 }
 
-/// Half of the watchdog's timeout, if it watches this process.
+/// Returns half of the watchdog's timeout `microseconds` (`WATCHDOG_USEC`). Returns `None` if there is no valid
+/// timeout, or if `watched` (`WATCHDOG_PID`) names another process than `own`.
 fn heartbeat_interval(microseconds: Option<&str>, watched: Option<&str>, own: u32) -> Option<Duration> {
     if watched.is_some_and(|watched| watched.parse() != Ok(own)) {
         return None;

@@ -1,4 +1,4 @@
-//! The event recorder and tracing. Their outputs come from the configuration file.
+//! Starts and stops the event recorder and the export of traces. The configuration file defines their outputs.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,7 +16,8 @@ const EVENTS_GRACE: Duration = Duration::from_secs(5);
 pub(super) struct Telemetry {
     pub events: Events,
     pub traces: Arc<TraceExport>,
-    /// The recorder holds this only weakly, because the coordinator's silences hold the recorder.
+    /// Keeps alive the coordinator from which the event recorder gets the cluster position. The recorder has only a
+    /// weak reference, to avoid a cycle: the coordinator holds the silences, which hold the recorder.
     _coordinator: Option<Arc<Coordinator>>,
 }
 

@@ -1,4 +1,4 @@
-//! Calls the API of a node on loopback.
+//! A minimal HTTP client with which the demo calls the API of its nodes on the loopback interface.
 
 use std::{
     io,
@@ -13,10 +13,10 @@ use tokio::{
     time::timeout,
 };
 
-/// A node that the user has paused must not keep the alerts from the others.
+/// The timeout of a request. Without it, a node that the user has paused would keep the others from getting alerts.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How many members the node sees, once it is ready.
+/// Returns the number of cluster members that the node at `port` sees, or `None` if it is not ready or does not answer.
 pub(super) async fn members(port: u16) -> Option<usize> {
     let body = request(port, "GET", "/api/v2/status", "").await.ok()?;
     let status: Value = serde_json::from_str(&body).ok()?;
@@ -32,7 +32,7 @@ pub(super) async fn post(port: u16, path: &str, body: &Value) -> io::Result<()> 
     request(port, "POST", path, &body.to_string()).await.map(drop)
 }
 
-/// The body of a successful answer.
+/// Sends a request to the node at `port`, and returns the response's body. Any status but 200 is an error.
 async fn request(port: u16, method: &str, path: &str, body: &str) -> io::Result<String> {
     let answer = timeout(TIMEOUT, exchange(port, method, path, body)).await??;
 
@@ -42,7 +42,7 @@ async fn request(port: u16, method: &str, path: &str, body: &str) -> io::Result<
     }
 }
 
-/// Sends one request on a connection of its own, and returns the whole answer.
+/// Sends one request on a new connection, and returns the whole response, including its headers.
 async fn exchange(port: u16, method: &str, path: &str, body: &str) -> io::Result<String> {
     let mut stream = TcpStream::connect(SocketAddr::from((Ipv4Addr::LOCALHOST, port))).await?;
     let head = format!(

@@ -1,4 +1,4 @@
-//! What can go wrong in the demonstration.
+//! The errors of `carillon demo`.
 
 use std::io;
 

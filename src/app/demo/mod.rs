@@ -1,5 +1,5 @@
-//! `carillon demo`: three local nodes and a receiver that prints its notifications. After three steps, in which a node
-//! is killed and restarted, sample alerts fire until Ctrl-C.
+//! `carillon demo`: runs three local nodes and a receiver that prints their notifications. After three scripted steps,
+//! in which a node is killed and restarted, sample alerts keep firing until Ctrl-C.
 
 mod client;
 mod error;
@@ -24,13 +24,15 @@ use tokio::{
 use crate::base::clock::Clock;
 
 const NOTIFICATION_TIMEOUT: Duration = Duration::from_secs(30);
-/// An alert ends unless it is posted again.
+/// How often the sample alerts are posted again. They would expire otherwise.
 const RESEND_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Runs on `runtime` until Ctrl-C. It is not `async` for the same reason as [`super::run`].
+/// Runs the demo on `runtime` until Ctrl-C. Like [`super::run`], it is not `async`, so that its future is compiled only
+/// once.
 ///
 /// # Errors
-/// When this machine cannot do it.
+/// Fails if files, ports or processes cannot be created, or if the nodes do not form a cluster or do not notify in
+/// time.
 pub fn run(runtime: &Runtime) -> Result<(), DemoError> {
     runtime.block_on(demonstrate())
 }
@@ -125,7 +127,7 @@ impl Demo {
             tokio::select! {
                 Some(received) = self.received.recv() => println!("   {received}"),
                 _ = resend.tick() => {
-                    // A node that the user has killed is not worth a line each time.
+                    // Errors are ignored, since a node that the user has killed would cause one each time.
                     self.nodes.post_alerts(&alerts).await;
                 }
             }
@@ -138,7 +140,7 @@ impl Demo {
         }
     }
 
-    /// Prints the next notification.
+    /// Waits for the next notification, and prints it.
     async fn listen(&mut self) -> Result<(), DemoError> {
         let Ok(Some(received)) = timeout(NOTIFICATION_TIMEOUT, self.received.recv()).await else {
             return Err(DemoError::NoNotification(self.nodes.directory.display().to_string()));
@@ -168,7 +170,7 @@ fn print_drill(nodes: &Nodes) {
     }
 }
 
-/// The command that runs `carillonctl`.
+/// Returns the shell command with which the user can run `carillonctl`.
 fn tool() -> String {
     // `cargo run` sets this variable, and has built only the server.
     if std::env::var_os("CARGO_MANIFEST_DIR").is_some() {

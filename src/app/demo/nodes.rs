@@ -1,4 +1,4 @@
-//! The nodes of the demonstration. One is killed and restarted, so they are child processes.
+//! Starts and stops the nodes of the demo. They are child processes, so that one can be killed and restarted.
 
 use std::{
     io,
@@ -26,39 +26,40 @@ use super::{
     samples,
 };
 
-/// First argument of a node, before the process id of the demonstration and its flags.
+/// The first argument that makes the program run as a node of the demo. The demo's process id and the node's flags
+/// follow.
 pub const NODE: &str = "demo-node";
 pub(super) const NODES: usize = 3;
 const FORM_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long the nodes get to stop, in tenths of a second.
+/// How long the nodes get to stop before they are killed, in tenths of a second.
 const STOP_TENTHS: u32 = 80;
 
-/// The nodes, their ports and their directory.
+/// The demo's child processes, with their ports and their temporary directory.
 pub(super) struct Nodes {
     pub directory: PathBuf,
-    /// Where the receiver `drill` expects `carillonctl cluster drill`.
+    /// The port that the receiver `drill` posts to, and on which `carillonctl cluster drill` has to listen.
     pub drill_port: u16,
     web: Vec<u16>,
     cluster: Vec<u16>,
     children: Vec<Option<Child>>,
 }
 
-/// Where the demonstration of this process id keeps everything.
+/// Returns the temporary directory of the demo whose process id is `process`.
 fn folder_of(process: u32) -> PathBuf {
     std::env::temp_dir().join(format!("carillon-demo-{process}"))
 }
 
-/// Removes what the demonstration of this process id has written.
+/// Removes the temporary directory of the demo whose process id is `process`.
 pub fn remove(process: u32) {
-    // What is left is in the directory for temporary files.
+    // An error is ignored, since it only leaves files in the system's temporary directory.
     let _ = std::fs::remove_dir_all(folder_of(process));
 }
 
-/// Ends this node when the demonstration that started it is gone, however that came about. The flag is set then, and
-/// nobody else removes the folder.
+/// Starts a thread that terminates this node when its parent, the demo, exits for any reason. The returned flag is set
+/// then, which tells the caller that it has to remove the demo's directory itself.
 ///
 /// # Errors
-/// The system gives no thread.
+/// Fails if the thread cannot be started.
 pub fn end_with_parent() -> io::Result<Arc<AtomicBool>> {
     let is_orphan = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&is_orphan);
@@ -118,16 +119,16 @@ impl Nodes {
         Ok(())
     }
 
-    /// `kill -9`.
+    /// Kills the node number `index` with SIGKILL, and waits for its end.
     pub fn kill(&mut self, index: usize) {
         if let Some(mut node) = self.children[index].take() {
-            // It may have ended by itself.
+            // The process may have exited already.
             let _ = node.kill();
             let _ = node.wait();
         }
     }
 
-    /// Waits until all see each other.
+    /// Waits until every node is ready and sees all the others.
     pub async fn formed(&self) -> Result<(), DemoError> {
         let all = async {
             for port in &self.web {
@@ -139,7 +140,7 @@ impl Nodes {
         timeout(FORM_TIMEOUT, all).await.map_err(|_| DemoError::NotFormed(self.directory.display().to_string()))
     }
 
-    /// The process id of each node that runs, with its number.
+    /// Returns the index and the process id of each running node.
     pub fn process_ids(&self) -> impl Iterator<Item = (usize, u32)> {
         self.children.iter().enumerate().filter_map(|(index, child)| Some((index, child.as_ref()?.id())))
     }
@@ -148,7 +149,8 @@ impl Nodes {
         self.web.iter().map(|port| format!("http://127.0.0.1:{port}")).collect()
     }
 
-    /// Posts to every node that runs, as Prometheus does. Returns the errors of those that did not take the alerts.
+    /// Posts `alerts` to every running node, as Prometheus does. Returns an error for each node that did not accept
+    /// them.
     pub async fn post_alerts(&self, alerts: &Value) -> Vec<io::Error> {
         let mut errors = Vec::new();
         for (port, _) in self.web.iter().zip(&self.children).filter(|(_, child)| child.is_some()) {
@@ -157,12 +159,13 @@ impl Nodes {
         errors
     }
 
-    /// Posts to one node, which tells the others.
+    /// Posts `silence` to the first node, which gossips it to the others.
     pub async fn post_silence(&self, silence: &Value) -> Result<(), DemoError> {
         client::post(self.web[0], "/api/v2/silences", silence).await.map_err(failed("the silence"))
     }
 
-    /// Ends the nodes as a service manager would, and removes what they wrote.
+    /// Stops the nodes as a service manager would, with SIGTERM and then SIGKILL. Removes their files if the demo
+    /// `succeeded`, and otherwise leaves the logs for the user.
     pub async fn stop(&mut self, succeeded: bool) {
         let running = self.children.iter().flatten();
         let _ = Command::new("kill").args(running.map(|node| node.id().to_string())).stderr(Stdio::null()).status();
@@ -182,7 +185,7 @@ impl Nodes {
     }
 }
 
-/// Ports that nobody listens on at the moment.
+/// Returns `count` different loopback ports that are free at the moment.
 async fn free_ports(count: usize) -> Result<Vec<u16>, DemoError> {
     let mut held = Vec::new();
     for _ in 0..count {

@@ -26,7 +26,7 @@ impl fmt::Display for Received {
     }
 }
 
-/// Starts a webhook receiver. Returns its notifications and its port.
+/// Starts a webhook receiver on a free port. Returns a channel with the notifications that it gets, and the port.
 pub(super) async fn start() -> Result<(mpsc::Receiver<Received>, u16), DemoError> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(failed("the receiver"))?;
     let port = listener.local_addr().map_err(failed("the receiver"))?.port();
@@ -36,7 +36,7 @@ pub(super) async fn start() -> Result<(mpsc::Receiver<Received>, u16), DemoError
         while let Ok((stream, _)) = listener.accept().await {
             let sender = sender.clone();
             tokio::spawn(async move {
-                // A node that was killed meanwhile leaves half a request.
+                // Errors are ignored, since a node that is killed may leave an incomplete request.
                 let _ = serve(stream, sender).await;
             });
         }
@@ -57,7 +57,7 @@ async fn serve(stream: TcpStream, received: mpsc::Sender<Received>) -> io::Resul
     Ok(())
 }
 
-/// Reads the head of a request, and returns the length of its body. `None` if the connection has ended.
+/// Reads the headers of a request, and returns the length of its body. Returns `None` if the connection was closed.
 async fn read_head(stream: &mut BufReader<TcpStream>) -> io::Result<Option<u64>> {
     let mut length = 0;
     loop {

@@ -1,4 +1,4 @@
-//! The made-up site of the demonstration: its configuration, its alerts and its silence.
+//! The sample data of the demo: its configuration, its alerts and its silence.
 
 use chrono::TimeDelta;
 use serde_json::{Map, Value, json};
@@ -49,7 +49,7 @@ pub(super) const SILENCED: Sample =
 pub(super) const INHIBITED: Sample =
     Sample { name: "ReplicaLag", severity: "warning", instance: "db-2", summary: "The replica is 4 minutes behind." };
 
-/// Each is a group of its own.
+/// The sample alerts that are notified. Each forms a group of its own.
 pub(super) const NOTIFIED: [Sample; 3] = [
     Sample { name: "HostDown", severity: "critical", instance: "db-2", summary: "The host does not answer." },
     Sample { name: "CheckoutErrors", severity: "critical", instance: "web-1", summary: "Over 2% of checkouts fail." },
@@ -76,7 +76,8 @@ pub(super) fn alerts() -> Value {
     NOTIFIED.iter().chain([&SILENCED, &INHIBITED]).map(Sample::to_json).collect()
 }
 
-/// It outlasts the demonstration, and is never posted again, so that the user can change or end it.
+/// Returns the silence for the alert [`SILENCED`]. It outlasts the demo and is posted only once, so that the user can
+/// change or expire it.
 pub(super) fn silence(now: Time) -> Value {
     let matcher = |name: &str, value: &str| json!({"name": name, "value": value, "isRegex": false});
 

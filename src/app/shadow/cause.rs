@@ -1,4 +1,5 @@
-//! Finds what keeps Carillon from a notification that Alertmanager has just sent, and whether that is deliberate.
+//! Finds out what keeps Carillon from sending a notification that Alertmanager has just sent, and whether that is a
+//! deliberate difference.
 
 use super::{
     firing::Firing,
@@ -12,12 +13,13 @@ use crate::{
     web::api::Api,
 };
 
+/// Alertmanager's first notification of a firing to one integration, which Carillon has not matched yet.
 pub struct Page<'a> {
     pub firing: &'a Firing,
     pub receiver: &'a str,
     pub integration: &'a str,
     pub at: Time,
-    /// It may have been sent under a configuration that both programs have left.
+    /// Whether the notification came so soon after a reload that it may stem from the previous configuration.
     pub is_near_reload: bool,
 }
 
@@ -47,7 +49,8 @@ impl Page<'_> {
         self.suppression(api, now).or(has_longer_timers.then_some(Cause::LongerTimers))
     }
 
-    /// The deliberate difference behind a cause, which mutes an alert that Alertmanager lists as active.
+    /// Returns the deliberate difference, if any, that explains why Carillon mutes the alert for `cause` while
+    /// Alertmanager lists it as active.
     pub fn deliberate(&self, cause: Cause, routing: &Routing, api: &Api, now: Time) -> Option<Deliberate> {
         match cause {
             Cause::Inhibition => {
@@ -58,7 +61,7 @@ impl Page<'_> {
         }
     }
 
-    /// Whether Alertmanager has both the rule and the source alert.
+    /// Whether Carillon inhibits the alert by a rule and a source alert that Alertmanager has too.
     fn is_inhibited_by_their_rule(&self, routing: &Routing, api: &Api, now: Time) -> bool {
         let inhibitor = api.dispatcher.inhibitor();
         let Some((source, rule)) = inhibitor.inhibited_by(&self.firing.labels, now) else { return false };
@@ -67,7 +70,8 @@ impl Page<'_> {
         is_their_source && inhibitor.rule(rule).is_some_and(|rule| routing.they_share(&rule))
     }
 
-    /// What mutes the alert here, while Alertmanager lists it as active.
+    /// Returns the inhibition or silence that mutes the alert in Carillon, provided that Alertmanager lists it as
+    /// active.
     fn suppression(&self, api: &Api, now: Time) -> Option<Cause> {
         let Firing { labels, fingerprint, active_since, .. } = self.firing;
 
@@ -83,7 +87,8 @@ impl Page<'_> {
     }
 }
 
-/// Since when the alert is acknowledged, unless another kind of silence mutes it too.
+/// Returns since when the alert of `firing` has been acknowledged by an `ACK!` silence. Returns `None` if it is not
+/// acknowledged, or if an ordinary silence mutes it too.
 pub fn acknowledged_at(firing: &Firing, api: &Api, now: Time) -> Option<Time> {
     let (_, since) = api.silences.silencing(firing.fingerprint, &firing.labels, now);
     since

@@ -1,4 +1,5 @@
-//! Reads Alertmanager's notification log, by a push/pull that lists no member and has no state.
+//! Reads Alertmanager's notification log from its cluster port. The shadow sends a memberlist push/pull request without
+//! members and without state, so that it does not join the cluster.
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -22,11 +23,12 @@ use crate::{
 
 const CONNECT_LIMIT: Duration = Duration::from_secs(1);
 const PULL_LIMIT: Duration = Duration::from_secs(10);
-/// The time before ports that have failed are tried again. Alertmanager logs each refused stream.
+/// The time before cluster ports are tried again after a failure. It is long, because Alertmanager logs each stream
+/// that it refuses.
 const RETRY: Duration = Duration::from_secs(30);
 const PEERS_TRIED_MAX: usize = 3;
 
-/// A member in Alertmanager's status.
+/// A cluster member as Alertmanager's `/api/v2/status` lists it.
 #[derive(Deserialize)]
 pub struct Peer {
     #[serde(default)]
@@ -36,17 +38,17 @@ pub struct Peer {
 
 struct Failure {
     error: LogError,
-    /// The start of the process whose status named the ports.
+    /// The start time of the Alertmanager process whose ports failed. A newer process is tried again at once.
     started_at: Time,
     retry_at: Instant,
 }
 
 pub struct ClusterPort {
     label: String,
-    /// The host of `--shadow.of`. Behind `docker run -p`, only this one can be reached.
+    /// The host in `--shadow.of`. Behind `docker run -p`, the cluster port can be reached only at this host.
     host: String,
     clock: Clock,
-    /// The address that has answered last.
+    /// The address that last answered, which is tried first.
     good: Option<String>,
     failure: Option<Failure>,
 }
@@ -59,7 +61,8 @@ impl ClusterPort {
         ClusterPort { label: flags.label.clone(), host, clock, good: None, failure: None }
     }
 
-    /// Reads the log from the first member that answers, since each has all of it. Adds its time to `took`.
+    /// Reads the notification log from the first of `peers` that answers, since each member has the whole log. Adds the
+    /// duration of a successful read to `took`.
     pub async fn read(
         &mut self,
         peers: &[Peer],
@@ -99,7 +102,7 @@ impl ClusterPort {
         Err(error)
     }
 
-    /// The advertised addresses, and their ports at the URL's host.
+    /// Returns the addresses to try: those that `peers` advertise, and their ports at the host of `--shadow.of`.
     fn addresses(&self, peers: &[Peer]) -> Vec<String> {
         let mut advertised: Vec<SocketAddr> = peers.iter().filter_map(|peer| peer.address.parse().ok()).collect();
         advertised.sort_unstable();
@@ -123,13 +126,13 @@ impl ClusterPort {
         stream.write_all(&request.encode(&self.label)).await?;
 
         let mut answer = Vec::new();
-        // A refusal may come as a reset, and what has arrived decides.
+        // A read error is ignored, since a refusal may come as a reset. The bytes that have arrived decide.
         let _ = stream.take(stream_bytes_max(bytes_max) as u64).read_to_end(&mut answer).await;
         Ok(answer)
     }
 }
 
-/// The stream is compressed.
+/// Returns the maximum size of the compressed stream, given the limit `bytes_max` for an uncompressed answer.
 fn stream_bytes_max(bytes_max: usize) -> usize {
     STREAM_BYTES_MAX.min(bytes_max / 3)
 }

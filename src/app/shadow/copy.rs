@@ -1,4 +1,5 @@
-//! Gives the node the alerts and silences that Alertmanager lists, and ends those that have vanished.
+//! Copies the alerts and silences that Alertmanager lists into the shadow's node, and ends the copies of those that
+//! Alertmanager no longer lists.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,19 +17,19 @@ use crate::{
     web::api::Api,
 };
 
-/// A copy lasts for longer than the slowest reading, so it never expires by itself.
+/// The lifetime of a copied alert. It exceeds the longest time between two readings, so a copy never expires by itself.
 const LIFE: TimeDelta = TimeDelta::minutes(6);
-/// For so long after its start, Alertmanager may yet be posted an alert that it has lost.
+/// How long after a restart of Alertmanager a sender may still post again an alert that the restart has lost.
 const REPOST_MAX: TimeDelta = TimeDelta::minutes(5);
 const BATCH_MAX: usize = 2000;
 
 #[derive(Default)]
 pub struct Copier {
-    /// For each alert, the start of the process that last listed it, and its end there.
+    /// For each copied alert, the start time of the Alertmanager process that last listed it, and its listed `endsAt`.
     alerts: BTreeMap<Fingerprint, (Time, Time)>,
-    /// The last update of each listed silence.
+    /// The `updatedAt` of each silence that Alertmanager lists, by id.
     silences: BTreeMap<String, Time>,
-    /// The latest start, since a load balancer may have several processes behind it.
+    /// The latest start time of any Alertmanager process that was read. A load balancer may have several behind it.
     restarted_at: Time,
 }
 
@@ -53,16 +54,17 @@ fn post_again(api: &Api, alert: &Alert, ends_at: Time, now: Time) {
 }
 
 impl Copier {
-    /// Fails if the node now has more or less than Alertmanager.
+    /// Makes the node's alerts and silences equal to those in `state`. Fails if the node has kept some that
+    /// Alertmanager does not list, or could not store all that it lists.
     pub async fn copy(&mut self, state: &State, api: &Api, now: Time) -> Result<(), Trouble> {
-        // A new process knows an alert only when it is posted again, and a silence perhaps only from its peers.
+        // A restarted Alertmanager has an alert only after its next post, and may get silences only from its peers.
         let is_young = now - state.started_at < GRACE_MAX;
         self.restarted_at = self.restarted_at.max(state.started_at);
 
         self.copy_silences(&state.silences, api);
         let keeps_silences = self.end_vanished_silences(&state.silences, api, is_young, now).await;
 
-        // The ends come first, or they would inhibit a new alert that is flushed at once.
+        // End the vanished alerts first, or they would inhibit a new alert that is flushed at once.
         api.alerts.note_post();
         let keeps_alerts = self.end_vanished_alerts(state, api, is_young, now);
         post_listed(&state.alerts, api, now)?;
@@ -70,7 +72,8 @@ impl Copier {
         if keeps_alerts || keeps_silences { Err(Trouble::StaleCopy) } else { Ok(()) }
     }
 
-    /// Returns whether it keeps some, because Alertmanager may only have lost them.
+    /// Resolves the copies of the alerts that `state` no longer lists. Returns whether some were kept, because
+    /// Alertmanager may only have lost them in a restart.
     fn end_vanished_alerts(&mut self, state: &State, api: &Api, is_young: bool, now: Time) -> bool {
         let listed = state.alerts.iter().map(|it| (it.labels.fingerprint(), (state.started_at, it.ends_at)));
         let before = std::mem::replace(&mut self.alerts, listed.collect());
@@ -89,9 +92,9 @@ impl Copier {
                     post_again(api, &entry.alert(), now + LIFE, now);
                     keeps_some = true;
                 }
-                // The shadow has raised it.
+                // The shadow has raised this alarm itself, so Alertmanager never lists it.
                 None if entry.name() == MISSING_ALERT => {}
-                // It is from the shadow's last run.
+                // The alert is left from the shadow's previous run.
                 None if is_young => keeps_some = true,
                 _ => post_again(api, &entry.alert(), now, now),
             }
@@ -99,7 +102,7 @@ impl Copier {
         keeps_some
     }
 
-    /// No alert ends because Alertmanager does not answer.
+    /// Extends the lifetime of all copied alerts, so that none expires while Alertmanager does not answer.
     pub fn keep_alive(&self, api: &Api, now: Time) {
         for entry in self.alerts.keys().filter_map(|alert| api.alerts.get(*alert)) {
             post_again(api, &entry.alert(), now + LIFE, now);
@@ -112,7 +115,7 @@ impl Copier {
                 continue;
             }
 
-            // An Alertmanager that was killed goes back to an older version, which has to replace the copy.
+            // An Alertmanager that was killed may revert to an older version of a silence, which must replace the copy.
             let updated_at = match api.silences.find(&silence.id) {
                 Some(copy) if copy.updated_at > silence.updated_at => {
                     copy.updated_at.checked_add_signed(TimeDelta::milliseconds(1)).unwrap_or(copy.updated_at)
@@ -125,7 +128,8 @@ impl Copier {
         }
     }
 
-    /// Returns whether it keeps some.
+    /// Expires the copies of the silences that are not in `listed`. If Alertmanager has just started (`is_young`),
+    /// keeps them instead, and returns whether there are any.
     async fn end_vanished_silences(&mut self, listed: &[ListedSilence], api: &Api, is_young: bool, now: Time) -> bool {
         let ids: BTreeSet<&str> = listed.iter().map(|silence| silence.id.as_str()).collect();
         self.silences.retain(|id, _| ids.contains(id.as_str()));
@@ -137,7 +141,7 @@ impl Copier {
         }
 
         for silence in gone {
-            // The next reading tries again.
+            // If this fails, the next reading tries again.
             let _ = api.silences.expire(silence.id.as_str(), &User::default()).await;
         }
         false

@@ -1,8 +1,9 @@
-//! Why a shadow cannot read its Alertmanager, or cannot compare. Each text names the remedy, if there is one.
+//! The reasons why a shadow cannot read its Alertmanager, or cannot compare. Each message names the remedy, if there is
+//! one.
 
 use std::{error::Error, io, sync::Arc};
 
-/// Why Alertmanager's API cannot be read. No text has the password of `--shadow.of`.
+/// Why Alertmanager's API cannot be read. No message contains the password from `--shadow.of`.
 #[derive(Debug, thiserror::Error)]
 pub enum ShadowError {
     #[error("--shadow.http.config.file: {0}")]
@@ -19,7 +20,7 @@ impl ShadowError {
     }
 }
 
-/// How one request to the API failed.
+/// Why one request to Alertmanager's API failed.
 #[derive(Debug, thiserror::Error)]
 pub enum RequestError {
     #[error("{reason}")]
@@ -61,7 +62,7 @@ pub enum LogError {
     TooLong,
 }
 
-/// Why a time is a gap.
+/// Why the shadow cannot compare notifications at present. Reports show such a time as a gap.
 #[derive(Debug, thiserror::Error)]
 pub enum Trouble {
     #[error("Alertmanager could not be read: {0}")]

@@ -1,4 +1,6 @@
-//! One firing while it is followed: when each receiver is owed a page, and who has sent one.
+//! The shadow's state for one firing: when a notification to each receiver is due, and which program has sent one.
+//!
+//! "Theirs" means Alertmanager's, and "ours" means Carillon's.
 
 use std::sync::Arc;
 
@@ -12,11 +14,12 @@ use crate::{
     history::shadow::{Cause, Deliberate, Notices, SeenFiring, TIMER_MARGIN, Timing},
 };
 
-/// It has lists where [`SeenFiring`] has maps, which take several times the memory.
+/// One firing of an alert that the shadow follows. It is written to the record as a [`SeenFiring`], but uses lists in
+/// place of that type's maps, which take several times the memory.
 pub struct Firing {
     pub labels: Labels,
     pub fingerprint: Fingerprint,
-    /// As Alertmanager lists it.
+    /// The alert's `startsAt` as Alertmanager lists it.
     pub starts_at: Time,
     pub listed_at: Time,
     pub from: Time,
@@ -29,26 +32,26 @@ pub struct Firing {
     pub watches: Vec<Watch>,
 }
 
-/// A firing at one receiver.
+/// The state of a firing at one receiver.
 pub struct Watch {
     pub receiver: Arc<str>,
     pub paths: Vec<Path>,
-    /// The shortest and the longest [`flush_time`] of its routes.
+    /// The shortest [`flush_time`] of the routes to this receiver. `slowest` is the longest.
     quickest: TimeDelta,
     slowest: TimeDelta,
     timing: Timing,
     pub outlets: Vec<Outlet>,
 }
 
-/// A route of Alertmanager's configuration that the alert takes.
+/// A route of Alertmanager's configuration that the alert matches, with the alert's group on that route.
 pub struct Path {
     pub route: Arc<Route>,
     pub group: GroupId,
-    /// When a flush must have seen the alert, if it stays unmuted. `None` while it is muted.
+    /// The time by which a flush must have had the alert, if it stays unmuted. `None` while the alert is muted.
     pub flushed_by: Option<Time>,
 }
 
-/// A firing at one integration.
+/// The state of a firing at one integration: whether and when each of the two programs has notified it.
 #[derive(Default)]
 pub struct Outlet {
     pub name: String,
@@ -56,16 +59,17 @@ pub struct Outlet {
     pub ours: Side,
     pub cause: Option<Cause>,
     pub deliberate: Option<Deliberate>,
-    /// When Alertmanager first repeated its notification after the firing's end.
+    /// When Alertmanager first notified the firing again after it had ended.
     pub stale_repeat: Option<Time>,
 }
 
+/// What one of the two programs has sent to one integration about a firing.
 #[derive(Clone, Copy, Default)]
 pub struct Side {
     pub paged_at: Option<Time>,
-    /// The program may take this firing for one that it has notified.
+    /// Whether the program may take this firing for the continuation of an earlier one that it has already notified.
     pub continues: bool,
-    /// It may have told the receiver that the alert fires, and is not known to have taken that back.
+    /// Whether the program may have notified the alert as firing, and is not known to have notified it as resolved.
     pub is_open: bool,
 }
 
@@ -74,7 +78,7 @@ impl Side {
         Side { paged_at: None, continues, is_open: continues }
     }
 
-    /// Returns whether this is the first notification.
+    /// Records a notification at the time `at`, and returns whether it is the program's first for this firing.
     pub fn notify(&mut self, at: Time) -> bool {
         let is_first = self.paged_at.is_none();
         self.paged_at.get_or_insert(at);
@@ -93,7 +97,7 @@ fn find_or_add<T>(list: &mut Vec<T>, is_it: impl Fn(&T) -> bool, new: impl FnOnc
 }
 
 impl Firing {
-    /// `lag` is by how much the shadow may be behind.
+    /// Begins to follow a firing that was first seen at `now`. `lag` is how far the shadow may be behind Alertmanager.
     pub fn new(labels: &Labels, starts_at: Time, routing: &Routing, lag: TimeDelta, now: Time) -> Self {
         let mut firing = Firing {
             labels: labels.clone(),
@@ -113,7 +117,8 @@ impl Firing {
         firing
     }
 
-    /// Follows the configurations. A reload may reset any group, so each wait begins again.
+    /// Routes the alert by both configurations in `routing`. Each wait for a flush begins again, because a reload may
+    /// reset any group.
     pub fn route(&mut self, routing: &Routing) {
         for watch in &mut self.watches {
             watch.paths.clear();
@@ -146,7 +151,7 @@ impl Firing {
         find_or_add(&mut self.watches, |watch| watch.receiver == *receiver, new)
     }
 
-    /// Allows only `group_wait` on the paths whose group has its first flush to come.
+    /// Expects a flush after only `group_wait` on the routes whose group `is_new`, and so has not had its first flush.
     pub fn open_groups(&mut self, is_new: impl Fn(GroupId) -> bool) {
         for watch in &mut self.watches {
             for path in watch.paths.iter_mut().filter(|path| is_new(path.group)) {
@@ -156,11 +161,12 @@ impl Firing {
         }
     }
 
-    /// Notes where the end of the firing `before` may have gone unseen. With `is_held`, a group of ours still has it.
+    /// Marks the integrations at which a program may have missed the end of the alert's previous firing, `before`.
+    /// `is_held` says whether one of Carillon's groups still has that firing.
     pub fn follow_on(&mut self, before: &Firing, is_held: bool) {
         for old in &before.watches {
             let is_short_pause = before.may_be_in_group(old.slowest, self.from);
-            // Our copy may have outlasted the alert in an Alertmanager that was down.
+            // Carillon's copy may have fired for longer than the alert in an Alertmanager that was down.
             let was_just_listed = self.from - before.listed_at - before.lag <= old.slowest;
 
             for outlet in &old.outlets {
@@ -171,7 +177,7 @@ impl Firing {
         }
     }
 
-    /// For a firing whose past is not known: Carillon may have notified it.
+    /// Assumes that Carillon may already have notified this firing. This is for a firing whose beginning was not seen.
     pub fn doubt_past(&mut self, routing: &Routing) {
         for watch in &mut self.watches {
             for name in routing.our_integrations(&watch.receiver) {
@@ -186,7 +192,7 @@ impl Firing {
         self.until.is_none_or(|until| now - until - self.lag <= flush_time)
     }
 
-    /// Whether all its groups have been flushed since its end.
+    /// Whether the firing has ended, and all its groups must have been flushed since then.
     pub fn is_past(&self, now: Time) -> bool {
         !self.watches.iter().any(|watch| self.may_be_in_group(watch.slowest, now))
     }
@@ -197,7 +203,8 @@ impl Firing {
         self.until.get_or_insert(now);
     }
 
-    /// An alert is active if Alertmanager lists it, and neither as silenced nor as inhibited.
+    /// Updates whether the alert is active, and when its notifications are due. An alert is active if Alertmanager
+    /// lists it as neither silenced nor inhibited.
     pub fn set_active(&mut self, is_active: bool, routing: &Routing, now: Time) {
         self.has_changed |= is_active != self.active_since.is_some();
         if is_active {
@@ -213,7 +220,8 @@ impl Firing {
         }
     }
 
-    /// Its line, if it has changed and somebody has paged.
+    /// Returns the firing's line for the record, if it has changed since the last call and either program has notified
+    /// it.
     pub fn take_change(&mut self) -> Option<SeenFiring> {
         if !std::mem::take(&mut self.has_changed) {
             return None;

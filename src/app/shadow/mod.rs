@@ -1,9 +1,11 @@
-//! `--shadow.of`: a node beside an Alertmanager that only reads (docs/shadow.md).
+//! Runs a *shadow* (`--shadow.of`): a node that copies an Alertmanager's alerts and silences, sends nothing, and
+//! records whether it would have sent the same notifications (docs/shadow.md).
 //!
-//! It is an ordinary [`Node`] without a cluster, on a [`Machine`] whose integrations cannot send (`notifier`). The
-//! `reader` asks a [`Source`], which outside the simulation is `remote` with its `cluster_port`. `copy` feeds the node
-//! with the alerts and silences. The `tracker` notes who has notified each `firing`, when that was due by the
-//! `routing`, and the `cause` if Carillon has not. Without a notification log, `rough` counts notifications.
+//! A shadow is an ordinary [`Node`] without a cluster, on a [`Machine`] whose integrations cannot send (`notifier`).
+//! The `reader` polls a [`Source`], and each poll is called a *reading*. Outside the simulation, the source is
+//! `remote`, which gets the notification log through `cluster_port`. `copy` feeds the alerts and silences to the node.
+//! The `tracker` records which program has notified each `firing`, when that was due by the `routing`, and the `cause`
+//! if Carillon has not. If the notification log cannot be read, `rough` only counts notifications.
 
 mod cause;
 mod cluster_port;
@@ -37,12 +39,13 @@ use crate::{
     net::web_file::WebFile,
 };
 
-/// All data of a shadow is in this folder of `--storage.path`, where no real node looks for a notification log.
+/// The folder in `--storage.path` that has all data of a shadow. A real node never looks for a notification log there.
 const DIRECTORY: &str = "shadow";
-/// An answer may take this part of the alerts' budget, since it is in memory in several forms beside the alerts.
+/// The size limit of a response from Alertmanager is the alerts' memory budget divided by this number. A response is in
+/// memory in several forms, in addition to the alerts.
 const ANSWER_SHARE: usize = 4;
 const ANSWER_BYTES_MIN: usize = 4 << 20;
-/// The part of the budget that stands for each pair of a firing and a receiver that is followed.
+/// The bytes of the alerts' memory budget per pair of a firing and a receiver that the shadow may follow.
 const BUDGET_PER_WATCH: usize = 4 << 10;
 
 pub struct Shadow {
@@ -51,7 +54,7 @@ pub struct Shadow {
     lacks_login: bool,
 }
 
-/// `None` on a real node.
+/// Returns the shadow's record of firings, or `None` if this node is not a shadow.
 pub(super) fn log(opened: &Opened) -> Option<Arc<ShadowLog>> {
     let options = &opened.env.options;
     Some(Arc::new(ShadowLog {
@@ -63,7 +66,8 @@ pub(super) fn log(opened: &Opened) -> Option<Arc<ShadowLog>> {
 }
 
 impl Shadow {
-    /// Takes all outputs from the machine.
+    /// Returns a shadow that reads `source`, and changes `machine` so that it cannot send notifications, traces or
+    /// events.
     pub fn new(source: Box<dyn Source>, machine: &mut Machine) -> Self {
         let load = Arc::clone(&machine.config);
         machine.config = Arc::new(move |path, options| {
@@ -75,7 +79,8 @@ impl Shadow {
         Shadow { source, notes, lacks_login: false }
     }
 
-    /// Makes a shadow if the flags ask for one, and if its Alertmanager answers or has done so before.
+    /// Returns a shadow if `--shadow.of` is set, and moves the storage path in `options` to the shadow's folder. Fails
+    /// if Alertmanager does not answer, unless it has answered in an earlier run and may only be down.
     pub(super) async fn prepare(options: &mut Options, machine: &mut Machine) -> Result<Option<Self>, ShadowError> {
         let path = options.storage_path.join(DIRECTORY);
         let Some(flags) = &options.shadow else {
@@ -107,7 +112,7 @@ impl Shadow {
         Ok(Some(Shadow { lacks_login, ..Shadow::new(Box::new(remote), machine) }))
     }
 
-    /// Reads until the result is dropped.
+    /// Starts the task that polls Alertmanager for `node`. Dropping the result stops the task.
     #[must_use]
     pub fn start(self, node: &Node) -> JoinSet<()> {
         let mut task = JoinSet::new();
@@ -125,7 +130,8 @@ impl Shadow {
     }
 }
 
-/// A proxy may answer anything for an Alertmanager that is down, but hardly that the password is wrong.
+/// Whether `error` may only mean that Alertmanager is down, given that the shadow at `path` has read `url` before. A
+/// proxy may answer anything for a server that is down, but hardly that the password is wrong.
 fn may_be_outage(error: &ShadowError, path: &Path, url: &str) -> bool {
     let is_denied = matches!(error.of_request(), Some(RequestError::Denied { .. }));
     !is_denied && Untouched::new(path).is_ok_and(|disk| ShadowLog::has_read(&disk, url))

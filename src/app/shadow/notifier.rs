@@ -1,4 +1,4 @@
-//! A shadow's integrations. Each builds its message in a dry run, and drops it.
+//! The notifiers of a shadow. Each builds its message in a dry run, records that, and sends nothing.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -17,13 +17,13 @@ use crate::{
 
 const FAULT_CHARS_MAX: usize = 500;
 
-/// What the integrations leave for the next reading.
+/// What the shadow's notifiers have recorded, for the reader task to pick up at its next reading.
 #[derive(Default)]
 pub struct Notes {
     pub tracker: Mutex<Tracker>,
-    /// By receiver and integration.
+    /// The messages in which a template failed, by receiver and integration.
     pub fallbacks: Mutex<BTreeMap<(Arc<str>, String), Fallback>>,
-    /// The notifications of each kind of integration.
+    /// The number of notifications since the last reading, by type of integration.
     pub sent: Mutex<BTreeMap<&'static str, u64>>,
 }
 
@@ -36,7 +36,7 @@ struct Dropping {
 pub fn dropping(notes: Arc<Notes>) -> Notifiers {
     Arc::new(move |receiver, config, context| {
         let dropping = Dropping { config: config.clone(), context: context.clone(), notes: Arc::clone(&notes) };
-        // Certificates may exist only on the real server.
+        // A failure is only logged, because certificates may exist only on the real server.
         if let Err(error) = dropping.build(&DryRun::offline()) {
             tracing::warn!(component = "shadow", receiver, integration = config.kind, err = %error, "its notifications are counted, but their messages are not built");
         }
@@ -87,7 +87,7 @@ impl Dropping {
 impl Notifier for Dropping {
     fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
         Box::pin(async move {
-            // A dry run ends with an error. One that comes before the request is a real one.
+            // A dry run always ends with an error. Only an error from before the request is a real failure.
             let dry_run = DryRun::offline();
             if let Ok(notifier) = self.build(&dry_run)
                 && let Err(error) = notifier.notify(notification).await

@@ -1,4 +1,5 @@
-//! The shadow's task: reads, copies, follows the firings, and writes the record.
+//! The shadow's main task. At each *reading* it polls Alertmanager, copies its state, updates the followed firings, and
+//! writes the record.
 
 use std::{sync::Arc, time::Duration};
 
@@ -27,11 +28,12 @@ use crate::{
 const PAUSE_MIN: Duration = Duration::from_secs(2);
 const PAUSE_AFTER_ERRORS: Duration = Duration::from_secs(10);
 const PAUSE_MAX: Duration = Duration::from_secs(120);
-/// The pause is so many times as long as Alertmanager took to answer.
+/// The pause between two readings, as a multiple of the time that Alertmanager took to answer.
 const PAUSE_FACTOR: u32 = 40;
-/// A reading that is late by this and a whole pause ends a stall.
+/// A reading counts as stalled if it is late by more than one whole pause plus this time.
 const STALL_MIN: Duration = Duration::from_secs(5);
-/// How often an unchanged reading is written. A gap of a killed shadow begins at the last one.
+/// How often a reading is written although nothing has changed. If the shadow is killed, the gap in its record begins
+/// at the last written reading.
 const WRITE_INTERVAL: TimeDelta = TimeDelta::seconds(10);
 const FIRINGS_PER_WRITE: usize = 500;
 
@@ -45,10 +47,10 @@ pub struct Reader {
     routing: Option<Arc<Routing>>,
     counters: Option<Counters>,
     pause: Duration,
-    /// The end of the last attempt, and how long Alertmanager took for the last reading.
+    /// When the last attempt to read ended. `took` is how long Alertmanager needed for the last successful one.
     read_at: Option<Time>,
     took: Duration,
-    /// The last reading in the record.
+    /// The last reading that was written to the record.
     written: Option<Reading>,
     unwritten: Vec<Line>,
 }
@@ -97,7 +99,8 @@ impl Reader {
         }
     }
 
-    /// It goes by the wall clock, because the other one stands still while a machine is suspended.
+    /// Records a gap if the reading at `now` is much too late. This uses the wall clock, because the monotonic clock
+    /// stands still while a machine is suspended.
     fn note_stall(&mut self, now: Time) {
         let is_late = self.read_at.is_some_and(|last| now - last > delta(2 * self.pause + STALL_MIN));
         if is_late && !self.is_in_gap() {
@@ -121,13 +124,13 @@ impl Reader {
         let api = Arc::clone(&self.api);
         let nflog = Arc::clone(&self.nflog);
         let routing = self.routing(&state, now);
-        // An alert may have begun a whole pause before it is seen, and Alertmanager's log is read as late.
+        // An alert may have begun a whole pause before it is seen, and Alertmanager's log is read with the same delay.
         let lag = delta(2 * self.pause);
         let follows_gap = self.is_in_gap() || self.read_at.is_some_and(|last| now - last > lag);
         let round =
             Round { api: &api, nflog: &nflog, routing: &routing, now, lag, follows_gap, watches_max: self.watches_max };
 
-        // One slow answer must not blind the shadow for minutes.
+        // Use the faster of the last two readings, so that one slow answer does not pause the shadow for minutes.
         self.pause = (state.took.min(self.took) * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX);
         self.took = state.took;
 
@@ -145,7 +148,8 @@ impl Reader {
         if tracker.is_full { Err(Trouble::Storm) } else { copied }
     }
 
-    /// The current configurations.
+    /// Returns the [`Routing`] for both current configurations. If either has changed, rebuilds it and reroutes the
+    /// firings.
     fn routing(&mut self, state: &State, now: Time) -> Arc<Routing> {
         let ours = Arc::clone(&self.api.config.load().config);
         if let Some(known) = &self.routing
@@ -172,7 +176,7 @@ impl Reader {
         self.counters = counters;
     }
 
-    /// Tells the pages and the metrics.
+    /// Publishes `trouble` in the status that the web UI shows, and counts it in the metrics if a limit caused it.
     fn show(&self, trouble: Option<&Trouble>) {
         if trouble.is_some_and(Trouble::is_limit) {
             self.api.metrics.limit_reached_total.with_label_values(&["shadow"]).inc();
@@ -183,7 +187,8 @@ impl Reader {
         standing.is_out_of_date = matches!(trouble, Some(Trouble::Unreachable(_)));
     }
 
-    /// Writes the reading and all that has changed, unless there is no news.
+    /// Writes the reading and all changes to the record. Writes nothing if nothing has changed and the last reading was
+    /// written less than [`WRITE_INTERVAL`] ago.
     fn record(&mut self, trouble: Option<&Trouble>, now: Time) {
         let begins_gap = trouble.is_some() && !self.is_in_gap();
         let reading = Reading {

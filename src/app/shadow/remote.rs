@@ -1,4 +1,4 @@
-//! An Alertmanager on the network. Its API is only read, by GET.
+//! The [`Source`] that reads a real Alertmanager over the network. It sends only GET requests to the API.
 
 use std::{sync::Arc, time::Duration};
 
@@ -20,14 +20,15 @@ use crate::{
     net::http_client::{Client, ClientOptions, DialMetrics, ProxyEnvironment, Request},
 };
 
-/// A path, and the time for its answer.
+/// A path of Alertmanager's HTTP server, and the timeout for a request to it.
 type Resource = (&'static str, Duration);
 
 const STATUS: Resource = ("api/v2/status", Duration::from_secs(10));
 const SILENCES: Resource = ("api/v2/silences", Duration::from_secs(60));
 const ALERTS: Resource = ("api/v2/alerts", Duration::from_secs(60));
 const METRICS: Resource = ("metrics", Duration::from_secs(2));
-/// A configuration takes many times its length while it is parsed, so only this part of an answer's limit is.
+/// Alertmanager's configuration is parsed only if it is no longer than a response's size limit divided by this number.
+/// Parsing takes many times the text's length in memory.
 const CONFIG_SHARE: usize = 8;
 
 #[derive(Deserialize)]
@@ -53,7 +54,7 @@ pub struct Remote {
     client: Client,
     clock: Clock,
     cluster_port: ClusterPort,
-    /// The limit of each answer.
+    /// The maximum size of each response in bytes.
     bytes_max: usize,
     pub has_credentials: bool,
 }
@@ -89,12 +90,13 @@ impl Remote {
         })
     }
 
-    /// Whether an Alertmanager answers.
+    /// Checks that an Alertmanager answers at the URL, by requesting its status.
     pub async fn check(&self) -> Result<(), ShadowError> {
         self.json::<Status>(STATUS, &mut Duration::default()).await.map(drop)
     }
 
-    /// The log comes before the alerts, so that it names no alert that is newer than the list.
+    /// Reads Alertmanager's whole state. The notification log is read before the alerts, so that it names no alert that
+    /// is newer than the list of alerts.
     async fn read_all(&mut self) -> Result<State, ShadowError> {
         let status: Status = self.json(STATUS, &mut Duration::default()).await?;
         let peers = status.cluster.peers.unwrap_or_default();
@@ -105,7 +107,7 @@ impl Remote {
         let alerts = self.json(ALERTS, &mut took).await?;
         let counters = if log.is_err() { self.counters(&mut took).await } else { None };
 
-        // The lists may be those of a process that has started meanwhile.
+        // Read the status again, since the lists may come from a process that has started meanwhile.
         let after: Status = self.json(STATUS, &mut took).await?;
         let started_at = status.uptime.max(after.uptime);
         let config = after.config.map(|it| it.original).filter(|text| text.len() <= self.bytes_max / CONFIG_SHARE);
@@ -113,7 +115,8 @@ impl Remote {
         Ok(State { started_at, has_peers, config: config.unwrap_or_default(), alerts, silences, log, counters, took })
     }
 
-    /// A proxy may hide the metrics.
+    /// Reads the notification counters from Alertmanager's metrics. Returns `None` on failure, since a proxy may hide
+    /// them.
     async fn counters(&self, took: &mut Duration) -> Option<Counters> {
         let body = self.get(METRICS, took).await.ok()?;
         Counters::parse(&String::from_utf8_lossy(&body))

@@ -1,4 +1,5 @@
-//! Without a notification log: counts the notifications of both programs over the same time.
+//! The rough comparison, for when Alertmanager's notification log cannot be read: it only counts the notifications of
+//! both programs over the same time.
 
 use std::collections::BTreeMap;
 
@@ -7,19 +8,19 @@ use crate::{
     history::shadow::{Counts, Sent},
 };
 
-/// More kinds of integrations than Alertmanager has.
+/// The maximum number of integration types that are read from the metrics. Alertmanager has fewer.
 const KINDS_MAX: usize = 64;
 
-/// What Alertmanager's metrics say.
+/// The values of `alertmanager_notifications_total` in an Alertmanager's metrics, by type of integration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// The time of its start, which tells one process from another.
+    /// The value of `process_start_time_seconds`, which distinguishes one Alertmanager process from another.
     process: String,
     by_kind: BTreeMap<String, u64>,
 }
 
 impl Counters {
-    /// `None` if the text has no count of notifications.
+    /// Parses the text of Alertmanager's `/metrics`. Returns `None` if it has no counter of notifications.
     #[must_use]
     pub fn parse(metrics: &str) -> Option<Self> {
         let mut counters = Counters::default();
@@ -44,8 +45,11 @@ fn series(line: &str) -> Option<(&str, u64)> {
     Some((kind, count as u64))
 }
 
-/// The line for the time between two readings, in which Carillon has sent `ours`. Across two processes, nothing is
-/// known of Alertmanager, and so nothing is counted.
+/// Returns the record's line for the time between the readings `before` and `now`, in which Carillon has sent `ours`.
+/// Without `before`, the line is empty and only marks the start of the counting.
+///
+/// Returns `None` if neither program has notified, or if the readings come from different processes, whose counters
+/// cannot be compared.
 pub fn counts(before: Option<&Counters>, now: &Counters, ours: BTreeMap<&str, u64>, at: Time) -> Option<Counts> {
     let mut by_kind = BTreeMap::<String, Sent>::new();
     let Some(before) = before else { return Some(Counts { at, by_kind }) };

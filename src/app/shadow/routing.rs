@@ -1,4 +1,6 @@
-//! The configurations of both programs, as far as they decide who is paged, and when.
+//! The parts of both programs' configurations that decide which receiver is notified, and when.
+//!
+//! "Theirs" means Alertmanager's, and "ours" means Carillon's.
 
 use std::{collections::BTreeSet, path::Path, sync::Arc};
 
@@ -18,27 +20,28 @@ use crate::{
     pipeline::Router,
 };
 
-/// The keys of Alertmanager's file that are read as they are. The others have masked secrets, and vary with its
-/// release.
+/// The top-level keys of Alertmanager's configuration that are parsed unchanged. The other sections have masked
+/// secrets, and vary with Alertmanager's release.
 const KEYS: [&str; 4] = ["route", "inhibit_rules", "time_intervals", "mute_time_intervals"];
 
-/// The receiver and the name of each integration.
+/// A set of integrations, each as the receiver's name and a name such as `webhook[0]`.
 type Integrations = BTreeSet<(String, String)>;
 
-/// Names a group in both programs.
+/// A hash of route, receiver and group labels, which identifies the same group in both programs.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct GroupId(u64);
 
 pub struct Routing {
     pub ours: Arc<Config>,
-    /// Ours, if Alertmanager's cannot be read.
+    /// Alertmanager's configuration, or Carillon's if Alertmanager's cannot be read.
     pub theirs: Arc<Config>,
     pub our_router: Router,
     pub their_router: Router,
     pub likeness: Likeness,
     their_text: Arc<str>,
     their_integrations: Integrations,
-    /// The keys of our routes below a `group_by: []`, which Alertmanager's status shows as if it were inherited.
+    /// The keys of Carillon's routes at or below a `group_by: []`. Alertmanager's status omits an empty `group_by`, so
+    /// that such a route seems to inherit its parent's.
     ungrouped: BTreeSet<Arc<str>>,
 }
 
@@ -85,7 +88,7 @@ impl Routing {
         self.their_integrations.contains(&(receiver.to_owned(), integration.to_owned()))
     }
 
-    /// Whether Alertmanager is known to have this inhibition rule too.
+    /// Whether Alertmanager is known to have the inhibition `rule` too.
     pub fn they_share(&self, rule: &InhibitRule) -> bool {
         self.likeness != Likeness::Unreadable && self.theirs.inhibit_rules.iter().any(|it| terms(it) == terms(rule))
     }
@@ -125,7 +128,7 @@ impl Routing {
     }
 }
 
-/// What decides which alerts a rule inhibits.
+/// Returns the parts of `rule` that decide which alerts it inhibits.
 fn terms(rule: &InhibitRule) -> (&Matchers, &Matchers, &[String]) {
     (&rule.source, &rule.target, &rule.equal)
 }
@@ -134,7 +137,7 @@ pub fn integration_name(kind: &str, index: impl std::fmt::Display) -> String {
     format!("{kind}[{index}]")
 }
 
-/// The longest time in which a group is not flushed.
+/// Returns the longest time that an alert on `route` may wait for a flush.
 pub fn flush_time(route: &Route) -> TimeDelta {
     delta(route.group_wait.max(route.group_interval))
 }
@@ -154,7 +157,8 @@ fn ungrouped(route: &Route) -> BTreeSet<Arc<str>> {
     route.all_routes().into_iter().filter(|below| !is_grouped(below)).map(|below| Arc::clone(&below.key)).collect()
 }
 
-/// Reads the configuration in Alertmanager's status. Its receivers keep only their names.
+/// Parses the configuration `text` from Alertmanager's status. The receivers keep only their names, and their
+/// integrations are returned separately. Returns `None` if the text cannot be parsed.
 fn read(text: &str, mode: ParseMode) -> Option<(Arc<Config>, Integrations)> {
     let mut file: Map<String, Value> = yaml::from_str(text).ok()?;
 

@@ -1,4 +1,4 @@
-//! What a shadow reads of an Alertmanager.
+//! The data that a shadow reads from an Alertmanager, and the trait through which it reads them.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -14,24 +14,24 @@ use crate::{
     state::nflog::{self, LogKey},
 };
 
-/// An Alertmanager, or the simulation's model of one.
+/// An Alertmanager that a shadow can read: a real one, or the simulation's model of one.
 pub trait Source: Send {
     fn read(&mut self) -> BoxFuture<'_, Result<State, ShadowError>>;
 }
 
-/// Alertmanager at one moment.
+/// Alertmanager's state as one reading found it.
 #[derive(Clone)]
 pub struct State {
-    /// It tells one process from the next.
+    /// When the Alertmanager process started. A change shows that it has restarted.
     pub started_at: Time,
-    /// Its cluster has other members.
+    /// Whether Alertmanager's cluster has other members.
     pub has_peers: bool,
-    /// The configuration as its status shows it. Empty if it is not known.
+    /// The text of the configuration in Alertmanager's status. Empty if it is not known.
     pub config: Arc<str>,
     pub alerts: Vec<ListedAlert>,
     pub silences: Vec<ListedSilence>,
     pub log: Result<Log, LogError>,
-    /// Read only in place of the log.
+    /// The notification counters from Alertmanager's metrics. They are read only if `log` could not be.
     pub counters: Option<Counters>,
     /// The time that Alertmanager spent on its answers.
     pub took: Duration,
@@ -39,11 +39,11 @@ pub struct State {
 
 pub type Log = BTreeMap<LogKey, Logged>;
 
-/// The last notification of one group and integration.
+/// An entry of Alertmanager's notification log: the last notification of one group to one integration.
 #[derive(Clone)]
 pub struct Logged {
     pub at: Time,
-    /// The hashes of its firing alerts, sorted.
+    /// The hashes of the notification's firing alerts, sorted.
     pub(super) firing: Vec<u64>,
 }
 
@@ -104,7 +104,7 @@ impl Logged {
     }
 }
 
-/// The notification log in a member's state.
+/// Extracts the notification log from the `state` that a cluster member sent in a push/pull.
 #[must_use]
 pub fn log_of(state: &FullState) -> Log {
     let parts = state.parts.iter().filter(|part| part.key == "nfl");

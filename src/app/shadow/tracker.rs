@@ -1,4 +1,4 @@
-//! Follows each firing, and notes when each program first notifies it.
+//! Follows each firing that Alertmanager lists, and records when Alertmanager and Carillon each first notify it.
 
 use std::{
     cell::LazyCell,
@@ -22,24 +22,25 @@ use crate::{
     web::api::Api,
 };
 
-/// How long after its flush a slow delivery may appear in Alertmanager's log.
+/// The maximum time after its flush at which a slow notification is expected to appear in Alertmanager's log.
 const DELIVERY_MAX: TimeDelta = TimeDelta::minutes(1);
-/// With a longer lag, a firing of one of Prometheus's usual intervals may fit between two readings.
+/// The maximum lag at which the shadow is assumed to see every firing. With a longer lag, a firing that lasts for one
+/// of Prometheus's usual evaluation intervals may fit between two readings.
 const CLOSE_LAG_MAX: TimeDelta = TimeDelta::seconds(20);
-/// A flush that is nearer may come before the reading is copied.
+/// The time allowed for copying a reading into the node. A flush that is due sooner may miss the reading's new alerts.
 const COPY_TIME: TimeDelta = TimeDelta::seconds(1);
 
-/// The circumstances of one reading.
+/// The context in which one reading of Alertmanager is processed.
 pub struct Round<'a> {
     pub api: &'a Api,
     pub nflog: &'a Nflog,
     pub routing: &'a Routing,
     pub now: Time,
-    /// By how much the shadow may be behind.
+    /// How far the shadow may be behind Alertmanager.
     pub lag: TimeDelta,
-    /// It follows a gap or a brief stall, so flushes may be overdue.
+    /// Whether this reading follows a gap in the readings or a brief stall, so that flushes may be overdue.
     pub follows_gap: bool,
-    /// How many pairs of a firing and a receiver may be followed.
+    /// The maximum number of pairs of a firing and a receiver that the shadow follows.
     pub watches_max: usize,
 }
 
@@ -47,25 +48,26 @@ pub struct Round<'a> {
 pub struct Tracker {
     /// The last firing of each alert.
     firings: BTreeMap<AlertHash, Firing>,
-    /// Earlier ones that may not be written yet.
+    /// Earlier firings that a new one has replaced in `firings`, and whose last change may not be written yet.
     replaced: Vec<Firing>,
-    /// Alertmanager's log at the last reading.
+    /// Alertmanager's notification log at the last reading.
     log: Option<Log>,
-    /// The first reading.
+    /// The time of the first reading.
     began_at: Option<Time>,
-    /// The alerts that the log had as firing at that time.
+    /// The hashes of the alerts that Alertmanager's notification log had as firing at the first reading.
     notified_before: BTreeSet<u64>,
     reloaded_at: Option<Time>,
     watched: Option<Watched>,
-    /// The last reading had firings for which there was no room.
+    /// Whether the last reading had firings that could not be followed because of [`Round::watches_max`].
     pub is_full: bool,
 }
 
-/// The time in which one member of a cluster has been read so closely that hardly a firing can have gone unseen.
+/// An unbroken period in which one Alertmanager process with peers has been read so often that hardly a firing can have
+/// been missed.
 #[derive(Clone, Copy)]
 struct Watched {
     since: Time,
-    /// The start of its process.
+    /// The start time of that Alertmanager process.
     started_at: Time,
 }
 
@@ -74,12 +76,14 @@ impl Round<'_> {
         self.api.alerts.get(firing.fingerprint).is_some_and(|entry| self.api.dispatcher.holds(&entry))
     }
 
-    /// Whether our log has had the alert as firing since before a restart or a reload, which may have taken its end.
+    /// Whether Carillon's log entry for `key` has had `alert` as firing since before `reset_at`, the time of the last
+    /// restart or reload. Carillon may have missed the alert's end then.
     fn is_left_open(&self, key: &LogKey, alert: AlertHash, reset_at: Option<Time>) -> bool {
         self.nflog.peek(key).is_some_and(|ours| Some(ours.notified_at) < reset_at && ours.has_as_firing(alert))
     }
 
-    /// Our groups in which a new alert misses the first flush.
+    /// Returns Carillon's groups whose first flush is over or imminent, so that a new alert has to wait for a later
+    /// one.
     fn running_groups(&self) -> BTreeSet<GroupId> {
         let groups = self.api.dispatcher.group_snapshots(self.now).into_iter();
         let running = groups.filter(|group| group.has_flushed || group.next_flush - self.now < COPY_TIME);
@@ -88,7 +92,7 @@ impl Round<'_> {
 }
 
 impl Tracker {
-    /// One of the configurations has changed.
+    /// Routes all firings again, after either program's configuration has changed.
     pub fn reroute(&mut self, routing: &Routing, now: Time) {
         self.reloaded_at = Some(now);
         for firing in self.firings.values_mut() {
@@ -96,7 +100,8 @@ impl Tracker {
         }
     }
 
-    /// Notes the listed alerts. This comes before they are copied, since the node may notify them at once.
+    /// Updates the firings from the alerts in `state`, and begins to follow new ones. Call this before the alerts are
+    /// copied, since the node may notify them at once.
     pub fn note_listed(&mut self, state: &State, round: &Round<'_>) {
         if self.began_at.is_none() {
             self.begin(state, round);
@@ -126,7 +131,8 @@ impl Tracker {
         self.watched = is_close.then(|| unbroken.unwrap_or(Watched { since: round.now, started_at: state.started_at }));
     }
 
-    /// Takes stock of what has fired before the first reading.
+    /// Handles the first reading: remembers what Alertmanager had already notified, and follows the alerts that are
+    /// stored from the shadow's previous run as old firings.
     fn begin(&mut self, state: &State, round: &Round<'_>) {
         self.began_at = Some(round.now);
         let entries = state.log.iter().flat_map(Log::values);
@@ -179,7 +185,7 @@ impl Tracker {
         }
     }
 
-    /// The groups that may exist under Alertmanager's configuration, whatever the phase of their flushes.
+    /// Returns the groups that may currently exist under Alertmanager's configuration, whenever their flushes happen.
     fn occupied_groups(&self, now: Time) -> BTreeSet<GroupId> {
         let mut groups = BTreeSet::new();
         for firing in self.firings.values() {
@@ -190,14 +196,16 @@ impl Tracker {
         groups
     }
 
-    /// An Alertmanager that has restarted lists an old alert only after its next post.
+    /// Whether the firing of `alert` began before the shadow's first reading. Such a firing may appear later, because a
+    /// restarted Alertmanager lists an old alert only after its next post.
     fn is_from_before(&mut self, hash: AlertHash, alert: &ListedAlert, now: Time) -> bool {
         let began_at = self.began_at.unwrap_or(now);
         let was_notified = self.notified_before.remove(&hash.0);
         began_at == now || (was_notified && alert.starts_at < began_at)
     }
 
-    /// Ends the firings whose copies have ended. A copy outlasts a restart of Alertmanager.
+    /// Ends the firings that Alertmanager no longer lists and whose copies were resolved. A firing whose copy is kept,
+    /// as after a restart of Alertmanager, only becomes inactive.
     pub fn note_vanished(&mut self, round: &Round<'_>) {
         let Round { api, routing, now, .. } = *round;
 
@@ -214,7 +222,8 @@ impl Tracker {
         }
     }
 
-    /// Notes where Carillon has just notified an alert that is acknowledged, which Alertmanager takes for silenced.
+    /// Records a deliberate difference wherever Carillon has just notified an acknowledged alert. Alertmanager treats
+    /// the acknowledgement as an ordinary silence.
     pub fn note_acknowledged(&mut self, round: &Round<'_>) {
         let is_muted = |firing: &Firing| firing.until.is_none() && firing.active_since.is_none();
 
@@ -228,12 +237,12 @@ impl Tracker {
         }
     }
 
-    /// Notes what Alertmanager has notified since the last reading. Returns the lines for firings that are not
-    /// followed.
+    /// Records the notifications that are new in Alertmanager's `log` since the last reading. Returns lines for the
+    /// record about the notified firings that the shadow does not follow.
     pub fn note_log(&mut self, log: Log, round: &Round<'_>) -> Vec<Line> {
         let before = self.log.take();
         let mut unseen = Vec::new();
-        // The integrations of a receiver notify the same firings.
+        // All integrations of a receiver notify the same firings, so each firing is counted once per receiver.
         let mut counted = BTreeSet::new();
 
         for (key, entry) in &log {
@@ -258,7 +267,8 @@ impl Tracker {
         unseen
     }
 
-    /// Returns the alerts whose notified firing is not followed.
+    /// Records the notification in Alertmanager's log `entry`, whose previous version is `last`. Returns the hashes of
+    /// the alerts whose notified firing the shadow does not follow.
     fn note_entry(
         &mut self,
         key: &LogKey,
@@ -316,7 +326,7 @@ impl Tracker {
         strangers
     }
 
-    /// Carillon would have sent this.
+    /// Records that Carillon would have sent the notification `sent` to the integration in `key`.
     pub fn note_own(&mut self, sent: &Notification, key: &LogKey) {
         let integration = integration_name(&key.integration, key.index);
         let their_entry = self.log.as_ref().and_then(|log| log.get(key));
@@ -342,7 +352,7 @@ impl Tracker {
         }
     }
 
-    /// Carillon could not build this message.
+    /// Records that Carillon could not build the message for the notification `unsent` to `integration`.
     pub fn note_unbuilt(&mut self, unsent: &Notification, integration: &str) {
         for alert in unsent.alerts.iter().filter(|alert| !alert.resolved_at(unsent.now)) {
             let Some(firing) = self.firings.get_mut(&AlertHash::of(&alert.labels)) else { continue };
@@ -356,18 +366,20 @@ impl Tracker {
         }
     }
 
-    /// Whether all these alerts fired before the shadow started.
+    /// Whether all alerts in `sent` were already firing before the shadow started.
     pub fn are_old(&self, sent: &Notification) -> bool {
         sent.alerts.iter().all(|alert| self.firings.get(&AlertHash::of(&alert.labels)).is_some_and(|it| it.is_old))
     }
 
-    /// Up to `count` of the firings that have to be written.
+    /// Returns up to `count` of the firings that have changed and must be written to the record, and marks them as
+    /// written.
     pub fn take_changes(&mut self, count: usize) -> Vec<SeenFiring> {
         let all = self.replaced.iter_mut().chain(self.firings.values_mut());
         all.filter_map(Firing::take_change).take(count).collect()
     }
 
-    /// Forgets the written firings that neither program can still notify, or take for the next one.
+    /// Forgets the ended firings that are written, and that neither program can still notify or confuse with a new
+    /// firing.
     pub fn forget(&mut self, round: &Round<'_>) {
         let long_ago = round.now - DELIVERY_MAX;
         self.replaced.retain(|firing| firing.has_changed);
@@ -375,14 +387,17 @@ impl Tracker {
     }
 }
 
-/// A member of a cluster sends what it has flushed only after waiting for those before it, so it may say "firing" after
-/// the end. That explains an entry only if it came soon, and if no other firing can have gone unseen meanwhile.
+/// Whether `entry`, which has `firing` as firing after its end, may be a delayed notification instead of a new firing.
+///
+/// A cluster member sends what it has flushed only after waiting for its turn, so it may say "firing" after the end.
+/// That explains an entry only if it came soon, and if the shadow cannot have missed another firing meanwhile.
 fn may_be_stale(firing: &Firing, entry: &Logged, watched: Watched) -> bool {
     let is_soon = firing.until.is_some_and(|until| entry.at - until <= DELIVERY_MAX);
     is_soon && watched.since <= firing.listed_at
 }
 
-/// A start after the last reading shows that the alert has ended and fired again in between.
+/// Whether the listed `alert` still belongs to `firing`. A `startsAt` after the last reading shows that the alert has
+/// ended and fired again in between.
 fn goes_on(firing: &Firing, alert: &ListedAlert) -> bool {
     let has_new_start = alert.starts_at > firing.starts_at && alert.starts_at > firing.listed_at;
     firing.until.is_none() && !has_new_start
