@@ -1,8 +1,8 @@
-//! What a node knows and shares with its peers: alerts ([`alert_store`]), silences ([`silence`]), and what each
-//! receiver was notified of ([`nflog`]).
+//! The state that a node keeps and shares with its peers: alerts ([`alert_store`]), silences ([`silence`]), and the
+//! notification log ([`nflog`]).
 //!
-//! Local changes leave through the [`outbox`]. [`replication`] merges the peers' records, and keeps alerts on disk.
-//! Nothing here decides whether to notify.
+//! Local changes go to the peers through the [`outbox`]. [`replication`] merges the peers' records, and keeps alerts on
+//! disk. Nothing here decides whether to notify.
 
 pub mod alert_store;
 pub mod nflog;

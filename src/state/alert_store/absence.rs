@@ -1,4 +1,4 @@
-//! Keeps track of the posts that reach this node, from which follows its [`Absence`].
+//! Tracks when posts reach this node, to derive its [`PostGaps`], and computes grace periods.
 
 use chrono::TimeDelta;
 use tokio::time::Instant;
@@ -11,12 +11,13 @@ use crate::{
     },
 };
 
-/// When a grace period ends that begins at `from`. Senders post four times per lifetime, so half a lifetime without a
-/// post means that the alert is over.
+/// Returns the end of a grace period for `alert` that begins at `from`. It lasts half of the alert's lifetime, the time
+/// from a post to its end. Prometheus posts four times per lifetime, so an alert without a post by then is over.
 pub(super) fn grace_until(alert: &Alert, from: Time) -> Time {
     let Some(end) = alert.ends_at else { return from + GRACE_MAX };
 
-    // An event is not posted again. It waits only for a script that retries its resolution, and pages before it ends.
+    // A one-time event is not posted again. It waits only for a script that retries its resolution, and has to be
+    // notified before it ends.
     if alert.is_event() && end > from {
         return from + GRACE_MIN.min((end - from) / 2);
     }
@@ -25,13 +26,13 @@ pub(super) fn grace_until(alert: &Alert, from: Time) -> Time {
     from + (life / 2).clamp(GRACE_MIN, GRACE_MAX)
 }
 
-/// When this node has heard from senders.
+/// Tracks when posts reached this node, and what else decides whether it may have missed some.
 #[derive(Debug)]
 pub(super) struct Hearing {
     started_at: Time,
     holds_until: Instant,
     last_post: Option<Time>,
-    /// When a post last came for an alert whose post before had gone to a peer.
+    /// When a post last arrived for an alert whose previous post had gone only to a peer, as behind a load balancer.
     balanced_at: Option<Instant>,
     pub clock_lead: TimeDelta,
     pub may_be_copy: bool,
@@ -54,7 +55,7 @@ impl Hearing {
         self.may_be_copy = false;
     }
 
-    /// A post has come for an alert whose post before, at `missed`, went to a peer.
+    /// Records that a post has arrived for an alert whose previous post, at `missed`, went only to a peer.
     pub fn note_missed(&mut self, missed: Time, clock: &Clock) {
         if missed > self.started_at {
             self.balanced_at = Some(clock.monotonic());

@@ -1,6 +1,6 @@
-//! `--alerts.max-memory`: what alerts and their groups take, and which gives way when that is too much. Pure.
+//! The memory budget, `--alerts.max-memory`: accounts for alerts and their groups, and picks the alerts to evict. Pure.
 //!
-//! The budget is shared among destinations, which are sets of receivers, and within a destination among alert names.
+//! The budget is shared among *destinations*, which are sets of receivers, and within a destination among alert names.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -15,18 +15,18 @@ use crate::{
     base::shrink::shrink,
 };
 
-/// What an alert takes beside its texts, in all tables of a node.
+/// The estimated number of bytes that an alert takes in all tables of a node, apart from its texts.
 const ALERT_BYTES: usize = 600;
-/// A name with one alert gives way only if it is larger. Otherwise, in a storm of names, each would push out the one
-/// before it, and none would last until its notification.
+/// The size in bytes up to which the only alert of a name is not evicted for another name. Otherwise, in a storm of
+/// many names, each alert would evict the one before it, and none would last until its notification.
 const SINGLE_BYTES_MAX: usize = 16 << 10;
 
-/// The bytes that an alert counts for.
+/// Returns the number of bytes that `alert` is charged to the memory budget.
 pub(super) fn weight(alert: &Alert) -> usize {
     ALERT_BYTES + alert.labels.size() + alert.annotations.size() + alert.generator_url.len()
 }
 
-/// An alert that is not in the store yet.
+/// What the memory budget needs to know about an alert that is about to be added to the store.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Newcomer {
     pub name: NameId,
@@ -54,7 +54,7 @@ impl Newcomer {
     }
 }
 
-/// Gives alerts with the same receivers the same number.
+/// A function that hashes the set of receivers to which an alert with given labels is routed.
 pub struct Routing(Box<dyn Fn(&Labels) -> u64 + Send + Sync>);
 
 impl Routing {
@@ -73,7 +73,7 @@ impl fmt::Debug for Routing {
     }
 }
 
-/// An alert name at one destination.
+/// Identifies the alerts that have the same `alertname` and the same destination, that is, set of receivers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct NameId {
     pub destination: u16,
@@ -85,7 +85,7 @@ impl NameId {
         NameId { destination, hash: (xxh64(name.as_bytes(), 0) >> 32) as u32 }
     }
 
-    /// All names of its destination.
+    /// Returns the range of all ids that have the same destination (set of receivers) as this one.
     pub fn neighbours(self) -> RangeInclusive<NameId> {
         NameId { hash: 0, ..self }..=NameId { hash: u32::MAX, ..self }
     }
@@ -95,17 +95,20 @@ impl NameId {
     }
 }
 
+/// The memory used by the alerts that are routed to one set of receivers.
 #[derive(Debug, Default)]
 struct Destination {
     bytes: usize,
-    /// Its names by whether they may give way to another of its names, and then by their bytes.
+    /// The destination's alert names, ordered by whether their alerts may be evicted for another name, and then by
+    /// their size in bytes.
     names: BTreeSet<(bool, usize, NameId)>,
 }
 
 #[derive(Debug, Default)]
 struct NameUsage {
     bytes: usize,
-    /// The newest last. It goes first, since it is the least likely to have been notified.
+    /// The alerts of this name, the newest last. The newest is evicted first, since it is the least likely to have been
+    /// notified.
     alerts: Vec<Fingerprint>,
 }
 
@@ -115,10 +118,11 @@ impl NameUsage {
     }
 }
 
+/// The memory budget's decision about a new alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Admission {
     Admit,
-    /// Remove this alert, and ask again.
+    /// The caller has to evict this alert, and then ask again.
     Evict(Fingerprint),
     Refuse,
 }
@@ -127,7 +131,7 @@ pub(super) enum Admission {
 pub(super) struct Budget {
     pub limit: usize,
     used: usize,
-    /// What the dispatcher's groups take.
+    /// The number of bytes that the dispatcher's groups take.
     pub groups: usize,
     names: HashMap<NameId, NameUsage>,
     destinations: BTreeMap<u16, Destination>,
@@ -146,7 +150,7 @@ impl Budget {
         self.used() > self.limit / 4 * 3
     }
 
-    /// The limit with the reserve for critical and high alerts.
+    /// Returns the limit in bytes, plus the reserve of an eighth for alerts of critical or high severity.
     fn hard_limit(&self) -> usize {
         self.limit.saturating_add(self.limit / 8)
     }
@@ -155,7 +159,7 @@ impl Budget {
         self.used().saturating_add(new.bytes) <= self.limit
     }
 
-    /// Whether any alert may have to give way to it.
+    /// Whether other alerts may be evicted for `new`. It has to be firing, and take at most a quarter of the budget.
     pub fn may_displace(&self, new: Newcomer) -> bool {
         new.fires && new.bytes <= self.limit / 4
     }
@@ -178,10 +182,11 @@ impl Budget {
         if may_use_reserve && needed <= self.hard_limit() { Admission::Admit } else { Admission::Refuse }
     }
 
-    /// The alert that gives way to a newcomer whose name takes `own` already.
+    /// Picks the alert to evict for `new`, or `None` if no eviction is fair. `own` is the usage of the name of `new`.
     ///
-    /// The largest destination gives way to one that is less than half its size, so that two never take turns.
-    /// Otherwise the same holds for the names of the newcomer's own destination.
+    /// The largest destination (set of receivers) loses an alert to a destination that is less than half its size. The
+    /// margin keeps two from evicting each other in turn. Otherwise the same rule applies to the names within the
+    /// destination of `new`.
     fn victim_for(&self, new: Newcomer, own: Option<&NameUsage>) -> Option<Fingerprint> {
         let home = self.destinations.get(&new.name.destination);
         let home_bytes = home.map_or(0, |home| home.bytes);
@@ -197,7 +202,8 @@ impl Budget {
         if gives_way { self.newest_of(name) } else { None }
     }
 
-    /// The alert to remove if known alerts have grown, or have made groups, beyond the reserve.
+    /// Returns the next alert to evict if the usage exceeds the limit and its reserve, and `None` otherwise. That
+    /// happens when known alerts grow or form new groups.
     pub fn excess(&self) -> Option<Fingerprint> {
         if self.used() <= self.hard_limit() {
             return None;
@@ -207,7 +213,8 @@ impl Budget {
         self.newest_of(name)
     }
 
-    /// An alert of the name that takes the most room, unless all are small.
+    /// Returns an alert of the name that uses the most memory in the largest destination (set of receivers). `None` if
+    /// each name there has only one small alert.
     pub fn of_largest(&self) -> Option<Fingerprint> {
         let &(may_give_way, _, name) = self.largest()?.names.last()?;
         if may_give_way { self.newest_of(name) } else { None }
@@ -217,7 +224,7 @@ impl Budget {
         self.destinations.values().max_by_key(|destination| destination.bytes)
     }
 
-    /// Removes all alerts and returns them, the newest of each name last.
+    /// Removes all alerts from the budget, and returns their fingerprints. Within each name, the newest comes last.
     pub fn take_all(&mut self) -> Vec<Fingerprint> {
         let old = std::mem::replace(self, Budget { groups: self.groups, ..Budget::new(self.limit) });
         old.names.into_values().flat_map(|name| name.alerts).collect()
@@ -241,13 +248,14 @@ impl Budget {
         self.change(name, |name| name.bytes = (name.bytes + to).saturating_sub(from));
     }
 
-    /// Whether the name takes less than an eighth of the budget, so that it is not what has filled it.
+    /// Whether the alerts of `name` take less than an eighth of the budget, and so are not what has filled it.
     pub fn is_small(&self, name: NameId) -> bool {
         self.names.get(&name).is_none_or(|name| name.bytes < self.limit / 8)
     }
 
     pub fn remove(&mut self, name: NameId, alert: Fingerprint, bytes: usize) {
-        // Its group leaves later. Until it is counted again, the alert takes its share of all groups with it.
+        // The alert's group is removed later. Until the groups are measured again, subtract the alert's share of their
+        // size.
         self.groups -= self.groups / (self.used / bytes.max(1)).max(1);
 
         self.change(name, |name| {
@@ -258,7 +266,7 @@ impl Budget {
         });
     }
 
-    /// Removes the alerts of the name that `stays` rejects, which have `bytes` together.
+    /// Removes the alerts of `name` that `stays` rejects. `bytes` is their total size.
     pub fn retain(&mut self, name: NameId, bytes: usize, stays: impl Fn(&Fingerprint) -> bool) {
         self.change(name, |name| {
             name.bytes = name.bytes.saturating_sub(bytes);

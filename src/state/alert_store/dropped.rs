@@ -1,5 +1,5 @@
-//! The names of the firing alerts that a limit has dropped. Their labels are not kept, since memory may be what is
-//! short.
+//! Remembers the names of firing alerts that were dropped because of a limit. Their other labels are not kept, since
+//! memory may be short.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ pub enum DropCause {
     MemoryLimit,
 }
 
-/// For each name, when and why an alert was last dropped.
+/// For each `alertname`, when and why an alert was last dropped.
 #[derive(Clone, Debug, Default)]
 pub struct DroppedNames(pub BTreeMap<Box<str>, (Time, DropCause)>);
 

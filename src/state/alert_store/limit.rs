@@ -1,8 +1,8 @@
-//! `--alerts.per-alertname-limit`: so many alerts of one name, and no more.
+//! `--alerts.per-alertname-limit`: limits the number of alerts with the same name.
 //!
-//! A known alert is always updated. When a name is full, a new alert takes the place of the one that
-//! ends first, if that one has already ended or only a disk knows it; the alert that lost its place stays in the store
-//! until it is cleaned up, and needs a place again when it fires anew.
+//! An alert that is already counted is always updated. When a name is at the limit, a new alert replaces the one that
+//! ends first, if that one has ended or is only known from disk. The replaced alert is no longer counted, but stays in
+//! the store until it is garbage-collected. If it fires again, it is subject to the limit like a new alert.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -17,15 +17,16 @@ use crate::{
 
 #[derive(Debug)]
 pub(super) struct Limiter {
-    /// 0: no limit, and nothing is counted.
+    /// The maximum number of alerts with one name. With 0 there is no limit, and nothing is counted.
     limit: usize,
     names: HashMap<Box<str>, AlertsOfName>,
 }
 
-/// The alerts of one name.
+/// The alerts of one `alertname` that count towards the limit.
 #[derive(Debug, Default)]
 struct AlertsOfName {
-    /// Sorted by the end at the last change. Refreshes, which only move an end later, do not update it.
+    /// The alerts, ordered by the end that they had at their last change. Refreshes, which only move an end later, do
+    /// not update the order.
     by_end: BTreeSet<(Time, Fingerprint)>,
     end_of: HashMap<Fingerprint, Time>,
 }
@@ -35,7 +36,7 @@ impl Limiter {
         Limiter { limit, names: HashMap::new() }
     }
 
-    /// Whether the post may enter; a new alert that may is counted.
+    /// Whether the limit lets `posted` into the store. A new alert that is admitted is counted.
     pub(super) fn admits<S: BuildHasher>(
         &mut self,
         posted: &Posted<'_>,
@@ -62,7 +63,7 @@ impl Limiter {
         admitted
     }
 
-    /// Counts an alert that came in past the limit.
+    /// Counts an alert from a peer or from the disk, even if its name is at the limit.
     pub(super) fn count(&mut self, entry: &Entry) {
         if self.limit > 0 {
             let end = end_of(entry);
@@ -70,7 +71,7 @@ impl Limiter {
         }
     }
 
-    /// The alert's end may have become earlier.
+    /// Updates the recorded end of `entry` after a change, which may have moved it to an earlier time.
     pub(super) fn changed(&mut self, entry: &Entry) {
         if self.limit > 0
             && let Some(name) = self.names.get_mut(entry.name())
@@ -94,7 +95,7 @@ impl Limiter {
 }
 
 impl AlertsOfName {
-    /// Makes room by dropping the alert that ended first. `false`: none has ended.
+    /// Stops counting the alert that ended first, to make room for another. Returns `false` if no alert has ended.
     fn evict_ended<S: BuildHasher>(&mut self, entries: &HashMap<Fingerprint, Arc<Entry>, S>, now: Time) -> bool {
         while let Some((end, fingerprint)) = self.by_end.first().copied() {
             let actual = entries.get(&fingerprint).map_or(end, |entry| end_of(entry));
@@ -106,7 +107,7 @@ impl AlertsOfName {
                 return false;
             }
 
-            // It was refreshed since: put it where it belongs and look at the next.
+            // The alert was refreshed since it was recorded. Sort it in by its new end, and look at the next.
             self.add(fingerprint, actual);
         }
 
@@ -126,7 +127,8 @@ impl AlertsOfName {
     }
 }
 
-/// Until when the alert keeps its place.
+/// Returns the time from which a new alert may replace `entry` in the count. An alert that is explicitly resolved, or
+/// only known from disk, may be replaced at once.
 fn end_of(entry: &Entry) -> Time {
     let alert = entry.lock();
     if alert.explicit || entry.source() == Source::Disk {

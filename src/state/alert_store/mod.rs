@@ -1,10 +1,10 @@
 //! All alerts of this node, in memory.
 //!
-//! Takes posts of senders and records from peers and disk, and returns what changed as pairs of [`Entry`] and
-//! [`Change`]. A refresh only moves times inside the entry, which groups and the inhibitor read directly. Merge rules:
-//! tests/alertmanager/api.md.
+//! The store takes posts, and copies of alerts from peers and from the disk. It returns what changed as pairs of
+//! [`Entry`] and [`Change`]. A refresh only moves times inside the entry, which groups and the inhibitor read directly.
+//! The merge rules are in tests/alertmanager/api.md.
 //!
-//! One lock guards the map, and a batch of posts takes it once. Callbacks run without it.
+//! One lock guards the map, and a batch of posts takes it once. Callbacks run without the lock.
 
 mod absence;
 mod budget;
@@ -43,8 +43,9 @@ pub use self::{
     dropped::{DropCause, DroppedNames},
 };
 
-/// Until when a copy of this resolved alert may fire, on a node that is away or in a backup. So long its end has to be
-/// stored and shared.
+/// For an explicitly resolved `alert`, returns until when a stale copy, on an offline node or in a backup, may still
+/// fire. The resolution has to be stored and replicated until then. `None` if it was not resolved explicitly, or never
+/// fired.
 #[must_use]
 pub fn copies_fire_until(alert: &Alert) -> Option<Time> {
     if !alert.explicit {
@@ -59,27 +60,27 @@ pub fn copies_fire_until(alert: &Alert) -> Option<Time> {
 /// Settings of the store.
 #[derive(Clone, Copy, Debug)]
 pub struct AlertsConfig {
-    /// `--alerts.per-alertname-limit`; 0: none.
+    /// The maximum number of alerts with one name (`--alerts.per-alertname-limit`). 0 means no limit.
     pub per_alertname_limit: usize,
-    /// `--alerts.max-memory`, in bytes.
+    /// The memory budget for alerts and their groups in bytes (`--alerts.max-memory`).
     pub memory_max: usize,
-    /// How long the last period of a forgotten alert is remembered: the retention of the notification
-    /// log, which also counts in periods.
+    /// How long the firing number of a garbage-collected alert is remembered. This is the retention of the notification
+    /// log, whose entries have firing numbers too.
     pub retention: Duration,
 }
 
-/// What one batch of posts did.
+/// The result of applying one batch of posted alerts to the store.
 #[derive(Debug, Default)]
 pub struct PutOutcome {
-    /// In order of the batch; an alert posted twice may appear twice.
+    /// The alerts that changed, in the order of the batch. An alert that was posted twice may appear twice.
     pub changes: Vec<(Arc<Entry>, Change)>,
-    /// Posts that only moved times.
+    /// The number of posts that only moved an alert's times.
     pub refreshed: usize,
     /// `alertname` of each post that was dropped because its name is at the limit.
     pub limited: Vec<Box<str>>,
-    /// New firing alerts for which the memory budget has no room.
+    /// The number of new firing alerts that were refused because the memory budget is full.
     pub refused: usize,
-    /// The last post of one of these alerts that only a peer got.
+    /// The time of the latest earlier post of these alerts that went only to a peer. It is a sign of a load balancer.
     missed_post: Option<Time>,
 }
 
@@ -88,20 +89,21 @@ pub struct PutOutcome {
 pub struct Usage {
     pub bytes: usize,
     pub limit: usize,
-    /// When an alert was last refused, or gave way.
+    /// When an alert was last refused or evicted for lack of memory. `None` if that has never happened.
     pub full_at: Option<Time>,
-    /// The alert name that takes the most room, unless all are small.
+    /// The `alertname` that uses the most memory among the alerts of the largest set of receivers. `None` if each name
+    /// there has only one small alert.
     pub largest: Option<String>,
 }
 
-/// The alert store.
+/// The in-memory store of all alerts of this node.
 #[derive(Debug)]
 pub struct Alerts {
     inner: RwLock<Table>,
     clock: Clock,
     pauses: Pauses,
     hearing: Mutex<Hearing>,
-    /// The limit of the budget, for readers that hold other locks.
+    /// A copy of the memory budget's limit in bytes, which can be read without taking the store's lock.
     memory_max: AtomicUsize,
 }
 
@@ -117,20 +119,21 @@ impl Alerts {
         }
     }
 
-    /// The pause detector of the process.
+    /// Returns the detector that notices when the process was paused.
     #[must_use]
     pub fn pauses(&self) -> &Pauses {
         &self.pauses
     }
 
-    /// A sender has posted.
+    /// Records that a request with alerts has reached this node just now.
     pub fn note_post(&self) {
         self.hearing.lock().note_post(&self.clock);
     }
 
     /// Applies the alerts of one request.
     pub fn put(&self, batch: &[Posted<'_>], now: Time) -> PutOutcome {
-        // After a pause, the grace periods have to begin before the posts that end them.
+        // This starts the grace periods after a pause of the process. That has to happen before the posts that end
+        // them.
         let _ = self.absence();
 
         let mut outcome = PutOutcome::default();
@@ -149,21 +152,23 @@ impl Alerts {
         outcome
     }
 
-    /// Merges a peer's record. Returns `None` if nothing changed.
+    /// Merges a peer's copy of an alert. Returns `None` if nothing changed.
     ///
     /// The limit per alert name does not apply, because another node has accepted the alert. The memory budget does.
     pub fn insert(&self, alert: &Alert, now: Time) -> Option<(Arc<Entry>, Change)> {
         self.write().insert(alert, Source::Peer, now)
     }
 
-    /// The same for a record that the peer has only from a disk.
+    /// Like [`Alerts::insert`], for an alert that the peer knows only from disk and so cannot confirm.
     pub fn insert_stored(&self, alert: &Alert, now: Time) -> Option<(Arc<Entry>, Change)> {
         self.write().insert(alert, Source::Disk, now)
     }
 
-    /// Loads an alert from disk at the start, and returns whether there was room. While this node was down, an alert
-    /// that fires may have ended, and one that is over may have been posted: both get a grace period. A script's end
-    /// gets none, because only a rule repeats its end. `is_in_doubt` says whether an alert that is over gets one.
+    /// Adds an alert that was loaded from disk when the node started at `start`. Returns whether there was room for it.
+    ///
+    /// The alert gets a grace period, because it may have ended or fired again while the node was down. An alert that
+    /// has ended gets one only if `is_in_doubt` says so. An alert that a script resolved gets none, because only
+    /// Prometheus repeats a resolution.
     pub fn restore(&self, alert: &Alert, start: Time, is_in_doubt: impl FnOnce() -> bool) -> bool {
         let Some((entry, _)) = self.write().restore(alert, Source::Disk, start) else { return false };
 
@@ -174,8 +179,9 @@ impl Alerts {
         true
     }
 
-    /// Charges the budget with what the groups take now. Returns the alerts that have given way since the last call;
-    /// the caller removes them from all other parts.
+    /// Charges `groups_bytes`, the current size of all groups, to the memory budget, and evicts alerts if it is
+    /// exceeded. Returns all alerts evicted since the last call, which the caller has to remove from the rest of the
+    /// node.
     pub fn take_evicted(&self, groups_bytes: usize, now: Time) -> Vec<Arc<Entry>> {
         let mut inner = self.write();
         inner.budget.groups = groups_bytes;
@@ -190,19 +196,20 @@ impl Alerts {
         std::mem::take(&mut inner.evicted)
     }
 
-    /// `--alerts.max-memory`, in bytes.
+    /// Returns the limit of the memory budget in bytes (`--alerts.max-memory`).
     #[must_use]
     pub fn memory_max(&self) -> usize {
         self.memory_max.load(Ordering::Relaxed)
     }
 
-    /// Alerts beyond a lower limit give way at the next [`Alerts::take_evicted`].
+    /// Changes the memory limit. If it is lowered, the excess alerts are evicted at the next [`Alerts::take_evicted`].
     pub fn set_memory_max(&self, bytes: usize) {
         self.write().budget.limit = bytes;
         self.memory_max.store(bytes, Ordering::Relaxed);
     }
 
-    /// Tells the budget where the configuration sends alerts.
+    /// Sets the function that maps an alert to its set of receivers. The memory budget is shared fairly among these
+    /// sets.
     pub fn set_routing(&self, routing: Routing) {
         self.write().set_routing(routing);
     }
@@ -227,33 +234,34 @@ impl Alerts {
         self.read().dropped.clone()
     }
 
-    /// Whether room was short within the last hour.
+    /// Whether the memory budget was full or nearly full for a new alert within the last hour.
     #[must_use]
     pub fn is_crowded(&self, now: Time) -> bool {
         self.read().is_crowded(now)
     }
 
-    /// Whether room is short now.
+    /// Whether more than three quarters of the memory budget are in use.
     #[must_use]
     pub fn is_nearly_full(&self) -> bool {
         self.read().budget.is_nearly_full()
     }
 
-    /// Sets [`Absence::may_be_copy`] until the next post.
+    /// Notes that this node may run on a copy of another node's data directory ([`PostGaps::may_be_copy`]). The next
+    /// post clears that.
     pub fn set_may_be_copy(&self) {
         self.hearing.lock().may_be_copy = true;
     }
 
-    /// Sets [`Absence::clock_lead`].
+    /// Records how far this node's clock is ahead of a peer's ([`PostGaps::clock_lead`]).
     pub fn set_clock_lead(&self, lead: chrono::TimeDelta) {
         self.hearing.lock().clock_lead = lead;
     }
 
-    /// Which posts this node may have missed. After a long pause it first gives a grace period to the alerts that ran
-    /// out meanwhile, or soon will.
+    /// Returns what is known about the posts that this node may have missed. After a long pause of the process, it
+    /// first gives a grace period to the alerts that expired meanwhile or soon will.
     #[must_use]
     pub fn absence(&self) -> Absence {
-        // Under the lock, no other caller can miss both the pause and the grace periods.
+        // The lock keeps another caller from finding the pause already taken, but the grace periods not yet set.
         let hearing = self.hearing.lock();
         if let Some(since) = self.pauses.take_missed_posts() {
             self.give_grace_after_pause(since);
@@ -293,7 +301,7 @@ impl Alerts {
         self.collect(|_, entry| Arc::clone(entry))
     }
 
-    /// The same, each with its fingerprint.
+    /// Returns every alert with its fingerprint, resolved ones included, in no particular order.
     #[must_use]
     pub fn fingerprinted(&self) -> Vec<(Fingerprint, Arc<Entry>)> {
         self.collect(|fingerprint, entry| (fingerprint, Arc::clone(entry)))
@@ -320,16 +328,16 @@ impl Alerts {
         self.len() == 0
     }
 
-    /// How many collected alerts are remembered.
+    /// Returns the number of garbage-collected alerts whose firing number is still remembered.
     #[must_use]
     pub fn tombstones(&self) -> usize {
         self.read().tombstones.len()
     }
 
-    /// Removes alerts that are resolved at `now`, unless `is_needed` keeps them.
+    /// Removes the alerts that are resolved at `now`, unless `is_needed` keeps them. Returns their fingerprints.
     ///
-    /// `is_needed` runs without any lock held. An alert that is posted again later gets a new entry, reported as
-    /// [`Change::New`], with a higher period.
+    /// `is_needed` runs without any lock held. A removed alert that fires again gets a new entry with a higher firing
+    /// number, and is reported as [`Change::New`].
     pub fn gc(&self, now: Time, is_needed: &dyn Fn(&Entry) -> bool) -> Vec<Fingerprint> {
         let over: Vec<(Arc<Entry>, Time)> =
             self.snapshot().into_iter().filter_map(|entry| over_since(entry, now)).collect();
@@ -347,7 +355,7 @@ impl Alerts {
     }
 }
 
-/// The entry with its last update, if it is resolved.
+/// Returns `entry` with its `updated_at` if it is resolved at `now`, and `None` otherwise.
 fn over_since(entry: Arc<Entry>, now: Time) -> Option<(Arc<Entry>, Time)> {
     let alert = entry.lock();
     if !alert.resolved_at(now) {

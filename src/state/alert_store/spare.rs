@@ -1,4 +1,4 @@
-//! The alerts that give up their room in memory to a live one: those that are over, and those that only a disk knows.
+//! Finds the alerts that are evicted first when memory is short: those that are resolved, or only known from disk.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -10,12 +10,14 @@ use crate::{
     base::clock::Time,
 };
 
-/// A search passes all alerts, and a storm asks for room with each of its own.
+/// The minimum time between two searches for candidates. A search scans all alerts, and an alert storm needs a
+/// candidate for each new alert.
 const SEARCH_INTERVAL: TimeDelta = TimeDelta::seconds(1);
 
 type Entries = FingerprintMap<Arc<Entry>>;
 
-/// The result of the last search. An alert in it may have been posted again since.
+/// The alerts that were resolved or only known from disk at the last search, and so are evicted first. An alert may
+/// have been posted again since.
 #[derive(Debug, Default)]
 pub(super) struct Spare {
     searched_at: Time,
@@ -37,8 +39,11 @@ fn pop(list: &mut Vec<Fingerprint>, entries: &Entries, now: Time) -> Option<Fing
 }
 
 impl Spare {
-    /// One of this name, or else any stale one. With `from_any_name`, it may be any of the name's destination; a storm
-    /// does not get those, so that it costs no other alert its "resolved".
+    /// Takes a candidate to evict: one of `name`, or else any alert from disk that may be stale. `None` if there is
+    /// none.
+    ///
+    /// With `from_any_name`, any other candidate for the same receivers will do. That is not allowed for an alert
+    /// storm, so that it cannot cost other alerts their "resolved" notification.
     pub fn take(&mut self, name: NameId, from_any_name: bool, entries: &Entries, now: Time) -> Option<Fingerprint> {
         if (now - self.searched_at).abs() >= SEARCH_INTERVAL {
             self.search(entries, now);
@@ -57,7 +62,7 @@ impl Spare {
         found
     }
 
-    /// A sender has resolved the alert since the last search.
+    /// Adds an alert that was resolved since the last search.
     pub fn add(&mut self, entry: &Entry) {
         self.by_name.entry(NameId::of(entry)).or_default().push(entry.fingerprint());
     }

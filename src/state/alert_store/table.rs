@@ -1,4 +1,4 @@
-//! The alerts by fingerprint, with what is counted and remembered about them. The caller holds the store's lock.
+//! The map of alerts by fingerprint, with its limits and tombstones. The caller holds the store's lock.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -24,7 +24,7 @@ use crate::{
     },
 };
 
-/// For so long after an alert found no room, resolved ones are collected early.
+/// How long resolved alerts are garbage-collected early, after a new alert found the memory budget full or nearly full.
 const CROWDED_FOR: TimeDelta = TimeDelta::hours(1);
 
 #[derive(Debug)]
@@ -33,20 +33,21 @@ pub(super) struct Table {
     limiter: Limiter,
     spare: Spare,
     pub tombstones: Tombstones,
-    /// How long a tombstone lasts.
+    /// How long the tombstone of a garbage-collected alert is kept.
     retention: TimeDelta,
     texts: Interner,
     pub budget: Budget,
     routing: Routing,
-    /// The budget knows each alert's destination. That matters only once it is full, so until then nothing is routed
-    /// here.
+    /// Whether the budget knows each alert's destination (set of receivers). Destinations matter only when the budget
+    /// is full, so they are not computed before.
     is_routed: bool,
-    /// Alerts that have given way, and that the other parts of the node still hold.
+    /// The alerts that were evicted, and have yet to be removed from the rest of the node.
     pub evicted: Vec<Arc<Entry>>,
     pub dropped: DroppedNames,
-    /// When an alert last found no room.
+    /// When an alert was last refused or evicted for lack of memory.
     pub full_at: Option<Time>,
-    /// When one last found little. The peers of a full node get only what fits there.
+    /// When a new alert last found the budget nearly full. This is tracked too, because the peers of a full node only
+    /// get the alerts that fit there, and may never be full themselves.
     crowded_at: Option<Time>,
 }
 
@@ -69,7 +70,7 @@ impl Table {
         }
     }
 
-    /// Prefetches what a refresh of these alerts reads.
+    /// Prefetches the entries and annotations that refreshing the alerts in `batch` will read.
     pub fn prefetch(&self, batch: &[Posted<'_>]) {
         let known = batch.iter().filter_map(|posted| self.entries.get(&posted.fingerprint));
         let entries: Vec<&Entry> = known.map(|entry| &**entry).collect();
@@ -109,7 +110,7 @@ impl Table {
         let labels = || Labels::from_sorted(&posted.labels);
         if !self.make_room(Newcomer::posted(posted, fires), Source::Sender, labels, now) {
             self.limiter.forget(posted.name(), posted.fingerprint);
-            // The end of an unknown alert changes nothing.
+            // Dropping the resolution of an unknown alert changes nothing, so it is not reported.
             if fires {
                 outcome.refused += 1;
                 self.dropped.note(posted.name(), DropCause::MemoryLimit, now);
@@ -125,15 +126,15 @@ impl Table {
         outcome.changes.push((entry, Change::New));
     }
 
-    /// Merges a peer's record.
+    /// Merges a peer's copy of an alert. Returns `None` if nothing changed, or there is no room.
     pub fn insert(&mut self, alert: &Alert, source: Source, now: Time) -> Option<(Arc<Entry>, Change)> {
-        // While room is short, what is over is collected early, and peers must not bring it back.
+        // While memory is short, resolved alerts are garbage-collected early, and peers must not bring them back.
         let is_collected =
             alert.resolved_at(now) && self.is_crowded(now) && !self.entries.contains_key(&alert.fingerprint());
         if is_collected { None } else { self.restore(alert, source, now) }
     }
 
-    /// Merges a record. `None` if nothing changed, or there is no room.
+    /// Merges a copy of an alert from a peer or from the disk. Returns `None` if nothing changed, or there is no room.
     pub fn restore(&mut self, alert: &Alert, source: Source, now: Time) -> Option<(Arc<Entry>, Change)> {
         let Some(entry) = self.entries.get(&alert.fingerprint()) else {
             return self.restore_new(alert, source, now).map(|entry| (entry, Change::New));
@@ -167,7 +168,7 @@ impl Table {
         Some((Arc::clone(entry), if is_vouched { confirmed(change) } else { change }))
     }
 
-    /// Adds the record of an alert that is not in the table, if there is room.
+    /// Adds an alert from a peer or from the disk that is not in the table. Returns `None` if there is no room.
     fn restore_new(&mut self, alert: &Alert, source: Source, now: Time) -> Option<Arc<Entry>> {
         if !self.make_room(Newcomer::record(alert, !alert.explicit), source, || alert.labels.clone(), now) {
             return None;
@@ -184,7 +185,7 @@ impl Table {
         Some(entry)
     }
 
-    /// A copy with interned texts.
+    /// Returns a copy of `alert` with interned texts.
     fn shared(&mut self, alert: &Alert) -> Alert {
         Alert {
             labels: self.texts.share_names(&alert.labels),
@@ -204,7 +205,7 @@ impl Table {
         self.entries.insert(entry.fingerprint(), Arc::clone(entry));
     }
 
-    /// Whether an alert has found little or no room within [`CROWDED_FOR`].
+    /// Whether a new alert found the memory budget full or nearly full within the last [`CROWDED_FOR`].
     pub fn is_crowded(&self, now: Time) -> bool {
         self.full_at.max(self.crowded_at).is_some_and(|at| (now - at).abs() < CROWDED_FOR)
     }
@@ -214,7 +215,7 @@ impl Table {
         self.is_routed = false;
     }
 
-    /// Tells the budget the destination of each alert, unless it knows them.
+    /// Computes the destination (set of receivers) of each alert for the budget, unless that was already done.
     pub fn route_all(&mut self) {
         if self.is_routed {
             return;
@@ -227,7 +228,7 @@ impl Table {
         }
     }
 
-    /// Whether the alert may enter. Others give way if that is needed and fair.
+    /// Evicts alerts as far as that is needed and fair, to make room for `new`. Returns whether `new` may be added.
     fn make_room(&mut self, mut new: Newcomer, source: Source, labels: impl FnOnce() -> Labels, now: Time) -> bool {
         if self.budget.is_nearly_full() {
             self.crowded_at = Some(now);
@@ -257,7 +258,7 @@ impl Table {
         }
     }
 
-    /// Removes an alert to make room. If it fires, its sender will post it again.
+    /// Removes an alert to free memory. If it is firing, Prometheus will post it again.
     pub fn evict(&mut self, fingerprint: Fingerprint, now: Time) {
         let Some(entry) = self.entries.remove(&fingerprint) else { return };
         self.limiter.forget(entry.name(), fingerprint);
@@ -273,7 +274,8 @@ impl Table {
         self.full_at = Some(now);
     }
 
-    /// Removes these resolved alerts, except those that were updated since the time beside them. Returns which went.
+    /// Garbage-collects the resolved alerts in `over`, and returns the fingerprints of those removed. Each comes with
+    /// its `updated_at`, and stays if that has changed since.
     pub fn collect(&mut self, over: Vec<(Arc<Entry>, Time)>, now: Time) -> Vec<Fingerprint> {
         let mut gone = Vec::with_capacity(over.len());
         let mut freed = HashMap::<NameId, usize>::new();
@@ -307,19 +309,21 @@ impl Table {
     }
 }
 
-/// Whether a sender has ended the entry's `alert`, or it has expired and is in no grace period.
+/// Whether `alert`, the content of `entry`, was resolved explicitly, or has expired and is not in a grace period.
 fn has_ended(entry: &Entry, alert: &Alert, now: Time) -> bool {
     alert.explicit || (alert.resolved_at(now) && !entry.is_in_grace(now))
 }
 
-/// Whether a peer's `record` confirms an alert that this node has only from its disk.
+/// Whether a peer's `record` confirms an alert that this node knows only from disk. `current` is this node's copy, and
+/// `merged` the merge of both.
 fn peer_vouches(entry: &Entry, held: &Alert, record: &Alert, merged: &Alert, now: Time) -> bool {
     let is_stored = entry.source() == Source::Disk && !held.explicit;
     let is_record_older = record.has_expired(now) && !merged.resolved_at(now);
     is_stored && !is_record_older
 }
 
-/// Updates what the entry knows beside its alert, when a peer's `record` turns `held` into `merged`.
+/// Updates the source, the grace period and the `was_restored` flag of `entry`, when a peer's `record` turns `current`
+/// into `merged`.
 fn note_peer_record(entry: &Entry, held: &Alert, record: &Alert, merged: &Alert, now: Time) {
     if merged.has_expired(now) {
         entry.note_end();
@@ -341,7 +345,7 @@ fn note_peer_record(entry: &Entry, held: &Alert, record: &Alert, merged: &Alert,
     }
 }
 
-/// Charges the budget for texts that have changed.
+/// Recomputes the size of `entry` after its texts may have changed, and charges the difference to `budget`.
 fn reweigh(entry: &Entry, budget: &mut Budget) {
     let before = entry.weight();
     let weight = budget::weight(&entry.lock());
@@ -351,7 +355,7 @@ fn reweigh(entry: &Entry, budget: &mut Budget) {
     }
 }
 
-/// Applies a post to a known alert. Sets `missed` if the alert's post before went only to a peer.
+/// Applies a post to a known alert. If only a peer got the previous post, raises `missed` to that post's time.
 fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, missed: &mut Option<Time>) -> Change {
     let mut alert = entry.lock();
     let source = entry.source();
@@ -388,6 +392,7 @@ fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, 
     if source == Source::Disk { confirmed(change) } else { change }
 }
 
+/// Turns `change` into [`Change::Confirmed`] for an alert that was only known from disk, unless it resolved or refired.
 fn confirmed(change: Change) -> Change {
     match change {
         Change::Refreshed | Change::Extended | Change::Changed | Change::Reworded => {

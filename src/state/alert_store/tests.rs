@@ -34,7 +34,7 @@ fn store(per_alertname_limit: usize) -> Alerts {
     )
 }
 
-/// The change that one post makes; `None`: refreshed or refused.
+/// Applies one post, and returns the change. `None` if the post was only a refresh, or was refused.
 fn change(alerts: &Alerts, posted: &Posted<'_>, now: i64) -> Option<Change> {
     let outcome = alerts.put(std::slice::from_ref(posted), at(now));
     outcome.changes.first().map(|(_, change)| *change)
@@ -75,18 +75,18 @@ fn a_peer_that_was_away_does_not_revive_what_ended_and_was_forgotten() {
     let (entry, _) = here.insert(&told, at(40)).unwrap();
     assert_eq!((entry.alert().explicit, entry.alert().ends_at), (true, Some(at(20))));
 
-    // What the peer learns of it is the same.
+    // The peer learns of the resolution in return.
     there.insert(&entry.alert(), at(41));
     assert!(there.get(fires.fingerprint).unwrap().resolved_at(at(41)));
 
-    // It has begun again since, and only the peer knows.
+    // The alert has fired again since, and only the peer knows.
     here.gc(at(50), &|_| false);
     change(&there, &post("a", 1, 45, 200), 50);
     let (entry, _) = here.insert(&there.get(fires.fingerprint).unwrap().alert(), at(60)).unwrap();
     assert!(!entry.resolved_at(at(60)));
 }
 
-/// A sender whose clock is a little ahead says "it ends now", also again and again.
+/// A sender whose clock is slightly ahead resolves the alert with its current time, and repeats that.
 #[test]
 fn an_end_that_lies_an_instant_ahead_is_an_end() {
     let alerts = store(0);
@@ -146,14 +146,14 @@ fn two_nodes_that_hear_of_an_end_and_of_the_next_firing_at_once_agree_that_it_fi
     here.put(&[post("a", 1, 43, 150)], at(44));
     tell(&here, &there, 44);
 
-    // Behind a load balancer, in one moment: one node hears of the end, the other of what came after it.
+    // Behind a load balancer, one node gets the resolution while the other gets the next firing.
     assert_eq!(change(&here, &post("a", 1, 43, 107), 118), Some(Change::Resolved));
     assert_eq!(change(&there, &post("a", 1, 112, 154), 118), None);
     tell(&here, &there, 118);
     assert_eq!(tell(&there, &here, 118), Some(Change::Refired));
     assert!(!record(&here).resolved_at(at(120)) && !record(&there).resolved_at(at(120)));
 
-    // The end of the first firing waited in a socket; that of the second holds everywhere.
+    // The delayed resolution of the first firing is ignored. That of the second takes effect on both nodes.
     assert_eq!(change(&there, &post("a", 1, 43, 107), 130), None);
     assert!(!record(&there).resolved_at(at(130)));
     assert_eq!(change(&here, &post("a", 1, 112, 153), 154), Some(Change::Resolved));
@@ -232,8 +232,8 @@ fn the_memory_of_periods_ends_with_the_retention() {
 #[test]
 fn restored_alerts_keep_their_ends_and_get_half_a_life_of_grace() {
     let old = store(0);
-    // A life of 240 s, as Prometheus gives it; one of 60 s, and a very short one; one that lasts; the ends of a rule
-    // and a script.
+    // Lifetimes of 240 s (as Prometheus gives), 60 s and 2 s, then an alert that still fires after the restart, and
+    // resolutions by Prometheus and by a script.
     let ends = [250, 70, 12, 2_000, 8, 8];
     let mut posts: Vec<_> = (0..).zip(ends).map(|(instance, end)| post("a", instance, 5, end)).collect();
     posts[5].generator_url = "".into();
@@ -279,12 +279,12 @@ fn a_full_name_takes_no_new_alert_until_one_has_ended() {
     assert_eq!((outcome.changes.len(), outcome.refreshed), (3, 1));
     assert_eq!(outcome.limited, ["a".into()]);
 
-    // The second one is refreshed beyond the end that was counted, then ends.
+    // The second alert is refreshed beyond the end that the limiter recorded, and then expires.
     alerts.put(&[post("a", 2, 5, 70)], at(45));
     assert_eq!(alerts.put(&[post("a", 3, 5, 100)], at(60)).limited.len(), 1);
     assert_eq!(change(&alerts, &post("a", 3, 5, 120), 80), Some(Change::New));
 
-    // It lost its place: it may still be ended, but not fire.
+    // The second alert is no longer counted, so it may still be resolved, but may not fire again.
     assert_eq!(alerts.put(&[post("a", 2, 82, 200)], at(85)).limited.len(), 1);
     assert_eq!(change(&alerts, &post("a", 2, 5, 70), 85), Some(Change::Resolved));
 
@@ -302,7 +302,7 @@ async fn an_end_that_waited_behind_a_long_firing_ends_it() {
     tokio::time::advance(Duration::from_secs(30)).await;
     alerts.pauses().beat();
 
-    // The first is new, and the second had a short life before.
+    // Instance 0 is new, and instance 1 was posted before with a short lifetime.
     for (instance, start) in [(0, 15), (1, 0)] {
         alerts.put(&[post("a", instance, start, 90_000)], at(40));
         assert_eq!(change(&alerts, &post("a", instance, start, 25), 40), Some(Change::Resolved), "{instance}");

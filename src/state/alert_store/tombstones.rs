@@ -1,8 +1,8 @@
-//! Tombstones: the last period and the end of each garbage-collected alert.
+//! Tombstones: the last firing number and the end of each garbage-collected alert.
 //!
-//! Peers and the notification log remember periods for longer than this node keeps the alert. If numbering restarted at
-//! 1, a peer's record of the old end would win over the new firing. The end is kept because a peer that was away may
-//! still send the alert as firing.
+//! Peers and the notification log remember firing numbers for longer than this node keeps the alert. If numbering
+//! restarted at 1, a peer's record of the old end would win over the new firing. The end is kept because a peer that
+//! was offline may still send the alert as firing.
 
 use std::collections::VecDeque;
 
@@ -14,16 +14,19 @@ use crate::{
     base::{clock::Time, shrink::shrink},
 };
 
-/// About 12 MB. Beyond it the oldest is dropped: by then peers have cleaned up as well.
+/// The maximum number of tombstones, about 12 MB. Beyond it the oldest is dropped, whose alert the peers have
+/// garbage-collected as well by then.
 const TOMBSTONES_MAX: usize = 200_000;
-/// They take no more than a sixteenth of the memory budget.
+/// The number of bytes of the memory budget for which one tombstone is allowed. This limits tombstones to a sixteenth
+/// of the budget.
 const BUDGET_PER_TOMBSTONE: usize = 16 * 64;
 
 #[derive(Debug)]
 pub(super) struct Tombstones {
     count_max: usize,
     periods: FingerprintMap<Tombstone>,
-    /// In order of `until`. An alert that was collected twice appears twice.
+    /// The expiry time and the alert of each tombstone, oldest first. An alert that was garbage-collected twice appears
+    /// twice.
     order: VecDeque<(Seconds, Fingerprint)>,
 }
 
@@ -45,7 +48,7 @@ fn narrow(number: u64) -> u32 {
 struct Tombstone {
     period: u32,
     until: Seconds,
-    /// If a sender ended it.
+    /// When the alert was resolved explicitly. `None` if it expired.
     ended: Option<Time>,
 }
 
@@ -60,7 +63,7 @@ impl Tombstones {
     }
 
     pub(super) fn insert(&mut self, fingerprint: Fingerprint, alert: &Alert, until: Time) {
-        // A script may date its end back to before its firing came.
+        // A script may backdate its end to before the firing was accepted.
         let ended = if alert.explicit { alert.ends_at.max(Some(alert.accepted_at)) } else { None };
         let until = Seconds::of(until);
         self.periods.insert(fingerprint, Tombstone { period: narrow(alert.period), until, ended });
@@ -71,8 +74,8 @@ impl Tombstones {
         }
     }
 
-    /// The period of an alert that is new to the store: the next one if it fires, the old one if the
-    /// post only repeats that it is over.
+    /// Removes the tombstone of an alert that is new to the store, and returns the alert's firing number. That is the
+    /// next number if it `fires`, the old number if the post only repeats its resolution, and 1 without a tombstone.
     pub(super) fn period_for(&mut self, fingerprint: Fingerprint, fires: bool) -> u64 {
         match self.periods.remove(&fingerprint) {
             Some(tombstone) if fires => u64::from(tombstone.period) + 1,
@@ -81,7 +84,8 @@ impl Tombstones {
         }
     }
 
-    /// The explicit end of the firing in a peer's record, if it is known.
+    /// If a peer's copy `alert` is a firing that this node has seen resolved and has garbage-collected, returns the end
+    /// of that firing.
     pub(super) fn end_of(&self, alert: &Alert) -> Option<Time> {
         if alert.explicit {
             return None;

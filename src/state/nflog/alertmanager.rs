@@ -1,4 +1,4 @@
-//! Converts between our entries and Alertmanager's, which list only the last notification. Pure.
+//! Converts between Carillon's log entries and Alertmanager's, which list only the last notification. Pure.
 
 use std::collections::HashSet;
 
@@ -9,10 +9,10 @@ use super::{
 };
 use crate::{base::clock::Time, integrations::ReceiverData};
 
-/// The period assumed for entries of Alertmanager, which has no periods.
+/// The firing number assumed for alerts in Alertmanager's entries, since Alertmanager does not number firings.
 pub const LOWEST_PERIOD: u64 = 1;
 
-/// The last notification, as an entry of Alertmanager records it.
+/// A log entry as Alertmanager writes it, which lists only the alerts of the last notification.
 #[derive(Clone, Debug)]
 pub struct ListedBatch {
     pub timestamp: Time,
@@ -23,9 +23,10 @@ pub struct ListedBatch {
 }
 
 impl LogEntry {
-    /// Converts an entry of Alertmanager, which lists only its last batch and has no periods. Periods are inferred from
-    /// `before`, our own entry. A batch has all firing alerts of its group, so an alert missing from a newer batch has
-    /// ended.
+    /// Converts an entry of Alertmanager, which lists only the last notification and has no firing numbers.
+    ///
+    /// The numbers are inferred from `before`, this node's entry for the same key. A notification has all firing alerts
+    /// of its group, so an alert of `before` that is missing from a newer `batch` has ended.
     #[must_use]
     pub fn from_alertmanager(batch: &ListedBatch, before: Option<&LogEntry>) -> LogEntry {
         let at = clamp(batch.timestamp);
@@ -54,10 +55,11 @@ impl LogEntry {
         LogEntry::new(0, at, batch.expires_at, (batch.receiver_data.clone(), at), history)
     }
 
-    /// The firing (or unsure) and the resolved hashes: the two lists that Alertmanager reads.
+    /// Returns the two lists that Alertmanager reads: the hashes of the alerts that may be firing, and of the resolved
+    /// ones.
     ///
-    /// Nothing is listed as firing after a notification without firing alerts, although a muted alert may still be
-    /// open. Alertmanager would otherwise repeat that notification.
+    /// The first list is empty after a notification without firing alerts, even if a muted alert was last notified as
+    /// firing. Alertmanager would otherwise repeat that notification.
     #[must_use]
     pub fn listed(&self) -> (Vec<u64>, Vec<u64>) {
         let mut firing = Vec::with_capacity(self.history.len());
@@ -86,8 +88,8 @@ impl LogEntry {
     }
 }
 
-/// Alertmanager said "firing" at `at`. After an end that we know to be older it was a new period, which
-/// our own store will number one higher when the alert is posted again.
+/// Infers the firing number of an alert that Alertmanager notified as firing at `at`. If `prior` has an earlier
+/// "resolved", this is a new firing and gets the next number, as it will in the alert store when it is posted again.
 fn period_of_listed_firing(known: &History, at: Time) -> u64 {
     let highest = known.highest_period().max(LOWEST_PERIOD);
     match known.last_status() {
@@ -96,7 +98,8 @@ fn period_of_listed_firing(known: &History, at: Time) -> u64 {
     }
 }
 
-/// Alertmanager said "resolved" at `at`, or must have said it before.
+/// Returns the history of an alert that Alertmanager notified as resolved at `at` or before. `prior` supplies the
+/// firing number.
 fn ended(known: Option<&History>, at: Time) -> History {
     let period = known.map_or(LOWEST_PERIOD, |known| known.highest_period().max(LOWEST_PERIOD));
     let resolved =

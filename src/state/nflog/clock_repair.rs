@@ -1,4 +1,4 @@
-//! Repairs an entry that a wrong clock has dated far ahead, since it would outrank all that follows. Pure.
+//! Repairs an entry that a wrong clock has dated far ahead, since it would win over all later notifications. Pure.
 
 use super::{
     entry::LogEntry,
@@ -10,13 +10,14 @@ use crate::base::{
 };
 
 impl LogEntry {
-    /// Whether a clock that was far ahead wrote to it.
+    /// Whether the entry's times are far later than `now`, which means that a wrong clock dated it.
     #[must_use]
     pub fn is_from_the_future(&self, now: Time) -> bool {
         self.notified_at.max(self.due_at) - now > CLOCK_WRONG
     }
 
-    /// The same last statuses, notified no later than `now`, so that what happens from now on comes after them.
+    /// Returns a copy in which each alert has the same last status, but was notified before `now`. New notifications
+    /// then count as later.
     #[must_use]
     pub fn dated_back(&self, now: Time) -> LogEntry {
         let past = now - CLOCK_ERROR;
@@ -27,7 +28,7 @@ impl LogEntry {
     }
 }
 
-/// The last status of a history, with no time after `past`.
+/// Returns a history that has only the last status of `history`, with all times capped at `past`.
 fn no_later_than(history: &History, past: Time) -> History {
     let cap = |at: Time| at.min(past);
     let mut capped = History { known: history.known.filter(|known| known.ends_at <= past), ..History::default() };

@@ -20,19 +20,20 @@ use crate::{
     integrations::ReceiverData,
 };
 
-/// The notification history of one key.
+/// The notification history of one group at one integration of a receiver.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LogEntry {
-    /// Counts notifications. A node writes the highest count that it has seen, plus one.
+    /// The number of notifications so far. A node that notifies writes the highest count that it has seen, plus one.
     pub log_count: u64,
-    /// When the newest notification was answered.
+    /// When the receiver answered the newest notification.
     pub notified_at: Time,
     /// The flush time of the newest notification. Later flushes and `repeat_interval` count from it on all nodes, so a
     /// slow receiver does not shift them.
     pub due_at: Time,
-    /// Until when the entry is shared. After that it stays only while its group has yet to renew it.
+    /// Until when the entry is replicated. After that it is kept only while it has a firing alert whose group may still
+    /// renew it.
     pub expires_at: Time,
-    /// What the integration keeps about the group (thread ids and the like).
+    /// The data that the integration keeps about the group, such as the id of a chat thread.
     pub receiver_data: ReceiverData,
     /// `notified_at` of the notification that set `receiver_data`.
     pub receiver_data_at: Time,
@@ -62,13 +63,13 @@ impl LogEntry {
         LogEntry { log_count, notified_at, due_at: notified_at, expires_at, receiver_data, receiver_data_at, history }
     }
 
-    /// The history of this alert, if it has one.
+    /// Returns the notification history of the alert with `hash`, or `None` if the entry has none.
     #[must_use]
     pub fn history(&self, hash: AlertHash) -> Option<&History> {
         self.history.get(hash)
     }
 
-    /// The status of this alert that the receiver got last.
+    /// Returns the status in which the receiver last got the alert with `hash`.
     #[must_use]
     pub fn status(&self, hash: AlertHash) -> LastStatus<'_> {
         self.history(hash).map_or(LastStatus::None, History::last_status)
@@ -80,8 +81,9 @@ impl LogEntry {
         self.history(hash).is_some_and(History::may_be_firing)
     }
 
-    /// The note that this end was seen, for an alert that fires as far as the receiver knows; `None`: a later end
-    /// or a later firing is known.
+    /// Returns what to record in the entry for `end`, which was observed but not notified yet. `None` if the alert was
+    /// not last notified as firing, if an end of that firing is already recorded, or if `end` belongs to an earlier
+    /// firing.
     #[must_use]
     pub fn note_of(&self, end: End) -> Option<(AlertHash, Known)> {
         let history = self.history(end.alert)?;
@@ -95,7 +97,7 @@ impl LogEntry {
 
         // With a slow receiver the firing may have been sent after its end.
         let ends_at = end.ends_at.max(status.sent + chrono::TimeDelta::nanoseconds(1));
-        // The higher period wins the merge, and this node may have forgotten the numbers.
+        // The higher firing number wins the merge, and this node may have restarted its numbering.
         let period = end.period.max(history.known.map_or(0, |known| known.period));
         Some((end.alert, Known { period, explicit: end.explicit, ends_at: clamp(ends_at) }))
     }
@@ -105,7 +107,7 @@ impl LogEntry {
         self.history.iter()
     }
 
-    /// Whether a notification of `writer` was answered at or after `since`.
+    /// Whether the node with `node_hash` sent a notification that was answered at or after `since`.
     #[must_use]
     pub fn has_notification_by(&self, writer: Writer, since: Time) -> bool {
         let fired = |history: &History| history.fired.map(|status| (status.writer, status.done));
@@ -121,8 +123,8 @@ impl LogEntry {
         self.history.iter().any(|(_, history)| history.may_be_firing())
     }
 
-    /// Whether a message without a firing alert began last, or was answered last. A pager may then have closed the
-    /// group's incident, whatever it was told of each alert.
+    /// Whether the notification that was requested last, or the one that was answered last, had no firing alert. A
+    /// paging service may then have closed the group's incident, whatever it last got for each single alert.
     #[must_use]
     pub fn may_be_closed(&self) -> bool {
         self.history.may_be_closed()
@@ -143,7 +145,7 @@ impl LogEntry {
         self.history.join(&other.history);
     }
 
-    /// The newer receiver data wins; of two that are equally new the one of greater rank.
+    /// Whether the receiver data of `other` wins a merge. The newer data wins, and [`data_rank`] breaks a tie.
     fn has_older_data_than(&self, other: &LogEntry) -> bool {
         let by_content = || {
             self.receiver_data != other.receiver_data
@@ -154,11 +156,12 @@ impl LogEntry {
             || (self.receiver_data_at == other.receiver_data_at && by_content())
     }
 
-    /// `current` with one more delivered notification.
+    /// Returns the entry that results from logging `delivered` in `current`, which is `None` for a key's first
+    /// notification.
     #[must_use]
     pub fn after(current: Option<&LogEntry>, delivered: &Delivered, writer: Writer, retention: Duration) -> LogEntry {
-        // All its alerts get the same times, after those of the message before. So a slow clock loses nothing in the
-        // merge.
+        // All alerts of the notification get the same times, later than those of the previous notification. So the
+        // entry of a node with a slow clock does not lose the merge.
         let earliest = delivered
             .seen
             .as_ref()
@@ -182,7 +185,8 @@ impl LogEntry {
         entry
     }
 
-    /// `current` with these notes. Notes do not count as notifications and do not move flush times.
+    /// Returns `current` with the alerts' ends in `notes` recorded, and renewed for `retention`. That does not count as
+    /// a notification, and does not move flush times.
     #[must_use]
     pub fn noted(current: Option<&LogEntry>, notes: &[(AlertHash, Known)], now: Time, retention: Duration) -> LogEntry {
         let history =
@@ -209,7 +213,7 @@ impl LogEntry {
         LogEntry { history, receiver_data: self.receiver_data.clone(), ..*self }
     }
 
-    /// Entries with at most `count` histories each, whose join is this one.
+    /// Splits the entry into parts with at most `count` histories each. Merging the parts yields this entry again.
     pub(super) fn parts(&self, count: usize) -> impl Iterator<Item = LogEntry> {
         self.history.chunks(count).map(|history| LogEntry {
             history,
@@ -218,13 +222,13 @@ impl LogEntry {
         })
     }
 
-    /// A hash of the whole content. All releases have to compute the same.
+    /// Returns a hash of the whole entry. Nodes compare it, so all releases have to compute the same value.
     #[must_use]
     pub fn content_hash(&self) -> u64 {
         self.hash_with(self.histories())
     }
 
-    /// A hash of the count, the times and these histories.
+    /// Returns a hash of the entry's count and times, and of `histories`.
     pub(super) fn hash_with<'a>(&self, histories: impl Iterator<Item = (AlertHash, &'a History)>) -> u64 {
         let mut hash = Xxh64::new(0);
         let mut add = |numbers: &[u64]| {
@@ -259,14 +263,15 @@ impl LogEntry {
     }
 }
 
-/// Equal content has equal rank; the order itself means nothing, it only has to be the same everywhere.
+/// Returns a sort key that breaks ties between receiver data of the same age. The order is arbitrary, but the same on
+/// every node.
 fn data_rank(receiver_data: &ReceiverData) -> Vec<u8> {
     let mut rank = format!("{receiver_data:?}").into_bytes();
     rank.push(0);
     rank
 }
 
-/// The end of one alert.
+/// The end of one firing of an alert, by explicit resolution or by expiry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct End {
     pub alert: AlertHash,
@@ -278,19 +283,19 @@ pub struct End {
 /// A delivered notification, to be logged.
 #[derive(Clone, Debug)]
 pub struct Delivered {
-    /// The entry as it was when the request began.
+    /// The log entry as it was when the request began. `None` if there was none.
     pub seen: Option<Arc<LogEntry>>,
-    /// The flush time that it belongs to.
+    /// The time of the flush that the notification belongs to.
     pub due: Time,
-    /// When the request began, by the corrected clock.
+    /// When the request began, by this node's clock as corrected against its peers.
     pub sent: Time,
-    /// When the receiver had answered, by the corrected clock.
+    /// When the receiver answered, by this node's clock as corrected against its peers.
     pub done: Time,
-    /// Every firing alert of the notification with its period.
+    /// The firing alerts of the notification, each with its firing number.
     pub firing: Vec<(AlertHash, u64)>,
-    /// Every resolved alert. With `send_resolved: false` they are logged but not in the message.
+    /// The resolved alerts. With `send_resolved: false` they are logged, although the message did not have them.
     pub resolved: Vec<End>,
-    /// Replaces the receiver data when given.
+    /// The integration's new data about the group. `None` keeps the old data.
     pub receiver_data: Option<ReceiverData>,
     pub repeat_interval: Duration,
 }
@@ -320,7 +325,8 @@ fn known(end: &End) -> Known {
     Known { period: end.period, explicit: end.explicit, ends_at: end.ends_at }
 }
 
-/// Clamps to the years 1677 to 2262, which 64-bit nanoseconds can hold on disk and wire, so that all copies are equal.
+/// Clamps `at` to the years 1677 to 2262. That is the range of the 64-bit nanoseconds on disk and on the wire, so all
+/// copies of an entry stay equal.
 #[must_use]
 pub fn clamp(at: Time) -> Time {
     match at.timestamp_nanos_opt() {

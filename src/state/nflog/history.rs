@@ -1,4 +1,4 @@
-//! What one integration was told of one alert, and how two copies of that merge. Pure.
+//! The notification history of one alert at one integration, and how two copies of it merge. Pure.
 
 use super::key::Writer;
 use crate::{
@@ -11,19 +11,20 @@ use crate::{
 
 /// The latest notification of an alert as firing.
 ///
-/// `done` and `sent` are merged separately and may come from different requests: a node that is paused during its
-/// request sees the answer after other nodes have sent newer ones.
+/// `answered_at` and `requested_at` are merged separately, and may come from different requests. A node that is paused
+/// during its request sees the answer after other nodes have sent newer requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Fired {
-    /// When the last answer arrived.
+    /// When the receiver's latest answer arrived.
     pub done: Time,
-    /// The node that got this answer.
+    /// The node that got the answer at `answered_at`.
     pub writer: Writer,
     /// When the last request began.
     pub sent: Time,
-    /// The alert's period in this request.
+    /// The alert's firing number in the request at `requested_at`.
     pub period: u64,
-    /// `done` of the newest "resolved" that a writer knew when it began.
+    /// The `answered_at` of the newest "resolved" notification that the sending node knew of when its request began.
+    /// `None` if it knew of none.
     pub saw: Option<Time>,
 }
 
@@ -34,16 +35,17 @@ pub struct Resolved {
     pub writer: Writer,
     pub sent: Time,
     pub period: u64,
-    /// A sender resolved the alert; otherwise it expired.
+    /// Whether the alert was resolved explicitly, by a post. Otherwise it expired.
     pub explicit: bool,
-    /// The end in the notification.
+    /// The alert's end, as the notification gave it.
     pub ends_at: Time,
-    /// `done` of the newest "firing" that a writer knew when it began.
+    /// The `answered_at` of the newest "firing" notification that the sending node knew of when its request began.
+    /// `None` if it knew of none.
     pub saw: Option<Time>,
 }
 
 impl Resolved {
-    /// Whether this is the end of the firing that the alert shows, and not of one before it.
+    /// Whether this notification resolved the current firing of `alert`, and not an earlier one.
     #[must_use]
     pub fn is_end_of(&self, alert: &Alert) -> bool {
         let period = (self.writer != Writer::UNKNOWN).then_some(self.period);
@@ -51,8 +53,9 @@ impl Resolved {
     }
 }
 
-/// The latest known end, notified or not. Stops stale copies from firing again. The higher period wins, then an
-/// explicit end, then the later one.
+/// The latest end of an alert that any node has seen, whether it was notified or not. It keeps a stale copy of the
+/// alert from being notified as firing. A merge prefers the higher firing number, then an explicit resolution, then the
+/// later time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Known {
     pub period: u64,
@@ -66,15 +69,15 @@ pub struct History {
     pub fired: Option<Fired>,
     pub resolved: Option<Resolved>,
     pub known: Option<Known>,
-    /// When a node of an earlier release last failed to deliver the firing. It is only passed on, so that all copies
-    /// are equal.
+    /// When a node of an earlier release last failed to deliver the firing. This release never sets it, but passes it
+    /// on so that all copies are equal.
     pub missed: Option<Time>,
 }
 
 /// The status of an alert in the last notification that the receiver got.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LastStatus<'a> {
-    /// Never notified.
+    /// The alert was never notified.
     None,
     Fired(&'a Fired),
     Resolved(&'a Resolved),
@@ -83,7 +86,7 @@ pub enum LastStatus<'a> {
 }
 
 impl History {
-    /// Whether a sender has ended the firing that was last notified, since it was.
+    /// Whether the alert was last notified as firing, and has been resolved explicitly since.
     #[must_use]
     pub fn has_ended_since(&self) -> bool {
         let LastStatus::Fired(fired) = self.last_status() else { return false };
@@ -92,7 +95,7 @@ impl History {
         })
     }
 
-    /// The status that the receiver got last.
+    /// Returns the status in which the receiver last got the alert.
     #[must_use]
     #[inline]
     pub fn last_status(&self) -> LastStatus<'_> {
@@ -109,13 +112,13 @@ impl History {
         matches!(self.last_status(), LastStatus::Fired(_) | LastStatus::Unsure)
     }
 
-    /// The last notification, if it said "firing" and no node has noted an end since.
+    /// Returns the last notification if it said "firing" and no end was recorded since, and `None` otherwise.
     pub(super) fn open_firing(&self) -> Option<&Fired> {
         let LastStatus::Fired(fired) = self.last_status() else { return None };
         self.known.is_none_or(|end| end.ends_at <= fired.sent).then_some(fired)
     }
 
-    /// The highest period in this history. An alert record below it is stale.
+    /// Returns the highest firing number in this history. A copy of the alert with a lower number is stale.
     #[must_use]
     pub fn highest_period(&self) -> u64 {
         let fired = self.fired.map_or(0, |f| f.period);
@@ -130,12 +133,13 @@ impl History {
         self.fired.map(|f| f.done).max(self.resolved.as_ref().map(|r| r.done))
     }
 
-    /// When the alert was last notified or missed.
+    /// Returns when the alert was last notified, or when an earlier release last failed to notify it, whichever is
+    /// later.
     pub(super) fn last_noted(&self) -> Option<Time> {
         self.last_notified().max(self.missed)
     }
 
-    /// When the alert was last notified or missed, or has ended.
+    /// Returns the latest of the alert's last notification, its last failed notification and its recorded end.
     pub(super) fn last_changed(&self) -> Option<Time> {
         self.last_noted().max(self.known.map(|end| end.ends_at))
     }
@@ -198,6 +202,7 @@ fn later_of<'a>(fired: &'a Fired, resolved: &'a Resolved) -> LastStatus<'a> {
         return LastStatus::Unsure;
     }
 
-    // If one node sent both, or they are far apart, the clock decides. At equal times "firing" is the safer answer.
+    // If one node sent both, or they are far apart in time, the clock decides. At equal times "firing" is the safer
+    // answer.
     if fired.done >= resolved.done { LastStatus::Fired(fired) } else { LastStatus::Resolved(resolved) }
 }

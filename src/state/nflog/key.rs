@@ -1,4 +1,4 @@
-//! How the log names entries, alerts and nodes.
+//! The keys and hashes by which the notification log identifies entries, alerts and nodes.
 
 use std::{fmt, sync::Arc};
 
@@ -11,20 +11,20 @@ use crate::alert::Labels;
 pub struct LogKey {
     pub group_key: Arc<str>,
     pub receiver: Arc<str>,
-    /// Lower-case name of the kind: `webhook`, `email` …
+    /// The kind of integration in lower case, such as `webhook` or `email`.
     pub integration: Arc<str>,
-    /// Among the integrations of this kind in the receiver, from 0.
+    /// The integration's index among those of the same kind in the receiver, from 0.
     pub index: u32,
 }
 
-/// `<group key>:<receiver>/<integration>/<index>`, as Alertmanager writes it.
+/// Writes the key as Alertmanager does: `<group key>:<receiver>/<integration>/<index>`.
 impl fmt::Display for LogKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}/{}/{}", self.group_key, self.receiver, self.integration, self.index)
     }
 }
 
-/// xxHash64 of an alert's labels: the name of an alert inside an entry (tests/alertmanager/pipeline.md).
+/// The xxHash64 of an alert's labels, which identifies the alert within a log entry (tests/alertmanager/pipeline.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AlertHash(pub u64);
 
@@ -44,14 +44,14 @@ impl AlertHash {
     }
 }
 
-/// The node that sent a notification; 0 for Alertmanager, which does not record it.
+/// The hash of the name of the node that sent a notification. It is 0 for Alertmanager, which does not record the node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Writer(pub u64);
 
 impl Writer {
     pub const UNKNOWN: Writer = Writer(0);
 
-    /// The id of the node with this name.
+    /// Returns the hash of the name `node`.
     #[must_use]
     pub fn named(node: &str) -> Self {
         // 0 is `UNKNOWN`.

@@ -1,10 +1,12 @@
-//! Notices that Alertmanager has run on the data directory.
+//! Detects that Alertmanager has run on the data directory.
 //!
-//! The store and the snapshot file both get a log entry that has expired already. Alertmanager collects it before it
-//! writes the file, and does not know the store. Earlier releases of Carillon collect it from both.
+//! The database and the snapshot file both get a *marker*: a log entry that has expired already. Alertmanager
+//! garbage-collects it before it writes the file, and does not touch the database. Earlier releases of Carillon remove
+//! it from both.
 //!
-//! A file may also have lost the marker by being cut, and that must not cost the store its records. So the marker is the
-//! first record, and where a cut could still explain its absence, something else has to show the run.
+//! A truncated file may have lost the marker too, and that must not cause records to be dropped from the database. So
+//! the marker is the first record, and if truncation could still explain its absence, other evidence of a run is
+//! required.
 
 use prost::Message as _;
 
@@ -17,21 +19,24 @@ use crate::base::{
     storage::{Table, Value, snapshot::Salvaged},
 };
 
-/// The count of a marker that is the first record of its file. Release 0.4.0 puts it last, with the count 1.
+/// The `log_count` that says that a marker is the first record of its file. Release 0.4.0 writes the marker last, with
+/// the count 1.
 const FIRST_IN_FILE: u64 = 2;
 
-/// No group has this key, since those begin with a brace.
+/// The group key of the marker entry. No real group has it, since group keys begin with a brace.
 const GROUP_KEY: &str = "carillon";
 
 pub(super) fn is_marker(key: &LogKey) -> bool {
     &*key.group_key == GROUP_KEY
 }
 
-/// A snapshot has no checksums, and one wrong byte must not look like a run of Alertmanager.
+/// Whether `key` is the marker's key, possibly damaged. A snapshot file has no checksums, and one wrong byte must not
+/// look as if Alertmanager had removed the marker.
 pub(super) fn resembles_marker(key: &LogKey) -> bool {
     is_marker(key) || (&*key.receiver, &*key.integration) == ("marker", "none")
 }
 
+/// Builds the marker: an expired log entry that says that Carillon wrote the snapshot files at `at`.
 pub(super) fn record(at: Time) -> (LogKey, LogEntry) {
     let key = LogKey { group_key: GROUP_KEY.into(), receiver: "marker".into(), integration: "none".into(), index: 0 };
     (
@@ -42,14 +47,15 @@ pub(super) fn record(at: Time) -> (LogKey, LogEntry) {
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Marker {
-    /// When this program last wrote the file of silences.
+    /// When Carillon last wrote the snapshot file of silences. `None` if there is no marker.
     pub at: Option<Time>,
-    /// The start has found that another program removed it from the snapshot file.
+    /// Whether the node found at its start that another program had removed the marker from the snapshot file.
     is_missing: bool,
 }
 
 impl Nflog {
-    /// Finds out who wrote the snapshot file. `file` is what its `bytes` hold beyond the store's records.
+    /// Sets `is_missing` if Alertmanager wrote the snapshot file. `bytes` is the file's content, and `file` has those
+    /// of its records that the database lacks.
     pub(super) fn look_for_marker(&self, bytes: &[u8], file: &Salvaged<(LogKey, Read)>) -> Result<(), LoadError> {
         let Some(marked_at) = self.marker.lock().at else { return Ok(()) };
         // A damaged file may have lost its marker, which says nothing about who wrote it.
@@ -92,8 +98,9 @@ impl Nflog {
         Ok(was_first)
     }
 
-    /// Alertmanager replaces both files by new ones, while a file that is cut stays the same. In a copy of the directory
-    /// all files are new, which shows nothing.
+    /// Whether both snapshot files were created after the last write to the database. Alertmanager replaces the files,
+    /// whereas truncation keeps their creation times. Returns `false` in a copy of the directory, where all files are
+    /// new.
     fn are_snapshots_new_files(&self, marked_at: Time) -> bool {
         let Some(store) = self.store.times_at_start() else { return false };
 
@@ -102,19 +109,22 @@ impl Nflog {
         !is_copy && is_new(SNAPSHOT) && is_new("silences")
     }
 
-    /// The file of silences has all that there were at `at`. The next snapshot of the log says so.
+    /// Records that the snapshot file of silences was complete at `at`. The next snapshot of the log gets a marker with
+    /// that time.
     pub fn mark_snapshots(&self, at: Time) {
         *self.marker.lock() = Marker { at: Some(at), is_missing: false };
     }
 
-    /// If another program has replaced the snapshot files: when this one had last written them.
+    /// If another program, such as Alertmanager, has replaced the snapshot files, returns when Carillon last wrote
+    /// them. `None` otherwise.
     #[must_use]
     pub fn replaced_snapshots(&self) -> Option<Time> {
         let marker = *self.marker.lock();
         if marker.is_missing { marker.at } else { None }
     }
 
-    /// The store has followed the other program's files, and the next start must not do that again.
+    /// Deletes the marker after the node has adopted the snapshot files of another program, so that the next start does
+    /// not adopt them again.
     pub fn forget_marker(&self) {
         if let Some(at) = std::mem::take(&mut *self.marker.lock()).at {
             self.store.write_unwatched(Table::Log, vec![(wire::store_key(&record(at).0), Value::Deleted)]);
@@ -160,7 +170,7 @@ mod tests {
         records.iter().flat_map(MeshEntry::encode_length_delimited_to_vec).collect()
     }
 
-    /// A disk after a clean stop, and the records of its snapshot file.
+    /// Returns a disk after a clean shutdown, and the records of its snapshot file.
     async fn stopped() -> (MemoryDisk, Vec<MeshEntry>) {
         let disk = MemoryDisk::new();
         disk.set_file(SNAPSHOT, file_of(&[entry(0, MARKED_AT), entry(1, MARKED_AT)]));
@@ -174,7 +184,7 @@ mod tests {
         (disk, records)
     }
 
-    /// The same as release 0.4.0 leaves it.
+    /// Like `stopped`, but with the marker as the last record, where release 0.4.0 writes it.
     async fn stopped_with_the_marker_last() -> (MemoryDisk, Vec<MeshEntry>) {
         let (disk, mut records) = stopped().await;
         let (key, mut marker) = record(MARKED_AT);
@@ -226,7 +236,7 @@ mod tests {
         assert!(!is_followed(&disk, &notified(-1)));
     }
 
-    /// A file system's clock moves in steps of some milliseconds.
+    /// Sleeps until the file system's clock has advanced, which it does in steps of some milliseconds.
     fn let_time_pass() {
         std::thread::sleep(Duration::from_millis(30));
     }

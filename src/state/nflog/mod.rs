@@ -1,7 +1,11 @@
 //! The notification log: what each receiver was notified of. Kept in memory, on disk and on every node.
 //!
-//! `entry` and `history` define entries and their merge, `retention` and `past` what they forget, and `wire` their
-//! protobuf form. `removal` drops whole entries. This file holds them, and passes each change to storage and peers.
+//! An entry belongs to one group and one integration, and has a *history* for each alert: its last "firing" and its
+//! last "resolved" notification. An alert is *open* while the receiver may believe that it fires.
+//!
+//! `entry` and `history` define entries and their merge, `retention` and `past` which histories they drop, and `wire`
+//! their protobuf form. `removal` drops whole entries. This file holds the entries, and passes each change to the disk
+//! and the peers.
 
 mod alertmanager;
 mod clock_repair;
@@ -40,7 +44,8 @@ pub use past::PAST_KEPT;
 
 pub use crate::integrations::{ReceiverData, ReceiverValue};
 
-/// The key of a peer's record, the time of its last notification, and the alerts that it has as firing.
+/// Decodes a peer's log entry, and returns its key, the time of its last notification, and the hashes of its firing
+/// alerts. `None` if `record` is invalid.
 #[must_use]
 pub fn last_notification(record: &[u8]) -> Option<(LogKey, Time, Vec<u64>)> {
     let message = MeshEntry::decode(record).ok()?;
@@ -52,21 +57,24 @@ pub fn last_notification(record: &[u8]) -> Option<(LogKey, Time, Vec<u64>)> {
     }
 }
 
-/// The snapshot file that Alertmanager reads and writes.
+/// The name of the snapshot file, which Alertmanager reads and writes too.
 const SNAPSHOT: &str = "nflog";
 
-/// An entry with more alerts travels in parts, each of at most 4 MiB.
+/// The maximum number of alerts in one record for peers. A larger entry is sent in several parts, each of at most 4
+/// MiB.
 const PART_ALERTS_MAX: usize = 20_000;
-/// What an entry takes in memory, and each alert in it.
+/// The estimated number of bytes that an entry takes in memory, apart from its group key and its alerts.
 const ENTRY_BYTES: usize = 600;
+/// The estimated number of bytes that each alert of an entry takes in memory.
 const HISTORY_BYTES: usize = 64;
 
 /// Settings of the log.
 #[derive(Clone, Copy, Debug)]
 pub struct NflogConfig {
-    /// `--data.retention`: upper bound of an entry's life, and how long resolutions are kept.
+    /// The longest time for which an entry is kept without renewal, and how long resolutions are kept
+    /// (`--data.retention`).
     pub retention: Duration,
-    /// This node.
+    /// The hash of this node's name, which is logged with each notification that it sends.
     pub writer: Writer,
 }
 
@@ -79,16 +87,17 @@ pub enum LoadError {
     Read { path: String, source: io::Error },
 }
 
-/// What all entries say about one alert.
+/// What all entries of the notification log together say about one alert.
 #[derive(Clone, Debug, Default)]
 pub struct Logged {
-    /// Some receiver may have it as firing.
+    /// Whether some receiver may believe that the alert fires.
     pub is_open: bool,
-    /// The newest resolution, of the receivers that last got one.
+    /// The newest "resolved" notification, among the integrations whose last notification of the alert said "resolved".
+    /// `None` if there is no such integration.
     pub end: Option<Box<Resolved>>,
 }
 
-/// The log. Shared by reference; every method is short and never waits.
+/// The notification log. It is shared by reference. Apart from loading and maintenance, no method waits for the disk.
 pub struct Nflog {
     entries: Shards,
     marker: Mutex<marker::Marker>,
@@ -101,10 +110,10 @@ pub struct Nflog {
 }
 
 impl Nflog {
-    /// Loads the store, and joins the snapshot file with it: Alertmanager may have run since.
+    /// Loads the log from the database, and merges the snapshot file into it, because Alertmanager may have run since.
     ///
     /// # Errors
-    /// When the disk does not let either be read.
+    /// The database or the snapshot file cannot be read.
     pub fn open(
         config: NflogConfig,
         store: Store,
@@ -192,12 +201,13 @@ impl Nflog {
         Ok(())
     }
 
-    /// Updates the digest. Called under the lock, so that updates keep their order.
+    /// Updates the hash of `entry` in the digest that is compared with peers. Call it under the shard's lock, so that
+    /// updates keep their order.
     fn hold(&self, key: &LogKey, entry: &LogEntry) {
         self.outbox.hold(Kind::Log, || (wire::store_key(key), entry.core_hash()), entry.compared_until());
     }
 
-    /// The entry of this key. Counted as a query, and a miss as a query error, as in Alertmanager.
+    /// Returns the entry of `key`. The metrics count that as a query, and a miss as a query error, as in Alertmanager.
     #[must_use]
     pub fn entry(&self, key: &LogKey) -> Option<Arc<LogEntry>> {
         let began = self.clock.monotonic();
@@ -226,7 +236,8 @@ impl Nflog {
         Some(self.put(&mut entries, key, entry).0)
     }
 
-    /// Logs a notification. It is visible at once, and durable when the future resolves.
+    /// Logs a delivered notification, and returns the new entry. The entry is visible at once, and is on disk when the
+    /// returned future resolves.
     pub fn record(&self, key: &LogKey, delivered: &Delivered) -> (Arc<LogEntry>, Durable) {
         let mut entries = self.entries.near(key);
         let entry =
@@ -234,7 +245,8 @@ impl Nflog {
         self.put(&mut entries, key, entry)
     }
 
-    /// Notes the ends of those alerts that the receiver has as firing, so that their next firing is a new one.
+    /// Records `ends` in the entry of `key`, for the alerts that were last notified as firing. If such an alert fires
+    /// again, it then counts as a new firing.
     pub fn note_ends(&self, key: &LogKey, ends: &[End]) {
         let Some(entry) = self.peek(key) else { return };
         let notes: Vec<_> = ends.iter().filter_map(|end| entry.note_of(*end)).collect();
@@ -243,7 +255,7 @@ impl Nflog {
         }
     }
 
-    /// Keeps the entry for `--data.retention` from now on.
+    /// Keeps the entry of `key` for `--data.retention` from now on.
     pub fn renew(&self, key: &LogKey) {
         self.note(key, &[]);
     }
@@ -258,8 +270,10 @@ impl Nflog {
         }
     }
 
-    /// Drops the alerts from an entry that have left its group, but for the newest. Every node does that for itself,
-    /// and the disk gets it with the next change. Returns the entry.
+    /// Drops the histories of alerts that have left the group from the entry of `key`, except the newest. Returns the
+    /// entry, or `None` if there is none.
+    ///
+    /// This is not replicated, since every node does it for itself. It reaches the disk with the entry's next change.
     pub fn forget_past(&self, key: &LogKey, now: Time, is_member: impl Fn(AlertHash) -> bool) -> Option<Arc<LogEntry>> {
         let mut entries = self.entries.near(key);
         let entry = entries.get_mut(key)?;
@@ -291,26 +305,27 @@ impl Nflog {
         (entry, durable)
     }
 
-    /// Merges a peer's entry. Returns its key if anything changed.
+    /// Merges a peer's encoded entry. Returns its key, or `None` if nothing changed.
     ///
     /// # Errors
-    /// When the bytes are not an entry.
+    /// `bytes` is not a valid log entry.
     pub fn merge(&self, bytes: &[u8]) -> Result<Option<LogKey>, SnapshotError> {
         let message = MeshEntry::decode(bytes).map_err(|error| SnapshotError::Decode(error.to_string()))?;
         let (key, read) = wire::read(message)?;
 
         let mut entries = self.entries.near(&key);
         let before = entries.get(&key);
-        // Unlike its snapshot file, a running Alertmanager's entry says only what it lists. One that has just started
-        // notifies before it has all alerts of a group, and its "firing" may be stale and not a new period.
+        // Unlike its snapshot file, a running Alertmanager's entry is taken to say only what it lists. An Alertmanager
+        // that has just started notifies before it has all alerts of a group, and its "firing" may be stale rather than
+        // a new firing.
         let mut joined = understand(read, None);
 
-        // Peers trim at other times, and must not bring back what this node has trimmed.
+        // Peers drop old histories at other times, and must not bring back those that this node has dropped.
         let now = self.clock.now();
         joined.decline_old(now, self.config.retention, before.map(Arc::as_ref));
 
-        // An entry from a clock that is far ahead would outrank all that follows. Without it there is a duplicate at
-        // worst.
+        // An entry from a clock that is far ahead would win over all later notifications. Ignoring it causes a
+        // duplicate at worst.
         if joined.is_from_the_future(now) {
             return Ok(None);
         }
@@ -338,19 +353,19 @@ impl Nflog {
         Ok(Some(key))
     }
 
-    /// The record of an entry, for peers.
+    /// Encodes `entry` as one record for the peers.
     #[must_use]
     pub fn encode(key: &LogKey, entry: &LogEntry) -> Vec<u8> {
         wire::message(key, entry).encode_to_vec()
     }
 
-    /// Whether [`Nflog::encode`] is small enough to be sent.
+    /// Whether `entry` is small enough to be sent to peers as one record.
     #[must_use]
     pub fn is_one_record(entry: &LogEntry) -> bool {
         entry.histories().len() <= PART_ALERTS_MAX
     }
 
-    /// The records of an entry of any size.
+    /// Encodes `entry` for the peers: as one record, or as several if it has too many alerts.
     #[must_use]
     pub fn encode_in_parts(key: &LogKey, entry: &LogEntry) -> Vec<Vec<u8>> {
         if Nflog::is_one_record(entry) {
@@ -359,20 +374,21 @@ impl Nflog {
         entry.parts(PART_ALERTS_MAX).map(|part| Nflog::encode(key, &part)).collect()
     }
 
-    /// A record without the histories of alerts that were notified as resolved long before its last notification.
-    /// The fields that Alertmanager reads stay complete. `None` if there are no such histories, or it is no entry.
+    /// Returns the encoded entry `record` without the histories of alerts that were notified as resolved long before
+    /// its last notification. The fields that Alertmanager reads stay complete. `None` if there are no such histories,
+    /// or if `record` is invalid.
     #[must_use]
     pub fn without_old_resolutions(record: &[u8]) -> Option<Vec<u8>> {
         Some(MeshEntry::decode(record).ok()?.without_old_resolutions()?.encode_to_vec())
     }
 
-    /// The name of a record among nodes.
+    /// Returns the bytes that identify the entry of `key` in replication.
     #[must_use]
     pub fn record_key(key: &LogKey) -> Box<[u8]> {
         wire::store_key(key)
     }
 
-    /// The entries that peers get.
+    /// Returns the entries that are replicated to peers, which are those that have not expired.
     #[must_use]
     pub fn shared(&self, now: Time) -> Vec<(LogKey, Arc<LogEntry>)> {
         let mut entries = self.all();
@@ -380,7 +396,8 @@ impl Nflog {
         entries
     }
 
-    /// A hash of what a peer would keep of the entry.
+    /// Returns the hash by which two nodes compare `entry` in a full state exchange. It covers the part that a peer
+    /// would keep.
     #[must_use]
     pub fn exchange_hash(&self, entry: &LogEntry, now: Time) -> u64 {
         entry.exchange_hash(now, self.config.retention)
@@ -404,7 +421,8 @@ impl Nflog {
         self.len() == 0
     }
 
-    /// What the receivers know of each alert.
+    /// Summarises all entries by alert: whether a receiver may believe that it fires, and its newest notified
+    /// resolution.
     #[must_use]
     pub fn by_alert(&self) -> HashMap<AlertHash, Logged> {
         let mut alerts: HashMap<AlertHash, Logged> = HashMap::new();
@@ -427,16 +445,17 @@ impl Nflog {
         alerts
     }
 
-    /// About what the entries take in memory.
+    /// Returns the estimated number of bytes that the entries take in memory.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.entries.parts().map(|part| part.iter().map(|(key, entry)| bytes_of(key, entry)).sum::<usize>()).sum()
     }
 
-    /// Removes expired entries and writes the snapshot file. Blocks on the disk.
+    /// Removes expired entries and writes the snapshot file. Blocks on the disk. `alive` says whether an alert is still
+    /// in the alert store.
     ///
     /// # Errors
-    /// When the snapshot cannot be written; the old one stays.
+    /// The snapshot file cannot be written. The old file then stays.
     pub fn maintain(&self, now: Time, alive: &dyn Fn(AlertHash) -> bool) -> io::Result<()> {
         self.metrics.nflog_maintenance_total.inc();
 
@@ -456,7 +475,7 @@ impl Nflog {
         let mut entries = self.all();
         let marker = self.marker.lock().at.map(marker::record);
         if let Some((key, entry)) = marker.clone() {
-            // First, so that a file that is cut between two records still has it.
+            // The marker goes first, so that a file that is truncated between two records still has it.
             entries.insert(0, (key, Arc::new(entry)));
         }
 
@@ -489,7 +508,7 @@ struct Shards([Mutex<Part>; 32]);
 type Part = HashMap<LogKey, Arc<LogEntry>>;
 
 impl Shards {
-    /// Locks the shard of this key.
+    /// Locks the shard that holds `key`.
     fn near(&self, key: &LogKey) -> MutexGuard<'_, Part> {
         let place = xxh64(key.group_key.as_bytes(), 0) as usize % self.0.len();
         Self::lock(&self.0[place])
@@ -500,7 +519,8 @@ impl Shards {
         self.0.iter().map(Self::lock)
     }
 
-    /// Replaces an entry by a copy. The few that a storm leaves lie all over its memory, and each pins a page there.
+    /// Moves the entry of `key` to fresh allocations. The few entries that survive an alert storm are scattered over
+    /// the heap, and each keeps a page from being freed.
     fn reallocate(&self, key: &LogKey, names: &mut SharedNames) {
         let mut entries = self.near(key);
         if let Some(entry) = entries.remove(key) {
@@ -509,7 +529,7 @@ impl Shards {
         }
     }
 
-    /// Frees the capacity that a storm has left behind.
+    /// Frees the unused capacity that an alert storm has left in the shards.
     fn shrink(&self) {
         for mut part in self.parts().filter(|part| part.capacity() > 4 * part.len().max(16)) {
             part.shrink_to_fit();
@@ -536,7 +556,7 @@ fn change(key: &LogKey, entry: &LogEntry) -> (Box<[u8]>, Value) {
     (wire::store_key(key), Value::Bytes(wire::message(key, entry).encode_to_vec().into()))
 }
 
-/// Receiver and integration names repeat in thousands of keys: one copy each.
+/// Interns receiver and integration names, which repeat in thousands of keys.
 #[derive(Default)]
 struct SharedNames(HashMap<Arc<str>, Arc<str>>);
 

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use super::{history::History, key::AlertHash};
 
-/// How many recent histories are searched for an equal one.
+/// The number of recently allocated histories that are searched for an equal one to share.
 const RECENT: usize = 4;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Histories {
-    /// Sorted by hash, without duplicates.
+    /// The history of each alert, sorted by the alert's hash, without duplicates.
     list: Vec<(AlertHash, Arc<History>)>,
-    /// It follows from the list, and is kept because it is needed for each alert of a group.
+    /// The cached result of `may_be_closed(&list)`, which is needed once for each alert of a group.
     may_be_closed: bool,
 }
 
@@ -41,7 +41,7 @@ impl Histories {
         self.list.chunks(count).map(|part| Histories::of(part.to_vec()))
     }
 
-    /// Keeps what `keep` accepts; returns whether anything went.
+    /// Keeps only the histories that `keep` accepts. Returns whether any was removed.
     pub fn retain(&mut self, keep: impl Fn(AlertHash, &History) -> bool) -> bool {
         let before = self.list.len();
         self.list.retain(|(hash, history)| keep(*hash, history));
@@ -70,7 +70,8 @@ impl Histories {
     }
 }
 
-/// All alerts of a message have the same times, so a "resolved" that is later than every "firing" came without one.
+/// Whether the notification that was requested or answered last had no firing alert. All alerts of a notification have
+/// the same times, so a "resolved" that is later than every "firing" was sent without one.
 fn may_be_closed(list: &[(AlertHash, Arc<History>)]) -> bool {
     let firings = || list.iter().filter_map(|(_, history)| history.fired.as_ref());
     let ends = || list.iter().filter_map(|(_, history)| history.resolved.as_ref());
@@ -80,7 +81,7 @@ fn may_be_closed(list: &[(AlertHash, Arc<History>)]) -> bool {
     began_last || was_answered_last
 }
 
-/// Takes any order, and merges histories of the same alert.
+/// Collects histories in any order, and merges those of the same alert.
 impl FromIterator<(AlertHash, History)> for Histories {
     fn from_iter<I: IntoIterator<Item = (AlertHash, History)>>(all: I) -> Self {
         let mut joiner = Joiner::default();
@@ -98,7 +99,7 @@ struct Joiner {
 }
 
 impl Joiner {
-    /// Reuses a recent allocation if its content is equal.
+    /// Puts `history` into an `Arc`, reusing a recent one if its content is equal.
     fn share(&mut self, history: History) -> Arc<History> {
         if let Some(same) = self.recent.iter().find(|recent| ***recent == history) {
             return Arc::clone(same);
@@ -134,7 +135,7 @@ impl Joiner {
         self.last = Some([before, Arc::clone(theirs), joined]);
     }
 
-    /// Sorted, with one element for each alert.
+    /// Sorts `all` by alert, and merges the histories of the same alert.
     fn unique(mut self, mut all: Vec<(AlertHash, Arc<History>)>) -> Vec<(AlertHash, Arc<History>)> {
         // The list mostly consists of one or two sorted runs, which the stable sort makes use of.
         all.sort_by_key(|(hash, _)| *hash);

@@ -1,7 +1,7 @@
-//! What a log entry forgets, so that it stays in proportion to its group as it is now. Pure.
+//! Drops old histories from a log entry, so that its size stays in proportion to its group's current size. Pure.
 //!
-//! The history of an alert that has left its group only keeps a node that was away from notifying its end again. So
-//! a node that was away for longer than a history is kept may repeat a "resolved".
+//! A *past* alert is one that has left its group. Its history only keeps a node that was offline from notifying its end
+//! again. So a node that was offline for longer than the history is kept may repeat a "resolved".
 
 use std::{cmp::Reverse, collections::HashSet};
 
@@ -11,22 +11,26 @@ use crate::base::{
     durations::{CLOCK_ERROR, RECENT_END},
 };
 
-/// So many past alerts are kept, the newest ones, for up to `--data.retention`.
+/// The number of alerts that have left the group whose histories an entry keeps, for up to `--data.retention`. The
+/// newest are kept.
 pub const PAST_KEPT: usize = 32;
-/// So many are kept of those that are recent.
+/// The maximum number of histories that an entry keeps of alerts that left the group within the last `RECENT_END`.
 const RECENT_KEPT: usize = 512;
 
 impl LogEntry {
-    /// Without the past alerts that need not be kept; `None` if there are none. An alert is past if it is not current,
-    /// and was not firing in the last notification: after a start it may only not have been posted yet.
+    /// Returns a copy without the surplus histories of alerts that have left the group, or `None` if there is no
+    /// surplus.
+    ///
+    /// `is_current` says whether an alert is in the group. An alert that was firing in the last notification is kept in
+    /// any case, because after a restart it may just not have been posted yet.
     #[must_use]
     pub fn without_past(&self, now: Time, is_current: impl Fn(AlertHash) -> bool) -> Option<LogEntry> {
         let past = self.surplus(now, |alert, history| is_current(alert) || self.is_core(history));
         (!past.is_empty()).then(|| self.without(&past))
     }
 
-    /// After a peer's entry `theirs` was joined with `mine` into this one: drops again what this node would have
-    /// forgotten. Otherwise two nodes would hand it back and forth.
+    /// Drops the surplus histories that came from a peer, after its entry `theirs` was merged with `mine` into `self`.
+    /// Otherwise two nodes would keep sending each other histories that they have dropped.
     pub fn decline_past(&mut self, mine: &LogEntry, theirs: &LogEntry, now: Time) {
         if self.histories().len() > mine.histories().len().max(PAST_KEPT) {
             let mut past = self.surplus(now, |_, history| history.last_noted().is_some_and(|at| theirs.is_in_last(at)));
@@ -36,17 +40,18 @@ impl LogEntry {
         }
     }
 
-    /// When any alert was last notified or missed.
+    /// Returns the time of the entry's latest notification, including failed ones that an earlier release logged.
     pub(super) fn last_noted(&self) -> Time {
         self.histories().filter_map(|(_, history)| history.last_noted()).fold(self.notified_at, Time::max)
     }
 
-    /// Whether what was noted then is as new as the last notification.
+    /// Whether an alert that was notified at `noted` was part of the entry's last notification, judging by the time.
     #[must_use]
     pub fn is_in_last(&self, noted: Time) -> bool {
         self.due_at.min(self.notified_at) - noted <= CLOCK_ERROR
     }
 
+    /// Returns the alerts whose histories can be dropped: those that `stays` rejects, except the newest.
     fn surplus(&self, now: Time, stays: impl Fn(AlertHash, &History) -> bool) -> HashSet<AlertHash> {
         let past = self.histories().filter(|(alert, history)| !stays(*alert, history));
         let mut past: Vec<_> = past.map(|(alert, history)| (Reverse(history.last_changed()), alert)).collect();

@@ -1,4 +1,4 @@
-//! Removes entries from the log: those that have expired, and the oldest when room is short.
+//! Removes entries from the log: those that have expired, and the oldest when memory is short.
 
 use std::{cmp::Reverse, collections::HashSet, sync::Arc};
 
@@ -11,8 +11,9 @@ use crate::{
     state::outbox::Kind,
 };
 
-/// The last change of the newest entries that were shed. Peers do not bring such entries back. Open entries have a time
-/// of their own, so that a node which sheds only closed ones still takes an old incident.
+/// The time of the last notification in the newest evicted entries. Entries up to that time are not accepted back from
+/// peers. Entries with a firing alert have their own time, so that a node which has evicted only resolved entries still
+/// accepts an old firing one.
 #[derive(Debug, Default)]
 pub(super) struct ShedUntil {
     closed: Option<Time>,
@@ -36,8 +37,8 @@ fn has_open_firing(entry: &LogEntry) -> bool {
 }
 
 impl Nflog {
-    /// Drops entries none of whose alerts is `alive`, until those that are left take at most `bytes_max`. Closed
-    /// entries go before open ones, and older before newer.
+    /// Evicts entries that have no `alive` alert, until the remaining such entries take at most `bytes_max`. Entries
+    /// without a firing alert are evicted first, and older ones before newer.
     pub fn shed(&self, bytes_max: usize, alive: &dyn Fn(AlertHash) -> bool) {
         let mut past = self.all();
         past.retain(|(_, entry)| !entry.histories().any(|(alert, _)| alive(alert)));
@@ -72,7 +73,7 @@ impl Nflog {
     }
 
     /// Removes the expired entries that no group would renew, such as those of a removed route whose alerts still fire.
-    /// `unused` selects the keys that belong to no group.
+    /// `unused` returns those of the given keys that belong to no group.
     pub fn remove_unused(&self, now: Time, unused: impl FnOnce(HashSet<LogKey>) -> HashSet<LogKey>) {
         let mut expired = self.all();
         expired.retain(|(_, entry)| entry.expires_at <= now && entry.is_open());
@@ -97,8 +98,8 @@ impl Nflog {
         self.entries.shrink();
     }
 
-    /// Replaces or removes an entry in memory, digest and disk. Returns `false`, and leaves the entry for the next run,
-    /// if it has changed meanwhile.
+    /// Replaces the entry `before` with `after` in memory, in the digest and on disk, or removes it if `after` is
+    /// `None`. Returns `false`, and leaves the entry for the next run, if it has changed meanwhile.
     fn replace(&self, key: &LogKey, before: &Arc<LogEntry>, after: Option<LogEntry>) -> bool {
         let mut entries = self.entries.near(key);
         if !entries.get(key).is_some_and(|current| Arc::ptr_eq(current, before)) {

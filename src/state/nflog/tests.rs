@@ -1,4 +1,4 @@
-//! The pure rules of entries, and the log on a store.
+//! Tests of the pure rules of log entries, and of the log on a store.
 
 use chrono::TimeDelta;
 use proptest::prelude::*;
@@ -191,7 +191,7 @@ fn status_of(fired: Fired, resolved: Resolved) -> &'static str {
 
 #[test]
 fn a_notification_that_knew_of_the_other_is_the_later_one() {
-    // Said first by the clock, but in knowledge of the other.
+    // The notification is the earlier one by the clock, but its node knew of the other.
     assert_eq!(status_of(fired(10, 11, 1, Some(20)), resolved(19, 20, 2, None)), "fired");
     assert_eq!(status_of(fired(19, 20, 1, None), resolved(10, 11, 2, Some(20))), "resolved");
     assert_eq!(status_of(fired(19, 20, 1, Some(5)), resolved(10, 11, 2, None)), "fired");
@@ -265,7 +265,8 @@ fn resolutions_are_dropped_after_the_retention_and_firings_are_not() {
     assert_eq!(kept.histories().map(|(hash, _)| hash.0).collect::<Vec<_>>(), [1]);
 }
 
-/// Alert 1 is notified and muted, 100 others come and go, and alert 2 is in the last message. The entry was renewed.
+/// Builds a renewed entry: alert 1 was notified and then muted, 100 others came and went, and alert 2 is in the last
+/// notification.
 fn aged() -> LogEntry {
     let mut entry = LogEntry::after(None, &delivered(at(0), 1, true), Writer(1), RETENTION);
     for hour in 1..=100 {
@@ -351,7 +352,7 @@ fn what_alertmanager_notified_since_is_taken_up_with_our_periods() {
 
     let theirs = LogEntry::from_alertmanager(&batch(50, &[2], &[1]), Some(&ours));
     let joined = joined(&ours, &theirs);
-    // 1 was firing in its period 4 and is over; 2 was over in period 3, so that it fires in a new one.
+    // Alert 1 had firing number 4, and has ended. Alert 2 had ended with number 3, so its new firing gets 4.
     assert!(matches!(joined.status(AlertHash(1)), LastStatus::Resolved(status) if status.period == 4));
     assert!(matches!(joined.status(AlertHash(2)), LastStatus::Fired(status) if status.period == 4));
 
@@ -367,7 +368,7 @@ fn what_a_newer_batch_of_alertmanager_does_not_list_has_ended() {
     let theirs = LogEntry::from_alertmanager(&batch(50, &[2], &[]), Some(&ours));
     assert_eq!(joined(&ours, &theirs).listed(), (vec![2], vec![1]));
 
-    // Our own entry, written back without our fields, says nothing new.
+    // Our own entry, written back by Alertmanager without our fields, changes nothing.
     let same = LogEntry::from_alertmanager(&batch(10, &[2], &[]), Some(&ours));
     assert_eq!(joined(&ours, &same).listed(), (vec![1, 2], vec![]));
 }
@@ -401,7 +402,7 @@ mod on_a_store {
         Nflog::open(config, store, Outbox::none(), Clock::simulated(at(1000)), metrics())
     }
 
-    /// One notification at `done` of the alerts with these hashes.
+    /// Builds one notification at `answered_at` with an alert for each number in `hashes`.
     fn of_many(done: i64, hashes: std::ops::Range<u64>, fires: bool) -> Delivered {
         let each = hashes.map(|hash| delivered(at(done), hash.wrapping_mul(0x9E37_79B9_7F4A_7C15), fires));
         let (firing, resolved): (Vec<_>, Vec<_>) = each.map(|one| (one.firing, one.resolved)).unzip();

@@ -22,12 +22,13 @@ use crate::base::{
     },
 };
 
-/// With the default `resolve_timeout`, a firing copy that missed a resolution has expired after this long.
+/// How long before an entry's last notification a resolution still counts as recent. With the default
+/// `resolve_timeout`, a firing copy that missed an older resolution has expired.
 const RECENT_RESOLUTION: TimeDelta = TimeDelta::minutes(5);
 
-/// Room for the small fields of a record.
+/// The number of bytes reserved for the small fields when a record is truncated to fit the snapshot file.
 const SPARE_BYTES: usize = 64 << 10;
-/// An alert's hash as a varint.
+/// The maximum number of bytes of an alert's hash as a varint.
 const HASH_BYTES_MAX: usize = 10;
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -90,7 +91,8 @@ enum DataValue {
     Double(f64),
 }
 
-/// Times are plain nanoseconds since 1970, because a large group's entry has thousands of them.
+/// The protobuf form of [`Fired`]. Times are plain nanoseconds since 1970, because a large group's entry has thousands
+/// of them.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 struct FiredMessage {
     #[prost(uint64, tag = "1")]
@@ -133,7 +135,8 @@ struct KnownMessage {
     ends_at: Option<Timestamp>,
 }
 
-/// Ends are boxed: most alerts of most entries are firing.
+/// The protobuf form of one alert's [`History`]. `resolved` and `known` are boxed, because most alerts are firing and
+/// have neither.
 #[derive(Clone, PartialEq, prost::Message)]
 struct HistoryMessage {
     #[prost(fixed64, tag = "1")]
@@ -148,15 +151,15 @@ struct HistoryMessage {
     missed: Option<i64>,
 }
 
-/// An entry as it was read.
+/// A decoded log entry, in Carillon's or in Alertmanager's form.
 #[derive(Clone, Debug)]
 pub enum Read {
     Ours(LogEntry),
-    /// Written by Alertmanager: to be understood with [`LogEntry::from_alertmanager`].
+    /// An entry that Alertmanager wrote. [`LogEntry::from_alertmanager`] converts it.
     Alertmanager(ListedBatch),
 }
 
-/// The key under which the store keeps an entry. 0xFF is in no UTF-8 text.
+/// Returns the database key of an entry. Its parts are separated by 0xFF, which never occurs in UTF-8.
 #[must_use]
 pub fn store_key(key: &LogKey) -> Box<[u8]> {
     let mut bytes = Vec::with_capacity(key.group_key.len() + key.receiver.len() + key.integration.len() + 7);
@@ -168,7 +171,7 @@ pub fn store_key(key: &LogKey) -> Box<[u8]> {
     bytes.into()
 }
 
-/// Ready to be encoded.
+/// Converts `entry` to its protobuf message.
 #[must_use]
 pub fn message(key: &LogKey, entry: &LogEntry) -> MeshEntry {
     let (firing_alerts, resolved_alerts) = entry.listed();
@@ -198,10 +201,10 @@ pub fn message(key: &LogKey, entry: &LogEntry) -> MeshEntry {
     }
 }
 
-/// Reads a decoded message.
+/// Converts a protobuf message to a key and an entry.
 ///
 /// # Errors
-/// When it has no entry or no receiver.
+/// The message has no entry or no receiver.
 pub fn read(message: MeshEntry) -> Result<(LogKey, Read), SnapshotError> {
     let entry = message.entry.ok_or(SnapshotError::InvalidState)?;
     let receiver = entry.receiver.ok_or(SnapshotError::InvalidState)?;
@@ -263,7 +266,7 @@ fn receiver_value(data: DataMessage) -> Option<ReceiverValue> {
 }
 
 fn nanos(at: Time) -> i64 {
-    // `clamp` made it fit.
+    // After `clamp` the time always fits.
     clamp(at).timestamp_nanos_opt().unwrap_or(0)
 }
 
@@ -330,7 +333,8 @@ fn read_history(message: &HistoryMessage) -> (AlertHash, History) {
 }
 
 impl MeshEntry {
-    /// For the snapshot file, on which Alertmanager has to start. The store has what is left out.
+    /// Shrinks an entry that exceeds Alertmanager's record size limit, so that Alertmanager can start on the snapshot
+    /// file. The database still has the whole entry.
     pub fn fitting_snapshot(mut self) -> Self {
         let is_too_large = prost::Message::encoded_len(&self) > RECORD_BYTES_MAX;
         if is_too_large && let Some(entry) = &mut self.entry {
@@ -342,7 +346,8 @@ impl MeshEntry {
         self
     }
 
-    /// See [`Nflog::without_old_resolutions`](super::Nflog::without_old_resolutions).
+    /// Drops the histories of alerts that were notified as resolved long before the last notification. `None` if there
+    /// are no such histories.
     pub fn without_old_resolutions(mut self) -> Option<Self> {
         let entry = self.entry.as_mut()?;
         let horizon = to_time(entry.notified_at.as_ref()).checked_sub_signed(RECENT_RESOLUTION)?;
@@ -356,7 +361,7 @@ impl MeshEntry {
         (entry.history.len() < before).then_some(self)
     }
 
-    /// Without the field that marks it as Carillon's.
+    /// Removes the field that identifies the entry as Carillon's, so that it is read as Alertmanager's.
     #[cfg(test)]
     pub fn unmarked(self) -> Self {
         MeshEntry { entry: self.entry.map(|entry| EntryMessage { notified_at: None, ..entry }), ..self }

@@ -1,7 +1,8 @@
-//! Incrementally updated digests of this node's records, so that a comparison costs the same however many there are.
+//! The digests of this node's records: hashes that two nodes compare to find what the other lacks. They are updated
+//! incrementally, so that a comparison costs the same however many records there are.
 //!
 //! Silences and log entries report every change. Alerts do not report refreshes, which are frequent and leave the
-//! digest as it is; they are rechecked when they would expire.
+//! digest as it is. An alert is rechecked when it would expire.
 
 use parking_lot::{Mutex, MutexGuard};
 
@@ -13,7 +14,8 @@ use crate::{
     state::alert_store::Alerts,
 };
 
-/// If the queue of changed alerts exceeds the number of alerts by this much, the digest is rebuilt instead.
+/// The number by which the queue of changed alerts may exceed the number of alerts. Beyond it, the queue is dropped and
+/// the digest is rebuilt.
 const NOTED_MAX: usize = 4096;
 
 // The states of an alert in its digest. All releases have to use the same numbers.
@@ -23,7 +25,7 @@ const ENDED: u64 = 2;
 const ONLY_STORED: u64 = 3;
 const STATE_COUNT: u64 = 4;
 
-/// One digest per kind of record.
+/// The digests of this node's silences, log entries and alerts, which nodes compare to find differences.
 #[derive(Debug, Default)]
 pub(crate) struct Digests(Mutex<Tallies>);
 
@@ -31,7 +33,7 @@ pub(crate) struct Digests(Mutex<Tallies>);
 struct Tallies {
     silences: Tally,
     log: Tally,
-    /// Built on first use.
+    /// The hashes of the alerts. `None` until the digest is first needed, and when it has to be rebuilt.
     alerts: Option<Tally>,
     /// Fingerprints of alerts changed since the last digest.
     noted: Vec<u64>,
@@ -55,7 +57,7 @@ impl Digests {
         }
     }
 
-    /// Drops the silences and log entries whose time is up.
+    /// Removes the silences and log entries that have expired at `now`.
     pub fn expire(&self, now: Time) {
         let tallies = &mut *self.tallies();
         for tally in [&mut tallies.silences, &mut tallies.log] {
@@ -65,7 +67,7 @@ impl Digests {
         }
     }
 
-    /// An alert has changed, or is gone.
+    /// Notes that `alert` has changed or was removed, so that it is hashed again for the next digest.
     pub fn note(&self, alert: Fingerprint) {
         let mut tallies = self.tallies();
         let Some(known) = tallies.alerts.as_ref().map(Tally::len) else { return };
@@ -77,13 +79,13 @@ impl Digests {
         }
     }
 
-    /// The digest of silences or of the log.
+    /// Returns the digest of the silences or of the notification log. For alerts, use [`Digests::alerts_digest`].
     pub fn digest(&self, kind: Kind, now: Time) -> Digest {
         self.expire(now);
         self.tallies().of(kind).map(|tally| tally.digest()).unwrap_or_default()
     }
 
-    /// How many keys are held, expired ones included.
+    /// Returns the number of keys in all digests, expired ones included.
     pub fn keys(&self) -> usize {
         let Tallies { silences, log, alerts, noted } = &*self.tallies();
         silences.len() + log.len() + alerts.as_ref().map_or(0, Tally::len) + noted.len()
@@ -104,7 +106,7 @@ impl Digests {
 }
 
 impl Tallies {
-    /// The tally of a kind that reports every change.
+    /// Returns the hashes of the silences or of the log entries. `None` for alerts, which are updated lazily.
     fn of(&mut self, kind: Kind) -> Option<&mut Tally> {
         match kind {
             Kind::Silence => Some(&mut self.silences),
@@ -151,7 +153,7 @@ fn recount(tally: &mut Tally, entry: &Entry, now: Time) {
         Some(_) => (if explicit { ENDED } else { EXPIRED }, millis(shared_until).saturating_add(1)),
     };
 
-    // An alert that only a disk knows has a state of its own, so that a peer that knows better sends its record.
+    // An alert that is only known from disk hashes differently, so that a peer with a confirmed copy sends that copy.
     let state = if entry.source() == Source::Disk && !explicit { ONLY_STORED } else { state };
     tally.put(key, Some(period.saturating_mul(STATE_COUNT).saturating_add(state)), recheck_at);
 }

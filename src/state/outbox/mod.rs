@@ -18,7 +18,8 @@ use crate::{
     },
 };
 
-/// Until when an alert is replicated: for as long as a peer may hold back its expiry, or have a copy that fires.
+/// Returns until when `alert` is replicated: as long as a peer may hold back its "resolved" notification, or have a
+/// stale copy that fires.
 pub(crate) fn shared_until(alert: &Alert) -> Time {
     let end = alert.ends_at.and_then(|end| end.checked_add_signed(delta(HOLD)));
     end.unwrap_or(Time::MAX_UTC).max(copies_fire_until(alert).unwrap_or(Time::MIN_UTC))
@@ -32,16 +33,17 @@ pub enum Kind {
     Alert,
 }
 
-/// A local change.
+/// A local change that has to be sent to the peers.
 #[derive(Clone, Debug)]
 pub enum Delta {
     /// A silence or a log entry, encoded.
     Record { kind: Kind, key: Box<[u8]>, bytes: Vec<u8> },
-    /// Encoded only when sent, in its latest state.
+    /// An alert. It is encoded only when it is sent, so the peers get its latest state.
     Alert(Arc<Entry>),
 }
 
-/// Changes not yet sent to the peers. When full it drops the oldest. Clones share the queue.
+/// The queue of local changes that have not been sent to the peers yet. When it is full, it drops the oldest. Clones
+/// share the queue.
 #[derive(Clone, Default)]
 pub struct Outbox(Option<Arc<Queue>>);
 
@@ -60,19 +62,19 @@ struct Waiting {
 }
 
 impl Outbox {
-    /// Discards everything; for a node without clustering.
+    /// Returns an outbox that discards everything, for a node without clustering.
     #[must_use]
     pub fn none() -> Self {
         Outbox(None)
     }
 
-    /// Keeps at most `limit` changes.
+    /// Returns an outbox that keeps at most `limit` changes.
     #[must_use]
     pub fn bounded(limit: usize) -> Self {
         Outbox(Some(Arc::new(Queue { limit: limit.max(1), ..Queue::default() })))
     }
 
-    /// Adds a change of the record `key`; it is encoded only if somebody will send it.
+    /// Queues a changed silence or log entry under `key`. Without clustering, `encode` is not called.
     pub fn push(&self, kind: Kind, key: &[u8], encode: impl FnOnce() -> Vec<u8>) {
         if let Some(queue) = &self.0 {
             queue.add(Delta::Record { kind, key: key.into(), bytes: encode() });
@@ -86,8 +88,8 @@ impl Outbox {
         }
     }
 
-    /// Updates the digest for a local or merged silence or log entry, which counts until `until`. `state` returns its
-    /// key and a hash of its content.
+    /// Updates the digest of `kind` for a silence or log entry that has changed here or on a peer. `state` returns the
+    /// record's key and a hash of its content. The record is part of the digest until `until`.
     pub fn hold<K: AsRef<[u8]>>(&self, kind: Kind, state: impl FnOnce() -> (K, u64), until: Time) {
         if let Some(queue) = &self.0 {
             let (key, content) = state();
@@ -102,21 +104,22 @@ impl Outbox {
         }
     }
 
-    /// Frees the digests' expired keys. A comparison does that too, but a node without peers makes none.
+    /// Removes expired records from the digests. Comparing digests does that too, but a node without peers never
+    /// compares.
     pub fn expire(&self, now: Time) {
         if let Some(held) = self.held() {
             held.expire(now);
         }
     }
 
-    /// Updates the digest for an alert that was changed, merged or removed.
+    /// Notes that `alert` was changed, merged or removed, so that the digest of alerts is updated before its next use.
     pub fn note(&self, alert: Fingerprint) {
         if let Some(queue) = &self.0 {
             queue.held.note(alert);
         }
     }
 
-    /// `None` without clustering.
+    /// Returns the digests of this node's records, or `None` without clustering.
     pub(crate) fn held(&self) -> Option<&Digests> {
         self.0.as_ref().map(|queue| &queue.held)
     }
@@ -133,7 +136,7 @@ impl Outbox {
         (deltas, std::mem::take(&mut waiting.dropped))
     }
 
-    /// Waits until something has been added since it was last waited for.
+    /// Waits until a change is queued. Returns at once if one was queued since the previous wait.
     pub async fn filled(&self) {
         match &self.0 {
             Some(queue) => queue.filled.notified().await,

@@ -1,7 +1,8 @@
 //! Writes alerts to disk and to the outbox, and loads them at the start.
 //!
-//! An alert is written when it changes, and when its stored end is about to matter. That of an alert which is posted
-//! often is stale on disk, so a start does not take an expiry for an end (see `alert::Phase`).
+//! An alert is written when it changes, and when the end on disk could soon pass. Frequent refreshes are not written,
+//! so the end on disk may be stale, and an alert that seems expired at the start is not resolved at once (see
+//! `alert::Phase`).
 //!
 //! Keys are sequence numbers, so that alerts that arrive together are stored together and a transaction touches few
 //! pages. With fingerprints as keys it would touch one page for each alert.
@@ -29,12 +30,13 @@ use crate::{
     },
 };
 
-/// All alerts are written so often, so that a start can tell an end that is long past from one that is only stale.
+/// The interval at which all alerts are written to disk. It bounds how stale a stored end can be, so that a starting
+/// node can recognise an alert that really ended long ago.
 pub const STORED_END_AGE_MAX: Duration = Duration::from_secs(3 * 3600);
-/// An alert that has expired for so long gets no grace period.
+/// The time since its end after which an alert from disk is surely over, and gets no grace period.
 const LONG_AGO: Duration = STORED_END_AGE_MAX.saturating_mul(2);
 
-/// The keys of alerts in the store.
+/// The sequence numbers under which alerts are stored in the database.
 #[derive(Default)]
 struct Keys {
     last: u64,
@@ -42,7 +44,7 @@ struct Keys {
 }
 
 impl Keys {
-    /// The record of an alert under its number.
+    /// Returns the database key and value of `entry`. A new alert gets the next sequence number.
     fn record(&mut self, entry: &Arc<Entry>) -> (Box<[u8]>, Value) {
         let number = *self.by_alert.entry(entry.fingerprint()).or_insert_with(|| {
             self.last += 1;
@@ -57,7 +59,7 @@ fn key(number: u64) -> Box<[u8]> {
     Box::from(number.to_be_bytes())
 }
 
-/// Keeps alerts on disk. Writes are queued and never block.
+/// Writes alerts to disk, and queues their changes for the peers. Writes are queued and never block.
 #[derive(Clone)]
 pub struct AlertKeeper {
     store: Store,
@@ -67,10 +69,11 @@ pub struct AlertKeeper {
 }
 
 impl AlertKeeper {
-    /// Puts the alerts on disk into the store, as far as they still matter and there is room, and deletes the others.
+    /// Loads the alerts from disk into `alerts`. Those that no longer matter, or do not fit the memory budget, are
+    /// deleted.
     ///
     /// # Errors
-    /// When the file is damaged. A single record that cannot be read is left out and logged.
+    /// The database cannot be read. A single record that cannot be decoded is skipped and logged.
     pub fn open(
         store: Store,
         outbox: Outbox,
@@ -81,7 +84,8 @@ impl AlertKeeper {
         let keeper = AlertKeeper { store, outbox, numbers: Arc::default(), alerts: Arc::downgrade(alerts) };
         keeper.restore(alerts, nflog, now)?;
 
-        // The source is set after the alerts are loaded, since a damaged file is rebuilt once every table has one.
+        // Set the source only after the alerts are loaded, because a damaged database is rebuilt as soon as every table
+        // has a source.
         let source = Arc::downgrade(alerts);
         let numbers = Arc::clone(&keeper.numbers);
         keeper.store.set_source(
@@ -114,7 +118,8 @@ impl AlertKeeper {
         self.write(changed(Change::is_stored));
     }
 
-    /// Writes what a peer's record changed.
+    /// Updates the digest after a peer's record has changed `entry`, and writes the alert to disk if `change` requires
+    /// it.
     pub fn persist_merged(&self, entry: &Arc<Entry>, change: Change) {
         self.outbox.note(entry.fingerprint());
         if change.is_stored() {
@@ -161,7 +166,7 @@ impl AlertKeeper {
         }
     }
 
-    /// Has the file made smaller if most of it is free.
+    /// Compacts the database file if most of it is free.
     pub fn shrink(&self) {
         shrink!(self.numbers.lock().by_alert);
         self.store.shrink();
@@ -172,13 +177,13 @@ impl AlertKeeper {
         let mut keys = Keys::default();
         let mut dropped = Vec::new();
         let mut left_out = 0;
-        // Alertmanager has run since, and may have got the end of any of them.
+        // If Alertmanager has run on the directory since, it may have received the resolution of any of these alerts.
         let is_outdated = nflog.replaced_snapshots().is_some();
 
         self.store.load_each(Table::Alerts, &mut |stored_key, bytes| {
             let number = stored_key.try_into().map_or(0, u64::from_be_bytes);
-            // A damaged key may be another alert's. That file is rebuilt, and an alert without a key gets a new one
-            // then.
+            // A damaged key may equal another alert's, so it is not used. The damaged database is rebuilt, and an alert
+            // without a key gets a new one then.
             let is_own = number > keys.last;
             keys.last = keys.last.max(number);
 
@@ -205,7 +210,7 @@ impl AlertKeeper {
                 left_out += 1;
             }
 
-            // Those that gave way are freed at once.
+            // Free the evicted alerts at once, to stay within the budget while loading.
             for entry in alerts.take_evicted(0, now) {
                 dropped.extend(keys.by_alert.remove(&entry.fingerprint()));
                 left_out += 1;
@@ -230,7 +235,8 @@ impl AlertKeeper {
     }
 }
 
-/// Whether a stored alert has ended long ago, and neither a receiver nor a peer's copy waits for that.
+/// Whether an alert from disk ended so long ago that it can be deleted. It is kept for longer if a receiver has yet to
+/// be notified of the end, or a peer may have a stale copy that fires.
 fn is_long_over(alert: &Alert, logged: Option<&Logged>, now: Time) -> bool {
     let kept_for = if logged.is_some_and(|logged| logged.is_open) { END_DUE_MAX } else { delta(LONG_AGO) };
     has_ended_before(alert, now - kept_for) && copies_fire_until(alert) <= Some(now)
@@ -292,7 +298,7 @@ mod tests {
             entry
         }
 
-        /// Name of each alert, and whether it is over at `now`.
+        /// Returns the name of each alert, and whether it is over at `now`.
         fn states(&self, now: i64) -> Vec<(String, bool)> {
             let entries = self.alerts.snapshot();
             let mut states: Vec<_> =
@@ -310,7 +316,7 @@ mod tests {
         let gone = node.insert(&alert("gone", 1000));
         node.store.flush().await.unwrap();
 
-        // Still (or again) in the alert store: it stays.
+        // The alert is still in the alert store, so it stays on disk.
         node.keeper.remove(&[gone.fingerprint()]);
         assert_eq!(start(&disk, 10).states(10).len(), 2);
 
@@ -350,7 +356,7 @@ mod tests {
         assert_eq!(node.store.load(Table::Alerts).unwrap().len(), states.len());
     }
 
-    /// Logs a notification at 60 that the alert's first period expired at 50.
+    /// Logs a notification at time 60 that the alert's first firing expired at 50.
     async fn notify_end(node: &Node, alert: &Entry) {
         let end = End { alert: AlertHash::of(alert.labels()), period: 1, explicit: false, ends_at: at(50) };
         let notification = Delivered {

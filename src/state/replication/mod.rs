@@ -1,8 +1,8 @@
 //! The state that nodes replicate: silences, notification log entries and alerts.
 //!
 //! Each kind of record has an encoding, and a merge whose result does not depend on the order of arrival. Local changes
-//! go to the outbox, which also keeps the digests current; records of peers go to [`Replica::merge`]. [`AlertKeeper`]
-//! keeps alerts on disk. This module knows nothing of members, packets or timeouts.
+//! go to the outbox, which also keeps the digests current. Records of peers go to [`Replica::merge`].
+//! [`AlertPersister`] keeps alerts on disk. This module knows nothing of members, packets or timeouts.
 
 mod keeper;
 mod wire;
@@ -30,8 +30,9 @@ use crate::{
 pub use keeper::{AlertKeeper, STORED_END_AGE_MAX};
 pub use wire::{decode_alert, encode_alert};
 
-/// The annotations of an alert that peers get whole, and beyond that each value that they get.
+/// The maximum size in bytes of an alert's annotations up to which peers get all of them.
 const SHARED_BYTES_MAX: usize = 4 << 20;
+/// If an alert's annotations exceed `SHARED_BYTES_MAX`, peers get only the values of at most this size in bytes.
 const SHARED_VALUE_BYTES_MAX: usize = 16 << 10;
 
 /// The effect of merging a peer's record.
@@ -43,14 +44,15 @@ pub enum Merged {
     Silence,
     /// The log entry with this key changed.
     Log(LogKey),
-    /// An alert changed: it has to pass the intake. The last is the peer's record.
+    /// An alert changed, and has to be passed on to the pipeline. The fields are its entry, the change and the peer's
+    /// copy.
     Alert(Arc<Entry>, Change, Alert),
-    /// An unknown firing of a node with another configuration, where the same receiver may be somebody else. It is not
-    /// taken.
+    /// The record was ignored, because it is an unknown firing from a node with a different configuration. A receiver
+    /// of the same name may be somebody else there.
     Foreign,
 }
 
-/// The state of this node as peers see it.
+/// This node's copy of the replicated state. It merges the peers' records, and supplies records and digests to them.
 pub struct Replica {
     pub silences: Arc<Silences>,
     pub nflog: Arc<Nflog>,
@@ -59,7 +61,7 @@ pub struct Replica {
     pub config_hash: Arc<ConfigHashes>,
 }
 
-/// The hashes of the configuration in force; 0 before there is one.
+/// The hashes of the active configuration. Both are 0 until one is loaded.
 #[derive(Debug, Default)]
 pub struct ConfigHashes {
     text: AtomicU64,
@@ -72,23 +74,24 @@ impl ConfigHashes {
         self.content.store(content, Ordering::Relaxed);
     }
 
-    /// Of the file's bytes. Release 0.2.0 knows only this one.
+    /// Returns the hash of the configuration file's bytes. Release 0.2.0 knows only this hash.
     pub fn text(&self) -> u64 {
         self.text.load(Ordering::Relaxed)
     }
 
-    /// Of what the file says, without comments, spacing and values from the environment.
+    /// Returns the hash of the configuration's content, which ignores comments, spacing and values from the
+    /// environment.
     pub fn content(&self) -> u64 {
         self.content.load(Ordering::Relaxed)
     }
 }
 
 impl Replica {
-    /// Merges a peer's record. The record is not forwarded: its sender delivers it to all
-    /// peers. `is_in_group` says whether a group still holds an alert.
+    /// Merges a peer's record. The record is not forwarded, because that peer delivers it to all nodes. `is_in_group`
+    /// says whether a group still holds an alert.
     ///
     /// # Errors
-    /// The bytes are not a record of this kind.
+    /// `bytes` is not a valid record of this `kind`.
     pub fn merge(
         &self,
         kind: Kind,
@@ -113,7 +116,7 @@ impl Replica {
         let (alert, origin) = decode_shared(bytes)?;
         let own = self.alerts.get(alert.fingerprint());
 
-        // Nodes collect resolved alerts at different times, and a peer's copy must not bring a collected one back.
+        // Nodes garbage-collect resolved alerts at different times, and a peer's copy must not bring one back.
         if own.is_none() && shared_until(&alert) < now {
             return Ok(Merged::Known);
         }
@@ -130,17 +133,18 @@ impl Replica {
         Ok(self.insert(alert, origin.is_stored, now))
     }
 
-    /// Merges an ended alert of any age. The caller knows that a peer with the same configuration has yet to notify it.
+    /// Merges a peer's resolved alert, however long ago it ended. The caller must know that a peer with the same
+    /// configuration has yet to notify that end.
     ///
     /// # Errors
-    /// The bytes are not the record of an alert.
+    /// `bytes` is not a valid record of an alert.
     pub fn merge_owed_end(&self, bytes: &[u8], now: Time) -> Result<Merged, SnapshotError> {
         let (alert, origin) = decode_shared(bytes)?;
         Ok(self.insert(alert, origin.is_stored, now))
     }
 
     fn insert(&self, alert: Alert, is_stored: bool, now: Time) -> Merged {
-        // A node whose clock is far ahead takes every post for an end.
+        // A node whose clock is far ahead takes every post for a resolution.
         if alert.updated_at - now > CLOCK_WRONG {
             return Merged::Known;
         }
@@ -149,7 +153,7 @@ impl Replica {
         merged.map_or(Merged::Known, |(entry, change)| Merged::Alert(entry, change, alert))
     }
 
-    /// The record of an alert, for peers. They get one that is too large without its long annotations.
+    /// Encodes an alert for the peers. If its annotations are too large, the long ones are left out.
     #[must_use]
     pub fn share(&self, entry: &Entry) -> Vec<u8> {
         let mut alert = entry.alert();
@@ -182,13 +186,14 @@ impl Replica {
         Digest::of_hashes(self.nflog.shared(now).iter().map(|(key, entry)| (key_hash(key), hash(entry))))
     }
 
-    /// How many keys the digests hold, expired ones included.
+    /// Returns the number of keys in the digests that are compared with peers, expired ones included.
     #[must_use]
     pub fn digest_keys(&self) -> usize {
         self.keeper.outbox().held().map_or(0, |held| held.keys())
     }
 
-    /// The records of a kind that the holder of `theirs` lacks, or may lack. Each is encoded when it is taken.
+    /// Returns the records of `kind` that a peer with the digest `theirs` may lack. They are encoded lazily, by the
+    /// iterator.
     #[must_use]
     pub fn missing(&self, kind: Kind, scope: Scope, theirs: &Digest, now: Time) -> Missing<'_> {
         match kind {

@@ -14,10 +14,10 @@ use crate::{
     },
 };
 
-/// The buffers of a larger record are freed after use.
+/// The maximum size in bytes of a record whose buffers are reused for the next one. Larger buffers are freed.
 const REUSED_BYTES_MAX: usize = 8 << 10;
 
-/// Names and values alternate in the two lists.
+/// The protobuf form of an alert. In `labels` and `annotations`, names and values alternate.
 #[derive(Clone, PartialEq, prost::Message)]
 struct AlertMessage {
     #[prost(string, repeated, tag = "1")]
@@ -40,19 +40,19 @@ struct AlertMessage {
     accepted_at: Option<Timestamp>,
     #[prost(bool, tag = "10")]
     explicit: bool,
-    // Unknown to the first releases, which merge without them.
+    // The fields of `Bounds`. The first releases do not know them, and merge without them.
     #[prost(message, optional, tag = "11")]
     newest_start: Option<Timestamp>,
     #[prost(message, optional, tag = "12")]
     ended_through: Option<Timestamp>,
     #[prost(message, optional, tag = "13")]
     fires_until: Option<Timestamp>,
-    /// Minutes east of UTC.
+    /// The time zone of the start, in minutes east of UTC. `end_zone` has the same unit.
     #[prost(sint32, tag = "14")]
     start_zone: i32,
     #[prost(sint32, tag = "15")]
     end_zone: i32,
-    // Only between nodes: see `Origin`.
+    // The fields of `Origin`. They are sent between nodes, but not stored.
     #[prost(fixed64, tag = "16")]
     config_hash: u64,
     #[prost(fixed64, tag = "17")]
@@ -61,18 +61,18 @@ struct AlertMessage {
     is_stored: bool,
 }
 
-/// What a record says of the node that sends it. Older releases leave out some or all of it.
+/// What an alert's record says about the node that sent it. Older releases leave out some or all of the fields.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Origin {
-    /// See [`super::ConfigHashes`].
+    /// The hash of the sending node's configuration file (see [`super::ConfigHashes`]). 0 if the record has none.
     pub text_hash: u64,
     pub content_hash: u64,
-    /// It has the alert only from a disk, and cannot vouch for it.
+    /// Whether the sending node knows the alert only from disk, and so cannot confirm it.
     pub is_stored: bool,
 }
 
 impl AlertMessage {
-    /// The message of `alert`, in the buffers of this one.
+    /// Converts `alert` to a message, reusing the buffers of `self`.
     fn refilled(mut self, alert: &Alert) -> Self {
         (*alert.generator_url).clone_into(&mut self.generator_url);
         let bounds = alert.bounds.as_deref();
@@ -111,7 +111,8 @@ fn refill(mut texts: Vec<String>, labels: &Labels) -> Vec<String> {
 
 fn append(alert: &Alert, origin: Origin, out: &mut Vec<u8>) {
     thread_local! {
-        /// Allocating a string for every name and value would double the cost of encoding.
+        /// The buffers of the last encoded message. Allocating a string for every name and value would double the cost
+        /// of encoding.
         static REUSED: Cell<AlertMessage> = Cell::default();
     }
 
@@ -125,28 +126,28 @@ fn append(alert: &Alert, origin: Origin, out: &mut Vec<u8>) {
     }
 }
 
-/// The record of an alert, as it is stored.
+/// Encodes `alert` for the disk.
 #[must_use]
 pub fn encode_alert(alert: &Alert) -> Vec<u8> {
     encode_shared(alert, Origin::default())
 }
 
-/// The same for peers.
+/// Encodes `alert` for the peers, with `origin` to describe this node.
 pub(super) fn encode_shared(alert: &Alert, origin: Origin) -> Vec<u8> {
     let mut out = Vec::with_capacity(512);
     append(alert, origin, &mut out);
     out
 }
 
-/// Reads a record.
+/// Decodes an alert.
 ///
 /// # Errors
-/// The bytes are not a valid record.
+/// `bytes` is not a valid record of an alert.
 pub fn decode_alert(bytes: &[u8]) -> Result<Alert, SnapshotError> {
     decode_shared(bytes).map(|(alert, _)| alert)
 }
 
-/// The same, with its origin.
+/// Decodes an alert from a peer, together with what the record says about that peer.
 pub(super) fn decode_shared(bytes: &[u8]) -> Result<(Alert, Origin), SnapshotError> {
     let message = AlertMessage::decode(bytes).map_err(|error| SnapshotError::Decode(error.to_string()))?;
     let labels = pairs(&message.labels);
@@ -192,7 +193,7 @@ fn pairs(texts: &[String]) -> Labels {
     pairs.iter().map(|[name, value]| (name, value)).collect()
 }
 
-/// An entry is encoded in the state it has when the writer reaches it.
+/// An entry is encoded lazily, in the state that it has when the storage writer reaches it.
 impl Record for Entry {
     fn encode(&self, out: &mut Vec<u8>) {
         append(&self.lock(), Origin::default(), out);
@@ -263,7 +264,7 @@ pub(super) mod tests {
         }
     }
 
-    /// The record of the first releases.
+    /// An alert's record as the first releases define it.
     #[derive(Clone, PartialEq, prost::Message)]
     struct FirstMessage {
         #[prost(string, repeated, tag = "1")]

@@ -1,5 +1,5 @@
-//! The changes that this node makes to silences, for users and for renewals. Each is stored before it is acknowledged,
-//! and is sent to the peers.
+//! The changes that this node makes to silences, for users and for renewals. Each is sent to the peers, and a user's
+//! request is answered only when the change is on disk.
 
 use std::{sync::Arc, time::Duration};
 
@@ -24,11 +24,12 @@ use crate::{
 const DISK_MAX: Duration = Duration::from_secs(5);
 
 impl Silences {
-    /// Makes a silence, or changes one, by the rules of tests/alertmanager/api.md. Returns when it is on disk.
-    /// A schedule that is new to the silence replaces the draft's times.
+    /// Creates or edits a silence by the rules of tests/alertmanager/api.md, and returns its id once it is on disk. If
+    /// the comment has a new `EVERY!` schedule, the schedule's window replaces the times of `draft`.
     ///
     /// # Errors
-    /// When the draft is refused (nothing has changed then), or when the write fails (see [`NotDurable`]).
+    /// The draft is refused, and nothing has changed. Or the write fails, and the change is in effect (see
+    /// [`NotDurable`]).
     pub async fn set(&self, mut draft: Draft, user: &User) -> Result<SilenceId, SetError> {
         let now = self.clock.now();
         let old = draft.id.as_deref().and_then(|id| self.find(id));
@@ -57,7 +58,7 @@ impl Silences {
     ) -> Result<(SilenceId, Durable), SetError> {
         let (mut ledger, now) = self.ledger_at(now);
         if is_scheduled {
-            // Of a window that has begun, only the rest is silenced.
+            // If the schedule's window has already begun, only the rest of it is silenced.
             checked.starts_at = checked.starts_at.max(now);
         }
 
@@ -117,7 +118,7 @@ impl Silences {
             silence.created_by = edit.created_by;
             silence.comment = edit.comment;
             silence.annotations = edit.annotations;
-            // The limit of size is that of Alertmanager, which stores no name.
+            // The size limit must not count the user's name, because Alertmanager stores none.
             silence.update = None;
         });
         self.check_size(&edited)?;
@@ -191,7 +192,7 @@ impl Silences {
         }
     }
 
-    /// Sends local changes to the peers. Called under the lock, to keep their order.
+    /// Queues local changes for the peers. Called under the lock, to keep their order.
     fn pass_on(&self, changed: &[Silence]) {
         for silence in changed {
             self.outbox.push(Kind::Silence, silence.id.as_str().as_bytes(), || wire::encode(silence));
@@ -211,10 +212,11 @@ impl Silences {
         self.store.write(Table::Silences, changes)
     }
 
-    /// Ends a silence now; one that is over already stays as it is. Returns when that is on disk.
+    /// Ends the silence with `id` now, and returns once that is on disk. A silence that has already expired stays as it
+    /// is.
     ///
     /// # Errors
-    /// When there is no such silence, it is not the user's to end, or the write fails.
+    /// There is no such silence, `user` may not end it, or the write fails.
     pub async fn expire(&self, id: &str, user: &User) -> Result<(), ExpireError> {
         let (id, durable) = {
             let (mut ledger, now) = self.ledger_at(self.clock.now());
@@ -234,8 +236,9 @@ impl Silences {
         durable.within(DISK_MAX).await.map_err(|source| NotDurable { id, source }.into())
     }
 
-    /// Extends the acknowledgements that match a firing alert, and continues the recurring silences that have begun.
-    /// `firing` is called without a lock, and only if needed.
+    /// Extends the acknowledgements (`ACK!`) that match a firing alert, and creates the next silence for each recurring
+    /// silence (`EVERY!`) that has begun. `firing` returns the labels of all firing alerts. It is called without a
+    /// lock, and only if needed.
     ///
     /// Every node does this, so the results are treated like records of peers: no limit applies, the watcher is not
     /// called, and a newer change wins.
@@ -263,8 +266,9 @@ impl Silences {
         }
     }
 
-    /// The records that replace a recurring silence, if it has begun. The next silence comes first: a peer that had
-    /// only the other record could not continue the series.
+    /// If `silence` is recurring and has begun, returns the silence for the next window and the current one as an
+    /// ordinary silence. The next one comes first, because a peer that got only the other could not continue the
+    /// series.
     fn recur(&self, silence: &Silence, ledger: &Ledger, now: Time) -> Option<Vec<Silence>> {
         let Recurrence { current, next } = renewal::recurrence(silence, self.config.retention, now)?;
         if next.is_none() {

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{alert::Labels, base::clock::Time};
 
-/// For this long after its end, a silence makes its alerts due again.
+/// How long the end of a silence remains a reason to notify its alerts again.
 pub const END_KEPT_FOR: TimeDelta = TimeDelta::hours(1);
 
 #[derive(Default)]
@@ -26,7 +26,7 @@ impl Ended {
         self.places.is_empty()
     }
 
-    /// The latest end.
+    /// Returns when the most recently ended silence ended, or `None` if there is none.
     pub fn latest(&self) -> Option<Time> {
         self.places.last_key_value().map(|((end, _), _)| *end)
     }
@@ -45,7 +45,7 @@ impl Ended {
         }
     }
 
-    /// Drops those that ended more than an hour before `now`.
+    /// Drops the silences that ended more than an hour before `now`.
     pub fn drop_old(&mut self, now: Time) {
         while let Some(first) = self.places.first_entry()
             && first.key().0 < now - END_KEPT_FOR

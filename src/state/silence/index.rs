@@ -15,19 +15,21 @@ use xxhash_rust::xxh64::xxh64;
 use super::model::{MatcherSets, Silence};
 use crate::alert::{Labels, matcher::Matcher};
 
-/// A silence's sequence number. Never reused.
+/// A silence's sequence number in the table, which is never reused.
 pub(super) type Slot = u64;
 
-/// A matcher with more alternatives is not used as a key.
+/// The maximum number of alternatives in a matcher that is used as an index key.
 const LITERALS_MAX: usize = 64;
 
-/// Prefixes are cut to this many bytes, because each length in use costs every alert a lookup.
+/// The maximum length in bytes of an indexed prefix. Longer ones are truncated, because each length in use costs every
+/// alert a lookup.
 const START_MAX: usize = 32;
 
-/// For the same reason whole values are preferred as keys, until they have this many more entries.
+/// The penalty, in index entries, for indexing a silence by a prefix rather than a whole value. Prefixes cost every
+/// alert extra lookups.
 const START_COST: usize = 8;
 
-/// Keys are hashes already.
+/// A hasher that returns its input, because the index keys are hashes already.
 #[derive(Default)]
 struct Identity(u64);
 
@@ -45,13 +47,14 @@ impl Hasher for Identity {
 
 #[derive(Default)]
 pub(super) struct Index {
-    /// By hash of name and value; each list is sorted. Collisions are harmless, since every candidate is matched.
+    /// The silences by the hash of a label's name and value, each list sorted by slot. Collisions are harmless, since
+    /// every candidate is matched.
     filed: ByHash<Vec<Filed>>,
-    /// By hash of name and value prefix.
+    /// The silences by the hash of a label's name and a prefix of its value.
     begun: ByHash<Begun>,
-    /// By hash of name: the prefix lengths in use, each with its number of keys.
+    /// For the hash of each label name, the prefix lengths in use, each with its number of keys.
     lengths: ByHash<BTreeMap<usize, usize>>,
-    /// Sorted.
+    /// The silences that have no indexable matcher, sorted by slot. They are candidates for every alert.
     unfiled: Vec<Filed>,
     size: usize,
 }
@@ -86,10 +89,11 @@ enum Place {
     Start(Start),
 }
 
-/// Matchers are stored with the slot, because looking them up would cost more than matching them.
+/// A silence in the index. Its matchers are stored with its slot, because looking them up would cost more than matching
+/// them.
 type Filed = (Slot, MatcherSets);
 
-/// The index keys of a silence; empty if it is in `unfiled`.
+/// The keys under which a silence is indexed. Empty if it has no indexable matcher.
 pub(super) type Places = Box<[u64]>;
 
 fn place_of(name: &str, value: &str) -> u64 {
@@ -101,7 +105,7 @@ fn place_of_start(name: u64, start: &[u8]) -> u64 {
 }
 
 impl Index {
-    /// Silences in the index.
+    /// Returns the number of silences in the index.
     pub fn len(&self) -> usize {
         self.size
     }
@@ -160,7 +164,7 @@ impl Index {
         }
     }
 
-    /// The entries under a prefix. Creates the key if it is new.
+    /// Returns the list of silences under `prefix`, which is created if it is new.
     fn begun(&mut self, start: Start) -> &mut Vec<Filed> {
         let begun = self.begun.entry(start.place).or_insert_with(|| {
             *self.lengths.entry(start.name).or_default().entry(start.length).or_default() += 1;
@@ -183,7 +187,8 @@ impl Index {
         }
     }
 
-    /// Visits the slots after `newer_than` that may match these labels, possibly more than once.
+    /// Calls `each` for the silences that may match `labels` and whose slot is above `newer_than`. A silence may be
+    /// visited more than once.
     pub fn candidates(&self, labels: &Labels, newer_than: Slot, mut each: impl FnMut(Slot, &MatcherSets)) {
         let mut all_newer = |filed: &[Filed]| {
             let from = filed.partition_point(|(slot, _)| *slot <= newer_than);
@@ -215,7 +220,8 @@ impl Index {
         }
     }
 
-    /// The keys of the matcher that has the fewest entries so far.
+    /// Picks the matcher of `set` whose index keys have the fewest entries so far, and returns its keys. `None` if no
+    /// matcher can be indexed.
     fn cheapest(&self, set: &[Matcher]) -> Option<Place> {
         let mut best: Option<(usize, Place)> = None;
         for matcher in set {
@@ -229,7 +235,7 @@ impl Index {
             }
 
             let Some(literals) = matcher.literals().filter(|literals| literals.len() <= LITERALS_MAX) else { continue };
-            // A missing label is an empty one, and would not be looked up.
+            // An empty value also matches alerts without the label, which a lookup by the alert's labels would miss.
             if literals.iter().any(str::is_empty) {
                 continue;
             }
@@ -242,7 +248,7 @@ impl Index {
         }
 
         match best? {
-            // A matcher without alternatives yields no keys, so its silence goes into `unfiled`.
+            // A matcher without alternatives yields no keys, so its silence goes into `unindexed`.
             (_, Place::Values(values)) if values.is_empty() => None,
             (_, place) => Some(place),
         }
@@ -250,7 +256,7 @@ impl Index {
 }
 
 fn insert_sorted(filed: &mut Vec<Filed>, slot: Slot, sets: &MatcherSets) {
-    // New silences have the highest slot; only those that ended come in another order.
+    // New silences have the highest slot. Only the index of ended silences gets them in another order.
     let at = match filed.last() {
         Some((last, _)) if slot < *last => filed.partition_point(|(other, _)| *other < slot),
         _ => filed.len(),

@@ -1,23 +1,25 @@
-//! The matcher that keeps a silence from alerts with further labels: `__label_names__=~"|alertname|pod"`.
+//! A special matcher, such as `__label_names__=~"|alertname|pod"`, which limits a silence to alerts that have no other
+//! labels.
 //!
-//! It is a matcher because clients keep those when they edit a silence, and many drop annotations. Programs that do
-//! not know it see a missing label, which the empty alternative matches.
+//! It is a matcher because clients keep matchers when they edit a silence, whereas many drop annotations. Programs that
+//! do not know it see a missing label, which the empty alternative matches.
 
 use crate::alert::{
     Labels,
     matcher::{MatchOp, Matcher},
 };
 
-/// The name of the matcher whose expression each label name of an alert has to match.
+/// The label name of the special matcher that limits a silence to alerts whose label names all match its expression.
 pub const LABEL_NAMES: &str = "__label_names__";
 
-/// Whether a silence applies this matcher to label names. Other forms with its name are ordinary matchers.
+/// Whether a silence applies this matcher to an alert's label names rather than to a value. Only the form
+/// `__label_names__=~"|…"` is special.
 #[must_use]
 pub fn limits_label_names(name: &str, op: MatchOp, value: &str) -> bool {
     op == MatchOp::Regex && name == LABEL_NAMES && value.starts_with('|')
 }
 
-/// Whether one matcher of a silence matches these labels.
+/// Whether `matcher`, as part of a silence, matches `labels`. Unlike [`Matcher::matches`], this knows [`LABEL_NAMES`].
 #[must_use]
 pub fn matches(matcher: &Matcher, labels: &Labels) -> bool {
     if limits_label_names(matcher.name(), matcher.op(), matcher.value()) {

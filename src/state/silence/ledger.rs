@@ -3,9 +3,9 @@
 //! States change with time alone. Two sets ordered by start and by end yield the silences whose state has changed since
 //! the last call, so counting by state and removing ended silences from the index need no scan.
 //!
-//! For each alert, the matching active and pending silences are cached with the last slot that was tried, so only newer
-//! silences have to be matched. A silence gets a new slot if its matchers change or it becomes active again. Start and
-//! end are checked at each query.
+//! Each silence has a *slot*, a sequence number. For each alert, the matching active and pending silences are cached
+//! with the last slot that was tried, so only newer silences have to be matched. A silence gets a new slot if its
+//! matchers change or it becomes active again. Start and end are checked at each query.
 //!
 //! Silences that ended within the last hour have a separate index (`ended`).
 
@@ -30,7 +30,7 @@ use crate::{
     base::{clock::Time, shrink::shrink},
 };
 
-/// Up to that many newer silences are tried one by one, without the index.
+/// The maximum number of new silences that are matched against an alert one by one. With more, the index is used.
 const SCAN_MAX: u64 = 8;
 
 #[derive(Default)]
@@ -39,44 +39,44 @@ pub(super) struct Ledger {
     by_id: HashMap<SilenceId, Slot>,
     last_slot: Slot,
     index: Index,
-    /// By start: not yet begun at `seen`.
+    /// The silences that have not begun at `advanced_to`, ordered by start.
     pending: BTreeSet<(Time, Slot)>,
-    /// By end: begun, and not ended before `seen`.
+    /// The silences that have begun and not ended before `advanced_to`, ordered by end.
     active: BTreeSet<(Time, Slot)>,
-    /// Ended before `seen`, by up to an hour.
+    /// The silences that ended within the hour before `advanced_to`.
     ended: Ended,
-    /// See [`Ledger::none_ends_until`].
+    /// The Unix time in milliseconds before which [`SilenceTable::lifted`] finds no silence, or 0 if that is unknown.
     none_ends_until: Arc<AtomicI64>,
-    /// The time up to which states have been advanced.
+    /// The time up to which the silences' states have been advanced. `None` before the first use.
     seen: Option<Time>,
     known: FingerprintMap<Known>,
-    /// Acknowledgements and recurring silences.
+    /// The ids of the silences that renew themselves: acknowledgements (`ACK!`) and recurring silences (`EVERY!`).
     renewable: BTreeSet<SilenceId>,
 }
 
 struct Entry {
     silence: Arc<Silence>,
-    /// Its index keys; `None` if it has ended or is unusable.
+    /// The keys under which the silence is indexed. `None` if it has ended or has invalid matchers.
     places: Option<Places>,
 }
 
-/// The cached matches of one alert.
+/// The cached set of silences that match one alert.
 struct Known {
-    /// Everything up to this slot has been tried.
+    /// The slot (sequence number) up to which all silences have been matched against the alert.
     up_to: Slot,
     slots: Box<[Slot]>,
-    /// Since the last garbage collection.
+    /// Whether the alert was queried since the last garbage collection.
     is_used: bool,
 }
 
-/// The cost of one query.
+/// The numbers of silences that one query had to match, and that it could skip, for the metrics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Work {
     pub scanned: u64,
     pub skipped: u64,
 }
 
-/// Silences by state.
+/// The number of silences in each state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     pub active: usize,
@@ -89,7 +89,7 @@ impl Ledger {
         self.records.len()
     }
 
-    /// Silences in the index.
+    /// Returns the number of silences in the index, which has the active and pending ones.
     pub fn indexed(&self) -> usize {
         self.index.len()
     }
@@ -99,17 +99,18 @@ impl Ledger {
         self.records.get(slot).map(|entry| &entry.silence)
     }
 
-    /// The time up to which states have been advanced. Going back costs as much as loading all silences.
+    /// Returns the time up to which the silences' states have been advanced. A query for an earlier time costs as much
+    /// as loading all silences.
     pub fn seen(&self) -> Option<Time> {
         self.seen
     }
 
-    /// Every silence, also those that cannot be used.
+    /// Iterates over all silences, including those with invalid matchers.
     pub fn all(&self) -> impl ExactSizeIterator<Item = &Arc<Silence>> {
         self.records.values().map(|entry| &entry.silence)
     }
 
-    /// Acknowledgements and recurring silences in any state, by id.
+    /// Returns the acknowledgements (`ACK!`) and recurring silences (`EVERY!`) in any state, ordered by id.
     pub fn renewable(&self) -> Vec<Arc<Silence>> {
         self.renewable.iter().filter_map(|id| self.get(id.as_str())).cloned().collect()
     }
@@ -117,7 +118,7 @@ impl Ledger {
     pub fn counts(&mut self, now: Time) -> Counts {
         self.advance(now);
 
-        // Those that end at this very moment silence still, but are shown as expired.
+        // Silences that end exactly at `now` are still in `active`, but count as expired.
         let ending = self.active.iter().take_while(|(end, _)| *end <= now).count();
         let active = self.active.len() - ending;
         Counts { active, pending: self.pending.len(), expired: self.records.len() - active - self.pending.len() }
@@ -149,7 +150,8 @@ impl Ledger {
         self.last_slot
     }
 
-    /// The old slot, if the cached matches stay valid.
+    /// Returns the slot for the `edited` version of the silence in `slot`. That is a new slot if the edit invalidates
+    /// the cached matches.
     fn slot_for_edit(&mut self, slot: Slot, edited: &Silence, now: Time) -> Slot {
         self.leave_life(slot);
         let Some(entry) = self.records.get(&slot) else { return self.next_slot() };
@@ -203,7 +205,7 @@ impl Ledger {
         }
     }
 
-    /// Applies the starts and ends up to `now`.
+    /// Updates the states of the silences that have started or ended by `now`.
     fn advance(&mut self, now: Time) {
         match self.seen {
             Some(seen) if now < seen => return self.live_again(now),
@@ -263,7 +265,7 @@ impl Ledger {
         fitting.filter(|entry| entry.silence.silences_at(now)).map(|entry| Arc::clone(&entry.silence)).collect()
     }
 
-    /// See [`super::Silences::matching`].
+    /// Returns the silences that match `labels` and are pending, active or recently ended.
     pub fn matching(&self, labels: &Labels) -> Vec<Arc<Silence>> {
         let mut slots = BTreeSet::new();
         self.index.candidates(labels, 0, |slot, sets| {
@@ -306,17 +308,18 @@ impl Ledger {
         self.known.insert(alert, Known { up_to: self.last_slot, slots: fitting.into(), is_used: true });
     }
 
-    /// Up to this moment [`Ledger::lifted`] finds nothing, for any alert: Unix time in milliseconds, 0 if that is not
-    /// known. To be read without the ledger's lock.
+    /// Returns a handle to the Unix time in milliseconds before which [`SilenceTable::lifted`] finds no silence for any
+    /// alert. The value is 0 if that is unknown. It can be read without the table's lock.
     pub fn none_ends_until(&self) -> Arc<AtomicI64> {
         Arc::clone(&self.none_ends_until)
     }
 
-    /// See [`super::Silences::lifted`].
+    /// Returns the last silence that matches `labels`, was active for at least `least`, and ended after `notified` and
+    /// within the last hour. See [`super::Silences::lifted`].
     pub fn lifted(&mut self, labels: &Labels, notified: Time, least: TimeDelta, now: Time) -> Option<&Arc<Silence>> {
         self.advance(now);
 
-        // Those that end at this very moment are still among the active.
+        // Silences that end exactly at `now` are still in `active`.
         let mut ending = self.active.iter().take_while(|(end, _)| *end <= now).peekable();
         if self.ended.latest().is_none_or(|end| end <= notified) && ending.peek().is_none() {
             self.note_next_end();
@@ -353,7 +356,7 @@ impl Ledger {
         self.records.get(&slot).is_some_and(|entry| entry.places.is_some())
     }
 
-    /// See [`super::Silences::prefetch`].
+    /// Loads the cached matches of `alerts` into the CPU cache, ahead of queries.
     pub fn prefetch(&self, alerts: impl Iterator<Item = Fingerprint>) {
         black_box(alerts.filter_map(|alert| self.known.get(&alert)).fold(0, |sum, known| sum ^ known.up_to));
     }
@@ -364,16 +367,17 @@ impl Ledger {
         shrink!(self.known);
     }
 
-    /// Removes what is past its `expires_at`, and the cached matches that were not used since the last call.
+    /// Removes the silences that are past their `expires_at`, and returns their ids. Also drops the cached matches that
+    /// were not used since the last call.
     pub fn collect_garbage(&mut self, now: Time) -> Vec<SilenceId> {
         self.advance(now);
 
-        // A group or a page may still ask about an alert after it was forgotten.
+        // A group or a web page may query an alert after `forget`, which caches its matches again.
         self.known.retain(|_, known| std::mem::take(&mut known.is_used));
         shrink!(self.known);
         shrink!(self.by_id);
 
-        // Expired silences are compiled again when somebody asks what they matched.
+        // Matching an expired silence compiles its expressions again, so free them once more.
         for entry in self.records.values().filter(|entry| entry.places.is_none()) {
             entry.silence.release();
         }

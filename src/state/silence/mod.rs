@@ -1,11 +1,12 @@
 //! Silences: creating, editing, expiring and listing them, and matching them with alerts.
 //!
-//! `model` has the rules for one silence, `ledger` the collection (with `index` and `ended`), and `wire` the protobuf
-//! form. This file is the shared handle: it loads, lists, matches and merges silences, and collects garbage.
-//! `editing` has the changes that this node makes. The module depends on labels and matchers, not on groups or HTTP.
+//! `model` has the rules for one silence, `table` the collection (with `index` and `ended`), and `wire` the protobuf
+//! form. This file is the shared handle: it loads, lists, matches and merges silences, and collects garbage. `editing`
+//! has the changes that this node makes. The module depends on labels and matchers, not on groups or HTTP.
 //!
-//! `renewal` and `schedule` have the rules for acknowledgements and recurring silences, and `rights` those for
-//! who may change what.
+//! An *acknowledgement* is a silence whose comment begins with `ACK!`, and which is extended while a matching alert
+//! fires. A *recurring* silence begins with `EVERY!` and a schedule. `renewal` and `schedule` have the rules for both,
+//! and `rights` those for who may change what.
 
 mod editing;
 mod ended;
@@ -58,7 +59,7 @@ pub use renewal::{ACK_MAX, ACK_PREFIX};
 pub use rights::{Forbidden, Rights, User};
 pub use schedule::{Days, Schedule, ScheduleError, Window};
 
-/// The snapshot file that Alertmanager reads and writes.
+/// The name of the snapshot file, which Alertmanager reads and writes too.
 const SNAPSHOT: &str = "silences";
 
 /// Settings of the silences.
@@ -66,17 +67,20 @@ const SNAPSHOT: &str = "silences";
 pub struct SilencesConfig {
     /// `--data.retention`: how long an ended silence stays visible.
     pub retention: Duration,
-    /// `--silences.max-silences`, expired ones included; 0: no limit.
+    /// The maximum number of silences, expired ones included (`--silences.max-silences`). 0 means no limit.
     pub count_max: usize,
-    /// `--silences.max-silence-size-bytes`, counted as in Alertmanager; 0: no limit.
+    /// The maximum size of a silence, measured as in Alertmanager (`--silences.max-silence-size-bytes`). 0 means no
+    /// limit.
     pub size_bytes_max: usize,
-    /// False with `--silences.disable-acknowledgements`.
+    /// Whether a comment that begins with `ACK!` makes a silence renew itself. `--silences.disable-acknowledgements`
+    /// turns that off.
     pub acknowledgements: bool,
-    /// `--silences.send-resolved`.
+    /// Whether a receiver that was notified of an alert gets its resolution despite a silence
+    /// (`--silences.send-resolved`).
     pub send_resolved: bool,
-    /// `--log.silences`: an INFO line for each change, also for those of users without a name.
+    /// Whether every change is logged at INFO (`--log.silences`). Otherwise only the changes of users with a name are.
     pub log_changes: bool,
-    /// Which label names are valid.
+    /// The matcher parse mode, which decides which label names are valid.
     pub mode: ParseMode,
 }
 
@@ -89,7 +93,8 @@ pub enum LoadError {
     Read { path: String, source: io::Error },
 }
 
-/// Why a silence was not created or edited. The API returns these messages (tests/alertmanager/api.md).
+/// Why a silence was not created or edited. The API returns these messages (tests/alertmanager/api.md), with status 400
+/// unless the variant names another.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum SetError {
     #[error("Failed to create silence: start time must be before end time")]
@@ -98,23 +103,23 @@ pub enum SetError {
     EndInPast,
     #[error("invalid silence: {0}")]
     Invalid(InvalidSilence),
-    /// Status 404; those without a status are 400.
+    /// The silence to edit does not exist. The API answers with status 404.
     #[error("silence not found")]
     NotFound,
-    /// Status 403.
+    /// The user's rights do not allow the change. The API answers with status 403.
     #[error(transparent)]
     Forbidden(#[from] Forbidden),
     #[error("exceeded maximum number of silences: {count} (limit: {limit})")]
     TooMany { count: usize, limit: usize },
     #[error("silence exceeded maximum size: {size} bytes (limit: {limit} bytes)")]
     TooLarge { size: usize, limit: usize },
-    /// Status 500.
+    /// The change is in effect, but not on disk yet. The API answers with status 500.
     #[error(transparent)]
     NotDurable(#[from] NotDurable),
 }
 
-/// The change is in effect on this node, and will be written when the disk takes it; a crash before that
-/// undoes it.
+/// The error for a change that is in effect on this node, but could not be written to disk yet. The write is retried,
+/// and a crash before it succeeds undoes the change.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("silence {id} is in effect, but could not be written to disk yet: {source}")]
 pub struct NotDurable {
@@ -133,10 +138,10 @@ pub enum ExpireError {
     NotDurable(#[from] NotDurable),
 }
 
-/// What to list. The default is everything.
+/// Selects the silences to list. The default selects all.
 #[derive(Clone, Debug)]
 pub struct Query {
-    /// Each must literally be a matcher of the silence.
+    /// The matchers that a listed silence must all have, with the same name, operator and value.
     pub filters: Vec<Matcher>,
     pub active: bool,
     pub pending: bool,
@@ -149,8 +154,8 @@ impl Default for Query {
     }
 }
 
-/// A query that is older than the previous one by less than this is taken to be reordered, without checking whether the
-/// clock was set back. That saves a clock read for each alert of each flush.
+/// How far a query's time may lie before that of the previous query and still count as reordered, without a check
+/// whether the clock was set back. That saves a clock read for each alert of each flush.
 const OVERTAKEN: TimeDelta = TimeDelta::seconds(1);
 
 /// The kind of a change to a silence.
@@ -160,13 +165,15 @@ pub enum SilenceChange {
     Updated,
 }
 
-/// Called for each local change.
+/// A callback for each silence that is created or edited on this node.
 pub type Watcher = Box<dyn Fn(SilenceChange, &Silence) + Send + Sync>;
 
-/// All silences. Shared by reference; only [`Silences::set`] and [`Silences::expire`] wait, for the disk.
+/// All silences of this node. It is shared by reference. [`Silences::set`] and [`Silences::expire`] wait for the disk,
+/// and queries never do.
 pub struct Silences {
     ledger: Mutex<Ledger>,
-    /// See [`Ledger::none_ends_until`].
+    /// The Unix time in milliseconds before which [`Silences::lifted`] finds no silence, or 0 if that is unknown. It is
+    /// read without the table's lock.
     none_ends_until: Arc<AtomicI64>,
     watcher: OnceLock<Watcher>,
     config: SilencesConfig,
@@ -187,10 +194,11 @@ pub struct Dependencies {
 }
 
 impl Silences {
-    /// Loads the store, and merges the snapshot file into it: Alertmanager may have run since.
+    /// Loads the silences from the database, and merges the snapshot file into them, because Alertmanager may have run
+    /// since.
     ///
     /// # Errors
-    /// When the disk does not let either be read.
+    /// The database or the snapshot file cannot be read.
     pub fn open(config: SilencesConfig, around: Dependencies) -> Result<Arc<Self>, LoadError> {
         let Dependencies { store, outbox, clock, random, metrics } = around;
         let ledger = Ledger::default();
@@ -255,13 +263,13 @@ impl Silences {
         Ok(())
     }
 
-    /// Another program has replaced the snapshot file that was written at `written_at`. Removes the silences of that
-    /// time which the file no longer has, and returns them.
+    /// Adopts a snapshot file that another program, such as Alertmanager, has written. Removes the silences that the
+    /// file lacks, unless they changed after Carillon's own snapshot at `written_at`. Returns their ids.
     pub fn follow_snapshot(&self, written_at: Time) -> Vec<SilenceId> {
         let Some(listed) = self.snapshot_ids() else { return Vec::new() };
 
         let is_gone = |silence: &Silence| silence.updated_at <= written_at && !listed.contains(&silence.id);
-        // A record leaves the digest for the peers only by expiring.
+        // Give the silences an expiry in the past, so that they leave the digest that is compared with peers.
         for silence in self.all().iter().filter(|silence| is_gone(silence)) {
             self.hold(&Silence { expires_at: Time::UNIX_EPOCH, ..Silence::clone(silence) });
         }
@@ -273,19 +281,19 @@ impl Silences {
         gone
     }
 
-    /// The ids in the snapshot file; `None` unless all of it can be read.
+    /// Returns the ids of the silences in the snapshot file, or `None` unless the whole file can be read.
     fn snapshot_ids(&self) -> Option<HashSet<SilenceId>> {
         let bytes = self.store.disk().read(SNAPSHOT).ok().flatten()?;
         let messages = snapshot::decode::<MeshSilence>(&bytes).ok()?;
         messages.into_iter().map(|message| Some(wire::read(message).ok()?.id)).collect()
     }
 
-    /// The record as this node holds it, wherever it came from.
+    /// Prepares `silence` for the table, by applying this node's setting for acknowledgements (`ACK!`).
     fn adopted(&self, silence: Silence) -> Arc<Silence> {
         Arc::new(Silence { may_acknowledge: self.config.acknowledgements, ..silence })
     }
 
-    /// Whether a comment that begins with [`ACK_PREFIX`] makes an acknowledgement.
+    /// Whether acknowledgements are enabled, so that a silence whose comment begins with [`ACK_PREFIX`] renews itself.
     #[must_use]
     pub fn may_acknowledge(&self) -> bool {
         self.config.acknowledgements
@@ -299,12 +307,12 @@ impl Silences {
     }
 
     fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        // Held while silences are matched.
+        // The wait may be long, because the lock is held while silences are matched.
         crate::base::blocking::lock(&self.ledger)
     }
 
-    /// Locks the ledger and returns the time to query it at: `now`, or the later time that it has advanced to. Requests
-    /// can be reordered, so an older `now` is used only if the clock confirms that it was set back.
+    /// Locks the table, and returns the time to query it at: `now`, or the later time that the table has advanced to.
+    /// Requests can be reordered, so the table goes back in time only if the clock confirms that it was set back.
     #[inline]
     fn ledger_at(&self, now: Time) -> (MutexGuard<'_, Ledger>, Time) {
         let ledger = self.ledger();
@@ -335,13 +343,14 @@ impl Silences {
         let _ = self.watcher.set(watcher);
     }
 
-    /// One silence, whatever its state.
+    /// Returns the silence with `id` in any state, even one that the API hides.
     #[must_use]
     pub fn find(&self, id: &str) -> Option<Arc<Silence>> {
         self.ledger().get(id).cloned()
     }
 
-    /// One silence with its state.
+    /// Returns the silence with `id` and its state, for the API. `None` if it is unknown, has invalid matchers, or is
+    /// only kept as a tombstone.
     #[must_use]
     pub fn get(&self, id: &str) -> Option<(Arc<Silence>, State)> {
         self.metrics.silences_queries_total.inc();
@@ -356,7 +365,7 @@ impl Silences {
         Some((Arc::clone(silence), silence.state(now)))
     }
 
-    /// The silences that a query asks for, in the order of lists.
+    /// Returns the silences that `query` selects, in the API's order.
     #[must_use]
     pub fn query(&self, query: &Query) -> Vec<(Arc<Silence>, State)> {
         let began = self.clock.monotonic();
@@ -376,13 +385,15 @@ impl Silences {
         list
     }
 
-    /// The ids of the active silences that match an alert. Matches are cached while used, until [`Silences::forget`].
+    /// Returns the ids of the active silences that match an alert. The matches are cached until the alert is no longer
+    /// queried, or until [`Silences::forget`].
     #[must_use]
     pub fn silenced_by(&self, alert: Fingerprint, labels: &Labels, now: Time) -> Vec<SilenceId> {
         self.silencing(alert, labels, now).0
     }
 
-    /// [`Silences::silenced_by`], and the start of the first of them if all are acknowledgements.
+    /// Returns the ids of the active silences that match an alert. If all of them are acknowledgements (`ACK!`), it
+    /// also returns the earliest of their starts.
     #[must_use]
     pub fn silencing(&self, alert: Fingerprint, labels: &Labels, now: Time) -> (Vec<SilenceId>, Option<Time>) {
         let mut work = Work::default();
@@ -406,7 +417,8 @@ impl Silences {
         (ids, found.iter().map(start).min().flatten())
     }
 
-    /// Whether a receiver that was notified of an alert gets its end in spite of a silence.
+    /// Whether a receiver that was notified of an alert gets its resolution despite a silence
+    /// (`--silences.send-resolved`).
     #[must_use]
     pub fn lets_ends_pass(&self) -> bool {
         self.config.send_resolved
@@ -418,15 +430,17 @@ impl Silences {
         self.ledger().matching(labels)
     }
 
-    /// Whether [`Silences::lifted`] can return a silence for any alert. Takes no lock.
+    /// Whether any silence may have ended recently. If not, [`Silences::lifted`] finds nothing for any alert. Takes no
+    /// lock.
     #[must_use]
     pub fn may_be_lifted(&self, now: Time) -> bool {
         now.timestamp_millis() >= self.none_ends_until.load(Ordering::Relaxed)
     }
 
-    /// The silence whose end makes an alert due again: it matches these labels, ended after `notified` (the last
-    /// notification that the alert fires), and was active for at least `least` in all. Of several, the one that
-    /// ended last. Ends are kept for an hour, or until the silence is removed.
+    /// Returns the silence whose end is a reason to notify an alert again, or `None` if there is none. It must match
+    /// `labels`, have been active for at least `least`, and have ended after `notified`, the alert's last "firing"
+    /// notification. Of several, the one that ended last is returned. An end counts for an hour, or until the silence
+    /// is removed.
     ///
     /// Another silence may still be active: see [`Silences::silenced_by`].
     #[must_use]
@@ -449,7 +463,7 @@ impl Silences {
         self.ledger().forget(alert);
     }
 
-    /// Silences by state. Costs nothing per silence.
+    /// Returns the number of silences in each state, without scanning them.
     #[must_use]
     pub fn counts(&self, now: Time) -> Counts {
         let (mut ledger, now) = self.ledger_at(now);
@@ -459,7 +473,7 @@ impl Silences {
     /// Merges a peer's record; the newer one wins. Returns whether anything changed.
     ///
     /// # Errors
-    /// When the bytes are not a valid silence.
+    /// `bytes` is not a valid silence.
     pub fn merge(&self, bytes: &[u8]) -> Result<bool, SnapshotError> {
         Ok(self.merge_record(wire::decode(bytes)?))
     }
@@ -480,10 +494,10 @@ impl Silences {
         true
     }
 
-    /// Merges a silence as the API of another server lists it.
+    /// Merges a silence that was read from the API of another server.
     ///
     /// # Errors
-    /// One of its matchers is invalid.
+    /// One of the silence's matchers is invalid.
     pub fn merge_listed(&self, listed: Draft, updated_at: Time) -> Result<(), MatcherError> {
         let matchers = listed.matchers.into_iter().map(|text| Matcher::new(text.op, text.name, text.value));
         let ends_at = listed.ends_at.unwrap_or_default();
@@ -506,13 +520,13 @@ impl Silences {
         Ok(())
     }
 
-    /// The record of a silence, for peers.
+    /// Encodes `silence` for the peers.
     #[must_use]
     pub fn encode(silence: &Silence) -> Vec<u8> {
         wire::encode(silence)
     }
 
-    /// Silences that ended before this time may be gone.
+    /// Returns the start of the retention period. Silences that ended before it may have been garbage-collected.
     #[must_use]
     pub fn kept_from(&self, now: Time) -> Time {
         now.checked_sub_signed(crate::base::clock::delta(self.config.retention)).unwrap_or(Time::MIN_UTC)
@@ -531,7 +545,7 @@ impl Silences {
     /// Removes silences past their retention and writes the snapshot file. Blocks on the disk.
     ///
     /// # Errors
-    /// When the snapshot cannot be written; the old one stays.
+    /// The snapshot file cannot be written. The old file then stays.
     pub fn maintain(&self, now: Time) -> io::Result<()> {
         self.metrics.silences_maintenance_total.inc();
 
@@ -575,7 +589,7 @@ impl Silences {
     }
 }
 
-/// Whether a record is to be added to the ledger, or to replace the one there.
+/// Whether `silence` is to be added to `table`, or to replace the version there.
 fn is_news(silence: &Silence, ledger: &Ledger, now: Time) -> bool {
     match ledger.get(silence.id.as_str()) {
         Some(mine) => is_newer(silence, mine),
@@ -584,8 +598,8 @@ fn is_news(silence: &Silence, ledger: &Ledger, now: Time) -> bool {
     }
 }
 
-/// Last write wins. Ties are broken by content, so that all nodes agree. A copy that another program has passed on may
-/// have lost its user.
+/// Whether `theirs` wins a merge against `mine`. The last write wins. On a tie the copy with a user name wins, because
+/// another program may have dropped the name. After that the content decides, so that all nodes agree.
 fn is_newer(theirs: &Silence, mine: &Silence) -> bool {
     let by_time = theirs.updated_at.cmp(&mine.updated_at);
     let by_user = theirs.update.is_some().cmp(&mine.update.is_some());

@@ -1,5 +1,4 @@
-//! One silence, its states in time, and the pure rules of making and changing one
-//! (tests/alertmanager/api.md).
+//! One silence, its states over time, and the pure rules for creating and editing one (tests/alertmanager/api.md).
 
 use std::{cmp::Ordering, collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
@@ -18,7 +17,7 @@ use crate::{
     go::{re2, text::quote},
 };
 
-/// A UUID as text; whatever another program wrote is kept as it is.
+/// The id of a silence, normally a UUID as text. An id that another program wrote is kept as it is, whatever its form.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SilenceId(Arc<str>);
 
@@ -53,7 +52,7 @@ impl fmt::Display for SilenceId {
     }
 }
 
-/// Determined by time alone. Lists are sorted in this order.
+/// The state of a silence, which depends only on the time. Lists of silences are sorted in the order of the variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum State {
     Active,
@@ -80,10 +79,10 @@ pub struct MatcherText {
     pub value: String,
 }
 
-/// Fields from other programs that are not used here, but are written back.
+/// The parts of a silence from another program that Carillon cannot use, but keeps in order to write them back.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Foreign {
-    /// Present if these matchers do not compile: the silence is then neither used nor shown.
+    /// The silence's matcher sets, if they do not compile. Such a silence is neither used nor shown.
     pub broken: Option<Vec<Vec<MatcherText>>>,
     pub receiver_sets: Vec<Vec<MatcherText>>,
 }
@@ -92,7 +91,7 @@ pub(super) struct Foreign {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Act {
     Created,
-    /// Only its end was moved, to a later time.
+    /// The user only moved the silence's end to a later time.
     Extended,
     Edited,
     Ended,
@@ -112,16 +111,17 @@ impl Act {
     }
 }
 
-/// A change by a user with a name.
+/// Who changed a silence, and how. It is recorded only for users with a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Update {
     pub by: Box<str>,
     pub act: Act,
-    /// The `updated_at` of the record that it made.
+    /// The `updated_at` that this change gave the silence.
     pub(super) at: Time,
 }
 
-/// Renewals move `updated_at` by a nanosecond each. Anything beyond this is another change.
+/// How far `updated_at` may be from a user's change for that change to still count as the last one. Automatic renewals
+/// move `updated_at` by only a nanosecond each.
 const RENEWALS_SPAN: TimeDelta = TimeDelta::microseconds(100);
 
 /// A silence matches an alert if all matchers of any of these sets do.
@@ -132,11 +132,12 @@ pub(super) fn fits(sets: &MatcherSets, labels: &Labels) -> bool {
     sets.iter().any(|set| set.iter().all(|matcher| label_names::matches(matcher, labels)))
 }
 
-/// A silence. Values are never changed: an edit makes a new one under the same id.
+/// One version of a silence. It is immutable: an edit creates a new version under the same id.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Silence {
     pub id: SilenceId,
-    /// API v2 makes and shows one set. Matchers are in the order given.
+    /// The sets of matchers, of which one has to match. API v2 creates and shows only one set. Matchers are in the
+    /// order given.
     pub matcher_sets: MatcherSets,
     pub starts_at: Time,
     pub ends_at: Time,
@@ -146,16 +147,17 @@ pub struct Silence {
     pub created_by: Box<str>,
     pub comment: Box<str>,
     pub annotations: BTreeMap<String, String>,
-    /// See [`Silence::last_update`].
+    /// The last recorded change by a named user, which may be outdated. Read it through [`Silence::last_update`].
     pub(super) update: Option<Box<Update>>,
     pub(super) foreign: Option<Box<Foreign>>,
-    /// Whether `ACK!` has its meaning on the node that holds this record. It is neither stored nor sent.
+    /// Whether this node treats a comment that begins with `ACK!` as an acknowledgement. It is neither stored nor
+    /// replicated.
     pub(super) may_acknowledge: bool,
 }
 
 #[cfg(test)]
 impl Silence {
-    /// For tests of modules that serialize silences.
+    /// Builds a silence with one set of `matchers`, for tests.
     pub(crate) fn with_matchers(
         id: &str,
         matchers: Vec<Matcher>,
@@ -181,13 +183,14 @@ impl Silence {
 }
 
 impl Silence {
-    /// Who made the last change, if they had a name. Another program may carry a name along into a later change.
+    /// Returns who made the last change, or `None` if that user had no name. A name with an older time is ignored,
+    /// because another program may have edited the silence and kept the field.
     #[must_use]
     pub fn last_update(&self) -> Option<&Update> {
         self.update.as_deref().filter(|update| (self.updated_at - update.at).abs() < RENEWALS_SPAN)
     }
 
-    /// With the user who has just made this record.
+    /// Records that the user `name` made this version of the silence by `act`. Without a name, the record is cleared.
     pub(super) fn signed(self, name: Option<&str>, act: Act) -> Silence {
         let update = name.map(|name| Box::new(Update { by: name.into(), act, at: self.updated_at }));
         Silence { update, ..self }
@@ -205,20 +208,22 @@ impl Silence {
         }
     }
 
-    /// Whether it silences at `now`. Its end is exclusive.
+    /// Whether the silence is active at `now`. Its end is exclusive.
     #[must_use]
     pub fn silences_at(&self, now: Time) -> bool {
         self.state(now) == State::Active
     }
 
-    /// A silence that was active when created is active on every node, even one whose clock is somewhat behind. One
-    /// that was expired by hand is over on every node.
+    /// Whether the silence has started at `now`. One that was active when it was written has started on every node,
+    /// even if that node's clock is somewhat behind. So has one that was expired by hand, which is thus over on every
+    /// node.
     pub(super) fn has_begun(&self, now: Time) -> bool {
         let is_near = || self.updated_at - now <= CLOCK_WRONG || self.was_ended();
         self.starts_at <= now || (self.starts_at <= self.updated_at && is_near())
     }
 
-    /// Whether it is past the retention, and kept only to outlast an older record. Nobody is shown it.
+    /// Whether the silence is past `retention`, and is kept only so that an older version cannot come back. Such a
+    /// silence is not shown.
     pub(super) fn is_tombstone(&self, retention: Duration, now: Time) -> bool {
         let due = end_of_life(self.ends_at, retention);
         due <= now && due < self.expires_at
@@ -228,10 +233,10 @@ impl Silence {
         self.ends_at <= self.updated_at
     }
 
-    /// Whether it was active for at least `least` in all, and ended after the notification at `notified`.
+    /// Whether the silence was active for at least `least` in total, and ended after the notification at `notified`.
     pub(super) fn kept_quiet(&self, notified: Time, least: TimeDelta) -> bool {
         let quiet = self.ends_at - self.starts_at;
-        // One that was expired before it began ends where it starts.
+        // A silence that was expired before it began ends where it starts.
         quiet > TimeDelta::zero() && quiet >= least && self.ends_at > notified
     }
 
@@ -240,7 +245,7 @@ impl Silence {
         fits(&self.matcher_sets, labels)
     }
 
-    /// Like [`Silence::matches`], but leaves nothing compiled that was not.
+    /// Like [`Silence::matches`], but frees any regular expression that it had to compile.
     #[must_use]
     pub fn matches_once(&self, labels: &Labels) -> bool {
         let fits = |matcher: &Matcher| matcher.once(|matcher| label_names::matches(matcher, labels));
@@ -253,12 +258,13 @@ impl Silence {
         })
     }
 
-    /// Frees its compiled expressions until the next match.
+    /// Frees the silence's compiled regular expressions. The next match compiles them again.
     pub(super) fn release(&self) {
         self.matcher_sets.iter().flatten().for_each(Matcher::release);
     }
 
-    /// The matchers, if there is one set of them; `None` cannot be shown by API v2.
+    /// Returns the matchers if the silence has exactly one set of them. Otherwise `None`, and API v2 cannot show the
+    /// silence.
     #[must_use]
     pub fn matchers(&self) -> Option<&[Matcher]> {
         match &*self.matcher_sets {
@@ -267,19 +273,19 @@ impl Silence {
         }
     }
 
-    /// Its matchers compile: it is used and shown.
+    /// Whether the silence's matchers compile. Otherwise it silences nothing and is not shown.
     #[must_use]
     pub fn is_usable(&self) -> bool {
         self.foreign.as_ref().is_none_or(|foreign| foreign.broken.is_none())
     }
 
-    /// Whether every filter is literally one of its matchers.
+    /// Whether the silence has each of `filters` as a matcher, with the same name, operator and value.
     #[must_use]
     pub fn has_all(&self, filters: &[Matcher]) -> bool {
         filters.iter().all(|filter| self.matcher_sets.iter().any(|set| set.contains(filter)))
     }
 
-    /// Ended at `now` (which for a pending one is its start too).
+    /// Returns a copy that ends at `now`. A pending silence also gets `now` as its start.
     pub(super) fn expired(&self, now: Time, retention: Duration) -> Silence {
         let starts_at = self.starts_at.min(now);
         self.touched(now, retention, |silence| {
@@ -288,7 +294,7 @@ impl Silence {
         })
     }
 
-    /// Changed by `edit`. An edit is newer than what it edits, whatever the clocks say.
+    /// Returns a copy that is changed by `edit`. Its `updated_at` is later than the original's, even if `now` is not.
     pub(super) fn touched(&self, now: Time, retention: Duration, edit: impl FnOnce(&mut Silence)) -> Silence {
         let mut silence = self.clone();
         edit(&mut silence);
@@ -296,8 +302,8 @@ impl Silence {
         let just_after = self.updated_at.checked_add_signed(TimeDelta::nanoseconds(1)).unwrap_or(Time::MAX_UTC);
         silence.updated_at = now.max(just_after);
 
-        // A node that is away, or a backup, has the old record. This one has to outlast its effect: that of a recurring
-        // silence lasts for its whole life, since it can continue the series until then.
+        // An offline node or a backup may have the old version, so the new one is kept while the old one could have an
+        // effect. For a recurring silence that is until `expires_at`, since it can continue its series until then.
         let old_effect = if self.schedule().is_some() { self.expires_at } else { self.ends_at };
         let outlasts = old_effect.min(silence.updated_at.checked_add_signed(CHANGE_KEPT_MAX).unwrap_or(old_effect));
         silence.expires_at = end_of_life(silence.ends_at, retention).max(outlasts);
@@ -305,7 +311,7 @@ impl Silence {
     }
 }
 
-/// The longest time for which a silence is kept because an older record of it would still silence.
+/// The longest time for which a changed silence is kept only because an older version of it would still be active.
 const CHANGE_KEPT_MAX: TimeDelta = TimeDelta::days(30);
 
 /// When a silence that ends at `ends_at` may be removed.
@@ -313,7 +319,8 @@ pub(super) fn end_of_life(ends_at: Time, retention: Duration) -> Time {
     ends_at.checked_add_signed(delta(retention)).unwrap_or(Time::MAX_UTC)
 }
 
-/// The usable silences that are `wanted`, in the API's order.
+/// Returns those of `silences` that `wanted` accepts, with their states, in the API's order. Silences with invalid
+/// matchers are left out.
 pub(super) fn list(
     silences: Vec<Arc<Silence>>,
     now: Time,
@@ -330,7 +337,8 @@ pub(super) fn list(
     list
 }
 
-/// Active ones by end, then pending ones by start, then expired ones, the latest end first.
+/// Compares silences in the API's order: active ones by end, then pending ones by start, then expired ones with the
+/// latest end first.
 fn list_order(a: (&Silence, State), b: (&Silence, State)) -> Ordering {
     let within = match a.1 {
         State::Active => a.0.ends_at.cmp(&b.0.ends_at),
@@ -343,10 +351,10 @@ fn list_order(a: (&Silence, State), b: (&Silence, State)) -> Ordering {
 /// A requested silence, not yet validated.
 #[derive(Clone, Debug)]
 pub struct Draft {
-    /// Of the silence to be changed; `None` or empty makes a new one.
+    /// The id of the silence to edit. `None` or an empty id creates a new silence.
     pub id: Option<String>,
     pub matchers: Vec<MatcherText>,
-    /// `None` (Go's zero time): now.
+    /// The requested start. `None`, which stands for Go's zero time, means now.
     pub starts_at: Option<Time>,
     pub ends_at: Option<Time>,
     pub created_by: String,
@@ -371,7 +379,7 @@ pub enum InvalidSilence {
     Schedule(ScheduleError),
 }
 
-/// A draft that passed all checks that need no other silence.
+/// A requested silence that has passed all checks that do not depend on other silences.
 pub(super) struct Checked {
     pub id: Option<String>,
     pub matchers: Box<[Matcher]>,
@@ -382,14 +390,14 @@ pub(super) struct Checked {
     pub annotations: BTreeMap<String, String>,
 }
 
-/// Why a draft is refused at once.
+/// Why a requested silence fails validation.
 pub(super) enum Refusal {
     StartNotBeforeEnd,
     EndInPast,
     Invalid(InvalidSilence),
 }
 
-/// Validates a draft, in Alertmanager's order. `old` is the silence that it names.
+/// Validates `draft`, with the checks in Alertmanager's order. `old` is the existing silence that it edits, if any.
 pub(super) fn check(draft: Draft, old: Option<&Silence>, mode: ParseMode, now: Time) -> Result<Checked, Refusal> {
     let Some(ends_at) = draft.ends_at else { return Err(Refusal::StartNotBeforeEnd) };
     if draft.starts_at.is_some_and(|starts_at| starts_at >= ends_at) {
@@ -459,7 +467,7 @@ fn read_matcher(index: usize, text: &MatcherText, allowance: &mut Allowance) -> 
     })
 }
 
-/// Whether this edit of `old` may keep the id.
+/// Whether `edit` can update `old` in place. Otherwise `old` is expired, and a silence with a new id replaces it.
 pub(super) fn keeps_id(old: &Silence, edit: &Checked, now: Time) -> bool {
     let same_matchers = old.matchers().is_some_and(|matchers| *matchers == *edit.matchers);
     if !same_matchers {

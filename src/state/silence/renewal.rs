@@ -1,4 +1,7 @@
-//! Silences that renew themselves: acknowledgements (`ACK!`) and recurring silences (`EVERY!`). Pure.
+//! Silences that renew themselves. Pure.
+//!
+//! An *acknowledgement* has a comment that begins with `ACK!`, and is extended while a matching alert fires. A
+//! *recurring* silence begins with `EVERY!` and a schedule, and creates its successor when it starts.
 //!
 //! Every node renews them, without an election. A renewed record depends only on the record that it comes from, and is
 //! one nanosecond newer. So all nodes write the same bytes, and a person's change wins even if it arrives late.
@@ -19,15 +22,16 @@ use super::{
 };
 use crate::{alert::Labels, base::clock::Time};
 
-/// The start of an acknowledgement's comment, as karma writes it and kthxbye reads it.
+/// The comment prefix that makes a silence an acknowledgement, which is extended while a matching alert fires. The
+/// tools karma and kthxbye use the same prefix.
 pub const ACK_PREFIX: &str = "ACK!";
-/// An acknowledgement is not extended beyond this time after its start.
+/// The longest time after its start to which an acknowledgement (`ACK!`) is extended.
 pub const ACK_MAX: TimeDelta = TimeDelta::hours(24);
-/// An acknowledgement with less than this left is extended by this.
+/// The time by which an acknowledgement (`ACK!`) is extended, once it has less than this time left.
 const ACK_STEP: TimeDelta = TimeDelta::minutes(5);
 
 impl Silence {
-    /// The text after `ACK!`, if this is an acknowledgement.
+    /// Returns the comment's text after `ACK!`, or `None` if the silence is not an acknowledgement.
     #[must_use]
     pub fn acknowledgement(&self) -> Option<&str> {
         if !self.may_acknowledge {
@@ -36,13 +40,14 @@ impl Silence {
         self.comment.strip_prefix(ACK_PREFIX).map(str::trim)
     }
 
-    /// The schedule and the text after it, if this is a recurring silence.
+    /// Returns the `EVERY!` schedule in the comment and the text after it, or `None` if the silence is not recurring.
     #[must_use]
     pub fn schedule(&self) -> Option<(Schedule, &str)> {
         Schedule::parse(&self.comment).ok().flatten()
     }
 
-    /// The comment, without the schedule that a running window of a recurring silence still begins with.
+    /// Returns the comment without a leading schedule. When a recurring silence starts, its comment loses `EVERY!` but
+    /// keeps the schedule.
     #[must_use]
     pub fn free_text(&self) -> &str {
         let comment = self.comment.trim();
@@ -57,13 +62,15 @@ impl Silence {
         (self.acknowledgement().is_some() || self.comment.starts_with(EVERY_PREFIX)) && self.is_usable()
     }
 
+    /// Returns a copy that is changed by `edit` and one nanosecond newer, so that every node computes the same record.
     fn derived(&self, retention: Duration, edit: impl FnOnce(&mut Silence)) -> Silence {
         self.touched(self.updated_at, retention, edit)
     }
 }
 
 impl Draft {
-    /// A new acknowledgement of the alerts that match.
+    /// Returns the draft of a new acknowledgement: a short silence that is extended while an alert that fits `matchers`
+    /// fires.
     #[must_use]
     pub fn acknowledgement(matchers: Vec<MatcherText>, created_by: String, note: &str, now: Time) -> Draft {
         let note = match note.trim() {
@@ -83,13 +90,14 @@ impl Draft {
     }
 }
 
-/// Replaces the draft's times by those of its schedule, unless the silence that it edits has that schedule already.
-/// Returns whether it did.
+/// Sets the times of `draft` to the current or next window of the `EVERY!` schedule in its comment. Returns whether it
+/// did. The times stay if there is no schedule, or if `old`, the edited silence, already has the same one.
 pub(super) fn apply_schedule(draft: &mut Draft, old: Option<&Silence>, now: Time) -> Result<bool, ScheduleError> {
     let Some((schedule, _)) = Schedule::parse(&draft.comment)? else { return Ok(false) };
 
     let known = old.filter(|old| old.state(now) != State::Expired).and_then(Silence::schedule);
-    // The export of a series that was ended has such times. Importing it must fail, as for any expired silence.
+    // An exported recurring silence that was expired by hand has such times. Importing it must fail, as for any expired
+    // silence.
     let was_ended = draft.starts_at == draft.ends_at && draft.ends_at.is_some_and(|end| end < now);
     if was_ended || known.is_some_and(|(known, _)| known == schedule) {
         return Ok(false);
@@ -101,8 +109,8 @@ pub(super) fn apply_schedule(draft: &mut Draft, old: Option<&Silence>, now: Time
     Ok(true)
 }
 
-/// The extended records of the acknowledgements that end soon and match a firing alert. Calls `firing` only if one ends
-/// soon.
+/// Returns extended copies of the acknowledgements (`ACK!`) among `silences` that end soon and match a firing alert.
+/// Calls `firing` only if one ends soon.
 pub(super) fn extensions(
     silences: &[Arc<Silence>],
     firing: impl FnOnce() -> Vec<Labels>,
@@ -141,16 +149,17 @@ fn extension(silence: &Silence, retention: Duration, now: Time) -> Option<Silenc
     (ends_at > silence.ends_at).then(|| silence.derived(retention, |extended| extended.ends_at = ends_at))
 }
 
-/// What becomes of a recurring silence when it has begun.
+/// The two silences that replace a recurring silence when it starts.
 pub(super) struct Recurrence {
-    /// The same silence without `EVERY!`.
+    /// The silence that has started, with `EVERY!` removed from its comment.
     pub current: Silence,
     /// The silence for the next window. `None` if the current one is past its retention: a record that ended the series
     /// may have been removed by now.
     pub next: Option<Silence>,
 }
 
-/// `None` if the silence has no schedule, is still pending, or was expired while it was pending.
+/// Splits a recurring silence that has started into the current silence and the next one. Returns `None` if `silence`
+/// has no schedule, is still pending, or was expired while it was pending.
 pub(super) fn recurrence(silence: &Silence, retention: Duration, now: Time) -> Option<Recurrence> {
     if !silence.has_begun(now) || silence.starts_at >= silence.ends_at {
         return None;
@@ -170,8 +179,8 @@ pub(super) fn recurrence(silence: &Silence, retention: Duration, now: Time) -> O
     Some(Recurrence { current, next: (silence.expires_at > now).then_some(next) })
 }
 
-/// The ends of the silences that were derived from `old`, if `changed` shows that a person changed the recurring
-/// silence without knowing that it had begun. Their windows are those of the old schedule.
+/// Returns expired copies of the silences that were generated from the recurring silence `old`, if `changed` shows that
+/// a person edited it without knowing that it had started. Those silences still follow the old schedule.
 pub(super) fn void_successors<'a>(
     old: &Silence,
     changed: &Silence,
@@ -186,7 +195,7 @@ pub(super) fn void_successors<'a>(
         return Vec::new();
     }
 
-    // Each generation is a nanosecond newer.
+    // Each successor is one nanosecond newer than the silence that it was generated from.
     let is_derived = |silence: &&Arc<Silence>| {
         let age = silence.updated_at - old.updated_at;
         silence.id != old.id
@@ -201,8 +210,8 @@ pub(super) fn void_successors<'a>(
         .collect()
 }
 
-/// A UUID from the content, so that nodes agree even if one of them has missed a window. Nodes of different releases
-/// must compute the same.
+/// Returns the id for the successor of `silence` that starts at `starts_at`. It is derived from the content, so that
+/// nodes agree even if one has missed a window. All releases must compute the same id.
 fn next_id(silence: &Silence, starts_at: Time) -> SilenceId {
     let mut hash = Sha256::new_with_prefix(starts_at.timestamp().to_be_bytes());
     let matchers = silence.matcher_sets.iter().flatten();
@@ -218,7 +227,7 @@ fn next_id(silence: &Silence, starts_at: Time) -> SilenceId {
         SilenceId::from(uuid::Builder::from_random_bytes(bytes).into_uuid().to_string())
     };
 
-    // A silence that was moved to before its window has the id of that window.
+    // A silence that was moved to before its own window would get its own id again, so use the other half of the hash.
     let id = id_at(0);
     if id == silence.id { id_at(16) } else { id }
 }

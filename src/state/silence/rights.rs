@@ -7,11 +7,12 @@ use crate::{
     config::server_flags::SilenceRule,
 };
 
-/// The person or program that makes a change. The default has no name and may do anything.
+/// The person or program that changes a silence. The default has no name and may do anything.
 #[derive(Clone, Debug, Default)]
 pub struct User {
     pub name: Option<String>,
-    /// Whether the name replaces the author that a request gives. karma and Grafana use one login for many people.
+    /// Whether `name` replaces the `createdBy` of a request. It does not for a login to the API, because karma and
+    /// Grafana use one login for many people.
     pub is_author: bool,
     pub rights: Rights,
 }
@@ -21,11 +22,11 @@ pub struct User {
 pub enum Rights {
     #[default]
     All,
-    /// Those that all matchers of one of these rules match.
+    /// Only the alerts that match all matchers of at least one of these rules.
     Within(Vec<Arc<[Matcher]>>),
 }
 
-/// A change outside the user's rights. The text says what would be allowed.
+/// The error for a change outside the user's rights. Its text says what would be allowed.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct Forbidden(String);
@@ -33,7 +34,8 @@ pub struct Forbidden(String);
 impl Rights {
     pub const NONE: Rights = Rights::Within(Vec::new());
 
-    /// `names` are those of the user and of their groups.
+    /// Returns the rights that `rules` give to a user. `names` has the user's name and those of their groups. Without
+    /// any rules, everything is allowed.
     #[must_use]
     pub fn of(rules: &[SilenceRule], names: &[&str]) -> Self {
         let own = || rules.iter().filter(|rule| names.contains(&&*rule.name)).map(|rule| &rule.matchers);
@@ -44,7 +46,7 @@ impl Rights {
         }
     }
 
-    /// Whether a silence with these matchers can match only alerts that lie within one rule.
+    /// Whether a silence with `matchers` is allowed, because all alerts that it can match lie within one rule.
     #[must_use]
     pub fn allow(&self, matchers: &[Matcher]) -> bool {
         let Rights::Within(rules) = self else { return true };
@@ -57,7 +59,8 @@ impl Rights {
         matches!(self, Rights::All) || self.rule_for(labels).is_some()
     }
 
-    /// The matchers that a silence for this alert lacks to be allowed.
+    /// Returns the matchers to add to `matchers` so that a silence for the alert with `labels` is allowed. Empty if it
+    /// is allowed already, or if no rule covers the alert.
     #[must_use]
     pub fn lacking(&self, matchers: &[Matcher], labels: &Labels) -> Vec<Matcher> {
         let Some(rule) = self.rule_for(labels) else { return Vec::new() };
@@ -68,7 +71,7 @@ impl Rights {
         rule.iter().filter(|wanted| !implies(matchers, wanted)).cloned().collect()
     }
 
-    /// Whether a rule has a matcher for this label.
+    /// Whether any rule has a matcher for the label named `label`.
     #[must_use]
     pub fn depend_on(&self, label: &str) -> bool {
         self.rules().iter().flat_map(|rule| rule.iter()).any(|matcher| matcher.name() == label)
@@ -79,7 +82,8 @@ impl Rights {
         matches!(self, Rights::Within(rules) if rules.is_empty())
     }
 
-    /// Empty also for a user who may silence everything.
+    /// Returns the rules that limit the user. The list is empty both for a user who may silence nothing and for one who
+    /// may silence everything.
     #[must_use]
     pub fn rules(&self) -> &[Arc<[Matcher]>] {
         match self {
@@ -93,16 +97,16 @@ impl Rights {
     }
 }
 
-/// Whether whatever `matchers` match is matched by `wanted` too. In doubt, no.
+/// Whether `wanted` matches every alert that `matchers` match. Returns `false` if that cannot be proved.
 fn implies(matchers: &[Matcher], wanted: &Matcher) -> bool {
     matchers.iter().any(|matcher| matcher.implies(wanted))
 }
 
 impl User {
-    /// For a silence that the user wants to write.
+    /// Checks that the user may write a silence with `matchers`.
     ///
     /// # Errors
-    /// It could match an alert outside the user's rules.
+    /// The silence could match an alert outside the user's rules.
     pub fn may_write(&self, matchers: &[Matcher]) -> Result<(), Forbidden> {
         if self.rights.allow(matchers) {
             return Ok(());
@@ -116,10 +120,10 @@ impl User {
         Err(self.refusal(advice))
     }
 
-    /// For a silence that exists, and that the user wants to edit or end.
+    /// Checks that the user may edit or expire the existing `silence`.
     ///
     /// # Errors
-    /// It can match an alert outside the user's rules.
+    /// The silence can match an alert outside the user's rules.
     pub fn may_change(&self, silence: &super::Silence) -> Result<(), Forbidden> {
         let is_own = silence.is_usable() && silence.matcher_sets.iter().all(|set| self.rights.allow(set));
         if is_own || matches!(self.rights, Rights::All) {
@@ -129,7 +133,7 @@ impl User {
         }
     }
 
-    /// Says what the user may silence. `advice` follows if that is anything.
+    /// Builds the error that says which alerts the user may silence. `advice` is appended if there are any.
     #[must_use]
     pub fn refusal(&self, advice: &str) -> Forbidden {
         let text = |rule: &Arc<[Matcher]>| rule.iter().map(Matcher::to_string).collect::<Vec<_>>().join(" and ");

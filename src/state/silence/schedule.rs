@@ -1,4 +1,5 @@
-//! The schedule of a recurring silence, as its comment has it: `EVERY! tuesday 02:00-04:00 Europe/Berlin`. Pure.
+//! The schedule of a recurring silence, which is written in its comment: `EVERY! tuesday 02:00-04:00 Europe/Berlin`.
+//! Pure.
 
 use std::fmt;
 
@@ -9,13 +10,14 @@ use crate::{
     go::text::quote,
 };
 
-/// The start of the comment of a recurring silence.
+/// The comment prefix that makes a silence recurring.
 pub(super) const EVERY_PREFIX: &str = "EVERY!";
 
 const EXAMPLE: &str = "write it like: EVERY! tuesday 02:00-04:00 Europe/Berlin";
 const DAY_NAMES: [&str; 7] = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 const DAY_MINUTES: u32 = 24 * 60;
-/// How far to search for a window. More than two weeks, because the change to summer time can swallow one.
+/// The number of days that are searched for a window. It is more than two weeks, because the change to daylight saving
+/// time can skip a weekly window.
 const SEARCH_DAYS: usize = 21;
 
 /// A set of weekdays, never empty. Bit 0 is Monday.
@@ -29,14 +31,15 @@ pub struct Window {
     pub ends_at: Time,
 }
 
-/// Weekly windows in the wall-clock time of a zone.
+/// When a recurring silence is active: a time range on certain weekdays, in the local time of a zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Schedule {
     /// The days on which a window starts.
     days: Days,
-    /// Minutes after midnight, up to 23:59.
+    /// The start of a window in minutes after midnight, up to 23:59.
     start: u32,
-    /// Minutes after midnight, from 00:01 to 24:00. On the next day if it is not after `start`.
+    /// The end of a window in minutes after midnight, from 00:01 to 24:00. It is on the next day if it is not after
+    /// `start`.
     end: u32,
     zone: Tz,
 }
@@ -96,7 +99,7 @@ impl Days {
         Ok(Days(bits))
     }
 
-    /// The names joined by `comma`; three or more days in a row as a range with `to`.
+    /// Formats the days as names joined by `comma`. Three or more consecutive days become a range joined by `to`.
     fn text(self, to: &str, comma: &str) -> String {
         if self == Days::ALL {
             return "day".to_owned();
@@ -116,10 +119,10 @@ impl Days {
 }
 
 impl Schedule {
-    /// Seconds are dropped. An `end` that is not after `start` is on the next day.
+    /// Creates a schedule. Seconds are dropped, and an `end` that is not after `start` is on the next day.
     ///
     /// # Errors
-    /// When the windows would leave no gap.
+    /// The windows would cover all 24 hours of every day.
     pub fn new(days: Days, start: NaiveTime, end: NaiveTime, zone: Tz) -> Result<Schedule, ScheduleError> {
         let minutes = |time: NaiveTime| time.num_seconds_from_midnight() / 60;
         Schedule::from_minutes(days, minutes(start), minutes(end), zone)
@@ -132,10 +135,11 @@ impl Schedule {
         Ok(Schedule { days, start, end: if end == 0 { DAY_MINUTES } else { end }, zone })
     }
 
-    /// The schedule in a comment, and the text after it. `None` if the comment does not begin with `EVERY!`.
+    /// Parses the schedule in `comment`, and returns it with the text after it. `None` if `comment` does not begin with
+    /// `EVERY!`.
     ///
     /// # Errors
-    /// When it does, and no valid schedule follows.
+    /// `comment` begins with `EVERY!`, but no valid schedule follows.
     pub fn parse(comment: &str) -> Result<Option<(Schedule, &str)>, ScheduleError> {
         let Some(mut rest) = comment.strip_prefix(EVERY_PREFIX) else { return Ok(None) };
 
@@ -148,13 +152,13 @@ impl Schedule {
         Ok(Some((Schedule::from_minutes(days, start, end, zone)?, rest.trim())))
     }
 
-    /// The comment of a silence with this schedule and this free text.
+    /// Builds a silence's comment from `EVERY!`, this schedule and `text`.
     #[must_use]
     pub fn comment(&self, text: &str) -> String {
         format!("{EVERY_PREFIX} {self} {}", text.trim()).trim_end().to_owned()
     }
 
-    /// For people: `every Tuesday 02:00 to 04:00 Berlin`.
+    /// Describes the schedule for people, such as `every Tuesday 02:00 to 04:00 Berlin`.
     #[must_use]
     pub fn describe(&self) -> String {
         let zone = self.zone.name();
@@ -177,13 +181,13 @@ impl Schedule {
         self.zone
     }
 
-    /// The window that contains `now`, or else the next one. `None` only at the ends of the calendar.
+    /// Returns the window that contains `now`, or else the next one. `None` only at the limits of representable dates.
     #[must_use]
     pub fn window_at(&self, now: Time) -> Option<Window> {
         self.find_window(now, |window| window.ends_at > now)
     }
 
-    /// The first window that starts at or after `at`. `None` only at the ends of the calendar.
+    /// Returns the first window that starts at or after `at`. `None` only at the limits of representable dates.
     #[must_use]
     pub fn window_after(&self, at: Time) -> Option<Window> {
         self.find_window(at, |window| window.starts_at >= at)
@@ -201,7 +205,7 @@ impl Schedule {
         let last_day = if self.end > self.start { date } else { next_day };
         let (_, ends_at) = self.zone.moments(local_time(last_day, self.end)?)?;
 
-        // In the hour that comes twice, a window could overlap the next one.
+        // In the repeated hour at the end of daylight saving time, a window could overlap the next one.
         let ends_at = self.start_on(next_day).map_or(ends_at, |next| next.min(ends_at));
         (starts_at < ends_at).then_some(Window { starts_at, ends_at })
     }

@@ -156,7 +156,8 @@ async fn limits_refuse_and_change_nothing() {
     let text = "exceeded maximum number of silences: 2 (limit: 2)";
     assert_eq!(silences.set(plain(300), &ANYBODY).await.unwrap_err().to_string(), text);
 
-    // A replacement counts, and the old one lives on; an edit in place does not count.
+    // A replacement counts against the limit, and its refusal leaves the old silence active. An edit in place does not
+    // count.
     let id = Some(first.to_string());
     let moved = Draft { id: id.clone(), starts_at: Some(at(1050)), ..plain(300) };
     assert_eq!(silences.set(moved, &ANYBODY).await.unwrap_err().to_string(), text);
@@ -249,7 +250,7 @@ async fn an_active_silence_keeps_its_id_while_matchers_and_start_stay() {
     let (old, state) = silences.get(id.as_str()).unwrap();
     assert_eq!((state, old.ends_at, old.expires_at), (State::Expired, at(1000), at(1000) + TimeDelta::hours(1)));
 
-    // An expired one is left alone.
+    // Editing an expired silence creates a new one, and leaves the old one alone.
     let again = silences.set(edit(draft(&two, start, Some(at(1500)))), &ANYBODY).await.unwrap();
     assert!(again != id && again != turned);
     assert_eq!(silences.get(id.as_str()).unwrap().0, old);
@@ -307,7 +308,8 @@ async fn a_list_shows_active_pending_and_expired_ones_in_order() {
     assert_eq!(silences.counts(at(1000)), Counts { active: 2, pending: 2, expired: 2 });
 }
 
-/// Answering for the earlier time would rebuild the index for each alert of a long list.
+/// The table must not go back in time for such a query, because that would rebuild the index for each alert of a long
+/// list.
 #[tokio::test(start_paused = true)]
 async fn a_reordered_query_is_answered_for_the_latest_time() {
     let silences = open(&MemoryDisk::new());
@@ -524,7 +526,7 @@ async fn the_end_of_a_silence_is_known_whatever_ended_it_and_after_a_restart() {
     check(&open(&disk));
 }
 
-// Compares the ledger with a naive model that matches every silence with every alert.
+// Compares the silence table with a naive model that matches every silence with every alert.
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
@@ -572,7 +574,7 @@ proptest! {
         let mut plain: BTreeMap<SilenceId, Silence> = BTreeMap::new();
         let mut now = 10;
 
-        // Fillers make the ledger use its index rather than a scan.
+        // Fillers make the table use its index rather than a scan.
         if !scanned {
             for n in 0..20 {
                 ledger.put(Arc::new(silence(&format!("f{n}"), "z=z", -1000, 1000, 0)), at(now));
@@ -631,7 +633,7 @@ proptest! {
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), cases: 512, ..ProptestConfig::default() })]
 
-    /// Times are minutes.
+    /// All generated times are in minutes.
     #[test]
     #[ignore = "long tier"]
     fn lifted_returns_the_matching_silence_that_ended_last(

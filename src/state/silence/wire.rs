@@ -1,8 +1,8 @@
 //! Silences in Alertmanager's protobuf (tests/alertmanager/cluster.md): the same bytes are in the store, in the
 //! snapshot file and between nodes.
 //!
-//! Releases before 0.32 know one list of matchers (field 2), later ones sets of them (field 11): both are
-//! written, and either is read.
+//! Alertmanager before 0.32 has one list of matchers (field 2), and later releases have sets of matchers (field 11).
+//! Both are written, and either is read.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +50,8 @@ struct SilenceMessage {
     matcher_sets: Vec<SetMessage>,
     #[prost(message, repeated, tag = "12")]
     receiver_matcher_sets: Vec<SetMessage>,
-    /// Carillon's own. The number is high, because Alertmanager still adds fields.
+    /// Who made the last change. Only Carillon has this field. Its number is high, because Alertmanager still adds
+    /// fields.
     #[prost(message, optional, tag = "1001")]
     update: Option<UpdateMessage>,
 }
@@ -100,13 +101,14 @@ struct CommentMessage {
     timestamp: Option<Timestamp>,
 }
 
-/// The silence as bytes.
+/// Encodes `silence` as protobuf.
 #[must_use]
 pub fn encode(silence: &Silence) -> Vec<u8> {
     message(silence).encode_to_vec()
 }
 
-/// The size that Alertmanager compares with its limit, which lacks the copy of the matchers for older releases.
+/// Returns the encoded size in bytes, as Alertmanager measures it for its limit: without the copy of the matchers for
+/// older releases.
 #[must_use]
 pub fn size(silence: &Silence) -> usize {
     let mut message = message(silence);
@@ -116,7 +118,7 @@ pub fn size(silence: &Silence) -> usize {
     message.encoded_len()
 }
 
-/// Ready to be encoded.
+/// Converts `silence` to its protobuf message.
 #[must_use]
 pub fn message(silence: &Silence) -> MeshSilence {
     let foreign = silence.foreign.as_deref();
@@ -149,18 +151,19 @@ pub fn message(silence: &Silence) -> MeshSilence {
     }
 }
 
-/// Reads one record.
+/// Decodes a silence from protobuf.
 ///
 /// # Errors
-/// When the bytes are not a valid silence.
+/// `bytes` is not a valid silence.
 pub fn decode(bytes: &[u8]) -> Result<Silence, SnapshotError> {
     read(MeshSilence::decode(bytes).map_err(|error| SnapshotError::Decode(error.to_string()))?)
 }
 
-/// Reads a decoded message. Matchers that do not compile are no error here: see [`Silence::is_usable`].
+/// Converts a protobuf message to a silence. Matchers that do not compile are no error here: see
+/// [`Silence::is_usable`].
 ///
 /// # Errors
-/// When it holds no silence.
+/// The message has no silence.
 pub fn read(message: MeshSilence) -> Result<Silence, SnapshotError> {
     let silence = message.silence.ok_or(SnapshotError::InvalidState)?;
     let mut sets = silence.matcher_sets;
@@ -213,7 +216,7 @@ fn type_of(op: MatchOp) -> Type {
 }
 
 fn op_of(message: &MatcherMessage) -> MatchOp {
-    // An unknown number reads as the first one, as protobuf's own getters do.
+    // An unknown number is read as `Equal`, the first variant, as protobuf's own getters do.
     match message.op() {
         Type::Equal => MatchOp::Equal,
         Type::Regexp => MatchOp::Regex,
