@@ -1,8 +1,9 @@
-//! Decides which firings within one period an explicit end applies to.
+//! Decides whether an explicit resolution ends an alert, when several firings have the same firing number.
 //!
 //! Behind a load balancer a node may receive a new firing before the end of the old one, and take it for a refresh.
-//! Only the sender's `startsAt` distinguishes the two, because it depends neither on a node's clock nor on the order of
-//! arrival. So a record keeps the newest such start and the latest start that its end covers. The later of them wins.
+//! Only the posted `startsAt` distinguishes the two, because it depends neither on a node's clock nor on the order of
+//! arrival. So an alert keeps the newest posted start, and the latest start that its resolution *covers*, that is,
+//! applies to. If the newest start is the later of the two, the alert fires.
 
 use chrono::TimeDelta;
 
@@ -12,15 +13,17 @@ use crate::base::{
     durations::{DATED_BACK_MAX, SHORT_LIFE},
 };
 
-/// Extra times needed to merge records of one period. Each is stored only if it differs from its default, so most
-/// alerts have none.
+/// Extra times that are needed to merge two copies of an alert with the same firing number. A field is `None` if it has
+/// its default value, so most alerts need no `Bounds` at all.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Bounds {
-    /// The newest start that a sender gave. Default: the alert's start.
+    /// The newest `startsAt` that was posted. The default is the alert's start.
     pub newest_start: Option<Time>,
-    /// The latest start that the explicit end covers. Default: every start before the end.
+    /// The latest `startsAt` to which the explicit resolution applies. By default it applies to every start before the
+    /// end.
     pub ended_through: Option<Time>,
-    /// For an ended alert, the `endsAt` of its last firing post; `Time::MAX_UTC` if it had none.
+    /// For a resolved alert, the `endsAt` of its last firing post, or `Time::MAX_UTC` if that post had none. `None` if
+    /// the alert was never posted as firing.
     pub fires_until: Option<Time>,
 }
 
@@ -28,7 +31,8 @@ pub struct Bounds {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Reach {
     pub newest_start: Time,
-    /// The latest start that the explicit end covers, and the end itself.
+    /// The latest `startsAt` to which the explicit resolution applies, and the end that it gave. `None` if the alert
+    /// was not resolved explicitly.
     pub ended: Option<(Time, Time)>,
     pub fires_until: Option<Time>,
 }
@@ -47,7 +51,8 @@ impl Reach {
         }
     }
 
-    /// Merges two bounds. The end survives only if it covers the newest start.
+    /// Merges the bounds of two copies of an alert. An explicit resolution is kept only if it applies to the newest
+    /// start.
     #[must_use]
     pub fn joined(self, other: Self) -> Self {
         let newest_start = self.newest_start.max(other.newest_start);
@@ -58,7 +63,7 @@ impl Reach {
         }
     }
 
-    /// Sets the alert's end and bounds. They must belong to its period.
+    /// Sets the end and the bounds of `alert`. These bounds must belong to the same firing number as `alert`.
     pub fn put_into(self, alert: &mut Alert) {
         alert.explicit = self.ended.is_some();
         let end = self.ended.map(|(_, end)| end).or(self.fires_until);
@@ -77,13 +82,15 @@ impl Reach {
 }
 
 impl Bounds {
+    /// Boxes `bounds`, or returns `None` if all fields have their default values.
     #[must_use]
     pub fn boxed(bounds: Bounds) -> Option<Box<Self>> {
         (bounds != Bounds::default()).then(|| Box::new(bounds))
     }
 }
 
-/// An end covers every firing that started before it, and the newest one known to the node that received it.
+/// Returns the default for the latest start to which a resolution at `end` applies. A resolution ends every firing that
+/// started before `end`, and the firing with `newest_start`, which the receiving node knew.
 fn least_through(end: Time, newest_start: Time) -> Time {
     let before = end.checked_sub_signed(TimeDelta::nanoseconds(1)).unwrap_or(end);
     before.max(newest_start)
@@ -98,25 +105,26 @@ impl Alert {
         }
     }
 
-    /// Applies an explicit end that the source of this record did not know.
+    /// Resolves the alert explicitly at `end`. This is for a copy from a peer that has missed the resolution.
     pub fn end_at(&mut self, end: Time) {
         let reach = Reach::of(self);
         Reach { ended: Some((least_through(end, reach.newest_start), end)), ..reach }.put_into(self);
     }
 
-    /// Whether this period was ever posted as firing.
+    /// Whether the alert was ever posted as firing under its current firing number.
     #[must_use]
     pub fn has_fired(&self) -> bool {
         !self.explicit || self.bounds.as_deref().is_some_and(|bounds| bounds.fires_until.is_some())
     }
 
-    /// Until when this period would fire by its last firing post; `None` if it never fired.
+    /// Returns the end that the last firing post gave, even if the alert was resolved since. `None` if the alert was
+    /// never posted as firing under its current firing number.
     #[must_use]
     pub fn fires_until(&self) -> Option<Time> {
         Reach::of(self).fires_until
     }
 
-    /// The newest start that a sender gave in this period.
+    /// Returns the newest `startsAt` that was posted under the current firing number.
     #[must_use]
     pub fn newest_start(&self) -> Time {
         self.bounds.as_deref().and_then(|bounds| bounds.newest_start).unwrap_or(self.starts_at)
@@ -124,12 +132,12 @@ impl Alert {
 }
 
 impl Posted<'_> {
-    /// The sender's start. A defaulted start is capped at `now`.
+    /// Returns the post's start. A start that was filled in by default is capped at `now`.
     fn own_start(&self, now: Time) -> Time {
         if self.start_given { self.starts_at } else { self.starts_at.min(now) }
     }
 
-    /// The bounds of a period that begins with this post.
+    /// Returns the bounds of a new firing that begins with this post.
     pub(super) fn reach(&self, now: Time) -> Reach {
         let newest_start = self.own_start(now);
         let is_over = self.ends_at <= now;
@@ -142,15 +150,18 @@ impl Posted<'_> {
         }
     }
 
-    /// The bounds of the alert after this firing post, which belongs to its period and leaves it with this end.
+    /// Returns the bounds of `alert` after this firing post, which keeps the firing number and moves the end to `end`.
     pub(super) fn reach_of_firing(&self, alert: &Alert, end: Time) -> Reach {
         let newest_start =
             if self.start_given { alert.newest_start().max(self.starts_at) } else { alert.newest_start() };
         Reach { newest_start, ended: None, fires_until: Some(end) }
     }
 
-    /// The same for a resolution. As on one Alertmanager, it ends whatever was posted before it, to any node: a sender
-    /// may give the time of each post as the start, and date its end back. Its repetitions cover nothing more.
+    /// Returns the bounds of `alert` after this post has resolved it at `end`.
+    ///
+    /// As on a single Alertmanager, a resolution ends whatever was posted before it, to any node. That matters because
+    /// a script may give the time of each post as the start, and backdate its end. A repeated resolution does not apply
+    /// to any further starts.
     pub(super) fn reach_of_end(&self, alert: &Alert, end: Time, now: Time) -> Reach {
         let known = Reach::of(alert);
         let newest_start = self.reach_of_firing(alert, end).newest_start;

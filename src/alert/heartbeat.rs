@@ -1,6 +1,6 @@
 //! Recognises heartbeats: alerts that always fire, so that their absence can raise an alarm.
 
-/// Whether this is a usual name of an alert that always fires, or of its receiver.
+/// Whether `name` is a usual name for a heartbeat alert, which always fires, or for the receiver of one.
 #[must_use]
 pub fn has_heartbeat_name(name: &str) -> bool {
     let letters = || name.bytes().filter(|byte| !b"-_ '".contains(byte)).map(|byte| byte.to_ascii_lowercase());

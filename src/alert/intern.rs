@@ -1,4 +1,4 @@
-//! One copy of texts that many alerts share.
+//! Interns the strings that many alerts have in common, so that each is in memory only once.
 
 use std::{collections::HashMap, hash::BuildHasherDefault, sync::Arc};
 
@@ -6,20 +6,20 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::labels::{FingerprintHasher, Labels, Names};
 
-/// With more distinct texts than this, the table costs more than sharing saves.
+/// The maximum number of entries in each of the interner's tables. A larger table would cost more than sharing saves.
 const TEXTS_MAX: usize = 10_000;
 
-/// Bytes of the scratch buffer that are kept between calls.
+/// The maximum capacity in bytes that the scratch buffer keeps between calls.
 const SCRATCH_KEPT: usize = 64 << 10;
 
 type ByHash<T> = HashMap<u64, Arc<T>, BuildHasherDefault<FingerprintHasher>>;
 
-/// Shares equal texts. The thousands of alerts of one rule have the same generator URL and label names.
+/// Deduplicates equal strings. The thousands of alerts of one rule have the same generator URL and label names.
 #[derive(Debug, Default)]
 pub struct Interner {
-    /// By hash; on a collision the newer text stays.
+    /// The interned strings by their hash. On a collision the newer string replaces the older.
     texts: ByHash<str>,
-    /// By [`Names::sketch_of`]; on a collision the newer names stay.
+    /// The interned lists of label names by [`Names::sketch_of`]. On a collision the newer list replaces the older.
     names: ByHash<Names>,
     scratch: String,
 }
@@ -41,7 +41,7 @@ impl Interner {
         fresh
     }
 
-    /// A set of labels that shares its names; from pairs as [`Labels::from_sorted`] takes them.
+    /// Builds a label set with interned names. `pairs` must be sorted by name, and the names unique.
     pub fn labels<N: AsRef<str>, V: AsRef<str>>(&mut self, pairs: &[(N, V)]) -> Labels {
         let names = self.names_of(pairs);
         let labels = Labels::with_names(names, pairs, &mut self.scratch);
@@ -51,7 +51,7 @@ impl Interner {
         labels
     }
 
-    /// The same set, sharing its names.
+    /// Returns a copy of `labels` with interned names.
     pub fn share_names(&mut self, labels: &Labels) -> Labels {
         let pairs: Vec<_> = labels.iter().collect();
         labels.renamed(self.names_of(&pairs))
@@ -72,7 +72,7 @@ impl Interner {
         fresh
     }
 
-    /// Drops texts that nobody uses any more.
+    /// Drops the interned strings and names that nothing uses any more.
     pub fn sweep(&mut self) {
         self.texts.retain(|_, text| Arc::strong_count(text) > 1);
         self.names.retain(|_, names| Arc::strong_count(names) > 1);
@@ -112,7 +112,7 @@ mod tests {
     #[test]
     fn sets_with_the_same_names_share_them_whatever_else_they_hold() {
         let mut texts = Interner::default();
-        // The last two have one sketch.
+        // The names `axb` and `ayb` have the same sketch, so they collide.
         let sets = [vec![("axb", "1")], vec![("axb", "2")], vec![("ayb", "3")], vec![("axb", "4")], vec![]];
         let made: Vec<Labels> = sets.iter().map(|pairs| texts.labels(pairs)).collect();
 

@@ -1,7 +1,7 @@
-//! Label sets: sorted names with values, in one block of text.
+//! Label sets: sorted names with their values, stored compactly.
 //!
-//! A node holds hundreds of thousands of these, so a set is one allocation whatever its size, beside names that
-//! alerts of one kind share, and cloning it copies no text.
+//! A node holds hundreds of thousands of label sets. So all values of a set are in one allocation, alerts of one kind
+//! share the names, and cloning a set copies no text.
 
 use std::{
     cmp::Ordering,
@@ -12,8 +12,8 @@ use std::{
     sync::Arc,
 };
 
-/// FNV-1a over the sorted labels, as Prometheus computes it; the identity of an alert.
-/// Printed as 16 lower-case hex digits.
+/// The identity of an alert: the FNV-1a hash of its sorted labels, as Prometheus computes it. It is printed as 16
+/// lower-case hex digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Fingerprint(pub u64);
 
@@ -41,7 +41,8 @@ impl fmt::Debug for Fingerprint {
 /// A map keyed by fingerprint.
 pub type FingerprintMap<T> = HashMap<Fingerprint, T, BuildHasherDefault<FingerprintHasher>>;
 
-/// Fingerprints are hashes already. One multiplication spreads them over the bits that the map looks at.
+/// A hasher for fingerprints. They are hashes already, so one multiplication is enough to spread them over the bits
+/// that the map uses.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct FingerprintHasher(u64);
 
@@ -67,17 +68,17 @@ impl Hasher for FingerprintHasher {
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct Labels {
     names: Arc<Names>,
-    /// The end offset of each value, then the values without separators; empty without labels. Offsets share the string
-    /// to save an allocation. They are base-128 digits (valid one-byte UTF-8); the first byte is the number of digits
-    /// per offset.
+    /// A header followed by the concatenated values, or empty if there are no labels. The header is in the same string
+    /// to save an allocation. It has the end offset of each value in base-128 digits, which are valid one-byte UTF-8,
+    /// after one byte that gives the number of digits per offset.
     values: Arc<str>,
 }
 
-/// The names of a set, which thousands of alerts have in common.
+/// The label names of a set. They are stored separately, because thousands of alerts have the same names.
 #[derive(Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Names {
     text: Box<str>,
-    /// End of each name in `text`.
+    /// The end offset of each name in `text`.
     ends: Box<[u32]>,
 }
 
@@ -116,7 +117,7 @@ impl Names {
     }
 }
 
-/// Appends the values of these pairs in the form of [`Labels::values`].
+/// Appends the values of `pairs` to `out`, in the format of the `values` field of [`Labels`].
 fn push_values<N, V: AsRef<str>>(pairs: &[(N, V)], out: &mut String) {
     if pairs.is_empty() {
         return;
@@ -141,7 +142,7 @@ fn push_values<N, V: AsRef<str>>(pairs: &[(N, V)], out: &mut String) {
 }
 
 impl Labels {
-    /// From pairs that are sorted by name without repetition (checked in debug builds).
+    /// Builds a set from `pairs`, which must be sorted by name and have unique names. Debug builds check that.
     pub fn from_sorted<N: AsRef<str>, V: AsRef<str>>(pairs: &[(N, V)]) -> Self {
         if pairs.is_empty() {
             return Labels::default();
@@ -149,8 +150,8 @@ impl Labels {
         Self::with_names(Arc::new(Names::of(pairs)), pairs, &mut String::new())
     }
 
-    /// As [`Labels::from_sorted`], with names that the caller knows to be those of the pairs. `scratch` is any
-    /// string, to work in.
+    /// Like [`Labels::from_sorted`], but reuses `names`, which must be the names of `pairs`. `scratch` is a working
+    /// buffer.
     pub(super) fn with_names<N: AsRef<str>, V: AsRef<str>>(
         names: Arc<Names>,
         pairs: &[(N, V)],
@@ -164,13 +165,13 @@ impl Labels {
         Labels { names, values: Arc::from(&**scratch) }
     }
 
-    /// The same set, with these names in place of its own equal ones.
+    /// Returns a copy that uses the allocation `names`, which must equal the set's own names.
     pub(super) fn renamed(&self, names: Arc<Names>) -> Labels {
         debug_assert_eq!(names, self.names);
         Labels { names, values: Arc::clone(&self.values) }
     }
 
-    /// From pairs in any order; of a repeated name the last value stays, as in a JSON object.
+    /// Builds a set from `pairs` in any order. If a name is repeated, its last value is kept, as in a JSON object.
     pub fn from_pairs<N: AsRef<str>, V: AsRef<str>>(pairs: impl IntoIterator<Item = (N, V)>) -> Self {
         let mut pairs: Vec<(N, V)> = pairs.into_iter().collect();
         sort_pairs(&mut pairs);
@@ -215,13 +216,13 @@ impl Labels {
         None
     }
 
-    /// The value in this place of the order of names.
+    /// Returns the value of the label at `index` in name order, or `None` if `index` is out of range.
     #[must_use]
     pub fn value_at(&self, index: usize) -> Option<&str> {
         (index < self.len()).then(|| self.value(index))
     }
 
-    /// Name and value in order of names.
+    /// Iterates over the names and values, in name order.
     pub fn iter(&self) -> Iter<'_> {
         let digits = self.values.as_bytes().first().map_or(0, |digits| usize::from(*digits));
         let (ends, texts) = self.values.split_at((1 + self.len() * digits).min(self.values.len()));
@@ -241,7 +242,7 @@ impl Labels {
         (0..self.len()).map(|index| self.names.get(index))
     }
 
-    /// Whether both point to the same allocation of names. `false` does not mean that the names differ.
+    /// Whether `self` and `other` use the same allocation for their names. `false` does not mean that the names differ.
     #[must_use]
     pub fn shares_names(&self, other: &Labels) -> bool {
         Arc::ptr_eq(&self.names, &other.names)
@@ -263,7 +264,7 @@ impl Labels {
         self.iter().values
     }
 
-    /// All values in one text, to be kept beside the names; [`value_in`] reads it.
+    /// Returns all values with their offsets as one string, to be stored apart from the names. [`value_in`] reads it.
     #[must_use]
     pub fn values_text(&self) -> &str {
         &self.values
@@ -289,21 +290,21 @@ impl Labels {
         Labels::from_sorted(&pairs)
     }
 
-    /// See [`Fingerprint`].
+    /// Computes the [`Fingerprint`] of the labels.
     #[must_use]
     pub fn fingerprint(&self) -> Fingerprint {
         fingerprint_of(self.iter())
     }
 
-    /// Whether this set holds exactly these sorted pairs.
+    /// Whether this set consists of exactly `pairs`, which must be sorted by name.
     pub fn equals<N: AsRef<str>, V: AsRef<str>>(&self, pairs: &[(N, V)]) -> bool {
         self.len() == pairs.len()
             && self.iter().zip(pairs).all(|((n, v), (pn, pv))| n == pn.as_ref() && v == pv.as_ref())
     }
 }
 
-/// Looks up one label in many sets. Those of a group nearly always have the same names, and the label in the same
-/// place.
+/// Looks up one label in many label sets. It caches the label's index, because the alerts of a group nearly always have
+/// the same label names.
 #[derive(Clone, Copy, Debug)]
 pub struct Column<'a> {
     name: &'a str,
@@ -316,7 +317,7 @@ impl<'a> Column<'a> {
         Column { name, last: None }
     }
 
-    /// The value in this set, if it has one.
+    /// Returns the label's value in `labels`, or `None` if the label is missing.
     pub fn get(&mut self, labels: &'a Labels) -> Option<&'a str> {
         let place = match self.last {
             Some((last, place)) if last.shares_names(labels) => place,
@@ -331,7 +332,8 @@ impl<'a> Column<'a> {
     }
 }
 
-/// The value at `index` of a [`Labels::values_text`] with `labels` values; `None` if the text is malformed.
+/// Returns the value at `index` in `text`, which is the [`Labels::values_text`] of a set with `labels` labels. `None`
+/// if `index` is out of range or `text` is malformed.
 #[must_use]
 pub fn value_in(text: &str, labels: usize, index: usize) -> Option<&str> {
     if index >= labels {
@@ -346,13 +348,13 @@ pub fn value_in(text: &str, labels: usize, index: usize) -> Option<&str> {
     values.get(start..end(index)?)
 }
 
-/// A number to the base of 128.
+/// Decodes base-128 `digits`, the most significant first.
 #[inline]
 fn number(digits: &[u8]) -> usize {
     digits.iter().fold(0, |number, digit| number << 7 | usize::from(*digit))
 }
 
-/// See [`Labels::iter`].
+/// An iterator over the names and values of a [`Labels`].
 #[derive(Clone, Debug)]
 pub struct Iter<'a> {
     names: &'a str,
@@ -382,13 +384,13 @@ impl<'a> Iterator for Iter<'a> {
 
 impl ExactSizeIterator for Iter<'_> {}
 
-/// The label-set order of the API: fewer labels first; then, walking the names of both, the set that
-/// lacks a name comes first, else the first differing value decides (tests/alertmanager/api.md).
+/// Orders label sets as the API does (tests/alertmanager/api.md). The set with fewer labels comes first. Otherwise the
+/// first differing label decides: the set that lacks its name comes first, or else the set with the smaller value.
 impl Ord for Labels {
     fn cmp(&self, other: &Self) -> Ordering {
         self.len().cmp(&other.len()).then_with(|| {
             for ((name, value), (other_name, other_value)) in self.iter().zip(other.iter()) {
-                // The smaller name is one that the other set lacks at this place.
+                // If the names differ, the smaller name is missing from the other set, which then comes first.
                 let order = other_name.cmp(name).then_with(|| value.cmp(other_value));
                 if order != Ordering::Equal {
                     return order;
@@ -417,7 +419,7 @@ impl<N: AsRef<str>, V: AsRef<str>> FromIterator<(N, V)> for Labels {
     }
 }
 
-/// A JSON object, names in order.
+/// Serializes the labels as an object, in name order.
 impl serde::Serialize for Labels {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_map(self.iter())
@@ -436,7 +438,8 @@ pub fn sort_pairs<N: AsRef<str>, V>(pairs: &mut Vec<(N, V)>) {
     pairs.reverse();
 }
 
-/// FNV-1a, 64 bits: name, 0xFF, value, 0xFF for each label in order of names.
+/// Computes the fingerprint of `pairs`, which are sorted by name: 64-bit FNV-1a over name, 0xFF, value, 0xFF for each
+/// label.
 pub fn fingerprint_of<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> Fingerprint {
     const OFFSET: u64 = 0xcbf2_9ce4_8422_2325;
     const PRIME: u64 = 0x0000_0100_0000_01b3;
@@ -458,7 +461,7 @@ pub fn fingerprint_of<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> Fi
     Fingerprint(hash)
 }
 
-/// The label-set text of group keys: `{a="b", c="d"}`, names raw, values quoted.
+/// Formats `labels` as in a group key: `{a="b", c="d"}`, with quoted values and unquoted names.
 #[must_use]
 pub fn label_set(labels: &Labels) -> String {
     let mut out = String::from("{");

@@ -1,6 +1,6 @@
-//! Merges two records of one alert: this node's, and a peer's or a stored one. Pure.
+//! Merges two copies of one alert: this node's, and one from a peer or from the disk. Pure.
 //!
-//! Nodes that exchange their records until nothing changes end with the same one, in whatever order they do so.
+//! Nodes that exchange their copies until nothing changes end up with the same alert, in whatever order they do so.
 
 use std::cmp::Ordering;
 
@@ -10,23 +10,26 @@ use crate::base::{
     durations::{EXTENSION_MIN, NETWORK_DELAY, SHORT_LIFE},
 };
 
-/// How a post or a record changed the stored alert.
+/// How a post, or a copy from a peer, changed an alert in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Change {
-    /// The alert was unknown (it may have been resolved on arrival).
+    /// The alert was not in the store. It may already be resolved.
     New,
-    /// A sender has resolved it. Expiry is not reported as a change.
+    /// The alert was resolved explicitly. Expiry is not reported as a change.
     Resolved,
-    /// It was over, and fires again: in a new period, or in the same one if it had only missed posts.
+    /// The alert had ended, and fires again. Its firing number is new, unless this node had only missed posts.
     Refired,
-    /// Something that notifications show is different: annotations, generator URL, start.
+    /// The annotations, the generator URL, the start or the firing number changed.
     Changed,
-    /// Only the annotations or the generator URL of an alert that is posted often are different. They are at every post
-    /// of a Prometheus pair, or of a rule that prints its value, and the next post brings them back after a crash.
+    /// Only the annotations or the generator URL of a frequently posted alert changed. That happens at every post of a
+    /// Prometheus pair, or of a rule that prints its value. It is not written to disk, because the next post restores
+    /// the text after a crash.
     Reworded,
-    /// Only a disk knew it, and a sender or a peer has confirmed it. With `is_news` it has also [`Change::Changed`].
+    /// The alert was only known from disk, and a post or a peer has confirmed it. `is_news` says whether there is also
+    /// a change that the peers need.
     Confirmed { is_news: bool },
-    /// The disk and the peers need this refresh: the end has moved far, or the alert has turned out not to be an event.
+    /// A refresh that has to reach the disk and the peers: the end has moved far, or a second post has shown that the
+    /// alert is not a one-time event.
     Extended,
     /// Only `ends_at` and `updated_at` moved.
     Refreshed,
@@ -39,7 +42,8 @@ impl Change {
         self.is_news() && self != Change::Reworded
     }
 
-    /// The change of an alert whose start, period and state are as before.
+    /// Classifies an update of `alert` that left its start, its firing number and its firing or resolved status
+    /// unchanged.
     pub(super) fn of_refresh(alert: &Alert, has_other_text: bool, is_extended: bool, now: Time) -> Self {
         let is_posted_often =
             || !alert.timeout && !alert.is_from_script() && alert.ends_at.is_some_and(|end| end - now <= SHORT_LIFE);
@@ -60,10 +64,13 @@ impl Change {
 
 /// The part of [`merge`] that is commutative, associative and idempotent.
 ///
-/// The higher period wins whole. Within a period: an explicit end wins over any firing copy, for ever, unless the
-/// alert is known to have started again after it (see [`super::Bounds`]); else the later `ends_at` holds (none being
-/// the latest); start and acceptance are the earlier ones; annotations, URL and the timeout mark come from the later
-/// start, then the later update, on a tie from the greater content.
+/// The copy with the higher firing number wins entirely. If the numbers are equal:
+///
+/// * An explicit resolution wins over any firing copy, unless the alert is known to have started again after it (see
+///   [`super::Bounds`]). Otherwise the later `ends_at` wins, and `None` counts as the latest.
+/// * The earlier `starts_at` and the earlier `accepted_at` win.
+/// * Annotations, URL and `timeout` come from the copy with the later start, then the later update, then the greater
+///   content.
 fn join(a: &Alert, b: &Alert) -> Alert {
     match a.period.cmp(&b.period) {
         Ordering::Greater => return a.clone(),
@@ -91,8 +98,9 @@ fn join(a: &Alert, b: &Alert) -> Alert {
     merged
 }
 
-/// Joins the records, but the times may overrule the numbers, which nodes assign differently while they are apart: the
-/// lower period may follow the higher one, or end it.
+/// Merges two copies of an alert. The higher firing number normally wins, but disconnected nodes number firings
+/// differently. So the times can show that the copy with the lower number is a later firing, is the same firing, or
+/// ends the other.
 #[must_use]
 pub fn merge(a: &Alert, b: &Alert) -> Alert {
     let mut merged = join(a, b);
@@ -120,11 +128,12 @@ pub fn merge(a: &Alert, b: &Alert) -> Alert {
     merged
 }
 
-/// It is [`merge`], unless a record was written by a clock that is ahead of `now`. `None` means that the peer's is
-/// ignored.
+/// Merges a peer's copy `theirs` into `own` like [`merge`], but distrusts a copy that was dated by a clock ahead of
+/// `now`. Returns `None` if `theirs` is to be ignored.
 #[must_use]
 pub fn merge_from_peer(own: &Alert, theirs: &Alert, now: Time) -> Option<Alert> {
-    // A peer whose clock is minutes ahead takes firing posts for ends. Such an end must not postpone the true one.
+    // A peer whose clock is minutes ahead takes firing posts for resolutions. Such a false end must not postpone the
+    // true one.
     let is_ahead = |end| end <= theirs.updated_at && clock::is_after(end, now, NETWORK_DELAY);
     if own.explicit && own.resolved_at(now) && theirs.ends_at.is_some_and(is_ahead) {
         None
@@ -135,8 +144,8 @@ pub fn merge_from_peer(own: &Alert, theirs: &Alert, now: Time) -> Option<Alert> 
     }
 }
 
-/// Decides which record supplies annotations and URL. The start comes first, because the end of an earlier firing may
-/// have been posted more recently. The content itself breaks ties.
+/// Returns the sort key by which a merge picks the copy that supplies annotations and URL. The start comes first,
+/// because the end of an earlier firing may have been posted more recently. The content itself breaks ties.
 fn content(alert: &Alert) -> (Time, Time, &Labels, &str, bool, Zones) {
     (alert.newest_start(), alert.updated_at, &alert.annotations, &*alert.generator_url, alert.timeout, alert.zones)
 }
@@ -157,9 +166,12 @@ pub fn change_between(old: &Alert, new: &Alert, now: Time) -> Change {
     }
 }
 
-/// Whether the end that was last written or sent is about to matter: the sender posts so rarely that it came near, or
-/// an alert with a long life has moved its end across a line of a grid. The lines are at most half a life apart, so
-/// nothing has to remember that end.
+/// Whether a refresh that moved the end of `alert` from `old_end` has to be written and replicated, because the end
+/// that the disk and the peers have could soon pass.
+///
+/// With a short lifetime (the time from a post to its end), that is so if the post came when `old_end` was near. With a
+/// long one, it is so whenever the end crosses a line of a time grid. The lines are at most half a lifetime apart, so
+/// the last written end need not be remembered.
 pub(super) fn is_extension(old_end: Option<Time>, alert: &Alert, now: Time) -> bool {
     if alert.explicit {
         return false;
@@ -168,13 +180,13 @@ pub(super) fn is_extension(old_end: Option<Time>, alert: &Alert, now: Time) -> b
 
     let life = new - now;
     if life <= SHORT_LIFE {
-        // Prometheus posts again after a quarter to a half of a life.
+        // Prometheus posts again after a quarter to a half of the lifetime.
         let came_near = (old - now).num_seconds() * 20 < life.num_seconds() * 9;
         return came_near && new - old > EXTENSION_MIN;
     }
 
     let step = 1 << (life.num_seconds() / 2).ilog2();
-    // Each start has lines of its own, so that not all alerts are written at once.
+    // The grid is offset by the alert's start, so that not all alerts are written at once.
     let cell = |end: Time| (end.timestamp() - alert.starts_at.timestamp()).div_euclid(step);
     cell(old) < cell(new)
 }
@@ -226,7 +238,8 @@ mod tests {
         (alert, change)
     }
 
-    /// Change, start, end, period, accepted, explicit.
+    /// Applies `posts`, and returns the last change and the alert's start, end, firing number, `accepted_at` and
+    /// `explicit`.
     fn summary(posts: &[(i64, i64, i64, bool)]) -> (Change, i64, i64, u64, i64, bool) {
         let (alert, change) = after(posts);
         let end = alert.ends_at.map_or(i64::MAX, |end| end.timestamp());
@@ -298,12 +311,12 @@ mod tests {
         assert_eq!(merged, join(&firing, &over));
     }
 
-    /// The record of a node that received these posts.
+    /// Returns the alert as a node has it after receiving `posts`.
     fn received(posts: &[(i64, i64, i64, bool)]) -> Alert {
         after(posts).0
     }
 
-    /// Two posts of one sender at one moment to two nodes: "it ended at 107" and "it fires since 112".
+    /// One sender posts "ended at 107" to one node and "fires since 112" to another, at the same moment.
     #[test]
     fn an_end_does_not_cover_a_later_firing_on_any_node() {
         let fires = [(43, 43, 105, false)];
@@ -316,7 +329,7 @@ mod tests {
         assert!(!merged.explicit && !merged.resolved_at(at(120)));
         assert_eq!(change_between(&ended, &merged, at(120)), Change::Refired);
 
-        // It stays so whatever copy of the end comes by, and its own end ends it.
+        // The new firing survives further copies of the old end, and its own resolution ends it.
         assert_eq!(join(&merged, &ended), merged);
         let over = received(&[fires[0], (100, 43, 136, false), (118, 112, 154, false), (160, 112, 158, false)]);
         for record in [join(&merged, &over), join(&join(&over, &ended), &again)] {
@@ -329,7 +342,7 @@ mod tests {
         let again = received(&[(43, 43, 150, false), (118, 112, 154, false)]);
         let over = received(&[(43, 43, 150, false), (160, 112, 158, false)]);
         assert!(join(&again, &over).explicit);
-        // A tool that ends by giving the start once more.
+        // A tool may resolve an alert by posting its start as the end.
         assert!(join(&again, &received(&[(43, 43, 150, false), (160, 112, 112, false)])).explicit);
     }
 
@@ -422,7 +435,7 @@ mod tests {
         let ahead = Alert { ends_at: Some(at(190)), explicit: true, bounds: None, ..ahead };
         assert_eq!(merge(&far, &ahead), far);
 
-        // It has begun again since.
+        // The alert has started again since that end.
         let later = received(&[first, over, (30, 28, 99, false), (161, 160, 212, false), (175, 172, 230, false)]);
         assert_eq!(merge(&later, &near), later);
     }
@@ -469,7 +482,8 @@ mod tests {
         }
     }
 
-    /// One post: seconds since the one before, start, end, whose start was made up.
+    /// Generates posts: the seconds since the previous post, the start, the seconds from start to end, and whether the
+    /// start was given.
     fn any_posts() -> impl Strategy<Value = Vec<(i64, i64, i64, bool)>> {
         prop::collection::vec((0i64..4, 0i64..12, 0i64..12, any::<bool>()), 1..6)
     }
@@ -527,7 +541,7 @@ mod tests {
             prop_assert!(nodes.iter().all(|node| *node == merge(&nodes[0], node) && *node == nodes[0]), "{nodes:#?}");
         }
 
-        /// Records of early releases have no bounds, and merge as they did there.
+        /// Records of early releases have no bounds, and must merge as they did in those releases.
         #[test]
         fn records_without_bounds_are_joined_as_ever(a in any_alert(), b in any_alert()) {
             let first = |alert: &Alert| alert.ends_at.map_or(alert.starts_at, |end| end.min(alert.starts_at));

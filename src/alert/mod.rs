@@ -1,4 +1,8 @@
-//! Labels, fingerprints, matchers, and the alert with its merge rule. No I/O and no clock.
+//! Labels, fingerprints, matchers, and the alert with its merge rules. No I/O and no clock.
+//!
+//! A *sender* is a program that posts alerts, such as Prometheus or a script. A *firing* lasts from an alert's start to
+//! its end. An end is *explicit* if a sender resolved the alert. Otherwise the alert *expires* when its `endsAt`
+//! passes. A *record* is a copy of an alert that comes from a peer or from the disk.
 
 mod bounds;
 pub mod firings;
@@ -38,40 +42,41 @@ pub use phase::{Absence, Answered, Phase, Source};
 pub use post::{Meaning, accept};
 pub use prefetch::{Lookahead, PREFETCH_BATCH, prefetch, prefetch_annotations, prefetch_labels};
 
-/// One alert as it stands at one moment. Cheap to clone: all text is shared.
+/// The state of one alert at one moment. Cheap to clone, because all text is shared.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Alert {
-    /// Sorted, no empty values, at least one.
+    /// The labels, sorted by name. There is at least one, and no value is empty.
     pub labels: Labels,
     pub annotations: Labels,
     pub generator_url: Arc<str>,
     pub starts_at: Time,
-    /// `None`: firing without a known end (in notifications firing alerts carry none).
+    /// When the alert ends. `None` if it fires without a known end, as firing alerts do in notifications.
     pub ends_at: Option<Time>,
     pub updated_at: Time,
-    /// `ends_at` was made up from `resolve_timeout`, the sender gave none.
+    /// Whether the post had no `endsAt`, so that `ends_at` was computed from `resolve_timeout`.
     pub timeout: bool,
-    /// Which firing this is, from 1 upwards: raised when a firing alert follows a resolved one
-    /// without overlapping it (docs/developing/notifying.md).
+    /// Counts the alert's firings, from 1. It rises when the alert fires again after an end, and when a post moves the
+    /// end of a firing alert to an earlier time (docs/developing/notifying.md).
     pub period: u64,
-    /// When some node first took this period in; merged by minimum. Anchor of the first notification.
+    /// When the first node accepted this firing. A merge keeps the earlier time. A new group's `group_wait` counts from
+    /// here.
     pub accepted_at: Time,
-    /// A sender said it is over (a post whose `ends_at` was past); otherwise it can only expire.
+    /// Whether the alert was resolved explicitly, by a post whose `ends_at` had passed. Otherwise it can only expire.
     pub explicit: bool,
     pub zones: Zones,
-    /// For joining records only; see [`Bounds`].
+    /// Extra times that are needed only to merge copies of the alert. `None` if all have their default values.
     pub bounds: Option<Box<Bounds>>,
 }
 
-/// The zone in which a time was given. Notifications show it in the same.
+/// The time zone in which a time was posted, in minutes east of UTC. Notifications show the time in the same zone.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Zone(pub i16);
 
 impl Zone {
-    /// The sender gave no time, so it is in the zone of the machine that shows it.
+    /// The zone of the machine that shows the time. It is used for a time that the post did not give.
     pub const LOCAL: Zone = Zone(i16::MIN);
 
-    /// Seconds east of UTC; `None` for [`Zone::LOCAL`].
+    /// Returns the offset in seconds east of UTC, or `None` for [`Zone::LOCAL`].
     #[must_use]
     pub fn seconds(self) -> Option<i32> {
         (self != Zone::LOCAL).then_some(i32::from(self.0) * 60)
@@ -86,38 +91,40 @@ pub struct Zones {
 }
 
 impl Alert {
-    /// Whether its end is not after `now`.
+    /// Whether the alert's end is at or before `now`.
     #[must_use]
     pub fn resolved_at(&self, now: Time) -> bool {
         self.ends_at.is_some_and(|end| end <= now)
     }
 
-    /// Its phase on a node that has missed no post.
+    /// Returns the alert's phase at `now`, assuming that this node has received every post of the alert.
     #[must_use]
     pub fn plain_phase(&self, now: Time) -> Phase {
         Phase::without_hold(self, Source::Sender, None, now)
     }
 
-    /// Whether this firing's first and last post are one: it reaches the nodes of a cluster at slightly different
-    /// times.
+    /// Whether this firing has been posted only once. Times within `ONE_POST` count as one post, because a post reaches
+    /// the nodes of a cluster at slightly different times.
     #[must_use]
     pub fn is_one_post(&self) -> bool {
         !clock::is_after(self.updated_at, self.accepted_at, ONE_POST)
     }
 
-    /// Whether its sender may post it, and its end, only once. A rule repeats both, and always gives a link to itself.
+    /// Whether the alert seems to come from a script, because it has no generator URL. A script may post a firing and
+    /// its resolution only once, whereas Prometheus repeats both and always gives a URL.
     #[must_use]
     pub fn is_from_script(&self) -> bool {
         self.generator_url.is_empty()
     }
 
-    /// Whether it was stored by a clock that was far ahead of `now`.
+    /// Whether the alert was accepted or updated far later than `now`, which means that a wrong clock dated it.
     #[must_use]
     pub fn is_from_the_future(&self, now: Time) -> bool {
         clock::is_after(self.updated_at.max(self.accepted_at), now, CLOCK_WRONG)
     }
 
-    /// Over by `now` only because no post came. Unlike a sender's end, that can be wrong.
+    /// Whether the alert's end has passed without an explicit resolution. Such an alert may still be firing, if this
+    /// node has missed a post.
     #[must_use]
     pub fn has_expired(&self, now: Time) -> bool {
         !self.explicit && self.resolved_at(now)
@@ -135,26 +142,26 @@ impl Alert {
     }
 }
 
-/// An alert as a sender posted it, borrowed from the request body: checked, labels sorted, times filled in.
-/// A refresh of a known alert is taken from here without copying any text.
+/// An alert as it was posted to the API: validated, with sorted labels, and with defaults for missing times. The texts
+/// borrow from the request body, so that refreshing a known alert copies no text.
 #[derive(Clone, Debug)]
 pub struct Posted<'a> {
     pub fingerprint: Fingerprint,
-    /// Sorted by name, unique, no empty values.
+    /// The labels, sorted by name. Names are unique, and no value is empty.
     pub labels: Vec<(Cow<'a, str>, Cow<'a, str>)>,
-    /// Sorted by name, unique.
+    /// The annotations, sorted by name. Names are unique.
     pub annotations: Vec<(Cow<'a, str>, Cow<'a, str>)>,
     pub generator_url: Cow<'a, str>,
     pub starts_at: Time,
     pub ends_at: Time,
     pub timeout: bool,
-    /// The sender gave `starts_at`; otherwise it was made up from the end or the moment of the post.
+    /// Whether the post gave `starts_at`. Otherwise it was derived from the end or from the time of the post.
     pub start_given: bool,
     pub zones: Zones,
 }
 
 impl Posted<'_> {
-    /// See [`Alert::is_from_script`].
+    /// Whether the post seems to come from a script, because it has no generator URL. See [`Alert::is_from_script`].
     #[must_use]
     pub fn is_from_script(&self) -> bool {
         self.generator_url.is_empty()
@@ -168,18 +175,18 @@ impl Posted<'_> {
     }
 }
 
-/// The single copy of an alert, shared by store, groups, inhibitor and API. Labels never change; the rest is behind a
-/// lock that is held briefly.
+/// The single in-memory copy of an alert, which the store, the groups, the inhibitor and the API share. The labels
+/// never change. The rest of the alert is behind a lock that is held briefly.
 #[derive(Debug)]
 pub struct Entry {
     fingerprint: Fingerprint,
     labels: Labels,
     alert: Mutex<Alert>,
-    /// The end of the grace period in milliseconds since 1970; 0: none.
+    /// The value of [`Entry::grace_until`] in milliseconds since 1970, or 0 if there is no grace period.
     grace: AtomicI64,
     source: AtomicU8,
     was_restored: AtomicBool,
-    /// See [`Entry::weight`].
+    /// The number of bytes that the store has charged to the memory budget for this alert.
     weight: AtomicU32,
     destination: AtomicU16,
 }
@@ -205,7 +212,7 @@ impl Entry {
         }
     }
 
-    /// An alert that is a record of a peer or of the disk.
+    /// Creates the entry of an alert that came from a peer or from the disk, and not from a post to this node.
     #[must_use]
     pub fn from_record(alert: Alert, source: Source) -> Self {
         let was_restored = AtomicBool::new(source == Source::Disk && !alert.explicit);
@@ -222,23 +229,26 @@ impl Entry {
         self.source.store(source as u8, Ordering::Relaxed);
     }
 
-    /// Whether this is the firing from before this node's start, or the first news of its end.
+    /// Whether the alert's current firing was loaded from disk, and so dates from before a restart. This is still true
+    /// after the post that resolves that firing.
     #[must_use]
     pub fn was_restored(&self) -> bool {
         self.was_restored.load(Ordering::Relaxed)
     }
 
-    /// The firing from before the start is over.
+    /// Clears [`Entry::was_restored`], because the firing that was loaded from disk is over.
     pub fn note_end(&self) {
         self.was_restored.store(false, Ordering::Relaxed);
     }
 
-    /// Gives the sender until then to post again, because this node was down or paused. `None` ends the grace period.
+    /// Sets the end of the grace period, in which Prometheus can post the alert again after this node was down or
+    /// paused. `None` ends the grace period.
     pub fn set_grace(&self, until: Option<Time>) {
         self.grace.store(until.map_or(0, |until| until.timestamp_millis().max(1)), Ordering::Relaxed);
     }
 
-    /// The end of the grace period, which may have passed; `None` if a post has come since, or there was none.
+    /// Returns the end of the grace period, which may have passed. `None` if there was none, or if a post or a peer has
+    /// ended it.
     #[must_use]
     #[inline]
     pub fn grace_until(&self) -> Option<Time> {
@@ -251,7 +261,9 @@ impl Entry {
         phase::grace_lasts(self.grace_until(), now)
     }
 
-    /// Until when it causes no message because only a disk knows it.
+    /// For an alert that is only known from disk, returns the time until which it causes no notification. That is the
+    /// end of its grace period if [`Alert::outlasts_restart`] holds, and otherwise its own end. `None` for other
+    /// alerts.
     #[must_use]
     pub fn unconfirmed_until(&self) -> Option<Time> {
         if self.source() != Source::Disk {
@@ -262,13 +274,14 @@ impl Entry {
         if alert.outlasts_restart() { self.grace_until() } else { alert.ends_at }
     }
 
-    /// Whether only a disk knows it, and it causes no message unless it is posted again.
+    /// Whether the alert is only known from disk, and causes no notification unless it is posted again.
     #[must_use]
     pub fn needs_post(&self) -> bool {
         self.unconfirmed_until().is_some() && !self.lock().outlasts_restart()
     }
 
-    /// Whether only a disk knows it, and it is no event that lasts.
+    /// Whether the alert is only known from disk, and may have been resolved while the node was down. A one-time event
+    /// (see [`Alert::is_event`]) is trusted until its end.
     #[must_use]
     pub fn may_be_stale(&self, now: Time) -> bool {
         if self.source() != Source::Disk {
@@ -279,13 +292,13 @@ impl Entry {
         !alert.is_event() || alert.resolved_at(now)
     }
 
-    /// The bytes that the store has charged to the memory budget for it.
+    /// Returns the number of bytes that the store has charged to the memory budget for this alert.
     #[must_use]
     pub fn weight(&self) -> usize {
         self.weight.load(Ordering::Relaxed) as usize
     }
 
-    /// The share of the memory budget that it counts for.
+    /// Returns the hash of the alert's set of receivers. The memory budget is shared fairly among these sets.
     #[must_use]
     pub fn destination(&self) -> u16 {
         self.destination.load(Ordering::Relaxed)
@@ -305,7 +318,7 @@ impl Entry {
         self.labels.get("alertname").unwrap_or("")
     }
 
-    /// Whether it fires, or has expired and is in its grace period.
+    /// Whether the alert is firing, or has expired but is still in its grace period.
     #[must_use]
     pub fn may_fire(&self, now: Time) -> bool {
         let alert = self.lock();
@@ -322,7 +335,7 @@ impl Entry {
         &self.labels
     }
 
-    /// The alert, locked. Hold it briefly and take no other lock meanwhile.
+    /// Locks the alert. Hold the guard briefly, and take no other lock meanwhile.
     pub fn lock(&self) -> MutexGuard<'_, Alert> {
         self.alert.lock()
     }

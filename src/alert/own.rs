@@ -1,12 +1,12 @@
-//! Recognises alerts that Carillon makes itself, and that several parts of it treat apart.
+//! Recognises the alerts that Carillon creates itself, which several modules treat specially.
 
 use super::{Labels, matcher::Matchers};
 
-/// The name of a drill's test alerts.
+/// The `alertname` of the test alerts that `carillonctl drill` posts.
 pub const DRILL_ALERT: &str = "CarillonDrill";
-/// The name of the alert that is raised when a watched receiver cannot be notified.
+/// The `alertname` of the alert that Carillon raises when it cannot notify a receiver that has a fallback.
 pub const UNDELIVERED_ALERT: &str = "NotificationUndelivered";
-/// The label that tells two of those apart.
+/// The name of the label that distinguishes one [`UNDELIVERED_ALERT`] from another.
 pub const UNDELIVERED_ID: &str = "undelivered_id";
 
 #[must_use]
@@ -14,13 +14,14 @@ pub fn is_drill_alert(labels: &Labels) -> bool {
     labels.get("alertname") == Some(DRILL_ALERT)
 }
 
-/// Whether Carillon has raised this alert for an undelivered one. A user's alert of the same name is an ordinary one.
+/// Whether `labels` are those of an alert that Carillon raised about an undelivered notification. A user's alert that
+/// only has the same name is not one.
 #[must_use]
 pub fn is_undelivered_alarm(labels: &Labels) -> bool {
     labels.get("alertname") == Some(UNDELIVERED_ALERT) && labels.get(UNDELIVERED_ID).is_some()
 }
 
-/// Whether the matchers ask for [`UNDELIVERED_ALERT`] by its name, alone or in a plain list.
+/// Whether `matchers` select [`UNDELIVERED_ALERT`] by its `alertname`, with `=` or with a `=~` of plain alternatives.
 #[must_use]
 pub fn name_undelivered_alarm(matchers: &Matchers) -> bool {
     let mut lists = matchers.iter().filter(|matcher| matcher.name() == "alertname").filter_map(|one| one.literals());

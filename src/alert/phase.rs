@@ -1,22 +1,22 @@
-//! An alert's phase: what this node believes of it, given the posts that it may have missed. Pure.
+//! An alert's phase: whether this node treats it as firing or resolved, given the posts that it may have missed. Pure.
 //!
-//! An alert's end is always its sender's word. The phase is a judgement beside it, and does not reach the disk.
+//! A node never changes the end that was posted. The phase is derived from that end, and is not stored.
 //!
 //! ```text
 //!             the node starts                      its end passes
 //!    Firing -----------------> Unconfirmed -----------------------+
 //!     |  |                                                        |
 //!     |  | its end passes                                         v
-//!     |  +----------------------------------------> Awaited --> Held --> Expired
+//!     |  +----------------------------------------> InGrace --> Held --> Expired
 //!     |                                           grace period   a post may    "resolved"
 //!     | a sender resolves it                                     be missing    is sent
 //!     v
 //!    Ended: "resolved" is sent
 //! ```
 //!
-//! An alert skips `Awaited` unless the node was just down or paused. It skips `Held` unless a sender or a peer may have
-//! a later post. From every phase, a firing post leads to `Firing`, and a resolution to `Ended`. After a restart, a
-//! rule's end from disk is `Awaited` first, because the alert may have fired again meanwhile.
+//! An alert skips `InGrace` unless the node was just down or paused. It skips `Held` unless a sender or a peer may have
+//! a later post. From every phase, a firing post leads to `Firing`, and a resolution to `Ended`. After a restart, an
+//! alert from disk that Prometheus had resolved is `InGrace` first, because it may have fired again meanwhile.
 
 use chrono::TimeDelta;
 
@@ -26,62 +26,68 @@ use crate::base::{
     durations::{CLOCK_ERROR, CLOCK_WRONG, HOLD, LONG_LIFE},
 };
 
+/// Whether this node treats an alert as firing or resolved, or is in doubt because it may have missed a post.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     Firing,
-    /// Only a disk says that it fires. It may have ended while the node was down, so it causes no page.
+    /// The alert is firing according to the disk only. It may have ended while the node was down, so it causes no
+    /// notification.
     Unconfirmed,
-    /// It is over, but in its grace period: the node was down or paused, and the next post is about to come.
+    /// The alert's end has passed, but the node was down or paused. Prometheus gets a grace period to post the alert
+    /// again.
     Awaited,
-    /// It has expired, but a post may have been missed. Its "resolved" waits.
+    /// The alert has expired, but this node may have missed a post. The "resolved" notification is held back.
     Held,
-    /// Its end has passed without another post.
+    /// The alert's end has passed without another post.
     Expired,
-    /// A sender has resolved it.
+    /// The alert was resolved explicitly, by a post.
     Ended,
 }
 
-/// From where this node has an alert's present firing.
+/// Where this node got an alert's current firing from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// This node got its last post.
+    /// The latest post came directly to this node.
     Sender,
-    /// This node got a post, and only a peer got a later one.
+    /// This node got a post, but a later post went only to a peer.
     Both,
+    /// This node has the firing only from a peer.
     Peer,
-    /// A node has read it at its start. Nobody has posted it since, and no peer has vouched for it.
+    /// This node or a peer loaded the alert from disk at its start. No post and no peer has confirmed it since.
     Disk,
 }
 
-/// Which of the known members have answered this node's question.
+/// How many of the known cluster members answered when this node asked them before notifying.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Answered {
     #[default]
     All,
-    /// With this node they are more than half.
+    /// Some did not answer, but those that did form a majority together with this node.
     Most,
+    /// Those that answered do not form a majority together with this node.
     Few,
 }
 
-/// Which posts this node may have missed, at one moment.
+/// The circumstances that decide which posts of alerts this node may have missed, at one moment.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Absence {
-    /// The start of the process, during its first [`HOLD`]. Its senders may have restarted with it.
+    /// When the process started, or `None` once [`HOLD`] has passed since. Prometheus may have restarted at the same
+    /// time, and not have posted again yet.
     pub started_at: Option<Time>,
-    /// The last post of any alert to this node.
+    /// When this node last received a post of any alert. `None` if it has received none.
     pub last_post: Option<Time>,
-    /// A load balancer spreads the posts of one alert over the nodes.
+    /// Whether a load balancer was recently seen to spread the posts of one alert over the nodes.
     pub is_balanced: bool,
-    /// This node runs without clustering on the data of a cluster's node, and has had no post. The original may be
-    /// running too.
+    /// Whether this node may run on a copy of another node's data directory: it has the data of a cluster node, runs
+    /// without clustering, and has had no post. The original may be running too.
     pub may_be_copy: bool,
     pub answered: Answered,
-    /// How far this node's clock is ahead of a peer's, while no majority says which is right.
+    /// How far this node's clock is ahead of a peer's, while no majority says which clock is right.
     pub clock_lead: TimeDelta,
 }
 
 impl Phase {
-    /// `grace_until` is the end of the alert's grace period, if it got one.
+    /// Returns the phase of `alert` at `now`. `grace_until` is the end of the alert's grace period, if it got one.
     #[must_use]
     #[inline]
     pub fn of(alert: &Alert, source: Source, grace_until: Option<Time>, absence: &Absence, now: Time) -> Self {
@@ -93,7 +99,8 @@ impl Phase {
             None if source == Source::Disk && (absence.may_be_copy || !is_believed()) => Phase::Unconfirmed,
             None => Phase::Firing,
             Some(_) if source == Source::Disk && absence.may_be_copy => Phase::Held,
-            // Example: this clock is two hours ahead of the peer's, and the end is 1:56 ago. The peer has it as firing.
+            // Example: this clock is two hours ahead of the peer's, and the end was 1 h 56 min ago. For the peer the
+            // alert still fires.
             Some(end) if (absence.clock_lead / 2..absence.clock_lead).contains(&(now - end)) => Phase::Held,
             Some(_) if is_in_grace() && (!alert.explicit || source == Source::Disk) => Phase::Awaited,
             Some(_) if alert.explicit => Phase::Ended,
@@ -103,41 +110,43 @@ impl Phase {
         }
     }
 
-    /// The phase on a node that has missed no post. It is never [`Phase::Held`].
+    /// Returns the phase of `alert`, assuming that this node has missed no post. It is never [`Phase::Held`].
     #[must_use]
     pub fn without_hold(alert: &Alert, source: Source, grace_until: Option<Time>, now: Time) -> Self {
         Phase::of(alert, source, grace_until, &Absence::default(), now)
     }
 
-    /// The phase for an integration whose log entry has a sender's end of this firing; `None` if that is no news.
+    /// Returns the phase that applies when the notification log has an explicit resolution of this firing. `None` if
+    /// the phase is [`Phase::Ended`] already.
     #[must_use]
     pub fn after_logged_end(self) -> Option<Self> {
         (self != Phase::Ended).then_some(Phase::Ended)
     }
 
-    /// Whether its end has passed, in doubt or not.
+    /// Whether the alert's end has passed, even if its "resolved" notification is still held back.
     #[must_use]
     pub fn is_over(self) -> bool {
         !matches!(self, Phase::Firing | Phase::Unconfirmed)
     }
 
-    /// Whether it may be notified as resolved.
+    /// Whether the alert may be notified as resolved.
     #[must_use]
     pub fn is_resolved(self) -> bool {
         matches!(self, Phase::Expired | Phase::Ended)
     }
 }
 
-/// Whether a grace period with this end is running. One that ends many minutes ahead began before the clock was set
-/// back.
+/// Whether a grace period that ends at `until` is running at `now`. An end that is many minutes ahead does not count,
+/// because it dates from before the clock was set back.
 #[inline]
 pub(super) fn grace_lasts(until: Option<Time>, now: Time) -> bool {
     until.is_some_and(|until| now < until && until - now <= CLOCK_WRONG)
 }
 
 impl Absence {
-    /// Whether a member that has not answered may have a later post. A node that got all posts itself would have got
-    /// that one too, unless it is cut off from its senders as well as from most peers.
+    /// Whether a cluster member that did not answer may have a later post of `alert`, which expired at `end`. A node
+    /// that got all posts directly would have got that post too, unless it is cut off from both Prometheus and most
+    /// peers.
     fn hides_posts_of(&self, alert: &Alert, source: Source, end: Time) -> bool {
         let got_all = source == Source::Sender && !self.is_balanced;
         let hears_senders = || self.last_post > Some(end - (end - alert.updated_at) / 2);
@@ -151,14 +160,15 @@ impl Absence {
 }
 
 impl Alert {
-    /// Whether it is an event, or ends an hour or more after its last post. Its sender may not post again before that
-    /// end.
+    /// Whether the alert is trusted after a restart without being posted again. That holds for a one-time event, and
+    /// for an alert that ends an hour or more after its last post, because neither may be posted again before its end.
     #[must_use]
     pub fn outlasts_restart(&self) -> bool {
         self.is_event() || self.ends_at.is_none_or(|end| end - self.updated_at > LONG_LIFE)
     }
 
-    /// Whether a script has posted it once. A rule gives both a link and an end.
+    /// Whether the alert is a one-time event: it was posted only once, and without a generator URL or without `endsAt`.
+    /// Prometheus always gives both.
     #[must_use]
     pub fn is_event(&self) -> bool {
         (self.is_from_script() || self.timeout) && self.is_one_post()

@@ -1,8 +1,8 @@
-//! What a sender's post means for a known alert, and what it changes. Pure.
+//! Classifies a post of a known alert, and applies it. Pure.
 //!
 //! Times merge as in Alertmanager (tests/alertmanager/api.md), with two additions. The end of an earlier firing is
-//! ignored when it comes after the next firing (`ends_an_earlier_firing`), and a script may date its resolution a few
-//! seconds ahead (`is_resolution`). Only a post can begin a period.
+//! ignored when it arrives after the next firing (`ends_an_earlier_firing`), and a script may date its resolution a few
+//! seconds ahead (`is_resolution`). Only a post can begin a new firing.
 
 use super::{
     Alert, Change, Interner, Posted, Zones,
@@ -14,23 +14,25 @@ use crate::base::{
     durations::{CLOCK_ERROR, END_REPEATED_FOR, SENDER_LEAD_MAX},
 };
 
+/// What a post does to an alert that is already in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Meaning {
-    /// The alert fires on.
+    /// The alert keeps firing.
     Refresh,
-    /// It fires on, with an earlier end. That begins a period, because within one the later end wins among nodes.
+    /// The alert keeps firing, but its end moves to an earlier time. The firing number rises, because otherwise the
+    /// later end would win when nodes merge their copies.
     Shortens,
-    /// It has expired here, but its sender says that it has fired all along.
+    /// The alert has expired on this node, but the post shows that it never stopped firing.
     Continues,
     NewFiring,
     Ends,
-    /// It is the end of an earlier firing.
+    /// The post resolves an earlier firing, and is ignored.
     Outdated,
-    /// The alert was stored while the clock was far ahead, so none of its times counts.
+    /// The post replaces the alert entirely, because the alert's times come from a clock that was far ahead.
     Replaces,
 }
 
-/// Builds the record of an alert that is new to this node.
+/// Builds the alert for a post that is new to this node.
 #[must_use]
 pub fn accept(posted: &Posted<'_>, period: u64, now: Time, texts: &mut Interner) -> Alert {
     let mut alert = Alert {
@@ -53,7 +55,8 @@ pub fn accept(posted: &Posted<'_>, period: u64, now: Time, texts: &mut Interner)
 }
 
 impl Meaning {
-    /// The meaning of a post that was sent at `now`. With `was_away`, this node has just been down or paused.
+    /// Returns the effect on `alert` of a post that arrives at `now`. `was_away` says that this node has just been down
+    /// or paused.
     #[must_use]
     pub fn of(posted: &Posted<'_>, alert: &Alert, was_away: bool, now: Time) -> Self {
         let end = known_end(alert);
@@ -76,7 +79,7 @@ impl Meaning {
         }
     }
 
-    /// Applies the post in place, without copying unchanged text.
+    /// Applies `posted` to `alert` in place, and returns the kind of change. Unchanged text is not copied.
     pub fn apply(self, posted: &Posted<'_>, alert: &mut Alert, now: Time, texts: &mut Interner) -> Change {
         let old_end = alert.ends_at;
         let was_explicit = alert.explicit;
@@ -126,7 +129,7 @@ fn known_end(alert: &Alert) -> Time {
     alert.ends_at.unwrap_or(Time::MAX_UTC)
 }
 
-/// Whether the sender says that the alert is over. If its clock is ahead of ours, that end is still in the future.
+/// Whether `posted` resolves the alert. Its end may be slightly after `now`, because the poster's clock may be ahead.
 fn is_resolution(posted: &Posted<'_>, alert: &Alert, now: Time) -> bool {
     if posted.ends_at <= now {
         return true;
@@ -140,8 +143,8 @@ fn is_resolution(posted: &Posted<'_>, alert: &Alert, now: Time) -> bool {
         return true;
     }
 
-    // Prometheus repeats an end until it has passed here too, but a script posts it only once. If that post counted as
-    // a refresh, the alert would fire until the distant end that it already has.
+    // Prometheus repeats a resolution until its end has passed here too, but a script posts it only once. If that post
+    // counted as a refresh, the alert would fire until the distant end that it already has.
     let has_distant_end = !alert.timeout && known_end(alert) - posted.ends_at > END_REPEATED_FOR;
     posted.is_from_script() && has_distant_end
 }
@@ -160,12 +163,13 @@ fn shortens(posted: &Posted<'_>, alert: &Alert, was_away: bool) -> bool {
         return false;
     }
 
-    // Alertmanager keeps the later end of two overlapping posts, unless it made that end up or has restarted since.
+    // Alertmanager keeps the later end of two overlapping posts, unless that end came from `resolve_timeout` or it has
+    // restarted since.
     let is_forgotten = was_away && end - posted.ends_at > END_REPEATED_FOR;
     alert.timeout || is_forgotten || !overlaps(posted, alert)
 }
 
-/// Annotations and generator URL of the post, copied only if they differ.
+/// Copies the annotations and the generator URL from `posted` to `alert` where they differ. Returns whether either did.
 fn take_text(alert: &mut Alert, posted: &Posted<'_>, texts: &mut Interner) -> bool {
     let annotations_differ = !alert.annotations.equals(&posted.annotations);
     if annotations_differ {

@@ -5,10 +5,11 @@ use std::{hint::black_box, iter::from_fn, vec::IntoIter};
 
 use super::Entry;
 
-/// Large enough to hide memory latency, small enough to stay in the cache.
+/// The number of alerts that are prefetched together: enough to hide memory latency, and few enough to stay in the
+/// cache.
 pub const PREFETCH_BATCH: usize = 32;
 
-/// Iterates over a list, and shows each batch to a callback before yielding it.
+/// Iterates over a list, and passes each batch of items to a prefetching callback before yielding them.
 #[derive(Clone, Debug)]
 pub struct Lookahead<T> {
     items: IntoIter<T>,
@@ -21,7 +22,7 @@ impl<T> Lookahead<T> {
         Lookahead { items: items.into_iter(), shown: 0 }
     }
 
-    /// The next item. At the start of a batch, `look` is called with the batch.
+    /// Returns the next item. At the start of a batch, it first calls `look` with the whole batch.
     pub fn next(&mut self, look: impl FnOnce(&[T])) -> Option<T> {
         if self.shown == 0 {
             let all = self.items.as_slice();
@@ -34,7 +35,7 @@ impl<T> Lookahead<T> {
         self.items.next()
     }
 
-    /// All items, each shown to `look` before.
+    /// Returns an iterator over all items that calls `look` with each batch before yielding it.
     pub fn prefetching(mut self, mut look: impl FnMut(&[T])) -> impl Iterator<Item = T> {
         from_fn(move || self.next(&mut look))
     }

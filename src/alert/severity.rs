@@ -1,34 +1,34 @@
-//! What the values of the label `severity` mean. Routes and notifications do not depend on it.
+//! Maps the values of the `severity` label to levels. Routes and notifications do not depend on them.
 
-/// The worst sorts first.
+/// The level of an alert's `severity` label. The most severe level sorts first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     Critical,
-    /// The second step of scales such as critical, high, medium, low.
+    /// The second level of scales such as critical, high, medium, low.
     High,
     Warning,
-    /// An unknown word, or none. It may be serious, so it ranks above what is known to be harmless.
+    /// An unknown or missing severity. It may be serious, so it ranks above `Info`.
     Other,
     Info,
 }
 
 impl Level {
-    /// The worst first.
+    /// All levels, the most severe first.
     pub const ALL: [Level; 5] = [Level::Critical, Level::High, Level::Warning, Level::Other, Level::Info];
 
-    /// Ignores case.
+    /// Returns the level for a `value` of the `severity` label, ignoring case.
     #[must_use]
     pub fn of(value: &str) -> Self {
         let is_value = |word: &&str| value.eq_ignore_ascii_case(word);
 
-        // This runs for each alert, and most have a level's own name.
+        // Try the levels' own names first: this runs for each alert, and most alerts use one of them.
         let named = Level::ALL.into_iter().find(|level| value == level.name());
         named
             .or_else(|| Level::ALL.into_iter().find(|level| level.words().iter().any(is_value)))
             .unwrap_or(Level::Other)
     }
 
-    /// Whether it ranks above a warning. Where no alert is called critical, `High` is the top of the scale.
+    /// Whether the level is above `Warning`. `High` counts, because it is the top of scales that have no "critical".
     #[must_use]
     pub fn is_serious(self) -> bool {
         self <= Level::High
@@ -45,7 +45,7 @@ impl Level {
         }
     }
 
-    /// The values that mean this level, in lower case.
+    /// Returns the label values that mean this level, in lower case.
     #[must_use]
     #[rustfmt::skip]
     pub fn words(self) -> &'static [&'static str] {

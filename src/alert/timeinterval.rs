@@ -45,7 +45,7 @@ pub enum TimeIntervalError {
     ZoneName,
 }
 
-/// One entry of `time_intervals`: it contains a moment if one of its specs does.
+/// One named entry of `time_intervals`. It contains a time if any of its `specs` does.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TimeInterval {
     pub specs: Vec<Spec>,
@@ -57,14 +57,15 @@ impl TimeInterval {
         self.specs.iter().any(|spec| spec.contains(time))
     }
 
-    /// For so many minutes, from 1 to 60, the answer of [`Self::contains`] stays as it is at this whole minute.
+    /// Returns the number of minutes, from 1 to 60, for which the result of [`Self::contains`] cannot change. `time`
+    /// must be a whole minute.
     #[must_use]
     pub fn steady_minutes(&self, time: Time) -> i64 {
         let of_spec = |spec: &Spec| {
             let local = spec.location.unwrap_or_default().local(time);
             let minute = i64::from(local.hour() * 60 + local.minute());
 
-            // Days begin and clocks are changed on the hour.
+            // Dates and daylight saving time change only on the hour.
             let next_hour = minute - minute % 60 + 60;
             let edges = spec.times.iter().flatten().flat_map(|range| [range.start, range.end]);
             edges.filter(|edge| *edge > minute).fold(next_hour, i64::min) - minute
@@ -73,7 +74,8 @@ impl TimeInterval {
     }
 }
 
-/// Contains a moment if every field that is set does. An empty list contains no moment.
+/// One element of a time interval. It contains a time if every field that is set does. A field that is set to an empty
+/// list contains no time.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Spec {
     pub times: Option<Vec<TimeRange>>,
@@ -81,7 +83,7 @@ pub struct Spec {
     pub days_of_month: Option<Vec<Range>>,
     pub months: Option<Vec<Range>>,
     pub years: Option<Vec<Range>>,
-    /// UTC if not set.
+    /// The time zone of the other fields. `None` means UTC.
     pub location: Option<Location>,
 }
 
@@ -109,7 +111,7 @@ fn day_within(range: Range, local: NaiveDateTime) -> bool {
     range.begin <= days && counted(range.begin) <= day && day <= counted(range.end)
 }
 
-/// Minutes of the day, the end not included; 24:00 is 1440.
+/// A range of the day in minutes after midnight. The end is exclusive, and 24:00 is 1440.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TimeRange {
     pub start: i64,
@@ -117,7 +119,7 @@ pub struct TimeRange {
 }
 
 impl TimeRange {
-    /// From texts of the form `HH:MM`.
+    /// Parses a range from two times of the form `HH:MM`.
     pub fn parse(start: &str, end: &str) -> Result<Self, TimeIntervalError> {
         if start.is_empty() || end.is_empty() {
             return Err(TimeIntervalError::TimesIncomplete);
@@ -162,7 +164,7 @@ fn minute_of_day(text: &str) -> Result<i64, TimeIntervalError> {
     }
 }
 
-/// Both ends included. What the numbers count depends on the [`Field`].
+/// An inclusive range of weekdays, days of the month, months or years (see [`Field`]).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Range {
     pub begin: i64,
@@ -170,7 +172,8 @@ pub struct Range {
 }
 
 impl Range {
-    /// A range that ends before it begins wraps around. Only weekdays can be given so.
+    /// Whether `value` is in the range. A range that ends before it begins wraps around, which is only valid for
+    /// weekdays.
     #[must_use]
     pub fn contains(self, value: i64) -> bool {
         let Range { begin, end } = self;
@@ -178,7 +181,7 @@ impl Range {
     }
 }
 
-/// The fields that are lists of ranges.
+/// The fields of a [`Spec`] that are lists of [`Range`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Field {
     /// Sunday is 0. Ranges may wrap: `friday:monday`.
@@ -207,7 +210,7 @@ const MONTHS: [&str; 12] = [
 ];
 
 impl Field {
-    /// One list element: a value, or two joined by a colon. Names are case-insensitive.
+    /// Parses one element of this field's list: a value, or two values joined by a colon. Names are case-insensitive.
     pub fn parse(self, text: &str) -> Result<Range, TimeIntervalError> {
         let text = text.to_lowercase();
         let (begin_text, end_text) = match *text.split(':').collect::<Vec<_>>() {
@@ -245,8 +248,8 @@ impl Field {
         }
     }
 
-    /// A warning for months outside 1 to 12. Alertmanager 0.35 rejects them, but earlier releases of both programs
-    /// load such a file, and an upgrade must not keep the server from starting.
+    /// Returns a warning if `range` has months outside 1 to 12. Alertmanager 0.35 rejects them, but earlier releases of
+    /// both programs load such a file, and an upgrade must not keep the server from starting.
     #[must_use]
     pub fn warning(self, range: Range) -> Option<String> {
         let has_unknown_month = self == Field::Months && (range.begin < 1 || range.end > 12);
@@ -258,7 +261,7 @@ impl Field {
         Some(format!("months: {range}: numbers outside 1 to 12 never match; Alertmanager 0.35 rejects them"))
     }
 
-    /// A range as the API shows it in the configuration: names for weekdays, numbers for the rest.
+    /// Formats `range` for the configuration that the API shows: names for weekdays, and numbers for the other fields.
     #[must_use]
     pub fn show(self, range: Range) -> String {
         let one = |value: i64| match (self, usize::try_from(value).ok().and_then(|i| WEEKDAYS.get(i))) {
@@ -269,7 +272,7 @@ impl Field {
     }
 }
 
-/// Empty if there is no such month: months given as numbers are not checked.
+/// Returns the name of `month`, or the empty string if it is outside 1 to 12, which parsing allows.
 fn month_name(month: i64) -> &'static str {
     usize::try_from(month.saturating_sub(1)).ok().and_then(|index| MONTHS.get(index)).copied().unwrap_or("")
 }
@@ -294,7 +297,7 @@ fn check_days(range: Range) -> Result<(), TimeIntervalError> {
     Ok(())
 }
 
-/// Go's `Atoi`: an optional sign and decimal digits.
+/// Parses an optional sign and decimal digits, with the errors of Go's `strconv.Atoi`.
 fn integer(text: &str) -> Result<i64, TimeIntervalError> {
     text.parse::<i64>().map_err(|e| {
         let out_of_range =
@@ -314,7 +317,7 @@ pub enum Location {
 }
 
 impl Location {
-    /// `Europe/Berlin`, `UTC`, `Local`, or an empty text (UTC). Case-sensitive.
+    /// Parses a case-sensitive zone name such as `Europe/Berlin`, `UTC` or `Local`. The empty string means UTC.
     pub fn parse(name: &str) -> Result<Self, TimeIntervalError> {
         match name {
             "" | "UTC" => Ok(Location::Utc),
@@ -331,7 +334,7 @@ impl Location {
         }
     }
 
-    /// The local date and time in this zone.
+    /// Converts `time` to the date and time in this zone.
     fn local(self, time: Time) -> NaiveDateTime {
         match self {
             Location::Utc => time.naive_utc(),
@@ -362,7 +365,7 @@ mod tests {
         parse_time(text).unwrap()
     }
 
-    /// A list of ranges, as in the configuration.
+    /// Parses `texts` as the ranges of `field`.
     fn ranges(field: Field, texts: &[&str]) -> Option<Vec<Range>> {
         Some(texts.iter().map(|text| field.parse(text).unwrap()).collect())
     }

@@ -2,13 +2,13 @@
 
 use super::{MatchOp, Matcher, MatcherError};
 
-/// A list; the brace at either end is optional and stripped on its own.
+/// Parses a list of matchers. The opening and the closing brace are each optional.
 pub(super) fn matchers(input: &str) -> Result<Vec<Matcher>, MatcherError> {
     let inner = input.strip_prefix('{').unwrap_or(input);
     let inner = inner.strip_suffix('}').unwrap_or(inner);
     let mut pieces = split(inner);
 
-    // Only the last piece loses all its outer blanks, and may then be empty.
+    // The last piece is trimmed of all Unicode whitespace. Unlike the others it may be empty, after a trailing comma.
     let last = pieces.pop().unwrap_or("").trim();
     if !last.is_empty() {
         pieces.push(last);
@@ -17,7 +17,7 @@ pub(super) fn matchers(input: &str) -> Result<Vec<Matcher>, MatcherError> {
     pieces.into_iter().map(matcher).collect()
 }
 
-/// Cuts at commas outside double quotes.
+/// Splits `input` at the commas that are outside double quotes.
 fn split(input: &str) -> Vec<&str> {
     let mut pieces = Vec::new();
     let mut start = 0;
@@ -40,7 +40,7 @@ fn split(input: &str) -> Vec<&str> {
     pieces
 }
 
-/// One piece: blanks, name, operator and value.
+/// Parses one matcher: a name, an operator and a value, with optional whitespace around them.
 pub(super) fn matcher(input: &str) -> Result<Matcher, MatcherError> {
     let (name, op, raw) = parts(input).ok_or_else(|| MatcherError::BadFormat(input.to_owned()))?;
     let value = unescape(raw).ok_or_else(|| MatcherError::UnescapedQuote(raw.to_owned()))?;
@@ -69,7 +69,8 @@ fn is_name_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_' || c == ':'
 }
 
-/// The value without its optional quotes; `None` if it contains another unescaped quote.
+/// Removes the optional quotes around `raw`, and decodes its escapes. `None` if it has an unescaped quote inside, or
+/// lacks the closing quote.
 fn unescape(raw: &str) -> Option<String> {
     let (mut open, body) = match raw.strip_prefix('"') {
         Some(body) => (true, body),

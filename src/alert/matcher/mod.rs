@@ -20,7 +20,7 @@ use crate::go::{
     text::push_quoted,
 };
 
-/// The operators, in canonical order.
+/// The operator of a matcher. The variants are in the order in which matchers are sorted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MatchOp {
     /// `=`
@@ -44,7 +44,7 @@ impl MatchOp {
         }
     }
 
-    /// From the API's pair of flags.
+    /// Returns the operator for the API's flags `isRegex` and `isEqual`.
     #[must_use]
     pub fn from_flags(is_regex: bool, is_equal: bool) -> Self {
         match (is_regex, is_equal) {
@@ -60,7 +60,7 @@ impl MatchOp {
         matches!(self, MatchOp::Regex | MatchOp::NotRegex)
     }
 
-    /// Not a negation.
+    /// Whether the operator is `=` or `=~`, and not a negation.
     #[must_use]
     pub fn is_equal(self) -> bool {
         matches!(self, MatchOp::Equal | MatchOp::Regex)
@@ -89,7 +89,7 @@ pub enum MatcherError {
     Create(RegexError),
     #[error("unexpected open or close brace: {0}")]
     UnexpectedBrace(String),
-    /// No matcher where exactly one is expected.
+    /// The input has no matcher, where exactly one is expected.
     #[error("no matchers")]
     None,
     #[error("expected 1 matcher, found {0}")]
@@ -97,7 +97,7 @@ pub enum MatcherError {
 }
 
 impl MatcherError {
-    /// The `)` or `]` that the regular expression lacks, if that is what is wrong.
+    /// Returns the `)` or `]` that the regular expression lacks, or `None` for any other error.
     #[must_use]
     pub fn unclosed_bracket(&self) -> Option<char> {
         let (MatcherError::Regex(error) | MatcherError::Create(error)) = self else { return None };
@@ -111,14 +111,14 @@ pub struct Matcher {
     op: MatchOp,
     name: Box<str>,
     value: Box<str>,
-    /// Present if and only if the operator is one of the regex operators.
+    /// The regular expression for `=~` and `!~`. `None` for the other operators.
     pattern: Option<re2::Anchored>,
 }
 
 impl Matcher {
-    /// Any name is accepted here; the value must be a valid RE2 expression for the regex operators.
+    /// Creates a matcher. Any `name` is accepted. For the regex operators, `value` must be a valid RE2 expression.
     ///
-    /// Nothing is compiled yet. A matcher from a request has to pass [`Matcher::count`] before it is used.
+    /// The expression is not compiled yet. A matcher from a request has to pass [`Matcher::count`] before it is used.
     pub fn new(op: MatchOp, name: impl Into<Box<str>>, value: impl Into<Box<str>>) -> Result<Self, MatcherError> {
         let name = name.into();
         let value = value.into();
@@ -127,7 +127,8 @@ impl Matcher {
         Ok(Matcher { op, name, value, pattern })
     }
 
-    /// Like [`Matcher::new`] and [`Matcher::count`], but does not even read an expression that is too long.
+    /// Creates a matcher, and charges its regular expression to `budget`. Unlike [`Matcher::new`] followed by
+    /// [`Matcher::count`], it rejects an expression that is too long without parsing it.
     pub fn within(allowance: &mut Allowance, op: MatchOp, name: &str, value: &str) -> Result<Self, MatcherError> {
         if op.is_regex() {
             allowance.take_text(value)?;
@@ -140,7 +141,8 @@ impl Matcher {
         Ok(matcher)
     }
 
-    /// Counts its expression against the limits of a silence or filter.
+    /// Charges the matcher's regular expression to `budget`, the size limit of a silence or filter. Fails if that is
+    /// exceeded.
     pub fn count(&self, allowance: &mut Allowance) -> Result<(), MatcherError> {
         if let Some(pattern) = &self.pattern {
             allowance.take_text(&self.value)?;
@@ -149,7 +151,7 @@ impl Matcher {
         Ok(())
     }
 
-    /// Frees its compiled expression until the next match.
+    /// Frees the compiled regular expression. The next match compiles it again.
     pub fn release(&self) {
         if let Some(pattern) = &self.pattern {
             pattern.release();
@@ -161,7 +163,8 @@ impl Matcher {
         self.pattern.as_ref().is_some_and(re2::Anchored::is_compiled)
     }
 
-    /// Runs `test`, and frees what it has compiled. A search through expired silences thus holds one program at a time.
+    /// Runs `test` on the matcher, and frees the regular expression if `test` had to compile it. A search through
+    /// expired silences thus holds only one compiled expression at a time.
     pub fn once(&self, test: impl FnOnce(&Self) -> bool) -> bool {
         let was_compiled = self.is_compiled();
         let answer = test(self);
@@ -208,15 +211,15 @@ impl Matcher {
         self.matches_value("")
     }
 
-    /// Whether `other` matches whatever this one matches. In doubt, it does not.
+    /// Whether `other` matches every label set that `self` matches. Returns `false` if that cannot be proved.
     #[must_use]
     pub fn implies(&self, other: &Matcher) -> bool {
         let takes_all = || self.literals().is_some_and(|values| values.iter().all(|value| other.matches_value(value)));
         self.name() == other.name() && (self == other || takes_all())
     }
 
-    /// All values that match, sorted and unique, if they are few and known: for `=`, and for `=~` of plain
-    /// alternatives. Used to index matchers.
+    /// Returns all values that match, sorted and unique, for `=` and for a `=~` of plain alternatives. `None` for other
+    /// matchers. Used to index matchers.
     #[must_use]
     pub fn literals(&self) -> Option<Literals<'_>> {
         match (self.op, &self.pattern) {
@@ -226,7 +229,8 @@ impl Matcher {
         }
     }
 
-    /// The prefix of all values that a `=~` matches; empty if unknown.
+    /// Returns the prefix common to all values that a `=~` matcher matches. Empty if none is known, and for other
+    /// operators.
     #[must_use]
     pub fn start(&self) -> &str {
         match (self.op, &self.pattern) {
@@ -240,7 +244,7 @@ impl Matcher {
     }
 }
 
-/// The result of [`Matcher::literals`].
+/// All label values that a matcher matches, as [`Matcher::literals`] returns them.
 #[derive(Clone, Copy, Debug)]
 pub enum Literals<'a> {
     One(&'a str),
@@ -298,7 +302,8 @@ impl PartialOrd for Matcher {
     }
 }
 
-/// Canonical: `name="value"`, or both quoted as in Go if the name has blanks or reserved characters.
+/// Writes the canonical form `name="value"`. If the name has whitespace or reserved characters, both name and value are
+/// quoted as in Go.
 impl fmt::Display for Matcher {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut out = String::with_capacity(self.name.len() + self.value.len() + 4);
@@ -322,7 +327,7 @@ impl fmt::Debug for Matcher {
     }
 }
 
-/// Characters that end an unquoted word of the UTF-8 grammar.
+/// Whether `c` ends an unquoted word in the UTF-8 grammar.
 fn is_reserved(c: char) -> bool {
     matches!(c, '{' | '}' | '!' | '=' | '~' | ',' | '\\' | '"' | '\'' | '`')
 }
@@ -340,7 +345,8 @@ fn push_open_metrics_quoted(out: &mut String, value: &str) {
     out.push('"');
 }
 
-/// A conjunction in canonical order, repetitions kept. Empty: matches everything. Cheap to clone.
+/// A list of matchers that all have to match, in canonical order and with duplicates kept. An empty list matches
+/// everything. Cheap to clone.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Matchers(Arc<[Matcher]>);
 
@@ -377,7 +383,7 @@ impl FromIterator<Matcher> for Matchers {
     }
 }
 
-/// `{a="b",c=~"d"}`: no blanks.
+/// Writes the form `{a="b",c=~"d"}`, without spaces.
 impl fmt::Display for Matchers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("{")?;

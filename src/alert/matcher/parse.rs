@@ -1,16 +1,16 @@
-//! The two grammars of matcher texts and the rule that chooses between them.
+//! Parses matchers with the classic or the UTF-8 grammar, and chooses between the two.
 
 use super::{Matcher, MatcherError, classic, utf8};
 
-/// Which grammar reads matchers and which label names are valid. Handed down from the feature flags.
+/// Which grammar parses matchers, and which label names are valid. Set by `--enable-feature`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ParseMode {
-    /// Both grammars; where they differ the classic one wins.
+    /// Tries both grammars. If both accept the input with different results, the classic one wins.
     #[default]
     Fallback,
-    /// `utf8-strict-mode`
+    /// Only the UTF-8 grammar (`utf8-strict-mode`).
     Utf8,
-    /// `classic-mode`
+    /// Only the classic grammar (`classic-mode`).
     Classic,
 }
 
@@ -21,14 +21,14 @@ pub struct Parsed {
     pub notice: Option<Notice>,
 }
 
-/// The two grammars do not agree on an input; the classic one was followed.
+/// A warning that the classic and the UTF-8 grammar disagree on an input. The classic result was used.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Notice {
-    /// Only the classic grammar reads it: with UTF-8 mode it will be refused.
+    /// Only the classic grammar accepts the input, so UTF-8 strict mode will reject it.
     ClassicOnly { input: String, error: MatcherError, suggestion: String },
-    /// Only the classic grammar reads it, and probably not as it was meant.
+    /// Only the classic grammar accepts the input, and the result is probably not what the user meant.
     Misread { input: String, read: String, meant: String },
-    /// Both read it, as different matchers.
+    /// Both grammars accept the input, but yield different matchers.
     Disagreement { input: String },
 }
 
@@ -50,7 +50,7 @@ impl std::fmt::Display for Notice {
     }
 }
 
-/// Zero or more matchers: the text of one list element, with or without braces.
+/// Parses zero or more matchers, with or without braces, as in one element of a `matchers` list.
 pub fn parse_matchers(mode: ParseMode, input: &str) -> Result<Vec<Matcher>, MatcherError> {
     parse_with_notice(mode, input).map(|parsed| parsed.matchers)
 }
@@ -60,13 +60,13 @@ pub fn parse_with_notice(mode: ParseMode, input: &str) -> Result<Parsed, Matcher
     choose(mode, input, utf8::matchers, classic::matchers)
 }
 
-/// Exactly one matcher, without braces (API filters, command lines).
+/// Parses exactly one matcher without braces, as in API filters and on the command line.
 pub fn parse_matcher(mode: ParseMode, input: &str) -> Result<Matcher, MatcherError> {
     if mode == ParseMode::Classic {
         return classic::matcher(input);
     }
 
-    // Refused before either grammar is asked, although the classic one would strip them.
+    // Braces are rejected before either grammar runs, although the classic grammar strips them from a list.
     if input.starts_with('{') || input.ends_with('}') {
         return Err(MatcherError::UnexpectedBrace(input.to_owned()));
     }
@@ -119,7 +119,7 @@ fn classic_only(input: &str, error: MatcherError, matchers: &[Matcher]) -> Notic
     }
 }
 
-/// `[a-zA-Z_][a-zA-Z0-9_]*` in classic mode, else any text but the empty one.
+/// Whether `name` is a valid label name: `[a-zA-Z_][a-zA-Z0-9_]*` in classic mode, and any non-empty text otherwise.
 #[must_use]
 pub fn valid_label_name(mode: ParseMode, name: &str) -> bool {
     match mode {

@@ -1,24 +1,25 @@
-//! Valid matchers that are probably written wrongly, and what was meant.
+//! Detects valid matchers that are probably mistyped, and suggests corrections.
 
 use super::{MatchOp, Matcher, Matchers};
 
-/// A mistake in writing a matcher.
+/// A kind of typo that leaves a matcher valid, but changes what it matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Slip {
-    /// `a==b`: the rest of the operator is in the value.
+    /// As in `a==b`: the rest of a mistyped operator has become part of the value.
     Operator,
-    /// `a='b'`: the quotes are in the value.
+    /// As in `a='b'`: the quotes have become part of the value.
     Quotes,
-    /// `a="b|c"` or `a="*"`.
+    /// As in `a="b|c"` or `a="*"`: a pattern is compared as plain text.
     PatternAsText,
-    /// `a=~"disk*"`: a shell's star in a regular expression.
+    /// As in `a=~"disk*"`: a shell wildcard is used in a regular expression.
     Star,
 }
 
 const QUOTES: [(char, char); 5] = [('\'', '\''), ('`', '`'), ('"', '"'), ('“', '”'), ('‘', '’')];
 
 impl Matcher {
-    /// The first slip in this matcher, and the matcher without any.
+    /// Returns the first probable typo in this matcher, and the matcher with all typos corrected. `None` if there is no
+    /// typo.
     #[must_use]
     pub fn slip(&self) -> Option<(Slip, Matcher)> {
         let mut is_regex = self.op.is_regex();
@@ -53,7 +54,8 @@ impl Matcher {
         Some((slip, meant.ok()?))
     }
 
-    /// A matcher for the very same values that is not taken for a slip.
+    /// Returns an equivalent regex matcher in which [`Matcher::typo`] finds nothing, for a user who meant what they
+    /// wrote. `None` if no such spelling is found.
     #[must_use]
     pub fn deliberate(&self) -> Option<Matcher> {
         let op = MatchOp::from_flags(true, self.op.is_equal());
@@ -64,14 +66,14 @@ impl Matcher {
         spellings.find(|matcher| matcher.slip().is_none())
     }
 
-    /// The matcher without the anchors that loading adds to an expression of `match_re`.
+    /// Returns the matcher without the anchors that loading the configuration adds to a `match_re` expression.
     #[must_use]
     pub fn as_written(&self) -> Matcher {
         let value = if self.op.is_regex() { without_anchors(&self.value) } else { &self.value };
         Matcher::new(self.op, self.name(), value).unwrap_or_else(|_| self.clone())
     }
 
-    /// The value as a regular expression.
+    /// Returns the value as a regular expression: escaped if it is plain text, and without the anchors of `match_re`.
     #[must_use]
     pub fn expression(&self) -> String {
         if self.op.is_regex() { without_anchors(&self.value).to_owned() } else { escape(&self.value) }
@@ -79,19 +81,20 @@ impl Matcher {
 }
 
 impl Matchers {
-    /// See [`Matcher::as_written`].
+    /// Returns the matchers without the anchors that loading the configuration adds to `match_re` expressions.
     #[must_use]
     pub fn as_written(&self) -> Matchers {
         self.iter().map(Matcher::as_written).collect()
     }
 }
 
-/// An expression of `match_re` as it was written.
+/// Strips the `^(?:` and `)$` that loading the configuration puts around a `match_re` expression.
 fn without_anchors(value: &str) -> &str {
     value.strip_prefix("^(?:").and_then(|rest| rest.strip_suffix(")$")).unwrap_or(value)
 }
 
-/// What follows a `=` or `~` at the start. Values such as `==` and the version `~1.2` are meant as they are.
+/// Returns the rest of `value` after leading `=` or `~` characters that look like part of a mistyped operator. `None`
+/// if there are none, and for values that are meant literally, such as `==` or the version `~1.2`.
 fn after_operator(value: &str) -> Option<&str> {
     let rest = value.trim_start_matches(['=', '~']);
     let is_version = value.starts_with('~') && rest.starts_with(|c: char| c.is_ascii_digit());
@@ -119,7 +122,7 @@ fn looks_like_a_pattern(value: &str) -> bool {
     value.contains('|') || value.contains(".*") || value.contains(".+") || is_anchored || is_glob
 }
 
-/// Whether the expression has only words, of which one ends with a star.
+/// Whether `expression` consists only of plain words, one of which ends in a star that is probably a shell wildcard.
 fn ends_like_a_glob(expression: &str) -> bool {
     let is_stem = |stem: &str| stem.len() > 2 && !stem.ends_with('.') && !may_repeat_its_end(stem);
     let mut words = expression.split('|');
@@ -128,7 +131,8 @@ fn ends_like_a_glob(expression: &str) -> bool {
         && words.any(|word| word.strip_suffix('*').is_some_and(is_stem))
 }
 
-/// `https*`, `errors*` and `100*` work as they are. A name such as `Prometheus*` has no optional last letter.
+/// Whether a star after `stem` may be meant to repeat its last character, as in `https*`, `errors*` and `100*`. That is
+/// unlikely for a name such as `Prometheus*`.
 fn may_repeat_its_end(stem: &str) -> bool {
     let has_one_case = !stem.contains(char::is_uppercase) || !stem.contains(char::is_lowercase);
     (has_one_case && stem.ends_with(['s', 'S'])) || stem.chars().all(|c| c.is_ascii_digit())
@@ -138,7 +142,8 @@ fn is_in_glob(c: char) -> bool {
     c.is_alphanumeric() || matches!(c, '*' | '_' | '-' | ':' | '.')
 }
 
-/// The regular expression that a pattern stands for. `prepare` gets each alternative.
+/// Converts `pattern`, which may have shell wildcards, to a regular expression. `prepare` is applied to each
+/// alternative.
 fn expression(pattern: &str, prepare: fn(&str) -> String) -> String {
     let alternatives: Vec<String> = pattern.split('|').map(|each| prepare(&with_wildcards(each.trim()))).collect();
     let expression = alternatives.join("|");
@@ -164,7 +169,7 @@ fn with_wildcards(pattern: &str) -> String {
     out
 }
 
-/// Turns `mysqld*` into `mysql(d.*)?`. The plainer `mysqld.*` would lose `mysql`, which matches today.
+/// Turns `mysqld*` into `mysql(d.*)?`. The simpler `mysqld.*` would not match `mysql`, which the original does.
 fn with_any_ending(expression: &str) -> String {
     let mut out = String::new();
     let mut chars = expression.chars().peekable();

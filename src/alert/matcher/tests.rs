@@ -54,7 +54,8 @@ fn odd_names_make_both_sides_quoted_as_in_go() {
     assert_eq!(print("a~b", "\t"), "\"a~b\"=\"\\t\"");
 }
 
-/// Input, then the reading in fallback, classic and UTF-8 mode; an empty one is as the first.
+/// Test cases: an input, and its result in fallback, classic and UTF-8 mode. An empty result in the last two means the
+/// same as in fallback mode.
 const READINGS: &[(&str, &str, &str, &str)] = &[
     ("foo=bar", r#"foo="bar""#, "", ""),
     (r#" foo = "bar" "#, r#"foo="bar""#, "", ""),

@@ -7,7 +7,7 @@ use std::fmt;
 use super::{MatchOp, Matcher, MatcherError, is_reserved};
 use crate::go::text::unquote;
 
-/// Zero or more matchers; braces both or none.
+/// Parses zero or more matchers. The input must have both braces or neither.
 pub(super) fn matchers(input: &str) -> Result<Vec<Matcher>, MatcherError> {
     Parser::new(input).list()
 }
@@ -47,9 +47,9 @@ const END: &str = "expected end of input";
 #[derive(Clone, Copy)]
 struct Parser<'a> {
     rest: &'a str,
-    /// Characters before `rest`.
+    /// The number of characters of the input before `rest`.
     at: usize,
-    /// Where the last token ended.
+    /// The position, in characters, at which the last token ended.
     last_end: usize,
 }
 
@@ -120,7 +120,7 @@ impl<'a> Parser<'a> {
         })
     }
 
-    /// A name or value, quoted or not.
+    /// Parses a label name or value, quoted or not. `expected` is the text for the error if there is none.
     fn text(&mut self, expected: &'static str) -> Result<String, MatcherError> {
         match self.advance(expected)? {
             Some(Token { kind: Kind::Word, text, .. }) => Ok(text.to_owned()),
@@ -131,7 +131,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// The next token, without consuming it.
+    /// Returns the next token without consuming it.
     fn peek(mut self) -> Result<Option<Token<'a>>, String> {
         self.token()
     }
@@ -140,7 +140,7 @@ impl<'a> Parser<'a> {
         self.token().map_err(|e| with(&e, expected))
     }
 
-    /// `Ok(None)` at the end of the input.
+    /// Consumes and returns the next token, or `None` at the end of the input.
     fn token(&mut self) -> Result<Option<Token<'a>>, String> {
         self.take_while(char::is_whitespace);
         let Some(first) = self.rest.chars().next() else { return Ok(None) };
@@ -168,7 +168,7 @@ impl<'a> Parser<'a> {
         Ok(Some(self.since(before, kind)))
     }
 
-    /// A `!` without its second half.
+    /// Returns the error message for a `!` that is not followed by `=` or `~`.
     fn half_operator(&self) -> String {
         let place = format!("{}:{}", self.at, self.at + 1);
         match self.rest.len() {
